@@ -4,6 +4,7 @@ mod account;
 mod admin;
 mod avatars_and_custom_emoji;
 mod channel_deletion;
+mod coalescing;
 mod conformance;
 mod cursor;
 mod downloads;

@@ -93,6 +93,12 @@ pub(crate) struct EventsQuery {
     /// Also send the cluster status whenever it changes.
     #[serde(default)]
     pub(crate) cluster: bool,
+    /// Coalesce other people's reactions, joins and profile changes where they have a large audience.
+    #[serde(default)]
+    pub(crate) coalesce: bool,
+    /// The last `settled` value received, to resume without missing coalesced events. Implies `coalesce`.
+    #[cfg_attr(test, param(value_type = Option<schema::DecimalId>))]
+    pub(crate) settled: Option<Id>,
     /// With `rich`, each message also has its parsed Markdown.
     #[serde(default)]
     #[cfg_attr(test, param(inline))]

@@ -13,6 +13,7 @@
 
 pub(crate) mod client_frame;
 mod cluster_status;
+mod digest;
 mod echo;
 pub(crate) mod frame;
 mod frame_cache;
@@ -41,6 +42,7 @@ use engine::{
     service::{
         BufferedEvent, Caller, ClientEvent, Delivery, Draft, Lagged, RequestContext, Subscription,
         login_throttle::address_key, presence::PresenceSession, rate_limit::KeyPermit,
+        subscription::Resume,
     },
 };
 use frame::{Hello, Send, SendFrame, SendRequestId, ServerFrame};
@@ -66,7 +68,7 @@ use super::{
 /// An authenticated client and the start of its subscription.
 struct Subscriber {
     caller: Caller,
-    after: Option<u64>,
+    resume: Resume,
     /// Whether the client requested cluster status frames.
     cluster: bool,
     slot: KeyPermit<AccountId>,
@@ -75,7 +77,13 @@ struct Subscriber {
 /// The frame schemas for the OpenAPI document.
 #[cfg(test)]
 #[derive(OpenApi)]
-#[openapi(components(schemas(Hello, ClientFrame, ServerFrame, presence::PresenceFrame)))]
+#[openapi(components(schemas(
+    Hello,
+    ClientFrame,
+    ServerFrame,
+    presence::PresenceFrame,
+    digest::DigestFrame
+)))]
 pub(crate) struct Frames;
 
 /// Open a WebSocket for live events and pipelined sends.
@@ -83,7 +91,8 @@ pub(crate) struct Frames;
 /// All frames are JSON text. The client's first frame is a `Hello`, unless it sends its token in the
 /// `Authorization` header. Every later frame is a `ClientFrame`; many may be in flight. The node sends
 /// `ServerFrame`s: `ready` first, and `error` before it closes the socket. To reconnect without gaps or duplicates,
-/// set `after` to the last cursor received. A client that sends `watch` or `viewing` also gets `PresenceFrame`s.
+/// set `after` to the last cursor received. A client that sends `watch` or `viewing` also gets `PresenceFrame`s,
+/// and one that sets `coalesce` gets `DigestFrame`s.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/events", tag = "message", security(("token" = []), ()),
     params(wire::EventsQuery),
@@ -112,7 +121,7 @@ pub(crate) async fn upgrade(
             let slot = api.service.websocket_slot(caller)?;
             Some(Subscriber {
                 caller,
-                after: query.after.map(|id| id.0),
+                resume: resume(query.after, query.coalesce, query.settled),
                 cluster: query.cluster,
                 slot,
             })
@@ -186,9 +195,9 @@ async fn begin<'a>(
         Some(subscriber) => subscriber,
         None => read_hello(api, socket).await?,
     };
-    let Subscriber { caller, after, cluster, slot } = subscriber;
+    let Subscriber { caller, resume, cluster, slot } = subscriber;
     let call = api.call();
-    let subscription = call.subscribe(caller, after).await.map_err(ApiError::from)?;
+    let subscription = call.resume(caller, resume).await.map_err(ApiError::from)?;
     let presence = call.open_presence(caller);
     socket.feed(&ServerFrame::Ready { cursor: subscription.cursor().to_string() }).await?;
     socket.flush().await?;
@@ -207,13 +216,17 @@ async fn read_hello(api: &Api, socket: &mut Socket) -> Result<Subscriber, CloseR
             }
         }
     });
-    let Hello::Hello { token, after, cluster } = hello
+    let Hello::Hello { token, after, cluster, coalesce, settled } = hello
         .await
         .map_err(|_elapsed| ApiError::unauthenticated("no `hello` frame arrived in time"))??;
     let caller = api.call().caller(token_hash(normalize::word(&token))).await;
     let caller = caller.map_err(ApiError::from)?;
     let slot = api.service.websocket_slot(caller).map_err(ApiError::from)?;
-    Ok(Subscriber { caller, after: after.map(|id| id.0), cluster, slot })
+    Ok(Subscriber { caller, resume: resume(after, coalesce, settled), cluster, slot })
+}
+
+fn resume(after: Option<wire::Id>, coalesce: bool, settled: Option<wire::Id>) -> Resume {
+    Resume { after: after.map(|id| id.0), coalesce, settled: settled.map(|id| id.0) }
 }
 
 /// An established WebSocket connection.
@@ -266,6 +279,7 @@ impl Connection<'_> {
                     // Acknowledge this socket's sends first, so that their events can reuse the serialized message.
                     self.write_acks(&mut sends, socket).await?;
                     self.write_events(events.map_err(too_slow)?, socket).await?;
+                    self.write_digests(socket).await?;
                 }
                 message = socket.receive(), if has_capacity && !is_shutting_down => {
                     last_received = Instant::now();

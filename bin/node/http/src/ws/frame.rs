@@ -46,6 +46,12 @@ pub(crate) enum Hello {
         /// Also send the cluster status whenever it changes.
         #[serde(default)]
         cluster: bool,
+        /// Coalesce other people's reactions, joins and profile changes where they have a large audience.
+        #[serde(default)]
+        coalesce: bool,
+        /// The last `settled` value received, to resume without missing coalesced events. Implies `coalesce`.
+        #[cfg_attr(test, schema(value_type = Option<DecimalId>))]
+        settled: Option<Id>,
     },
 }
 

@@ -2,6 +2,7 @@
 
 use std::sync::{PoisonError, RwLock};
 
+use engine::service::subscription::DigestVersion;
 use tokio_tungstenite::tungstenite::Utf8Bytes;
 
 use crate::wire::Format;
@@ -12,6 +13,8 @@ const SLOTS: usize = 1_024;
 const BYTES_MAX: usize = 16 * 1024;
 /// Slots for larger frames with parsed Markdown, so that a long message is not parsed for each subscriber.
 const LARGE_SLOTS: usize = 16;
+/// Slots for digests. Their frames are valid only until the next entry is applied.
+const DIGEST_SLOTS: usize = 32;
 
 /// The cached frames of each format.
 #[derive(Debug)]
@@ -19,16 +22,21 @@ pub(crate) struct FrameCache {
     plain: Slots,
     rich: Slots,
     large_rich: Slots,
+    digests: Slots<DigestVersion>,
 }
 
-/// A direct-mapped cache: each frame is stored at its event index modulo the number of slots.
+/// A direct-mapped cache: each frame is stored at its event index or digest number, modulo the number of slots.
 #[derive(Debug)]
-struct Slots(Box<[RwLock<(u64, Utf8Bytes)>]>);
+struct Slots<K = u64>(Box<[RwLock<(K, Utf8Bytes)>]>);
 
 impl Default for FrameCache {
     fn default() -> Self {
-        let slots = |count| Slots((0..count).map(|_| RwLock::default()).collect());
-        Self { plain: slots(SLOTS), rich: slots(SLOTS), large_rich: slots(LARGE_SLOTS) }
+        Self {
+            plain: Slots::new(SLOTS),
+            rich: Slots::new(SLOTS),
+            large_rich: Slots::new(LARGE_SLOTS),
+            digests: Slots::new(DIGEST_SLOTS),
+        }
     }
 }
 
@@ -36,8 +44,10 @@ impl FrameCache {
     /// Returns the cached frame of the event at this index.
     pub(super) fn of(&self, index: u64, format: Format) -> Option<Utf8Bytes> {
         match format {
-            Format::Plain => self.plain.get(index),
-            Format::Rich => self.rich.get(index).or_else(|| self.large_rich.get(index)),
+            Format::Plain => self.plain.get(index, &index),
+            Format::Rich => {
+                self.rich.get(index, &index).or_else(|| self.large_rich.get(index, &index))
+            }
         }
     }
 
@@ -54,16 +64,31 @@ impl FrameCache {
             *slot = (index, text.clone());
         }
     }
-}
 
-impl Slots {
-    fn get(&self, index: u64) -> Option<Utf8Bytes> {
-        let slot = self.slot(index).read().unwrap_or_else(PoisonError::into_inner);
-        let (cached_index, text) = &*slot;
-        (*cached_index == index).then(|| text.clone())
+    /// Returns the cached frame of a digest.
+    pub(super) fn digest(&self, version: DigestVersion) -> Option<Utf8Bytes> {
+        self.digests.get(version.number, &version)
     }
 
-    fn slot(&self, index: u64) -> &RwLock<(u64, Utf8Bytes)> {
+    /// Caches the frame of a digest.
+    pub(super) fn insert_digest(&self, version: DigestVersion, text: &Utf8Bytes) {
+        let slot = self.digests.slot(version.number);
+        *slot.write().unwrap_or_else(PoisonError::into_inner) = (version, text.clone());
+    }
+}
+
+impl<K: Default + PartialEq> Slots<K> {
+    fn new(count: usize) -> Self {
+        Self((0..count).map(|_| RwLock::default()).collect())
+    }
+
+    fn get(&self, index: u64, key: &K) -> Option<Utf8Bytes> {
+        let slot = self.slot(index).read().unwrap_or_else(PoisonError::into_inner);
+        let (cached_key, text) = &*slot;
+        (cached_key == key).then(|| text.clone())
+    }
+
+    fn slot(&self, index: u64) -> &RwLock<(K, Utf8Bytes)> {
         let slot = index % self.0.len() as u64;
         &self.0[usize::try_from(slot).unwrap_or_default()]
     }
