@@ -5,6 +5,7 @@ import { Api, ApiError, pause } from './api.js';
 import { Auth } from './auth.js';
 import { ChannelNames } from './channel_names.js';
 import { dropIfReplaced, onChannelDeleted } from './deletion.js';
+import { onDigest } from './digests.js';
 import { onChannel, onMember, onPerson, onResync } from './directory.js';
 import { Drafts } from './drafts.js';
 import { Entry } from './entry.js';
@@ -326,6 +327,7 @@ export class App {
     if (frame.type === 'channel') onChannel(this, frame.channel);
     if (frame.type === 'channel_deleted') onChannelDeleted(this, frame);
     if (frame.type === 'person') onPerson(this, frame.person);
+    if (frame.settled !== undefined) onDigest(this, frame);
     if (frame.type === 'team') this.team.given_name = frame.name;
     if (frame.type === 'resync') onResync(this);
     if (frame.type === 'preference') this.kept.told(frame);

@@ -36,6 +36,8 @@ export class Live {
     /** By when the node is to be heard again, if it has said so. On the clock that goes on in sleep. */
     this.due_ms = Infinity;
     this.sign_ms = Infinity;
+    /** All events up to this cursor have arrived, including coalesced ones. Null if none can be missing. @type {string | null} */
+    this.settled = null;
   }
 
   /** The node that it is connected to. @returns {string | null} */
@@ -47,6 +49,7 @@ export class Live {
     if (!this.is_stopped) return;
     this.is_stopped = false;
     this.failures = 0;
+    this.settled = null;
     this.connect();
   }
 
@@ -91,7 +94,8 @@ export class Live {
     this.due_ms = Date.now() + this.sign_ms * (1 + LATE);
   }
 
-  connect() {
+  /** @param {boolean} coalesce false for an older node, which has refused it */
+  connect(coalesce = true) {
     const address = this.nodes.current;
     this.address = address;
     this.has_opened = false;
@@ -112,6 +116,8 @@ export class Live {
       const hello = { type: 'hello', token: this.on.token() ?? '', cluster: true };
       const cursor = this.on.cursor();
       if (cursor !== null) hello.after = cursor;
+      if (coalesce) hello.coalesce = true;
+      if (coalesce && this.settled !== null) hello.settled = this.settled;
       socket.send(JSON.stringify(hello));
     };
     socket.onmessage = ({ data }) => {
@@ -120,15 +126,20 @@ export class Live {
       if (frame.type === 'alive') this.sign_ms = frame.next_ms;
       this.heard();
       if (frame.type === 'alive') return;
+      if (frame.settled !== undefined) this.settled = frame.settled;
+      if (frame.type === 'resync' && coalesce) this.settled = frame.cursor;
       if (frame.type === 'error') this.refusal = frame.error;
-      else if (frame.type === 'ready') this.ready(frame);
+      else if (frame.type === 'ready') this.ready(frame, coalesce);
       else this.on.onFrame(frame);
     };
     socket.onclose = () => {
       if (isOld()) return;
-      const { refusal } = this;
+      const { refusal, is_ready } = this;
       this.drop();
-      if (refusal && ['unauthenticated', 'session_ended', 'cursor_ahead'].includes(refusal.code)) {
+      if (refusal?.code === 'cursor_ahead') this.settled = null;
+      if (refusal?.code === 'malformed' && coalesce && !is_ready) {
+        this.connect(false);
+      } else if (refusal && ['unauthenticated', 'session_ended', 'cursor_ahead'].includes(refusal.code)) {
         this.on.onState('reconnecting');
         this.on.onRefused(refusal);
       } else {
@@ -137,11 +148,14 @@ export class Live {
     };
   }
 
-  ready(frame) {
+  ready(frame, coalesce) {
     clearTimeout(this.timer);
     this.is_ready = true;
     this.failures = 0;
     this.checks = setInterval(() => this.check(), CHECK_MS);
+    // An older node cannot deliver the events that the previous node was still coalescing.
+    const may_have_missed = !coalesce && this.settled !== null;
+    this.settled = coalesce ? (this.settled ?? frame.cursor) : null;
     this.on.onFrame(frame);
     this.on.onState('connected');
   }

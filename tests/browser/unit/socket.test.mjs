@@ -20,7 +20,9 @@ function page(context, forbidden = []) {
       this.url = url;
       seen.sockets.push(this);
     }
-    send() {}
+    send(text) {
+      this.hello ??= JSON.parse(text);
+    }
     close() {}
     say(frame) {
       this.onmessage({ data: JSON.stringify(frame) });
@@ -103,4 +105,39 @@ test("a socket that never opened is told from one that was lost", (context) => {
   assert.deepEqual(seen.unopened, []);
   seen.sockets[1].onclose();
   assert.deepEqual(seen.unopened, [URLS[1]]);
+});
+
+test("a new socket resumes coalesced events from the last settled cursor", (context) => {
+  const { live, seen, greet } = page(context);
+  const reconnect = () => {
+    live.renew();
+    greet(seen.sockets.at(-1));
+    return seen.sockets.at(-1).hello.settled;
+  };
+  greet(seen.sockets[0]);
+  assert.deepEqual(seen.sockets[0].hello, { type: "hello", token: "token", cluster: true, coalesce: true });
+  seen.sockets[0].say({ type: "message", cursor: "9" });
+  assert.equal(reconnect(), "1");
+  seen.sockets[1].say({ type: "people", settled: "7" });
+  assert.equal(reconnect(), "7");
+  seen.sockets[2].say({ type: "resync", cursor: "12" });
+  assert.equal(reconnect(), "12");
+});
+
+test("an older node is asked again without coalescing, and the page reloads what it may have missed", (context) => {
+  const { live, seen, greet } = page(context);
+  const reconnectToOlderNode = () => {
+    live.renew();
+    const refusing = seen.sockets.at(-1);
+    refusing.onopen();
+    refusing.say({ type: "error", error: { code: "malformed" } });
+    refusing.onclose();
+    const next = seen.sockets.at(-1);
+    greet(next);
+    assert.deepEqual([next.url, next.hello], [refusing.url, { type: "hello", token: "token", cluster: true }]);
+  };
+  greet(seen.sockets[0]);
+  reconnectToOlderNode();
+  reconnectToOlderNode();
+  assert.deepEqual(seen.frames, ["ready", "ready", "resync", "ready"]);
 });
