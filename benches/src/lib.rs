@@ -5,12 +5,14 @@
 //! - compared figures are measured interleaved, in one run on one machine, so quote their ratios.
 
 pub mod filled_log;
+pub mod large_node;
 pub mod load_client;
 pub mod socket_baseline;
 pub mod steady_sender;
 pub mod synthetic_chat;
 pub mod synthetic_log;
 pub mod wal;
+pub mod zipf_text;
 
 use std::{
     fs,

@@ -11,8 +11,9 @@ use chat::{
 use crate::filled_log::Random;
 
 /// 2026-01-01T00:00:00Z.
-const START_US: u64 = 1_767_225_600_000_000;
-const PHC: &str = "$argon2id$v=19$m=19456,t=2,p=1$AAAAAAAAAAAAAAAAAAAAAA$\
+pub(crate) const START_US: u64 = 1_767_225_600_000_000;
+/// A password hash that matches no password.
+pub const PHC: &str = "$argon2id$v=19$m=19456,t=2,p=1$AAAAAAAAAAAAAAAAAAAAAA$\
     AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
 /// Sessions are replaced after this time, before they expire at 30 days.
 const SESSION_US: u64 = 29 * DAY_US;

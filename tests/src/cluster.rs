@@ -124,6 +124,18 @@ impl Cluster {
         Self { programs, dir, nodes: vec![node], public: None }
     }
 
+    /// Opens the one-node cluster in `kept`, whose client address is `client`. Its files remain after the drop.
+    ///
+    /// # Panics
+    /// When a temporary directory cannot be created.
+    #[must_use]
+    pub fn reopen(programs: Programs, kept: &Path, client: &str) -> Self {
+        let dir = tempfile::tempdir().expect("a directory for the cluster");
+        std::os::unix::fs::symlink(kept, dir.path().join("team")).expect("a link to the cluster");
+        let node = NodeProcess { client: client.to_owned(), ..NodeProcess::default() };
+        Self { programs, dir, nodes: vec![node], public: None }
+    }
+
     /// Creates three nodes that share the host name [`SHARED_HOST_NAME`], each on its own IP address. Their
     /// certificates for that name come from a separate CA, as public certificates would.
     ///

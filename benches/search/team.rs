@@ -1,29 +1,24 @@
 //! Search in a million messages, by a user who can read all channels. Measures rare words, common words and phrases
 //! without an index, while it builds and with it, and the index's size. All three must return the same messages.
 //!
-//! The log is written directly, in a synthetic language with Zipf-distributed words. `-- FILE` uses each line of a
-//! file once instead, because the index's size depends on the language.
+//! The messages are in a synthetic language with Zipf-distributed words. With a file, each of its lines is used once
+//! instead, because the index's size depends on the language.
 
-use std::{
-    fs,
-    path::Path,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{fs, sync::Arc, time::Instant};
 
 use anyhow::{Result, ensure};
 use benches::{
-    Threshold, files_bytes, handled_list_request, is_full_run, median, memory_bytes, millis,
-    percentile, report_line, report_target, synthetic_log,
+    Threshold, files_bytes, is_full_run, large_node, median, millis, percentile, report_line,
+    report_target, synthetic_log,
+    zipf_text::{team_ranks, text, word},
 };
 use chat::{Action, Body, Command};
 use chatctl::{Client, SearchQuery, Target};
-use tests::cluster::{Cluster, Programs};
+use tests::cluster::Cluster;
 use tokio::sync::mpsc;
 
-const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_bench_node") };
-/// A leader's checkpoint spacing.
-const SPACING_BYTES: u64 = 64 << 20;
+use crate::{Index, PROGRAMS, SPACING_BYTES, index_dir, reset_index, restart, settled};
+
 /// The size of the first result page.
 const PAGE: u64 = 20;
 /// Number of searches of each kind.
@@ -32,8 +27,6 @@ const ROUNDS_WITHOUT: usize = 5;
 /// Interleaved rounds of appends without an index and while it builds.
 const ROUNDS_APPENDS: usize = 7;
 
-/// The number of word frequency classes. Each has twice the words of the previous one and the same total frequency.
-const CLASSES: u64 = 16;
 /// The rank from which a word is rare: at most about 200 in a million messages contain it.
 const RARE: usize = 1 << 12;
 
@@ -56,45 +49,13 @@ impl Language {
 
     fn text(&self, index: u64) -> String {
         match self {
-            Self::Synthetic => word_ranks(index).map(word).collect::<Vec<_>>().join(" "),
+            Self::Synthetic => text(team_ranks(index)),
             Self::Lines(lines) => lines[usize::try_from(index).unwrap_or(0) % lines.len()].clone(),
         }
     }
 }
 
-fn word(number: usize) -> String {
-    let syllables = ["ka", "ton", "mi", "res", "lo", "pe", "shi", "und", "ar", "fel", "go"];
-    let (mut word, mut left) = (String::new(), number + 11);
-    while left > 0 {
-        word.push_str(syllables[left % syllables.len()]);
-        left /= syllables.len();
-    }
-    word
-}
-
-/// Returns the word ranks of the message at `index`, deterministically.
-fn word_ranks(index: u64) -> impl Iterator<Item = usize> {
-    let mut state = index.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
-    let mut draw = move || {
-        state ^= state << 13;
-        state ^= state >> 7;
-        state ^= state << 17;
-        state >> 11
-    };
-    let count = 4 + draw() % 20;
-    (0..count).map(move |_| {
-        // Each doubling of the rank is equally likely.
-        let first = 1 << (draw() % CLASSES);
-        usize::try_from(first + draw() % first).unwrap_or(1)
-    })
-}
-
-#[tokio::main]
-async fn main() -> Result<()> {
-    if handled_list_request() {
-        return Ok(());
-    }
-    let file = std::env::args().skip(1).find(|argument| !argument.starts_with("--"));
+pub(crate) async fn run(file: Option<String>) -> Result<()> {
     let (language, messages) = match file {
         Some(path) => {
             let lines: Vec<String> = fs::read_to_string(path)?.lines().map(str::to_owned).collect();
@@ -105,8 +66,8 @@ async fn main() -> Result<()> {
     };
     let mut cluster = Cluster::start(PROGRAMS, 1).await;
     let owner = cluster.owner().await;
-    ensure!(cluster.terminate(1).await == Some(0), "the node shuts down cleanly");
-    let data = cluster.node_dir(1).join("data");
+    large_node::stop(&mut cluster).await?;
+    let data = large_node::data_dir(&cluster);
     let mut text_bytes = 0;
     let last = synthetic_log::write(
         &data,
@@ -119,15 +80,16 @@ async fn main() -> Result<()> {
         },
     )?;
     report_line(&format!("{messages} messages with {} MiB of text", text_bytes >> 20));
-    let (directory, kinds) = (data.join("search"), kinds(&language, last));
+    let (directory, kinds) = (index_dir(&cluster), kinds(&language, last));
 
-    start(&mut cluster, &directory, Index::Missing).await?;
+    reset_index(&directory, Index::Missing)?;
+    large_node::start(&mut cluster).await?;
     let scanned = run_unindexed_searches(&owner, &kinds, "no index").await?;
     // Restart before measuring memory, so that the one-time work of the first start is not counted.
-    restart(&mut cluster, &directory, Index::Missing).await?;
-    let without = peak_memory(&cluster, &directory).await?;
-    restart(&mut cluster, &directory, Index::Rebuild).await?;
-    let more = (peak_memory(&cluster, &directory).await? - without) / f64::from(1 << 20);
+    restart(&mut cluster, Index::Missing).await?;
+    let without = settled(&cluster).await?.1;
+    restart(&mut cluster, Index::Rebuild).await?;
+    let more = (settled(&cluster).await?.1 - without) / f64::from(1 << 20);
     report_target(
         "memory while it builds, MiB",
         more,
@@ -142,16 +104,16 @@ async fn main() -> Result<()> {
         let found = run_searches(&owner, name, query, rounds(ROUNDS), bound).await?;
         ensure!(found.starts_with(scanned), "{name}: the index and a scan find different messages");
     }
-    restart(&mut cluster, &directory, Index::Rebuild).await?;
+    restart(&mut cluster, Index::Rebuild).await?;
     let building = run_unindexed_searches(&owner, &kinds, "building").await?;
     ensure!(building == scanned, "a partial index and a scan find different messages");
 
     owner.create_channel("appends", false, None).await?;
     let mut ratios = Vec::new();
     for _ in 0..rounds(ROUNDS_APPENDS) {
-        restart(&mut cluster, &directory, Index::Missing).await?;
+        restart(&mut cluster, Index::Missing).await?;
         let without = appends_per_s(&owner).await?;
-        restart(&mut cluster, &directory, Index::Rebuild).await?;
+        restart(&mut cluster, Index::Rebuild).await?;
         ratios.push(appends_per_s(&owner).await? / without);
     }
     let is_building = (files_bytes(&directory, &[""])? as f64) < share * text_bytes as f64;
@@ -166,30 +128,6 @@ fn rounds(full: usize) -> usize {
     if is_full_run() { full } else { 1 }
 }
 
-/// The index with which a node starts.
-#[derive(Clone, Copy, Eq, PartialEq)]
-enum Index {
-    /// No index, and none can be built, because a file has the directory's name.
-    Missing,
-    /// No index, so the node builds it.
-    Rebuild,
-}
-
-async fn restart(cluster: &mut Cluster, directory: &Path, index: Index) -> Result<()> {
-    ensure!(cluster.terminate(1).await == Some(0), "the node shuts down cleanly");
-    start(cluster, directory, index).await
-}
-
-async fn start(cluster: &mut Cluster, directory: &Path, index: Index) -> Result<()> {
-    if directory.is_dir() { fs::remove_dir_all(directory) } else { fs::remove_file(directory) }?;
-    if index == Index::Missing {
-        fs::write(directory, "")?;
-    }
-    cluster.spawn(1);
-    cluster.ready(1).await;
-    Ok(())
-}
-
 /// Runs a few searches of each kind without a complete index.
 async fn run_unindexed_searches(
     reader: &Client,
@@ -202,20 +140,6 @@ async fn run_unindexed_searches(
         found.push(run_searches(reader, &name, query, rounds(ROUNDS_WITHOUT), 2_000.0).await?);
     }
     Ok(found)
-}
-
-/// Returns the node's peak memory use until the index stops growing.
-async fn peak_memory(cluster: &Cluster, directory: &Path) -> Result<f64> {
-    let (mut bytes, mut quiet, mut most) = (0, Instant::now(), 0.0_f64);
-    while quiet.elapsed() < Duration::from_millis(if is_full_run() { 6_000 } else { 200 }) {
-        most = most.max(memory_bytes(&cluster.pid(1).to_string(), "RssAnon")?);
-        let now = if directory.is_dir() { files_bytes(directory, &[""])? } else { 0 };
-        if now != bytes {
-            (bytes, quiet) = (now, Instant::now());
-        }
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-    Ok(most)
 }
 
 /// Returns the median throughput of one pipelined client over a few runs.
@@ -267,7 +191,7 @@ fn kinds(language: &Language, last: u64) -> Vec<(&'static str, QueryGenerator)> 
         return vec![("two letters", substring(2)), ("four letters", substring(4))];
     }
     let some = move |round: usize| {
-        let texts = (at(round)..).map(|index| word_ranks(index).collect::<Vec<_>>());
+        let texts = (at(round)..).map(|index| team_ranks(index).collect::<Vec<_>>());
         let pairs = texts.flat_map(|word_ranks| {
             word_ranks.windows(2).map(<[_; 2]>::try_from).collect::<Vec<_>>()
         });
