@@ -78,6 +78,9 @@ export class App {
       ask: (node, timeout_ms) => this.askCluster(node, timeout_ms),
       onPicture: () => this.pictured(),
       onMiss: () => this.tell(),
+      isWaiting: () => this.route.view === 'cluster' || this.store.outbox.some(({ state }) => state === 'pending'),
+      // A failover needs a valid token, and requests are what renews it.
+      onSkip: () => this.api.keepFresh(),
     });
     /** @type {'loading' | 'sign' | 'enroll' | 'main'} */
     this.screen = 'loading';

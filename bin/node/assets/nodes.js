@@ -11,6 +11,9 @@ export class Nodes {
     /** @type {string[]} */
     this.urls = [own];
     this.current = own;
+    /** Whether the node in use has reported that it serves many pages. */
+    this.is_crowded = false;
+    this.rotation = Math.random();
     this.learn(urls);
   }
 
@@ -21,7 +24,10 @@ export class Nodes {
    */
   learn(urls) {
     const known = urls.map((url) => this.reach(url)).filter((url) => url !== null);
-    this.urls = [...new Set([this.own, ...known])];
+    const others = [...new Set(known)].filter((url) => url !== this.own);
+    // The pages of a crowded node try the others in different orders, so that its failure does not overload one.
+    const first = this.is_crowded ? Math.floor(this.rotation * others.length) : 0;
+    this.urls = [this.own, ...others.slice(first), ...others.slice(0, first)];
     if (!this.urls.includes(this.current)) this.current = this.own;
   }
 

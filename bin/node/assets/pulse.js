@@ -20,7 +20,7 @@ export class Pulse {
    * @param {import('./nodes.js').Nodes} nodes
    * @param {import('./socket.js').Live} live
    * @param {{ask: (node: string, timeout_ms: number) => Promise<any>, onPicture: () => void,
-   *   onMiss: () => void}} on `ask`: the cluster as that node sees it, or the ApiError that came of it
+   *   onMiss: () => void, isWaiting: () => boolean, onSkip: () => void}} on `ask`: the cluster as that node sees it, or the ApiError that came of it
    */
   constructor(nodes, live, on) {
     this.nodes = nodes;
@@ -50,9 +50,25 @@ export class Pulse {
     if (stops !== this.stops) return;
     if (answer instanceof ApiError) this.missed(node, answer);
     else this.answered(answer);
+    this.schedule();
+  }
+
+  schedule() {
     // A page that comes back into sight asks at once: keep one timer, so that questions do not multiply.
     clearTimeout(this.timer);
-    this.timer = setTimeout(() => this.ask(), this.pause_ms);
+    this.timer = setTimeout(() => this.poll(), this.pause_ms);
+  }
+
+  /** Polls a crowded node only while something is wrong or awaited. Otherwise its heartbeats show that it is up. */
+  poll() {
+    const is_well = this.live.node !== null && this.misses === 0 && this.leaderless_since === 0;
+    // A request would queue up behind the sockets of all other pages that are reconnecting.
+    const is_first_reconnect = this.live.node === null && this.live.failures <= 1;
+    const can_skip = is_first_reconnect || (is_well && !this.on.isWaiting());
+    if (!this.nodes.is_crowded || !can_skip) return void this.ask();
+    this.heard_at = performance.now();
+    this.on.onSkip();
+    this.schedule();
   }
 
   missed(node, error) {

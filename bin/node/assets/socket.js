@@ -8,6 +8,8 @@
 // tried.
 
 const READY_MS = 2_500;
+/** The pages of a crowded node queue up at the next one. Giving up early would only repeat their handshakes. */
+const CROWDED_READY_MS = 10_000;
 const CHECK_MS = 1_000;
 /** A sign of life may be late by this part of the time between two. */
 const LATE = 0.5;
@@ -108,7 +110,7 @@ export class Live {
       return;
     }
     this.socket = socket;
-    this.timer = setTimeout(() => this.silent(), READY_MS);
+    this.timer = setTimeout(() => this.silent(), this.nodes.is_crowded ? CROWDED_READY_MS : READY_MS);
     const isOld = () => this.socket !== socket;
     socket.onopen = () => {
       if (isOld()) return;
@@ -123,9 +125,10 @@ export class Live {
     socket.onmessage = ({ data }) => {
       if (isOld()) return;
       const frame = JSON.parse(data);
-      if (frame.type === 'alive') this.sign_ms = frame.next_ms;
+      if (frame.type === 'alive') [this.sign_ms, this.nodes.is_crowded] = [frame.next_ms, frame.crowded === true];
       this.heard();
-      if (frame.type === 'alive') return;
+      // The heartbeat of an older node has no cursor.
+      if (frame.type === 'alive' && frame.cursor === undefined) return;
       if (frame.settled !== undefined) this.settled = frame.settled;
       if (frame.type === 'resync' && coalesce) this.settled = frame.cursor;
       if (frame.type === 'error') this.refusal = frame.error;
@@ -157,6 +160,7 @@ export class Live {
     const may_have_missed = !coalesce && this.settled !== null;
     this.settled = coalesce ? (this.settled ?? frame.cursor) : null;
     this.on.onFrame(frame);
+    if (may_have_missed) this.on.onFrame({ type: 'resync', cursor: frame.cursor });
     this.on.onState('connected');
   }
 

@@ -15,6 +15,17 @@ test("a dead node is left once, however many notice", () => {
   assert.notEqual(next, URLS[1]);
 });
 
+test("the pages of a crowded node fail over to different nodes", (context) => {
+  const next = [0, 0.99].map((random) => {
+    context.mock.method(Math, "random", () => random);
+    const nodes = Object.assign(new Nodes(URLS[0], URLS), { is_crowded: true });
+    nodes.learn(URLS);
+    assert.deepEqual([...nodes.urls].sort(), URLS);
+    return nodes.leave(URLS[0]);
+  });
+  assert.deepEqual(next, URLS.slice(1));
+});
+
 test("every node has its turn", () => {
   const nodes = new Nodes(URLS[2], URLS);
   const used = URLS.map(() => {

@@ -18,7 +18,7 @@ function page(context, answers, node = URLS[0]) {
   context.mock.timers.enable({ apis: ["setTimeout"] });
   context.mock.method(performance, "now", () => time.now_ms);
   globalThis.document = { hidden: false };
-  const seen = { asked: [], silent: 0, pictures: 0, misses: 0 };
+  const seen = { asked: [], silent: 0, pictures: 0, misses: 0, skips: 0, isWaiting: false };
   const live = { node, silent: () => (seen.silent += 1) };
   const pulse = new Pulse(new Nodes(URLS[0], URLS), live, {
     ask: async (asked) => {
@@ -27,6 +27,8 @@ function page(context, answers, node = URLS[0]) {
     },
     onPicture: () => (seen.pictures += 1),
     onMiss: () => (seen.misses += 1),
+    isWaiting: () => seen.isWaiting,
+    onSkip: () => (seen.skips += 1),
   });
   return { pulse, live, seen, time };
 }
@@ -69,6 +71,29 @@ test("two questions at once lead to one", async (context) => {
   assert.equal(seen.asked.length, 2);
   context.mock.timers.tick(1_500);
   assert.equal(seen.asked.length, 3);
+});
+
+test("a crowded node is polled only while the page waits, cannot reconnect or knows no leader", async (context) => {
+  const { pulse, live, seen } = page(context, Array(8).fill(picture(1)));
+  pulse.nodes.is_crowded = true;
+  const causes = [() => (seen.isWaiting = true), () => Object.assign(live, { node: null, failures: 2 }), () => pulse.told(picture(null))];
+  for (const [index, cause] of causes.entries()) {
+    [seen.isWaiting, live.node] = [false, URLS[0]];
+    await pulse.ask();
+    seen.asked = [];
+    context.mock.timers.tick(1_500);
+    assert.deepEqual([seen.asked.length, seen.skips], [0, index + 1]);
+    cause();
+    context.mock.timers.tick(1_500);
+    assert.equal(seen.asked.length, 1);
+  }
+});
+
+test("a page does not poll while it first reconnects from a crowded node", (context) => {
+  const { pulse, live, seen } = page(context, [], null);
+  [pulse.nodes.is_crowded, live.failures] = [true, 1];
+  pulse.poll();
+  assert.deepEqual([seen.asked, seen.skips], [[], 1]);
 });
 
 test("a short election is not worth a word, a long one is", (context) => {

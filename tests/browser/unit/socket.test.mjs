@@ -45,6 +45,15 @@ function page(context, forbidden = []) {
   return { live, seen, greet, tick: (ms) => context.mock.timers.tick(ms) };
 }
 
+test("a heartbeat passes on its cursor and reports a crowded node", (context) => {
+  const { live, seen, greet } = page(context);
+  greet(seen.sockets[0]);
+  seen.sockets[0].say({ type: "alive", cursor: "7", next_ms: 10_000, crowded: true });
+  assert.deepEqual([seen.frames, live.nodes.is_crowded], [["ready", "alive"], true]);
+  seen.sockets[0].say({ type: "alive", next_ms: 5_000 });
+  assert.deepEqual([seen.frames.length, live.nodes.is_crowded], [2, false]);
+});
+
 test("where the promised sign of life does not come, a new socket is tried", (context) => {
   const { seen, greet, tick } = page(context);
   greet(seen.sockets[0]);

@@ -165,7 +165,7 @@ fn assert_round_trip(name: &str, frame: &Value) {
     let mut understood = understood(event);
     let not_read: &[&str] = match name {
         "account" => &["deleted"],
-        "alive" => &["type", "next_ms"],
+        "alive" => &["type", "next_ms", "crowded"],
         "channel_deleted" => &["type", "conversation", "id"],
         "emoji" => &["type", "name", "file", "by"],
         "expired" => &["type", "conversation", "upto"],

@@ -11,6 +11,7 @@
 //! - This crate only translates the protocol. `service` makes all permission decisions.
 //! - All client input is limited (`limits`), and every failure returns the same error object (`error`).
 
+mod address_limit;
 mod api;
 mod auth;
 mod cookie;
@@ -39,13 +40,9 @@ mod ws;
 #[cfg(test)]
 mod tests;
 
-use std::{
-    convert::Infallible,
-    net::{IpAddr, SocketAddr},
-    sync::Arc,
-    time::Duration,
-};
+use std::{convert::Infallible, net::SocketAddr, sync::Arc, time::Duration};
 
+use address_limit::{AddressLimit, AddressPermit};
 use axum::{
     Router,
     body::HttpBody as _,
@@ -58,8 +55,7 @@ use chat::TokenHash;
 use engine::{
     config::{ClientUrl, Limits, size},
     service::{
-        Gateway, GatewayError, RequestContext, Service,
-        rate_limit::{ConcurrencyLimit, PerKeyLimit},
+        Gateway, GatewayError, RequestContext, Service, rate_limit::ConcurrencyLimit,
         shares::InFlight,
     },
 };
@@ -216,7 +212,7 @@ struct Api {
     service: Service,
     websockets: ConcurrencyLimit,
     /// `limits.connections_per_address` for clients behind a proxy, whose addresses the listener does not see.
-    address_websockets: PerKeyLimit<IpAddr>,
+    proxied_websockets: AddressLimit,
     trusted_proxies: forwarded::TrustedProxies,
     limits: Limits,
     names: Arc<origin::Names>,
@@ -239,14 +235,15 @@ impl Api {
         shutdown: watch::Receiver<bool>,
         alive: mpsc::Sender<Infallible>,
     ) -> Self {
+        let trusted_proxies = forwarded::TrustedProxies::new(options);
         let heartbeat_interval = options.sockets.ping_interval;
         let cluster_status =
             ws::StatusPublisher::open(service.clone(), heartbeat_interval, shutdown.clone());
         Self {
             service,
             websockets: ConcurrencyLimit::new(size(options.limits.websockets)),
-            address_websockets: PerKeyLimit::new(size(options.limits.connections_per_address)),
-            trusted_proxies: forwarded::TrustedProxies::new(options),
+            proxied_websockets: AddressLimit::new(&options.limits, trusted_proxies.clone()),
+            trusted_proxies,
             limits: options.limits,
             names: Arc::new(origin::Names::new(options)),
             metrics_token: options.metrics_token,
@@ -371,7 +368,13 @@ fn charge(api: &Api, request: &Request, bytes: usize) -> Result<Option<InFlight>
     let Some(request::Remote(from)) = from.filter(|_| bytes > 0) else { return Ok(None) };
     // The route reports a malformed header.
     let token = auth::bearer(request.headers()).ok().flatten();
-    Ok(Some(api.service.charge_request(token, *from, bytes)?))
+    let in_flight = api.service.charge_request(token, *from, bytes)?;
+    if let InFlight::Account { account, .. } = in_flight
+        && let Some(permit) = request.extensions().get::<AddressPermit>()
+    {
+        permit.transfer_to(account);
+    }
+    Ok(Some(in_flight))
 }
 
 /// Returns a request's cost against the in-flight byte limit. Health checks and metrics cost nothing, so that they

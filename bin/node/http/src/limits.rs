@@ -5,6 +5,13 @@ use std::time::Duration;
 
 /// Maximum concurrent connections to the dedicated metrics listener.
 pub const METRICS_CONNECTIONS_MAX: u64 = 16;
+/// Connections that the kernel queues until the node accepts them: the clients of a failed node arrive all at once.
+/// Linux caps it at `net.core.somaxconn`.
+pub const LISTEN_BACKLOG: i32 = 8_192;
+/// Connections accepted before all other ready tasks get a turn. Their TLS handshakes take about 2 ms together.
+pub const ACCEPTS_PER_TURN: usize = 8;
+/// Connections of one account that do not count against `limits.connections_per_address`.
+pub const EXEMPT_CONNECTIONS_PER_ACCOUNT: usize = 32;
 /// Minimum cost of a request against the in-flight byte limit.
 pub const REQUEST_BYTES_MIN: usize = 4 * 1024;
 /// Bytes beyond `limits.body_bytes` that are read and discarded, so that a client that writes its whole body before
@@ -17,6 +24,11 @@ pub const HTTP2_STREAMS_MAX: u32 = 256;
 
 /// Time allowed for a request's headers, and for an idle connection's next request. Overridden by `timing.head_ms`.
 pub const HEADER_READ_TIMEOUT: Duration = Duration::from_secs(30);
+/// With more connections than this, new HTTP/2 connections get [`BUSY_HTTP2_IDLE_TIMEOUT`].
+pub const BUSY_CONNECTIONS: usize = 1_024;
+/// The idle timeout of an HTTP/2 connection on a busy node. Each holds about 40 KB, and most browsers are silent for
+/// minutes after a few requests.
+pub const BUSY_HTTP2_IDLE_TIMEOUT: Duration = Duration::from_secs(3);
 /// A client has this long to send a request's body. Overridden by `timing.body_ms`.
 pub const BODY_READ_TIMEOUT: Duration = Duration::from_secs(10);
 /// A client has this long for its TLS handshake. Overridden by `timing.handshake_ms`.
@@ -49,6 +61,10 @@ pub const CLUSTER_FRAME_INTERVAL: Duration = Duration::from_millis(500);
 pub const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
 /// Interval between WebSocket pings.
 pub const PING_INTERVAL: Duration = Duration::from_secs(5);
+/// A node on which more sockets than this have requested the cluster status is crowded.
+pub const UNCROWDED_BROWSERS_MAX: usize = 256;
+/// A crowded node pings those sockets this many times less often.
+pub const CROWDED_PING_FACTOR: u32 = 2;
 /// A WebSocket client that sends nothing for this long is disconnected.
 pub const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Deadline for one WebSocket write. A client that misses it is disconnected as too slow.

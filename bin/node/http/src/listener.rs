@@ -2,11 +2,11 @@
 //! lifetime. If no permit is available, the connection is closed without being read.
 
 use std::{
-    future::{Ready, ready},
     io,
-    net::{IpAddr, SocketAddr, TcpListener},
+    net::{SocketAddr, TcpListener},
     ops::{Deref, DerefMut},
     pin::Pin,
+    task::{Context, Poll},
 };
 
 use axum::Router;
@@ -18,21 +18,21 @@ use axum_server::{
 use engine::{
     config::{Limits, size},
     metrics::{Clients, Open},
-    service::{
-        login_throttle::address_key,
-        rate_limit,
-        rate_limit::{KeyPermit, PerKeyLimit},
-    },
+    service::rate_limit::ConcurrencyLimit,
 };
-use futures_util::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
+use futures_util::{FutureExt as _, future::BoxFuture};
+use socket2::SockRef;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::TcpStream,
     sync::{OwnedSemaphorePermit, watch},
+    task::yield_now,
 };
+use tower_service::Service;
 
 use super::{
     Options, Timeouts,
+    address_limit::{AddressLimit, AddressPermit, WithPermit},
     error::HttpError,
     forwarded::TrustedProxies,
     limits,
@@ -62,6 +62,7 @@ impl Listener {
         let reload = Reload::new(&options.tls, public_name)?;
         let listen = |address| move |source| HttpError::Listen { address, source };
         let socket = TcpListener::bind(address).map_err(listen(address))?;
+        SockRef::from(&socket).listen(limits::LISTEN_BACKLOG).map_err(listen(address))?;
         let address = socket.local_addr().map_err(listen(address))?;
         let metrics = options
             .metrics_listen
@@ -146,7 +147,8 @@ async fn serve(
         .max_header_list_size(u32::try_from(client_limits.head_bytes).unwrap_or(u32::MAX))
         .keep_alive_interval(header_timeout)
         .keep_alive_timeout(header_timeout);
-    let service = router.into_make_service_with_connect_info::<SocketAddr>();
+    let inner = router.into_make_service_with_connect_info::<SocketAddr>();
+    let service = Paced { inner, accepted: 0 };
     server.acceptor(TimeoutAcceptor::new(acceptor, header_timeout)).serve(service).await
 }
 
@@ -169,11 +171,34 @@ async fn serve_metrics(socket: TcpListener, router: Router, clients: Clients) {
     }
 }
 
+/// Makes the accept loop yield after every few connections. A burst of them then waits in the kernel's backlog, where
+/// it neither delays the consensus driver and the open sockets with its handshakes, nor counts against its address.
+struct Paced<M> {
+    inner: M,
+    accepted: usize,
+}
+
+impl<M: Service<SocketAddr, Future: Send + 'static>> Service<SocketAddr> for Paced<M> {
+    type Response = M::Response;
+    type Error = M::Error;
+    type Future = BoxFuture<'static, Result<M::Response, M::Error>>;
+
+    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), M::Error>> {
+        self.inner.poll_ready(context)
+    }
+
+    fn call(&mut self, from: SocketAddr) -> Self::Future {
+        self.accepted = (self.accepted + 1) % limits::ACCEPTS_PER_TURN;
+        let service = self.inner.call(from);
+        if self.accepted == 0 { yield_now().then(|()| service).boxed() } else { service.boxed() }
+    }
+}
+
 /// Applies the connection limits, and performs the TLS handshake if there is a certificate.
 #[derive(Clone)]
-enum Acceptor {
-    Plain(ConnectionLimits),
-    Tls(RustlsAcceptor<ConnectionLimits>),
+struct Acceptor {
+    limits: ConnectionLimits,
+    tls: Option<RustlsAcceptor>,
 }
 
 /// A plain or TLS connection as one type, so that the HTTP stack is compiled only once.
@@ -182,106 +207,75 @@ trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
 
 impl Acceptor {
-    fn new(
-        connection_limits: ConnectionLimits,
-        tls: Option<RustlsConfig>,
-        timeouts: Timeouts,
-    ) -> Self {
-        let Some(config) = tls else { return Self::Plain(connection_limits) };
-        Self::Tls(
-            RustlsAcceptor::new(config)
-                .handshake_timeout(timeouts.handshake)
-                .acceptor(connection_limits),
-        )
+    fn new(limits: ConnectionLimits, tls: Option<RustlsConfig>, timeouts: Timeouts) -> Self {
+        let tls = tls.map(|tls| RustlsAcceptor::new(tls).handshake_timeout(timeouts.handshake));
+        Self { limits, tls }
     }
 }
 
 impl<S: Send + 'static> Accept<TcpStream, S> for Acceptor {
     type Stream = Box<dyn Connection>;
-    type Service = S;
-    type Future = BoxFuture<'static, io::Result<(Self::Stream, S)>>;
+    type Service = WithPermit<S>;
+    type Future = BoxFuture<'static, io::Result<(Self::Stream, Self::Service)>>;
 
-    fn accept(&self, stream: TcpStream, service: S) -> Self::Future {
-        fn boxed<T>((stream, _): (impl Connection + 'static, T)) -> Box<dyn Connection> {
-            Box::new(stream)
+    fn accept(&self, stream: TcpStream, inner: S) -> Self::Future {
+        let (stream, tls) = (self.limits.admit(stream), self.tls.clone());
+        async move {
+            let stream = stream?;
+            let service = WithPermit { inner, permit: stream.address_permit.clone() };
+            let stream: Self::Stream = match tls {
+                Some(tls) => Box::new(tls.accept(Pin::new(stream), ()).await?.0),
+                None => Box::new(Pin::new(stream)),
+            };
+            Ok((stream, service))
         }
-        let stream = match self {
-            Self::Plain(connection_limits) => {
-                connection_limits.accept(stream, ()).map_ok(boxed).boxed()
-            }
-            Self::Tls(tls) => tls.accept(stream, ()).map_ok(boxed).boxed(),
-        };
-        stream.map_ok(|stream| (stream, service)).boxed()
+        .boxed()
     }
 }
 
 /// The total and per-address connection limits.
 #[derive(Clone, Debug)]
 struct ConnectionLimits {
-    all: rate_limit::ConcurrencyLimit,
-    addresses: PerKeyLimit<IpAddr>,
-    /// Exempt from the per-address limit, because they carry the connections of many clients.
-    proxies: TrustedProxies,
+    all: ConcurrencyLimit,
+    addresses: AddressLimit,
     metrics: Clients,
 }
 
 impl ConnectionLimits {
     fn new(client_limits: &Limits, proxies: TrustedProxies, metrics: Clients) -> Self {
         Self {
-            all: rate_limit::ConcurrencyLimit::new(size(client_limits.connections)),
-            addresses: PerKeyLimit::new(size(client_limits.connections_per_address)),
-            proxies,
+            all: ConcurrencyLimit::new(size(client_limits.connections)),
+            addresses: AddressLimit::new(client_limits, proxies),
             metrics,
         }
     }
 
-    /// Acquires a permit for a connection from this address. The error is the config key of the exceeded limit.
-    fn take(&self, from: IpAddr) -> Result<ConnectionPermit, &'static str> {
-        let address_permit = (!self.proxies.contains(from)).then(|| {
-            self.addresses.take(address_key(from)).ok_or("limits.connections_per_address")
-        });
-        Ok(ConnectionPermit {
-            _address_permit: address_permit.transpose()?,
-            _permit: self.all.take().ok_or("limits.connections")?,
+    /// Acquires the permits for a new connection.
+    fn admit(&self, stream: TcpStream) -> io::Result<PermittedStream> {
+        let refuse = |limit: &str| {
+            self.metrics.connections_refused.inc();
+            tracing::warn!(limit, "too many client connections; closing a new one");
+            io::Error::from(io::ErrorKind::QuotaExceeded)
+        };
+        let address_permit = self.addresses.take(stream.peer_addr()?.ip());
+        stream.set_nodelay(true)?;
+        Ok(PermittedStream {
+            address_permit: address_permit
+                .ok_or_else(|| refuse("limits.connections_per_address"))?,
+            _permit: self.all.take().ok_or_else(|| refuse("limits.connections"))?,
             _open: self.metrics.connected(),
+            stream,
         })
     }
 }
 
-/// The permits that a connection holds until it closes.
-#[derive(Debug)]
-struct ConnectionPermit {
-    _address_permit: Option<KeyPermit<IpAddr>>,
-    _permit: OwnedSemaphorePermit,
-    _open: Open,
-}
-
-impl<S> Accept<TcpStream, S> for ConnectionLimits {
-    type Stream = Pin<PermittedStream>;
-    type Service = S;
-    type Future = Ready<io::Result<(Pin<PermittedStream>, S)>>;
-
-    fn accept(&self, stream: TcpStream, service: S) -> Self::Future {
-        let permitted = stream.peer_addr().and_then(|from| {
-            stream.set_nodelay(true)?;
-            self.take(from.ip()).map_err(|limit| {
-                self.metrics.connections_refused.inc();
-                tracing::warn!(limit, "too many client connections; closing a new one");
-                io::Error::from(io::ErrorKind::QuotaExceeded)
-            })
-        });
-        ready(
-            permitted
-                .map(|permit| (Pin::new(PermittedStream { stream, _permit: permit }), service)),
-        )
-    }
-}
-
-/// A TCP stream together with its permit.
+/// A TCP stream with the permits that it holds until it closes.
 #[derive(Debug)]
 struct PermittedStream {
     stream: TcpStream,
-    _permit: ConnectionPermit,
+    address_permit: AddressPermit,
+    _permit: OwnedSemaphorePermit,
+    _open: Open,
 }
 
 impl Deref for PermittedStream {

@@ -41,8 +41,7 @@ use engine::{
     genesis::token_hash,
     service::{
         BufferedEvent, Caller, ClientEvent, Delivery, Draft, Lagged, RequestContext, Subscription,
-        login_throttle::address_key, presence::PresenceSession, rate_limit::KeyPermit,
-        subscription::Resume,
+        presence::PresenceSession, rate_limit::KeyPermit, subscription::Resume,
     },
 };
 use frame::{Hello, Send, SendFrame, SendRequestId, ServerFrame};
@@ -58,7 +57,9 @@ use tokio_tungstenite::tungstenite::{self, Message, Utf8Bytes, protocol::WebSock
 use utoipa::OpenApi;
 
 use super::{
-    Api, auth,
+    Api,
+    address_limit::AddressPermit,
+    auth,
     error::ApiError,
     limits,
     request::{Params, Remote, parse},
@@ -108,9 +109,10 @@ pub(crate) async fn upgrade(
     mut request: Request,
 ) -> Result<Response, ApiError> {
     let handshake = Handshake::of(&mut request);
+    let connection = request.extensions_mut().remove();
     let headers = request.into_parts().0.headers;
     let handshake = handshake.map_err(|problem| api.proxy.handshake_error(&headers, problem))?;
-    let address_permit = address_permit(&api, client)?;
+    let address_permit = address_permit(&api, connection, client)?;
     let permit = api.websockets.take().ok_or_else(|| {
         ApiError::unavailable("busy", "this node has reached its limit of open WebSockets")
     })?;
@@ -136,17 +138,21 @@ pub(crate) async fn upgrade(
     let (response, socket) = handshake.accept(config);
     tokio::spawn(async move {
         if let Some(socket) = Box::pin(socket).await {
-            serve(api, socket, subscriber, query.format).await;
+            serve(api, socket, subscriber, query.format, address_permit).await;
         }
-        drop((permit, address_permit));
+        drop(permit);
     });
     Ok(response)
 }
 
-/// Counts a WebSocket against its client's address. A proxy that reports no client address is exempt.
-fn address_permit(api: &Api, client: IpAddr) -> Result<Option<KeyPermit<IpAddr>>, ApiError> {
-    if api.trusted_proxies.contains(client) {
-        return Ok(None);
+/// Returns the permit of the WebSocket's connection. Behind a proxy, takes one for the client's address.
+fn address_permit(
+    api: &Api,
+    connection: Option<AddressPermit>,
+    client: IpAddr,
+) -> Result<AddressPermit, ApiError> {
+    if let Some(permit) = connection.filter(|permit| !permit.is_proxy()) {
+        return Ok(permit);
     }
     let exceeded = || ApiError {
         retry_after: Some(Duration::from_secs(1)),
@@ -158,10 +164,16 @@ fn address_permit(api: &Api, client: IpAddr) -> Result<Option<KeyPermit<IpAddr>>
             "close some of them, or raise `limits.connections_per_address` in node.toml",
         )
     };
-    api.address_websockets.take(address_key(client)).map(Some).ok_or_else(exceeded)
+    api.proxied_websockets.take(client).ok_or_else(exceeded)
 }
 
-async fn serve(api: Api, socket: WebSocket, subscriber: Option<Subscriber>, format: Format) {
+async fn serve(
+    api: Api,
+    socket: WebSocket,
+    subscriber: Option<Subscriber>,
+    format: Format,
+    address_permit: AddressPermit,
+) {
     let metrics = &api.service.metrics().clients;
     let _open = metrics.subscribed();
     let mut socket = Socket::new(socket, api.sockets.write_timeout);
@@ -170,6 +182,7 @@ async fn serve(api: Api, socket: WebSocket, subscriber: Option<Subscriber>, form
     {
         Err(close_reason) => (close_reason, None),
         Ok((mut connection, cluster_status)) => {
+            address_permit.transfer_to(connection.caller.account);
             let close_reason = connection
                 .run(&mut socket, cluster_status)
                 .await
@@ -248,16 +261,16 @@ impl Connection<'_> {
     async fn run(
         &mut self,
         socket: &mut Socket,
-        cluster_status: StatusSubscription,
+        mut cluster_status: StatusSubscription,
     ) -> Result<(), CloseReason> {
         let heartbeat = cluster_status.heartbeat();
-        socket.send_heartbeat(heartbeat.clone()).await?;
+        let first_ping = heartbeat.interval;
+        Box::pin(heartbeat.write(socket, self.subscription.cursor())).await?;
         Box::pin(self.catch_up(socket)).await?;
         // The replay may have skipped a change of the preference.
         self.presence.reload_preference();
         let (wakeup, shutdown) = (self.presence.wakeup(), self.api.shutdown.clone());
-        let mut timer_events =
-            timer_events(cluster_status, wakeup, self.api.sockets.ping_interval, shutdown);
+        let mut timer_events = timer_events(cluster_status, wakeup, first_ping, shutdown);
         let mut sends = FuturesUnordered::new();
         let mut last_received = Instant::now();
         let mut is_shutting_down = *self.api.shutdown.borrow();
@@ -292,13 +305,13 @@ impl Connection<'_> {
                 Some(event) = timer_events.next() => match event {
                     TimerEvent::ClusterStatus(status) => socket.feed_text(status).await?,
                     TimerEvent::Presence => Box::pin(presence::write(&mut self.presence, socket)).await?,
-                    TimerEvent::Ping if last_received.elapsed() > self.api.sockets.idle_timeout => {
+                    TimerEvent::Ping(_) if last_received.elapsed() > self.api.sockets.idle_timeout => {
                         return Err(CloseReason::Disconnected);
                     }
-                    TimerEvent::Ping => {
+                    TimerEvent::Ping(heartbeat) => {
                         self.subscription.check_session().map_err(ApiError::from)?;
                         socket.ping().await?;
-                        socket.send_heartbeat(heartbeat.clone()).await?;
+                        Box::pin(heartbeat.write(socket, self.subscription.cursor())).await?;
                     }
                     TimerEvent::Shutdown => is_shutting_down = true,
                 },

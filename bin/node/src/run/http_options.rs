@@ -7,6 +7,7 @@ use engine::{
     genesis::token_hash,
 };
 
+use super::nofile_limit;
 use crate::{certs, error::NodeError};
 
 pub(super) fn build(config: &Config) -> Result<http_api::Options, NodeError> {
@@ -45,7 +46,7 @@ pub(super) fn build(config: &Config) -> Result<http_api::Options, NodeError> {
         public: config.cluster.public.clone(),
         metrics_token: metrics_token(&config.metrics.token_file)?,
         metrics_listen: config.listen.metrics,
-        limits: config.limits,
+        limits: nofile_limit::fit(config.limits),
         request_timeout: millis(timing.request_ms),
         drain_timeout: millis(timing.drain_ms),
         timeouts: http_api::Timeouts {

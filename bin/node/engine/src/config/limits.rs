@@ -55,8 +55,8 @@ macro_rules! table {
 
 table! {
     /// Client connections open at once.
-    connections: 4_096, 1, 1_000_000, "connections";
-    /// Client connections open at once from one address.
+    connections: 32_768, 1, 1_000_000, "connections";
+    /// Client connections open at once from one address, except those of signed-in users.
     connections_per_address: 2_048, 1, 1_000_000, "connections";
     /// Headers of a request.
     headers: 64, 16, 1_024, "headers";
@@ -79,7 +79,7 @@ table! {
     /// Failed logins per minute from one address; 0 disables the limit.
     failed_logins_per_address: 120, 0, 10_000, "logins per minute";
     /// WebSockets open at once.
-    websockets: 3_072, 1, 1_000_000, "connections";
+    websockets: 16_384, 1, 1_000_000, "connections";
     /// Bytes of one WebSocket message from a client.
     frame_bytes: 128 << 10, TEXT_JSON_BYTES_MAX, 1 << 20, "bytes";
     /// Sends of one WebSocket that wait for their outcome.

@@ -46,6 +46,8 @@ pub(super) struct InFlightLimit<K: Ord> {
 pub enum InFlight {
     /// A request of a signed-in user.
     Account {
+        /// The user's account.
+        account: AccountId,
         /// The permits for the request and its bytes.
         _held: [KeyPermit<AccountId>; 2],
     },
@@ -119,7 +121,7 @@ impl Service {
         bytes: usize,
     ) -> Result<InFlight, ServiceError> {
         let held = self.shared.shares.accounts.take(account, bytes, ACCOUNT)?;
-        Ok(InFlight::Account { _held: held })
+        Ok(InFlight::Account { account, _held: held })
     }
 
     /// Takes one of the caller's WebSocket slots, until the permit is dropped.
@@ -224,7 +226,7 @@ mod tests {
             (shares.addresses.requests.limit(), shares.addresses.bytes.limit()),
             (1_024, 16 << 20)
         );
-        assert_eq!((shares.websockets.limit(), shares.searches.limit()), (1_024, 32));
+        assert_eq!((shares.websockets.limit(), shares.searches.limit()), (5_462, 32));
     }
 
     #[test]

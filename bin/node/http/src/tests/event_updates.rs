@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use tokio_tungstenite::tungstenite::Message;
 
 use super::{
-    super::{Options, WebSocketTimeouts},
+    super::{Options, WebSocketTimeouts, limits::UNCROWDED_BROWSERS_MAX},
     harness::{
         Node, Socket, cursor_of, hello, options, recv_frame, send_frame, texts_and_others,
         two_users,
@@ -280,5 +280,43 @@ async fn cluster_status_subscriber_receives_heartbeat_frames() {
     let (mut plain, _) = node.follow(&bob, None).await;
     for _ in 0..3 {
         assert!(matches!(plain.next().await, Some(Ok(Message::Ping(_)))));
+    }
+}
+
+#[tokio::test]
+async fn a_crowded_node_sends_status_and_cursor_with_rarer_heartbeats() {
+    let sockets = WebSocketTimeouts {
+        ping_interval: Duration::from_millis(200),
+        ..WebSocketTimeouts::default()
+    };
+    let node = Node::with(&Options { sockets, ..options() });
+    let (ann, bob) = two_users(&node).await;
+    node.register("carl").await;
+    let mut hello_frame = hello(&bob, None);
+    hello_frame["cluster"] = true.into();
+    let mut pages = Vec::new();
+    for count in 1..=UNCROWDED_BROWSERS_MAX + 1 {
+        let mut page = node.connect().await;
+        send_frame(&mut page, &hello_frame).await;
+        recv_frame_of_type(&mut page, "ready").await;
+        let alive = recv_frame_of_type(&mut page, "alive").await;
+        let expected = if count > UNCROWDED_BROWSERS_MAX { (true, 400) } else { (false, 200) };
+        assert_eq!(json!([alive["crowded"], alive["next_ms"]]), json!(expected));
+        pages.push(page);
+    }
+    let page = pages.last_mut().unwrap();
+    // Bob cannot see this message, so only a heartbeat advances his cursor past it.
+    let id: u64 = node.send(&ann, "@carl", "hello").await.parse().unwrap();
+    let mut previous = recv_frame_of_type(page, "cluster").await;
+    loop {
+        let frame = recv_frame(page).await;
+        if frame["type"] == "cluster" {
+            assert_eq!(previous["type"], "alive");
+            if frame["nodes"][0]["applied"].as_u64().unwrap() >= id {
+                assert!(cursor_of(&previous) >= id, "{previous}");
+                return;
+            }
+        }
+        previous = frame;
     }
 }

@@ -80,6 +80,32 @@ async fn connection_limit_closes_the_next_connection() {
 }
 
 #[tokio::test]
+async fn only_anonymous_connections_count_against_their_address() {
+    let node = limited(Limits { connections_per_address: 2, ..Limits::DEFAULT });
+    let ann = node.register("ann").await;
+    let get_me = async |token: &str| {
+        let mut stream = TcpStream::connect(node.address).await.unwrap();
+        let head = format!(
+            "GET /v1/me HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {token}\r\n\r\n"
+        );
+        let mut response = [0; 12];
+        stream.write_all(head.as_bytes()).await.ok()?;
+        stream.read_exact(&mut response).await.ok()?;
+        Some((stream, response))
+    };
+    let mut signed_in = Vec::new();
+    for _ in 0..3 {
+        let (stream, response) = get_me(&ann).await.unwrap();
+        assert_eq!(&response, b"HTTP/1.1 200");
+        signed_in.push((stream, node.follow(&ann, None).await));
+    }
+    // The connection of the registration may still be open, and count as well.
+    let anonymous = [get_me("wrong").await, get_me("wrong").await];
+    assert_eq!(&anonymous[0].as_ref().unwrap().1, b"HTTP/1.1 401");
+    assert!(get_me("wrong").await.is_none());
+}
+
+#[tokio::test]
 async fn header_count_limit_returns_431() {
     let node = limited(Limits { headers: 20, ..Limits::DEFAULT });
     let head = |count: usize| {

@@ -1,6 +1,9 @@
 //! `listen.trusted_proxies`: the forwarded client address, and the limits that use it.
 
-use std::net::{IpAddr, SocketAddr};
+use std::{
+    net::{IpAddr, SocketAddr},
+    time::Duration,
+};
 
 use axum::{
     body::Body,
@@ -19,7 +22,7 @@ use tokio_tungstenite::{
 };
 use tower_service::Service as _;
 
-use super::harness::{Node, Socket, TestResponse, options};
+use super::harness::{Node, Socket, TestResponse, hello, options, recv_frame, send_frame};
 use crate::{
     Api, Options,
     forwarded::{TrustedProxies, X_FORWARDED_FOR},
@@ -122,10 +125,9 @@ async fn login_limits_use_the_header_only_from_a_trusted_proxy() {
     }
 }
 
-async fn open_websocket(node: &Node, token: &str, client: &str) -> Result<Socket, Error> {
+async fn open_websocket(node: &Node, client: &str) -> Result<Socket, Error> {
     let mut request = format!("ws://{}/v1/events", node.address).into_client_request().unwrap();
     request.headers_mut().insert(X_FORWARDED_FOR, client.parse().unwrap());
-    request.headers_mut().insert("authorization", format!("Bearer {token}").parse().unwrap());
     let stream = TcpStream::connect(node.address).await.unwrap();
     Ok(client_async(request, stream).await?.0)
 }
@@ -134,14 +136,21 @@ async fn open_websocket(node: &Node, token: &str, client: &str) -> Result<Socket
 async fn the_connection_limit_applies_to_each_client_and_not_to_the_proxy() {
     let mut options = trusting("127.0.0.1/32");
     options.limits.connections_per_address = 2;
+    options.timeouts.hello = Duration::from_secs(600);
     let node = Node::with(&options);
     let token = node.register("ann").await;
     let mut sockets = Vec::new();
-    for client in ["192.0.2.1", "192.0.2.1", "192.0.2.2", "127.0.0.1", "127.0.0.1", "127.0.0.1"] {
-        sockets.push(open_websocket(&node, &token, client).await.unwrap());
+    for _signed_in in 0..3 {
+        let mut socket = open_websocket(&node, "192.0.2.1").await.unwrap();
+        send_frame(&mut socket, &hello(&token, None)).await;
+        assert_eq!(recv_frame(&mut socket).await["type"], "ready");
+        sockets.push(socket);
     }
-    let Err(Error::Http(response)) = open_websocket(&node, &token, "192.0.2.1").await else {
-        panic!("the third WebSocket of one client must be refused")
+    for client in ["192.0.2.1", "192.0.2.1", "192.0.2.2", "127.0.0.1", "127.0.0.1", "127.0.0.1"] {
+        sockets.push(open_websocket(&node, client).await.unwrap());
+    }
+    let Err(Error::Http(response)) = open_websocket(&node, "192.0.2.1").await else {
+        panic!("the third anonymous WebSocket of one client must be refused")
     };
     assert_eq!(response.status(), StatusCode::TOO_MANY_REQUESTS);
 }

@@ -1,6 +1,10 @@
-//! Cluster status frames. The status is serialized once for all subscribed sockets, published only when it changes,
-//! and not computed while there are no subscribers. Subscribers are browsers, which cannot observe pings, so they
-//! also get a constant heartbeat frame.
+//! Cluster status and heartbeat frames, for browsers, which cannot observe pings.
+//!
+//! The status is serialized once for all subscribed sockets, published only when it changes, and not computed while
+//! there are no subscribers.
+//!
+//! Every commit changes the status. A node with many subscribers is *crowded*: it sends the status only together with a
+//! heartbeat, sends those less often, and asks the web client not to poll.
 
 use std::{future::pending, sync::Arc, time::Duration};
 
@@ -12,7 +16,10 @@ use tokio::{
 };
 use tokio_tungstenite::tungstenite::Utf8Bytes;
 
-use super::frame::ServerFrame;
+use super::{
+    frame::ServerFrame,
+    socket::{CloseReason, Socket},
+};
 use crate::{limits, web_client};
 
 /// Publisher of the latest cluster status frame.
@@ -20,23 +27,38 @@ use crate::{limits, web_client};
 pub(crate) struct StatusPublisher {
     service: Service,
     latest: Arc<watch::Sender<Utf8Bytes>>,
-    heartbeat: Utf8Bytes,
+    ping_interval: Duration,
 }
 
-/// One socket's subscription to the cluster status, if it requested one.
-pub(super) struct StatusSubscription(Option<(watch::Receiver<Utf8Bytes>, Utf8Bytes)>);
+/// One socket's subscription to the cluster status.
+pub(super) struct StatusSubscription {
+    publisher: StatusPublisher,
+    /// `None` if the client did not request the status.
+    latest: Option<watch::Receiver<Utf8Bytes>>,
+    /// The last status that the socket was given.
+    sent: Utf8Bytes,
+}
+
+/// The frames that accompany a ping.
+#[derive(Debug)]
+pub(super) struct Heartbeat {
+    /// The time until the next one.
+    pub(super) interval: Duration,
+    /// `None` for a socket that gets only the ping.
+    is_crowded: Option<bool>,
+    /// The cluster status, if the socket does not have it yet.
+    status: Option<Utf8Bytes>,
+}
 
 impl StatusPublisher {
     /// Spawns a task that refreshes the status until `stop` is true.
     pub(crate) fn open(
         service: Service,
-        heartbeat_interval: Duration,
+        ping_interval: Duration,
         mut stop: watch::Receiver<bool>,
     ) -> Self {
         let (latest, _) = watch::channel(Utf8Bytes::default());
-        let next_ms = u64::try_from(heartbeat_interval.as_millis()).unwrap_or(u64::MAX);
-        let heartbeat = ServerFrame::Alive { next_ms }.json().unwrap_or_default().into();
-        let publisher = Self { service, latest: Arc::new(latest), heartbeat };
+        let publisher = Self { service, latest: Arc::new(latest), ping_interval };
         let refresher = publisher.clone();
         tokio::spawn(
             async move {
@@ -60,17 +82,17 @@ impl StatusPublisher {
         publisher
     }
 
-    /// Returns a socket's subscription. If `is_requested`, the first status is available immediately.
+    /// Returns a socket's subscription. If `is_requested`, its first heartbeat has the status.
     pub(super) fn watch(&self, is_requested: bool) -> StatusSubscription {
-        if !is_requested {
-            return StatusSubscription(None);
-        }
-        if self.latest.receiver_count() == 0 {
+        if is_requested && self.latest.receiver_count() == 0 {
             self.refresh();
         }
-        let mut latest = self.latest.subscribe();
-        latest.mark_changed();
-        StatusSubscription(Some((latest, self.heartbeat.clone())))
+        let latest = is_requested.then(|| self.latest.subscribe());
+        StatusSubscription { publisher: self.clone(), latest, sent: Utf8Bytes::default() }
+    }
+
+    fn is_crowded(&self) -> bool {
+        self.latest.receiver_count() > limits::UNCROWDED_BROWSERS_MAX
     }
 
     fn refresh(&self) {
@@ -81,24 +103,51 @@ impl StatusPublisher {
             if has_changed {
                 *latest = text.into();
             }
-            has_changed
+            has_changed && !self.is_crowded()
         });
     }
 }
 
 impl StatusSubscription {
-    /// Returns the heartbeat frame if the socket is subscribed.
-    pub(super) fn heartbeat(&self) -> Option<Utf8Bytes> {
-        self.0.as_ref().map(|(_, heartbeat)| heartbeat.clone())
+    /// Returns the heartbeat to send now.
+    pub(super) fn heartbeat(&mut self) -> Heartbeat {
+        let is_crowded = self.latest.as_ref().map(|_| self.publisher.is_crowded());
+        let factor = if is_crowded == Some(true) { limits::CROWDED_PING_FACTOR } else { 1 };
+        let interval = self.publisher.ping_interval * factor;
+        Heartbeat { interval, is_crowded, status: self.take_unsent() }
     }
 
     /// Waits for the next status frame, forever if the socket is not subscribed. Cancel safe.
     pub(super) async fn next(&mut self) -> Utf8Bytes {
-        if let Some((latest, _)) = &mut self.0
+        while let Some(latest) = &mut self.latest
             && latest.changed().await.is_ok()
         {
-            return latest.borrow_and_update().clone();
+            if let Some(status) = self.take_unsent() {
+                return status;
+            }
         }
         pending().await
+    }
+
+    fn take_unsent(&mut self) -> Option<Utf8Bytes> {
+        let latest = self.latest.as_mut()?.borrow_and_update().clone();
+        (latest != self.sent).then(|| {
+            self.sent = latest.clone();
+            latest
+        })
+    }
+}
+
+impl Heartbeat {
+    /// Buffers the frames. The cursor keeps that of an idle client within the event buffer, so that it can reconnect
+    /// without a `resync`.
+    pub(super) async fn write(self, socket: &mut Socket, cursor: u64) -> Result<(), CloseReason> {
+        let Some(crowded) = self.is_crowded else { return Ok(()) };
+        let next_ms = u64::try_from(self.interval.as_millis()).unwrap_or(u64::MAX);
+        socket.feed(&ServerFrame::Alive { cursor: cursor.to_string(), next_ms, crowded }).await?;
+        match self.status {
+            Some(status) => socket.feed_text(status).await,
+            None => Ok(()),
+        }
     }
 }

@@ -229,7 +229,13 @@ pub(super) enum ServerFrame {
     Cluster(ClusterView),
     /// A heartbeat for browsers, which cannot observe pings. The next one follows within `next_ms` milliseconds.
     /// Sent only to clients that requested the cluster status.
-    Alive { next_ms: u64 },
+    Alive {
+        cursor: String,
+        next_ms: u64,
+        /// Whether the node has so many such clients that they should not poll it. It then sends the cluster status
+        /// only with heartbeats.
+        crowded: bool,
+    },
     /// A send was committed.
     // `echo.rs` writes this frame by hand, and a test there checks it against this definition.
     #[cfg(test)]

@@ -82,17 +82,6 @@ impl Socket {
         self.feed_message(Message::Ping(Vec::new().into())).await
     }
 
-    /// Buffers the heartbeat frame, if any. Browsers cannot observe pings.
-    pub(super) async fn send_heartbeat(
-        &mut self,
-        heartbeat: Option<Utf8Bytes>,
-    ) -> Result<(), CloseReason> {
-        match heartbeat {
-            Some(heartbeat) => self.feed_text(heartbeat).await,
-            None => Ok(()),
-        }
-    }
-
     async fn feed_message(&mut self, message: Message) -> Result<(), CloseReason> {
         self.needs_flush = true;
         with_timeout(self.write_timeout, self.frames.get_mut().feed(message)).await
