@@ -8,8 +8,6 @@
 
 use std::{
     collections::BTreeMap,
-    fs,
-    net::SocketAddr,
     sync::{
         Arc,
         atomic::{AtomicU64, AtomicUsize, Ordering},
@@ -19,20 +17,18 @@ use std::{
 
 use anyhow::{Context as _, Result, ensure};
 use benches::{
-    Threshold, handled_list_request, is_full_run, memory_bytes, millis, payload, percentile,
+    Threshold,
+    endpoint::{Endpoint, Socket, number_in},
+    handled_list_request, is_full_run, memory_bytes, millis, payload, percentile,
+    process::{allow_files, cpu_time, number_after},
     report_line, report_target, socket_baseline,
 };
 use chatctl::Client;
 use futures_util::{SinkExt as _, StreamExt as _, TryStreamExt as _, stream};
-use rustix::process::{Resource, getrlimit, setrlimit};
-use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, PASSWORD, Programs};
-use tokio::{net::TcpStream, runtime, task::spawn_blocking, time::interval};
-use tokio_tungstenite::{
-    Connector, MaybeTlsStream, WebSocketStream, client_async_tls_with_config,
-    tungstenite::{Message as Frame, protocol::WebSocketConfig},
-};
+use tokio::{runtime, task::spawn_blocking, time::interval};
+use tokio_tungstenite::tungstenite::Message as Frame;
 
 const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_bench_node") };
 const NODES: usize = 3;
@@ -43,10 +39,6 @@ const CONNECTS_AT_ONCE: usize = 32;
 const SPARE_FILES: u64 = 256;
 /// A message that is not delivered within this time after the last send counts as lost.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// CPU clock ticks per second in `/proc/PID/stat`.
-const CPU_TICKS_PER_S: f64 = 100.0;
-
-type Socket = WebSocketStream<MaybeTlsStream<TcpStream>>;
 
 /// The benchmark's parameters.
 #[derive(Clone, Copy)]
@@ -79,7 +71,7 @@ struct SendTimes {
 #[derive(Clone, Copy, Default)]
 struct Usage {
     anon_bytes: f64,
-    cpu_ticks: u64,
+    cpu: Duration,
 }
 
 fn main() -> Result<()> {
@@ -87,7 +79,8 @@ fn main() -> Result<()> {
         return Ok(());
     }
     let plan = Plan::from_args()?;
-    allow_files(plan.subscribers)?;
+    // Each subscriber needs one socket, and later both ends of a baseline socket.
+    allow_files(3 * plan.subscribers as u64 + SPARE_FILES)?;
     // One thread for all subscribers, so that the nodes have the rest of the machine.
     let local = runtime::Builder::new_current_thread().enable_all().build()?;
     local.block_on(measure(plan))
@@ -139,25 +132,6 @@ impl Plan {
     }
 }
 
-fn number_after(name: &str, default: usize) -> Result<usize> {
-    let mut arguments = std::env::args().skip_while(|argument| argument != name);
-    let Some(_name) = arguments.next() else { return Ok(default) };
-    let value = arguments.next().with_context(|| format!("{name} needs a number"))?;
-    value.parse().with_context(|| format!("{name} needs a number, not `{value}`"))
-}
-
-/// Raises the open file limit, which the nodes inherit. Each subscriber needs one socket, and later both ends of a
-/// baseline socket.
-fn allow_files(subscribers: usize) -> Result<()> {
-    let needed = 3 * subscribers as u64 + SPARE_FILES;
-    let mut limit = getrlimit(Resource::Nofile);
-    if limit.current.is_none_or(|current| current >= needed) {
-        return Ok(());
-    }
-    limit.current = limit.maximum.map_or(Some(needed), |maximum| Some(maximum.min(needed)));
-    Ok(setrlimit(Resource::Nofile, limit)?)
-}
-
 /// Registers accounts that join the channel, and returns one session token for each. Several sockets share a token.
 async fn tokens(cluster: &Cluster, count: usize) -> Result<Vec<String>> {
     let mut tokens = Vec::new();
@@ -172,48 +146,14 @@ async fn tokens(cluster: &Cluster, count: usize) -> Result<Vec<String>> {
     Ok(tokens)
 }
 
-/// The nodes' addresses and the TLS configuration.
-#[derive(Clone)]
-struct Endpoint {
-    nodes: Vec<SocketAddr>,
-    tls: Arc<rustls::ClientConfig>,
-}
-
-impl Endpoint {
-    fn of(cluster: &Cluster) -> Result<Self> {
-        let mut roots = rustls::RootCertStore::empty();
-        roots.add(CertificateDer::from_pem_file(cluster.ca())?)?;
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let tls = rustls::ClientConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()?
-            .with_root_certificates(roots)
-            .with_no_client_auth();
-        let address = |id: &u64| cluster.url(*id).trim_start_matches("https://").parse();
-        let nodes = cluster.ids().iter().map(address).collect::<Result<_, _>>()?;
-        Ok(Self { nodes, tls: Arc::new(tls) })
-    }
-
-    /// Opens a WebSocket that subscribes from now on.
-    async fn subscribe(&self, node: usize, token: &str) -> Result<Socket> {
-        let address = self.nodes[node % self.nodes.len()];
-        let stream = TcpStream::connect(address).await?;
-        stream.set_nodelay(true)?;
-        let config = WebSocketConfig::default().read_buffer_size(4 * 1024);
-        let url = format!("wss://{address}/v1/events");
-        let connector = Connector::Rustls(Arc::clone(&self.tls));
-        let (mut socket, _) =
-            client_async_tls_with_config(url, stream, Some(config), Some(connector)).await?;
-        let hello = json!({"type": "hello", "token": token}).to_string();
-        socket.send(Frame::text(hello)).await?;
-        let ready = socket.next().await.context("the node sends a ready frame")??;
-        ensure!(ready.to_text()?.starts_with(r#"{"type":"ready""#), "not ready: {ready}");
-        Ok(socket)
-    }
+/// Opens a WebSocket that subscribes from now on.
+async fn subscribe(endpoint: &Endpoint, node: usize, token: &str) -> Result<Socket> {
+    Ok(endpoint.subscribe(node, "", &json!({"type": "hello", "token": token})).await?.0)
 }
 
 async fn connect_all(endpoint: &Endpoint, tokens: &[String], count: usize) -> Result<Vec<Socket>> {
     let sockets =
-        (0..count).map(|number| endpoint.subscribe(number, &tokens[number % tokens.len()]));
+        (0..count).map(|number| subscribe(endpoint, number, &tokens[number % tokens.len()]));
     stream::iter(sockets).buffer_unordered(CONNECTS_AT_ONCE).try_collect().await
 }
 
@@ -251,16 +191,14 @@ async fn listen(mut socket: Socket, received: Arc<Deliveries>) {
 /// Extracts `seq` without parsing the JSON. The key precedes the message body, so its first occurrence is never
 /// user content.
 fn seq_of(frame: &str) -> Option<usize> {
-    let (_, rest) = frame.strip_prefix(r#"{"type":"message""#)?.split_once(r#""seq":"#)?;
-    let (digits, _) = rest.split_once(',')?;
-    digits.parse().ok()
+    number_in(frame.strip_prefix(r#"{"type":"message""#)?, r#""seq":"#)
 }
 
 /// Sends at a fixed rate without waiting for responses. Returns each message's timestamps, indexed by `seq` - 1.
 fn send_messages(endpoint: &Endpoint, owner: &Client, plan: Plan) -> Result<Vec<SendTimes>> {
     runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
         let token = owner.token().context("the owner has a token")?;
-        let (mut sink, mut stream) = endpoint.subscribe(0, &token).await?.split();
+        let (mut sink, mut stream) = subscribe(endpoint, 0, &token).await?.split();
         let texts: Vec<String> = (0..plan.messages).map(text).collect();
         let keys: Vec<String> = texts.iter().map(|_| owner.request_id().to_string()).collect();
         let mut ticker = interval(Duration::from_secs(1) / u32::try_from(plan.rate_per_s)?);
@@ -373,7 +311,7 @@ fn report_nodes(plan: Plan, before: &[Usage], idle: &[Usage], after: &[Usage], e
         .iter()
         .zip(after)
         .map(|(idle, after)| {
-            let seconds = (after.cpu_ticks - idle.cpu_ticks) as f64 / CPU_TICKS_PER_S;
+            let seconds = after.cpu.saturating_sub(idle.cpu).as_secs_f64();
             format!("{:.0}%", 100.0 * seconds / elapsed.as_secs_f64())
         })
         .collect();
@@ -382,10 +320,10 @@ fn report_nodes(plan: Plan, before: &[Usage], idle: &[Usage], after: &[Usage], e
 
 /// Compares the CPU time of a delivery with that of a plaintext write of the same size.
 fn report_writes(plan: Plan, idle: &[Usage], after: &[Usage]) -> Result<()> {
-    let ticks: u64 =
-        idle.iter().zip(after).map(|(idle, after)| after.cpu_ticks - idle.cpu_ticks).sum();
+    let cpu: Duration =
+        idle.iter().zip(after).map(|(idle, after)| after.cpu.saturating_sub(idle.cpu)).sum();
     let deliveries = (plan.subscribers * plan.messages) as f64;
-    let each_us = ticks as f64 / CPU_TICKS_PER_S * 1e6 / deliveries;
+    let each_us = cpu.as_secs_f64() * 1e6 / deliveries;
     // A frame is about twice the size of its text, because it also has the author, the time and ids.
     let plain_us = socket_baseline::write_us(plan.subscribers, 2 * TEXT_BYTES)?;
     let more = format!("{each_us:.1} us against {plain_us:.1} us");
@@ -406,9 +344,5 @@ fn usage(cluster: &Cluster) -> Result<Vec<Usage>> {
 
 fn usage_of(pid: u32) -> Result<Usage> {
     let anon_bytes = memory_bytes(&pid.to_string(), "RssAnon")?;
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
-    let (_, fields) = stat.rsplit_once(") ").context("a process has a name")?;
-    // User and system time are fields 14 and 15 of the whole line.
-    let ticks = fields.split(' ').skip(11).take(2).map(str::parse::<u64>);
-    Ok(Usage { anon_bytes, cpu_ticks: ticks.sum::<Result<u64, _>>()? })
+    Ok(Usage { anon_bytes, cpu: cpu_time(pid)? })
 }

@@ -4,9 +4,11 @@
 //! - the same seed produces the same bytes;
 //! - compared figures are measured interleaved, in one run on one machine, so quote their ratios.
 
+pub mod endpoint;
 pub mod filled_log;
 pub mod large_node;
 pub mod load_client;
+pub mod process;
 pub mod socket_baseline;
 pub mod steady_sender;
 pub mod synthetic_chat;
