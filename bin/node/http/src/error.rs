@@ -1,7 +1,9 @@
 //! Errors of the client API. `HttpError` stops the gateway. `ApiError` is the response to one failed request: a
 //! status, a stable code, a message and a hint, in the same format on every route and WebSocket.
 
-use std::{collections::BTreeSet, fmt, io, net::SocketAddr, path::PathBuf, time::Duration};
+use std::{
+    collections::BTreeSet, fmt, io, net::SocketAddr, path::PathBuf, sync::LazyLock, time::Duration,
+};
 
 use axum::{
     Json,
@@ -151,12 +153,11 @@ pub(crate) fn rejections() -> impl Iterator<Item = Rejection> {
     (0..=i8::MAX).map_while(|variant| postcard::from_bytes(&variant.to_le_bytes()).ok())
 }
 
-/// Returns every error code, without duplicates.
-pub(crate) fn codes() -> impl Iterator<Item = &'static str> {
+/// Every error code.
+pub(crate) static CODES: LazyLock<BTreeSet<&str>> = LazyLock::new(|| {
     let own = NODE_CODES.iter().map(|(code, _)| *code);
-    let chat_codes = rejections().map(Rejection::code);
-    own.chain(chat_codes).collect::<BTreeSet<_>>().into_iter()
-}
+    own.chain(rejections().map(Rejection::code)).collect()
+});
 
 /// Returns every error code with its HTTP status.
 #[cfg(test)]
@@ -208,7 +209,7 @@ impl ApiError {
         message: impl Into<String>,
         hint: impl Into<String>,
     ) -> Self {
-        debug_assert!(codes().any(|known| known == code), "{code} is not a documented error code");
+        debug_assert!(CODES.contains(code), "{code} is not a documented error code");
         let (message, hint) = (message.into(), hint.into());
         Self { status, code, message, hint, retry_after: None, may_retry: false }
     }

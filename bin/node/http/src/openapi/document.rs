@@ -59,7 +59,7 @@ pub(crate) fn document() -> Value {
     components["parameters"] = parameters();
     components["responses"] = error::STATUSES.iter().map(error_response).collect();
     let code = &mut components["schemas"]["ErrorObject"]["properties"]["code"];
-    code["enum"] = error::codes().collect();
+    code["enum"] = error::CODES.iter().copied().collect();
     code["x-statuses"] =
         error::statuses().map(|(code, status)| (code.to_owned(), json!(status))).collect();
     let paths = document["paths"].as_object_mut().into_iter().flatten();
