@@ -20,7 +20,7 @@ use std::{
 
 use chatctl::{Client, ClusterStatus, Endpoint, Options};
 use tempfile::TempDir;
-use tokio::time::{Instant, interval};
+use tokio::time::{Instant, sleep};
 
 pub use self::{hosts::Host, ports::free_ports};
 
@@ -484,11 +484,12 @@ impl Drop for Cluster {
 /// # Panics
 /// When the condition is still false after [`WAIT_TIMEOUT`].
 pub async fn eventually(what: &str, mut condition: impl AsyncFnMut() -> bool) {
-    let deadline = Instant::now() + WAIT_TIMEOUT;
-    let mut pause = interval(Duration::from_millis(10));
+    let start = Instant::now();
     while !condition().await {
-        assert!(Instant::now() < deadline, "timed out after {WAIT_TIMEOUT:?} waiting until {what}");
-        pause.tick().await;
+        let waited = start.elapsed();
+        assert!(waited < WAIT_TIMEOUT, "timed out after {WAIT_TIMEOUT:?} waiting until {what}");
+        // Most conditions send a request, so a long wait polls less often and leaves the CPU to other tests.
+        sleep((waited / 50).clamp(Duration::from_millis(10), Duration::from_millis(50))).await;
     }
 }
 
