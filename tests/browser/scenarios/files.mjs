@@ -140,13 +140,26 @@ async function goesOn(stage, ann, cleo) {
   await stage.director.kill(node);
   await goOn();
   await ann.isServedByAnother(node);
-  await ann.seesSent("All of it");
+  await seesUploaded(ann, "All of it");
   const { items } = await cleo.must("GET", "/v1/channels/plans/messages");
   const [sent, ...more] = items.filter(({ text }) => text === "All of it");
   assert.deepEqual(more, [], "it is there once");
   const got = await cleo.bytes(`/v1/files/${sent.files[0].id}`);
   assert.equal(hash(got), hash(buffer));
   await stage.director.start(node);
+}
+
+/** Waits until a message with an attachment is sent. The timeout starts again whenever a node confirms more bytes. */
+async function seesUploaded(person, text) {
+  let confirmed = 0;
+  person.page.on("response", (response) => {
+    confirmed = Math.max(confirmed, Number(response.headers()["upload-offset"] ?? 0));
+  });
+  const isSent = () => person.sent(text).isVisible();
+  while (!(await isSent())) {
+    const before = confirmed;
+    await eventually(`the upload passes ${before} bytes, or its message is sent`, () => confirmed > before || isSent());
+  }
 }
 
 /** A file goes with its message. */

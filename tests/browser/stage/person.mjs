@@ -123,12 +123,13 @@ export class Person {
     await this.message(text).first().waitFor();
   }
 
+  /** The first message that contains `text` and that the cluster has acknowledged. */
+  sent(text) {
+    return this.page.locator('[data-testid="message"][data-state="sent"]').filter({ hasText: text }).first();
+  }
+
   async seesSent(text) {
-    await this.page
-      .locator('[data-testid="message"][data-state="sent"]')
-      .filter({ hasText: text })
-      .first()
-      .waitFor();
+    await this.sent(text).waitFor();
   }
 
   async unread(conversation, count) {
