@@ -1,8 +1,9 @@
-//! Runs the simulator as a test: regression seeds, fresh seeds, and a determinism check.
+//! Runs the simulator as a test: regression seeds and a determinism check.
 //!
-//! `cargo sim --seeds N` runs more seeds. `cargo planted-bugs` proves that the simulator detects bugs.
+//! `cargo test-long` runs a thousand fresh seeds, and `cargo sim --seeds N` any number. `cargo planted-bugs` proves
+//! that the simulator detects bugs.
 
 #![expect(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
 mod determinism;
-mod seeds;
+mod regressions;

@@ -1,6 +1,8 @@
-//! Checks that no seed violates an invariant, and that together they cover every expected event.
+//! Checks that no fresh seed violates an invariant, and that together they cover every expected event.
+//!
+//! This takes minutes, so `cargo test-long` runs it and `cargo test --workspace` does not.
 
-use tests::sim::{Batch, Fault, Options, Totals};
+use tests::sim::{Batch, Fault, Options};
 
 /// Number of fresh seeds.
 const SEEDS: u64 = 1_000;
@@ -136,23 +138,13 @@ const REQUIRED_COUNTERS: &[&str] = &[
 /// Faults that are properties of the fault mix, and so have no counter of their own.
 const NOT_DRAWN: &[Fault] = &[Fault::Garbage, Fault::Network];
 
-#[test]
-fn regression_seeds_violate_no_invariant() {
-    let kept = include_str!("../scenarios/seeds.txt");
-    let numbers = kept.lines().filter(|line| !line.starts_with('#'));
-    let seeds: Vec<u64> = numbers
-        .filter_map(|line| line.split_whitespace().next())
-        .map(|word| word.parse().unwrap())
-        .collect();
-    check(&Batch::new(seeds, Options::default()).run());
-}
-
 /// The seeds include disk corruption. They check that a node with unreadable entries never votes for a candidate
 /// that lacks them, so that no committed entry is lost (traps 13 and 14).
 #[test]
 fn fresh_seeds_violate_no_invariant_and_hit_every_counter() {
     let totals = Batch::new(0..SEEDS, Options::default()).run();
-    check(&totals);
+    let reports: Vec<String> = totals.violations.iter().map(ToString::to_string).collect();
+    assert!(reports.is_empty(), "{}", reports.join("\n\n"));
     // Each seed has already passed its own minimum-activity check, so these totals are only a sanity check.
     assert_eq!(totals.seeds, SEEDS);
     assert!(totals.virtual_us >= SEEDS * 30_000_000);
@@ -163,9 +155,4 @@ fn fresh_seeds_violate_no_invariant_and_hit_every_counter() {
     for what in REQUIRED_COUNTERS.iter().chain(&drawn) {
         assert!(totals.counters.get(what).is_some_and(|&times| times > 0), "never: {what}");
     }
-}
-
-fn check(totals: &Totals) {
-    let reports: Vec<String> = totals.violations.iter().map(ToString::to_string).collect();
-    assert!(reports.is_empty(), "{}", reports.join("\n\n"));
 }
