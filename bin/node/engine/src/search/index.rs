@@ -86,7 +86,8 @@ impl TextIndex {
     pub(crate) fn candidate_filter(&self, words: &Words) -> CandidateFilter {
         let segments = if words.has_required() { self.segments() } else { Segments::default() };
         let candidates = vec![None; segments.len()];
-        CandidateFilter { clauses: clauses(words), segments, candidates, buffer: Vec::new() }
+        let (clauses, ruled_out, buffer) = (clauses(words), 0..0, Vec::new());
+        CandidateFilter { clauses, segments, candidates, ruled_out, buffer }
     }
 }
 
@@ -97,21 +98,35 @@ pub struct CandidateFilter {
     segments: Segments,
     /// The candidates of each segment that has been read.
     candidates: Vec<Option<Bitmap>>,
+    /// The entries of the segment that was last found to have no candidates.
+    ruled_out: Range<u64>,
     /// Reused read buffer.
     buffer: Vec<u8>,
 }
 
 impl CandidateFilter {
     /// Whether a message in this index range may contain all words.
+    #[inline]
     pub(crate) fn may_match(&mut self, indexes: &RangeInclusive<u64>) -> bool {
-        let (first, mut last) = (*indexes.start().max(&1), *indexes.end());
+        // A scan asks for every 32 messages, and mostly about the same segment as before.
+        let (first, last) = (*indexes.start(), *indexes.end());
+        let is_ruled_out = self.ruled_out.start <= first && last < self.ruled_out.end;
+        !is_ruled_out && self.has_candidate(first.max(1), last)
+    }
+
+    fn has_candidate(&mut self, first: u64, mut last: u64) -> bool {
         let reached = self.segments.partition_point(|segment| segment.range.after < last);
         let mut older = self.segments[..reached].iter().zip(&mut self.candidates[..reached]).rev();
         while first <= last {
             let covering = older.next().filter(|(segment, _)| last <= segment.range.upto);
             let Some((segment, candidates)) = covering else { return true };
-            let candidates = candidates
-                .get_or_insert_with(|| segment.candidates(&self.clauses, &mut self.buffer));
+            let candidates = candidates.get_or_insert_with(|| {
+                let candidates = segment.candidates(&self.clauses, &mut self.buffer);
+                if candidates.is_empty() {
+                    self.ruled_out = segment.range.after + 1..segment.range.upto + 1;
+                }
+                candidates
+            });
             if candidates.overlaps(segment.offsets(first..last + 1)) {
                 return true;
             }
