@@ -286,7 +286,9 @@ async fn cluster_status_subscriber_receives_heartbeat_frames() {
 #[tokio::test]
 async fn a_crowded_node_sends_status_and_cursor_with_rarer_heartbeats() {
     let sockets = WebSocketTimeouts {
-        ping_interval: Duration::from_millis(200),
+        ping_interval: Duration::from_millis(400),
+        // The pages do not respond to pings.
+        idle_timeout: Duration::from_secs(600),
         ..WebSocketTimeouts::default()
     };
     let node = Node::with(&Options { sockets, ..options() });
@@ -300,13 +302,14 @@ async fn a_crowded_node_sends_status_and_cursor_with_rarer_heartbeats() {
         send_frame(&mut page, &hello_frame).await;
         recv_frame_of_type(&mut page, "ready").await;
         let alive = recv_frame_of_type(&mut page, "alive").await;
-        let expected = if count > UNCROWDED_BROWSERS_MAX { (true, 400) } else { (false, 200) };
+        let expected = if count > UNCROWDED_BROWSERS_MAX { (true, 800) } else { (false, 400) };
         assert_eq!(json!([alive["crowded"], alive["next_ms"]]), json!(expected));
         pages.push(page);
     }
     let page = pages.last_mut().unwrap();
     // Bob cannot see this message, so only a heartbeat advances his cursor past it.
     let id: u64 = node.send(&ann, "@carl", "hello").await.parse().unwrap();
+    node.core.report();
     let mut previous = recv_frame_of_type(page, "cluster").await;
     loop {
         let frame = recv_frame(page).await;
