@@ -49,7 +49,7 @@ pub(crate) struct Tally {
     pub(crate) http_connections_max: usize,
     /// Attempts that failed and were repeated, by cause.
     pub(crate) retries: BTreeMap<String, usize>,
-    /// Requests and sends that failed for good, by cause.
+    /// Requests and sends that failed permanently, by cause.
     pub(crate) failures: BTreeMap<String, usize>,
 }
 
