@@ -289,6 +289,15 @@ fn no_test_is_skipped_and_nothing_is_left_open() {
     }
 }
 
+/// The dev profile turns debug assertions off for these crates, so one that was added there would never run.
+#[test]
+fn crates_built_without_debug_assertions_have_none() {
+    for (path, text) in ["election", "replication", "chat", "tests"].into_iter().flat_map(sources) {
+        assert!(!text.contains(concat!("debug_", "assert!")), "{path}: use `assert!`");
+        assert!(!text.contains(concat!("debug_", "assert_")), "{path}: use `assert_eq!`");
+    }
+}
+
 #[test]
 fn unsafe_is_used_in_three_files() {
     let word = concat!("unsafe", "_code");
