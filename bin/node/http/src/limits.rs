@@ -24,11 +24,6 @@ pub const HTTP2_STREAMS_MAX: u32 = 256;
 
 /// Time allowed for a request's headers, and for an idle connection's next request. Overridden by `timing.head_ms`.
 pub const HEADER_READ_TIMEOUT: Duration = Duration::from_secs(30);
-/// With more connections than this, new HTTP/2 connections get [`BUSY_HTTP2_IDLE_TIMEOUT`].
-pub const BUSY_CONNECTIONS: usize = 1_024;
-/// The idle timeout of an HTTP/2 connection on a busy node. Each holds about 40 KB, and most browsers are silent for
-/// minutes after a few requests.
-pub const BUSY_HTTP2_IDLE_TIMEOUT: Duration = Duration::from_secs(3);
 /// A client has this long to send a request's body. Overridden by `timing.body_ms`.
 pub const BODY_READ_TIMEOUT: Duration = Duration::from_secs(10);
 /// A client has this long for its TLS handshake. Overridden by `timing.handshake_ms`.

@@ -6,7 +6,6 @@ use std::{
     future::Future as _,
     io,
     pin::Pin,
-    sync::Arc,
     task::{Context, Poll},
     time::Duration,
 };
@@ -15,13 +14,10 @@ use axum_server::accept::Accept;
 use futures_util::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
-    time::{Instant, Sleep, sleep},
+    time::{Sleep, sleep},
 };
 
-use super::{
-    in_flight::{Counted, Requests},
-    limits::{BUSY_CONNECTIONS, BUSY_HTTP2_IDLE_TIMEOUT},
-};
+use super::in_flight::{Counted, Requests};
 
 /// The HTTP/2 connection preface.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
@@ -31,13 +27,11 @@ const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 pub(crate) struct TimeoutAcceptor<A> {
     inner: A,
     timeout: Duration,
-    /// Every open connection holds a clone.
-    open: Arc<()>,
 }
 
 impl<A> TimeoutAcceptor<A> {
     pub(crate) fn new(inner: A, timeout: Duration) -> Self {
-        Self { inner, timeout, open: Arc::default() }
+        Self { inner, timeout }
     }
 }
 
@@ -51,11 +45,11 @@ where
     type Future = BoxFuture<'static, io::Result<(Self::Stream, Self::Service)>>;
 
     fn accept(&self, stream: I, service: S) -> Self::Future {
-        let (timeout, open) = (self.timeout, Arc::clone(&self.open));
+        let timeout = self.timeout;
         let accepted = self.inner.accept(stream, service);
         let add_timeouts = move |(stream, service)| {
             let requests = Requests::default();
-            let timed = TimeoutStream::new(stream, timeout, requests.clone(), open);
+            let timed = TimeoutStream::new(stream, timeout, requests.clone());
             (timed, Counted::new(service, requests))
         };
         accepted.map_ok(add_timeouts).boxed()
@@ -66,9 +60,7 @@ where
 #[derive(Debug)]
 pub(crate) struct TimeoutStream<I> {
     stream: I,
-    /// The idle timeout for HTTP/2.
     timeout: Duration,
-    open: Arc<()>,
     /// The timer; `None` once the connection is known to be HTTP/1, which has its own timeouts.
     timer: Option<Pin<Box<Sleep>>>,
     /// The number of preface bytes received.
@@ -77,15 +69,8 @@ pub(crate) struct TimeoutStream<I> {
 }
 
 impl<I> TimeoutStream<I> {
-    fn new(stream: I, timeout: Duration, requests: Requests, open: Arc<()>) -> Self {
-        Self {
-            stream,
-            timeout,
-            open,
-            timer: Some(Box::pin(sleep(timeout))),
-            preface_bytes: 0,
-            requests,
-        }
+    fn new(stream: I, timeout: Duration, requests: Requests) -> Self {
+        Self { stream, timeout, timer: Some(Box::pin(sleep(timeout))), preface_bytes: 0, requests }
     }
 
     const fn is_http2(&self) -> bool {
@@ -98,13 +83,6 @@ impl<I> TimeoutStream<I> {
         self.preface_bytes += bytes.len();
         if !is_preface {
             self.timer = None;
-        }
-        if self.is_http2()
-            && Arc::strong_count(&self.open) > BUSY_CONNECTIONS
-            && let Some(timer) = &mut self.timer
-        {
-            self.timeout = self.timeout.min(BUSY_HTTP2_IDLE_TIMEOUT);
-            timer.as_mut().reset(Instant::now() + self.timeout);
         }
     }
 }
@@ -187,7 +165,7 @@ mod tests {
 
     async fn end_with(chunks: &[&[u8]], requests: Requests) -> io::ErrorKind {
         let (mut client, node) = duplex(64);
-        let mut timed = TimeoutStream::new(node, TIMEOUT, requests, Arc::default());
+        let mut timed = TimeoutStream::new(node, TIMEOUT, requests);
         for chunk in chunks {
             client.write_all(chunk).await.unwrap();
             let mut read = vec![0; chunk.len()];
@@ -212,20 +190,6 @@ mod tests {
         let cases: [&[&[u8]]; 2] = [&[b"G"], &[b"PRI", b" / "]];
         for chunks in cases {
             assert_eq!(end_of(chunks).await, io::ErrorKind::WouldBlock, "{chunks:?}");
-        }
-    }
-
-    #[tokio::test]
-    async fn a_busy_node_shortens_the_idle_timeout_of_http2() {
-        let long = Duration::from_secs(600);
-        for (count, expected) in
-            [(BUSY_CONNECTIONS, long), (BUSY_CONNECTIONS + 1, BUSY_HTTP2_IDLE_TIMEOUT)]
-        {
-            let mut open = vec![Arc::new(()); count];
-            let mut timed = TimeoutStream::new((), long, Requests::default(), open.remove(0));
-            timed.check_preface(PREFACE);
-            assert_eq!(timed.timeout, expected);
-            assert!(timed.timer.unwrap().deadline() <= Instant::now() + expected);
         }
     }
 
