@@ -107,7 +107,7 @@ async fn serve(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError>
         return Err(CoreError::Halted { node: config.node.id, halt }.into());
     }
     let mut signals = Signals::listen()?;
-    nofile_limit::raise(config.limits.connections);
+    nofile_limit::raise(config.limits);
     if !join::fetch(config, &mut signals).await? {
         return Ok(());
     }
@@ -361,7 +361,7 @@ impl Core {
             draining,
             metrics,
             genesis: boot.chat,
-            limits: config.limits,
+            limits: nofile_limit::fit(config.limits),
         });
         Ok(Self {
             work: CoreTasks::start(driver, Arc::clone(&fold), turn, checkpoint_worker)?,

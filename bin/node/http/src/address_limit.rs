@@ -3,7 +3,7 @@
 //! A connection counts against its address until it presents a valid token, and from then on against its account. An
 //! office behind NAT can therefore fill the node with signed-in users, while anonymous clients cannot. An account has
 //! only a few such places. Its further connections keep counting against their address, so one member cannot fill the
-//! node either.
+//! node either. Where registration is open, somebody who registers hundreds of accounts can.
 
 use std::{
     net::IpAddr,

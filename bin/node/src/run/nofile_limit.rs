@@ -6,44 +6,46 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// Descriptors needed in addition to client connections: the log, sockets, requests to bots and the runtime.
 const OTHER_FILES: u64 = 512;
+/// The fewest WebSockets that `limits.websockets` allows when it is not set.
+const DEFAULT_WEBSOCKETS_MIN: u64 = 3_072;
 
-/// Raises the soft limit to fit this many connections, up to the hard limit.
-pub(super) fn raise(connections_max: u64) {
+/// Raises the soft limit to fit the connections, up to the hard limit. Warns if that is not enough.
+pub(super) fn raise(limits: Limits) {
     let limit = getrlimit(Resource::Nofile);
-    let Some(raised) = raised(limit, connections_max + OTHER_FILES) else { return };
-    if let Err(error) = setrlimit(Resource::Nofile, raised) {
+    if let Some(raised) = raised(limit, limits.connections + OTHER_FILES)
+        && let Err(error) = setrlimit(Resource::Nofile, raised)
+    {
         tracing::warn!(%error, "cannot raise the open file limit");
+    }
+    let Limits { connections, websockets, .. } = fit(limits);
+    if connections < limits.connections {
+        tracing::warn!(
+            connections,
+            websockets,
+            "the system allows fewer open files than limits.connections needs, so the limits are lowered: raise \
+             LimitNOFILE or `ulimit -Hn`"
+        );
     }
 }
 
 /// Lowers the connection limits to what the open file limit allows, so that clients cannot take the log's descriptors.
 pub(super) fn fit(limits: Limits) -> Limits {
-    let Some(files) = getrlimit(Resource::Nofile).current else { return limits };
-    let fitted = fitted(limits, files);
-    if fitted != limits {
-        tracing::warn!(
-            files,
-            connections = fitted.connections,
-            websockets = fitted.websockets,
-            "the system allows fewer open files than limits.connections needs, so the limits are lowered: raise \
-             LimitNOFILE or `ulimit -Hn`"
-        );
-    }
-    fitted
+    fitted(limits, getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX))
 }
 
 /// Keeps a quarter of the connections for ordinary requests, and half of them for other addresses.
-fn fitted(limits: Limits, files: u64) -> Limits {
+fn fitted(mut limits: Limits, files: u64) -> Limits {
     let connections = files.saturating_sub(OTHER_FILES).max(files / 2);
-    if connections >= limits.connections {
-        return limits;
+    if connections < limits.connections {
+        limits.connections = connections;
+        limits.connections_per_address = limits.connections_per_address.min(connections / 2);
+        limits.websockets = limits.websockets.min(connections / 4 * 3);
+    } else if limits.websockets == Limits::DEFAULT.websockets {
+        // A configuration that lowers only `connections` keeps that quarter too.
+        let websockets = (limits.connections / 4 * 3).max(DEFAULT_WEBSOCKETS_MIN);
+        limits.websockets = limits.websockets.min(websockets);
     }
-    Limits {
-        connections,
-        connections_per_address: limits.connections_per_address.min(connections / 2),
-        websockets: limits.websockets.min(connections / 4 * 3),
-        ..limits
-    }
+    limits
 }
 
 /// The limit to set, or `None` if the current one suffices.
@@ -68,6 +70,14 @@ mod tests {
             let limits = fitted(Limits::DEFAULT, files);
             let actual = [limits.connections, limits.websockets, limits.connections_per_address];
             assert_eq!(actual, expected, "{files}");
+        }
+    }
+
+    #[test]
+    fn the_default_number_of_websockets_follows_a_lower_connection_limit() {
+        for (connections, websockets) in [(100, 3_072), (4_096, 3_072), (8_000, 6_000)] {
+            let limits = fitted(Limits { connections, ..Limits::DEFAULT }, u64::MAX);
+            assert_eq!([limits.connections, limits.websockets], [connections, websockets]);
         }
     }
 
