@@ -29,7 +29,10 @@ pub fn leading_names(text: &str) -> impl Iterator<Item = &str> {
     let (name, after) = text.split_at(text.find(|c| !is_part(c)).unwrap_or(text.len()));
     let continues = after.strip_prefix(['/', '@']).unwrap_or(after).starts_with(is_word);
     // An ellipsis ends the name even if a word follows.
-    let longest = name.split_once("..").map(|(head, _)| head).or((!continues).then_some(name));
+    let longest = match name.split_once("..") {
+        Some((head, _)) => Some(head),
+        None => (!continues).then_some(name),
+    };
     iter::successors(longest, |name| name.strip_suffix(is_name_punctuation))
         .take_while(|name| !name.is_empty())
 }

@@ -1,6 +1,6 @@
 //! Coalescing of minor events with a large audience: reactions, joins and profile changes.
 //!
-//! Such an event is deferred: its change joins the open batch of its topic. A batch is sealed into a [`Digest`] at
+//! Such an event is deferred: its change joins the open batch of its topic. A batch is sealed into a `Digest` at
 //! once if the topic was quiet, and otherwise with exponential backoff. A digest records only which entries changed.
 //! Their values are read from the state when it is sent, so repeating or delaying a digest is harmless.
 //!
