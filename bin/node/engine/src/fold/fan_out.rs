@@ -97,7 +97,7 @@ impl Fold {
         if digest.is_some_and(|digest| events_from <= digest.last.max(digest.settled)) {
             return Ok(None);
         }
-        let read = digest.map_or(digests.newest(), |digest| digest.number);
+        let read = digest.map_or_else(|| digests.newest(), |digest| digest.number);
         subscriber.mark_digests_read(read + 1, digests.newest());
         Ok(digest.cloned())
     }
