@@ -6,10 +6,12 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// Descriptors needed in addition to client connections: the log, sockets, requests to bots and the runtime.
 const OTHER_FILES: u64 = 512;
+/// The fewest connections to which the default limit is lowered without a warning.
+const AMPLE_CONNECTIONS: u64 = 4_096;
 /// The fewest WebSockets that `limits.websockets` allows when it is not set.
 const DEFAULT_WEBSOCKETS_MIN: u64 = 3_072;
 
-/// Raises the soft limit to fit the connections, up to the hard limit. Warns if that is not enough.
+/// Raises the soft limit to fit the connections, up to the hard limit. Logs it if that is not enough.
 pub(super) fn raise(limits: Limits) {
     let limit = getrlimit(Resource::Nofile);
     if let Some(raised) = raised(limit, limits.connections + OTHER_FILES)
@@ -18,7 +20,13 @@ pub(super) fn raise(limits: Limits) {
         tracing::warn!(%error, "cannot raise the open file limit");
     }
     let Limits { connections, websockets, .. } = fit(limits);
-    if connections < limits.connections {
+    if connections == limits.connections {
+        return;
+    }
+    // The default is far more than most teams need, so it is no problem if the system allows somewhat less.
+    if limits.connections == Limits::DEFAULT.connections && connections >= AMPLE_CONNECTIONS {
+        tracing::info!(connections, websockets, "the open file limit lowers the connection limits");
+    } else {
         tracing::warn!(
             connections,
             websockets,
