@@ -41,14 +41,16 @@ impl Converter<'_> {
     ) -> Option<Message> {
         let reactions = items(&record.reactions).iter().map(reaction_count).sum();
         let pinned = is_pinned(&record, conversation);
-        let converted = self.convert(record, conversation, skipped);
-        if !converted.as_ref().is_ok_and(|message| !message.deleted) {
-            skipped.add_annotations(reactions, pinned);
+        match self.convert(record, conversation, skipped) {
+            Ok(message) if !message.deleted => Some(Message { pinned, ..message }),
+            deleted_or_skipped => {
+                skipped.add_annotations(reactions, pinned);
+                deleted_or_skipped.map_err(|reason| skipped.add(reason, 1)).ok()
+            }
         }
-        converted.map_err(|reason| skipped.add(reason, 1)).ok()
     }
 
-    /// Returns the message, or the reason for skipping the record.
+    /// Returns the message without its pin, or the reason for skipping the record.
     fn convert(
         &self,
         record: Record<Value>,
@@ -73,7 +75,6 @@ impl Converter<'_> {
             return Ok(message);
         }
         message.edited = record.edited.is_some();
-        message.pinned = is_pinned(&record, conversation);
         message.reactions = self.reactions(&record.reactions, skipped);
         // Some exports have both fields. A comment repeats the file that it is about.
         let files = match items(&record.files) {
