@@ -95,14 +95,17 @@ class Alerts {
     return Object.assign(new Alerts(), { connection, context: result.contexts[0].context });
   }
 
-  /** Evaluates `code` in Firefox's main window, with `alerts` as an array of `{window, title, body}`. */
+  /**
+   * Evaluates `code` in Firefox's main window, with `alerts` as an array of `{window, title, body}`. A window has its
+   * text before it has loaded, but ignores clicks until it sets `gIsActive`.
+   */
   async #evaluate(code) {
     const expression = `{
-      const alerts = [...Services.wm.getEnumerator("alert:alert")].filter((window) => !window.closed).map((window) => ({
+      const alerts = [...Services.wm.getEnumerator("alert:alert")].filter((window) => !window.closed && window.gIsActive).map((window) => ({
         window,
         title: window.document.getElementById("alertTitleLabel")?.getAttribute("value"),
         body: window.document.getElementById("alertTextLabel")?.textContent,
-      })).filter(({ title }) => title);
+      }));
       JSON.stringify(${code} ?? null);
     }`;
     const { result } = await this.connection.send("script.evaluate", { expression, target: { context: this.context }, awaitPromise: false });
