@@ -117,6 +117,8 @@ async fn removed_peer_is_disconnected_until_re_added() {
 async fn a_full_lane_is_reset() {
     let (mut one, mut two) = pair(&Ca::new()).await;
     let link = one.transport.node.link(NodeId(2)).unwrap();
+    // A new link that replaces the old one is reported without `Lost`, so node 1 must not redial successfully yet.
+    one.set_peer_addresses(&[(2, NOWHERE.to_owned())]);
     let filler = || Packet::Report(Bytes::from_static(&[7; 4096]));
     // More than the windows, the event queue and the lane hold together.
     for _ in 0..100_000 {
@@ -129,6 +131,7 @@ async fn a_full_lane_is_reset() {
     assert!(link.connection.close_reason().is_some());
     assert_eq!(one.link(2).await, LinkEvent::Lost);
     assert_eq!(two.link(1).await, LinkEvent::Lost);
+    one.set_peer_addresses(&[(2, two.address())]);
     one.up(2).await;
     two.up(1).await;
     assert_linked(&mut one, &mut two).await;
