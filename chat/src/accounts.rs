@@ -135,6 +135,8 @@ pub(crate) struct Accounts {
     by_id: Map<AccountId, Arc<Account>>,
     by_name: Map<Name, AccountId>,
     by_ordinal: Map<u32, AccountId>,
+    /// The names of the accounts that are not deleted. Every read of a popular message looks up thousands.
+    names_by_ordinal: Map<u32, Name>,
     /// Owners that are neither deleted nor suspended.
     owners: u64,
 }
@@ -177,6 +179,11 @@ impl Accounts {
         self.by_ordinal.get(&ordinal).copied()
     }
 
+    /// The name of the account with this ordinal, unless it is deleted.
+    pub(crate) fn name_of(&self, ordinal: u32) -> Option<&str> {
+        self.names_by_ordinal.get(&ordinal).map(Name::as_str)
+    }
+
     pub(crate) const fn names(&self) -> &Map<Name, AccountId> {
         &self.by_name
     }
@@ -214,6 +221,7 @@ impl Accounts {
         let account = Arc::make_mut(self.by_id.get_mut(&id)?);
         assert!(!account.deleted, "an account is deleted once");
         self.owners -= u64::from(account.is_acting_owner());
+        self.names_by_ordinal.remove(&account.ordinal);
         let left = Account {
             password_generation: account.password_generation.wrapping_add(1),
             requests: core::mem::take(&mut account.requests),
@@ -240,7 +248,11 @@ impl Accounts {
         assert!(self.next_ordinal() == Some(account.ordinal), "accounts are numbered in order");
         self.by_ordinal.insert(account.ordinal, id);
         self.owners += u64::from(account.is_acting_owner());
-        let same_name = self.by_name.insert(Name::new(&account.name), id);
+        let name = Name::new(&account.name);
+        if !account.deleted {
+            self.names_by_ordinal.insert(account.ordinal, name);
+        }
+        let same_name = self.by_name.insert(name, id);
         assert!(same_name.is_none(), "usernames are unique");
         let same_id = self.by_id.insert(id, Arc::new(account));
         assert!(same_id.is_none(), "an entry creates at most one account");

@@ -40,8 +40,23 @@ impl State {
         if channel.moderators.len() > 0 {
             return channel.moderators.contains_key(&account);
         }
-        conversation.members.contains_key(&account)
-            && self.longest_standing(conversation, |_| true) == Some(account)
+        self.is_longest_standing(conversation, account, |_| true)
+    }
+
+    /// Whether [`longest_standing`](Self::longest_standing) is this account. Stops at the first member who joined
+    /// earlier, so it takes only a few steps for nearly every member of a large channel.
+    fn is_longest_standing(
+        &self,
+        conversation: &Conversation,
+        account: AccountId,
+        select: impl Fn(AccountId) -> bool,
+    ) -> bool {
+        let counts = |id: &AccountId| !self.bots.contains_key(id) && select(*id);
+        let Some(own) = conversation.members.get(&account) else { return false };
+        let mut members = conversation.members.iter();
+        counts(&account)
+            && !members
+                .any(|(id, member)| (member.joined, *id) < (own.joined, account) && counts(id))
     }
 
     /// The selected member who joined first. Bots do not count, because they cannot moderate.
@@ -172,7 +187,7 @@ impl State {
 
     pub(crate) fn is_moderator(&self, conversation: &Conversation, account: AccountId) -> bool {
         self.is_regular_moderator(conversation, account)
-            || (conversation.members.contains_key(&account)
+            || (self.is_longest_standing(conversation, account, |id| self.is_active(id))
                 && self.acting_moderator(conversation) == Some(account))
     }
 

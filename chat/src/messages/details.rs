@@ -89,7 +89,6 @@ impl State {
 
     /// The name of an account that is not deleted.
     fn name_by_ordinal(&self, ordinal: u32) -> Option<String> {
-        let account = self.accounts.get(self.accounts.author(ordinal)?)?;
-        (!account.deleted).then(|| account.name.clone())
+        self.accounts.name_of(ordinal).map(str::to_owned)
     }
 }

@@ -108,6 +108,10 @@ pub(super) fn check_invariants(state: &State) {
         if state.is_channel(*id) && conversation.members.keys().any(is_active) {
             assert!(state.moderators(conversation).iter().any(is_active), "{id} has no moderator");
         }
+        let moderators = state.moderators(conversation);
+        for (account, _) in state.accounts.iter() {
+            assert_eq!(state.is_moderator(conversation, account), moderators.contains(&account));
+        }
     }
     for link in state.resets.values().filter(|link| !link.is_used) {
         let issuer = link.issuer.unwrap();
