@@ -12,7 +12,7 @@ use tests::cluster::{Cluster, Programs};
 use crate::{files_bytes, is_full_run, report_line};
 
 /// The timeout for reading and compacting a generated log.
-const TIMEOUT: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(900);
 /// The file in a kept cluster's directory that holds the node's client address.
 const URL_FILE: &str = "url";
 
