@@ -1,11 +1,14 @@
-//! A browser's HTTP requests, as `api.js` makes them: on an HTTP/2 connection of its own, with retries on other nodes.
+//! A browser's API requests, as `api.js` makes them: over the WebSocket to a crowded node, otherwise on an HTTP/2
+//! connection of its own, and with retries on other nodes.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use anyhow::{Result, bail};
+use anyhow::{Context as _, Result, bail};
+use benches::endpoint::number_in;
 use bytes::Bytes;
 use h2::client::SendRequest;
 use http::{Method, Request, StatusCode};
+use serde_json::json;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::{NODES, browser::Browser};
@@ -68,6 +71,9 @@ impl Browser {
     }
 
     async fn attempt(&self, node: usize, call: &Call<'_>) -> Result<(StatusCode, String)> {
+        if let Some(response) = self.attempt_on_socket(node, call).await? {
+            return Ok(response);
+        }
         let sender = self.sender(node).await?;
         let endpoint = &self.company.endpoint;
         let request = |method: &Method| {
@@ -92,6 +98,28 @@ impl Browser {
             head = head.header("content-length", call.body.len());
         }
         self.exchange(&sender, head.body(())?, call.body.clone()).await
+    }
+
+    /// Returns `None` if the request must use HTTP.
+    async fn attempt_on_socket(
+        &self,
+        node: usize,
+        call: &Call<'_>,
+    ) -> Result<Option<(StatusCode, String)>> {
+        let mut frame = json!({"type": "request", "method": call.method.as_str(), "path": call.path,
+            "headers": {"Authorization": format!("Bearer {}", self.page().token), "Holdfast-Timeout-Ms": "4500"}});
+        if let Some(key) = &call.key {
+            frame["headers"]["Idempotency-Key"] = key.as_str().into();
+        }
+        if !call.body.is_empty() {
+            frame["headers"]["Content-Type"] = "application/json".into();
+            frame["body"] = serde_json::from_slice(&call.body)?;
+        }
+        let Some(response) = self.request_on_socket(node, frame) else { return Ok(None) };
+        let Ok(response) = response.await else { return Ok(None) };
+        let status = number_in(&response, r#""status":"#).context("a response has a status")?;
+        let (_, body) = response.split_once(r#""body":"#).context("a response has a body")?;
+        Ok(Some((StatusCode::from_u16(status.try_into()?)?, body.to_owned())))
     }
 
     async fn exchange(

@@ -15,7 +15,7 @@ use futures_util::{SinkExt as _, StreamExt as _};
 use http::Method;
 use serde_json::{Value, json};
 use tokio::{
-    sync::Notify,
+    sync::{Notify, oneshot},
     time::{Instant, sleep, timeout},
 };
 use tokio_tungstenite::tungstenite::Message;
@@ -73,6 +73,10 @@ pub(crate) struct Page {
     outgoing: Vec<String>,
     /// The frames of unacknowledged sends, by request id.
     outbox: BTreeMap<String, String>,
+    /// The node to which a socket is ready.
+    connected_to: Option<usize>,
+    /// The requests on that socket, by id.
+    requests: BTreeMap<usize, oneshot::Sender<String>>,
     /// `None` during a probe.
     probe_at: Option<Instant>,
     renew_at: Instant,
@@ -103,6 +107,8 @@ impl Browser {
             is_cluster_serving: true,
             outgoing: Vec::new(),
             outbox: BTreeMap::new(),
+            connected_to: None,
+            requests: BTreeMap::new(),
             probe_at: Some(Instant::now() + company.random_delay(PROBE_INTERVAL)),
             renew_at: Instant::now() + company.random_delay(TOKEN_RENEWAL),
             reactors: Reactors { known: vec![false; reactors], missing: reactors, frames: 0 },
@@ -152,7 +158,7 @@ impl Browser {
         let watched = (0..WATCHED_USERS).map(|nth| username((self.number + nth) % accounts));
         let mut page = self.page();
         (page.cursor, page.settled) = (page.cursor.or(cursor), page.settled.or(cursor));
-        page.failures = 0;
+        (page.failures, page.connected_to) = (0, Some(node));
         let settings = [
             json!({"type": "viewing", "conversation": label(page.viewing)}),
             json!({"type": "watch", "users": watched.collect::<Vec<_>>()}),
@@ -171,6 +177,8 @@ impl Browser {
         loop {
             let (node, socket) = connection;
             let Err(error) = self.serve(socket).await;
+            self.page().connected_to = None;
+            self.page().requests.clear();
             {
                 let mut tally = self.company.tally();
                 tally.connected -= 1;
@@ -237,6 +245,12 @@ impl Browser {
                 tally.term = tally.term.max(number_in(rest, r#""term":"#)?);
             }
             "sent" => drop(page.outbox.remove(text_in(rest, r#""request_id":""#)?)),
+            "response" => {
+                let request = page.requests.remove(&number_in(rest, r#""id":"#)?)?;
+                // The request may have timed out.
+                drop(request.send(rest.to_owned()));
+            }
+            "use_http" => drop(page.requests.remove(&number_in(rest, r#""id":"#)?)),
             "failed" if rest.contains(r#""retry":true"#) => {
                 let send = page.outbox.get(text_in(rest, r#""request_id":""#)?).cloned();
                 self.company.tally().retry(format!("send: {}", text_in(rest, r#""code":""#)?));
@@ -317,6 +331,26 @@ impl Browser {
     fn emit(&self, frames: impl IntoIterator<Item = String>) {
         self.page().outgoing.extend(frames);
         self.has_outgoing.notify_one();
+    }
+
+    /// Sends a `request` frame, if the page would. The receiver fails if the request must be repeated over HTTP.
+    pub(crate) fn request_on_socket(
+        &self,
+        node: usize,
+        mut frame: Value,
+    ) -> Option<oneshot::Receiver<String>> {
+        let mut page = self.page();
+        if !(self.company.coalesce && page.is_crowded && page.connected_to == Some(node)) {
+            return None;
+        }
+        let id = page.requests.last_key_value().map_or(0, |(id, _)| id + 1);
+        let (sender, receiver) = oneshot::channel();
+        page.requests.insert(id, sender);
+        drop(page);
+        frame["id"] = id.into();
+        self.emit([frame.to_string()]);
+        self.company.tally().requests += 1;
+        Some(receiver)
     }
 
     /// Switches to a channel whose messages the page already has.

@@ -211,6 +211,11 @@ async fn a_dead_connection_is_noticed_and_replaced() {
     on_three_nodes("asleep").await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_page_on_a_crowded_node_sends_requests_over_the_websocket() {
+    on_three_nodes("crowded").await;
+}
+
 /// The web client reports a TLS proxy that drops the `Upgrade` header or the port in `Host`.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_misconfigured_proxy_is_reported() {

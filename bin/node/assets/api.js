@@ -69,6 +69,8 @@ export class Api {
     this.renewing = null;
     /** Whether messages are requested with their formatting. */
     this.is_rich = false;
+    /** Returns the socket to use for requests to a node, if any. @type {import('./socket.js').Live['requestsTo']} */
+    this.socketTo = () => null;
     /** Called when the session has ended. */
     this.onEnded = (/** @type {ApiError} */ _refusal) => {};
   }
@@ -137,17 +139,19 @@ export class Api {
     if (is_json) headers['Content-Type'] = 'application/json';
     if (!open && this.token) headers.Authorization = `Bearer ${this.token}`;
     const written = is_json ? JSON.stringify(body) : body;
-    const out = AbortSignal.timeout(try_ms);
+    const out = signal ? AbortSignal.any([signal, AbortSignal.timeout(try_ms)]) : AbortSignal.timeout(try_ms);
+    const socket = open || how.is_file || body instanceof Blob ? null : this.socketTo(node);
     let answer, json;
     try {
-      answer = await fetch(node + path, {
+      if (socket) answer = await socket.fetch({ method, path, headers, body }, out);
+      answer ??= await fetch(node + path, {
         method,
         headers,
         body: written,
         keepalive: key !== null && (written === undefined || (is_json && written.length <= LASTING_MAX)),
         credentials: 'same-origin',
         cache: 'no-store',
-        signal: signal ? AbortSignal.any([signal, out]) : out,
+        signal: out,
       });
       json = how.is_file && answer.ok ? await answer.blob() : parse(await answer.text());
     } catch {

@@ -7,6 +7,8 @@
 // will say so again (`alive`; nodes of before did not). Where that does not come, a new socket is
 // tried.
 
+import { SocketRequests } from './socket_requests.js';
+
 const READY_MS = 2_500;
 /** The pages of a crowded node queue up at the next one. Giving up early would only repeat their handshakes. */
 const CROWDED_READY_MS = 10_000;
@@ -40,6 +42,15 @@ export class Live {
     this.sign_ms = Infinity;
     /** All events up to this cursor have arrived, including coalesced ones. Null if none can be missing. @type {string | null} */
     this.settled = null;
+    this.requests = new SocketRequests((frame) => this.send(frame));
+  }
+
+  /**
+   * The socket's requests, if `node` is crowded and takes them. Every node that coalesces does.
+   * @param {string} node
+   */
+  requestsTo(node) {
+    return this.nodes.is_crowded && this.node === node && this.settled !== null ? this.requests : null;
   }
 
   /** The node that it is connected to. @returns {string | null} */
@@ -127,6 +138,7 @@ export class Live {
       const frame = JSON.parse(data);
       if (frame.type === 'alive') [this.sign_ms, this.nodes.is_crowded] = [frame.next_ms, frame.crowded === true];
       this.heard();
+      if (this.requests.receive(frame)) return;
       // The heartbeat of an older node has no cursor.
       if (frame.type === 'alive' && frame.cursor === undefined) return;
       if (frame.settled !== undefined) this.settled = frame.settled;
@@ -179,6 +191,7 @@ export class Live {
     this.socket = null;
     this.is_ready = false;
     this.refusal = null;
+    this.requests.closed();
     socket?.close();
   }
 

@@ -57,6 +57,7 @@ use engine::{
 use futures_util::FutureExt as _;
 use replication::quic::{self, Transport};
 use tokio::{
+    runtime::{Handle, Runtime},
     sync::{mpsc, watch},
     task::{JoinHandle, JoinSet},
     time::{MissedTickBehavior, timeout},
@@ -72,6 +73,8 @@ use crate::{acme::Acme, error::NodeError};
 
 /// Time to wait for the writer's error after the log has stopped.
 const FAILURE_REASON_TIMEOUT: Duration = Duration::from_secs(1);
+/// Time to wait for a runtime's blocking tasks at exit.
+const RUNTIME_STOP_TIMEOUT: Duration = Duration::from_millis(200);
 /// Timeout for closing peer connections gracefully.
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 
@@ -83,17 +86,22 @@ pub type Gateways<'a> = &'a dyn Fn(&Config) -> Result<Vec<Box<dyn Gateway>>, Nod
 /// # Errors
 /// Startup failed, or a fatal error occurred.
 pub fn run(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError> {
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(workers(thread::available_parallelism().map_or(1, NonZeroUsize::get)))
-        .enable_all()
-        .build()
-        .map_err(|source| NodeError::System { action: "start a thread", source })?;
-    let result = runtime.block_on(serve(config, gateways));
-    runtime.shutdown_timeout(Duration::from_millis(200));
+    let cpus = thread::available_parallelism().map_or(1, NonZeroUsize::get);
+    let clients = start_runtime("clients", workers(cpus))?;
+    let consensus = start_runtime("consensus", 1)?;
+    let result = clients.block_on(serve(config, gateways, consensus.handle()));
+    clients.shutdown_timeout(RUNTIME_STOP_TIMEOUT);
+    consensus.shutdown_timeout(RUNTIME_STOP_TIMEOUT);
     if let Err(NodeError::Core(CoreError::Halted { halt, .. })) = &result {
         fork_marker::write_if_forked(&config.node.data_dir, halt);
     }
     result
+}
+
+fn start_runtime(name: &str, workers: usize) -> Result<Runtime, NodeError> {
+    let mut builder = tokio::runtime::Builder::new_multi_thread();
+    let runtime = builder.thread_name(name).worker_threads(workers).enable_all().build();
+    runtime.map_err(|source| NodeError::System { action: "start a thread", source })
 }
 
 /// The number of async worker threads: half the CPUs. The rest is left to the fold, the log writer and the kernel's
@@ -102,7 +110,11 @@ fn workers(cpus: usize) -> usize {
     (cpus / 2).max(1)
 }
 
-async fn serve(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError> {
+async fn serve(
+    config: &Config,
+    gateways: Gateways<'_>,
+    consensus: &Handle,
+) -> Result<(), NodeError> {
     if let Some(halt) = fork_marker::read(&config.node.data_dir)?.map(Marker::halt) {
         return Err(CoreError::Halted { node: config.node.id, halt }.into());
     }
@@ -111,7 +123,9 @@ async fn serve(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError>
     if !join::fetch(config, &mut signals).await? {
         return Ok(());
     }
-    let Some(mut node) = start(config, gateways, &mut signals).await? else { return Ok(()) };
+    let Some(mut node) = start(config, gateways, consensus, &mut signals).await? else {
+        return Ok(());
+    };
     systemd::notify(systemd::READY);
     let mut reminder = tokio::time::interval(join::REMINDER_INTERVAL);
     reminder.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -129,7 +143,7 @@ async fn serve(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError>
                 node.stop().await?;
                 tracing::info!("starting again from the checkpoint");
                 port::wait_until_free(config.listen.peer).await;
-                let Some(restarted) = start(config, gateways, &mut signals).await? else { return Ok(()) };
+                let Some(restarted) = start(config, gateways, consensus, &mut signals).await? else { return Ok(()) };
                 node = restarted;
             }
             // The core has failed, so in-flight requests must not get a response.
@@ -160,14 +174,15 @@ async fn serve(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError>
 async fn start(
     config: &Config,
     gateways: Gateways<'_>,
+    consensus: &Handle,
     signals: &mut Signals,
 ) -> Result<Option<Node>, NodeError> {
-    match start_or_exit(config, gateways) {
+    match start_or_exit(config, gateways, consensus) {
         Err(error) if resync::can_repair(config, &error) => {
             if !resync::fetch(config, signals, &error).await? {
                 return Ok(None);
             }
-            start_or_exit(config, gateways).map(Some)
+            start_or_exit(config, gateways, consensus).map(Some)
         }
         started => started.map(Some),
     }
@@ -175,7 +190,11 @@ async fn start(
 
 /// Starts the node, which is slow after a large restore. A stop signal meanwhile exits the process at once, and the
 /// next start resumes the work.
-fn start_or_exit(config: &Config, gateways: Gateways<'_>) -> Result<Node, NodeError> {
+fn start_or_exit(
+    config: &Config,
+    gateways: Gateways<'_>,
+    consensus: &Handle,
+) -> Result<Node, NodeError> {
     #[expect(clippy::exit, reason = "blocking startup cannot be cancelled")]
     async fn exit_on_signal(mut signals: Signals) {
         signals.stop().await;
@@ -183,7 +202,7 @@ fn start_or_exit(config: &Config, gateways: Gateways<'_>) -> Result<Node, NodeEr
         std::process::exit(0);
     }
     let signal_watcher = tokio::spawn(exit_on_signal(Signals::listen()?).boxed());
-    let started = Node::start(config, gateways);
+    let started = Node::start(config, gateways, consensus);
     signal_watcher.abort();
     started
 }
@@ -225,7 +244,11 @@ struct PeerLinks {
 }
 
 impl Node {
-    fn start(config: &Config, gateways: Gateways<'_>) -> Result<Self, NodeError> {
+    fn start(
+        config: &Config,
+        gateways: Gateways<'_>,
+        consensus: &Handle,
+    ) -> Result<Self, NodeError> {
         let clock = Arc::new(Clock::start());
         let metrics = Metrics::new();
         let boot = boot::open(config, &clock, &metrics.disk)?;
@@ -235,6 +258,9 @@ impl Node {
         let outbound_client = outbound_clients::build(config)?;
         let (events_in, events) = mpsc::channel(PEER_EVENTS_MAX);
         let options = boot.transport_options(config.listen.peer, events_in);
+        // QUIC and the driver have a thread of their own. Tokio has no priorities, so heartbeats would otherwise wait
+        // behind thousands of clients, and a reconnect storm would cause elections.
+        let on_consensus = consensus.enter();
         let transport = Arc::new(Transport::start(options)?);
         let reload = Reload::new(config, &transport, listener.certificate());
         let log = boot.me.store.0;
@@ -242,6 +268,7 @@ impl Node {
         let links = PeerLinks { transport: Arc::clone(&transport), peer_events: events, presence };
         let draining = watch::Sender::new(false);
         let core = Core::start(config, boot, links, clock, metrics, draining.subscribe())?;
+        drop(on_consensus);
         let index = core.service.start_index(config.node.data_dir.clone(), log);
         let index =
             index.map_err(|source| NodeError::System { action: "start a thread", source })?;
@@ -257,7 +284,7 @@ impl Node {
         if let Some(acme) = acme {
             gateways.spawn(acme.run(close_out.clone()).map(Ok));
         }
-        gateways.spawn(core.service.clone().announce_digests(close_out.clone()).map(Ok));
+        gateways.spawn(core.service.clone().pace_fan_out(close_out.clone()).map(Ok));
         gateways.spawn(core.service.clone().delete_expired(close_out.clone()));
         gateways.spawn(core.service.clone().deliver(WebhookSender, close_out.clone()).map(Ok));
         let pushes = core.service.clone().send_pushes(config.push.delay, close_out.clone());

@@ -41,7 +41,7 @@ pub(crate) use self::{
 use self::{
     digests::{Change, Digests, Topic},
     event_buffer::EventBuffer,
-    subscribers::{Audience, Subscribers},
+    subscribers::{Audience, Backlog, Subscribers},
 };
 use crate::{
     clock::Clock,
@@ -59,6 +59,8 @@ const READ_BYTES_MAX: usize = 1 << 20;
 const INLINE_ENTRIES_MAX: u64 = 256;
 /// Entries applied under one write lock, so that readers never wait long.
 const APPLY_ENTRIES_MAX: usize = 256;
+/// The most subscribers that one entry wakes at once. More are woken in slices.
+pub const WAKEUPS_AT_ONCE_MAX: usize = 512;
 /// Minimum weight of an entry toward the next checkpoint. A restart replays everything after the newest checkpoint,
 /// and small entries take as long as large ones.
 const ENTRY_BYTES_MIN: usize = 256;
@@ -103,6 +105,8 @@ pub struct Fold {
     applied: watch::Sender<u64>,
     /// Signals that an event was deferred.
     deferred: Notify,
+    /// Signals that subscribers were added to the backlog.
+    postponed: Notify,
     clock: Arc<Clock>,
     metrics: FoldMetrics,
 }
@@ -142,6 +146,7 @@ struct Progress {
     events: EventBuffer,
     digests: Digests,
     subscribers: Subscribers,
+    backlog: Backlog,
     responders: BTreeMap<u64, Responder>,
     /// The running hash of the state at `applied`.
     hash: u64,
@@ -195,6 +200,7 @@ impl Fold {
             committed: Condvar::new(),
             applied,
             deferred: Notify::new(),
+            postponed: Notify::new(),
             clock,
             metrics,
         }
@@ -406,7 +412,12 @@ impl Fold {
             };
             let deferred_except = deferred.as_ref().map(|(_, change)| change.account);
             let audience = Audience { only_for, deferred_except };
+            let others = wakeups.len();
             progress.subscribers.notify(&state, index, event.as_ref(), audience, &mut wakeups);
+            if wakeups.len() - others > WAKEUPS_AT_ONCE_MAX {
+                progress.backlog.extend(wakeups.drain(others..));
+                self.postponed.notify_one();
+            }
             if let Some(event) = event {
                 progress.events.push(event, audience, &entry.payload[STAMP_BYTES..]);
             }

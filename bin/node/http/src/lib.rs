@@ -40,11 +40,11 @@ mod ws;
 #[cfg(test)]
 mod tests;
 
-use std::{convert::Infallible, net::SocketAddr, sync::Arc, time::Duration};
+use std::{convert::Infallible, net::SocketAddr, ops::Deref, sync::Arc, time::Duration};
 
 use address_limit::{AddressLimit, AddressPermit};
 use axum::{
-    Router,
+    Extension, Router,
     body::HttpBody as _,
     extract::{MatchedPath, Request, State},
     http::{HeaderName, HeaderValue, Method, header},
@@ -206,26 +206,36 @@ async fn serve(
     result
 }
 
-/// State shared by all handlers.
+/// A handle to the state that all handlers share. Every middleware clones it several times per request.
 #[derive(Clone)]
-struct Api {
+struct Api(Arc<ApiState>);
+
+struct ApiState {
     service: Service,
     websockets: ConcurrencyLimit,
     /// `limits.connections_per_address` for clients behind a proxy, whose addresses the listener does not see.
     proxied_websockets: AddressLimit,
     trusted_proxies: forwarded::TrustedProxies,
     limits: Limits,
-    names: Arc<origin::Names>,
+    names: origin::Names,
     metrics_token: Option<TokenHash>,
     request_timeout: Duration,
     timeouts: Timeouts,
     sockets: WebSocketTimeouts,
     cluster_status: ws::StatusPublisher,
     proxy: ws::ProxyDetector,
-    frame_cache: Arc<ws::FrameCache>,
+    frame_cache: ws::FrameCache,
     shutdown: watch::Receiver<bool>,
-    /// Never sent on. Shutdown waits until every clone has been dropped.
+    /// Never sent on. Shutdown waits until every handle has been dropped.
     _alive: mpsc::Sender<Infallible>,
+}
+
+impl Deref for Api {
+    type Target = ApiState;
+
+    fn deref(&self) -> &ApiState {
+        &self.0
+    }
 }
 
 impl Api {
@@ -239,23 +249,23 @@ impl Api {
         let heartbeat_interval = options.sockets.ping_interval;
         let cluster_status =
             ws::StatusPublisher::open(service.clone(), heartbeat_interval, shutdown.clone());
-        Self {
+        Self(Arc::new(ApiState {
             service,
             websockets: ConcurrencyLimit::new(size(options.limits.websockets)),
             proxied_websockets: AddressLimit::new(&options.limits, trusted_proxies.clone()),
             trusted_proxies,
             limits: options.limits,
-            names: Arc::new(origin::Names::new(options)),
+            names: origin::Names::new(options),
             metrics_token: options.metrics_token,
             request_timeout: options.request_timeout,
             timeouts: options.timeouts,
             sockets: options.sockets,
             cluster_status,
             proxy: ws::ProxyDetector::default(),
-            frame_cache: Arc::default(),
+            frame_cache: ws::FrameCache::default(),
             shutdown,
             _alive: alive,
-        }
+        }))
     }
 
     /// Returns a request context with the default deadline.
@@ -265,7 +275,7 @@ impl Api {
 }
 
 fn router(api: Api) -> Router {
-    let routes = api::routes()
+    let admitted = api::routes()
         .fallback(async || {
             ApiError::not_found(
                 "no such path",
@@ -273,7 +283,14 @@ fn router(api: Api) -> Router {
             )
         })
         .method_not_allowed_fallback(async || ApiError::method_not_allowed())
-        .layer(from_fn_with_state(api.clone(), admit))
+        .layer(from_fn_with_state(api.clone(), admit));
+    // The origin and address of a WebSocket's requests were checked when it opened.
+    let socket_routes = admitted
+        .clone()
+        .layer(from_fn_with_state(api.clone(), record_metrics))
+        .with_state(api.clone());
+    let routes = admitted
+        .layer(Extension(ws::SocketRoutes::new(socket_routes)))
         .layer(from_fn_with_state(api.clone(), origin::guard))
         .layer(from_fn_with_state(api.clone(), forwarded::guard))
         .layer(from_fn_with_state(api.clone(), record_metrics))

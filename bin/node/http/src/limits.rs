@@ -50,6 +50,10 @@ pub const READ_BUFFER_BYTES: usize = 1024;
 pub const WRITE_BUFFER_BYTES: usize = 64 * 1024;
 /// Maximum events batched into one WebSocket write.
 pub const FRAMES_PER_WRITE_MAX: usize = 128;
+/// Maximum `request` frames in flight on one WebSocket. At this limit, the node reads no further frames.
+pub const SOCKET_REQUESTS_MAX: usize = 32;
+/// Maximum size of the body in a `response` frame. A larger one would delay the events behind it.
+pub const SOCKET_RESPONSE_BYTES_MAX: usize = 256 * 1024;
 /// Minimum interval between cluster status frames.
 pub const CLUSTER_FRAME_INTERVAL: Duration = Duration::from_millis(500);
 /// Time allowed for a WebSocket client to authenticate. Overridden by `timing.hello_ms`.

@@ -21,12 +21,14 @@ mod handshake;
 mod poll_on_wake;
 mod presence;
 mod proxy;
+pub(crate) mod requests;
 mod socket;
 mod timers;
 
 use std::{net::IpAddr, time::Duration};
 
 use axum::{
+    Extension,
     extract::{Request, State},
     http::StatusCode,
     response::Response,
@@ -49,6 +51,8 @@ pub(crate) use frame_cache::FrameCache;
 use futures_util::{FutureExt as _, Stream, StreamExt as _, stream::FuturesUnordered};
 use handshake::{Handshake, WebSocket};
 pub(crate) use proxy::ProxyDetector;
+use requests::Requests;
+pub(crate) use requests::SocketRoutes;
 use socket::{CloseReason, Socket};
 use timers::{TimerEvent, timer_events};
 use tokio::time::{Instant, timeout};
@@ -83,7 +87,8 @@ struct Subscriber {
     ClientFrame,
     ServerFrame,
     presence::PresenceFrame,
-    digest::DigestFrame
+    digest::DigestFrame,
+    requests::ResponseFrame<'_>
 )))]
 pub(crate) struct Frames;
 
@@ -93,7 +98,7 @@ pub(crate) struct Frames;
 /// `Authorization` header. Every later frame is a `ClientFrame`; many may be in flight. The node sends
 /// `ServerFrame`s: `ready` first, and `error` before it closes the socket. To reconnect without gaps or duplicates,
 /// set `after` to the last cursor received. A client that sends `watch` or `viewing` also gets `PresenceFrame`s,
-/// and one that sets `coalesce` gets `DigestFrame`s.
+/// one that sets `coalesce` gets `DigestFrame`s, and one that sends `request` gets `ResponseFrame`s.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/events", tag = "message", security(("token" = []), ()),
     params(wire::EventsQuery),
@@ -106,6 +111,7 @@ pub(crate) async fn upgrade(
     State(api): State<Api>,
     Params(query): Params<wire::EventsQuery>,
     Remote(client): Remote,
+    Extension(routes): Extension<SocketRoutes>,
     mut request: Request,
 ) -> Result<Response, ApiError> {
     let handshake = Handshake::of(&mut request);
@@ -138,7 +144,8 @@ pub(crate) async fn upgrade(
     let (response, socket) = handshake.accept(config);
     tokio::spawn(async move {
         if let Some(socket) = Box::pin(socket).await {
-            serve(api, socket, subscriber, query.format, address_permit).await;
+            let requests = Requests::new(routes, client);
+            serve(api, socket, subscriber, query.format, address_permit, requests).await;
         }
         drop(permit);
     });
@@ -173,6 +180,7 @@ async fn serve(
     subscriber: Option<Subscriber>,
     format: Format,
     address_permit: AddressPermit,
+    mut requests: Requests,
 ) {
     let metrics = &api.service.metrics().clients;
     let _open = metrics.subscribed();
@@ -184,7 +192,7 @@ async fn serve(
         Ok((mut connection, cluster_status)) => {
             address_permit.transfer_to(connection.caller.account);
             let close_reason = connection
-                .run(&mut socket, cluster_status)
+                .run(&mut socket, cluster_status, &mut requests)
                 .await
                 .err()
                 .unwrap_or(CloseReason::Shutdown);
@@ -256,12 +264,13 @@ struct Connection<'a> {
 }
 
 impl Connection<'_> {
-    /// Runs the connection until it must close. Returns `Ok` on graceful shutdown, once every pending send has been
-    /// acknowledged.
+    /// Runs the connection until it must close. Returns `Ok` on graceful shutdown, once every pending send and
+    /// request has its result.
     async fn run(
         &mut self,
         socket: &mut Socket,
         mut cluster_status: StatusSubscription,
+        requests: &mut Requests,
     ) -> Result<(), CloseReason> {
         let heartbeat = cluster_status.heartbeat();
         let first_ping = heartbeat.interval;
@@ -274,10 +283,11 @@ impl Connection<'_> {
         let mut sends = FuturesUnordered::new();
         let mut last_received = Instant::now();
         let mut is_shutting_down = *self.api.shutdown.borrow();
-        while !(is_shutting_down && sends.is_empty()) {
-            let has_capacity = sends.len() < size(self.api.limits.sends_in_flight);
+        while !(is_shutting_down && sends.is_empty() && requests.is_empty()) {
+            let has_capacity =
+                sends.len() < size(self.api.limits.sends_in_flight) && !requests.is_full();
             if !has_capacity {
-                // The socket is not read while the send pipeline is full, so the idle timeout must not run.
+                // The socket is not read while a pipeline is full, so the idle timeout must not run.
                 last_received = Instant::now();
             }
             tokio::select! {
@@ -294,10 +304,13 @@ impl Connection<'_> {
                     self.write_events(events.map_err(too_slow)?, socket).await?;
                     self.write_digests(socket).await?;
                 }
+                Some(response) = requests.next(), if !requests.is_empty() => {
+                    Box::pin(socket.feed_large(response?)).await?;
+                }
                 message = socket.receive(), if has_capacity && !is_shutting_down => {
                     last_received = Instant::now();
                     let Some(text) = text_of(self.api, message)? else { continue };
-                    match self.on_frame(text.as_bytes()) {
+                    match self.on_frame(text.as_bytes(), requests) {
                         Ok(send) => sends.extend(send),
                         Err(api_error) => socket.feed_text(failed(text.as_bytes(), api_error)?).await?,
                     }
@@ -402,9 +415,11 @@ impl Connection<'_> {
     fn on_frame(
         &mut self,
         text: &[u8],
+        requests: &Requests,
     ) -> Result<Option<impl Future<Output = Result<SendAck, CloseReason>> + use<>>, ApiError> {
         match parse(text)? {
             ClientFrame::Send(params) => return self.begin_send(params, text.len()).map(Some),
+            ClientFrame::Request(request) => requests.start(request),
             ClientFrame::Watch { users } => self.presence.watch(users)?,
             ClientFrame::Viewing { conversation } => self.presence.view(conversation.as_deref()),
             ClientFrame::Typing { conversation, thread } => {

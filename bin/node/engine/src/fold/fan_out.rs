@@ -1,11 +1,14 @@
-//! The subscribers' side of the fold: subscribing, polling events and digests, and the task that announces digests.
+//! The subscribers' side of the fold: subscribing, polling events and digests, and the tasks that pace wakeups.
 //!
 //! Invariant: a subscriber gets a digest only after the events up to the digest's indexes that were not deferred.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use chat::AccountId;
-use tokio::time::{Instant, sleep};
+use tokio::{
+    task::yield_now,
+    time::{Instant, sleep},
+};
 
 use super::{
     BufferedEvent, Fold, Lagged, Subscriber,
@@ -15,9 +18,9 @@ use super::{
 
 /// Interval at which batches are checked for the end of their pause.
 const SEAL_INTERVAL: Duration = Duration::from_millis(250);
-/// Subscribers woken at a time for digests.
+/// Subscribers woken at a time, for digests or from the backlog.
 const SLICE: usize = 32;
-/// Pause between two slices, which leaves most of the CPU to messages.
+/// Pause between two slices for digests, which leaves most of the CPU to messages.
 const SLICE_PAUSE: Duration = Duration::from_millis(10);
 
 /// A subscriber missed digests that are no longer buffered.
@@ -100,6 +103,18 @@ impl Fold {
         let read = digest.map_or_else(|| digests.newest(), |digest| digest.number);
         subscriber.mark_digests_read(read + 1, digests.newest());
         Ok(digest.cloned())
+    }
+
+    /// Wakes the subscribers in the backlog, and lets all other ready tasks run after each slice. Never returns.
+    pub(crate) async fn wake_backlog(&self) {
+        loop {
+            let slice = self.progress().backlog.take(SLICE);
+            if slice.is_empty() {
+                self.postponed.notified().await;
+            }
+            slice.iter().for_each(|wakeup| wakeup.wake());
+            yield_now().await;
+        }
     }
 
     /// Seals digests when they are due, and wakes their recipients a few at a time. Never returns.

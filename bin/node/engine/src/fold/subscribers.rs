@@ -1,13 +1,13 @@
 //! The subscriber list. An entry wakes only the subscribers that it concerns, which are usually few.
 //!
-//! Invariant: once an entry that may concern an account is applied, each subscriber of that account has been woken
-//! and records the first such entry until it fetches its events.
+//! Invariant: once an entry that may concern an account is applied, each subscriber of that account is woken, at
+//! once or from the fold's backlog, and records the first such entry until it fetches its events.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, VecDeque},
     sync::{
         Arc,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     task::Waker,
 };
@@ -65,7 +65,38 @@ pub(crate) struct Wakeup {
     last: AtomicU64,
     /// The number of the first pending digest that may concern the subscriber, or [`NONE`].
     digest: AtomicU64,
+    /// Whether the subscriber has pending entries but waits in the backlog to be woken.
+    is_postponed: AtomicBool,
+    /// Whether the backlog has an entry for the subscriber, which may have been woken since.
+    is_listed: AtomicBool,
     waker: AtomicWaker,
+}
+
+/// The subscribers that wait to be woken for an entry with a large audience. Waking them all at once would queue the
+/// deliveries of later messages behind theirs. A subscriber leaves it early if an entry with a small audience concerns it.
+#[derive(Debug, Default)]
+pub(super) struct Backlog(VecDeque<Arc<Wakeup>>);
+
+impl Backlog {
+    /// Adds the subscribers that are not listed yet, which limits the backlog to the number of subscribers.
+    pub(super) fn extend(&mut self, wakeups: impl Iterator<Item = Arc<Wakeup>>) {
+        for wakeup in wakeups {
+            wakeup.is_postponed.store(true, Ordering::Relaxed);
+            if !wakeup.is_listed.swap(true, Ordering::Relaxed) {
+                self.0.push_back(wakeup);
+            }
+        }
+    }
+
+    /// Removes and returns up to `count` subscribers, oldest first.
+    pub(super) fn take(&mut self, count: usize) -> Vec<Arc<Wakeup>> {
+        let wakeups: Vec<_> = self.0.drain(..count.min(self.0.len())).collect();
+        for wakeup in &wakeups {
+            wakeup.is_postponed.store(false, Ordering::Relaxed);
+            wakeup.is_listed.store(false, Ordering::Relaxed);
+        }
+        wakeups
+    }
 }
 
 impl Audience {
@@ -130,6 +161,8 @@ impl Subscribers {
             first: AtomicU64::new(cursor.saturating_add(1)),
             last: AtomicU64::new(u64::MAX),
             digest: AtomicU64::new(if settled.is_some() { 0 } else { NONE }),
+            is_postponed: AtomicBool::new(false),
+            is_listed: AtomicBool::new(false),
             waker: AtomicWaker::new(),
         });
         let subscriber = Subscriber { account, settled, unread_digest: 0, wakeup };
@@ -221,8 +254,11 @@ impl Wakeup {
         self.last.store(index, Ordering::Relaxed);
         if self.first.load(Ordering::Acquire) == NONE {
             self.first.store(index, Ordering::Release);
-            wakeups.push(Arc::clone(self));
+        } else if !self.is_postponed.load(Ordering::Relaxed) {
+            return;
         }
+        self.is_postponed.store(false, Ordering::Relaxed);
+        wakeups.push(Arc::clone(self));
     }
 
     /// Marks the digests from this number on as pending, and wakes the subscriber.

@@ -69,9 +69,10 @@ pub struct Resume {
 }
 
 impl Service {
-    /// Announces digests to coalescing subscribers until `stop` becomes true.
-    pub async fn announce_digests(self, mut stop: watch::Receiver<bool>) {
+    /// Wakes subscribers for digests and for events with a large audience, until `stop` becomes true.
+    pub async fn pace_fan_out(self, mut stop: watch::Receiver<bool>) {
         tokio::select! {
+            () = self.inner.fold.wake_backlog() => {}
             () = self.inner.fold.announce_digests() => {}
             _ = stop.wait_for(|stop| *stop) => {}
         }

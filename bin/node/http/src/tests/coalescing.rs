@@ -47,7 +47,7 @@ impl Team {
     }
 
     fn start_digests(&self) {
-        tokio::spawn(self.node.service.clone().announce_digests(self.stop.subscribe()));
+        tokio::spawn(self.node.service.clone().pace_fan_out(self.stop.subscribe()));
     }
 
     async fn large() -> Self {

@@ -254,6 +254,15 @@ fn soon() -> Instant {
     Instant::now() + Duration::from_secs(60)
 }
 
+/// Waits until the condition holds.
+pub(super) async fn eventually(mut condition: impl AsyncFnMut() -> bool) {
+    let deadline = soon();
+    while !condition().await {
+        assert!(Instant::now() < deadline, "the condition was never met");
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+}
+
 /// Returns a `hello` frame.
 pub(super) fn hello(token: &str, after: Option<&str>) -> Value {
     let mut hello = json!({"type": "hello", "token": token});

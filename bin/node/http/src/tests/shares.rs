@@ -28,8 +28,8 @@ use super::{
     super::Options,
     fresh_key,
     harness::{
-        Node, PASSWORD, TestResponse, hello, options, recv_frame, recv_until_close, send_frame,
-        two_users,
+        Node, PASSWORD, TestResponse, eventually, hello, options, recv_frame, recv_until_close,
+        send_frame, two_users,
     },
 };
 
@@ -45,14 +45,6 @@ async fn session(node: &Node, token: &str) -> (RequestContext, Caller) {
     let call = node.service.request_context(Instant::now() + LONG);
     let caller = call.caller(token_hash(token)).await.unwrap();
     (call, caller)
-}
-
-async fn eventually(mut condition: impl AsyncFnMut() -> bool) {
-    let deadline = Instant::now() + LONG;
-    while !condition().await {
-        assert!(Instant::now() < deadline, "the condition was never met");
-        sleep(Duration::from_millis(5)).await;
-    }
 }
 
 #[track_caller]

@@ -4,7 +4,7 @@ use serde::Deserialize;
 #[cfg(test)]
 use utoipa::ToSchema;
 
-use super::frame::SendFrame;
+use super::{frame::SendFrame, requests::RequestFrame};
 #[cfg(test)]
 use crate::schema::{Seq, Target};
 
@@ -14,6 +14,7 @@ use crate::schema::{Seq, Target};
 #[serde(tag = "type", rename_all = "lowercase", deny_unknown_fields)]
 pub(crate) enum ClientFrame {
     Send(SendFrame),
+    Request(RequestFrame),
     /// Replaces the set of users whose presence this socket receives. Unknown names are ignored.
     Watch {
         #[cfg_attr(test, schema(max_items = 500))]

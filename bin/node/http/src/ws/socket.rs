@@ -4,10 +4,16 @@ use std::{future::Future, mem, pin::pin, time::Duration};
 
 use axum::http::StatusCode;
 use futures_util::{FutureExt as _, SinkExt as _, StreamExt as _};
-use tokio::time::timeout;
+use tokio::{io::AsyncWriteExt as _, time::timeout};
 use tokio_tungstenite::tungstenite::{
     self, Message, Utf8Bytes,
-    protocol::{CloseFrame, frame::coding::CloseCode},
+    protocol::{
+        CloseFrame,
+        frame::{
+            Frame,
+            coding::{CloseCode, Data, OpCode},
+        },
+    },
 };
 
 use super::{frame::ServerFrame, handshake::WebSocket, poll_on_wake::PollOnWake};
@@ -15,6 +21,8 @@ use crate::error::ApiError;
 
 /// The close code for a missing or ended session, like HTTP 401.
 const UNAUTHORIZED: CloseCode = CloseCode::Library(4401);
+/// The largest frame that [`Socket::feed_large`] puts into the write buffer.
+const BUFFERED_BYTES_MAX: usize = 1024;
 
 /// The reason a WebSocket closes.
 #[derive(Debug)]
@@ -67,6 +75,25 @@ impl Socket {
     /// Buffers a serialized frame, to be written no later than the next [`flush`](Self::flush).
     pub(super) async fn feed_text(&mut self, text: Utf8Bytes) -> Result<(), CloseReason> {
         self.feed_message(Message::Text(text)).await
+    }
+
+    /// Like [`feed_text`](Self::feed_text), but writes a large frame directly to the connection. The write buffer
+    /// never shrinks, so every socket would otherwise keep the memory of its largest frame.
+    pub(super) async fn feed_large(&mut self, text: String) -> Result<(), CloseReason> {
+        if text.len() <= BUFFERED_BYTES_MAX {
+            return self.feed_text(text.into()).await;
+        }
+        let frames = self.frames.get_mut();
+        let write = async {
+            let frame = Frame::message(text, OpCode::Data(Data::Text), true);
+            let mut bytes = Vec::with_capacity(frame.len());
+            frame.format(&mut bytes)?;
+            frames.flush().await?;
+            frames.get_mut().write_all(&bytes).await?;
+            Ok(frames.get_mut().flush().await?)
+        };
+        // A close frame cannot follow a part of another frame.
+        with_timeout(self.write_timeout, write).await.map_err(|_reason| CloseReason::Disconnected)
     }
 
     /// Writes all buffered frames.
