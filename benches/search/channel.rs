@@ -28,6 +28,7 @@ const CHANNEL: &str = "archive";
 const ROUNDS: usize = 9;
 /// The indexer looks for deleted messages after this many new log entries, or after a checkpoint.
 const RECOUNT_ENTRIES: usize = 512;
+const RECOUNT_TIMEOUT: Duration = Duration::from_secs(120);
 const MIB: f64 = (1 << 20) as f64;
 
 pub(crate) async fn run(messages: u64) -> Result<()> {
@@ -126,6 +127,11 @@ async fn erase_one(cluster: &Cluster, messages: u64) -> Result<()> {
     owner.delete_for_everyone(found.message.id).await?;
     for _ in 0..RECOUNT_ENTRIES {
         owner.join(CHANNEL).await?;
+    }
+    // The slower the machine, the longer the indexer waits between two checks.
+    let started = Instant::now();
+    while index_files(cluster)? == before && started.elapsed() < RECOUNT_TIMEOUT {
+        tokio::time::sleep(Duration::from_millis(100)).await;
     }
     settled(cluster).await?;
     let (after, cpu) = (index_files(cluster)?, indexer_cpu_time(cluster)? - cpu_before);
