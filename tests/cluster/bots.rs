@@ -105,14 +105,13 @@ impl Secrets {
         self.search.assert_absent("the output", output.as_bytes());
         cluster.spawn_all().await;
         let (http, url) = (cluster.http(), cluster.url(1));
-        // The client retries until the new cluster accepts writes. The alert is sent only once.
-        let owner = cluster.client(&[1]);
-        owner.login("owner", PASSWORD).await.unwrap();
         let alert = http.post(format!("{url}/v1/hooks/{}", self.hook));
         assert_eq!(self.status(alert.json(&json!({"text": "still here"}))).await, 200);
         for token in [&self.write, &self.read] {
             assert_eq!(self.status(http.get(format!("{url}/v1/me")).bearer_auth(token)).await, 401);
         }
+        let owner = cluster.client(&[1]);
+        owner.login("owner", PASSWORD).await.unwrap();
         assert_eq!(last_text(&owner).await, "still here");
     }
 }

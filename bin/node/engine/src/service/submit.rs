@@ -19,6 +19,8 @@ use crate::{
 
 /// No attempt starts with less time left than this, because its outcome would be unknown.
 const ATTEMPT_MIN: Duration = Duration::from_millis(100);
+/// Maximum wait for a new or restored cluster to leave feature level 1.
+const FIRST_LEVEL_WAIT: Duration = Duration::from_secs(2);
 
 /// The reason why a command has no outcome.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
@@ -76,17 +78,37 @@ impl Service {
         command: &Command,
         deadline: Instant,
     ) -> impl Future<Output = Result<Submitted, SubmitError>> + Send + use<> {
-        let body = Bytes::from(command.encode());
+        let (body, level) = (Bytes::from(command.encode()), command.level());
         let first = if Instant::now() >= deadline {
             // The deadline passed before the first attempt, perhaps during password hashing.
             Err(SubmitError::Unavailable)
-        } else if command.level() > self.inner.core.borrow().level {
+        } else if level > self.inner.core.borrow().level {
             Err(SubmitError::UpgradeUnderWay)
         } else {
             self.enqueue(&body).map_err(SubmitError::Down)
         };
         let service = self.clone();
-        async move { service.await_outcome(first?, &body, deadline).await }
+        async move {
+            let first = match first {
+                // The box keeps the usual future small.
+                Err(SubmitError::UpgradeUnderWay) => {
+                    Box::pin(service.await_level(level, deadline)).await?;
+                    service.enqueue(&body).map_err(SubmitError::Down)
+                }
+                first => first,
+            };
+            service.await_outcome(first?, &body, deadline).await
+        }
+    }
+
+    /// Checks that the cluster supports `level`. A new or restored cluster is ready a moment before its leader has
+    /// raised the level from 1, so this waits for that. Any other upgrade waits for an operator.
+    async fn await_level(&self, level: u16, deadline: Instant) -> Result<(), SubmitError> {
+        let mut core = self.inner.core.clone();
+        let time_left = deadline.saturating_duration_since(Instant::now() + ATTEMPT_MIN);
+        drop(timeout(time_left.min(FIRST_LEVEL_WAIT), core.wait_for(|core| core.level > 1)).await);
+        let is_supported = core.borrow().level >= level;
+        if is_supported { Ok(()) } else { Err(SubmitError::UpgradeUnderWay) }
     }
 
     async fn await_outcome(
