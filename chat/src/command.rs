@@ -195,7 +195,11 @@ impl Command {
             self.body(),
             Body::FileChunk(_)
                 | Body::Act {
-                    action: Action::File(FileAction::Begin(_) | FileAction::SetMetadata { .. }),
+                    action: Action::File(
+                        FileAction::Begin(_)
+                            | FileAction::BeginWithMetadata { .. }
+                            | FileAction::SetMetadata { .. }
+                    ),
                     ..
                 }
         );

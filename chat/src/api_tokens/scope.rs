@@ -92,6 +92,7 @@ const fn needs_login(action: &Action) -> bool {
         | Action::Message(_)
         | Action::File(
             FileAction::Begin(_)
+            | FileAction::BeginWithMetadata { .. }
             | FileAction::Drop { .. }
             | FileAction::Post { .. }
             | FileAction::SetMetadata { .. },

@@ -40,6 +40,7 @@ impl State {
         entry: Entry,
         account: AccountId,
         file: &NewFile,
+        metadata: &str,
     ) -> ExecResult {
         limits::file(file)?;
         self.check_file_limits(account, file.bytes)?;
@@ -55,7 +56,7 @@ impl State {
             received: 0,
             chunks: Vec::new(),
             attached_to: None,
-            metadata: String::new(),
+            metadata: metadata.into(),
         };
         let is_new = self.files.add(id, file);
         assert!(is_new, "entry indexes are unique");

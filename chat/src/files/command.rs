@@ -11,7 +11,7 @@ use serde::{
 use crate::{
     apply::{Entry, ExecResult},
     id::{AccountId, FileId, SessionId},
-    limits::{self, ACCESS_LEVEL, FILES_LEVEL},
+    limits::{self, ACCESS_LEVEL, FILES_LEVEL, IMPORT_LEVEL},
     messages::Posting,
     outcome::CommandResponse,
     rejection::Rejection,
@@ -41,6 +41,13 @@ pub enum FileAction {
     SetMetadata {
         /// The upload.
         file: FileId,
+        /// Opaque text that the uploader can read back.
+        metadata: String,
+    },
+    /// Start an upload and store its metadata in one entry, so that no failure leaves the upload without it.
+    BeginWithMetadata {
+        /// The file.
+        file: NewFile,
         /// Opaque text that the uploader can read back.
         metadata: String,
     },
@@ -138,12 +145,16 @@ impl FileAction {
                 FILES_LEVEL
             }
             Self::SetMetadata { .. } => ACCESS_LEVEL,
+            Self::BeginWithMetadata { .. } => IMPORT_LEVEL,
         }
     }
 
-    /// The action without its mentions, for comparison with a retry: another build may parse different mentions
-    /// from the same body.
+    /// The action for comparison with a retry. Another build may parse different mentions from the same body, and
+    /// below [`IMPORT_LEVEL`] an upload begins without its metadata.
     pub(crate) fn as_retried(&self) -> Self {
+        if let Self::BeginWithMetadata { file, .. } = self {
+            return Self::Begin(file.clone());
+        }
         let mut action = self.clone();
         if let Self::Post { posting, .. } = &mut action {
             (posting.mentions, posting.everyone) = (Vec::new(), false);
@@ -226,7 +237,11 @@ impl State {
         action: &FileAction,
     ) -> ExecResult {
         match action {
-            FileAction::Begin(file) => self.begin_file(entry, account, file),
+            FileAction::Begin(file) => self.begin_file(entry, account, file, ""),
+            FileAction::BeginWithMetadata { file, metadata } => {
+                limits::upload_metadata(metadata)?;
+                self.begin_file(entry, account, file, metadata)
+            }
             FileAction::Drop { file } => self.cancel_upload(entry, account, *file),
             FileAction::Post { posting, files } => {
                 self.post_files(entry, account, posting, files, posting.recipients())

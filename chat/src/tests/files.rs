@@ -31,6 +31,7 @@ pub(super) fn file_actions() -> impl Strategy<Value = Action> {
     });
     let actions = prop_oneof![
         4 => (0..3_u64).prop_map(|bytes| FileAction::Begin(about("a", bytes))),
+        1 => Just(FileAction::BeginWithMetadata { file: about("a", 1), metadata: "a YQ==".into() }),
         1 => file().prop_map(|file| FileAction::Drop { file }),
         1 => file().prop_map(|file| FileAction::SetMetadata { file, metadata: "a YQ==".into() }),
         6 => posts,

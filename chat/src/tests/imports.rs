@@ -333,6 +333,25 @@ fn marked_upload(world: &mut World, actor: &str) -> FileId {
 }
 
 #[test]
+fn an_upload_of_which_only_the_first_entry_was_committed_is_removed_too() {
+    let mut world = importing();
+    let file = crate::NewFile { name: "a".into(), kind: "b/c".into(), bytes: 3, size: None };
+    let upload = |metadata: &str| {
+        Action::File(FileAction::BeginWithMetadata {
+            file: file.clone(),
+            metadata: metadata.into(),
+        })
+    };
+    assert_eq!(world.act("olga", upload("a\nb")).outcome, Err(Rejection::FileInvalid));
+    must(&mut world, "olga", upload(UPLOAD_MARK));
+    assert_eq!(world.state.files.len(), 1);
+    must(&mut world, "olga", begin(1));
+    assert_eq!(world.state.files.len(), 0);
+    // A retry may follow a first attempt at a lower feature level.
+    assert_eq!(upload(UPLOAD_MARK).hash(), Action::File(FileAction::Begin(file.clone())).hash());
+}
+
+#[test]
 fn the_importers_unsent_uploads_are_removed_when_it_resumes_or_ends() {
     for action in [Some(begin(1)), Some(ABANDON), None] {
         let mut world = importing();

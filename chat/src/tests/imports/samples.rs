@@ -4,7 +4,7 @@ use std::{vec, vec::Vec};
 
 use super::{ABANDON, begin, new_conversation, reactions};
 use crate::{
-    AccountId, Action, Body, ConversationId, FileId, SessionId,
+    AccountId, Action, Body, ConversationId, FileAction, FileId, NewFile, SessionId,
     bots::cards::{Card, Span},
     import::{
         ConversationKind, ImportAction, ImportId, ImportStep, NewAccount, NewConversation,
@@ -15,11 +15,14 @@ use crate::{
 pub(in crate::tests) fn bodies_of_level_13() -> Vec<(&'static str, Body)> {
     let (account, session) = (AccountId(5), SessionId(200));
     let links = vec![(AccountId(300), [5; 32])];
+    let file = NewFile { name: "a".into(), kind: "b/c".into(), bytes: 3, size: None };
+    let upload = FileAction::BeginWithMetadata { file, metadata: "a YQ==".into() };
     let actions = [
         ("begin_import", begin(3)),
         ("abandon_import", ABANDON),
         ("issue_claim_links", Action::Import(ImportAction::IssueClaimLinks { links })),
         ("record_export", Action::Import(ImportAction::RecordExport { private: true })),
+        ("begin_file_with_metadata", Action::File(upload)),
     ];
     let actions = actions.map(|(name, action)| (name, Body::Act { account, session, action }));
     let steps = steps().map(|(name, step)| {

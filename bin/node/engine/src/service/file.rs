@@ -47,7 +47,7 @@ pub struct Download {
 
 impl RequestContext {
     /// Creates a file whose content follows through [`upload`](Self::upload). A retry with the same request id
-    /// returns the same file.
+    /// returns the same file. A client's `metadata` is stored with it, unless some node has not been upgraded yet.
     ///
     /// # Errors
     /// The metadata is invalid, or the file exceeds a limit.
@@ -56,16 +56,25 @@ impl RequestContext {
         caller: Caller,
         request: RequestId,
         about: NewFile,
+        metadata: Option<String>,
     ) -> Result<FileProgress, ServiceError> {
         limits::file(&about)?;
         let bytes = about.bytes;
         self.read_untracked(|state| state.may_begin_file(caller.account, request))?;
         self.check_disks(bytes)?;
-        let result = self.execute(caller, request, Action::File(FileAction::Begin(about))).await;
+        let is_atomic = self.service.inner.core.borrow().level >= limits::IMPORT_LEVEL;
+        let action = match metadata.clone().filter(|_| is_atomic) {
+            Some(metadata) => FileAction::BeginWithMetadata { file: about, metadata },
+            None => FileAction::Begin(about),
+        };
+        let result = self.execute(caller, request, Action::File(action)).await;
         let accepted = result.map_err(|error| self.with_size_limit(error, bytes))?;
         let CommandResponse::FileBegun { file } = accepted.response else {
             return Err(unexpected_result(&accepted));
         };
+        if let Some(metadata) = metadata {
+            self.set_upload_metadata(caller, file, metadata).await?;
+        }
         self.file(caller, file)
     }
 
@@ -133,10 +142,7 @@ impl RequestContext {
 
     /// Stores a client's metadata with an upload. Does nothing if the upload already has metadata or has been sent,
     /// or if some node has not been upgraded yet.
-    ///
-    /// # Errors
-    /// The metadata is too long, or the write fails.
-    pub async fn set_upload_metadata(
+    async fn set_upload_metadata(
         &self,
         caller: Caller,
         file: FileId,

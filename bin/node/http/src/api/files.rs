@@ -118,18 +118,14 @@ async fn create(
         tus::check_chunk_type(headers)?;
     }
     let (about, metadata) = (tus::describe(headers, bytes)?, tus::verbatim_metadata(headers)?);
-    let created = call.begin_file(caller, key.id, about).await.map_err(|api_error| {
+    call.begin_file(caller, key.id, about, metadata).await.map_err(|api_error| {
         let mut api_error = ApiError::from(api_error);
         if tus::is_declared(headers) && api_error.code == Rejection::FileTooLarge.code() {
             // tus requires this status.
             api_error.status = StatusCode::PAYLOAD_TOO_LARGE;
         }
         api_error
-    })?;
-    if let Some(metadata) = metadata {
-        call.set_upload_metadata(caller, created.about.id, metadata).await?;
-    }
-    Ok(created)
+    })
 }
 
 /// Drains the body of a request that failed with a client error, up to the body timeout. A client that is

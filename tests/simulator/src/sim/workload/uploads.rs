@@ -62,7 +62,7 @@ pub(in crate::sim) const fn done(body: &Body) -> Option<&'static str> {
     match body {
         Body::FileChunk(_) => Some("an upload chunk arrived"),
         Body::Act { action: Action::File(act), .. } => Some(match act {
-            FileAction::Begin(_) => "an upload was started",
+            FileAction::Begin(_) | FileAction::BeginWithMetadata { .. } => "an upload was started",
             FileAction::Drop { .. } => "an upload was abandoned",
             FileAction::Post { .. } => "a message had an attachment",
             FileAction::SetLimits(_) => "the file limits changed",
