@@ -5,7 +5,6 @@
 //! request to a host outside the cluster fails the test.
 //!
 //! - `asset_headers`: HTTP headers, `ETag`s, and identical content on every node
-//! - `firefox`: a smoke test in Firefox
 //! - `import`: imported history, claim links and exports
 //! - `media`: search, attachments and emoji
 //! - `push`: the service worker and Web Push
@@ -15,7 +14,6 @@
 #![expect(clippy::unwrap_used, reason = "a test fails loudly")]
 
 mod asset_headers;
-mod firefox;
 mod import;
 mod media;
 mod push;

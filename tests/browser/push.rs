@@ -6,7 +6,7 @@ use tests::{
     cluster::Cluster,
 };
 
-use crate::{PROGRAMS, firefox::has_firefox};
+use crate::PROGRAMS;
 
 /// Admits the scenarios' push service on loopback, and pushes without the usual delay.
 const CONFIG: &str =
@@ -28,14 +28,5 @@ async fn push_is_managed_in_the_account_settings() {
     if can_run_scenarios().await {
         let mut cluster = Cluster::start_with(PROGRAMS, 1, CONFIG).await;
         run_scenario(&mut cluster, "push_settings", Value::Null).await;
-    }
-}
-
-/// A mention reaches Firefox while the page is closed, and a click on its notification opens it.
-#[tokio::test(flavor = "multi_thread")]
-async fn pushes_reach_firefox() {
-    if has_firefox("Web Push in Firefox") && can_run_scenarios().await {
-        let mut cluster = Cluster::start_with(PROGRAMS, 1, CONFIG).await;
-        run_scenario(&mut cluster, "push_firefox", Value::Null).await;
     }
 }

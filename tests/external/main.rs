@@ -4,6 +4,7 @@
 //! - `bots`: the API guide's example bots reply exactly once through a failover and a restart
 //! - `containers`: the image runs under runc, and the generated manifests are valid
 //! - `export`: `slack-export-viewer` renders an export, and a new cluster imports it without loss
+//! - `firefox`: the web client works in Firefox, and receives push notifications there
 //! - `outgoing`: outgoing webhooks and slash commands work through a failover and a restore, with valid signatures
 //! - `proxies`: the manual's nginx and Caddy configurations work in front of three nodes
 //! - `push`: notifications arrive through a failover and a restore, and `http_ece` decrypts them
@@ -17,6 +18,7 @@ mod acme;
 mod bots;
 mod containers;
 mod export;
+mod firefox;
 mod outgoing;
 mod proxies;
 mod push;

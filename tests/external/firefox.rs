@@ -1,4 +1,4 @@
-//! A smoke test in Firefox.
+//! The web client and Web Push in Firefox.
 
 use serde_json::Value;
 use tests::{
@@ -9,8 +9,12 @@ use tests::{
 
 use crate::PROGRAMS;
 
+/// Admits the scenario's push service on loopback, and pushes without the usual delay.
+const PUSH_CONFIG: &str =
+    "[outbound]\nallow = [\"127.0.0.1\"]\n[push]\nhosts = [\"127.0.0.1\"]\ndelay = \"100ms\"\n";
+
 /// Whether Firefox can be started. Reports that `test` is skipped otherwise.
-pub(crate) fn has_firefox(test: &str) -> bool {
+fn has_firefox(test: &str) -> bool {
     let firefox = program("firefox-esr", "firefox-esr")
         .or_else(|missing| program("firefox", "").or(Err(missing)));
     let found = firefox.and_then(|_path| program("setpriv", "util-linux"));
@@ -23,5 +27,14 @@ async fn web_client_works_in_firefox() {
     if has_firefox("the Firefox smoke test") && can_run_scenarios().await {
         let mut cluster = Cluster::start(PROGRAMS, 3).await;
         run_scenario(&mut cluster, "firefox", Value::Null).await;
+    }
+}
+
+/// A mention reaches Firefox while the page is closed, and a click on its notification opens it.
+#[tokio::test(flavor = "multi_thread")]
+async fn pushes_reach_firefox() {
+    if has_firefox("Web Push in Firefox") && can_run_scenarios().await {
+        let mut cluster = Cluster::start_with(PROGRAMS, 1, PUSH_CONFIG).await;
+        run_scenario(&mut cluster, "push_firefox", Value::Null).await;
     }
 }
