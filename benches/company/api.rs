@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::{NODES, browser::Browser};
 
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
+const SOCKET_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(60);
 const PATIENCE: Duration = Duration::from_secs(20);
 const RETRY_PAUSE: Duration = Duration::from_millis(150);
 /// The initial flow-control window of a stream in Chromium.
@@ -48,8 +49,7 @@ impl Browser {
         let deadline = Instant::now() + PATIENCE;
         for tries in 1.. {
             let node = self.page().node;
-            let response = timeout(ATTEMPT_TIMEOUT, Box::pin(self.attempt(node, &call))).await;
-            let (status, cause) = match response.unwrap_or_else(|elapsed| Err(elapsed.into())) {
+            let (status, cause) = match Box::pin(self.attempt(node, &call)).await {
                 Ok((status, body)) if status.is_success() => return Some(body),
                 Ok((status, body)) => (status.as_u16(), body),
                 Err(error) => (0, error.to_string()),
@@ -71,9 +71,17 @@ impl Browser {
     }
 
     async fn attempt(&self, node: usize, call: &Call<'_>) -> Result<(StatusCode, String)> {
-        if let Some(response) = self.attempt_on_socket(node, call).await? {
-            return Ok(response);
+        match timeout(SOCKET_ATTEMPT_TIMEOUT, self.attempt_on_socket(node, call)).await?? {
+            Some(response) => Ok(response),
+            None => timeout(ATTEMPT_TIMEOUT, Box::pin(self.attempt_over_http(node, call))).await?,
         }
+    }
+
+    async fn attempt_over_http(
+        &self,
+        node: usize,
+        call: &Call<'_>,
+    ) -> Result<(StatusCode, String)> {
         let sender = self.sender(node).await?;
         let endpoint = &self.company.endpoint;
         let request = |method: &Method| {

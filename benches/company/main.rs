@@ -339,12 +339,16 @@ fn check(tally: &Tally, browsers: usize) -> Result<()> {
         report_line(&format!("{count:>6} retried: {cause}"));
     }
     let (missing, wrong) = (tally.missing_deliveries(), tally.out_of_sequence);
-    report_line(&format!("{missing} deliveries lost, {wrong} repeated or out of order"));
-    ensure!(missing == 0 && wrong == 0, "messages were lost, repeated or reordered");
+    report_line(&format!("{missing} deliveries missing, {wrong} repeated or out of order"));
+    ensure!(wrong == 0, "messages were repeated or reordered");
+    // A browser that is still reconnecting misses deliveries too.
+    let offline = browsers - tally.connected;
+    ensure!(offline == 0, "{offline} browsers did not reconnect in time");
+    ensure!(missing == 0, "messages were lost");
     ensure!(tally.failures.is_empty(), "requests failed: {:?}", tally.failures);
     ensure!(tally.readers == browsers, "only {} read the announcement", tally.readers);
     let complete = tally.with_all_reactions;
     ensure!(complete == browsers, "only {complete} received all reactions");
-    ensure!(tally.connected == browsers && tally.reloading == 0, "not all browsers caught up");
+    ensure!(tally.reloading == 0, "not all browsers caught up");
     Ok(())
 }

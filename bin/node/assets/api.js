@@ -9,6 +9,8 @@ import { withRichFormat } from './rich.js';
 
 const PATIENCE_MS = 20_000;
 const TRY_MS = 5_000;
+/** Heartbeats show whether a socket's node is alive. If it is only slow, a retry would add to its queue. */
+const SOCKET_TRY_MS = 60_000;
 const PAUSE_MS = 150;
 const PAUSE_MAX_MS = 2_000;
 const RENEW_PAUSE_MS = 5_000;
@@ -139,11 +141,11 @@ export class Api {
     if (is_json) headers['Content-Type'] = 'application/json';
     if (!open && this.token) headers.Authorization = `Bearer ${this.token}`;
     const written = is_json ? JSON.stringify(body) : body;
-    const out = signal ? AbortSignal.any([signal, AbortSignal.timeout(try_ms)]) : AbortSignal.timeout(try_ms);
+    const after = (/** @type {number} */ ms) => (signal ? AbortSignal.any([signal, AbortSignal.timeout(ms)]) : AbortSignal.timeout(ms));
     const socket = open || how.is_file || body instanceof Blob ? null : this.socketTo(node);
     let answer, json;
     try {
-      if (socket) answer = await socket.fetch({ method, path, headers, body }, out);
+      if (socket) answer = await socket.fetch({ method, path, headers, body }, after(how.try_ms ?? SOCKET_TRY_MS));
       answer ??= await fetch(node + path, {
         method,
         headers,
@@ -151,7 +153,7 @@ export class Api {
         keepalive: key !== null && (written === undefined || (is_json && written.length <= LASTING_MAX)),
         credentials: 'same-origin',
         cache: 'no-store',
-        signal: out,
+        signal: after(try_ms),
       });
       json = how.is_file && answer.ok ? await answer.blob() : parse(await answer.text());
     } catch {

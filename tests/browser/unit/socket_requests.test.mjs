@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { Api } from "../../../bin/node/assets/api.js";
 import { FRAME_CHARS_MAX, SocketRequests } from "../../../bin/node/assets/socket_requests.js";
 
 function socket() {
@@ -49,4 +50,17 @@ test("an aborted request is rejected and its late response ignored", async () =>
   await assert.rejects(request, { name: "AbortError" });
   assert.equal(requests.pending.size, 0);
   assert.equal(requests.receive({ type: "response", id: frames[0].id, status: 200, headers: {}, body: {} }), true);
+});
+
+test("a slow socket is waited for longer than HTTP, unless the caller sets a timeout", async (t) => {
+  const timeouts = t.mock.method(AbortSignal, "timeout");
+  t.mock.method(globalThis, "fetch", async () => new Response("{}"));
+  const api = new Api({}, { hear() {} }, {});
+  api.socketTo = () => ({ fetch: async () => null });
+  await api.attempt("https://node", "GET", "/v1/me", undefined, null);
+  await api.attempt("https://node", "GET", "/v1/cluster", undefined, null, { try_ms: 700 });
+  assert.deepEqual(
+    timeouts.mock.calls.map((call) => call.arguments[0]),
+    [60_000, 5_000, 700, 700],
+  );
 });
