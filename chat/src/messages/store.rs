@@ -78,11 +78,6 @@ impl Posts {
         self.after(seq.checked_sub(1)?).next()
     }
 
-    /// A lower bound for the index of the message `seq`, which must exist. Decodes no chunk.
-    pub(crate) fn index_bound(&self, seq: u64) -> u64 {
-        self.full.get(&first_of(seq)).unwrap_or(&self.open).first
-    }
-
     /// Whether each of `seqs` is an undeleted message. Decodes no chunk.
     pub(crate) fn have_texts(&self, mut seqs: impl Iterator<Item = u64>) -> bool {
         let mut known = None;
@@ -363,7 +358,6 @@ mod tests {
             let has_text = |seq: &u64| posts.get(*seq).is_some_and(|post| post.text.is_some());
             prop_assert!(posts.have_texts(seqs.iter().copied().filter(has_text)));
             for seq in &seqs {
-                prop_assert!(posts.get(*seq).is_none_or(|post| posts.index_bound(*seq) <= post.index));
                 let before = seq.checked_sub(1).filter(has_text);
                 prop_assert_eq!(posts.have_texts(before.into_iter().chain([*seq])), has_text(seq));
                 let deleted = posts.after(*seq).filter(|post| post.text.is_none());

@@ -194,14 +194,8 @@ impl State {
         let (mut least, mut lowest) = (None, u64::MAX);
         for (&thread, follow) in self.account_known(account).follows.iter() {
             // Most threads are ruled out without a lookup, because the activity is at least `since`.
-            if follow.since >= lowest {
-                continue;
-            }
-            let conversation = self.conversation_known(thread.0);
-            let (posts, seq) =
-                (&conversation.posts, conversation.annotations.threads.last_seq(thread.1));
-            if posts.index_bound(seq) < lowest {
-                let activity = follow.since.max(posts.get(seq).map_or(0, |post| post.index));
+            if follow.since < lowest {
+                let activity = follow.since.max(self.thread_last_id(thread).0);
                 if activity < lowest {
                     (least, lowest) = (Some(thread), activity);
                 }
