@@ -2,15 +2,11 @@
 
 use serde_json::Value;
 use tests::{
-    browser::{can_run_scenarios, run_scenario},
+    browser::{PUSH_CONFIG, can_run_scenarios, run_scenario},
     cluster::Cluster,
 };
 
 use crate::PROGRAMS;
-
-/// Admits the scenarios' push service on loopback, and pushes without the usual delay.
-const CONFIG: &str =
-    "[outbound]\nallow = [\"127.0.0.1\"]\n[push]\nhosts = [\"127.0.0.1\"]\ndelay = \"100ms\"\n";
 
 /// The app opens while its node is dead or a proxy fails or hangs. An upgrade replaces the cache, which holds only the
 /// app shell.
@@ -26,7 +22,7 @@ async fn app_opens_offline_and_follows_upgrades() {
 #[tokio::test(flavor = "multi_thread")]
 async fn push_is_managed_in_the_account_settings() {
     if can_run_scenarios().await {
-        let mut cluster = Cluster::start_with(PROGRAMS, 1, CONFIG).await;
+        let mut cluster = Cluster::start_with(PROGRAMS, 1, PUSH_CONFIG).await;
         run_scenario(&mut cluster, "push_settings", Value::Null).await;
     }
 }

@@ -2,16 +2,12 @@
 
 use serde_json::Value;
 use tests::{
-    browser::{can_run_scenarios, run_scenario},
+    browser::{PUSH_CONFIG, can_run_scenarios, run_scenario},
     cluster::Cluster,
     prerequisites::{program, report_skip},
 };
 
 use crate::PROGRAMS;
-
-/// Admits the scenario's push service on loopback, and pushes without the usual delay.
-const PUSH_CONFIG: &str =
-    "[outbound]\nallow = [\"127.0.0.1\"]\n[push]\nhosts = [\"127.0.0.1\"]\ndelay = \"100ms\"\n";
 
 /// Whether Firefox can be started. Reports that `test` is skipped otherwise.
 fn has_firefox(test: &str) -> bool {

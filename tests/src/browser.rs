@@ -33,6 +33,9 @@ use crate::{
     prerequisites::{Missing, program, report_skip},
 };
 
+/// Node settings that admit the scenarios' push service on loopback, and push without the usual delay.
+pub const PUSH_CONFIG: &str =
+    "[outbound]\nallow = [\"127.0.0.1\"]\n[push]\nhosts = [\"127.0.0.1\"]\ndelay = \"100ms\"\n";
 /// A script that has not ended after this time fails the test.
 const SCRIPT_TIME_MAX: Duration = Duration::from_secs(150);
 /// Timeout for `npm ci`, after which the registry is considered unreachable.
