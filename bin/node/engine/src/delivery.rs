@@ -1,6 +1,6 @@
 //! The decisions of the delivery worker, which sends side effects such as webhooks from the leader.
 //!
-//! This module is deterministic: it receives the state and the time, and does no I/O. `service/delivery.rs` runs it.
+//! This module is deterministic: it receives the state and the time, and does no I/O. `service/workers/delivery.rs` runs it.
 //!
 //! Invariants:
 //! - Work is derived from the state and a replicated cursor, never from the event buffer, which drops entries.

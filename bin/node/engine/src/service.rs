@@ -5,6 +5,15 @@
 //!         ◄──ServiceError───
 //! ```
 //!
+//! | Directory | Contents |
+//! |---|---|
+//! | `features` | The operations of users and admins |
+//! | `operations` | The operations on the cluster |
+//! | `admission` | Rate limits and concurrency limits |
+//! | `workers` | Background work |
+//!
+//! The files beside them are the path that every request takes: its context, reads, proposals and errors.
+//!
 //! Invariants:
 //! - a gateway only translates: it never sees chat state or builds commands;
 //! - every node responds to a request in the same way;
@@ -13,70 +22,19 @@
 //! - passwords and tokens leave this module only as hashes;
 //! - resource limits are enforced here, once for all gateways.
 
-mod account;
-mod acme;
-pub mod activity;
-pub mod api_tokens;
-mod audit;
-mod avatars;
-mod backup;
-mod bots;
-mod channel;
-pub mod claim_links;
+mod admission;
 mod context;
-pub mod delivery;
-mod emoji;
 mod error;
-pub mod export;
-mod failover;
-mod file;
+mod features;
 mod gateway;
-mod health;
-mod highlighting;
-pub mod hooks;
-pub mod import;
-mod invites;
-mod link;
-pub mod login_throttle;
-mod membership;
-mod mentions;
-mod message;
-mod password;
-mod password_resets;
-mod pins;
+mod operations;
 mod point_in_time;
-mod preferences;
-pub mod presence;
-mod profiles;
-pub mod push;
-mod quotas;
-pub mod rate_limit;
-mod reactions;
 mod read;
-mod read_markers;
-mod reauthentication;
-mod retention;
-mod saved;
-mod scheduled_backup;
 mod sealing;
-mod search;
-pub mod second_factor;
-mod session;
-mod settings;
-pub mod shares;
-pub mod slash_commands;
-pub mod sso;
 mod staleness;
 mod submit;
-pub mod subscription;
 mod system;
-pub mod team;
-pub mod threads;
-mod upload;
-mod upload_pacing;
-mod users;
-pub mod verify;
-pub mod webhooks;
+mod workers;
 
 use std::{
     sync::{Arc, Mutex, OnceLock},
@@ -86,28 +44,49 @@ use std::{
 use election::NodeId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 
+use self::{
+    admission::upload_pacing,
+    features::{password, search},
+    operations::membership::ChangeError,
+    read::ReadError,
+    staleness::Staleness,
+};
 pub use self::{
-    account::{Account, NewSession},
-    backup::{Backup, BackupFailed},
-    channel::ChangeChannel,
+    admission::{login_throttle, rate_limit, shares},
     context::{Freshness, RequestContext},
     error::{Kind, ServiceError},
-    file::{Download, FileProgress},
+    features::{
+        account::{Account, NewSession},
+        activity, api_tokens,
+        channel::ChangeChannel,
+        claim_links, export,
+        file::{Download, FileProgress},
+        hooks, import,
+        invites::NewInvite,
+        link::Link,
+        message::{Conversation, Draft, History as HistoryPage, Sent, channel, user},
+        presence, push,
+        reactions::display_emoji,
+        search::{Search, SearchHit},
+        second_factor,
+        session::Caller,
+        settings::{ChangePolicies, ChangeSettings, Policies, Settings},
+        slash_commands, sso, subscription,
+        subscription::{ClientEvent, Delivery, Subscription},
+        team, threads,
+        upload::Upload,
+        users::ChangeUser,
+        webhooks,
+    },
     gateway::{Gateway, GatewayError},
-    invites::NewInvite,
-    link::Link,
-    message::{Conversation, Draft, History as HistoryPage, Sent, channel, user},
-    reactions::display_emoji,
-    search::{Search, SearchHit},
-    session::Caller,
-    settings::{ChangePolicies, ChangeSettings, Policies, Settings},
+    operations::{
+        backup::{Backup, BackupFailed},
+        verify,
+    },
     submit::SubmitError,
-    subscription::{ClientEvent, Delivery, Subscription},
     system::SystemError,
-    upload::Upload,
-    users::ChangeUser,
+    workers::delivery,
 };
-use self::{membership::ChangeError, read::ReadError, staleness::Staleness};
 use crate::{
     clock::Clock,
     config::{Limits, size},

@@ -1,7 +1,7 @@
 //! The decisions of the push worker, which runs on the leader: which device to notify of which message, and when.
 //!
 //! The crate is deterministic: it receives the state and the time, and does no I/O. The engine's
-//! `service/push/worker.rs` runs it, and so does the simulator.
+//! `service/workers/push.rs` runs it, and so does the simulator.
 //!
 //! ```text
 //! state ──plan──► one queue per device ──start──► Push ──► push service

@@ -5,7 +5,7 @@ use std::{borrow::Cow, sync::Arc};
 use chat::{AccountId, MessageFilter, MessageId, MessageMeta, MessageScan, Rejection, State};
 use tokio::time::timeout_at;
 
-use super::{ReadError, RequestContext, Service, shares::FairGuard};
+use super::{ReadError, RequestContext, Service, admission::shares::FairGuard};
 use crate::{
     fold::fold_into,
     history::{Start, StateError, Store},

@@ -1,0 +1,229 @@
+//! Channels: creation, listing, membership and moderation.
+
+use chat::{
+    Action, ChannelPage, ChannelView, CommandResponse, MemberPage, Rejection, RequestId,
+    RetentionPolicy, SetChannel, TeamAction, limits, normalize,
+};
+
+use super::{account::validate_new_name, users::lookup_username};
+use crate::service::{
+    Caller, RequestContext, ServiceError,
+    context::{page_size, unexpected_result},
+};
+
+/// Changes to a channel. `None` leaves a field unchanged.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct ChangeChannel {
+    /// Its new name.
+    pub name: Option<String>,
+    /// Its new topic.
+    pub topic: Option<String>,
+    /// Whether it is archived, and so read-only.
+    pub archived: Option<bool>,
+    /// Whether it is a default channel, which new accounts join automatically.
+    pub is_default: Option<bool>,
+    /// Its retention policy.
+    pub keep: Option<RetentionPolicy>,
+}
+
+impl RequestContext {
+    /// Returns the group DM of the caller and these users, creating it if needed.
+    ///
+    /// # Errors
+    /// There are too few or too many users, or one of them does not exist.
+    pub async fn open_group(
+        &self,
+        caller: Caller,
+        request: RequestId,
+        users: &[String],
+    ) -> Result<ChannelView, ServiceError> {
+        let users = users.iter().map(|user| lookup_username(user)).collect::<Result<_, _>>()?;
+        let accepted =
+            self.execute_team_action(caller, request, TeamAction::OpenGroup { users }).await?;
+        let CommandResponse::ChannelCreated { conversation } = accepted.response else {
+            return Err(unexpected_result(&accepted));
+        };
+        let label = self.read_untracked(|state| state.label(caller.account, conversation));
+        self.channel(caller, &label.unwrap_or_default())
+    }
+
+    /// Changes a channel atomically.
+    ///
+    /// # Errors
+    /// The caller is not a moderator of the channel, or a value is invalid.
+    pub async fn change_channel(
+        &self,
+        caller: Caller,
+        request: RequestId,
+        channel: &str,
+        change: ChangeChannel,
+    ) -> Result<ChannelView, ServiceError> {
+        let ChangeChannel { name, topic, archived, is_default, keep } = change;
+        let channel = lookup_channel_name(channel)?;
+        let name = name
+            .as_deref()
+            .map(|name| validate_new_name(normalize::name(name, '#')))
+            .transpose()?;
+        let topic = topic.map(|topic| topic.trim_end_matches(['\r', '\n']).to_owned());
+        let current_name = name.clone().unwrap_or_else(|| channel.clone());
+        let change = SetChannel { channel, name, topic, archived, is_default, keep };
+        self.execute_team_action(caller, request, TeamAction::SetChannel(change)).await?;
+        self.channel(caller, &current_name)
+    }
+
+    /// Removes a user from a channel.
+    ///
+    /// # Errors
+    /// The caller is not a moderator of the channel, or the user does not exist.
+    pub async fn remove_member(
+        &self,
+        caller: Caller,
+        request: RequestId,
+        channel: &str,
+        user: &str,
+    ) -> Result<(), ServiceError> {
+        let (channel, user) = (lookup_channel_name(channel)?, lookup_username(user)?);
+        let action = TeamAction::RemoveMember { channel, user };
+        self.execute_team_action(caller, request, action).await.map(drop)
+    }
+
+    /// Grants or revokes the channel moderator role.
+    ///
+    /// # Errors
+    /// The caller is not a moderator of the channel, or the user is not a member.
+    pub async fn set_moderator(
+        &self,
+        caller: Caller,
+        request: RequestId,
+        channel: &str,
+        user: &str,
+        is_moderator: bool,
+    ) -> Result<(), ServiceError> {
+        let (channel, user) = (lookup_channel_name(channel)?, lookup_username(user)?);
+        let action = TeamAction::SetModerator { channel, user, is_moderator };
+        self.execute_team_action(caller, request, action).await.map(drop)
+    }
+
+    /// Creates a channel with the caller as a member.
+    ///
+    /// # Errors
+    /// The name is taken or invalid, or the topic is too long.
+    pub async fn create_channel(
+        &self,
+        caller: Caller,
+        request: RequestId,
+        name: &str,
+        topic: &str,
+        private: bool,
+    ) -> Result<ChannelView, ServiceError> {
+        let name = validate_new_name(name)?;
+        let topic = topic.trim_end_matches(['\r', '\n']).to_owned();
+        limits::topic(&topic)?;
+        let action = Action::CreateChannel { name: name.clone(), private, topic };
+        self.execute(caller, request, action).await?;
+        self.channel(caller, &name)
+    }
+
+    /// Makes the caller a member, who sees the whole history. Joining twice is no error.
+    ///
+    /// # Errors
+    /// There is no such channel, or it is private.
+    pub async fn join(
+        &self,
+        caller: Caller,
+        request: RequestId,
+        channel: &str,
+    ) -> Result<ChannelView, ServiceError> {
+        let channel = lookup_channel_name(channel)?;
+        self.execute(caller, request, Action::Join { channel: channel.clone() }).await?;
+        self.channel(caller, &channel)
+    }
+
+    /// Removes the caller from a channel.
+    ///
+    /// # Errors
+    /// The channel does not exist, or the caller is not a member.
+    pub async fn leave(
+        &self,
+        caller: Caller,
+        request: RequestId,
+        channel: &str,
+    ) -> Result<(), ServiceError> {
+        self.execute(caller, request, Action::Leave { channel: lookup_channel_name(channel)? })
+            .await
+            .map(drop)
+    }
+
+    /// Permanently deletes a channel with its messages and files.
+    ///
+    /// # Errors
+    /// The caller is not an owner, or cannot see the channel.
+    pub async fn delete_channel(
+        &self,
+        caller: Caller,
+        request: RequestId,
+        channel: &str,
+    ) -> Result<(), ServiceError> {
+        let action = TeamAction::DeleteChannel { channel: lookup_channel_name(channel)? };
+        self.execute_team_action(caller, request, action).await.map(drop)
+    }
+
+    /// Adds a user to a channel.
+    ///
+    /// # Errors
+    /// The channel or user does not exist, or the caller is not a member.
+    pub async fn invite(
+        &self,
+        caller: Caller,
+        request: RequestId,
+        channel: &str,
+        user: &str,
+    ) -> Result<(), ServiceError> {
+        let (channel, user) = (lookup_channel_name(channel)?, lookup_username(user)?);
+        self.execute(caller, request, Action::Invite { channel, user }).await.map(drop)
+    }
+
+    /// Returns a channel.
+    ///
+    /// # Errors
+    /// It does not exist or is not visible to the caller.
+    pub fn channel(&self, caller: Caller, channel: &str) -> Result<ChannelView, ServiceError> {
+        let channel = lookup_channel_name(channel)?;
+        Ok(self.read_state(|state| state.channel(caller.account, &channel))?)
+    }
+
+    /// Lists public channels and the caller's private channels by name.
+    ///
+    /// # Errors
+    /// `limit` is too large.
+    pub fn channels(
+        &self,
+        caller: Caller,
+        glob: &str,
+        after: Option<&str>,
+        limit: Option<usize>,
+    ) -> Result<ChannelPage, ServiceError> {
+        let (glob, limit) = (normalize::name(glob, '#'), page_size(limit)?);
+        Ok(self.read_state(|state| state.channels(caller.account, glob, after, limit))?)
+    }
+
+    /// Lists the members of a channel by name.
+    ///
+    /// # Errors
+    /// The channel does not exist, or `limit` is too large.
+    pub fn members(
+        &self,
+        caller: Caller,
+        channel: &str,
+        after: Option<&str>,
+        limit: Option<usize>,
+    ) -> Result<MemberPage, ServiceError> {
+        let (limit, channel) = (page_size(limit)?, lookup_channel_name(channel)?);
+        Ok(self.read_state(|state| state.members(caller.account, &channel, after, limit))?)
+    }
+}
+
+/// Normalizes a channel name for lookup. An invalid name is reported as a nonexistent channel.
+pub(crate) fn lookup_channel_name(name: &str) -> Result<String, Rejection> {
+    limits::name(normalize::name(name, '#')).map_err(|_invalid| Rejection::NoSuchChannel)
+}

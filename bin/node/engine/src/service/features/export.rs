@@ -1,0 +1,178 @@
+//! Exports a team's history, or one user's data, as a zip in Slack's export format.
+//!
+//! ```text
+//! state ──pages──► writer ──► slack (JSON), mrkdwn, paths ──► archive (zip) ──chunks──► gateway
+//! log ───bodies──►
+//! ```
+//!
+//! Invariants:
+//! - A team export is in the audit log before its first byte is sent.
+//! - An export holds no snapshot of the messages. Each page comes from the current state, after a check of the session
+//!   and the permission, so it omits what was deleted or became unreadable meanwhile.
+//! - The zip's central directory is sent only if everything else was, so an aborted export is not a valid zip.
+
+mod archive;
+mod mrkdwn;
+mod paths;
+mod slack;
+mod writer;
+
+use std::io;
+
+use bytes::Bytes;
+use chat::{
+    AccountId, Action, Rejection, State,
+    export::{ExportFilter, ExportScope},
+    import::ImportAction,
+    permissions::Permission,
+};
+use tokio::sync::OwnedSemaphorePermit;
+
+use crate::{
+    history::StateError,
+    service::{
+        Caller, RequestContext, Service, ServiceError,
+        admission::rate_limit::{ConcurrencyLimit, KeyPermit, PerKeyLimit},
+    },
+};
+
+/// Maximum concurrent team exports on a node.
+pub const TEAM_EXPORTS_MAX: usize = 1;
+/// Maximum concurrent personal exports on a node. They are counted separately, so they cannot block a team export.
+pub const PERSONAL_EXPORTS_MAX: usize = 4;
+/// Maximum concurrent exports of one account on a node.
+pub const EXPORTS_PER_ACCOUNT_MAX: usize = 1;
+
+/// The limits on concurrent exports.
+#[derive(Debug)]
+pub(crate) struct ExportLimits {
+    team: ConcurrencyLimit,
+    personal: ConcurrencyLimit,
+    accounts: PerKeyLimit<AccountId>,
+}
+
+/// An export that is admitted and ready to be written. It counts against the limits until it is dropped.
+#[derive(Debug)]
+pub struct Export {
+    service: Service,
+    caller: Caller,
+    filter: ExportFilter,
+    _permits: Permits,
+}
+
+type Permits = (KeyPermit<AccountId>, OwnedSemaphorePermit);
+
+/// The reason why an export is incomplete.
+#[derive(Debug, thiserror::Error)]
+pub enum ExportFailed {
+    /// The session has ended, or the permission was withdrawn.
+    #[error("the exporter has lost access: {}", .0.code())]
+    Access(Rejection),
+    /// The receiver stopped reading.
+    #[error("the receiver stopped reading")]
+    Send(#[source] io::Error),
+    /// The log or the history is unreadable.
+    #[error("the log could not be read")]
+    Log(#[from] StateError),
+    /// A live entry is lost, or holds something else.
+    #[error("entry {0} is missing")]
+    Missing(u64),
+    /// The zip could not be encoded.
+    #[error("the zip could not be written")]
+    Zip(#[from] zip::result::ZipError),
+}
+
+impl ExportLimits {
+    pub(crate) fn new() -> Self {
+        Self {
+            team: ConcurrencyLimit::new(TEAM_EXPORTS_MAX),
+            personal: ConcurrencyLimit::new(PERSONAL_EXPORTS_MAX),
+            accounts: PerKeyLimit::new(EXPORTS_PER_ACCOUNT_MAX),
+        }
+    }
+
+    fn admit(&self, account: AccountId, scope: ExportScope) -> Result<Permits, ServiceError> {
+        let own = self.accounts.take(account);
+        let own =
+            own.ok_or_else(|| ServiceError::too_fast("you already have an export in progress"))?;
+        let shared = if scope == ExportScope::Personal { &self.personal } else { &self.team };
+        let shared = shared.take().ok_or_else(|| {
+            ServiceError::unavailable("busy", "too many exports are in progress on this node")
+        })?;
+        Ok((own, shared))
+    }
+}
+
+impl RequestContext {
+    /// Starts an export of the public channels and the caller's own conversations, or with `private` of all
+    /// conversations. It includes every write acknowledged so far. Owners only.
+    ///
+    /// # Errors
+    /// The caller is not an owner, too many exports are running, or the audit log entry cannot be committed.
+    pub async fn export_team(&self, caller: Caller, private: bool) -> Result<Export, ServiceError> {
+        caller.require_session()?;
+        self.barrier().await?;
+        self.read_untracked(|state| state.check_permission(caller.account, Permission::Export))?;
+        let scope = if private { ExportScope::Everything } else { ExportScope::Team };
+        let export = self.admit_export(caller, scope)?;
+        // Not the client's idempotency key: a repeated key would give a second export without a second entry.
+        let record = Action::Import(ImportAction::RecordExport { private });
+        self.execute(caller, self.service.request_id()?, record).await?;
+        Ok(export)
+    }
+
+    /// Starts an export of the caller's own data from this node's current state.
+    ///
+    /// # Errors
+    /// Too many exports are running.
+    pub fn export_personal(&self, caller: Caller) -> Result<Export, ServiceError> {
+        let export = self.admit_export(caller, ExportScope::Personal)?;
+        self.set_index(export.filter.upto);
+        Ok(export)
+    }
+
+    fn admit_export(&self, caller: Caller, scope: ExportScope) -> Result<Export, ServiceError> {
+        let service = self.service.clone();
+        let permits = service.shared.exports.admit(caller.account, scope)?;
+        let filter = ExportFilter { by: caller.account, scope, upto: service.applied_index() };
+        Ok(Export { service, caller, filter, _permits: permits })
+    }
+}
+
+impl Export {
+    /// A name for the zip, such as `holdfast-export-2025-03-14.zip`.
+    #[must_use]
+    pub fn file_name(&self) -> String {
+        format!("holdfast-export-{}.zip", slack::utc(self.service.clock_us()).date())
+    }
+
+    /// Writes the zip in chunks. Reads the log and compresses, so it must not run on a thread that serves clients.
+    ///
+    /// # Errors
+    /// See [`ExportFailed`]. The chunks sent until then are not a valid zip.
+    pub fn write(self, mut send: impl FnMut(Bytes) -> io::Result<()>) -> Result<(), ExportFailed> {
+        let mut send = |chunk| {
+            self.check_access(&self.service.inner.fold.state())?;
+            send(chunk).map_err(ExportFailed::Send)
+        };
+        writer::write(&self, archive::Archive::new(&mut send))
+    }
+
+    /// Returns the current state, so that it can be scanned without the lock. The copy shares its memory.
+    fn state(&self) -> Result<State, ExportFailed> {
+        let state = self.service.inner.fold.state().clone();
+        self.check_access(&state)?;
+        Ok(state)
+    }
+
+    fn check_access(&self, state: &State) -> Result<(), ExportFailed> {
+        let Caller { account, session, .. } = self.caller;
+        if !state.is_session(account, session, self.service.clock_us()) {
+            return Err(ExportFailed::Access(Rejection::SessionEnded));
+        }
+        if self.filter.scope == ExportScope::Personal {
+            return Ok(());
+        }
+        state.check_permission(account, Permission::Export).map_err(ExportFailed::Access)
+    }
+}

@@ -1,0 +1,131 @@
+//! The content of notifications. Titles and tags are those of the web client's `notices.js`.
+
+use chat::{AccountId, DELETED_USER, MessageMeta, MessageView, State};
+use serde_json::json;
+use web_push::Notification;
+
+use crate::markdown;
+
+/// With these limits, a payload stays below [`web_push::PAYLOAD_BYTES_MAX`].
+const TITLE_CHARS_MAX: usize = 120;
+const BODY_CHARS_MAX: usize = 400;
+
+/// A language of the web client.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Language {
+    English,
+    German,
+}
+
+impl Language {
+    /// Returns English for an unknown code.
+    pub(crate) fn of(code: &str) -> Self {
+        if code.split('-').next() == Some("de") { Self::German } else { Self::English }
+    }
+
+    pub(crate) const fn code(self) -> &'static str {
+        match self {
+            Self::English => "en",
+            Self::German => "de",
+        }
+    }
+}
+
+/// The notification of a message without its text, or `None` if the conversation no longer exists. `address` is the
+/// team's URL.
+pub(crate) fn of_message(
+    state: &State,
+    reader: AccountId,
+    message: &MessageMeta,
+    address: &str,
+    language: Language,
+) -> Option<Notification> {
+    let tag = state.label(reader, message.conversation)?;
+    let author = state.display_name(message.author).or_else(|| state.name(message.author));
+    let author = author.unwrap_or_else(|| DELETED_USER.to_owned());
+    let group = state.group_participants(reader, message.conversation);
+    // "in" is the same word in both languages.
+    let title = match (tag.starts_with('@'), group.is_empty()) {
+        (true, _) => author,
+        (false, true) => format!("{author} in {tag}"),
+        (false, false) => format!("{author} in {}", group.join(", ")),
+    };
+    let body = match language {
+        Language::English => "New message",
+        Language::German => "Neue Nachricht",
+    };
+    Some(Notification {
+        title: one_line(&title, TITLE_CHARS_MAX),
+        body: body.to_owned(),
+        navigate: format!("{address}/#/m/{}", message.id),
+        tag,
+        lang: language.code(),
+        data: json!({"message": message.id.to_string()}),
+    })
+}
+
+/// A message as plain text, or else the names of its attachments. `None` if it is deleted.
+pub(crate) fn summary(message: &MessageView) -> Option<String> {
+    let nodes = markdown::parse_sent(&message.content.as_ref()?.text, &message.details.mentions);
+    let mut text = markdown::plain_text(&nodes);
+    if text.is_empty() {
+        let names = message.details.files.iter().map(|file| file.name.as_str());
+        text = names.collect::<Vec<_>>().join(", ");
+    }
+    Some(one_line(&text, BODY_CHARS_MAX))
+}
+
+pub(crate) fn test(address: &str, language: Language) -> Notification {
+    let (title, body) = match language {
+        Language::English => ("Test notification", "Push notifications work on this device."),
+        Language::German => {
+            ("Testbenachrichtigung", "Push-Benachrichtigungen funktionieren auf diesem Gerät.")
+        }
+    };
+    Notification {
+        title: title.to_owned(),
+        body: body.to_owned(),
+        navigate: format!("{address}/"),
+        tag: "test".to_owned(),
+        lang: language.code(),
+        data: json!({}),
+    }
+}
+
+/// Collapses whitespace and truncates. Removes control characters and bidirectional overrides, because a sender could
+/// use them to spoof the notification.
+fn one_line(text: &str, chars_max: usize) -> String {
+    let is_hidden =
+        |c: char| c.is_control() || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    let words = text.split_whitespace().flat_map(|word| " ".chars().chain(word.chars()));
+    let mut chars = words.skip(1).filter(|c| !is_hidden(*c));
+    let mut line: String = chars.by_ref().take(chars_max).collect();
+    line.extend(chars.next().map(|_| '…'));
+    line
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn text_becomes_one_short_line() {
+        assert_eq!(one_line(" a\n\n b\u{202e}\u{1}c ", 4), "a bc");
+        assert_eq!(one_line("äöü ß", 3), "äöü…");
+    }
+
+    #[test]
+    fn the_longest_notification_fits_a_payload() {
+        let widest = "\u{1f44d}".repeat(4_096);
+        let longest = Notification {
+            title: one_line(&widest, TITLE_CHARS_MAX),
+            body: one_line(&widest, BODY_CHARS_MAX),
+            navigate: format!("https://{}:65535/#/m/{}", "x".repeat(253), u64::MAX),
+            tag: "x".repeat(128),
+            lang: "en",
+            data: json!({"message": u64::MAX.to_string()}),
+        };
+        let payload = json!({"web_push": 8030, "notification": longest});
+        assert!(payload.to_string().len() <= web_push::PAYLOAD_BYTES_MAX);
+    }
+}

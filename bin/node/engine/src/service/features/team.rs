@@ -1,0 +1,70 @@
+//! Setting up and joining a team: its public status, and invites for existing accounts.
+
+use chat::{Registration, RequestId, Role, TeamAction};
+
+use super::link::extract_token;
+use crate::{
+    genesis::token_hash,
+    service::{Caller, RequestContext, ServiceError},
+};
+
+/// The facts that a sign-up form needs. They are public.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Setup {
+    /// Whether the team has an owner.
+    pub has_owner: bool,
+    /// The registration policy.
+    pub registration: Registration,
+    /// Whether people other than owners can log in with a password.
+    pub password_login: bool,
+    /// The name of the single sign-on provider, if this node has one.
+    pub sso_label: Option<String>,
+}
+
+/// The result of using an invite with an existing account.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct AcceptedInvite {
+    /// The account's role afterwards.
+    pub role: Role,
+    /// The invite's channels that the account is now in, as `#channel`.
+    pub channels: Vec<String>,
+}
+
+impl RequestContext {
+    /// Returns the team's setup status. Needs no session.
+    ///
+    /// # Errors
+    /// No leader could be confirmed in time.
+    pub async fn setup(&self) -> Result<Setup, ServiceError> {
+        self.barrier().await?;
+        Ok(self.read_state(|state| Setup {
+            has_owner: state.has_owner(),
+            registration: state.registration(),
+            password_login: !state.settings().sso_only,
+            sso_label: self.service.sso_label().map(str::to_owned),
+        }))
+    }
+
+    /// Returns the team's name, if set.
+    #[must_use]
+    pub fn team_name(&self) -> Option<String> {
+        self.read_state(|state| state.team_name().map(str::to_owned))
+    }
+
+    /// Joins the channels of an invite, or becomes the owner with the unused owner token. Takes a token or a link.
+    ///
+    /// # Errors
+    /// The token is unknown, used up or expired.
+    pub async fn accept_invite(
+        &self,
+        caller: Caller,
+        request: RequestId,
+        token: &str,
+    ) -> Result<AcceptedInvite, ServiceError> {
+        let token_hash = token_hash(extract_token(token));
+        self.execute_team_action(caller, request, TeamAction::AcceptInvite { token_hash }).await?;
+        let channels =
+            self.read_state(|state| state.joined_invite_channels(caller.account, &token_hash));
+        Ok(AcceptedInvite { role: self.me(caller)?.role, channels })
+    }
+}

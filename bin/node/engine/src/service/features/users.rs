@@ -1,0 +1,78 @@
+//! Finding users by name, and their roles and suspension.
+
+mod name_query;
+
+use chat::{AccountPage, AccountView, Rejection, RequestId, Role, TeamAction, limits, normalize};
+
+use self::name_query::NameQuery;
+use super::settings::derived_request_id;
+use crate::{
+    search::query::QUERY_BYTES_MAX,
+    service::{Caller, RequestContext, ServiceError, context::page_size},
+};
+
+/// Changes to an account. `None` leaves a field unchanged.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub struct ChangeUser {
+    /// Its new role.
+    pub role: Option<Role>,
+    /// Whether it is suspended.
+    pub suspended: Option<bool>,
+}
+
+impl RequestContext {
+    /// Like [`accounts`](Self::accounts), but only those whose username, or a word of whose display name, begins with
+    /// `text`.
+    ///
+    /// # Errors
+    /// `text` is too long, or `limit` is too large.
+    pub fn find_accounts(
+        &self,
+        text: &str,
+        glob: &str,
+        after: Option<&str>,
+        limit: Option<usize>,
+    ) -> Result<AccountPage, ServiceError> {
+        if text.len() > QUERY_BYTES_MAX {
+            let message = format!("the name to look for can have at most {QUERY_BYTES_MAX} bytes");
+            return Err(ServiceError::malformed(message));
+        }
+        let (query, glob, limit) =
+            (NameQuery::new(text), normalize::name(glob, '@'), page_size(limit)?);
+        Ok(self.read_state(|state| {
+            state.accounts_where(glob, after, limit, |name| query.matches(name))
+        })?)
+    }
+
+    /// Changes an account's role, or suspends or unsuspends it.
+    ///
+    /// # Errors
+    /// The caller may not change this account, or it does not exist.
+    pub async fn change_user(
+        &self,
+        caller: Caller,
+        request: RequestId,
+        name: &str,
+        change: ChangeUser,
+    ) -> Result<AccountView, ServiceError> {
+        let user = lookup_username(name)?;
+        let role = change.role.map(|role| TeamAction::SetRole { user: user.clone(), role });
+        let suspend = |suspended| TeamAction::Suspend { user: user.clone(), suspended };
+        let actions = role.into_iter().chain(change.suspended.map(suspend));
+        let mut has_change = false;
+        for (action, request) in actions.zip([request, derived_request_id(request, 1)?]) {
+            self.execute_team_action(caller, request, action).await?;
+            has_change = true;
+        }
+        if !has_change {
+            return Err(ServiceError::malformed(
+                "specify a role, or whether the account is suspended",
+            ));
+        }
+        Ok(self.read_state(|state| state.account_named(&user)).ok_or(Rejection::NoSuchUser)?)
+    }
+}
+
+pub(crate) fn lookup_username(name: &str) -> Result<String, Rejection> {
+    limits::name(normalize::name(name, '@')).map_err(|_invalid| Rejection::NoSuchUser)
+}

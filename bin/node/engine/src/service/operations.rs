@@ -1,0 +1,7 @@
+//! Operator actions on the cluster itself.
+
+pub(super) mod backup;
+pub(super) mod failover;
+pub(super) mod health;
+pub(super) mod membership;
+pub mod verify;

@@ -1,0 +1,147 @@
+//! Streams a point-in-time backup of the whole chat.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use chat::{AccountId, Role, SystemAction, limits::ACCESS_LEVEL};
+use tokio::{sync::OwnedSemaphorePermit, task::spawn_blocking, time::timeout};
+
+use crate::{
+    backup::{Head, Writer},
+    file_error::chain,
+    fold::{BodyError, BodyReader, BodySelection},
+    service::{Caller, ReadError, RequestContext, Service, ServiceError},
+};
+
+/// Approximate size of the chunks that are sent.
+const CHUNK_BYTES: usize = 256 * 1024;
+/// A backup waits this long for its audit log entry. After that, the entry is committed in the background.
+const AUDIT_WAIT: Duration = Duration::from_secs(1);
+
+/// A snapshot of the state, log and history.
+#[derive(Debug)]
+pub struct Backup {
+    head: Head,
+    settings: Option<replication::Settings>,
+    state: chat::State,
+    bodies: BodyReader,
+    _permit: Option<OwnedSemaphorePermit>,
+}
+
+/// The reason why a backup is incomplete.
+#[derive(Debug, thiserror::Error)]
+pub enum BackupFailed<E> {
+    /// The receiver stopped reading.
+    #[error("the receiver stopped reading")]
+    Send(#[source] E),
+    /// Some message bodies are unreadable.
+    #[error(transparent)]
+    BodyReader(#[from] BodyError),
+}
+
+impl RequestContext {
+    /// Starts a backup that includes every write acknowledged so far. Owners only. A node runs one download at a
+    /// time, until it is dropped. Without files, attachments are shown as removed.
+    ///
+    /// # Errors
+    /// The caller is not an owner, another backup is running, or part of the log is corrupt.
+    pub async fn backup(&self, caller: Caller, with_files: bool) -> Result<Backup, ServiceError> {
+        self.require_role(caller, Role::Owner).await?;
+        let permit = self.service.shared.backups.take().ok_or_else(|| {
+            ServiceError::unavailable("busy", "another backup is in progress on this node")
+        })?;
+        let service = self.service.clone();
+        let snapshot = spawn_blocking(move || service.backup(Some(permit), with_files)).await;
+        let backup = snapshot.map_err(|_panic| {
+            ServiceError::unavailable("unavailable", "this node cannot make a backup now")
+        })??;
+        // Before the download, because a client that disconnects early has still read the data.
+        self.service.audit_backup(Some(caller.account), backup.index()).await;
+        self.set_index(backup.index());
+        Ok(backup)
+    }
+}
+
+impl Service {
+    /// Adds a backup to the audit log. A failure is only logged: backups matter most when writes are refused.
+    pub(crate) async fn audit_backup(&self, by: Option<AccountId>, index: u64) {
+        let service = self.clone();
+        let audit = tokio::spawn(async move {
+            let action = SystemAction::BackupTaken { by, node: service.inner.me.0, index };
+            if let Err(error) = service.submit_system(action).await {
+                let account = by.map(|by| by.0);
+                tracing::warn!(account, index, %error, "cannot add a backup to the audit log");
+            }
+        });
+        drop(timeout(AUDIT_WAIT, audit).await);
+    }
+
+    /// Takes the snapshot. Visits every message, so it must not run on a thread that serves clients.
+    pub(crate) fn backup(
+        &self,
+        permit: Option<OwnedSemaphorePermit>,
+        with_files: bool,
+    ) -> Result<Backup, ReadError> {
+        let selection = if with_files { BodySelection::All } else { BodySelection::WithoutFiles };
+        let snapshot = self.inner.fold.bodies_after(&self.inner.store, 0, selection);
+        let (state, bodies) = snapshot.map_err(|error| ReadError::Log(chain(&error)))?;
+        let head = Head {
+            index: bodies.at().index.0,
+            term: bodies.at().term.0,
+            time_us: state.time_us(),
+            entries: bodies.remaining(),
+            cluster_name: self.inner.cluster_name.clone(),
+        };
+        // Until every node is upgraded, the previous release must be able to restore the backup.
+        let core = self.inner.core.borrow().clone();
+        let settings = (core.level >= ACCESS_LEVEL).then_some(core.config.settings);
+        Ok(Backup { head, settings, state: state.without_sessions(), bodies, _permit: permit })
+    }
+}
+
+impl Backup {
+    /// The last entry that the backup covers.
+    pub const fn index(&self) -> u64 {
+        self.head.index
+    }
+
+    /// Writes the backup in chunks.
+    ///
+    /// # Errors
+    /// `send` fails, or a message body is unreadable.
+    pub fn write<E>(
+        self,
+        mut send: impl FnMut(Bytes) -> Result<(), E>,
+    ) -> Result<(), BackupFailed<E>> {
+        let Self { head, settings, state, mut bodies, _permit } = self;
+        let mut out = Vec::with_capacity(2 * CHUNK_BYTES);
+        let mut send = |out: &mut Vec<u8>, bytes_min: usize| {
+            if out.len() < bytes_min {
+                return Ok(());
+            }
+            let chunk = std::mem::replace(out, Vec::with_capacity(2 * CHUNK_BYTES));
+            send(chunk.into()).map_err(BackupFailed::Send)
+        };
+        let mut writer = Writer::begin(&head, &mut out);
+        if let Some(settings) = settings {
+            writer.settings(settings, &mut out);
+        }
+        state.write_checkpoint(&mut |chunk: &[u8]| {
+            writer.state(chunk, &mut out);
+            send(&mut out, CHUNK_BYTES)
+        })?;
+        drop(state);
+        loop {
+            let entries = bodies.next(CHUNK_BYTES)?;
+            if entries.is_empty() {
+                break;
+            }
+            for entry in &entries {
+                writer.entry(entry, &mut out);
+            }
+            send(&mut out, CHUNK_BYTES)?;
+        }
+        writer.end(&mut out);
+        send(&mut out, 0)
+    }
+}

@@ -1,0 +1,149 @@
+//! Node readiness and cluster status.
+
+use std::sync::{MutexGuard, PoisonError};
+
+use election::{Index, NodeId};
+
+use crate::{
+    clock::utc::rfc3339_seconds,
+    driver::corruption,
+    peers::{ClusterView, certificate::PublicCertificate},
+    seal::key_name,
+    service::{Parts, RequestContext, Service, ServiceError, error::Kind},
+};
+
+impl Service {
+    /// Returns the cluster status as this node sees it.
+    #[must_use]
+    pub fn cluster(&self) -> ClusterView {
+        let core = self.inner.core.borrow().clone();
+        let sealed_with = self.inner.fold.state().sealed_with().as_ref().map(key_name);
+        let certificates = &self.metrics().certificates;
+        let mut view = self.inner.reports.cluster_status(&self.inner.cluster_name, &core);
+        for node in &mut view.nodes {
+            node.client = self.client_url(NodeId(node.id), &node.client);
+        }
+        ClusterView {
+            times_stand: self.inner.clock.frozen_timestamps(),
+            public: self.inner.public.clone(),
+            certificate_fault: self.certificate_fault().clone(),
+            public_certificate: certificates.public().and_then(|chain| {
+                let expires = rfc3339_seconds(chain.expires_s)?;
+                Some(PublicCertificate { expires, chain_complete: chain.is_complete })
+            }),
+            node_certificate_expires: certificates.own_expiry_s().and_then(rfc3339_seconds),
+            acme: self.acme_status().clone(),
+            sealed_with,
+            backup: self.backup_status().clone(),
+            ..view
+        }
+    }
+
+    /// The error that prevents new certificates from being used, if any.
+    pub fn certificate_fault(&self) -> MutexGuard<'_, Option<String>> {
+        self.shared.certificate_fault.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The public addresses of the cluster's nodes.
+    #[must_use]
+    pub fn clients(&self) -> Vec<String> {
+        let core = self.inner.core.borrow();
+        let config = &core.config;
+        let members = config.voters.iter().chain(&config.learners).chain(&config.known);
+        members.map(|member| self.client_url(member.node, &member.client)).collect()
+    }
+
+    /// The URL to advertise for a member that has the URL `logged` in the log.
+    pub(crate) fn client_url(&self, node: NodeId, logged: &str) -> String {
+        let configured = self.inner.client_urls.iter().find(|(id, _)| *id == node);
+        configured.map_or(logged, |(_, url)| url).to_owned()
+    }
+
+    /// Returns admission instructions if this node has not been admitted yet.
+    #[must_use]
+    pub fn awaits_admission(&self) -> Option<String> {
+        let Parts { me, admission, core, .. } = &*self.inner;
+        let core = core.borrow();
+        let is_id_taken = core.config.member(*me).is_some();
+        core.is_joining.then(|| {
+            if let Some(down) = &core.down {
+                // Admission needs a leader.
+                format!("node {me} cannot be admitted while {down}")
+            } else if is_id_taken {
+                format!(
+                    "node {me} waits to be admitted: the cluster knows it with another disk; if that one \
+                     is lost: `chatctl cluster replace {me}`"
+                )
+            } else {
+                format!("node {me} waits to be admitted: `{admission}`")
+            }
+        })
+    }
+
+    /// Whether the node knows a leader, has caught up since startup, and has applied an entry of the leader's term.
+    fn is_ready(&self) -> bool {
+        let (commit, term, has_leader, ready_index) = {
+            let core = self.inner.core.borrow();
+            (core.commit, core.term, core.leader.is_some(), core.ready_index)
+        };
+        let applied = self.inner.fold.applied();
+        has_leader
+            && commit > Index(0)
+            && applied >= commit.0
+            && ready_index.is_some_and(|ready_index| applied >= ready_index.0)
+            && self.inner.store.reader.term_of(commit.0) == Some(term.0)
+            && !*self.inner.draining.borrow()
+            && !self.inner.history.is_transferring()
+            && self.repair_reason().is_none()
+    }
+
+    /// Returns the reason for not being ready while part of the log is unreadable.
+    fn repair_reason(&self) -> Option<String> {
+        let entries = corruption::count(&self.inner.store.reader.faulty());
+        let plural = if entries == 1 { "y" } else { "ies" };
+        (entries > 0).then(|| {
+            format!("repairing: fetching {entries} unreadable log entr{plural} from other nodes")
+        })
+    }
+
+    /// Returns the reason and the fix if chat is down.
+    fn down_reason(&self) -> Option<String> {
+        self.inner.core.borrow().down.as_deref().map(str::to_owned)
+    }
+
+    /// Checks that the node knows a leader and has caught up.
+    ///
+    /// # Errors
+    /// The node is not ready. The message gives the reason and the fix.
+    pub fn readiness(&self) -> Result<(), ServiceError> {
+        if self.is_ready() {
+            return Ok(());
+        }
+        let reason = [Self::awaits_admission, Self::repair_reason, Self::down_reason];
+        let reason = reason.into_iter().find_map(|reason| reason(self));
+        Err(ServiceError::unavailable(
+            "not_ready",
+            reason.unwrap_or_else(|| {
+                "this node knows no leader, or has not caught up with it".to_owned()
+            }),
+        ))
+    }
+}
+
+impl RequestContext {
+    /// Returns this node's state hash as of `index`, for comparing nodes at the same index.
+    ///
+    /// # Errors
+    /// The entry is not applied in time, or its hash is no longer kept.
+    pub async fn hash_at(&self, index: u64) -> Result<u64, ServiceError> {
+        self.service.applied(index, self.deadline).await?;
+        self.service.inner.fold.hash_at(index).ok_or_else(|| {
+            ServiceError::new(
+                Kind::NotFound,
+                "hash_gone",
+                format!("this node no longer knows the hash of its state at index {index}"),
+                "use a newer index",
+            )
+        })
+    }
+}

@@ -1,0 +1,122 @@
+//! Digests of the message bodies and files on this node, for `chatctl cluster verify`.
+//!
+//! The state hash does not cover them: the state only names the entries that hold them. A node that received
+//! a checkpoint from a diverged log therefore has the right state hash and the wrong bodies.
+
+use std::collections::BTreeMap;
+
+use chat::{MessageMeta, Role, State};
+use sha2::{Digest, Sha256};
+use tokio::task::spawn_blocking;
+use wal::Entry;
+
+use crate::{
+    file_error::chain,
+    fold::{BodyError, BodySelection, command_of},
+    service::{Caller, ReadError, RequestContext, Service, ServiceError},
+};
+
+/// One request covers at most this many log indexes.
+const PAGE_INDEXES_MAX: u64 = 1 << 20;
+/// One request ends after about this many bytes.
+const PAGE_BYTES_MAX: usize = 64 << 20;
+const READ_BYTES: usize = 1 << 20;
+
+/// The digest of the live entries in a range of the log.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct BodyDigest {
+    /// The last index that the digest covers.
+    pub upto: u64,
+    /// SHA-256 of the indexes of the live entries. It differs between nodes if a message was deleted between
+    /// their requests; the contents are then not comparable.
+    pub indexes: [u8; 32],
+    /// SHA-256 of their contents.
+    pub contents: [u8; 32],
+    /// The first entry that is missing, corrupt, or not the body of its message. The digest ends before it.
+    pub corrupt: Option<u64>,
+}
+
+impl RequestContext {
+    /// Digests the live entries after `after`, up to `upto` or the end of a page.
+    ///
+    /// # Errors
+    /// The caller is not an admin, or the node is already reading all bodies for another request or a backup.
+    pub async fn body_digest(
+        &self,
+        caller: Caller,
+        after: u64,
+        upto: u64,
+    ) -> Result<BodyDigest, ServiceError> {
+        self.require_role(caller, Role::Admin).await?;
+        let permit = self.service.shared.backups.take().ok_or_else(|| {
+            ServiceError::unavailable("busy", "this node is making a backup or is being verified")
+        })?;
+        let service = self.service.clone();
+        let digest = spawn_blocking(move || {
+            let _permit = permit;
+            let upto = upto.min(after.saturating_add(PAGE_INDEXES_MAX));
+            service.body_digest(after, upto, PAGE_BYTES_MAX)
+        });
+        let digest = digest.await.map_err(|error| ReadError::Log(error.to_string()))?;
+        Ok(digest.map_err(|error| ReadError::Log(chain(&error)))?)
+    }
+}
+
+impl Service {
+    /// Computes the digest. Scans all messages, so it must not run on a thread that serves clients.
+    pub(crate) fn body_digest(
+        &self,
+        after: u64,
+        upto: u64,
+        bytes_max: usize,
+    ) -> Result<BodyDigest, BodyError> {
+        let (state, mut bodies) =
+            self.inner.fold.bodies_after(&self.inner.store, after, BodySelection::All)?;
+        let mut upto = upto.min(state.applied());
+        let messages: BTreeMap<u64, MessageMeta> =
+            state.bodies(after, upto).filter_map(|meta| Some((meta.body?, meta))).collect();
+        let (mut indexes, mut contents) = (Sha256::new(), Sha256::new());
+        let (mut last, mut bytes, mut corrupt) = (after, 0, None);
+        'page: loop {
+            let entries = match bodies.next(READ_BYTES) {
+                Ok(entries) if entries.is_empty() => break,
+                Ok(entries) => entries,
+                Err(error) => {
+                    corrupt = Some(corrupt_index(error, last)?).filter(|index| *index <= upto);
+                    break;
+                }
+            };
+            for entry in entries {
+                if entry.index > upto {
+                    break 'page;
+                }
+                if messages.get(&entry.index).is_some_and(|meta| !is_body(&state, meta, &entry)) {
+                    corrupt = Some(entry.index);
+                    break 'page;
+                }
+                indexes.update(entry.index.to_le_bytes());
+                contents.update((entry.payload.len() as u64).to_le_bytes());
+                contents.update(&entry.payload);
+                (last, bytes) = (entry.index, bytes + entry.payload.len());
+                if bytes >= bytes_max {
+                    upto = last;
+                }
+            }
+        }
+        let (indexes, contents) = (indexes.finalize().into(), contents.finalize().into());
+        Ok(BodyDigest { upto, indexes, contents, corrupt })
+    }
+}
+
+fn is_body(state: &State, meta: &MessageMeta, entry: &Entry) -> bool {
+    command_of(entry).is_ok_and(|(_, command)| state.body_text(meta, &command).is_some())
+}
+
+/// Returns the index at or after which a read found corruption. `last` is the last readable entry.
+fn corrupt_index(error: BodyError, last: u64) -> Result<u64, BodyError> {
+    match error {
+        BodyError::Missing(index) | BodyError::Log(wal::Error::Faulty { index, .. }) => Ok(index),
+        BodyError::Log(wal::Error::Rotten { .. }) => Ok(last + 1),
+        BodyError::Log(_) | BodyError::Invalidated => Err(error),
+    }
+}

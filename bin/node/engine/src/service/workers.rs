@@ -1,0 +1,7 @@
+//! Background work that no request waits for.
+
+mod acme;
+pub mod delivery;
+mod push;
+mod retention;
+mod scheduled_backup;

@@ -1,0 +1,156 @@
+//! The push worker: runs the [`Schedule`] on the leader and sends what is due.
+
+use std::{panic::resume_unwind, time::Duration};
+
+use chat::State;
+use push_schedule::{Now, Outcome, Push, Schedule};
+use tokio::{
+    sync::watch,
+    task::{JoinError, JoinSet, spawn_blocking},
+    time::{Instant, MissedTickBehavior, interval, sleep},
+};
+
+use crate::service::{
+    Service, ServiceError,
+    features::push::{notification, send::Attempt},
+};
+
+/// Maximum time between searches for due messages, and between checks for leadership.
+const POLL_INTERVAL_MAX: Duration = Duration::from_secs(1);
+/// Minimum time between warnings. An outage of a push service would otherwise cause one per device.
+const WARNING_INTERVAL: Duration = Duration::from_secs(30);
+
+/// A rate-limited log of failures.
+#[derive(Default)]
+struct Warnings {
+    next: Option<Instant>,
+}
+
+impl Warnings {
+    fn log(&mut self, reason: &str) {
+        let now = Instant::now();
+        if self.next.is_none_or(|next| next <= now) {
+            self.next = Some(now + WARNING_INTERVAL);
+            tracing::warn!(reason, "a push notification was not sent");
+        } else {
+            tracing::debug!(reason, "a push notification was not sent");
+        }
+    }
+}
+
+impl Service {
+    /// Sends push notifications whenever this node is the leader and push is on, until `shutdown` is true. `delay` is
+    /// `[push] delay`.
+    pub async fn send_pushes(self, delay: Duration, mut shutdown: watch::Receiver<bool>) {
+        let poll_interval = POLL_INTERVAL_MAX.min(delay / 4);
+        let work = async {
+            let mut warnings = Warnings::default();
+            loop {
+                if self.is_pushing() {
+                    // A restore with `--forget-sealed` leaves push on and removes the key.
+                    match self.ensure_push_key().await {
+                        Ok(()) => self.push_while_leader(delay, poll_interval, &mut warnings).await,
+                        Err(error) => warnings.log(&error.message),
+                    }
+                    self.metrics().push.set_waiting(0);
+                }
+                sleep(poll_interval).await;
+            }
+        };
+        tokio::select! {
+            () = work => {}
+            _ = shutdown.wait_for(|is_shutting_down| *is_shutting_down) => {}
+        }
+    }
+
+    fn is_pushing(&self) -> bool {
+        self.is_leader() && self.inner.fold.state().settings().push
+    }
+
+    /// A copy of the state that shares its memory, so that a long search does not block the fold.
+    fn state_snapshot(&self) -> State {
+        self.inner.fold.state().clone()
+    }
+
+    async fn push_while_leader(
+        &self,
+        delay: Duration,
+        poll_interval: Duration,
+        warnings: &mut Warnings,
+    ) {
+        let (mut schedule, started) = (Schedule::new(delay), Instant::now());
+        let now =
+            || Now { monotonic: started.elapsed(), wall_us: self.inner.clock.cluster_time_us() };
+        let (mut attempts, mut reports) = (JoinSet::new(), JoinSet::new());
+        let mut ticks = interval(poll_interval);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        while self.is_pushing() {
+            tokio::select! {
+                _ = ticks.tick() => {
+                    let (state, now) = (self.state_snapshot(), now());
+                    let planned = spawn_blocking(move || {
+                        schedule.plan(&state, now);
+                        (schedule.report(&state, now), schedule)
+                    });
+                    let Some((report, planned)) = joined(planned.await) else { return };
+                    schedule = planned;
+                    self.metrics().push.set_waiting(schedule.waiting());
+                    if let Some(report) = report {
+                        let service = self.clone();
+                        reports.spawn(async move { service.report_pushed(report).await });
+                    }
+                }
+                Some(result) = attempts.join_next() => {
+                    let Some((push, Attempt { outcome, problem })) = joined(result) else { return };
+                    schedule.finish(&push, outcome, now());
+                    self.metrics().push.count_attempt(outcome);
+                    if let Some(problem) = problem.filter(|_| outcome != Outcome::Gone) {
+                        warnings.log(&problem);
+                    }
+                }
+                Some(result) = reports.join_next() => joined(result).unwrap_or_default(),
+            }
+            let (state, now) = (self.state_snapshot(), now());
+            while let Some(push) = schedule.start(&state, now) {
+                let service = self.clone();
+                attempts.spawn(async move {
+                    let attempt = service.attempt_push(&push, now).await;
+                    (push, attempt.unwrap_or_else(|error| Attempt::failed(Some(error.message))))
+                });
+            }
+        }
+    }
+
+    /// Reads the text only now, so that no copy needs erasing. If the message or the device has gone in the meantime,
+    /// the attempt fails, and the schedule decides again.
+    async fn attempt_push(&self, push: &Push, now: Now) -> Result<Attempt, ServiceError> {
+        let Push { device: (account, _), message, .. } = *push;
+        let state = self.state_snapshot();
+        let Some(subscription) = push_schedule::subscription(&state, push.device, now.wall_us)
+        else {
+            return Ok(Attempt::failed(None));
+        };
+        let receiver = self.open_receiver(account, &subscription.target.sealed)?;
+        let content =
+            notification::of_message(&state, account, &message, &self.address(), receiver.language);
+        let Some(mut content) = content else { return Ok(Attempt::failed(None)) };
+        let has_text = state.settings().push_text;
+        drop(state);
+        if has_text {
+            let view =
+                self.request_context(Instant::now()).messages(account, &[message]).await?.pop();
+            let Some(text) = view.as_ref().and_then(notification::summary) else {
+                return Ok(Attempt::failed(None));
+            };
+            if !text.is_empty() {
+                content.body = text;
+            }
+        }
+        self.send_push(&receiver.subscription, &content, message.conversation.0).await
+    }
+}
+
+/// Returns a task's result, or `None` if the runtime is shutting down. A panic is passed on.
+fn joined<T>(result: Result<T, JoinError>) -> Option<T> {
+    result.map_err(|error| error.try_into_panic().map(resume_unwind)).ok()
+}

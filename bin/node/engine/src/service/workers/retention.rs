@@ -1,0 +1,83 @@
+//! Retention: the leader finds expired messages and files, and proposes their deletion.
+//!
+//! Expiry is measured by the cluster's clock, never by a log time that is ahead of it. Nothing is deleted while the
+//! clock has an unconfirmed gap.
+
+use std::time::Duration;
+
+use chat::{
+    Body, Command, ConversationId,
+    limits::{ACCESS_LEVEL, FILES_LEVEL, TEAM_LEVEL},
+};
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep},
+};
+
+use crate::service::{GatewayError, Service};
+
+/// Interval between checks for expired data.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Maximum conversations examined while holding the state lock.
+const CONVERSATIONS_MAX: usize = 1_000;
+/// Timeout for one deletion.
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+impl Service {
+    /// Deletes expired messages and files until `shutdown` is true.
+    pub async fn delete_expired(
+        self,
+        mut shutdown: watch::Receiver<bool>,
+    ) -> Result<(), GatewayError> {
+        let mut after = ConversationId::default();
+        while !*shutdown.borrow_and_update() {
+            let is_deleted = self.delete_next(&mut after).await;
+            if is_deleted {
+                continue;
+            }
+            tokio::select! {
+                () = sleep(POLL_INTERVAL) => {}
+                changed = shutdown.changed() => if changed.is_err() { break },
+            }
+        }
+        Ok(())
+    }
+
+    /// Proposes the deletion of the next expired messages or files. Returns whether any were deleted.
+    async fn delete_next(&self, after: &mut ConversationId) -> bool {
+        let (is_leader, level) = {
+            let core = self.inner.core.borrow();
+            (core.leader == Some(self.inner.me), core.level)
+        };
+        if !is_leader || level < TEAM_LEVEL {
+            return false;
+        }
+        let Some(now_us) = self.inner.clock.retention_us() else { return false };
+        let (due, next) = self.inner.fold.state().due(*after, CONVERSATIONS_MAX, now_us);
+        *after = next;
+        if let Some(tick) = due {
+            return self.delete(Body::Tick(tick)).await;
+        }
+        // Below this level the fold selects the expired files by log time.
+        if level < ACCESS_LEVEL && self.inner.clock.frozen_timestamps().is_some() {
+            return false;
+        }
+        let files = || self.inner.fold.state().files_due(now_us);
+        match Some(level).filter(|level| *level >= FILES_LEVEL).and_then(|_| files()) {
+            Some(tick) => self.delete(Body::FileTick(tick)).await,
+            None => false,
+        }
+    }
+
+    async fn delete(&self, body: Body) -> bool {
+        let Ok(request) = self.request_id() else { return false };
+        let command = Command::new(request, body);
+        match self.submit(&command, Instant::now() + TIMEOUT).await {
+            Ok(submitted) => submitted.outcome.is_ok(),
+            Err(error) => {
+                tracing::debug!(%error, "cannot delete expired data; retrying later");
+                false
+            }
+        }
+    }
+}
