@@ -38,21 +38,14 @@ mod workers;
 
 use std::{
     sync::{Arc, Mutex, OnceLock},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use election::NodeId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 
-use self::{
-    admission::upload_pacing,
-    features::{password, search},
-    operations::membership::ChangeError,
-    read::ReadError,
-    staleness::Staleness,
-};
 pub use self::{
-    admission::{login_throttle, rate_limit, shares},
+    admission::{concurrency, login_throttle, shares},
     context::{Freshness, RequestContext},
     error::{Kind, ServiceError},
     features::{
@@ -86,6 +79,13 @@ pub use self::{
     submit::SubmitError,
     system::SystemError,
     workers::delivery,
+};
+use self::{
+    admission::{rate_limit::FixedWindows, upload_pacing},
+    features::{password, search},
+    operations::membership::ChangeError,
+    read::ReadError,
+    staleness::Staleness,
 };
 use crate::{
     clock::Clock,
@@ -174,15 +174,15 @@ struct Shared {
     staleness: Staleness,
     passwords: password::Passwords,
     login_throttle: login_throttle::LoginThrottle,
-    in_flight: rate_limit::ByteBudget,
-    rate_limiter: rate_limit::RateLimiter,
+    in_flight: concurrency::ByteBudget,
+    rate_limiter: FixedWindows<chat::AccountId>,
     shares: shares::AccountShares,
     hooks: hooks::HookLimits,
-    backups: rate_limit::ConcurrencyLimit,
+    backups: concurrency::ConcurrencyLimit,
     exports: export::ExportLimits,
-    import_batches: rate_limit::ConcurrencyLimit,
-    uploads: rate_limit::ConcurrencyLimit,
-    uploaders: rate_limit::PerKeyLimit<chat::AccountId>,
+    import_batches: concurrency::ConcurrencyLimit,
+    uploads: concurrency::ConcurrencyLimit,
+    uploaders: concurrency::PerKeyLimit<chat::AccountId>,
     upload_pacer: upload_pacing::UploadPacer,
     searches: search::Searches,
     index: TextIndex,
@@ -214,15 +214,15 @@ impl Service {
                 limits,
                 parts.metrics.clients.clone(),
             ),
-            in_flight: rate_limit::ByteBudget::new(size(limits.in_flight_bytes)),
-            rate_limiter: rate_limit::RateLimiter::new(limits.requests_per_s),
+            in_flight: concurrency::ByteBudget::new(size(limits.in_flight_bytes)),
+            rate_limiter: FixedWindows::per_second(limits.requests_per_s),
             shares: shares::AccountShares::new(limits),
             hooks: hooks::HookLimits::new(limits),
-            backups: rate_limit::ConcurrencyLimit::new(BACKUPS_MAX),
+            backups: concurrency::ConcurrencyLimit::new(BACKUPS_MAX),
             exports: export::ExportLimits::new(),
-            import_batches: rate_limit::ConcurrencyLimit::new(IMPORT_BATCHES_MAX),
-            uploads: rate_limit::ConcurrencyLimit::new(UPLOADS_MAX),
-            uploaders: rate_limit::PerKeyLimit::new(UPLOADS_PER_ACCOUNT_MAX),
+            import_batches: concurrency::ConcurrencyLimit::new(IMPORT_BATCHES_MAX),
+            uploads: concurrency::ConcurrencyLimit::new(UPLOADS_MAX),
+            uploaders: concurrency::PerKeyLimit::new(UPLOADS_PER_ACCOUNT_MAX),
             upload_pacer: upload_pacing::UploadPacer::default(),
             searches: search::Searches::new(),
             index: TextIndex::default(),
@@ -255,7 +255,11 @@ impl Service {
     /// # Errors
     /// The rate limit is exceeded.
     pub fn count(&self, caller: Caller) -> Result<(), ServiceError> {
-        self.shared.rate_limiter.count(caller.account.0)
+        self.shared.rate_limiter.take(caller.account, Instant::now()).map_err(|_wait| {
+            ServiceError::too_fast(
+                "rate limit exceeded: too many requests per second from this account",
+            )
+        })
     }
 
     /// Reads the state directly, which gateways cannot do.

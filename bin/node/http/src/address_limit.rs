@@ -16,8 +16,8 @@ use chat::AccountId;
 use engine::{
     config::{Limits, size},
     service::{
+        concurrency::{KeyPermit, PerKeyLimit},
         login_throttle::address_key,
-        rate_limit::{KeyPermit, PerKeyLimit},
     },
 };
 use tower_service::Service;

@@ -55,7 +55,7 @@ use chat::TokenHash;
 use engine::{
     config::{ClientUrl, Limits, size},
     service::{
-        Gateway, GatewayError, RequestContext, Service, rate_limit::ConcurrencyLimit,
+        Gateway, GatewayError, RequestContext, Service, concurrency::ConcurrencyLimit,
         shares::InFlight,
     },
 };

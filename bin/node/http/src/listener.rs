@@ -18,7 +18,7 @@ use axum_server::{
 use engine::{
     config::{Limits, size},
     metrics::{Clients, Open},
-    service::rate_limit::ConcurrencyLimit,
+    service::concurrency::ConcurrencyLimit,
 };
 use futures_util::{FutureExt as _, future::BoxFuture};
 use socket2::SockRef;

@@ -43,7 +43,7 @@ use engine::{
     genesis::token_hash,
     service::{
         BufferedEvent, Caller, ClientEvent, Delivery, Draft, Lagged, RequestContext, Subscription,
-        presence::PresenceSession, rate_limit::KeyPermit, subscription::Resume,
+        concurrency::KeyPermit, presence::PresenceSession, subscription::Resume,
     },
 };
 use frame::{Hello, Send, SendFrame, SendRequestId, ServerFrame};

@@ -1,7 +1,8 @@
 //! Admission control: the limits that decide whether a request may run now. A limit that only one feature needs is
 //! built from these, in that feature's module.
 
+pub mod concurrency;
 pub mod login_throttle;
-pub mod rate_limit;
+pub(super) mod rate_limit;
 pub mod shares;
 pub(super) mod upload_pacing;

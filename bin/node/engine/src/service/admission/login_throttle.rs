@@ -9,24 +9,23 @@
 //! ```
 
 use std::{
-    collections::BTreeMap,
     net::{IpAddr, Ipv6Addr},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
 use chat::TokenHash;
 
-use super::rate_limit::{KeyPermit, PerKeyLimit};
+use super::{
+    concurrency::{KeyPermit, PerKeyLimit},
+    rate_limit::TokenBuckets,
+};
 use crate::{
     config::{Limits, size},
     genesis::token_hash,
     metrics::Clients,
     service::ServiceError,
 };
-
-/// Maximum number of tracked usernames, and of tracked addresses.
-const KEYS_MAX: usize = 4096;
 
 /// Time for an empty bucket to refill.
 const WINDOW: Duration = Duration::from_secs(60);
@@ -62,23 +61,14 @@ pub(crate) struct Attempt {
     account_slot: Option<KeyPermit<Name>>,
 }
 
-/// One token bucket per key.
-#[derive(Debug)]
-struct TokenBuckets<K> {
-    /// The refill interval per token, or `None` for no limit.
-    refill_interval: Option<Duration>,
-    /// The time at which each key's bucket is full again.
-    full_at: Mutex<BTreeMap<K, Instant>>,
-}
-
 impl LoginThrottle {
     pub(crate) fn new(limits: &Limits, metrics: Clients) -> Self {
         let hashes = size(limits.password_hashes + limits.password_queue);
         Self {
             address_slots: PerKeyLimit::new(hashes.div_ceil(2)),
             account_slots: PerKeyLimit::new(hashes.div_ceil(4)),
-            names: Arc::new(TokenBuckets::new(limits.failed_logins_per_name)),
-            addresses: Arc::new(TokenBuckets::new(limits.failed_logins_per_address)),
+            names: Arc::new(TokenBuckets::new(limits.failed_logins_per_name, WINDOW)),
+            addresses: Arc::new(TokenBuckets::new(limits.failed_logins_per_address, WINDOW)),
             metrics,
         }
     }
@@ -165,48 +155,6 @@ impl Drop for Attempt {
     }
 }
 
-impl<K: Ord + Copy> TokenBuckets<K> {
-    fn new(per_minute: u64) -> Self {
-        let refill_interval =
-            u32::try_from(per_minute).ok().and_then(|count| WINDOW.checked_div(count));
-        Self { refill_interval, full_at: Mutex::default() }
-    }
-
-    /// Takes a token, or returns the time until one is available.
-    fn take(&self, key: K, now: Instant) -> Result<(), Duration> {
-        let Some(refill_interval) = self.refill_interval else { return Ok(()) };
-        let mut keys = self.full_at.lock().unwrap_or_else(PoisonError::into_inner);
-        let full_at = keys.get(&key).map_or(now, |full_at| now.max(*full_at)) + refill_interval;
-        let wait = full_at.saturating_duration_since(now + WINDOW);
-        if !wait.is_zero() {
-            return Err(wait);
-        }
-        if keys.len() >= KEYS_MAX && !keys.contains_key(&key) {
-            evict(&mut keys, now);
-        }
-        keys.insert(key, full_at);
-        Ok(())
-    }
-
-    fn refund(&self, key: &K) {
-        let Some(refill_interval) = self.refill_interval else { return };
-        let mut keys = self.full_at.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(full_at) = keys.get_mut(key) {
-            *full_at = full_at.checked_sub(refill_interval).unwrap_or(*full_at);
-        }
-    }
-}
-
-/// Evicts full buckets or, if there are none, the one closest to full.
-fn evict<K: Ord + Copy>(keys: &mut BTreeMap<K, Instant>, now: Instant) {
-    keys.retain(|_, full_at| *full_at > now);
-    if keys.len() >= KEYS_MAX
-        && let Some(soonest) = keys.iter().min_by_key(|(_, full_at)| **full_at).map(|(key, _)| *key)
-    {
-        keys.remove(&soonest);
-    }
-}
-
 /// Returns the rate limit key of an address. For IPv6 that is the /64 prefix, which a single host usually gets.
 pub fn address_key(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
@@ -220,7 +168,7 @@ pub fn address_key(address: IpAddr) -> IpAddr {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::metrics::Metrics;
+    use crate::{metrics::Metrics, service::admission::rate_limit::BUCKETS_MAX};
 
     fn throttle(per_name: u64, per_address: u64) -> LoginThrottle {
         let limits = Limits {
@@ -324,13 +272,13 @@ mod tests {
         for _ in 0..2 {
             throttle.attempt_at(Some(anonymous("ann")), Some(host(1)), start).unwrap().failed();
         }
-        for number in 0..KEYS_MAX + 10 {
+        for number in 0..BUCKETS_MAX + 10 {
             throttle
                 .attempt_at(Some(anonymous(&number.to_string())), Some(host(1)), start)
                 .unwrap()
                 .failed();
         }
-        assert_eq!(throttle.names.full_at.lock().unwrap().len(), KEYS_MAX);
+        assert_eq!(throttle.names.len(), BUCKETS_MAX);
         throttle.attempt_at(Some(anonymous("ann")), Some(host(1)), start).unwrap_err();
     }
 

@@ -1,163 +1,127 @@
-//! Admission control: a cap on in-flight bytes, concurrency limits, and a per-account rate limit. Requests over a
-//! limit are rejected immediately, never queued.
+//! Keyed rate limiters: token buckets and fixed windows.
+//!
+//! Both receive the time from the caller, and return the time to wait when they refuse. Idle keys are forgotten.
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Mutex, PoisonError},
     time::{Duration, Instant},
 };
 
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+/// Maximum number of buckets. Anonymous clients choose some of the keys.
+pub(super) const BUCKETS_MAX: usize = 4096;
 
-use crate::service::ServiceError;
-
-const WINDOW: Duration = Duration::from_secs(1);
-
-/// A limit on the bytes of in-flight requests.
-#[derive(Clone, Debug)]
-pub(crate) struct ByteBudget {
-    bytes: Arc<Semaphore>,
-    bytes_max: usize,
-}
-
-impl ByteBudget {
-    pub(crate) fn new(bytes_max: usize) -> Self {
-        let bytes_max = bytes_max.min(Semaphore::MAX_PERMITS);
-        Self { bytes: Arc::new(Semaphore::new(bytes_max)), bytes_max }
-    }
-
-    /// Returns the bytes currently reserved.
-    pub(crate) fn reserved(&self) -> usize {
-        self.bytes_max.saturating_sub(self.bytes.available_permits())
-    }
-
-    /// Reserves `bytes` until the permit is dropped.
-    pub(crate) fn take(&self, bytes: usize) -> Result<OwnedSemaphorePermit, ServiceError> {
-        u32::try_from(bytes)
-            .ok()
-            .and_then(|bytes| Arc::clone(&self.bytes).try_acquire_many_owned(bytes).ok())
-            .ok_or_else(|| {
-                ServiceError::unavailable("busy", "this node is handling too many requests")
-            })
-    }
-}
-
-/// A limit on concurrent operations.
-#[derive(Clone, Debug)]
-pub struct ConcurrencyLimit(Arc<Semaphore>);
-
-impl ConcurrencyLimit {
-    /// Allows `count` permits at a time.
-    pub fn new(count: usize) -> Self {
-        Self(Arc::new(Semaphore::new(count.min(Semaphore::MAX_PERMITS))))
-    }
-
-    /// Takes a permit, or returns `None` at the limit.
-    pub fn take(&self) -> Option<OwnedSemaphorePermit> {
-        Arc::clone(&self.0).try_acquire_owned().ok()
-    }
-}
-
-/// A per-key concurrency limit. Only keys that hold a permit are stored.
-#[derive(Clone, Debug)]
-pub struct PerKeyLimit<K: Ord> {
-    count_max: usize,
-    held: Arc<Mutex<BTreeMap<K, usize>>>,
-}
-
-/// Permits held by a key, released on drop.
+/// One token bucket per key.
 #[derive(Debug)]
-pub struct KeyPermit<K: Ord> {
-    key: K,
-    count: usize,
-    limit: PerKeyLimit<K>,
+pub(crate) struct TokenBuckets<K> {
+    /// The time in which an empty bucket refills.
+    period: Duration,
+    /// The refill time of one token, or `None` for no limit.
+    interval: Option<Duration>,
+    /// A bucket is stored as the time at which it is full again.
+    buckets: Mutex<Expiring<K, ()>>,
 }
 
-impl<K: Ord + Copy> PerKeyLimit<K> {
-    /// Allows each key `count_max` permits at a time.
-    pub fn new(count_max: usize) -> Self {
-        Self { count_max, held: Arc::default() }
+impl<K: Ord + Copy> TokenBuckets<K> {
+    /// Creates buckets that hold `burst` tokens and refill in `period`. A `burst` of 0 disables the limit.
+    pub(crate) fn new(burst: u64, period: Duration) -> Self {
+        let interval = u32::try_from(burst).ok().and_then(|burst| period.checked_div(burst));
+        Self { period, interval, buckets: Mutex::new(Expiring::new()) }
     }
 
-    /// Takes a permit for this key, or returns `None` at its limit.
-    pub fn take(&self, key: K) -> Option<KeyPermit<K>> {
-        self.take_many(key, 1)
-    }
-
-    /// Takes `count` permits for this key. A key that holds none may exceed its limit, so that an oversized request
-    /// can still run.
-    pub(crate) fn take_many(&self, key: K, count: usize) -> Option<KeyPermit<K>> {
-        assert!(count > 0, "at least one permit must be taken");
-        let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
-        let before = held.get(&key).copied().unwrap_or(0);
-        if before > 0 && before.saturating_add(count) > self.count_max {
-            return None;
+    /// Takes a token, or returns the time until one is available.
+    pub(crate) fn take(&self, key: K, now: Instant) -> Result<(), Duration> {
+        let Some(interval) = self.interval else { return Ok(()) };
+        let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
+        let buckets = buckets.swept(now, self.period);
+        let full_at = buckets.get(&key).map_or(now, |(full_at, ())| now.max(*full_at)) + interval;
+        let wait = full_at.saturating_duration_since(now + self.period);
+        if !wait.is_zero() {
+            return Err(wait);
         }
-        held.insert(key, before + count);
-        drop(held);
-        Some(KeyPermit { key, count, limit: self.clone() })
+        // Evicting the fullest bucket keeps the keys that are being limited.
+        if buckets.len() >= BUCKETS_MAX
+            && !buckets.contains_key(&key)
+            && let Some((&fullest, _)) = buckets.iter().min_by_key(|(_, bucket)| **bucket)
+        {
+            buckets.remove(&fullest);
+        }
+        buckets.insert(key, (full_at, ()));
+        Ok(())
     }
 
-    /// Returns the limit for each key.
-    pub(crate) const fn limit(&self) -> usize {
-        self.count_max
-    }
-}
-
-impl<K: Ord> Drop for KeyPermit<K> {
-    fn drop(&mut self) {
-        let mut held = self.limit.held.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(count) = held.get_mut(&self.key) {
-            *count -= self.count;
-            if *count == 0 {
-                held.remove(&self.key);
-            }
+    /// Returns a token that was taken.
+    pub(crate) fn refund(&self, key: &K) {
+        let Some(interval) = self.interval else { return };
+        let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((full_at, ())) = buckets.entries.get_mut(key) {
+            *full_at = full_at.checked_sub(interval).unwrap_or(*full_at);
         }
     }
+
+    #[cfg(test)]
+    pub(crate) fn len(&self) -> usize {
+        self.buckets.lock().unwrap().entries.len()
+    }
 }
 
-/// Fixed-window rate limiter for requests per account and second. A limit of 0 disables it.
-#[derive(Clone, Debug)]
-pub(crate) struct RateLimiter {
-    per_second: u64,
-    window: Arc<Mutex<Window>>,
-}
-
+/// One fixed window per key, which starts with the key's first request. Only the keys of the last two periods are
+/// stored.
 #[derive(Debug)]
-struct Window {
-    since: Instant,
-    // Requests per account in this window. The map's size is limited by the requests admitted in one second.
-    taken: BTreeMap<u64, u64>,
+pub(crate) struct FixedWindows<K> {
+    limit: u64,
+    period: Duration,
+    /// A window is stored as its end and its count.
+    windows: Mutex<Expiring<K, u64>>,
 }
 
-impl RateLimiter {
-    pub(crate) fn new(per_second: u64) -> Self {
-        let window = Window { since: Instant::now(), taken: BTreeMap::new() };
-        Self { per_second, window: Arc::new(Mutex::new(window)) }
+impl<K: Ord> FixedWindows<K> {
+    /// Allows each key `limit` requests per `period`. A `limit` of 0 disables the limit.
+    pub(crate) const fn new(limit: u64, period: Duration) -> Self {
+        Self { limit, period, windows: Mutex::new(Expiring::new()) }
     }
 
-    /// Counts one request of an account.
-    pub(crate) fn count(&self, account: u64) -> Result<(), ServiceError> {
-        self.count_at(account, Instant::now())
+    pub(crate) const fn per_second(limit: u64) -> Self {
+        Self::new(limit, Duration::from_secs(1))
     }
 
-    fn count_at(&self, account: u64, now: Instant) -> Result<(), ServiceError> {
-        if self.per_second == 0 {
+    /// Counts a request, or returns the time until the key's window ends.
+    pub(crate) fn take(&self, key: K, now: Instant) -> Result<(), Duration> {
+        if self.limit == 0 {
             return Ok(());
         }
-        let mut window = self.window.lock().unwrap_or_else(PoisonError::into_inner);
-        if now.saturating_duration_since(window.since) >= WINDOW {
-            window.since = now;
-            window.taken.clear();
+        let mut windows = self.windows.lock().unwrap_or_else(PoisonError::into_inner);
+        let (end, count) = windows.swept(now, self.period).entry(key).or_insert((now, 0));
+        if *end <= now {
+            (*end, *count) = (now + self.period, 0);
         }
-        let taken = window.taken.entry(account).or_default();
-        if *taken >= self.per_second {
-            return Err(ServiceError::too_fast(
-                "rate limit exceeded: too many requests per second from this account",
-            ));
+        if *count >= self.limit {
+            return Err(*end - now);
         }
-        *taken += 1;
+        *count += 1;
         Ok(())
+    }
+}
+
+/// A map whose entries each have the time from which they are no longer needed.
+#[derive(Debug)]
+struct Expiring<K, V> {
+    entries: BTreeMap<K, (Instant, V)>,
+    next_sweep: Option<Instant>,
+}
+
+impl<K: Ord, V> Expiring<K, V> {
+    const fn new() -> Self {
+        Self { entries: BTreeMap::new(), next_sweep: None }
+    }
+
+    /// Returns the entries. Expired ones are removed only once per `period`, because that visits every key.
+    fn swept(&mut self, now: Instant, period: Duration) -> &mut BTreeMap<K, (Instant, V)> {
+        if self.next_sweep.is_none_or(|next| next <= now) {
+            self.entries.retain(|_, (expiry, _)| *expiry > now);
+            self.next_sweep = Some(now + period);
+        }
+        &mut self.entries
     }
 }
 
@@ -165,43 +129,35 @@ impl RateLimiter {
 mod tests {
     use super::*;
 
+    const SECOND: Duration = Duration::from_secs(1);
+
     #[test]
-    fn byte_budget_rejects_when_full_and_recovers() {
-        let in_flight = ByteBudget::new(10);
-        let held = in_flight.take(10).unwrap();
-        assert_eq!(in_flight.take(1).unwrap_err().code, "busy");
-        drop(held);
-        drop(in_flight.take(10).unwrap());
+    fn windows_are_per_key_and_forgotten_after_they_end() {
+        let (limiter, start) = (FixedWindows::per_second(2), Instant::now());
+        limiter.take(1, start).unwrap();
+        limiter.take(1, start).unwrap();
+        assert_eq!(limiter.take(1, start + SECOND / 4), Err(SECOND * 3 / 4));
+        limiter.take(2, start).unwrap();
+        limiter.take(1, start + SECOND).unwrap();
+        assert_eq!(limiter.windows.lock().unwrap().entries.len(), 1);
     }
 
     #[test]
-    fn rate_limit_is_per_account_and_resets_each_second() {
-        let limiter = RateLimiter::new(2);
-        let start = Instant::now();
-        limiter.count_at(1, start).unwrap();
-        limiter.count_at(1, start).unwrap();
-        assert_eq!(limiter.count_at(1, start).unwrap_err().code, "too_fast");
-        limiter.count_at(2, start).unwrap();
-        limiter.count_at(1, start + WINDOW).unwrap();
-    }
-
-    #[test]
-    fn per_key_limit_is_independent_and_forgets_idle_keys() {
-        let limit = PerKeyLimit::new(2);
-        let held = (limit.take(1).unwrap(), limit.take(1).unwrap());
-        assert!(limit.take(1).is_none());
-        drop(limit.take(2).unwrap());
-        drop(held.0);
-        drop(limit.take(1).unwrap());
-        drop(held.1);
-        assert!(limit.held.lock().unwrap().is_empty());
+    fn a_window_ends_on_time_between_two_sweeps() {
+        let (limiter, start) = (FixedWindows::per_second(1), Instant::now());
+        limiter.take(1, start).unwrap();
+        limiter.take(2, start + SECOND / 2).unwrap();
+        assert_eq!(limiter.take(2, start + SECOND), Err(SECOND / 2));
+        limiter.take(2, start + SECOND * 3 / 2).unwrap();
     }
 
     #[test]
     fn zero_disables_the_rate_limit() {
-        let limiter = RateLimiter::new(0);
+        let (windows, buckets) = (FixedWindows::per_second(0), TokenBuckets::new(0, SECOND));
+        let now = Instant::now();
         for _ in 0..1000 {
-            limiter.count(1).unwrap();
+            windows.take(1, now).unwrap();
+            buckets.take(1, now).unwrap();
         }
     }
 }

@@ -13,8 +13,8 @@ use chat::{AccountId, TokenHash};
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
 
 use super::{
+    concurrency::{KeyPermit, PerKeyLimit},
     login_throttle::address_key,
-    rate_limit::{KeyPermit, PerKeyLimit},
 };
 use crate::{
     config::{Limits, size},

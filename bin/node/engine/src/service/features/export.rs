@@ -32,7 +32,7 @@ use crate::{
     history::StateError,
     service::{
         Caller, RequestContext, Service, ServiceError,
-        admission::rate_limit::{ConcurrencyLimit, KeyPermit, PerKeyLimit},
+        admission::concurrency::{ConcurrencyLimit, KeyPermit, PerKeyLimit},
     },
 };
 

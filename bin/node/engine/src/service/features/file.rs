@@ -13,7 +13,7 @@ use super::upload::file_chunk;
 use crate::{
     service::{
         Caller, RequestContext, ServiceError,
-        admission::rate_limit::KeyPermit,
+        admission::concurrency::KeyPermit,
         context::{command_of, page_size, unexpected_result},
         error::Kind,
     },

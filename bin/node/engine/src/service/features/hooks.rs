@@ -3,7 +3,6 @@
 //! Alerts come in storms. The limits here let a storm through without delaying people's messages.
 
 use std::{
-    collections::BTreeMap,
     net::IpAddr,
     sync::{Mutex, PoisonError},
     time::Duration,
@@ -31,7 +30,7 @@ use crate::{
     config::{Limits, size},
     service::{
         Caller, Kind, RequestContext, ServiceError,
-        admission::{rate_limit::KeyPermit, shares::InFlightLimit},
+        admission::{concurrency::KeyPermit, rate_limit::TokenBuckets, shares::InFlightLimit},
         context::page_size,
     },
 };
@@ -62,8 +61,7 @@ const UNUSABLE_ID: [Rejection; 3] =
 pub(crate) struct HookLimits {
     all: InFlightLimit<()>,
     each: InFlightLimit<SessionId>,
-    /// Token buckets, each stored as the time at which it is full again. Full ones are dropped.
-    full_at: Mutex<BTreeMap<SessionId, Instant>>,
+    rate: TokenBuckets<SessionId>,
     next_turn: Mutex<Instant>,
     posting: Semaphore,
 }
@@ -75,7 +73,10 @@ impl HookLimits {
         Self {
             all: InFlightLimit::new(requests, bytes),
             each: InFlightLimit::new(requests, bytes / 2),
-            full_at: Mutex::default(),
+            rate: TokenBuckets::new(
+                HOOK_BURST_MAX.into(),
+                Duration::from_secs(1) / HOOK_POSTS_PER_S * HOOK_BURST_MAX,
+            ),
             next_turn: Mutex::new(Instant::now()),
             posting: Semaphore::new(POSTING_MAX),
         }
@@ -90,17 +91,9 @@ impl HookLimits {
     }
 
     fn count(&self, hook: SessionId, now: Instant) -> Result<(), ServiceError> {
-        let interval = Duration::from_secs(1) / HOOK_POSTS_PER_S;
-        let mut buckets = self.full_at.lock().unwrap_or_else(PoisonError::into_inner);
-        if !buckets.contains_key(&hook) {
-            buckets.retain(|_, full_at| *full_at > now);
-        }
-        let full_at = buckets.get(&hook).map_or(now, |full_at| now.max(*full_at)) + interval;
-        if full_at > now + interval * HOOK_BURST_MAX {
-            return Err(ServiceError::too_fast("this webhook posts too often"));
-        }
-        buckets.insert(hook, full_at);
-        Ok(())
+        self.rate
+            .take(hook, now.into_std())
+            .map_err(|_wait| ServiceError::too_fast("this webhook posts too often"))
     }
 }
 
@@ -258,7 +251,7 @@ mod tests {
         assert_eq!((admitted(1, 0), admitted(2, 0)), (Some(HOOK_BURST_MAX), Some(HOOK_BURST_MAX)));
         assert_eq!(admitted(1, 1), Some(HOOK_POSTS_PER_S));
         assert_eq!(admitted(3, 60), Some(HOOK_BURST_MAX));
-        assert_eq!(limits.full_at.lock().unwrap().len(), 1, "idle hooks are forgotten");
+        assert_eq!(limits.rate.len(), 1, "idle hooks are forgotten");
     }
 
     #[test]

@@ -26,7 +26,7 @@ use crate::{
     service::{
         Caller, ReadError, RequestContext, Service, ServiceError,
         admission::{
-            rate_limit::ConcurrencyLimit,
+            concurrency::ConcurrencyLimit,
             shares::{FairGuard, FairLock},
         },
         context::page_size,

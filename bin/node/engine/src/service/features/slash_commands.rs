@@ -26,7 +26,7 @@ use crate::{
     seal::Purpose,
     service::{
         Caller, Kind, RequestContext, ServiceError,
-        admission::rate_limit::{ConcurrencyLimit, KeyPermit, PerKeyLimit},
+        admission::concurrency::{ConcurrencyLimit, KeyPermit, PerKeyLimit},
     },
 };
 

@@ -41,7 +41,7 @@ use crate::{
     genesis::token_hash,
     service::{
         Caller, Kind, RequestContext, Service, ServiceError, SubmitError,
-        admission::rate_limit::RateLimiter,
+        admission::rate_limit::FixedWindows,
     },
 };
 
@@ -58,7 +58,7 @@ pub(crate) struct SingleSignOn {
     force_login: bool,
     admission: Admission,
     /// Keeps anonymous requests from flooding the log.
-    warnings: RateLimiter,
+    warnings: FixedWindows<()>,
 }
 
 /// The reason for a sign-in at the provider.
@@ -109,7 +109,7 @@ impl Service {
             label: config.label.clone(),
             force_login: config.force_login,
             admission: Admission::new(&self.inner.limits, self.inner.metrics.clients.clone()),
-            warnings: RateLimiter::new(1),
+            warnings: FixedWindows::per_second(1),
         });
         Ok(())
     }
@@ -246,7 +246,7 @@ impl RequestContext {
             Ok(Ok(Err(error))) => error,
             Ok(Err(_)) | Err(_) => OidcError::Unavailable("no response in time".to_owned()),
         };
-        if sso.warnings.count(0).is_ok() {
+        if sso.warnings.take((), std::time::Instant::now()).is_ok() {
             tracing::warn!(%error, "single sign-on failed");
         }
         Err(match error {

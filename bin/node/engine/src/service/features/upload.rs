@@ -14,7 +14,7 @@ use tokio::{sync::OwnedSemaphorePermit, time::Instant};
 
 use crate::service::{
     Caller, RequestContext, ServiceError,
-    admission::{rate_limit::KeyPermit, upload_pacing::BATCH_CHUNKS_MAX},
+    admission::{concurrency::KeyPermit, upload_pacing::BATCH_CHUNKS_MAX},
     error::Kind,
 };
 

@@ -12,6 +12,7 @@ use tokio::{
 
 use crate::service::{
     Service, ServiceError,
+    admission::rate_limit::FixedWindows,
     features::push::{notification, send::Attempt},
 };
 
@@ -21,16 +22,11 @@ const POLL_INTERVAL_MAX: Duration = Duration::from_secs(1);
 const WARNING_INTERVAL: Duration = Duration::from_secs(30);
 
 /// A rate-limited log of failures.
-#[derive(Default)]
-struct Warnings {
-    next: Option<Instant>,
-}
+struct Warnings(FixedWindows<()>);
 
 impl Warnings {
-    fn log(&mut self, reason: &str) {
-        let now = Instant::now();
-        if self.next.is_none_or(|next| next <= now) {
-            self.next = Some(now + WARNING_INTERVAL);
+    fn log(&self, reason: &str) {
+        if self.0.take((), Instant::now().into_std()).is_ok() {
             tracing::warn!(reason, "a push notification was not sent");
         } else {
             tracing::debug!(reason, "a push notification was not sent");
@@ -44,12 +40,12 @@ impl Service {
     pub async fn send_pushes(self, delay: Duration, mut shutdown: watch::Receiver<bool>) {
         let poll_interval = POLL_INTERVAL_MAX.min(delay / 4);
         let work = async {
-            let mut warnings = Warnings::default();
+            let warnings = Warnings(FixedWindows::new(1, WARNING_INTERVAL));
             loop {
                 if self.is_pushing() {
                     // A restore with `--forget-sealed` leaves push on and removes the key.
                     match self.ensure_push_key().await {
-                        Ok(()) => self.push_while_leader(delay, poll_interval, &mut warnings).await,
+                        Ok(()) => self.push_while_leader(delay, poll_interval, &warnings).await,
                         Err(error) => warnings.log(&error.message),
                     }
                     self.metrics().push.set_waiting(0);
@@ -76,7 +72,7 @@ impl Service {
         &self,
         delay: Duration,
         poll_interval: Duration,
-        warnings: &mut Warnings,
+        warnings: &Warnings,
     ) {
         let (mut schedule, started) = (Schedule::new(delay), Instant::now());
         let now =

@@ -1,17 +1,16 @@
 //! The limits on test notifications, which a member can cause at will.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, PoisonError},
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
 use chat::AccountId;
 use tokio::sync::OwnedSemaphorePermit;
 
 use crate::service::{
     ServiceError,
-    admission::rate_limit::{ConcurrencyLimit, KeyPermit, PerKeyLimit},
+    admission::{
+        concurrency::{ConcurrencyLimit, KeyPermit, PerKeyLimit},
+        rate_limit::FixedWindows,
+    },
 };
 
 /// Concurrent test notifications per node.
@@ -19,7 +18,7 @@ pub(super) const RUNNING_MAX: usize = 16;
 /// Concurrent test notifications per account and node.
 const RUNNING_PER_ACCOUNT_MAX: usize = 2;
 /// Test notifications per account, node and [`WINDOW`].
-const PER_WINDOW_MAX: u32 = 10;
+const PER_WINDOW_MAX: u64 = 10;
 const WINDOW: Duration = Duration::from_mins(1);
 
 /// A fixed-window rate limiter with concurrency limits.
@@ -27,8 +26,7 @@ const WINDOW: Duration = Duration::from_mins(1);
 pub(super) struct TestLimit {
     running: ConcurrencyLimit,
     by_account: PerKeyLimit<AccountId>,
-    /// The end and the count of each account's window.
-    windows: Mutex<BTreeMap<AccountId, (Instant, u32)>>,
+    rate: FixedWindows<AccountId>,
 }
 
 type Permit = (KeyPermit<AccountId>, OwnedSemaphorePermit);
@@ -38,7 +36,7 @@ impl Default for TestLimit {
         Self {
             running: ConcurrencyLimit::new(RUNNING_MAX),
             by_account: PerKeyLimit::new(RUNNING_PER_ACCOUNT_MAX),
-            windows: Mutex::default(),
+            rate: FixedWindows::new(PER_WINDOW_MAX, WINDOW),
         }
     }
 }
@@ -53,19 +51,15 @@ impl TestLimit {
             self.by_account.take(account).and_then(|own| Some((own, self.running.take()?)));
         let permit = permit
             .ok_or_else(|| ServiceError::too_fast("too many test notifications are being sent"))?;
-        let mut windows = self.windows.lock().unwrap_or_else(PoisonError::into_inner);
-        windows.retain(|_, (end, _)| now < *end);
-        let (end, count) = windows.entry(account).or_insert_with(|| (now + WINDOW, 0));
-        if *count >= PER_WINDOW_MAX {
+        if let Err(wait) = self.rate.take(account, now) {
             let message = format!(
                 "rate limit exceeded: at most {PER_WINDOW_MAX} test notifications per minute"
             );
             return Err(ServiceError {
-                retry_after: Some(*end - now),
+                retry_after: Some(wait),
                 ..ServiceError::too_fast(message)
             });
         }
-        *count += 1;
         Ok(permit)
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! They are separate from the limits on password logins, so a provider that hangs never blocks those.
 
-use std::net::IpAddr;
+use std::{net::IpAddr, time::Instant};
 
 use tokio::sync::OwnedSemaphorePermit;
 
@@ -12,8 +12,9 @@ use crate::{
     service::{
         ServiceError,
         admission::{
+            concurrency::{ConcurrencyLimit, KeyPermit, PerKeyLimit},
             login_throttle::{Attempt, LoginThrottle, address_key},
-            rate_limit::{ConcurrencyLimit, KeyPermit, PerKeyLimit, RateLimiter},
+            rate_limit::FixedWindows,
         },
     },
 };
@@ -27,7 +28,7 @@ const WAITING_PER_ADDRESS_MAX: usize = 8;
 
 #[derive(Debug)]
 pub(super) struct Admission {
-    rate: RateLimiter,
+    rate: FixedWindows<IpAddr>,
     failures: LoginThrottle,
     waiting: ConcurrencyLimit,
     waiting_per_address: PerKeyLimit<IpAddr>,
@@ -36,7 +37,7 @@ pub(super) struct Admission {
 impl Admission {
     pub(super) fn new(limits: &Limits, metrics: Clients) -> Self {
         Self {
-            rate: RateLimiter::new(REQUESTS_PER_ADDRESS_PER_S_MAX),
+            rate: FixedWindows::per_second(REQUESTS_PER_ADDRESS_PER_S_MAX),
             failures: LoginThrottle::new(limits, metrics),
             waiting: ConcurrencyLimit::new(WAITING_MAX),
             waiting_per_address: PerKeyLimit::new(WAITING_PER_ADDRESS_MAX),
@@ -45,11 +46,7 @@ impl Admission {
 
     /// Admits a request. If it is reported as failed, it counts toward `limits.failed_logins_per_address`.
     pub(super) fn admit(&self, from: IpAddr) -> Result<Attempt, ServiceError> {
-        let key = match address_key(from) {
-            IpAddr::V4(address) => address.to_bits().into(),
-            IpAddr::V6(prefix) => u64::try_from(prefix.to_bits() >> 64).unwrap_or(u64::MAX),
-        };
-        if self.rate.count(key).is_err() {
+        if self.rate.take(address_key(from), Instant::now()).is_err() {
             return Err(ServiceError::too_fast("too many sign-in requests from this address"));
         }
         self.failures.registration(from)
