@@ -5,6 +5,8 @@
 //! `pub use path::New as Old;` is recorded under its old name. `pub use module::*;` exports that module's public
 //! items, and `pub use other_crate::*;` the whole API of that crate.
 
+mod exhaustive;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
@@ -41,6 +43,7 @@ pub(crate) fn facts(name: &str, dir: &Path) -> Facts {
                 dirs.push(path);
             } else if path.extension().is_some_and(|kind| kind == "rs") {
                 let source = with_old_names(&fs::read_to_string(path).unwrap(), &aliases);
+                exhaustive::describe(name, &source, &exported, &mut facts);
                 describe(name, &source, &exported, &mut facts);
             }
         }
