@@ -4,40 +4,39 @@
 //! - the same seed produces the same bytes;
 //! - compared figures are measured interleaved, in one run on one machine, so quote their ratios.
 
-pub mod endpoint;
 pub mod filled_log;
-pub mod large_node;
-pub mod load_client;
-pub mod process;
-pub mod socket_baseline;
-pub mod steady_sender;
-pub mod synthetic_chat;
-pub mod synthetic_log;
 pub mod wal;
-pub mod zipf_text;
 
 use std::{
     fs,
     path::Path,
+    sync::{
+        Mutex, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
     time::{Duration, Instant},
 };
 
 use anyhow::{Context, Result};
 
-/// Whether this is `cargo bench`. `cargo test` runs a tiny version of every benchmark to keep it working.
+static IS_FULL_RUN: AtomicBool = AtomicBool::new(true);
+/// The name and value of each measurement since the last [`take_figures`].
+static FIGURES: Mutex<Vec<(String, f64)>> = Mutex::new(Vec::new());
+
+/// Whether this run measures. Tests run a tiny version of every benchmark to keep it working.
 #[must_use]
 pub fn is_full_run() -> bool {
-    std::env::args().any(|argument| argument == "--bench")
+    IS_FULL_RUN.load(Ordering::Relaxed)
 }
 
-/// Handles a test runner's `--list` request. Returns whether there was one.
-#[must_use]
-pub fn handled_list_request() -> bool {
-    let has = |flag: &str| std::env::args().any(|argument| argument == flag);
-    if has("--list") && !has("--ignored") {
-        report_line("smoke: test");
-    }
-    has("--list")
+/// Selects the full or the tiny version of the benchmarks.
+pub fn set_full_run(is_full: bool) {
+    IS_FULL_RUN.store(is_full, Ordering::Relaxed);
+}
+
+/// Returns and forgets the measurements that [`report_target`] has printed.
+pub fn take_figures() -> Vec<(String, f64)> {
+    std::mem::take(&mut FIGURES.lock().unwrap_or_else(PoisonError::into_inner))
 }
 
 /// Prints a line of the report.
@@ -129,6 +128,7 @@ pub enum Threshold {
 
 /// Prints a measurement with its target. A smoke run does not check the target.
 pub fn report_target(name: &str, value: f64, bound: Threshold, more: &str) {
+    FIGURES.lock().unwrap_or_else(PoisonError::into_inner).push((name.trim().to_owned(), value));
     let (sign, limit, holds) = match bound {
         Threshold::AtLeast(limit) => (">=", limit, value >= limit),
         Threshold::AtMost(limit) => ("<=", limit, value <= limit),

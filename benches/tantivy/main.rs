@@ -1,4 +1,4 @@
-//! tantivy on the data and queries of `cargo bench -p benches --bench search -- MESSAGES`.
+//! tantivy on the data and queries of `cargo bench-cluster search MESSAGES`.
 //!
 //! ```text
 //! cargo run --release --manifest-path benches/tantivy/Cargo.toml -- MESSAGES [--keep DIR]
@@ -12,7 +12,7 @@
 //! queries are measured too. `--keep` keeps the index, and a later run with the same directory only repeats the queries.
 
 #[expect(dead_code, reason = "the other benchmarks use the rest")]
-#[path = "../src/zipf_text.rs"]
+#[path = "../cluster/src/kit/zipf_text.rs"]
 mod zipf_text;
 
 use std::{

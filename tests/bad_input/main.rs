@@ -33,6 +33,4 @@ mod websocket;
 use tests::cluster::Programs;
 
 /// The binaries, built together with these tests.
-const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_test_node") };
-/// The command line client.
-const CHATCTL: &str = env!("CARGO_BIN_EXE_test_chatctl");
+const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_test_tool") };

@@ -18,7 +18,7 @@ use tokio::{
     task::JoinHandle,
 };
 
-use crate::{CHATCTL, node_under_test::with_shared_node};
+use crate::{PROGRAMS, node_under_test::with_shared_node};
 
 /// Clears the screen, writes the clipboard, forges a link, rings the bell, backspaces, reverses the text direction
 /// and fakes an output line.
@@ -81,7 +81,7 @@ fn assert_safe_output(case: &str, output: &Output) {
 }
 
 fn chatctl(home: &Path, address: SocketAddr, arguments: &[&str]) -> Command {
-    let mut command = Command::new(CHATCTL);
+    let mut command = Command::new(PROGRAMS.chatctl());
     command
         .env_clear()
         .env("HOME", home)

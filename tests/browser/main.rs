@@ -1,10 +1,9 @@
-//! End-to-end tests of the web client in a real browser, including node failures.
+//! End-to-end tests of the web client in a real browser, including node failures. `cargo test-browser` runs them.
 //!
 //! Every test starts a cluster of three real nodes and runs one script from `scenarios/` in headless Chromium, with
 //! a fresh profile per user. A console error, an uncaught exception, a content security policy violation or a
 //! request to a host outside the cluster fails the test.
 //!
-//! - `asset_headers`: HTTP headers, `ETag`s, and identical content on every node
 //! - `import`: imported history, claim links and exports
 //! - `media`: search, attachments and emoji
 //! - `push`: the service worker and Web Push
@@ -13,7 +12,6 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails loudly")]
 
-mod asset_headers;
 mod import;
 mod media;
 mod push;
@@ -23,4 +21,4 @@ mod sign_in;
 use tests::cluster::Programs;
 
 /// The binaries built with these tests.
-const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_test_node") };
+const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_test_tool") };

@@ -1,17 +1,11 @@
 //! Browser scenarios for search, attachments and emoji.
 
 use serde_json::Value;
-use tests::{
-    browser::{can_run_scenarios, run_scenario},
-    cluster::Cluster,
-};
+use tests::{browser::run_scenario, cluster::Cluster};
 
 use crate::PROGRAMS;
 
 async fn on_one_node(scenario: &str) {
-    if !can_run_scenarios().await {
-        return;
-    }
     let mut cluster = Cluster::start(PROGRAMS, 1).await;
     run_scenario(&mut cluster, scenario, Value::Null).await;
 }
@@ -31,9 +25,6 @@ async fn image_viewer_zooms_and_steps_through_images() {
 /// Also covers skin tones, German keywords, and loading the data from another node.
 #[tokio::test(flavor = "multi_thread")]
 async fn emoji_picker_offers_what_the_nodes_accept() {
-    if !can_run_scenarios().await {
-        return;
-    }
     let mut cluster = Cluster::start(PROGRAMS, 3).await;
     run_scenario(&mut cluster, "emoji", Value::Null).await;
 }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use tests::{
-    browser::{PUSH_CONFIG, can_run_scenarios, run_scenario},
+    browser::{PUSH_CONFIG, run_scenario},
     cluster::Cluster,
 };
 
@@ -12,17 +12,13 @@ use crate::PROGRAMS;
 /// app shell.
 #[tokio::test(flavor = "multi_thread")]
 async fn app_opens_offline_and_follows_upgrades() {
-    if can_run_scenarios().await {
-        let mut cluster = Cluster::start(PROGRAMS, 3).await;
-        run_scenario(&mut cluster, "offline", Value::Null).await;
-    }
+    let mut cluster = Cluster::start(PROGRAMS, 3).await;
+    run_scenario(&mut cluster, "offline", Value::Null).await;
 }
 
 /// Every state of the settings, and a subscription through reloads, sign-ins, a new key and its removal.
 #[tokio::test(flavor = "multi_thread")]
 async fn push_is_managed_in_the_account_settings() {
-    if can_run_scenarios().await {
-        let mut cluster = Cluster::start_with(PROGRAMS, 1, PUSH_CONFIG).await;
-        run_scenario(&mut cluster, "push_settings", Value::Null).await;
-    }
+    let mut cluster = Cluster::start_with(PROGRAMS, 1, PUSH_CONFIG).await;
+    run_scenario(&mut cluster, "push_settings", Value::Null).await;
 }

@@ -1,5 +1,5 @@
 // Plays one scenario: `node run.mjs NAME`, started by the browser tests, which speak to it in lines
-// of JSON (see tests/src/browser.rs). Everything it has to say to a person goes to stderr.
+// of JSON (see tests/harness/src/browser.rs). Everything it has to say to a person goes to stderr.
 
 import { Director } from "./stage/director.mjs";
 import { Stage } from "./stage/stage.mjs";

@@ -4,18 +4,14 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 use tests::{
-    browser::{can_override_hosts, can_run_scenarios, run_scenario, unit_tests},
+    browser::{run_scenario, unit_tests},
     cluster::Cluster,
-    marker::MUST_RUN,
     nginx::Nginx,
 };
 
 use crate::PROGRAMS;
 
 async fn on_three_nodes(scenario: &str) {
-    if !can_run_scenarios().await {
-        return;
-    }
     let mut cluster = Cluster::start(PROGRAMS, 3).await;
     run_scenario(&mut cluster, scenario, Value::Null).await;
 }
@@ -79,10 +75,8 @@ async fn a_team_works_through_a_failover() {
 /// Drafts, replies and edits survive switching, renames and signing in again. Links work after signing in.
 #[tokio::test(flavor = "multi_thread")]
 async fn nothing_typed_is_lost() {
-    if can_run_scenarios().await {
-        let mut cluster = Cluster::start(PROGRAMS, 1).await;
-        run_scenario(&mut cluster, "drafts", Value::Null).await;
-    }
+    let mut cluster = Cluster::start(PROGRAMS, 1).await;
+    run_scenario(&mut cluster, "drafts", Value::Null).await;
 }
 
 /// Files and images are selected, pasted and dropped while the receiving node dies.
@@ -94,33 +88,26 @@ async fn attachments_survive_node_failure() {
 /// A message is sent after the user has left its channel. A changed file and an old browser are reported at once.
 #[tokio::test(flavor = "multi_thread")]
 async fn uploads_finish_in_the_background_or_fail_clearly() {
-    if can_run_scenarios().await {
-        let mut cluster = Cluster::start(PROGRAMS, 1).await;
-        run_scenario(&mut cluster, "uploads", Value::Null).await;
-    }
+    let mut cluster = Cluster::start(PROGRAMS, 1).await;
+    run_scenario(&mut cluster, "uploads", Value::Null).await;
 }
 
 /// Attachments, thumbnails, avatars and custom emoji are stored without their GPS position but keep their
 /// orientation.
 #[tokio::test(flavor = "multi_thread")]
 async fn images_are_uploaded_without_location_data() {
-    if can_run_scenarios().await {
-        let mut cluster = Cluster::start(PROGRAMS, 1).await;
-        run_scenario(&mut cluster, "location", Value::Null).await;
-    }
+    let mut cluster = Cluster::start(PROGRAMS, 1).await;
+    run_scenario(&mut cluster, "location", Value::Null).await;
 }
 
 /// With nginx's default body limit no chunk is refused. With a lower limit, chunks shrink until they fit.
 #[tokio::test(flavor = "multi_thread")]
 async fn large_files_are_uploaded_through_nginx() {
-    if !can_run_scenarios().await {
-        return;
-    }
     let mut cluster = Cluster::start(PROGRAMS, 1).await;
     let start = async |directives| Nginx::start(&cluster, directives).await;
-    let Some(default) = start("").await else { return };
-    let strict = start("client_max_body_size 100k;").await.unwrap();
-    let tiny = start("client_max_body_size 1k;").await.unwrap();
+    let default = start("").await;
+    let strict = start("client_max_body_size 100k;").await;
+    let tiny = start("client_max_body_size 1k;").await;
     let urls = json!({"default": default.url(), "strict": strict.url(), "tiny": tiny.url()});
     run_scenario(&mut cluster, "nginx", urls).await;
 }
@@ -147,10 +134,8 @@ async fn web_client_meets_its_performance_budget() {
 /// The account has one more conversation than the first page of the list holds.
 #[tokio::test(flavor = "multi_thread")]
 async fn long_conversation_list_loads_on_demand() {
-    if can_run_scenarios().await {
-        let mut cluster = Cluster::start(PROGRAMS, 1).await;
-        run_scenario(&mut cluster, "many", json!({"conversations": 201})).await;
-    }
+    let mut cluster = Cluster::start(PROGRAMS, 1).await;
+    run_scenario(&mut cluster, "many", json!({"conversations": 201})).await;
 }
 
 /// The web client follows the browser's language until the user selects another.
@@ -168,11 +153,9 @@ async fn team_is_created_and_administered() {
 /// Tokens, bots and webhooks are managed, alerts are shown as cards, and slash commands run once.
 #[tokio::test(flavor = "multi_thread")]
 async fn integrations_are_managed_and_used() {
-    if can_run_scenarios().await {
-        let outbound = "[outbound]\nallow = [\"127.0.0.1\"]\n";
-        let mut cluster = Cluster::start_with(PROGRAMS, 1, outbound).await;
-        run_scenario(&mut cluster, "integrations", Value::Null).await;
-    }
+    let outbound = "[outbound]\nallow = [\"127.0.0.1\"]\n";
+    let mut cluster = Cluster::start_with(PROGRAMS, 1, outbound).await;
+    run_scenario(&mut cluster, "integrations", Value::Null).await;
 }
 
 /// A private channel, keyboard-only use, a password change, and two sessions of one account.
@@ -197,9 +180,6 @@ async fn a_conversation_survives_node_failures() {
 /// One host name resolves to three nodes whose cluster certificates the browser does not trust. Two of them die.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shared_host_name_survives_node_failures() {
-    if !can_run_scenarios().await || !can_override_hosts().await {
-        return;
-    }
     let mut cluster = Cluster::with_shared_host_name(PROGRAMS);
     cluster.spawn_all().await;
     run_scenario(&mut cluster, "one_name", Value::Null).await;
@@ -252,19 +232,18 @@ async fn the_cluster_view_shows_a_dead_node() {
     on_three_nodes("cluster").await;
 }
 
-/// Without a browser, a browser test reports a skip and passes, so the test suite needs only Rust.
+/// Without a browser, a browser test fails and names the package.
 #[test]
 fn missing_browser_is_reported_with_an_install_hint() {
     let mut other = Command::new(std::env::current_exe().unwrap());
     other.args(["--exact", "scenarios::browser_enforces_the_csp"]);
-    let output = other.env("PATH", "/nowhere").env_remove(MUST_RUN).output().unwrap();
-    let stderr = String::from_utf8(output.stderr).unwrap();
-    assert!(output.status.success(), "{stderr}");
+    let output = other.env("PATH", "/nowhere").output().unwrap();
+    let stdout = String::from_utf8(output.stdout).unwrap();
+    assert!(!output.status.success(), "{stdout}");
     assert!(
-        stderr.contains("SKIPPED: browser tests, because chromium-headless-shell is missing"),
-        "{stderr}"
+        stdout.contains("is missing. To fix: apt-get install -y chromium-headless-shell"),
+        "{stdout}"
     );
-    assert!(stderr.contains("apt-get install"), "{stderr}");
 }
 
 #[tokio::test]

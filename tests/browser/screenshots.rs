@@ -6,7 +6,7 @@ use tests::{
     cluster::{Cluster, Programs},
 };
 
-const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_test_node") };
+const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_test_tool") };
 const DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/browser/screenshots");
 
 #[tokio::main]

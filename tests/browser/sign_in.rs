@@ -4,9 +4,9 @@ use std::fs;
 
 use serde_json::{Value, json};
 use tests::{
-    browser::{can_run_scenarios, run_scenario},
+    browser::run_scenario,
     cluster::{Cluster, free_ports},
-    prerequisites::{program, report_skip},
+    prerequisites::{program, require},
 };
 
 use crate::PROGRAMS;
@@ -14,20 +14,18 @@ use crate::PROGRAMS;
 const CLIENT_ID: &str = "holdfast";
 const CLIENT_SECRET: &str = "a-secret-for-browser-tests";
 
-/// Whether the browser and the programs that stand in for an authenticator app are installed.
-async fn can_run() -> bool {
-    let found = program("zbarimg", "zbar-tools").and_then(|_| program("oathtool", "oathtool"));
-    found.map_err(|missing| report_skip("sign-in browser tests", &missing)).is_ok()
-        && can_run_scenarios().await
+/// Requires the programs that stand in for an authenticator app.
+fn require_authenticator() {
+    require(program("zbarimg", "zbar-tools"));
+    require(program("oathtool", "oathtool"));
 }
 
 /// Covers the setup by QR code, signing in, recovery codes, the reset link, forced enrollment and an admin's removal.
 #[tokio::test(flavor = "multi_thread")]
 async fn two_factor_authentication_works_with_an_authenticator_app() {
-    if can_run().await {
-        let mut cluster = Cluster::start(PROGRAMS, 1).await;
-        run_scenario(&mut cluster, "two_factor", Value::Null).await;
-    }
+    require_authenticator();
+    let mut cluster = Cluster::start(PROGRAMS, 1).await;
+    run_scenario(&mut cluster, "two_factor", Value::Null).await;
 }
 
 /// Covers sign-up, linking, `chatctl login --sso`, key rotation, the second factor and a provider that is down.
@@ -44,9 +42,7 @@ async fn single_sign_on_survives_the_loss_of_its_node() {
 
 /// Runs a scenario on nodes that are configured for the provider that it starts.
 async fn with_provider(nodes: usize, scenario: &str) {
-    if !can_run().await {
-        return;
-    }
+    require_authenticator();
     let mut cluster = Cluster::init(PROGRAMS, nodes);
     let issuer = format!("http://127.0.0.1:{}", free_ports(1)[0] + 1);
     let secret_file = cluster.dir().join("client-secret");
@@ -60,7 +56,7 @@ async fn with_provider(nodes: usize, scenario: &str) {
         "issuer": issuer,
         "clientId": CLIENT_ID,
         "clientSecret": CLIENT_SECRET,
-        "chatctl": env!("CARGO_BIN_EXE_test_chatctl"),
+        "chatctl": PROGRAMS.chatctl(),
         "home": cluster.dir(),
         "ca": cluster.ca(),
     });

@@ -9,12 +9,11 @@ use serde_json::Value;
 use tests::{
     cluster::{Cluster, PASSWORD},
     delivery::{BackgroundSender, full_history},
+    operator_cli::chatctl_of,
+    workload::{await_progress, general},
 };
 
-use crate::{
-    PROGRAMS, chatctl_of,
-    crashes::{await_progress, general},
-};
+use crate::PROGRAMS;
 
 /// Small enough that the test produces checkpoints, log purges and history files.
 const SMALL: &str = "[storage]\ncheckpoint_bytes = 65536\n";

@@ -12,9 +12,12 @@ use std::{
 
 use serde_json::Value;
 use tempfile::TempDir;
-use tests::cluster::{Cluster, PASSWORD, eventually};
+use tests::{
+    cluster::{Cluster, PASSWORD, eventually},
+    operator_cli::chatctl_of,
+};
 
-use crate::{PROGRAMS, chatctl_of};
+use crate::PROGRAMS;
 
 /// Maximum number of unread output lines of a background process.
 const LINES_KEPT_MAX: usize = 1024;

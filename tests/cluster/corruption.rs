@@ -6,12 +6,12 @@ use std::{fs, os::unix::fs::FileExt as _, path::Path, process::Command};
 use chat::limits::TEXT_BYTES_MAX;
 use chatctl::{Client, Outgoing};
 use serde_json::Value;
-use tests::cluster::{Cluster, eventually};
-
-use crate::{
-    PROGRAMS,
-    crashes::{cluster_with_channel, general, under_load},
+use tests::{
+    cluster::{Cluster, eventually},
+    workload::{cluster_with_channel, general, under_load},
 };
+
+use crate::PROGRAMS;
 
 /// The prefix of every message.
 const PREFIX: &[u8] = b"rot ";
@@ -65,7 +65,7 @@ async fn fill_segments(owner: &Client, count: usize) {
 /// Under write load, stops `failed_nodes` gracefully, corrupts their active segments at these percentiles, and restarts
 /// them.
 async fn corrupt_under_load(count: usize, failed_nodes: &[(u64, &[usize])]) {
-    let (mut cluster, owner) = cluster_with_channel(count).await;
+    let (mut cluster, owner) = cluster_with_channel(PROGRAMS, count).await;
     under_load(&mut cluster, &owner, "rot", async |cluster, _| {
         for (id, _) in failed_nodes {
             assert_eq!(cluster.terminate(*id).await, Some(0));
@@ -106,7 +106,7 @@ async fn corruption_on_two_of_five_is_repaired_from_peers() {
 /// A single node has no peer from which to repair its log.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_single_node_with_a_corrupt_log_does_not_start() {
-    let (mut cluster, owner) = cluster_with_channel(1).await;
+    let (mut cluster, owner) = cluster_with_channel(PROGRAMS, 1).await;
     fill_segments(&owner, 1).await;
     cluster.kill(1);
     corrupt(&cluster.node_dir(1).join("data").join(&segments(&cluster, 1)[0]), &[50]);

@@ -17,7 +17,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tests::cluster::{PASSWORD, WAIT_TIMEOUT, eventually};
 
-use crate::{CHATCTL, PROGRAMS};
+use crate::PROGRAMS;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_banner_commands_survive_the_loss_of_two_nodes() {
@@ -189,7 +189,7 @@ fn scripts(printed: &[String]) -> (String, String) {
         (0..commands.len()).filter(|at| commands[*at].starts_with("chatctl() {")).collect();
     let [alice, bob] = starts[..] else { panic!("two terminals in {printed:#?}") };
     let script = |commands: &[&str]| {
-        let definition = format!("chatctl() {{ '{CHATCTL}' \"$@\"; }}");
+        let definition = format!("chatctl() {{ '{}' \"$@\"; }}", PROGRAMS.chatctl());
         let rest = commands.iter().skip(1).copied();
         let lines: Vec<&str> = std::iter::once(&*definition).chain(rest).collect();
         lines.join("\n")

@@ -9,7 +9,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 use tests::cluster::{Cluster, PASSWORD, eventually};
 
-use crate::{CHATCTL, PROGRAMS};
+use crate::PROGRAMS;
 
 /// A client that fails within this time has not retried, which it skips only if it knows that retrying cannot help.
 const FAILS_WITHIN: Duration = Duration::from_secs(8);
@@ -24,7 +24,7 @@ impl BareCli {
     }
 
     fn run(&self, arguments: &[&str]) -> Output {
-        let mut command = Command::new(CHATCTL);
+        let mut command = Command::new(PROGRAMS.chatctl());
         command.env_clear().env("HOME", self.home.path()).env("HOLDFAST_PASSWORD", PASSWORD);
         command.args(arguments).stdin(Stdio::null()).output().unwrap()
     }

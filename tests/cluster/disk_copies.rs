@@ -11,13 +11,11 @@ use chatctl::Outgoing;
 use tests::{
     cluster::{Cluster, eventually, free_ports},
     delivery::full_history,
+    operator_cli::status_where,
+    workload::{cluster_with_channel, general},
 };
 
-use crate::{
-    PROGRAMS,
-    crashes::{cluster_with_channel, general},
-    membership::{OwnerCli, wait_for_status},
-};
+use crate::{PROGRAMS, membership::OwnerCli};
 
 /// Longer than a node needs to persist its peers' watermarks.
 pub(crate) const WATERMARKS_PERSISTED: Duration = Duration::from_millis(800);
@@ -57,7 +55,7 @@ async fn assert_all_present(cluster: &Cluster, owner: &chatctl::Client, count: u
 /// could be lost with one disk.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_clone_of_a_running_node_is_rejected() {
-    let (cluster, owner) = cluster_with_channel(3).await;
+    let (cluster, owner) = cluster_with_channel(PROGRAMS, 3).await;
     send_numbered(&owner, 0, 5).await;
     let twin = cluster.dir().join("twin");
     copy(&cluster.node_dir(2), &twin);
@@ -89,7 +87,7 @@ async fn a_clone_of_a_running_node_is_rejected() {
 /// restored nodes are a majority.
 #[tokio::test(flavor = "multi_thread")]
 async fn restoring_older_snapshots_loses_nothing() {
-    let (mut cluster, owner) = cluster_with_channel(3).await;
+    let (mut cluster, owner) = cluster_with_channel(PROGRAMS, 3).await;
     send_numbered(&owner, 0, 5).await;
     let old = tempfile::tempdir().unwrap();
     let snapshot = |id: u64| old.path().join(id.to_string());
@@ -126,7 +124,7 @@ const SLOW_START: Duration = Duration::from_millis(1_500);
 /// The restored snapshot lists the node as the sole voter, but the other nodes have a newer configuration.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_restored_from_a_single_node_snapshot_does_not_lead() {
-    let (mut cluster, owner) = cluster_with_channel(1).await;
+    let (mut cluster, owner) = cluster_with_channel(PROGRAMS, 1).await;
     send_numbered(&owner, 0, 5).await;
     let old = tempfile::tempdir().unwrap();
     cluster.kill(1);
@@ -167,7 +165,7 @@ async fn a_node_restored_from_a_single_node_snapshot_does_not_lead() {
         [2, 3].into_iter().any(|id| cluster.log(id).contains(rollback_notice)),
         "both sides log it"
     );
-    wait_for_status(&owner, "another node is the leader", |status| {
+    status_where(&owner, "another node is the leader", |status| {
         status.leader.is_some_and(|leader| leader != 1)
     })
     .await;

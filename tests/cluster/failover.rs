@@ -1,5 +1,5 @@
 //! Client-visible failover time when the leader is killed or stopped, or any two of five nodes are killed. Uses few
-//! repetitions and allows twice the documented time; `cargo bench -p benches --bench failover` measures it.
+//! repetitions and allows twice the documented time; `cargo bench-cluster failover` measures it.
 
 use std::time::Duration;
 

@@ -10,14 +10,14 @@ use std::{
 
 use chatctl::Client;
 use serde_json::json;
-use tests::cluster::{Cluster, eventually};
+use tests::{
+    cluster::{Cluster, eventually},
+    operator_cli::{Cli, send, status_where, summary},
+    workload::set_up_channel,
+};
 use tokio::time::sleep;
 
-use crate::{
-    PROGRAMS,
-    crashes::set_up_channel,
-    operator_cli::{Cli, send, status_where, summary},
-};
+use crate::PROGRAMS;
 
 /// Starts a grandchild of the node that would run for a minute, and records its process id.
 const HANG: &str = "sleep 60 & echo $! > child.new; mv child.new child; wait";

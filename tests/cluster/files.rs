@@ -13,13 +13,12 @@ use reqwest::{Method, StatusCode};
 use serde_json::Value;
 use tests::{
     cluster::{Cluster, PASSWORD, eventually},
+    operator_cli::chatctl_of,
     uploader::{Uploader, random_bytes},
+    workload::{await_progress, cluster_with_channel, under_load},
 };
 
-use crate::{
-    PROGRAMS, chatctl_of,
-    crashes::{await_progress, cluster_with_channel, under_load},
-};
+use crate::PROGRAMS;
 
 const LARGE_BYTES: usize = 25 << 20;
 /// Small segments, and a checkpoint after every few chunks.
@@ -51,7 +50,7 @@ async fn check_same_file(cluster: &Cluster, owner: &Client, id: &str, bytes: &[u
 /// The leader dies halfway through the upload and stays down until it is complete.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_upload_survives_the_leaders_death_and_works_with_one_node_down() {
-    let (mut cluster, owner) = cluster_with_channel(3).await;
+    let (mut cluster, owner) = cluster_with_channel(PROGRAMS, 3).await;
     owner.create_channel("files", false, None).await.unwrap();
     let bytes = random_bytes("large", LARGE_BYTES);
     let mut id = String::new();
@@ -94,7 +93,7 @@ async fn an_upload_survives_the_leaders_death_and_works_with_one_node_down() {
 /// The node that `chatctl` talks to dies in the middle of the first of two files.
 #[tokio::test(flavor = "multi_thread")]
 async fn chatctl_sends_files_through_a_kill_and_gets_them_back() {
-    let (mut cluster, owner) = cluster_with_channel(3).await;
+    let (mut cluster, owner) = cluster_with_channel(PROGRAMS, 3).await;
     let home = tempfile::tempdir().unwrap();
     let sent = [
         ("large.bin", random_bytes("large", LARGE_BYTES / 2)),

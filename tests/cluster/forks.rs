@@ -19,15 +19,16 @@ use serde_json::{Value, json};
 use tests::{
     cluster::{Cluster, PASSWORD, eventually},
     delivery::full_history,
+    operator_cli::status_where,
     uploader::{Uploader, random_bytes},
+    workload::{general, set_up_channel},
 };
 use wal::{Archive, Entry, EntryKind, Log, Options, RealIo, Store};
 
 use crate::{
     PROGRAMS,
-    crashes::{general, set_up_channel},
     disk_copies::{WATERMARKS_PERSISTED, copy, restore_snapshot},
-    membership::{OwnerCli, wait_for_status},
+    membership::OwnerCli,
     purged_logs::{SETTINGS, send_until_purged},
 };
 
@@ -91,11 +92,11 @@ async fn pair(
     let owner = set_up_channel(&cluster).await;
     owner.create_channel("long", false, None).await.unwrap();
     cluster.client(&[1, 2, 3]).register("bob", PASSWORD, None).await.unwrap();
-    wait_for_status(&owner, "the level is raised", |status| status.level == Some(level)).await;
+    status_where(&owner, "the level is raised", |status| status.level == Some(level)).await;
     owner.set_cluster(json!({"dead_after_ms": 1_000})).await.unwrap();
     let first = cluster.leader(&owner).await;
     cluster.kill(first);
-    wait_for_status(&owner, "two voters are left", |status| {
+    status_where(&owner, "two voters are left", |status| {
         status.mode == mode && !status.survives.is_empty()
     })
     .await;
@@ -148,7 +149,7 @@ impl Forked {
         let log = self.cluster.log(self.returning);
         assert!(log.contains("forked history") && log.contains("node salvage"), "{log}");
         assert_eq!(public_texts(&self.owner).await, numbered("public"));
-        wait_for_status(&self.owner, "the fork is reported", |status| {
+        status_where(&self.owner, "the fork is reported", |status| {
             forked_nodes(status) == [self.returning]
         })
         .await;
@@ -207,7 +208,7 @@ async fn a_forked_node_stops_is_reported_is_salvaged_and_rejoins_empty() {
     for id in [restored, killed_first] {
         cluster.ready(id).await;
         let client = cluster.client_with(&[id], owner.token());
-        wait_for_status(&client, "the fork is still reported", |status| {
+        status_where(&client, "the fork is still reported", |status| {
             forked_nodes(status) == [returning]
         })
         .await;
@@ -244,7 +245,7 @@ async fn an_operator_can_choose_the_history_of_the_stopped_node() {
     // The node cannot become leader, because the designated survivor of its pair is gone. It must still start and
     // report its own history.
     let client = cluster.client_with(&[returning], owner.token());
-    wait_for_status(&client, "the node runs again", |status| status.mode == "armed").await;
+    status_where(&client, "the node runs again", |status| status.mode == "armed").await;
     cluster.kill_all(&[returning, killed_first]);
     let output = node_command(&cluster, returning, &["recover", "--force", "--yes"]);
     assert!(output.status.success(), "{output:?}");
@@ -267,7 +268,7 @@ async fn after_a_lying_fence_both_serve_and_raise_the_alarm_until_one_is_restart
         fs::write(&file, text.replacen("[cluster]\n", "[cluster]\nfence = \"true\"\n", 1)).unwrap();
     }
     let (mut cluster, owner, killed_first, _) = pair(cluster, LINEAGE_LEVEL, "fenced").await;
-    wait_for_status(&owner, "either node may become the sole voter", |status| {
+    status_where(&owner, "either node may become the sole voter", |status| {
         status.survives.len() == 2
     })
     .await;
@@ -278,15 +279,15 @@ async fn after_a_lying_fence_both_serve_and_raise_the_alarm_until_one_is_restart
     let is_sole_voter =
         |id| move |status: &ClusterStatus| status.mode == "solo" && status.leader == Some(id);
     cluster.pause(two);
-    wait_for_status(&clients[0], "the first is the sole voter", is_sole_voter(one)).await;
+    status_where(&clients[0], "the first is the sole voter", is_sole_voter(one)).await;
     send_all(&clients[0], "#general", "one").await;
     cluster.pause(one);
     cluster.resume(two);
-    wait_for_status(&clients[1], "the second is the sole voter", is_sole_voter(two)).await;
+    status_where(&clients[1], "the second is the sole voter", is_sole_voter(two)).await;
     send_all(&clients[1], "#general", "two").await;
     cluster.resume(one);
     for (client, other, prefix) in [(&clients[0], two, "one"), (&clients[1], one, "two")] {
-        wait_for_status(client, "the fork is reported", |status| forked_nodes(status) == [other])
+        status_where(client, "the fork is reported", |status| forked_nodes(status) == [other])
             .await;
         assert_eq!(public_texts(client).await, numbered(prefix));
     }

@@ -14,11 +14,10 @@ use tests::{
     cluster::{Cluster, PASSWORD, eventually},
     delivery::full_history,
     oidc_provider::OidcProvider,
+    operator_cli::{Cli, status_where},
 };
 
-use crate::{
-    PROGRAMS, membership::wait_for_status, operator_cli::Cli, purged_logs, secret_search::files_in,
-};
+use crate::{PROGRAMS, purged_logs, secret_search::files_in};
 
 const DIGEST: [u8; 32] = [7; 32];
 /// 2020-01-01T00:00:00Z. Each message is sent a day after the previous one.
@@ -44,7 +43,7 @@ impl Import {
 
     /// Begins or resumes an import into `#history`, which has every account as a member.
     async fn begin(owner: &Client) -> Self {
-        wait_for_status(owner, "imports are supported", |it| it.level >= Some(IMPORT_LEVEL)).await;
+        status_where(owner, "imports are supported", |it| it.level >= Some(IMPORT_LEVEL)).await;
         let id = owner.begin_import(DIGEST).await.unwrap().id;
         let accounts = PEOPLE.into_iter().chain(EXISTING).map(|name| {
             let merge = EXISTING.contains(&name);

@@ -4,13 +4,11 @@ use serde_json::json;
 use tests::{
     cluster::{Cluster, PASSWORD, eventually},
     delivery::full_history,
+    operator_cli::{Cli, send, status_where, summary},
+    workload::{general, set_up_channel},
 };
 
-use crate::{
-    PROGRAMS,
-    crashes::{general, set_up_channel},
-    operator_cli::{Cli, send, status_where, summary},
-};
+use crate::PROGRAMS;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_loss_of_the_survivors_disk_leads_to_node_recover() {

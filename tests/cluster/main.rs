@@ -1,31 +1,26 @@
 //! Tests of user-facing guarantees with real processes and injected failures.
 //!
-//! - `api_guide`: the examples in the API guide print what the guide shows
+//! - `asset_headers`: HTTP headers, `ETag`s, and identical content on every node
 //! - `backup`: a backup taken under load restores into a cluster of another size
 //! - `bots`: incoming webhooks survive a restore, API tokens do not, and no secret is written out
 //! - `certificates`: renewed certificates load without a restart, and invalid ones are ignored
 //! - `chatctl`: every command of the command-line client
-//! - `clock_gaps`: a clock that jumps by months deletes nothing until it is confirmed
-//! - `clocks`: clock jumps and a wrong first start lose no message
 //! - `collapsed_threads`: threads, mentions and team setup across an upgrade, a failover, a restart and a restore
 //! - `corruption`: corruption on up to f nodes is repaired from the peers
 //! - `crashes`: SIGKILL of the leader, a follower, every pair of five, or all; nothing is lost or duplicated
 //! - `dev`: the commands that `node dev` prints work through the loss of two nodes
 //! - `diagnostics`: diagnostics for a lost quorum and for connection errors
 //! - `disk_copies`: cloned and rolled-back data directories lose nothing
-//! - `failed_disk`: a failed write or fsync stops the node with a clear error and loses no message
 //! - `failover`: client-visible failover time
 //! - `fencing`: fence commands take turns, are killed as a group, and are tested by a drill
 //! - `files`: attachments in uploads, backups, checkpoints and erasure
 //! - `forks`: a restored disk or a faulty fence forks the history; the two histories are never mixed
-//! - `full_disk`: a full disk rejects only writes, and recovery is automatic
 //! - `gateway`: a client protocol other than HTTP
 //! - `import_api`: imports and claim links across a failover, a demotion, a restore and a recovery
 //! - `invalid_input`: invalid input is rejected with a clear message and loses nothing
 //! - `lost_disk`: the status names the right command when a voter returns with an empty directory
 //! - `membership`: adding, removing and replacing nodes, and leadership transfer, under load
 //! - `metrics`: every node's metrics stay valid through an election
-//! - `namespaces`: five hosts in network namespaces, partitioned and healed
 //! - `orphan_processes`: processes started by a test exit with it
 //! - `piped_sends`: a long pipe arrives exactly once and in order while the leader is killed
 //! - `purged_logs`: state transfer to lagging or empty nodes, and archive repair
@@ -38,40 +33,36 @@
 //! - `sign_in_secrets`: second factors, single sign-on and push through `chatctl`; no secret is written out
 //! - `signals`: graceful shutdown on SIGTERM, and reload on SIGHUP
 //! - `sole_voter`: the last of three nodes continues; if the wrong node fails, the status names the one to start
+//! - `startup`: a fresh single node serves at once
 //! - `team`: invites, roles and suspensions during upgrades and failures
 //! - `upgrade`: a rolling upgrade
-//! - `uploads`: uploads and downloads with curl, `tus-js-client` and `chatctl`, also through nginx
+//! - `uploads`: `chatctl` uploads exactly what it reads
+//! - `wal_kill9`: `kill -9` of a log writer at any moment loses nothing acknowledged
 //! - `wal_tools`: `node wal inspect`, `verify` and `repair`
 
 #![expect(clippy::unwrap_used, reason = "a test fails loudly")]
 
-mod api_guide;
+mod asset_headers;
 mod backup;
 mod bots;
 mod certificates;
 mod chatctl;
-mod clock_gaps;
-mod clocks;
 mod collapsed_threads;
 mod corruption;
 mod crashes;
 mod dev;
 mod diagnostics;
 mod disk_copies;
-mod failed_disk;
 mod failover;
 mod fencing;
 mod files;
 mod forks;
-mod full_disk;
 mod gateway;
 mod import_api;
 mod invalid_input;
 mod lost_disk;
 mod membership;
 mod metrics;
-mod namespaces;
-mod operator_cli;
 mod orphan_processes;
 mod piped_sends;
 mod presence;
@@ -87,25 +78,14 @@ mod sign_in_secrets;
 mod signals;
 mod sole_voter;
 mod sso;
+mod startup;
 mod team;
 mod upgrade;
 mod uploads;
+mod wal_kill9;
 mod wal_tools;
 
-use std::{path::Path, process::Command};
-
-use tests::cluster::{Cluster, PASSWORD, Programs};
+use tests::cluster::Programs;
 
 /// The binaries built with these tests.
-const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_test_node") };
-/// The command line client.
-const CHATCTL: &str = env!("CARGO_BIN_EXE_test_chatctl");
-
-/// A `chatctl` command with this home directory and these nodes as endpoints.
-fn chatctl_of(home: &Path, cluster: &Cluster, ids: &[u64]) -> Command {
-    let mut command = Command::new(CHATCTL);
-    command.env_clear().env("HOME", home).env("TZ", "UTC").env("HOLDFAST_PASSWORD", PASSWORD);
-    command.arg("--ca").arg(cluster.ca());
-    command.args(ids.iter().flat_map(|id| ["--endpoint", cluster.url(*id)]));
-    command
-}
+const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_test_tool") };

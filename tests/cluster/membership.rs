@@ -8,12 +8,11 @@ use tempfile::TempDir;
 use tests::{
     cluster::{Cluster, eventually},
     delivery::{BackgroundSender, check_delivery_guarantees, full_history},
+    operator_cli::{chatctl_of, status_where},
+    workload::{await_progress, cluster_with_channel, general},
 };
 
-use crate::{
-    chatctl_of,
-    crashes::{await_progress, cluster_with_channel, general},
-};
+use crate::PROGRAMS;
 
 /// `chatctl`, logged in as the owner.
 pub(crate) struct OwnerCli {
@@ -74,20 +73,11 @@ fn part(status: &ClusterStatus, id: u64) -> Option<&str> {
     node.more.get("part")?.as_str()
 }
 
-/// Waits for a cluster status that meets the condition.
-pub(crate) async fn wait_for_status(
-    client: &Client,
-    what: &str,
-    condition: impl Fn(&ClusterStatus) -> bool,
-) {
-    eventually(what, async || client.cluster().await.is_ok_and(|status| condition(&status))).await;
-}
-
 /// Trap 25: a new node joins as a learner before it votes. Also covers a returning follower that has never seen the
 /// current leader.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sixth_machine_joins_and_an_old_one_leaves_while_clients_write() {
-    let (mut cluster, owner) = cluster_with_channel(5).await;
+    let (mut cluster, owner) = cluster_with_channel(PROGRAMS, 5).await;
     let cli = OwnerCli::login(&cluster);
     let writers = start_writers(&cluster, &owner);
     await_progress(&writers).await;
@@ -106,7 +96,7 @@ async fn a_sixth_machine_joins_and_an_old_one_leaves_while_clients_write() {
     let ready = get("/readyz").await;
     assert_eq!(ready.status(), StatusCode::SERVICE_UNAVAILABLE);
     assert!(ready.text().await.unwrap().contains(&admission));
-    wait_for_status(&owner, "the status lists the new node", |status| {
+    status_where(&owner, "the status lists the new node", |status| {
         status.more["joiners"] == serde_json::json!([6])
     })
     .await;
@@ -127,7 +117,7 @@ async fn a_sixth_machine_joins_and_an_old_one_leaves_while_clients_write() {
     );
     cluster.spawn(down_node);
     cluster.ready(down_node).await;
-    wait_for_status(&owner, "all six vote", |status| {
+    status_where(&owner, "all six vote", |status| {
         status.nodes.len() == 6 && status.nodes.iter().all(|node| node.reachable)
     })
     .await;
@@ -137,7 +127,7 @@ async fn a_sixth_machine_joins_and_an_old_one_leaves_while_clients_write() {
     assert!(cli.stdout(&cluster, &["cluster", "remove", "1"]).contains("node 1 was removed"));
     assert_eq!(cluster.wait_for_exit(1).await, Some(1));
     assert!(cluster.log(1).contains("this node was removed from the cluster"));
-    wait_for_status(&owner, "five are left", |status| {
+    status_where(&owner, "five are left", |status| {
         status.nodes.len() == 5 && part(status, 1).is_none() && part(status, 6) == Some("voter")
     })
     .await;
@@ -147,7 +137,7 @@ async fn a_sixth_machine_joins_and_an_old_one_leaves_while_clients_write() {
 /// Traps 16 and 18: a wiped disk's votes and acknowledgements do not carry over; it returns as a new store.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wiped_voter_is_replaced_and_returns_as_a_new_store() {
-    let (mut cluster, owner) = cluster_with_channel(3).await;
+    let (mut cluster, owner) = cluster_with_channel(PROGRAMS, 3).await;
     let cli = OwnerCli::login(&cluster);
     let writers = start_writers(&cluster, &owner);
     await_progress(&writers).await;
@@ -162,10 +152,8 @@ async fn a_wiped_voter_is_replaced_and_returns_as_a_new_store() {
 
     assert!(cli.stdout(&cluster, &["cluster", "replace", "3"]).contains("node 3 is a learner"));
     cluster.ready(3).await;
-    wait_for_status(&owner, "the replaced one votes again", |status| {
-        part(status, 3) == Some("voter")
-    })
-    .await;
+    status_where(&owner, "the replaced one votes again", |status| part(status, 3) == Some("voter"))
+        .await;
     // The node counts towards the quorum: the cluster survives losing another one.
     cluster.kill(2);
     await_progress(&writers).await;
@@ -181,7 +169,7 @@ async fn a_wiped_voter_is_replaced_and_returns_as_a_new_store() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn leadership_moves_on_request_and_no_send_fails() {
-    let (cluster, owner) = cluster_with_channel(3).await;
+    let (cluster, owner) = cluster_with_channel(PROGRAMS, 3).await;
     let cli = OwnerCli::login(&cluster);
     let writers = start_writers(&cluster, &owner);
     await_progress(&writers).await;

@@ -9,7 +9,7 @@ use std::{
 
 use tests::cluster::{Cluster, PASSWORD, eventually};
 
-use crate::{CHATCTL, PROGRAMS};
+use crate::PROGRAMS;
 
 /// Starts two processes that would run forever, and prints their process ids.
 const SCRIPT: &str = r#"
@@ -31,7 +31,7 @@ async fn a_node_and_a_client_exit_when_their_parent_is_killed() {
     let home = tempfile::tempdir().unwrap();
     let mut parent = Command::new("sh")
         .args(["-e", "-c", SCRIPT])
-        .env("CHATCTL", CHATCTL)
+        .env("CHATCTL", PROGRAMS.chatctl())
         .env("NODE", PROGRAMS.node)
         .env("CONFIG", other.node_dir(1).join("node.toml"))
         .env("HOME", home.path())

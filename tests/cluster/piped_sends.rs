@@ -13,9 +13,10 @@ use tempfile::TempDir;
 use tests::{
     cluster::{Cluster, WAIT_TIMEOUT, eventually},
     delivery::full_history,
+    operator_cli::chatctl_of,
 };
 
-use crate::{PROGRAMS, chatctl_of};
+use crate::PROGRAMS;
 
 const LINES: usize = 10_000;
 

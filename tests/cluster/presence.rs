@@ -61,7 +61,7 @@ async fn presence_crosses_nodes_outlives_the_leader_and_stays_out_of_the_log() {
     let (ann, bob) = (register("ann").await, register("bob").await);
     let leader = cluster.leader(&owner).await;
     let (second, third) = (leader % 3 + 1, (leader + 1) % 3 + 1);
-    crate::membership::wait_for_status(&owner, "the newest level is reached", |status| {
+    tests::operator_cli::status_where(&owner, "the newest level is reached", |status| {
         status.level == Some(chat::limits::NEWEST_LEVEL)
     })
     .await;

@@ -11,15 +11,12 @@ use chatctl::{Client, Outgoing, Target};
 use tests::{
     cluster::{Cluster, eventually},
     delivery::full_history,
+    operator_cli::status_where,
+    workload::{await_progress, under_load},
 };
 use tokio::sync::mpsc;
 
-use crate::{
-    PROGRAMS,
-    corruption::verify,
-    crashes::{await_progress, under_load},
-    membership::wait_for_status,
-};
+use crate::{PROGRAMS, corruption::verify};
 
 /// A checkpoint after every few large messages, and small files.
 pub(crate) const SETTINGS: &str =
@@ -85,7 +82,7 @@ async fn a_node_that_was_down_for_long_receives_a_checkpoint_under_load() {
         cluster.ready(down_node).await;
         assert!(cluster.log(down_node).contains("state transfer complete"));
         // If the transfer took longer than `dead_after`, the node is a learner first.
-        wait_for_status(&owner, "the node is a voter", |status| status.mode == "majority").await;
+        status_where(&owner, "the node is a voter", |status| status.mode == "majority").await;
         // The node counts towards the quorum: the cluster survives losing another one.
         let other = down_node % 3 + 1;
         cluster.kill(if other == leader { other % 3 + 1 } else { other });

@@ -12,13 +12,11 @@ use serde_json::Value;
 use tests::{
     cluster::{Cluster, PASSWORD, eventually},
     delivery::{BackgroundSender, SentMessages, check_delivery_guarantees, full_history},
+    operator_cli::status_where,
+    workload::{await_progress, general, set_up_channel},
 };
 
-use crate::{
-    PROGRAMS,
-    crashes::{await_progress, general, set_up_channel},
-    membership::wait_for_status,
-};
+use crate::PROGRAMS;
 
 /// Small enough that the test produces checkpoints, log purges and history files.
 const SMALL: &str = "[storage]\ncheckpoint_bytes = 65536\nsegment_bytes = 1048576\n";
@@ -108,7 +106,7 @@ async fn the_disk_of_one_of_three_becomes_a_cluster_that_grows_again() {
         owner.add_node(id, &peer, &url).await.unwrap();
         new.ready(id).await;
     }
-    wait_for_status(&owner, "three nodes vote", |status| status.mode == "majority").await;
+    status_where(&owner, "three nodes vote", |status| status.mode == "majority").await;
     let writer =
         BackgroundSender::start(new.client_with(&[3, 2, 1], owner.token()), general(), "new");
     writer.wait_for_acks(10).await;

@@ -2,28 +2,22 @@
 //! files. Every later build must open them, read everything and continue.
 
 mod v2;
+mod v3;
 
-use std::{
-    collections::BTreeSet,
-    fs,
-    net::UdpSocket,
-    path::{Path, PathBuf},
-    process::Command,
-    sync::Arc,
-};
+use std::{collections::BTreeSet, fs, path::PathBuf, process::Command, sync::Arc};
 
-use chat::Body;
+use chat::{Action, Body, TeamAction};
 use serde_json::Value;
 use tests::{
-    cluster::{Cluster, PASSWORD, eventually},
+    cluster::{Cluster, PASSWORD},
+    golden::Release,
     uploader::{Uploader, random_bytes},
 };
 use wal::{EntryKind, RealIo};
 
-use crate::{CHATCTL, PROGRAMS};
+use crate::PROGRAMS;
 
-/// The client address in the configuration files.
-const CLIENT: &str = "https://127.74.10.1:7411";
+const RELEASE: Release = Release(1);
 /// The accounts of that release, with the passwords they had then.
 const PEOPLE: [(&str, &str); 2] = [("ann", PASSWORD), ("bob", "Grüße-2026")];
 /// Every command of that release.
@@ -46,10 +40,6 @@ const COMMANDS: [&str; 16] = [
     "SetRegistration",
 ];
 
-fn golden(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("golden/v1-node").join(name)
-}
-
 /// One user's recorded view of one message.
 struct RecordedView {
     reader: String,
@@ -57,7 +47,7 @@ struct RecordedView {
 }
 
 fn recorded_views() -> Vec<RecordedView> {
-    let text = fs::read_to_string(golden("texts.jsonl")).unwrap();
+    let text = fs::read_to_string(RELEASE.file("texts.jsonl")).unwrap();
     let view = text.lines().map(|line| {
         let mut line: Value = serde_json::from_str(line).unwrap();
         RecordedView {
@@ -85,7 +75,7 @@ impl<'a> GoldenCli<'a> {
     }
 
     fn json(&self, name: &str, password: &str, arguments: &[&str]) -> Vec<Value> {
-        let output = Command::new(CHATCTL)
+        let output = Command::new(PROGRAMS.chatctl())
             .env_clear()
             .env("HOME", &self.home)
             .env("HOLDFAST_PASSWORD", password)
@@ -135,26 +125,16 @@ fn finds_old_texts(cli: &GoldenCli<'_>) {
     assert_eq!(texts("ann", "\"line 70 of part\" in:general").len(), 3);
 }
 
-/// Reserves the golden node's fixed address until the result is dropped, since the test may run twice on one host.
-async fn lock_address() -> UdpSocket {
-    let mut lock = None;
-    eventually("the address is free", async || {
-        lock = UdpSocket::bind("127.74.10.1:7409").ok();
-        lock.is_some()
-    })
-    .await;
-    lock.unwrap()
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_released_data_directory_opens_intact_and_continues() {
-    let _lock = lock_address().await;
-    let mut cluster = Cluster::unpack(PROGRAMS, &golden("team.tar.gz"), CLIENT);
-    let data = cluster.node_dir(1).join("data");
-    assert_eq!(commands(&data), COMMANDS.map(str::to_owned).into());
+    let _lock = RELEASE.lock_address().await;
+    let mut cluster = RELEASE.unpack(PROGRAMS);
+    let (commands, configs) = read_log(&cluster, 1);
+    assert_eq!(commands, COMMANDS.map(str::to_owned).into());
+    assert!(configs > 1, "members have come and gone");
 
     cluster.spawn_all().await;
-    let text = fs::read_to_string(golden("state.json")).unwrap();
+    let text = fs::read_to_string(RELEASE.file("state.json")).unwrap();
     let state: Value = serde_json::from_str(&text).unwrap();
     let client = cluster.client(&[1]);
     client.login("ann", PASSWORD).await.unwrap();
@@ -185,17 +165,20 @@ async fn a_released_data_directory_opens_intact_and_continues() {
 }
 
 /// Asserts that the node logged no problem. Golden data ages, so from a week after it was written the node rightly
-/// warns about the time since it last ran.
+/// warns about the time since it last ran. It also rightly warns if the temporary directory is not on a real disk.
 fn assert_clean_log(cluster: &Cluster) {
     let log = cluster.log(1);
-    let is_expected = |line: &str| line.contains("WARN engine::clock::gap: the clock is more than");
+    let is_expected = |line: &str| {
+        line.contains("WARN engine::clock::gap: the clock is more than")
+            || line.contains("WARN node::run::fsync_check")
+    };
     let mut lines = log.lines().filter(|line| !is_expected(line));
     assert!(!lines.any(|line| line.contains("WARN") || line.contains("ERROR")), "{log}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_released_backup_restores_completely() {
-    let mut cluster = Cluster::restore(PROGRAMS, 1, &golden("team.backup"));
+    let mut cluster = Cluster::restore(PROGRAMS, 1, &RELEASE.file("team.backup"));
     cluster.spawn_all().await;
     let cli = GoldenCli::of(&cluster);
     cli.assert_reads_all(&recorded_views());
@@ -203,32 +186,42 @@ async fn a_released_backup_restores_completely() {
     cli.json("bob", "", &["send", "@ann", "we are back"]);
 }
 
-/// The names of all commands in the log of a stopped node.
-fn commands(data: &Path) -> BTreeSet<String> {
-    let io = Arc::new(RealIo::new(data).unwrap());
+/// Reads the log of the stopped node. Returns the names of its commands from a feature level on, and the number of
+/// configurations.
+fn read_log(cluster: &Cluster, first_level: u16) -> (BTreeSet<String>, usize) {
+    let io = Arc::new(RealIo::new(cluster.node_dir(1).join("data")).unwrap());
     let (log, recovery) = wal::Log::open(io, wal::Options::default()).unwrap();
     assert!(recovery.is_whole());
-    assert!(recovery.base.0 > 0, "older entries are in history files");
-    assert!(recovery.configs.len() > 1, "members have come and gone");
+    assert!(recovery.base.0 > 0, "older entries are in a checkpoint and in history files");
     let entries = log.reader().read(recovery.first_index, recovery.last.0, usize::MAX).unwrap();
-    let commands = entries.iter().filter(|entry| entry.kind == EntryKind::Command);
-    let names = commands.map(|entry| {
+    let entries = entries.iter().filter(|entry| entry.kind == EntryKind::Command);
+    let commands = entries.map(|entry| {
         let (_, body) = replication::split_stamp(&entry.payload).unwrap();
-        let command = chat::Command::decode(&body).unwrap();
-        let name = match command.body() {
-            Body::Act { action, .. } => format!("{action:?}"),
-            body @ (Body::Register(_)
-            | Body::Login(_)
-            | Body::DeviceSignIn(_)
-            | Body::VerifiedSignIn(_)
-            | Body::System(_)
-            | Body::Import(_)
-            | Body::Reset(_)
-            | Body::Tick(_)
-            | Body::FileChunk(_)
-            | Body::FileTick(_)) => format!("{body:?}"),
-        };
-        name.split([' ', '(']).next().unwrap().to_owned()
+        chat::Command::decode(&body).unwrap()
     });
-    names.collect()
+    let names =
+        commands.filter(|command| command.level() >= first_level).map(|command| name_of(&command));
+    (names.collect(), recovery.configs.len())
+}
+
+/// Returns the names of the nested enum variants, such as `Team::SetRole`.
+fn name_of(command: &chat::Command) -> String {
+    let (debug, depth) = match command.body() {
+        Body::Act { action, .. } if command.level() == 1 => (format!("{action:?}"), 1),
+        Body::Act { action: action @ Action::Team(TeamAction::Set(_)), .. } => {
+            (format!("{action:?}"), 3)
+        }
+        Body::Act { action, .. } => (format!("{action:?}"), 2),
+        Body::FileChunk(chunk) => (format!("FileChunk {:?}", chunk.position), 2),
+        Body::DeviceSignIn(it) => (format!("DeviceSignIn {:?}", it.sign_in), 2),
+        Body::VerifiedSignIn(it) => (format!("VerifiedSignIn {:?}", it.first), 2),
+        Body::Import(import) => (format!("Step {:?}", import.step), 2),
+        Body::System(action) => (format!("System {action:?}"), 2),
+        body @ (Body::Register(_)
+        | Body::Login(_)
+        | Body::Reset(_)
+        | Body::Tick(_)
+        | Body::FileTick(_)) => (format!("{body:?}"), 1),
+    };
+    debug.split([' ', '(', ')']).take(depth).collect::<Vec<_>>().join("::")
 }

@@ -5,9 +5,12 @@ use std::{fs, path::Path};
 use chat::limits::{ACCESS_LEVEL, FILES_LEVEL};
 use chatctl::{Client, ClientError, Outgoing, Target};
 use serde_json::json;
-use tests::cluster::{Cluster, PASSWORD, eventually};
+use tests::{
+    cluster::{Cluster, PASSWORD, eventually},
+    operator_cli::{chatctl_of, status_where},
+};
 
-use crate::{PROGRAMS, chatctl_of, membership::wait_for_status};
+use crate::PROGRAMS;
 
 const SECRET: &str = "the text of a deleted channel";
 
@@ -53,7 +56,7 @@ async fn deletions_and_revocations_survive_an_upgrade_a_failover_and_a_restore()
     cluster.set_feature_level(3, FILES_LEVEL);
     cluster.spawn_all().await;
     let owner = cluster.owner().await;
-    wait_for_status(&owner, "the old level is reached", |status| status.level == Some(FILES_LEVEL))
+    status_where(&owner, "the old level is reached", |status| status.level == Some(FILES_LEVEL))
         .await;
     let ann = cluster.client(&cluster.ids());
     ann.register("ann", PASSWORD, None).await.unwrap();
@@ -72,8 +75,7 @@ async fn deletions_and_revocations_survive_an_upgrade_a_failover_and_a_restore()
     cluster.set_feature_level(3, ACCESS_LEVEL);
     cluster.spawn(3);
     cluster.ready(3).await;
-    wait_for_status(&owner, "the level has risen", |status| status.level == Some(ACCESS_LEVEL))
-        .await;
+    status_where(&owner, "the level has risen", |status| status.level == Some(ACCESS_LEVEL)).await;
     let reset = owner.open_reset("ann").await.unwrap();
     assert_eq!(chatctl(&cluster, &["admin", "reset-password", "ann", "--revoke"]), Some(0));
     assert_eq!(code(ann.reset_password(&reset.link, "another horse").await), "reset_unknown");
@@ -100,10 +102,8 @@ async fn deletions_and_revocations_survive_an_upgrade_a_failover_and_a_restore()
     restored.spawn_all().await;
     let owner = restored.client(&restored.ids());
     owner.login("owner", PASSWORD).await.unwrap();
-    wait_for_status(&owner, "the level has risen again", |status| {
-        status.level >= Some(ACCESS_LEVEL)
-    })
-    .await;
+    status_where(&owner, "the level has risen again", |status| status.level >= Some(ACCESS_LEVEL))
+        .await;
     owner.change_user("ann", json!({"role": "admin"})).await.unwrap();
     let eve = restored.client(&restored.ids());
     assert_eq!(code(eve.register("eve", PASSWORD, Some(&invite)).await), "invite_unknown");

@@ -3,14 +3,14 @@
 use std::{process::Command, time::Duration};
 
 use serde_json::json;
-use tests::cluster::{Cluster, PASSWORD};
+use tests::{
+    cluster::{Cluster, PASSWORD},
+    operator_cli::{Cli, send, status_where},
+    workload::set_up_channel,
+};
 use tokio::time::sleep;
 
-use crate::{
-    PROGRAMS,
-    crashes::set_up_channel,
-    operator_cli::{Cli, send, status_where},
-};
+use crate::PROGRAMS;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn settings_survive_backup_and_restore() {

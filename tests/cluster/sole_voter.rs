@@ -13,13 +13,13 @@ use tempfile::TempDir;
 use tests::{
     cluster::{Cluster, PASSWORD, eventually},
     delivery::{BackgroundSender, check_delivery_guarantees, full_history},
+    operator_cli::status_where,
+    workload::{general, set_up_channel},
 };
 
 use crate::{
-    CHATCTL, PROGRAMS,
+    PROGRAMS,
     corruption::{corrupt, segments, verify},
-    crashes::{general, set_up_channel},
-    operator_cli::status_where,
 };
 
 /// Messages acknowledged before and after each loss.
@@ -116,7 +116,7 @@ impl TimedCli {
 
     fn run(&self, arguments: &[&str]) -> (Output, Duration) {
         let started = Instant::now();
-        let mut command = Command::new(CHATCTL);
+        let mut command = Command::new(PROGRAMS.chatctl());
         command.env_clear().env("HOME", self.home.path()).env("HOLDFAST_PASSWORD", PASSWORD);
         command.args(["--ca", &self.ca]);
         command.args(self.urls.iter().flat_map(|url| ["--endpoint", url]));

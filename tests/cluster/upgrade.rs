@@ -3,12 +3,15 @@
 //! Both builds are the same binary, limited to feature level 1 or 2.
 
 use chatctl::{Client, ClusterStatus};
-use tests::cluster::{Cluster, eventually};
+use tests::{
+    cluster::{Cluster, eventually},
+    operator_cli::status_where,
+    workload::{await_progress, set_up_channel},
+};
 
 use crate::{
     PROGRAMS,
-    crashes::{await_progress, set_up_channel},
-    membership::{assert_no_send_failed, start_writers, wait_for_status},
+    membership::{assert_no_send_failed, start_writers},
 };
 
 const OLD: u16 = 1;
@@ -47,7 +50,7 @@ async fn the_level_rises_when_the_last_node_runs_the_next_build_and_no_send_fail
         cluster.ready(id).await;
         await_progress(&writers).await;
     }
-    wait_for_status(&owner, "the level has risen", |status| level(status) == NEW).await;
+    status_where(&owner, "the level has risen", |status| level(status) == NEW).await;
     assert_no_send_failed(&cluster, &owner, writers).await;
 
     let late = 2;

@@ -28,23 +28,18 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use tests::cluster::{Cluster, Programs};
+use tests::{
+    authenticator::totp_code,
+    cluster::{Cluster, Programs},
+};
 
 use self::fact::Facts;
 
 /// The binaries, built together with these tests.
-const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_test_node") };
-/// The command line client.
-const CHATCTL: &str = env!("CARGO_BIN_EXE_test_chatctl");
+const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_test_tool") };
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
-}
-
-/// The current TOTP code of a seed in base32.
-fn totp_code(seed: &str) -> String {
-    let totp = totp_rs::Builder::new().with_secret(totp_rs::Secret::try_from_base32(seed).unwrap());
-    totp.build_noncompliant().generate_current().to_string()
 }
 
 /// Asserts that no fact in the contract file `name` was removed or changed.
@@ -73,7 +68,7 @@ async fn the_http_api_is_compatible() {
 #[test]
 fn commands_and_flags_are_compatible() {
     let contract = fact::read(include_str!("words.txt"));
-    let mut offered = cli::facts("chatctl", CHATCTL, &contract);
+    let mut offered = cli::facts("chatctl", &PROGRAMS.chatctl(), &contract);
     offered.extend(cli::facts("node", PROGRAMS.node, &contract));
     assert_compatible("words.txt", &offered);
 }

@@ -20,7 +20,7 @@ use tests::{
 };
 
 use crate::{
-    CHATCTL, PROGRAMS,
+    PROGRAMS,
     fact::{Facts, Meaning},
 };
 
@@ -73,7 +73,7 @@ impl Recorder {
     }
 
     fn command(&self, profile: &str, words: &[&str]) -> Command {
-        let mut command = Command::new(CHATCTL);
+        let mut command = Command::new(PROGRAMS.chatctl());
         command
             .env_clear()
             .env("PATH", std::env::var_os("PATH").unwrap_or_default())

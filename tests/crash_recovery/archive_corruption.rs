@@ -1,7 +1,7 @@
 //! Tests of corrupt, lost, misdirected and unreadable sectors in the archive (checkpoints and history files).
 //! Damaged data is never returned, all other data stays readable, and the damage can be repaired from other nodes.
 
-use tests::{
+use simulator::{
     crash::{IDENTITY, small},
     sim::disk::SimDisk,
 };

@@ -3,7 +3,7 @@
 
 use std::{collections::HashSet, sync::Arc};
 
-use tests::{
+use simulator::{
     crash::{IDENTITY, Random, SampleLimits, choices, small},
     sim::disk::{Call, Fault, SimDisk},
 };

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tests::{fuzz::fix_checksums, sim::disk::SimDisk};
+use simulator::{crash::checksums::fix_checksums, sim::disk::SimDisk};
 use wal::{
     Archive, CheckpointId, Entry, EntryKind, Error, IndexSet, Log, Op, Options, RetainFilter,
 };

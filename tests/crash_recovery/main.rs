@@ -26,4 +26,4 @@ mod wal_sectors;
 
 /// Tracks allocations, to catch a corrupt length being used as an allocation size.
 #[global_allocator]
-static ALLOCATOR: tests::crash::Allocations = tests::crash::Allocations;
+static ALLOCATOR: simulator::crash::Allocations = simulator::crash::Allocations;

@@ -1,6 +1,6 @@
 //! Random workloads on a simulated disk, crashing at random calls and at every call.
 
-use tests::{
+use simulator::{
     crash::{Contents, Model, Random, open, small},
     sim::disk::SimDisk,
 };

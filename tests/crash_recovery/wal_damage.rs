@@ -2,7 +2,7 @@
 //! be repaired while the other entries stay readable. None may cause a panic or return an entry that was never
 //! written.
 
-use tests::{
+use simulator::{
     crash::{IDENTITY, open, small},
     sim::disk::SECTOR_BYTES,
 };

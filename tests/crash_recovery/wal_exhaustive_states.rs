@@ -1,6 +1,6 @@
 //! A small run of `cargo crash-states`.
 
-use tests::crash::{Allocations, Batch, Path, Totals};
+use simulator::crash::{Allocations, Batch, Path, Totals};
 
 /// Number of states to check here. `cargo crash-states` checks millions.
 const STATES: u64 = 40_000;
@@ -43,6 +43,6 @@ fn pushed(mut all: Vec<u64>, one: u64) -> Vec<u64> {
 #[test]
 fn crash_state_can_be_replayed() {
     let path: Path = "0:".parse().unwrap();
-    let description = tests::crash::replay(&tests::crash::History::new(2), &path).unwrap();
+    let description = simulator::crash::replay(&simulator::crash::History::new(2), &path).unwrap();
     assert!(description.contains("clean end"), "{description}");
 }

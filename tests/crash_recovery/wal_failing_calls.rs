@@ -1,6 +1,6 @@
 //! Fails each I/O call of a workload in turn, for each kind of call, with an I/O error and with a full disk.
 
-use tests::{
+use simulator::{
     crash::{Contents, Model, Random, open, small},
     sim::disk::{Call, Fault, SimDisk},
 };

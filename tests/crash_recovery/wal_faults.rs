@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tests::{
+use simulator::{
     crash::{Contents, Model, Random, open, small},
     sim::disk::SimDisk,
 };

@@ -1,7 +1,7 @@
 //! Tests of faulty ranges. The first batch of each segment, called the segment start, lists them, and recovery must
 //! also cope with losing that list.
 
-use tests::{
+use simulator::{
     crash::{open, small},
     sim::disk::SimDisk,
 };

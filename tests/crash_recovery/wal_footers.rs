@@ -1,7 +1,7 @@
 //! Crash tests of segment footers. A footer lets recovery skip the scan of a segment, and must never contradict the
 //! segment's batches.
 
-use tests::{
+use simulator::{
     crash::{Contents, Model, Random, open, small},
     sim::disk::SimDisk,
 };

@@ -1,11 +1,11 @@
 //! Golden files of format v1: the code must write and read exactly these bytes.
 //!
 //! `tests/golden/README.md` explains how the files are made and read. After an intended change, regenerate them:
-//! `GOLDEN=write cargo test -p tests --no-default-features --test crash_recovery golden`.
+//! `GOLDEN=write cargo test -p crash-recovery golden`.
 
 use std::{fmt::Write as _, fs, path::PathBuf, sync::Arc};
 
-use tests::{fuzz::fix_checksums, sim::disk::SimDisk};
+use simulator::{crash::checksums::fix_checksums, sim::disk::SimDisk};
 use wal::{Entry, EntryKind, Error, HardState, Identity, Log, Op, Options, TailVerdict, Vote};
 
 use crate::archive_golden;
@@ -161,7 +161,7 @@ const GOLDEN_CASES: [GoldenCase; 6] = [
 ];
 
 fn path_of(name: &str) -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("golden").join(format!("v1-{name}.txt"))
+    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../golden").join(format!("v1-{name}.txt"))
 }
 
 /// Returns a hex dump of every file: its name, its length and each non-zero row. Consecutive equal rows share a

@@ -3,7 +3,7 @@
 mod recorder;
 mod rules;
 
-use tests::{
+use simulator::{
     crash::{Contents, IDENTITY, Model, Random, small},
     sim::disk::SimDisk,
 };

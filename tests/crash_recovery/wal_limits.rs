@@ -1,6 +1,6 @@
 //! Tests of the log's limits on bindings and segments.
 
-use tests::{
+use simulator::{
     crash::{open, small},
     sim::disk::SimDisk,
 };

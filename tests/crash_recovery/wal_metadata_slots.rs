@@ -1,7 +1,7 @@
 //! Recovery when `MANIFEST` or `VOTE` is damaged. Each of these files holds two copies of its contents, called
 //! slots.
 
-use tests::{
+use simulator::{
     crash::{IDENTITY, open, small},
     sim::disk::SimDisk,
 };

@@ -1,7 +1,7 @@
 //! Tests that a purged log recovers its first index, even if the manifest is lost and only the vote file records
 //! it.
 
-use tests::{
+use simulator::{
     crash::{IDENTITY, open, small},
     sim::disk::SimDisk,
 };

@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use tests::{
+use simulator::{
     crash::{open, small},
     sim::disk::{SECTOR_BYTES, SimDisk},
 };

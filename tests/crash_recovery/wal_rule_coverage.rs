@@ -1,7 +1,7 @@
 //! Checks that each of the 24 disk rules (`docs/internals/pitfalls.md`) has a test.
 //!
 //! A test names its rules in its doc comment: `/// F7: ...`.
-//! `cargo test -p tests --test crash_recovery every_rule -- --nocapture` prints the list.
+//! `cargo test -p crash-recovery every_rule -- --nocapture` prints the list.
 
 use std::{
     collections::BTreeMap,
@@ -43,7 +43,7 @@ const DIRS: [&str; 3] = ["wal", "tests", "bin/node"];
 
 #[test]
 fn every_rule_has_a_test_that_names_it() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap();
     let mut tests: BTreeMap<usize, Vec<String>> = BTreeMap::new();
     for dir in DIRS {
         for path in sources(&root.join(dir)) {

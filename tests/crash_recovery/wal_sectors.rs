@@ -3,7 +3,7 @@
 use std::{ops::RangeInclusive, sync::Arc};
 
 use bytes::Bytes;
-use tests::{
+use simulator::{
     crash::{IDENTITY, open, small},
     sim::disk::{SECTOR_BYTES, SimDisk},
 };

@@ -16,7 +16,7 @@ use self::{
     pebble::{Pebble, trusting},
     relay::Relay,
 };
-use super::{CHATCTL, PROGRAMS};
+use crate::PROGRAMS;
 
 const DAY_S: u64 = 86_400;
 /// Pebble's paths for the steps of an order.
@@ -97,7 +97,7 @@ fn has_error(part: &str) -> impl Fn(&Value) -> bool {
 /// Runs `chatctl` as the owner and returns its output.
 fn chatctl(cluster: &Cluster, args: &[&str]) -> String {
     let run = |args: &[&str]| {
-        let mut command = Command::new(CHATCTL);
+        let mut command = Command::new(PROGRAMS.chatctl());
         command.env_clear().env("HOME", cluster.dir()).env("HOLDFAST_PASSWORD", PASSWORD);
         let config = cluster.dir().join("chatctl.toml");
         let output = command.arg("--config").arg(config).args(args).output().unwrap();
@@ -113,7 +113,7 @@ fn back_up(cluster: &Cluster, file: &Path) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_certificate_is_issued_although_the_leader_dies_at_every_step() {
-    let Some(mut pebble) = Pebble::prepare().await else { return };
+    let mut pebble = Pebble::prepare().await;
     pebble.start(90 * DAY_S, &[]).await;
     let mut relay = Relay::start(&pebble).await;
     let mut cluster = create(&pebble, relay.address, &["init"], 3, 1);
@@ -176,7 +176,7 @@ async fn one_certificate_is_issued_although_the_leader_dies_at_every_step() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_certificate_is_renewed_and_replaced_after_the_seal_key_is_lost() {
-    let Some(mut pebble) = Pebble::prepare().await else { return };
+    let mut pebble = Pebble::prepare().await;
     pebble.start(18, &[]).await;
     let mut cluster = create(&pebble, pebble.address, &["init"], 3, 1);
     // As in a cluster from an earlier release.
@@ -223,7 +223,7 @@ async fn the_certificate_is_renewed_and_replaced_after_the_seal_key_is_lost() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_authority_that_is_down_or_refuses_is_reported_and_retried() {
-    let Some(mut pebble) = Pebble::prepare().await else { return };
+    let mut pebble = Pebble::prepare().await;
     let mut cluster = create(&pebble, pebble.address, &["init"], 1, 1);
     cluster.spawn_all().await;
     let owner = cluster.owner().await;
@@ -235,7 +235,7 @@ async fn an_authority_that_is_down_or_refuses_is_reported_and_retried() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn doctor_explains_a_failed_validation_and_a_restart_keeps_the_back_off() {
-    let Some(mut pebble) = Pebble::prepare().await else { return };
+    let mut pebble = Pebble::prepare().await;
     pebble.start(90 * DAY_S, &[]).await;
     // The cluster has no such node.
     pebble.resolve_to(2).await;

@@ -11,14 +11,13 @@ use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 use tests::{
     cluster::{Cluster, eventually},
-    prerequisites::{Missing, program, report_skip},
+    prerequisites::{program, python_module, require},
     uploader::Uploader,
 };
 use tokio::process::{Child, Command};
 
 use crate::PROGRAMS;
 
-const RUST_BOT: &str = env!("CARGO_BIN_EXE_example_bot");
 const PYTHON_BOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/api/examples/word_count.py");
 /// The number of messages that are sent at a time.
 const BATCH: usize = 6;
@@ -87,16 +86,6 @@ impl Drop for Bot {
     }
 }
 
-fn prerequisites() -> Result<(), Missing> {
-    program("setpriv", "util-linux")?;
-    let mut python = std::process::Command::new(program("python3", "python3")?);
-    let output = python.args(["-c", "import websockets.sync.client"]).output().unwrap();
-    output.status.success().then_some(()).ok_or_else(|| Missing {
-        why: "the Python package websockets is missing".to_owned(),
-        fix: "pip install websockets".to_owned(),
-    })
-}
-
 async fn send(sender: &Client, to: &str, text: &str) -> u64 {
     let (to, text) = (to.parse().unwrap(), text.to_owned());
     let message = Outgoing { to, text, reply_to: None, after_request: None, request_id: None };
@@ -119,9 +108,8 @@ async fn history(reader: &Client, of: &str) -> Vec<Message> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_example_bots_reply_exactly_once() {
-    if let Err(missing) = prerequisites() {
-        return report_skip("the example bots", &missing);
-    }
+    require(program("setpriv", "util-linux"));
+    require(python_module("websockets.sync.client"));
     let mut cluster = Cluster::start(PROGRAMS, 3).await;
     let owner = cluster.owner().await;
     owner.create_channel("general", false, None).await.unwrap();
@@ -130,7 +118,7 @@ async fn the_example_bots_reply_exactly_once() {
     let mut nodes = cluster.ids();
     nodes.sort_by_key(|id| *id != leader);
     let mut bots = [
-        Bot::create("rust", &[RUST_BOT], &cluster, &owner, &nodes).await,
+        Bot::create("rust", &[&PROGRAMS.alias("word_count")], &cluster, &owner, &nodes).await,
         Bot::create("python", &["python3", PYTHON_BOT], &cluster, &owner, &nodes).await,
     ];
     for bot in &mut bots {

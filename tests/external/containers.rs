@@ -7,7 +7,7 @@ use std::{fs, path::Path, process::Command};
 use serde_json::Value;
 use tests::{
     cluster::eventually,
-    prerequisites::{Missing, program, report_skip},
+    prerequisites::{program, python_program, require},
 };
 
 use self::runtime::{Container, Host, Service, output, succeed};
@@ -18,10 +18,6 @@ use crate::PROGRAMS;
 const BASE_BYTES_MAX: u64 = 5_000_000;
 /// Debian's interpreter, for which `docker-compose` brings a YAML parser.
 const PYTHON: &str = "/usr/bin/python3";
-
-fn has(what: &str, prerequisites: Result<(), Missing>) -> bool {
-    prerequisites.inspect_err(|missing| report_skip(what, missing)).is_ok()
-}
 
 /// Runs `node init` or `node restore`, and returns its output.
 fn create(dir: &Path, arguments: &str) -> String {
@@ -69,9 +65,7 @@ async fn link(container: &Container<'_>, start: &str) -> String {
 
 #[tokio::test]
 async fn the_image_runs_a_single_node_and_a_compose_cluster() {
-    if !has("the container test", Host::prerequisites()) {
-        return;
-    }
+    require(Host::prerequisites());
     let host = Host::with_image();
     assert!(host.base_bytes() < BASE_BYTES_MAX, "{} bytes", host.base_bytes());
     let backup = single_node(&host).await;
@@ -147,9 +141,7 @@ async fn compose_cluster(host: &Host, backup: &str) {
 
 #[test]
 fn a_compose_file_for_a_proxy_is_valid_and_publishes_only_on_loopback() {
-    if !has("the Compose test", program("docker-compose", "docker-compose").map(drop)) {
-        return;
-    }
+    require(program("docker-compose", "docker-compose"));
     let dir = tempfile::tempdir().unwrap();
     let flags =
         "init --for compose --nodes a,no --public https://chat.example.org --proxy 172.16.0.0/12";
@@ -174,15 +166,8 @@ fn a_compose_file_for_a_proxy_is_valid_and_publishes_only_on_loopback() {
 
 #[test]
 fn the_kubernetes_manifests_are_valid_and_mount_each_nodes_files() {
-    let validator = program("kubernetes-validate", "").map(drop);
-    let fix = "pip install kubernetes-validate".to_owned();
-    let validator = validator.map_err(|missing| Missing { fix, ..missing });
-    if !has(
-        "the Kubernetes test",
-        validator.and_then(|_| program("docker-compose", "docker-compose").map(drop)),
-    ) {
-        return;
-    }
+    require(python_program("kubernetes-validate"));
+    require(program("docker-compose", "docker-compose"));
     let dir = tempfile::tempdir().unwrap();
     let public = "--public https://chat.example.org";
     let roots = dir.path().join("0/ca/ca.pem");

@@ -8,10 +8,10 @@ use tempfile::TempDir;
 use tests::{
     cluster::{Cluster, PASSWORD},
     delivery::full_history,
-    prerequisites::{program, report_skip},
+    prerequisites::{python_program, require},
 };
 
-use super::{CHATCTL, PROGRAMS};
+use crate::PROGRAMS;
 
 const FILE_NAME: &str = "Grüße: 1?.bin";
 
@@ -35,7 +35,7 @@ impl<'a> User<'a> {
     }
 
     fn command(&self, args: &[&str]) -> Command {
-        let mut command = Command::new(CHATCTL);
+        let mut command = Command::new(PROGRAMS.chatctl());
         command.env_clear().env("HOME", self.home.path()).current_dir(self.dir);
         command
             .args(["-o", "json", "--endpoint", self.cluster.url(1), "--ca"])
@@ -169,10 +169,8 @@ async fn an_export_is_rendered_by_the_viewer_and_survives_a_round_trip() {
         (Some(file.len()), 0o600)
     );
 
-    match program("slack-export-viewer", "slack-export-viewer (from PyPI)") {
-        Ok(viewer) => check_pages(&render(&viewer, dir, "team.zip")),
-        Err(missing) => report_skip("rendering an export with slack-export-viewer", &missing),
-    }
+    let viewer = require(python_program("slack-export-viewer"));
+    check_pages(&render(&viewer, dir, "team.zip"));
 
     let importer = User::register(&new, dir, "owner").await;
     let counts = importer.run(&["import", "slack", "team.zip", "--yes"]);

@@ -1,6 +1,7 @@
 //! Tests against outside programs. `cargo test-external` runs them; `cargo test --workspace` does not.
 //!
 //! - `acme`: certificates are issued and renewed by Pebble, through failures of nodes and of the authority
+//! - `api_guide`: the examples in the API guide print what the guide shows
 //! - `bots`: the API guide's example bots reply exactly once through a failover and a restart
 //! - `containers`: the image runs under runc, and the generated manifests are valid
 //! - `export`: `slack-export-viewer` renders an export, and a new cluster imports it without loss
@@ -9,12 +10,14 @@
 //! - `proxies`: the manual's nginx and Caddy configurations work in front of three nodes
 //! - `push`: notifications arrive through a failover and a restore, and `http_ece` decrypts them
 //! - `totp`: two-factor authentication works with `oathtool`, through a failover and a restore
+//! - `uploads`: uploads and downloads with curl and `tus-js-client`, and through nginx
 //! - `webhooks`: Alertmanager, Apprise, `slack_sdk` and curl post to a hook, and no alert is lost in a failover
 
 #![expect(clippy::unwrap_used, reason = "a test fails loudly")]
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "the output explains a failure")]
 
 mod acme;
+mod api_guide;
 mod bots;
 mod containers;
 mod export;
@@ -23,9 +26,9 @@ mod outgoing;
 mod proxies;
 mod push;
 mod totp;
+mod uploads;
 mod webhooks;
 
 use tests::cluster::Programs;
 
-const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_test_node") };
-const CHATCTL: &str = env!("CARGO_BIN_EXE_test_chatctl");
+const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_test_tool") };

@@ -2,13 +2,13 @@
 
 mod receiver;
 
-use std::{collections::BTreeMap, fs, process::Command, sync::Arc};
+use std::{collections::BTreeMap, fs, sync::Arc};
 
 use reqwest::Method;
 use serde_json::{Value, json};
 use tests::{
     cluster::{Cluster, PASSWORD, eventually},
-    prerequisites::{Missing, report_skip},
+    prerequisites::{python_module, require},
 };
 use tokio::net::TcpSocket;
 use uuid::Uuid;
@@ -256,12 +256,7 @@ impl Team {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn webhooks_and_commands_work_through_a_failover_and_a_restore() {
-    let import = Command::new("python3").args(["-c", "import standardwebhooks"]).output();
-    if !import.is_ok_and(|output| output.status.success()) {
-        let why = "Python's standardwebhooks is missing".to_owned();
-        let missing = Missing { why, fix: "pip install standardwebhooks".to_owned() };
-        return report_skip("outgoing webhooks", &missing);
-    }
+    require(python_module("standardwebhooks"));
     let mut team = Team::start().await;
     // The port is reserved, but nothing listens on it.
     let dead = TcpSocket::new_v4().unwrap();

@@ -16,12 +16,12 @@ use tests::{
     delivery::{BackgroundSender, check_delivery_guarantees, full_history},
     kill_on_exit,
     nginx::Nginx,
-    prerequisites::{program, report_skip},
+    prerequisites::{program, require},
     uploader::random_bytes,
 };
 use tokio::time::timeout;
 
-use super::{CHATCTL, PROGRAMS};
+use crate::PROGRAMS;
 
 const NGINX_CONF: &str = include_str!("../../docs/operations/proxies/nginx.conf");
 const CADDYFILE: &str = include_str!("../../docs/operations/proxies/Caddyfile");
@@ -51,14 +51,14 @@ async fn nginx_serves_a_cluster_through_the_loss_of_its_leader() {
         .replace("listen [::]:443", &format!("listen 127.0.0.9:{https}"))
         .replace("listen 80", &format!("listen 127.0.0.1:{http}"))
         .replace("listen [::]:80", &format!("listen 127.0.0.9:{http}"));
-    let Some(_nginx) = Nginx::serve(&config, https).await else { return };
+    let _nginx = Nginx::serve(&config, https).await;
     Box::pin(site.check()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn caddy_serves_a_cluster_through_the_loss_of_its_leader() {
     let site = Site::new();
-    let Some(_caddy) = Caddy::start(&site.localize(CADDYFILE)) else { return };
+    let _caddy = Caddy::start(&site.localize(CADDYFILE));
     Box::pin(site.check()).await;
 }
 
@@ -69,17 +69,15 @@ struct Caddy {
 }
 
 impl Caddy {
-    fn start(site: &str) -> Option<Self> {
-        let programs = program("caddy", "caddy")
-            .and_then(|caddy| Ok((caddy, program("setpriv", "util-linux")?)));
-        let (caddy, setpriv) =
-            programs.map_err(|missing| report_skip("tests through Caddy", &missing)).ok()?;
+    fn start(site: &str) -> Self {
+        let caddy = require(program("caddy", "caddy"));
+        let setpriv = require(program("setpriv", "util-linux"));
         let home = tempfile::tempdir().unwrap();
         fs::write(home.path().join("Caddyfile"), [CADDY_GLOBAL_OPTIONS, site].concat()).unwrap();
         let mut command = Command::new(setpriv);
         command.args(["--pdeathsig", "KILL"]).arg(caddy).args(["run", "--config", "Caddyfile"]);
         command.current_dir(home.path()).env_clear().env("HOME", home.path());
-        Some(Self { child: kill_on_exit::start(command).unwrap(), _home: home })
+        Self { child: kill_on_exit::start(command).unwrap(), _home: home }
     }
 }
 
@@ -168,7 +166,7 @@ impl Site {
         let nodes = owner.cluster().await.unwrap().nodes;
         assert!(nodes.iter().all(|node| node.client.as_ref() == Some(&self.url)), "{nodes:?}");
         let chatctl = |args: &[&str]| {
-            let mut command = Command::new(CHATCTL);
+            let mut command = Command::new(PROGRAMS.chatctl());
             command.env_clear().env("HOME", self.cluster.dir()).env("HOLDFAST_PASSWORD", PASSWORD);
             command.args(["--endpoint", &self.url, "--ca"]).arg(self.cluster.ca());
             String::from_utf8(command.args(args).output().unwrap().stdout).unwrap()

@@ -12,7 +12,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 use tests::{
     cluster::{Cluster, PASSWORD, eventually},
-    prerequisites::{Missing, report_skip},
+    prerequisites::{python_module, require},
     push_service::{
         ACCEPT, AUTH, NODE_CONFIG, PRIVATE_KEY, Push, PushService, Response, SECRET_PATH,
     },
@@ -302,11 +302,7 @@ fn assert_no_secrets(path: &Path) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pushes_arrive_through_a_failover_and_a_restore() {
-    let import = Command::new("python3").args(["-c", "import http_ece"]).output();
-    if !import.is_ok_and(|output| output.status.success()) {
-        let why = "Python's http_ece is missing".to_owned();
-        return report_skip("Web Push", &Missing { why, fix: "pip install http_ece".to_owned() });
-    }
+    require(python_module("http_ece"));
     let mut team = Team::start().await;
     let ann = team.add_member("ann", ACCEPT).await;
     team.manage_devices(&ann).await;

@@ -12,7 +12,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 use tests::{
     cluster::{Cluster, PASSWORD, eventually},
-    prerequisites::{program, report_skip},
+    prerequisites::{program, require},
 };
 use uuid::Uuid;
 
@@ -416,9 +416,7 @@ impl Team {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn second_factors_work_through_a_failover_and_a_restore() {
-    if let Err(missing) = program("oathtool", "oathtool") {
-        return report_skip("the test of two-factor authentication", &missing);
-    }
+    require(program("oathtool", "oathtool"));
     let mut team = Team::start().await;
     team.a_code_works_once().await;
     team.changes_need_the_password_and_a_code().await;

@@ -13,7 +13,7 @@ use tests::{
     cluster::{Cluster, eventually, free_ports},
     delivery::full_history,
     kill_on_exit,
-    prerequisites::{Missing, program, report_skip},
+    prerequisites::{program, python_module, require},
 };
 
 use super::PROGRAMS;
@@ -36,9 +36,11 @@ assert apprise.Apprise(apprise_url).notify(title="Backup failed", body="free spa
 
 #[tokio::test(flavor = "multi_thread")]
 async fn real_senders_post_and_no_alert_is_lost_when_the_leader_is_killed() {
-    if let Err(missing) = check_prerequisites() {
-        return report_skip("tests of incoming webhooks with real senders", &missing);
-    }
+    require(program("curl", "curl"));
+    require(program("setpriv", "util-linux"));
+    require(program("prometheus-alertmanager", "prometheus-alertmanager"));
+    require(python_module("slack_sdk"));
+    require(python_module("apprise"));
     // On a busy machine, the default would cause elections that the test does not intend.
     let mut cluster = Cluster::start_with(PROGRAMS, 3, "[timing]\nelection_ms = 1000").await;
     let owner = cluster.owner().await;
@@ -57,18 +59,6 @@ async fn real_senders_post_and_no_alert_is_lost_when_the_leader_is_killed() {
 
     let alerts = Hook::create(&cluster, &owner, survivor, "alerts").await;
     Box::pin(check_alertmanager(&mut cluster, &owner, &alerts, leader)).await;
-}
-
-fn check_prerequisites() -> Result<(), Missing> {
-    program("curl", "curl")?;
-    program("setpriv", "util-linux")?;
-    program("prometheus-alertmanager", "prometheus-alertmanager")?;
-    let find = "from importlib.util import find_spec; assert find_spec('slack_sdk') and find_spec('apprise')";
-    let output = Command::new(program("python3", "python3")?).args(["-c", find]).output().unwrap();
-    output.status.success().then_some(()).ok_or_else(|| Missing {
-        why: "Python's slack_sdk or apprise is missing".to_owned(),
-        fix: "pip install slack_sdk apprise".to_owned(),
-    })
 }
 
 fn check_curl_and_python(cluster: &Cluster, hook: &Hook) {

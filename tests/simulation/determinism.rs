@@ -12,7 +12,8 @@ fn a_seed_has_the_same_trace_in_two_processes() {
 }
 
 fn run(jobs: &str) -> String {
-    let output = Command::new(env!("CARGO_BIN_EXE_sim"))
+    let output = Command::new(env!("CARGO_BIN_EXE_test_tool"))
+        .arg("sim")
         .args(["--seeds", "6", "--from", "900000", "--jobs", jobs])
         .output()
         .unwrap();

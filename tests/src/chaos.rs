@@ -27,8 +27,7 @@ use self::{
 use crate::{
     cluster::{Cluster, Programs, eventually},
     delivery::full_history,
-    prerequisites::{Missing, report_skip},
-    strace::can_trace,
+    strace,
 };
 
 /// A callback that receives progress lines.
@@ -105,16 +104,13 @@ pub async fn run(options: Options) -> Outcome {
     verify(chaos, violations).await
 }
 
-/// Returns the kinds of fault that this machine can inject, and reports the others as skipped.
+/// Returns the kinds of fault that this machine can inject.
 fn available_fault_kinds() -> Vec<Kind> {
-    let (can_fake_clocks, can_trace, has_network) =
-        (Cluster::can_fake_clocks(), can_trace(), Network::is_available());
-    if !has_network {
-        report_skip(
-            "partitions and lost packets",
-            &Missing::privilege("this run has no network of its own"),
-        );
-    }
+    let (can_fake_clocks, can_trace, has_network) = (
+        Cluster::clock_library().is_ok(),
+        strace::prerequisites().is_ok(),
+        Network::is_available(),
+    );
     let mut kinds = Kind::ALL.to_vec();
     kinds.retain(|kind| match kind {
         Kind::Kill | Kind::Restart | Kind::Pause | Kind::Wipe => true,

@@ -7,7 +7,6 @@
 
 mod archive_files;
 mod checkpoint;
-mod checksums;
 #[cfg(feature = "node-parsers")]
 mod import;
 #[cfg(feature = "node-parsers")]
@@ -26,7 +25,7 @@ mod sso;
 mod wal_files;
 mod wal_ops;
 
-pub use self::{checksums::fix_checksums, mutate::mutate};
+pub use self::mutate::mutate;
 use crate::crash::Allocations;
 
 /// A fuzz target.

@@ -164,7 +164,7 @@ struct ChildProcess {
 impl ChildProcess {
     fn start(program: &Path, dir: &Path, seed: u64, round: u64) -> Self {
         let mut command = Command::new(program);
-        command.arg("append").arg(dir);
+        command.args(["kill9", "append"]).arg(dir);
         command.args(["--seed", &seed.to_string(), "--round", &round.to_string()]);
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn().expect("the child starts");

@@ -1,32 +1,21 @@
-//! The test harness.
+//! Code that several tests and tools share.
 
 #[cfg(feature = "processes")]
-pub mod browser;
+pub mod authenticator;
 #[cfg(feature = "processes")]
 pub mod chaos;
-#[cfg(feature = "processes")]
-pub mod cluster;
-#[cfg(feature = "processes")]
-pub mod delivery;
-#[cfg(feature = "processes")]
-pub mod failover;
 pub mod fuzz;
+#[cfg(feature = "processes")]
+pub mod golden;
 pub mod kill9;
-pub mod kill_on_exit;
 #[cfg(feature = "processes")]
 pub mod line_gateway;
-pub mod marker;
 pub mod mutation;
 #[cfg(feature = "processes")]
-pub mod nginx;
-#[cfg(feature = "processes")]
 pub mod oidc_provider;
-pub mod prerequisites;
 #[cfg(feature = "processes")]
 pub mod push_service;
-pub mod small_disk;
-pub mod strace;
-#[cfg(feature = "processes")]
-pub mod uploader;
 
+#[cfg(feature = "processes")]
+pub use harness::*;
 pub use simulator::{crash, model, sim};

@@ -62,7 +62,15 @@ impl OidcProvider {
     /// # Panics
     /// When it cannot listen, or cannot write the client secret.
     pub async fn start() -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+        Self::start_at("127.0.0.1:0").await
+    }
+
+    /// Like [`Self::start`], at this address.
+    ///
+    /// # Panics
+    /// When it cannot listen, or cannot write the client secret.
+    pub async fn start_at(address: &str) -> Self {
+        let listener = TcpListener::bind(address).await.expect("a free port");
         let issuer = format!("http://{}", listener.local_addr().expect("an address"));
         let stand_in = Mutex::new(StandIn::new(&issuer));
         let shared = Arc::new(Shared { stand_in, health: watch::Sender::new(Health::Up) });

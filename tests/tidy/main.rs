@@ -12,6 +12,7 @@ use std::{
 
 mod layers;
 mod links;
+mod tiers;
 mod traps;
 mod vocabulary;
 
@@ -172,7 +173,8 @@ fn nothing_depends_on_tests_or_benches() {
     ];
     for package in packages {
         for dependency in dependencies(&format!("{package}/Cargo.toml")) {
-            let is_test = ["tests", "simulator", "benches"].contains(&dependency.as_str());
+            let is_test =
+                ["tests", "simulator", "harness", "benches"].contains(&dependency.as_str());
             assert!(!is_test, "{package}: {dependency}");
             assert!(dependency != "node" || package == "tests", "{package} depends on node");
         }

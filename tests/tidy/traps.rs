@@ -17,7 +17,7 @@ const WITHOUT: &[(u64, &str)] = &[
 fn every_trap_is_named_by_a_test() {
     let is_test = |path: &str| path.starts_with("tests/") || path.contains("/tests");
     // The lists in this file and in the mutation tests do not count as tests of a trap.
-    let is_list = |path: &str| path.starts_with("tests/tidy/") || path.contains("/bin/");
+    let is_list = |path: &str| path.starts_with("tests/tidy/") || path.starts_with("tests/tool/");
     let sources = all_sources();
     let tests = sources.iter().filter(|(path, _)| is_test(path) && !is_list(path));
     let named: BTreeSet<u64> = tests.flat_map(|(_, text)| traps(text)).collect();

@@ -1,63 +1,19 @@
-//! Scheduled backups: rotation, failover, restarts, the audit log, and disks that are full or read-only.
+//! Scheduled backups: rotation, failover, restarts, and the audit log.
 
-use std::{
-    fs,
-    os::unix::fs::symlink,
-    path::{Path, PathBuf},
-    process::Command,
-};
+use std::{fs, os::unix::fs::symlink, path::Path};
 
-use chatctl::{BackupStatus, Client};
+use chatctl::Client;
 use jiff::Timestamp;
 use tests::{
+    backups::{await_backups, await_error, await_status, backups, schedule},
     cluster::{Cluster, eventually},
     delivery::{BackgroundSender, check_delivery_guarantees, full_history},
-    small_disk::SmallDisk,
+    operator_cli::chatctl_of,
+    workload::general,
 };
 
 use super::{back_up, signed_in};
-use crate::{PROGRAMS, chatctl_of, crashes::general, metrics::gauge};
-
-const MB: u64 = 1 << 20;
-
-fn schedule(dir: &Path) -> String {
-    format!("[backup]\ndir = '{}'\nevery = '1s'\nkeep = 2\n", dir.display())
-}
-
-/// A node's finished backups, oldest first.
-fn backups(dir: &Path, id: u64) -> Vec<PathBuf> {
-    let is_backup = |path: &PathBuf| {
-        path.to_str().unwrap().contains(&format!("-node{id}-"))
-            && path.extension().is_some_and(|extension| extension == "backup")
-    };
-    let paths = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
-    let mut paths: Vec<_> = paths.filter(is_backup).collect();
-    paths.sort();
-    paths
-}
-
-/// Waits until a node has completed this many more backups.
-async fn await_backups(dir: &Path, id: u64, count: usize) {
-    for _ in 0..count {
-        let before = backups(dir, id).pop();
-        eventually("there is a newer backup", async || backups(dir, id).pop() > before).await;
-    }
-}
-
-/// Waits until the node's backup status meets the condition, and returns it.
-async fn await_status(client: &Client, condition: impl Fn(&BackupStatus) -> bool) -> BackupStatus {
-    let mut found = None;
-    eventually("the backup status is as expected", async || {
-        found = client.cluster().await.ok().and_then(|status| status.backup()).filter(&condition);
-        found.is_some()
-    })
-    .await;
-    found.unwrap()
-}
-
-async fn await_error(client: &Client, part: &str) {
-    await_status(client, |it| it.error.as_ref().is_some_and(|error| error.contains(part))).await;
-}
+use crate::{PROGRAMS, metrics::gauge};
 
 /// Runs `chatctl` as the owner and returns its output.
 fn chatctl(cluster: &Cluster, words: &[&str]) -> String {
@@ -190,47 +146,4 @@ async fn a_missing_directory_is_reported_and_a_restart_keeps_the_schedule() {
     let report = chatctl(&cluster, &["doctor"]);
     assert!(report.contains("PASS  backup"), "{report}");
     assert_eq!(backups(&dir, 1), before, "the restart took no backup");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn backups_stop_before_the_data_disk_is_full_and_resume() {
-    /// Twice the reserve, and a segment.
-    const FLOOR: u64 = 65 * MB;
-    let Some(disk) = SmallDisk::mount(112 * MB) else { return };
-    let (data, dir) = (disk.path().join("data"), disk.path().join("backups"));
-    fs::create_dir(&dir).unwrap();
-    let mut cluster = Cluster::init(PROGRAMS, 1);
-    let run = |command: &mut Command| assert!(command.status().unwrap().success());
-    run(Command::new("mv").arg(cluster.node_dir(1).join("data")).arg(&data));
-    symlink(&data, cluster.node_dir(1).join("data")).unwrap();
-    let storage = format!("[storage]\nsegment_bytes = {MB}\nreserve_bytes = {}\n", 32 * MB);
-    cluster.configure(&(storage + &schedule(&dir)));
-    cluster.spawn_all().await;
-    let owner = cluster.owner().await;
-    owner.create_channel("general", false, None).await.unwrap();
-    await_backups(&dir, 1, 1).await;
-
-    disk.fill_up_to(FLOOR - 4 * MB);
-    await_error(&owner, "backups leave 65 MB unused").await;
-    let kept = backups(&dir, 1);
-    let writer = BackgroundSender::start(owner.clone(), general(), "writer");
-    writer.wait_for_acks(5).await;
-    writer.stop().await;
-
-    // A download works even when writes, and so its audit entry, are refused.
-    let home = tempfile::tempdir().unwrap();
-    let chatctl = || chatctl_of(home.path(), &cluster, &[1]);
-    run(chatctl().args(["--quiet", "login", "owner"]));
-    disk.fill_up_to(24 * MB);
-    eventually("writes are refused", async || cluster.log(1).contains("too little free space"))
-        .await;
-    run(chatctl().args(["--quiet", "backup"]).arg(home.path().join("manual")));
-    assert!(!kept.is_empty() && backups(&dir, 1) == kept, "a failure deletes nothing");
-
-    disk.remove_ballast();
-    await_status(&owner, |it| it.error.is_none()).await;
-
-    // Even root cannot write to an immutable directory.
-    run(Command::new("chattr").arg("+i").arg(&dir));
-    await_error(&owner, "Operation not permitted").await;
 }

@@ -14,11 +14,11 @@ use reqwest::tls::TlsInfo;
 use serde_json::Value;
 use tests::{
     cluster::{Cluster, Programs, eventually},
-    prerequisites,
+    operator_cli::chatctl_of,
 };
 
 use super::certificate_in;
-use crate::{PROGRAMS, chatctl_of};
+use crate::PROGRAMS;
 
 const PUBLIC_NAME: &str = "chat.example.test";
 const OWN_NAME: &str = "chat1.example.test";
@@ -227,26 +227,8 @@ async fn every_pem_file_may_begin_with_a_byte_order_mark() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reload_that_failed_on_permissions_is_retried() {
-    // Root reads any file, so a node that runs as root gives up that capability.
-    let dir = tempfile::tempdir().unwrap();
-    let mut programs = PROGRAMS;
-    if rustix::process::geteuid().is_root() {
-        let setpriv = match prerequisites::program("setpriv", "util-linux") {
-            Ok(setpriv) => setpriv,
-            Err(missing) => return prerequisites::report_skip("unreadable certificates", &missing),
-        };
-        let drop = "-dac_override,-dac_read_search";
-        let script = format!(
-            "#!/bin/sh\nexec '{}' --bounding-set={drop} --inh-caps={drop} '{}' \"$@\"\n",
-            setpriv.display(),
-            PROGRAMS.node
-        );
-        // Copied by another process: a file that this one has had open for writing may fail with ETXTBSY.
-        let (source, wrapper) = (dir.path().join("source"), dir.path().join("node"));
-        fs::write(&source, script).unwrap();
-        assert!(Command::new("install").args([&source, &wrapper]).status().unwrap().success());
-        programs = Programs { node: wrapper.display().to_string().leak() };
-    }
+    // Root reads any file, so the node gives up its capabilities.
+    let programs = Programs { node: PROGRAMS.alias("unprivileged-node").leak() };
     let mut cluster = public_cluster(programs);
     Wildcard::valid_for(5).install_with_chain(&cluster);
     cluster.spawn_all().await;

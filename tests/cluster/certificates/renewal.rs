@@ -13,9 +13,11 @@ use rcgen::{CertificateParams, DnType, Issuer, KeyPair, SanType};
 use tests::{
     cluster::{Cluster, eventually},
     delivery::{BackgroundSender, check_delivery_guarantees, full_history},
+    operator_cli::chatctl_of,
+    workload::general,
 };
 
-use crate::{PROGRAMS, chatctl_of, crashes::general, metrics::gauge};
+use crate::{PROGRAMS, metrics::gauge};
 
 const MANUAL: &str = include_str!("../../../docs/operations/node-certificates.md");
 const EXPIRY: &str = "holdfast_certificate_expiry_timestamp_seconds{certificate=\"node\"}";

@@ -11,7 +11,8 @@ use serde_json::json;
 use tempfile::TempDir;
 use tests::{
     cluster::{eventually, free_ports},
-    kill_on_exit, prerequisites,
+    kill_on_exit,
+    prerequisites::{program, require},
 };
 
 pub(super) struct Pebble {
@@ -28,13 +29,10 @@ pub(super) struct Pebble {
 }
 
 impl Pebble {
-    /// Starts only the DNS server. Returns `None` if Pebble is not installed.
-    pub(super) async fn prepare() -> Option<Self> {
-        let program = |name| {
-            let found = prerequisites::program(name, "pebble");
-            found.inspect_err(|missing| prerequisites::report_skip("ACME tests", missing)).ok()
-        };
-        let programs = [program("pebble")?, program("pebble-challtestsrv")?];
+    /// Starts only the DNS server.
+    pub(super) async fn prepare() -> Self {
+        let programs =
+            ["pebble", "pebble-challtestsrv"].map(|name| require(program(name, "pebble")));
         let dir = tempfile::tempdir().unwrap();
         let own = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
         fs::write(dir.path().join("server.pem"), own.cert.pem()).unwrap();
@@ -50,7 +48,7 @@ impl Pebble {
         command.args(["-http01", "", "-https01", "", "-tlsalpn01", "", "-defaultIPv6", ""]);
         pebble.spawn(command);
         pebble.resolve_to(1).await;
-        Some(pebble)
+        pebble
     }
 
     /// Starts or restarts the authority, which then has a new root and knows no accounts.

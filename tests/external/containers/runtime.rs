@@ -20,7 +20,7 @@ use tests::{
 use super::strings;
 
 const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
-const IMAGE_PROGRAM: &str = env!("CARGO_BIN_EXE_test_image");
+const IMAGE_PROGRAM: &str = crate::PROGRAMS.node;
 /// The network namespace that holds the bridge.
 const SWITCH: &str = "switch";
 

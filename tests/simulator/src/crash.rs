@@ -5,6 +5,7 @@
 //! crash-states` checks millions of states.
 
 mod allocations;
+pub mod checksums;
 mod contents;
 mod corruption;
 mod damaged_log;

@@ -19,7 +19,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Configures this program as the cluster's fence command.
 pub(super) fn install(cluster: &Cluster, programs: Programs) {
-    let command = format!("{} fence {}", programs.node, cluster.dir().display());
+    let command = format!("{} chaos fence {}", programs.node, cluster.dir().display());
     let section = format!("[cluster]\nfence = \"{command}\"\nfence_timeout_ms = {TIMEOUT_MS}\n");
     for id in cluster.ids() {
         let file = cluster.node_dir(id).join("node.toml");

@@ -14,11 +14,11 @@ use std::{
 use wal::{Archive, Entry, EntryKind, Error, IndexSet, Log, Op, Options, Sieve};
 
 use super::{
-    Target, checksums,
+    Target,
     wal_files::{Input, modify_file},
 };
 use crate::{
-    crash::{IDENTITY, small},
+    crash::{IDENTITY, checksums, small},
     sim::disk::SimDisk,
 };
 

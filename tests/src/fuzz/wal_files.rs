@@ -17,12 +17,13 @@ use wal::{
     TailVerdict, Vote,
 };
 
-use super::{
-    Target,
-    checksums::{SECTOR, fix_checksums},
-};
+use super::Target;
 use crate::{
-    crash::{IDENTITY, small},
+    crash::{
+        IDENTITY,
+        checksums::{SECTOR, fix_checksums},
+        small,
+    },
     sim::disk::SimDisk,
 };
 

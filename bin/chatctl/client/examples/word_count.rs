@@ -8,7 +8,7 @@ use holdfast_client::{Client, ClientError::Refused, EventKind, Options};
 
 #[tokio::main(flavor = "current_thread")]
 #[expect(clippy::print_stderr, reason = "the bot's log")]
-async fn main() -> Result<(), Box<dyn Error>> {
+pub(crate) async fn main() -> Result<(), Box<dyn Error>> {
     let file = env::args().nth(1).ok_or("usage: word_count CURSOR_FILE URL...")?;
     let nodes = env::args().skip(2).map(|url| url.parse()).collect::<Result<_, _>>()?;
     let token = Some(env::var("HOLDFAST_TOKEN")?);

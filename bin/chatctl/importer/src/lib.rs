@@ -23,3 +23,11 @@ pub mod plan;
 pub mod slack;
 mod sort;
 pub mod source;
+
+/// Returns the directory with other projects' exports, which are not part of the repository.
+#[cfg(all(test, feature = "exports"))]
+fn public_exports() -> std::path::PathBuf {
+    let dir = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../../shared/fixtures");
+    assert!(dir.is_dir(), "{} is missing. To fix: see docs/internals/testing.md", dir.display());
+    dir
+}

@@ -2,7 +2,6 @@
 
 use std::{
     io::{Read, Write},
-    process::{Command, Stdio},
     sync::atomic::{AtomicU32, Ordering},
 };
 
@@ -56,12 +55,16 @@ fn bodies(fixture: &Fixture, route: &str) -> Vec<String> {
 
 /// Runs a command on a pseudo-terminal, and answers its prompts. Returns the exit code and all output.
 fn on_terminal(fixture: &Fixture, arguments: &str, dialog: &[(&str, &str)]) -> (i32, String) {
-    let mut script = Command::new("script");
-    script.args(["-qec", &format!("\"$CHATCTL\" {arguments}"), "/dev/null"]).env_clear();
-    script.env("CHATCTL", env!("CARGO_BIN_EXE_chatctl")).env("HOME", fixture.home.path());
-    script.env("HOLDFAST_ENDPOINTS", &fixture.endpoint).env("HOLDFAST_PASSWORD", "secret word");
-    let mut child = script.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-    let (mut keyboard, mut screen) = (child.stdin.take().unwrap(), child.stdout.take().unwrap());
+    let (terminal, device) = pty_process::blocking::open().unwrap();
+    let mut child = pty_process::blocking::Command::new(env!("CARGO_BIN_EXE_chatctl"))
+        .args(arguments.split(' '))
+        .env_clear()
+        .env("HOME", fixture.home.path())
+        .env("HOLDFAST_ENDPOINTS", &fixture.endpoint)
+        .env("HOLDFAST_PASSWORD", "secret word")
+        .spawn(device)
+        .unwrap();
+    let (mut keyboard, mut screen) = (&terminal, &terminal);
     let mut output = Vec::new();
     for (prompt, answer) in dialog {
         let start = output.len();
@@ -72,7 +75,8 @@ fn on_terminal(fixture: &Fixture, arguments: &str, dialog: &[(&str, &str)]) -> (
         }
         writeln!(keyboard, "{answer}").unwrap();
     }
-    screen.read_to_end(&mut output).unwrap();
+    // Linux reports the end of a terminal's output as an error.
+    drop(screen.read_to_end(&mut output));
     (child.wait().unwrap().code().unwrap(), String::from_utf8(output).unwrap())
 }
 

@@ -1,5 +1,5 @@
 //! Web Push requests: delivery (RFC 8030), encryption (RFC 8291) and VAPID (RFC 8292). The cryptography comes from
-//! `web-push-native`. The crate does no I/O.
+//! `web-push-native` and `jsonwebtoken`. The crate does no I/O.
 //!
 //! An endpoint's path and a device's keys let anyone notify that device, so no error or `Debug` output contains them.
 

@@ -7,10 +7,12 @@ use std::{
 };
 
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
-use web_push_native::jwt_simple::{
-    algorithms::{ECDSAP256KeyPairLike as _, ECDSAP256PublicKeyLike as _, ES256KeyPair},
-    claims::Claims,
-    prelude::Duration,
+use jsonwebtoken::{Algorithm, EncodingKey, Header};
+use serde_json::json;
+use web_push_native::p256::{
+    SecretKey,
+    elliptic_curve::{rand_core::OsRng, sec1::ToEncodedPoint as _},
+    pkcs8::EncodePrivateKey as _,
 };
 
 use crate::PushError;
@@ -23,31 +25,31 @@ pub(crate) const TOKEN_REUSE_S: u64 = 2 * 3_600;
 pub(crate) const TOKENS_MAX: usize = 64;
 
 /// A P-256 key pair.
-pub struct KeyPair(ES256KeyPair);
+pub struct KeyPair(SecretKey);
 
 impl KeyPair {
     /// Creates a random key pair.
     #[must_use]
     pub fn generate() -> Self {
-        Self(ES256KeyPair::generate())
+        Self(SecretKey::random(&mut OsRng))
     }
 
     /// Decodes the result of [`KeyPair::private`].
     #[must_use]
     pub fn from_private(bytes: &[u8; 32]) -> Option<Self> {
-        ES256KeyPair::from_bytes(bytes).ok().map(Self)
+        SecretKey::from_slice(bytes).ok().map(Self)
     }
 
     /// The private key.
     #[must_use]
     pub fn private(&self) -> Vec<u8> {
-        self.0.to_bytes()
+        self.0.to_bytes().to_vec()
     }
 
     /// The uncompressed public key, which browsers take as `applicationServerKey`.
     #[must_use]
     pub fn public(&self) -> Vec<u8> {
-        self.0.public_key().public_key().to_bytes_uncompressed()
+        self.0.public_key().to_encoded_point(false).as_bytes().to_vec()
     }
 }
 
@@ -72,19 +74,18 @@ impl Signer {
         Self { key, subject, tokens: Mutex::new(BTreeMap::new()) }
     }
 
-    /// Returns the `Authorization` header for an origin. The library's own omits the port from the audience.
+    /// Returns the `Authorization` header for an origin.
     pub(crate) fn authorization(&self, origin: &str, now_s: u64) -> Result<String, PushError> {
         let mut tokens = self.tokens.lock().unwrap_or_else(PoisonError::into_inner);
         tokens.retain(|_, (signed_s, _)| (*signed_s..*signed_s + TOKEN_REUSE_S).contains(&now_s));
         if let Some((_, header)) = tokens.get(origin) {
             return Ok(header.clone());
         }
-        let claims = Claims::create(Duration::from_secs(TOKEN_LIFETIME_S));
-        let mut claims = claims.with_audience(origin).with_subject(&self.subject);
-        // The library reads the host's clock, which may be wrong. RFC 8292 needs only the expiry.
-        (claims.issued_at, claims.invalid_before) = (None, None);
-        claims.expires_at = Some(Duration::from_secs(now_s + TOKEN_LIFETIME_S));
-        let token = self.key.0.sign(claims).or(Err(PushError::Signature))?;
+        let claims = json!({"aud": origin, "sub": self.subject, "exp": now_s + TOKEN_LIFETIME_S});
+        let key = self.key.0.to_pkcs8_der().or(Err(PushError::Signature))?;
+        let key = EncodingKey::from_ec_der(key.as_bytes());
+        let token = jsonwebtoken::encode(&Header::new(Algorithm::ES256), &claims, &key);
+        let token = token.or(Err(PushError::Signature))?;
         let header =
             format!("vapid t={token}, k={}", BASE64_URL_SAFE_NO_PAD.encode(self.key.public()));
         if tokens.len() < TOKENS_MAX {

@@ -1,6 +1,6 @@
 //! Tests on generated exports, one for each known pitfall, and on public ones.
 
-use std::{collections::BTreeSet, fs, path::Path};
+use std::fs;
 
 use chat::{bots::cards::are_valid, import::ConversationKind};
 use serde_json::{Value, json};
@@ -376,13 +376,10 @@ fn lines_are_read_up_to_the_limit() {
     assert!(error.contains("line 2 of import.jsonl is too large") && error.contains("16 MB"));
 }
 
+#[cfg(feature = "exports")]
 #[test]
 fn public_exports_give_their_expected_counts() {
-    let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../../shared/fixtures");
-    if !fixtures.is_dir() {
-        println!("LEFT OUT: the public Mattermost exports, because ../shared/fixtures is absent");
-        return;
-    }
+    let fixtures = crate::public_exports();
     for name in ["awat/mattermost.zip", "zulip/mattermost-direct.jsonl"] {
         let path = fixtures.join(name);
         let expected = fs::read(path.with_extension("expected.json")).unwrap();

@@ -2,7 +2,7 @@
 
 mod team;
 
-use std::{fs, path::Path};
+use std::fs;
 
 use chat::{
     import::{ConversationKind, NewMessage},
@@ -14,9 +14,8 @@ use chat::{
 
 use self::team::{NOW_US, Team};
 use super::*;
-use crate::{
-    archive::{Archive, Format},
-    model::{Conversation, Directory, File, FileContent, Message, Reaction, Root, Skipped, User},
+use crate::model::{
+    Conversation, Directory, File, FileContent, Message, Reaction, Root, Skipped, User,
 };
 
 const OPTIONS: Options = Options { download_files: false, now_us: NOW_US };
@@ -351,13 +350,10 @@ fn a_mistake_in_the_mapping_is_named() {
     }
 }
 
+#[cfg(feature = "exports")]
 #[test]
 fn public_exports_give_their_expected_counts() {
-    let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../../shared/fixtures");
-    if !fixtures.is_dir() {
-        println!("LEFT OUT: the import fixtures, because {} is absent", fixtures.display());
-        return;
-    }
+    let fixtures = crate::public_exports();
     for (format, path, expected) in [
         (Format::Slack, "slackdump/slack.zip", [10, 1, 14, 3, 0, 2]),
         (Format::Mattermost, "awat/mattermost.zip", [20, 24, 2_914, 212, 712, 0]),

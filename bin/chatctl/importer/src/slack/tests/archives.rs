@@ -1,7 +1,5 @@
 //! Whole exports: their conversations, packings, syntax and limits, and the public fixtures.
 
-use std::{collections::BTreeSet, fs, path::Path};
-
 use chat::import::ConversationKind::{Direct, Group, Private, Public};
 use serde_json::{Value, json};
 
@@ -207,12 +205,10 @@ fn users_and_conversations_are_limited() {
     }
 }
 
+#[cfg(feature = "exports")]
 #[test]
-fn the_fixtures_give_their_expected_counts() {
-    let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../../shared/fixtures");
-    if !fixtures.exists() {
-        return println!("LEFT OUT: the Slack fixtures, because {} is absent", fixtures.display());
-    }
+fn public_exports_give_their_expected_counts() {
+    let fixtures = crate::public_exports();
     let parsed = parse(&mut Source::open(&fixtures.join("slackdump/slack.zip")).unwrap()).unwrap();
     let (users, messages) = (&parsed.directory.users, &parsed.messages);
     let roots: Vec<_> = messages.iter().filter_map(|it| Some(it.root?.id)).collect();

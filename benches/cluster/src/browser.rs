@@ -1,0 +1,60 @@
+//! Latency from a key press in one browser tab to the message in another tab on another node, the web client's
+//! response times, and time to first paint for a user with very many conversations.
+//!
+//! Uses three real nodes, headless Chromium and default settings. Both tabs run in one browser and so share a
+//! clock.
+
+use anyhow::{Context, Result};
+use benches::{Threshold, is_full_run, percentile, report_line, report_target};
+use harness::{browser::run_scenario, cluster::Cluster};
+use serde_json::{Value, json};
+
+use crate::kit::build::Build;
+
+const NODES: usize = 3;
+const MESSAGES: usize = 200;
+const CONVERSATIONS: usize = 10_000;
+/// Initial messages that are not measured, because the clients are still cold.
+const WARM_UP: usize = 20;
+/// The results of the `pace` scenario, with their descriptions and their targets in milliseconds.
+const RESPONSE_TIMES: [(&str, &str, f64); 5] = [
+    ("first", "first paint, ms", 500.0),
+    ("other", "open a conversation, ms", 150.0),
+    ("again", "open it again, ms", 50.0),
+    ("letter", "key press to letter, ms", 50.0),
+    ("sent", "Enter to message, ms", 50.0),
+];
+
+#[tokio::main]
+pub(crate) async fn run(build: &Build) -> Result<()> {
+    let (messages, warm_up) = if is_full_run() { (MESSAGES, WARM_UP) } else { (3, 0) };
+    let mut cluster = Cluster::start(build.programs, NODES).await;
+    let settings = json!({"messages": messages, "warmUp": warm_up});
+    let found = run_scenario(&mut cluster, "latency", settings).await;
+    let samples: Vec<f64> =
+        found.as_array().into_iter().flatten().filter_map(Value::as_f64).collect();
+    (samples.len() == messages).then_some(()).context("every message was measured")?;
+    report_line(&format!(
+        "browser to browser, {NODES} nodes, {messages} messages: p50 {:.0} ms, p99 {:.0} ms, worst \
+         {:.0} ms",
+        percentile(&samples, 500),
+        percentile(&samples, 990),
+        percentile(&samples, 1_000),
+    ));
+    // The browser tests already run this scenario, so a smoke run would only repeat it.
+    if is_full_run() {
+        let mut cluster = Cluster::start(build.programs, NODES).await;
+        let found = run_scenario(&mut cluster, "pace", Value::Null).await;
+        for (key, what, target) in RESPONSE_TIMES {
+            let took = found[key].as_f64().context("every response time was measured")?;
+            report_target(what, took, Threshold::AtMost(target), "the best of five");
+        }
+    }
+    let conversations = if is_full_run() { CONVERSATIONS } else { 3 };
+    let mut cluster = Cluster::start(build.programs, NODES).await;
+    let found = run_scenario(&mut cluster, "many", json!({"conversations": conversations})).await;
+    let first = found["first"].as_f64().context("the web client was rendered")?;
+    let what = format!("first paint with {conversations} conversations, ms");
+    report_target(&what, first, Threshold::AtMost(500.0), "the best of five");
+    Ok(())
+}

@@ -1,0 +1,136 @@
+//! Throughput and latency of 256-byte messages on a local 3-node cluster, acknowledged after fsync on a majority.
+//! Optionally compares with etcd and NATS.
+//!
+//! Each client is an account with one WebSocket, one message in flight and its own DM. Clients are spread over the
+//! nodes and driven by one thread. Nodes and clients share one machine. Client connections are plaintext, as are
+//! those of the compared systems. Links between nodes are encrypted.
+
+mod baseline;
+mod comparison;
+mod etcd;
+mod holdfast;
+mod nats;
+
+use std::time::Duration;
+
+use anyhow::Result;
+use benches::{Threshold, is_full_run, percentile, report_line, report_target};
+use tokio::task::spawn_blocking;
+
+use self::holdfast::Holdfast;
+use crate::kit::{
+    build::Build,
+    load_client::{Sender, Sends, Wire, send_for},
+    process::cpu_time,
+};
+
+const NODES: usize = 3;
+const TEXT_BYTES: usize = 256;
+/// Target median latency for a single client, in milliseconds.
+const ONE_CLIENT_TARGET_MS: f64 = 0.6;
+/// Target messages per second, by number of clients.
+const TARGETS_PER_S: [(usize, f64); 2] = [(64, 15_000.0), (512, 40_000.0)];
+
+#[derive(clap::Args)]
+pub(crate) struct Args {
+    /// The numbers of clients [default: 64,512]
+    #[arg(long, value_delimiter = ',')]
+    clients: Vec<usize>,
+    /// The duration of each measurement [default: 8]
+    #[arg(long)]
+    seconds: Option<f64>,
+    /// Compare with etcd and NATS
+    #[arg(long)]
+    peers: bool,
+    /// The interleaved rounds of that comparison
+    #[arg(long, default_value = "3", requires = "peers")]
+    rounds: std::num::NonZero<usize>,
+}
+
+#[tokio::main]
+pub(crate) async fn run(build: &Build, args: &Args) -> Result<()> {
+    let usual: &[usize] = if !is_full_run() {
+        &[4]
+    } else if args.peers {
+        &[1, 64, 512]
+    } else {
+        &[64, 512]
+    };
+    let counts = if args.clients.is_empty() { usual } else { &args.clients }.to_vec();
+    let usual_seconds = if is_full_run() { 8.0 } else { 0.05 };
+    let span = Duration::try_from_secs_f64(args.seconds.unwrap_or(usual_seconds))?;
+    let most = counts.iter().copied().max().unwrap_or(1).max(2);
+    let ours = Holdfast::start(build.programs, most).await?;
+    if args.peers {
+        // Stay on the main thread, because the compared servers are killed when the thread that started them exits.
+        return comparison::compare(ours, &counts, span, args.rounds.get());
+    }
+    spawn_blocking(move || measure(&ours, &counts, span)).await?
+}
+
+fn measure(ours: &Holdfast, counts: &[usize], span: Duration) -> Result<()> {
+    report_line(TABLE_HEADER);
+    for (name, index) in [("1, at the leader", 0), ("1, elsewhere", 1)] {
+        let Row { p50, .. } = print_row(name, ours.row(index..index + 1, span)?);
+        report_target(
+            &format!("  {name}, p50 ms"),
+            p50,
+            Threshold::AtMost(ONE_CLIENT_TARGET_MS),
+            "",
+        );
+    }
+    for count in counts {
+        let Row { per_s, .. } = print_row(&count.to_string(), ours.row(0..*count, span)?);
+        if let Some((_, target)) = TARGETS_PER_S.iter().find(|(of, _)| of == count) {
+            report_target(&format!("  {count}, sends/s"), per_s, Threshold::AtLeast(*target), "");
+        }
+    }
+    Ok(())
+}
+
+/// The report's header line.
+const TABLE_HEADER: &str =
+    "clients                sends/s   p50 ms   p99 ms   CPU us per send: nodes, clients";
+
+/// A line of the report.
+#[derive(Clone, Copy, Debug)]
+struct Row {
+    per_s: f64,
+    p50: f64,
+    p99: f64,
+    /// CPU time of all nodes per message, in microseconds.
+    nodes_us: f64,
+    /// CPU time of the clients per message, in microseconds.
+    clients_us: f64,
+}
+
+impl Row {
+    /// Measures the clients sending for `span` to the nodes with these process ids.
+    fn measured<W: Wire>(
+        mut senders: Vec<Sender<W>>,
+        pids: &[u32],
+        span: Duration,
+    ) -> Result<Self> {
+        send_for(&mut senders, span / 8)?;
+        let used = || -> Result<[Duration; 2]> {
+            let nodes = pids.iter().map(|pid| cpu_time(*pid));
+            Ok([nodes.sum::<Result<_>>()?, cpu_time(std::process::id())?])
+        };
+        let before = used()?;
+        let Sends { samples, span } = send_for(&mut senders, span)?;
+        let after = used()?;
+        let [nodes_us, clients_us] =
+            [0, 1].map(|of| (after[of] - before[of]).as_secs_f64() * 1e6 / samples.len() as f64);
+        let per_s = samples.len() as f64 / span.as_secs_f64();
+        let [p50, p99] = [500, 990].map(|per_mille| percentile(&samples, per_mille));
+        Ok(Self { per_s, p50, p99, nodes_us, clients_us })
+    }
+}
+
+fn print_row(name: &str, row: Row) -> Row {
+    let Row { per_s, p50, p99, nodes_us, clients_us } = row;
+    report_line(&format!(
+        "{name:<22} {per_s:>7.0} {p50:>8.2} {p99:>8.2} {nodes_us:>23.1} {clients_us:>8.1}"
+    ));
+    row
+}

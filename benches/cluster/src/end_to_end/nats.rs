@@ -1,0 +1,163 @@
+//! NATS `JetStream` with three servers and one file-backed stream of three replicas. Each client publishes to its
+//! own subject.
+
+use std::{
+    fs,
+    io::{Read as _, Write as _},
+    net::{SocketAddr, TcpStream},
+    time::Duration,
+};
+
+use anyhow::{Context as _, Result, ensure};
+use harness::cluster::free_ports;
+use tempfile::TempDir;
+
+use super::{
+    NODES, Row,
+    comparison::{Server, System, program, retry},
+    holdfast::text,
+};
+use crate::kit::load_client::{Sender, Wire};
+
+/// The response timeout.
+const TIMEOUT: Duration = Duration::from_secs(5);
+const STREAM: &str = r#"{"name":"chat","subjects":["chat.*"],"storage":"file","retention":"limits","num_replicas":3}"#;
+
+/// A running cluster.
+pub(super) struct Nats {
+    /// The nodes' client addresses, with the leader first.
+    nodes: Vec<SocketAddr>,
+    servers: Vec<Server>,
+    _dir: TempDir,
+}
+
+impl Nats {
+    pub(super) fn start() -> Result<Self> {
+        let program = program("nats-server", "nats-server")?;
+        let dir = tempfile::tempdir()?;
+        let ports: Vec<u16> = free_ports(2 * NODES).iter().map(|port| port + 1).collect();
+        let (clients, peers) = ports.split_at(NODES);
+        let routes: Vec<String> =
+            peers.iter().map(|port| format!("\"nats://127.0.0.1:{port}\"")).collect();
+        let start = |number: usize| -> Result<Server> {
+            let data = dir.path().join(format!("n{number}"));
+            let text = format!(
+                "server_name: n{number}\nlisten: \"127.0.0.1:{}\"\njetstream {{ store_dir: {data:?} }}\n\
+                 cluster {{ name: c, listen: \"127.0.0.1:{}\", routes: [{}] }}\n",
+                clients[number],
+                peers[number],
+                routes.join(", ")
+            );
+            let file = dir.path().join(format!("n{number}.conf"));
+            fs::write(&file, text)?;
+            let arguments = ["-c".to_owned(), file.to_string_lossy().into_owned()];
+            Server::start(&program, &arguments, &dir.path().join(format!("n{number}.log")))
+        };
+        let servers = (0..NODES).map(start).collect::<Result<Vec<_>>>()?;
+        let mut nodes: Vec<SocketAddr> =
+            clients.iter().map(|port| SocketAddr::from(([127, 0, 0, 1], *port))).collect();
+        retry("NATS does not create the stream", || {
+            request(nodes[0], "$JS.API.STREAM.CREATE.chat", STREAM)
+        })?;
+        let leader = retry("the stream has no leader", || {
+            let info = request(nodes[0], "$JS.API.STREAM.INFO.chat", "")?;
+            let (_, name) = info.split_once("\"leader\":\"n").context("no leader yet")?;
+            Ok(name.split('"').next().context("a name ends")?.parse::<usize>()?)
+        })?;
+        nodes.swap(0, leader);
+        Ok(Self { nodes, servers, _dir: dir })
+    }
+}
+
+impl System for Nats {
+    fn name(&self) -> &'static str {
+        "NATS"
+    }
+
+    fn row(&self, clients: usize, span: Duration) -> Result<Row> {
+        let text = text();
+        let open = |client: usize| -> Result<Sender<Publishes>> {
+            let (stream, inbox) = connected(self.nodes[client % self.nodes.len()])?;
+            Sender::new(stream, Publishes(publish(&format!("chat.{client}"), &inbox, &text)))
+        };
+        let senders = (0..clients).map(open).collect::<Result<Vec<_>>>()?;
+        let pids: Vec<u32> = self.servers.iter().map(Server::pid).collect();
+        Row::measured(senders, &pids, span)
+    }
+}
+
+/// Opens a connection and returns it with its reply subject.
+fn connected(node: SocketAddr) -> Result<(TcpStream, String)> {
+    let mut stream = TcpStream::connect(node)?;
+    stream.set_read_timeout(Some(TIMEOUT))?;
+    // Include the server's port, because connections to different servers may have the same local port.
+    let inbox = format!("_INBOX.{}-{}", node.port(), stream.local_addr()?.port());
+    let hello = format!("CONNECT {{\"verbose\":false}}\r\nSUB {inbox} 1\r\nPING\r\n");
+    stream.write_all(hello.as_bytes())?;
+    let mut received = String::new();
+    while !received.ends_with("PONG\r\n") {
+        let mut buffer = [0; 1_024];
+        let count = stream.read(&mut buffer)?;
+        ensure!(count > 0, "the server hung up: {received}");
+        received.push_str(&String::from_utf8_lossy(&buffer[..count]));
+    }
+    Ok((stream, inbox))
+}
+
+fn publish(subject: &str, inbox: &str, text: &str) -> Vec<u8> {
+    format!("PUB {subject} {inbox} {}\r\n{text}\r\n", text.len()).into_bytes()
+}
+
+/// Sends a `JetStream` API request and returns the response.
+fn request(node: SocketAddr, subject: &str, payload: &str) -> Result<String> {
+    let (mut stream, inbox) = connected(node)?;
+    stream.write_all(&publish(subject, &inbox, payload))?;
+    let mut received = Vec::new();
+    loop {
+        let mut buffer = [0; 4_096];
+        let count = stream.read(&mut buffer)?;
+        ensure!(count > 0, "the server hung up");
+        received.extend_from_slice(&buffer[..count]);
+        if let (Some(response), _) = parse_response(&received)? {
+            return Ok(String::from_utf8(response.to_vec())?);
+        }
+    }
+}
+
+/// The message that one client publishes repeatedly.
+struct Publishes(Vec<u8>);
+
+impl Wire for Publishes {
+    fn next(&mut self) -> Result<&[u8]> {
+        Ok(&self.0)
+    }
+
+    fn receive(&mut self, bytes: &[u8]) -> Result<(bool, usize)> {
+        let (response, consumed) = parse_response(bytes)?;
+        Ok((response.is_some(), consumed))
+    }
+}
+
+/// Returns the first complete response and the bytes consumed. All other protocol messages are single lines.
+fn parse_response(bytes: &[u8]) -> Result<(Option<&[u8]>, usize)> {
+    let mut at = 0;
+    while let Some(length) = bytes[at..].windows(2).position(|end| end == b"\r\n") {
+        let line = &bytes[at..at + length];
+        let begin = at + length + 2;
+        ensure!(!line.starts_with(b"-ERR"), "{}", String::from_utf8_lossy(line));
+        if !line.starts_with(b"MSG ") {
+            at = begin;
+            continue;
+        }
+        let size = line.rsplit(|byte| *byte == b' ').next().unwrap_or_default();
+        let size: usize = std::str::from_utf8(size)?.parse()?;
+        let Some(payload) = bytes.get(begin..begin + size) else { break };
+        if bytes.len() < begin + size + 2 {
+            break;
+        }
+        let is_refused = payload.windows(8).any(|part| part == br#""error":"#);
+        ensure!(!is_refused, "NATS refuses it: {}", String::from_utf8_lossy(payload));
+        return Ok((Some(payload), begin + size + 2));
+    }
+    Ok((None, at))
+}

@@ -1,0 +1,149 @@
+//! `cargo bench-cluster NAME`: the benchmarks that need nodes. `docs/benchmarks.md` has their results.
+
+mod browser;
+mod chat_fold;
+mod company;
+mod end_to_end;
+mod erasure;
+mod failover;
+mod fan_out;
+mod files;
+mod history;
+mod hooks;
+mod import;
+mod kit;
+mod restart;
+mod search;
+mod survivors;
+
+use std::{collections::BTreeMap, num::NonZero, path::PathBuf};
+
+use anyhow::{Result, ensure};
+use benches::{median, report_line, set_full_run, take_figures};
+use clap::{Parser, Subcommand};
+
+use self::kit::{build::Build, parts::Parts};
+
+/// The node's allocator. `chat_fold` depends on it, and it leaves the nodes more of the shared CPUs.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// Measure real Holdfast nodes on this machine
+#[derive(Parser)]
+#[command(
+    bin_name = "cargo bench-cluster",
+    disable_help_subcommand = true,
+    after_help = "Example:\n  cargo bench-cluster end_to_end --node old/node --node target/release/node --repeat 5"
+)]
+struct Cli {
+    /// Run this program instead of the checkout's release build. Give it several times to compare builds
+    #[arg(long, global = true, value_name = "PATH")]
+    node: Vec<PathBuf>,
+    /// Run this many rounds, each with every build, and report the medians
+    #[arg(long, global = true, value_name = "N", default_value = "1")]
+    repeat: NonZero<usize>,
+    /// Run a tiny version, which only shows that the benchmark works
+    #[arg(long, global = true)]
+    smoke: bool,
+    #[command(subcommand)]
+    benchmark: Benchmark,
+}
+
+#[derive(Subcommand)]
+#[command(rename_all = "snake_case")]
+enum Benchmark {
+    /// Delivery from browser to browser, and response times of the web client
+    Browser,
+    /// The fold's throughput and memory, without nodes
+    ChatFold,
+    /// A company of 10,000 browsers
+    Company(company::Args),
+    /// Throughput and latency of sends
+    EndToEnd(end_to_end::Args),
+    /// Disk usage of history files
+    Erasure,
+    /// Downtime when the leader or two nodes fail
+    Failover(Parts<failover::Part>),
+    /// Delivery to many subscribers of one channel
+    FanOut(fan_out::Args),
+    /// Uploads and scheduled backups
+    Files(files::Args),
+    /// Paging and catching up in a long history
+    History(history::Args),
+    /// An alert storm through incoming webhooks
+    Hooks(hooks::Args),
+    /// An import from Slack
+    Import(import::Args),
+    /// Restart time of a node with a large log
+    Restart(restart::Args),
+    /// Search latency and the cost of the index
+    Search(search::Args),
+    /// Successive failures down to one node
+    Survivors(Parts<survivors::Part>),
+}
+
+impl Benchmark {
+    fn run(&self, build: &Build) -> Result<()> {
+        match self {
+            Self::Browser => browser::run(build),
+            Self::ChatFold => chat_fold::run(),
+            Self::Company(args) => company::run(build, args),
+            Self::EndToEnd(args) => end_to_end::run(build, args),
+            Self::Erasure => erasure::run(build),
+            Self::Failover(args) => failover::run(build, args),
+            Self::FanOut(args) => fan_out::run(build, args),
+            Self::Files(args) => files::run(build, args),
+            Self::History(args) => history::run(build, args),
+            Self::Hooks(args) => hooks::run(build, args),
+            Self::Import(args) => import::run(build, args),
+            Self::Restart(args) => restart::run(build, args),
+            Self::Search(args) => search::run(build, args),
+            Self::Survivors(args) => survivors::run(build, args),
+        }
+    }
+}
+
+fn main() -> Result<()> {
+    let Cli { node, repeat, smoke, benchmark } = Cli::parse();
+    set_full_run(!smoke);
+    let is_single_run = node.len() <= 1 && repeat.get() == 1;
+    if matches!(benchmark, Benchmark::ChatFold) {
+        ensure!(
+            node.is_empty() && is_single_run,
+            "chat_fold measures this process, so it takes neither --node nor --repeat"
+        );
+        return chat_fold::run();
+    }
+    let mut builds = node.iter().map(|path| Build::at(path)).collect::<Result<Vec<_>>>()?;
+    if builds.is_empty() {
+        builds.push(Build::of_checkout()?);
+    }
+    if is_single_run {
+        benchmark.run(&builds[0])
+    } else {
+        compare(&benchmark, &builds, repeat.get())
+    }
+}
+
+/// Runs interleaved rounds, because a machine's speed drifts by more than most changes gain.
+fn compare(benchmark: &Benchmark, builds: &[Build], rounds: usize) -> Result<()> {
+    // The samples of each figure, by build.
+    let mut figures = BTreeMap::<String, BTreeMap<usize, Vec<f64>>>::new();
+    for round in 0..rounds {
+        for at in (0..builds.len()).map(|turn| (round + turn) % builds.len()) {
+            report_line(&format!("\nround {}: {}", round + 1, builds[at].node.display()));
+            benchmark.run(&builds[at])?;
+            for (name, value) in take_figures() {
+                figures.entry(name).or_default().entry(at).or_default().push(value);
+            }
+        }
+    }
+    report_line("\nmedians in the order of --node, and their ratios to the first");
+    for (name, by_build) in figures {
+        let medians: Vec<f64> = by_build.values().map(|samples| median(samples)).collect();
+        let cells: Vec<String> =
+            medians.iter().map(|it| format!("{it:>10.2} ({:.3})", it / medians[0])).collect();
+        report_line(&format!("{name:<36} {}", cells.join(" ")));
+    }
+    Ok(())
+}

@@ -1,0 +1,12 @@
+//! The first start of a single node. `cargo bench-cluster restart` measures its duration.
+
+use tests::cluster::{Cluster, WAIT_TIMEOUT};
+
+use crate::PROGRAMS;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_fresh_single_node_serves_without_waiting_for_an_election_timeout() {
+    let timing = format!("[timing]\nelection_ms = {}", 2 * WAIT_TIMEOUT.as_millis());
+    let cluster = Cluster::start_with(PROGRAMS, 1, &timing).await;
+    assert_eq!(cluster.owner().await.cluster().await.unwrap().leader, Some(1));
+}

@@ -1,0 +1,56 @@
+//! Configures scheduled backups and waits for them.
+
+#![expect(clippy::unwrap_used, clippy::missing_panics_doc, reason = "a failed step fails the test")]
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+
+use holdfast_client::{BackupStatus, Client};
+
+use crate::cluster::eventually;
+
+/// Returns the settings for a backup into `dir` every second.
+pub fn schedule(dir: &Path) -> String {
+    format!("[backup]\ndir = '{}'\nevery = '1s'\nkeep = 2\n", dir.display())
+}
+
+/// A node's finished backups, oldest first.
+pub fn backups(dir: &Path, id: u64) -> Vec<PathBuf> {
+    let is_backup = |path: &PathBuf| {
+        path.to_str().unwrap().contains(&format!("-node{id}-"))
+            && path.extension().is_some_and(|extension| extension == "backup")
+    };
+    let paths = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
+    let mut paths: Vec<_> = paths.filter(is_backup).collect();
+    paths.sort();
+    paths
+}
+
+/// Waits until a node has completed this many more backups.
+pub async fn await_backups(dir: &Path, id: u64, count: usize) {
+    for _ in 0..count {
+        let before = backups(dir, id).pop();
+        eventually("there is a newer backup", async || backups(dir, id).pop() > before).await;
+    }
+}
+
+/// Waits until the node's backup status meets the condition, and returns it.
+pub async fn await_status(
+    client: &Client,
+    condition: impl Fn(&BackupStatus) -> bool,
+) -> BackupStatus {
+    let mut found = None;
+    eventually("the backup status is as expected", async || {
+        found = client.cluster().await.ok().and_then(|status| status.backup()).filter(&condition);
+        found.is_some()
+    })
+    .await;
+    found.unwrap()
+}
+
+/// Waits until the backup status has an error that contains `part`.
+pub async fn await_error(client: &Client, part: &str) {
+    await_status(client, |it| it.error.as_ref().is_some_and(|error| error.contains(part))).await;
+}

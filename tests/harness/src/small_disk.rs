@@ -1,0 +1,134 @@
+//! A small journaled ext4 file system on a loop device, for disk-full tests.
+//!
+//! Invariant: it is unmounted on drop, even if the test fails. A process that still has it open keeps it and the
+//! loop device alive until it exits.
+
+use std::{
+    fs::{self, File},
+    io::{self, ErrorKind, Write},
+    path::PathBuf,
+    process::{Command, Stdio},
+};
+
+use rustix::fs::statvfs;
+use tempfile::TempDir;
+
+use crate::prerequisites::{Missing, program, require};
+
+/// A mounted scratch file system.
+#[derive(Debug)]
+pub struct SmallDisk {
+    dir: TempDir,
+}
+
+impl SmallDisk {
+    /// Mounts a file system of this size.
+    ///
+    /// # Panics
+    /// When the image cannot be created or mounted.
+    #[must_use]
+    pub fn mount(bytes: u64) -> Self {
+        require(Self::mounted(bytes))
+    }
+
+    fn mounted(bytes: u64) -> Result<Self, Missing> {
+        let mkfs = program("mkfs.ext4", "e2fsprogs")?;
+        let mount = program("mount", "mount")?;
+        let dir = tempfile::tempdir().expect("a directory");
+        let disk = Self { dir };
+        let image = disk.image();
+        File::create(&image).and_then(|file| file.set_len(bytes)).expect("a file");
+        fs::create_dir(disk.path()).expect("a directory");
+        // Reserve no blocks for root, so that the disk is also full for tests that run as root.
+        let made = succeeds(Command::new(mkfs).args(["-q", "-F", "-j", "-m", "0"]).arg(&image));
+        let mounted =
+            || succeeds(Command::new(&mount).args(["-o", "loop"]).arg(&image).arg(disk.path()));
+        // Retry, because concurrent tests may race for the same loop device.
+        let is_mounted = made && (0..5).any(|_| mounted());
+        is_mounted.then_some(disk).ok_or_else(|| Missing::privilege("mounting is not permitted"))
+    }
+
+    /// Returns the mount point.
+    #[must_use]
+    pub fn path(&self) -> PathBuf {
+        self.dir.path().join("disk")
+    }
+
+    /// Returns the image file. Writing to it changes the disk's contents without going through the mounted file
+    /// system's cache.
+    #[must_use]
+    pub fn image(&self) -> PathBuf {
+        self.dir.path().join("image")
+    }
+
+    /// Returns the free space in bytes.
+    ///
+    /// # Panics
+    /// When `statvfs` fails.
+    #[must_use]
+    pub fn free_bytes(&self) -> u64 {
+        let found = statvfs(self.path()).expect("it is mounted");
+        found.f_bavail * found.f_frsize
+    }
+
+    /// Grows a ballast file until only `free_bytes` are free.
+    ///
+    /// # Panics
+    /// When a write fails with any error other than a full disk.
+    pub fn fill_up_to(&self, free_bytes: u64) {
+        let mut ballast =
+            File::options().append(true).create(true).open(self.ballast()).expect("a ballast");
+        let chunk = vec![1; 1 << 16];
+        let mut is_synced = false;
+        loop {
+            let left = self.free_bytes().saturating_sub(free_bytes);
+            let size = chunk.len().min(usize::try_from(left).expect("a small disk"));
+            if unless_full(ballast.write(&chunk[..size])) > 0 {
+                is_synced = false;
+            } else if is_synced {
+                return;
+            } else {
+                // Unsynced data reserves more space than it finally uses, so sync and then try to fill the space
+                // that this frees.
+                unless_full(ballast.sync_all());
+                is_synced = true;
+            }
+        }
+    }
+
+    /// Deletes the ballast file, which frees its space.
+    ///
+    /// # Panics
+    /// When the file cannot be deleted.
+    pub fn remove_ballast(&self) {
+        match fs::remove_file(self.ballast()) {
+            Err(error) if error.kind() != ErrorKind::NotFound => panic!("the ballast: {error}"),
+            Ok(()) | Err(_) => {}
+        }
+    }
+
+    fn ballast(&self) -> PathBuf {
+        self.path().join("ballast")
+    }
+}
+
+impl Drop for SmallDisk {
+    fn drop(&mut self) {
+        // Unmount lazily, because processes may still have files open. The kernel releases the disk when the last
+        // of them exits.
+        succeeds(Command::new("umount").arg("--lazy").arg(self.path()));
+    }
+}
+
+/// Unwraps a result, treating `ENOSPC` as the default value.
+fn unless_full<T: Default>(result: io::Result<T>) -> T {
+    match result {
+        Err(error) if error.kind() == ErrorKind::StorageFull => T::default(),
+        result => result.expect("the ballast"),
+    }
+}
+
+fn succeeds(command: &mut Command) -> bool {
+    let quiet = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+    quiet.status().is_ok_and(|status| status.success())
+}

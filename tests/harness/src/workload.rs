@@ -1,0 +1,91 @@
+//! The usual workload of a fault test: an owner, one channel, and writers whose messages are checked afterwards.
+
+#![expect(clippy::unwrap_used, clippy::missing_panics_doc, reason = "a failed step fails the test")]
+
+use holdfast_client::{Client, Target};
+
+use crate::{
+    cluster::{Cluster, Programs},
+    delivery::{BackgroundSender, SentMessages, check_delivery_guarantees, full_history},
+};
+
+/// Messages acknowledged before, between and after the kills.
+const ACKS_PER_PHASE: usize = 15;
+
+/// The test channel.
+pub fn general() -> Target {
+    "#general".parse().unwrap()
+}
+
+/// Starts a cluster with the test channel, and returns it with its owner.
+pub async fn cluster_with_channel(programs: Programs, count: usize) -> (Cluster, Client) {
+    let cluster = Cluster::start(programs, count).await;
+    let owner = set_up_channel(&cluster).await;
+    (cluster, owner)
+}
+
+/// Registers the owner of a new cluster and creates the test channel.
+pub async fn set_up_channel(cluster: &Cluster) -> Client {
+    let owner = cluster.owner().await;
+    owner.create_channel("general", false, None).await.unwrap();
+    owner
+}
+
+/// Runs two writers through different nodes before, during and after `fault`. Then checks that all nodes have the
+/// same history, with every acknowledged message.
+pub async fn under_load(
+    cluster: &mut Cluster,
+    owner: &Client,
+    round: &str,
+    fault: impl AsyncFnOnce(&mut Cluster, &[BackgroundSender]),
+) {
+    let mut ids = cluster.ids();
+    let writers: Vec<BackgroundSender> = ["a", "b"]
+        .into_iter()
+        .map(|name| {
+            ids.rotate_left(1);
+            let client = cluster.client_with(&ids, owner.token());
+            BackgroundSender::start(client, general(), &format!("{round} {name}"))
+        })
+        .collect();
+    await_progress(&writers).await;
+    fault(cluster, &writers).await;
+    await_progress(&writers).await;
+    let mut sent_messages = Vec::new();
+    for writer in writers {
+        sent_messages.push(writer.stop().await);
+    }
+    cluster.converged(owner).await;
+    for id in cluster.ids() {
+        let reader = cluster.client_with(&[id], owner.token());
+        let history = full_history(&reader, &general()).await;
+        let start = history.iter().position(|message| {
+            message.text.as_deref().is_some_and(|text| text.starts_with(round))
+        });
+        let mut this_round = history.get(start.unwrap()..).unwrap().to_vec();
+        let before = this_round.first().unwrap().seq - 1;
+        for message in &mut this_round {
+            message.seq -= before;
+        }
+        let mut relative = Vec::new();
+        for one in &sent_messages {
+            let mut acknowledged = one.acknowledged.clone();
+            for message in &mut acknowledged {
+                message.seq -= before;
+            }
+            relative.push(SentMessages {
+                acknowledged,
+                unknown: one.unknown.clone(),
+                ..SentMessages::default()
+            });
+        }
+        check_delivery_guarantees(&this_round, &relative);
+    }
+}
+
+/// Waits until each writer has had more messages acknowledged.
+pub async fn await_progress(writers: &[BackgroundSender]) {
+    for writer in writers {
+        writer.wait_for_acks(ACKS_PER_PHASE).await;
+    }
+}

@@ -1,0 +1,137 @@
+//! A sole voter restarts with its clock 90 days ahead, under a retention of 30 days.
+
+use std::time::Duration;
+
+use chatctl::{Client, ClusterStatus, Message};
+use jiff::Timestamp;
+use tests::{
+    cluster::{Cluster, PASSWORD, eventually},
+    delivery::full_history,
+    operator_cli::{Cli, send, status_where},
+    workload::{general, set_up_channel},
+};
+use tokio::time::sleep;
+
+use crate::PROGRAMS;
+
+const OLD_TEXT: &str = "sent before the jump";
+/// Retention looks for expired messages every second.
+const RETENTION_RUNS: Duration = Duration::from_secs(3);
+
+/// Leaves node 1 as the sole voter, with one message, and restarts it 90 days ahead.
+async fn jumped(nodes: usize) -> (Cluster, Client, Cli) {
+    let mut cluster = Cluster::init(PROGRAMS, nodes);
+    cluster.set_clocks("+0");
+    cluster.spawn_all().await;
+    let token = set_up_channel(&cluster).await.token();
+    let (owner, cli) = (cluster.client_with(&[1], token), Cli::logged_in(&cluster, "owner"));
+    cli.expect(0, &["admin", "settings", "--retention", "30d"]);
+    send(&owner, OLD_TEXT).await;
+    cli.expect(0, &["cluster", "set", "dead_after", "500ms"]);
+    for id in cluster.ids().into_iter().skip(1) {
+        cluster.terminate(id).await;
+    }
+    status_where(&owner, "node 1 is the sole voter", |status| status.mode == "solo").await;
+    restart(&mut cluster, "+90d").await;
+    (cluster, owner, cli)
+}
+
+async fn restart(cluster: &mut Cluster, clock: &str) {
+    cluster.kill(1);
+    cluster.set_clock(1, clock);
+    cluster.spawn(1);
+    cluster.ready(1).await;
+}
+
+fn has_gap(status: &ClusterStatus) -> bool {
+    status.nodes.iter().any(|node| node.more.contains_key("clock_gap"))
+}
+
+fn days_ahead(message: &Message) -> i64 {
+    let seconds =
+        message.time.parse::<Timestamp>().unwrap().as_second() - Timestamp::now().as_second();
+    (seconds + 43_200).div_euclid(86_400)
+}
+
+async fn has_old_message(client: &Client) -> bool {
+    full_history(client, &general())
+        .await
+        .iter()
+        .any(|message| message.text.as_deref() == Some(OLD_TEXT))
+}
+
+/// Logs in again, waits until retention has run, and checks that the old message is still there.
+async fn assert_kept(client: &Client) {
+    client.login("owner", PASSWORD).await.unwrap();
+    sleep(RETENTION_RUNS).await;
+    assert!(has_old_message(client).await);
+}
+
+async fn assert_expires(client: &Client) {
+    client.login("owner", PASSWORD).await.unwrap();
+    eventually("the old message expires", async || !has_old_message(client).await).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_survivor_with_a_wrong_clock_keeps_messages_sessions_and_log_time() {
+    let (mut cluster, owner, cli) = jumped(3).await;
+    assert_eq!(days_ahead(&send(&owner, "in the old session").await), 0);
+    assert!(cli.expect(0, &["cluster", "status"]).contains("retention is paused"));
+    let (_, doctor) = cli.run(&["doctor"]);
+    assert!(
+        doctor.lines().any(|line| line.starts_with("WARN") && line.contains("confirm-time")),
+        "{doctor}"
+    );
+    restart(&mut cluster, "+90d").await;
+    status_where(&owner, "a restart confirms nothing", has_gap).await;
+    assert_kept(&owner).await;
+
+    cluster.spawn(2);
+    status_where(&owner, "the peer's clock corrects it", |status| {
+        status.mode != "solo" && !has_gap(status)
+    })
+    .await;
+    assert_eq!(days_ahead(&send(&owner, "with a peer").await), 0);
+    assert_kept(&owner).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn retention_resumes_when_a_peer_agrees() {
+    let (mut cluster, owner, _) = jumped(3).await;
+    assert_kept(&owner).await;
+    cluster.set_clock(2, "+90d");
+    cluster.spawn(2);
+    eventually("the gap ends", async || cluster.log(1).contains("a peer's clock agrees")).await;
+    assert_expires(&owner).await;
+    assert_eq!(days_ahead(&send(&owner, "90 days later").await), 90);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn retention_resumes_when_an_owner_confirms() {
+    let (mut cluster, owner, cli) = jumped(2).await;
+    let admin = cluster.client(&[1]);
+    admin.register("bob", PASSWORD, None).await.unwrap();
+    cli.expect(0, &["admin", "role", "bob", "admin"]);
+    assert_eq!(admin.confirm_time().await.unwrap_err().exit_code(), 1);
+    assert_kept(&owner).await;
+
+    assert!(cli.expect(0, &["cluster", "confirm-time"]).contains("now trusts its clock"));
+    assert_expires(&owner).await;
+    assert_eq!(owner.confirm_time().await.unwrap()["confirmed"], false);
+    cluster.terminate(1).await;
+    cluster.spawn(1);
+    cluster.ready(1).await;
+    assert!(!has_gap(&owner.cluster().await.unwrap()), "the confirmation is stored");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_single_node_deletes_nothing_by_a_log_time_that_is_ahead() {
+    let (mut cluster, owner, _) = jumped(1).await;
+    assert_kept(&owner).await;
+    assert_eq!(days_ahead(&send(&owner, "a single node follows its clock").await), 90);
+    assert!(has_gap(&owner.cluster().await.unwrap()));
+    restart(&mut cluster, "+0").await;
+    assert_kept(&owner).await;
+    let status = owner.cluster().await.unwrap();
+    assert!(!has_gap(&status) && status.more.contains_key("times_stand"), "{status:?}");
+}

@@ -1,0 +1,308 @@
+//! Full disks: writes are rejected with a clear error, reads continue through an election, and writes resume
+//! automatically once there is space. The disk is a small dedicated ext4 file system.
+//!
+//! Skipped only where mounting is forbidden. A run leaves a marker that CI checks.
+
+use std::{fs, path::Path, time::Duration};
+
+use chatctl::{ClusterStatus, Outgoing};
+use reqwest::Response;
+use serde_json::json;
+use tests::{
+    cluster::{Cluster, eventually},
+    delivery::full_history,
+    operator_cli::status_where,
+    small_disk::SmallDisk,
+    uploader::{Uploader, random_bytes},
+    workload::{general, under_load},
+};
+use tokio::time::{Instant, timeout};
+
+use crate::PROGRAMS;
+
+/// Large enough for three logs, their spare segments and the free-space reserve.
+const DISK_BYTES: u64 = 96 << 20;
+const RESERVE_BYTES: u64 = 24 << 20;
+const SEGMENT_BYTES: u64 = 1 << 20;
+
+#[tokio::test]
+async fn a_full_disk_refuses_writes_serves_reads_and_recovers_by_itself() {
+    let disk = SmallDisk::mount(DISK_BYTES);
+    let mut cluster = Cluster::init(PROGRAMS, 3);
+    for id in cluster.ids() {
+        keep_data_on(&disk, &cluster.node_dir(id), id);
+        cluster.spawn(id);
+    }
+    for id in cluster.ids() {
+        cluster.ready(id).await;
+    }
+    let owner = cluster.owner().await;
+    owner.create_channel("general", false, None).await.unwrap();
+    let token = owner.token().unwrap();
+    let send = async |id: u64, text: &str| {
+        let url = format!("{}/v1/messages", cluster.url(id));
+        let body = json!({"to": "#general", "text": text});
+        cluster.http().post(url).bearer_auth(&token).json(&body).send().await.unwrap()
+    };
+    // Read every page: free space is checked once a second, and many sends may be accepted before that.
+    let read = async |cluster: &Cluster, id: u64| {
+        let mut all = Vec::new();
+        loop {
+            let after = all.len();
+            let path = format!("/v1/channels/general/messages?after={after}&limit=200");
+            let url = format!("{}{path}", cluster.url(id));
+            let response = cluster.http().get(url).bearer_auth(&token).send().await.unwrap();
+            assert_eq!(response.status(), 200, "node {id}");
+            let page = texts(response).await;
+            if page.is_empty() {
+                return all;
+            }
+            all.extend(page);
+        }
+    };
+    assert_eq!(send(1, "before").await.status(), 201);
+
+    // Low on space: followers can still store what the leader accepted before it noticed.
+    disk.fill_up_to(RESERVE_BYTES * 3 / 4);
+    for id in cluster.ids() {
+        eventually("the node refuses writes", async || is_disk_full(send(id, "lost").await).await)
+            .await;
+        assert_eq!(read(&cluster, id).await[0], "before");
+    }
+    status_where(&owner, "the full disks are reported", |status| disk_states(status) == ["low"; 3])
+        .await;
+    let refused_at = read(&cluster, 1).await;
+
+    disk.remove_ballast();
+    for id in cluster.ids() {
+        eventually("the node accepts writes again", async || {
+            send(id, &format!("after {id}")).await.status() == 201
+        })
+        .await;
+    }
+    status_where(&owner, "free space is reported", |status| disk_states(status) == ["enough"; 3])
+        .await;
+    let all = read(&cluster, 1).await;
+    assert!(all.starts_with(&refused_at), "{all:?}");
+    assert_eq!(all.len(), refused_at.len() + 3, "rejected messages were not stored: {all:?}");
+
+    disk.fill_up_to(RESERVE_BYTES * 3 / 4);
+    eventually("writes are refused", async || is_disk_full(send(1, "last").await).await).await;
+    let all = read(&cluster, 1).await;
+    disk.fill_up_to(0);
+    let leader = cluster.leader(&owner).await;
+    cluster.kill(leader);
+    for id in cluster.ids().into_iter().filter(|id| *id != leader) {
+        cluster.ready(id).await;
+        assert_eq!(read(&cluster, id).await, all, "reads continue under a new leader");
+    }
+}
+
+/// The disk space state that each node reports.
+fn disk_states(status: &ClusterStatus) -> Vec<&str> {
+    status.nodes.iter().map(|node| node.more["room"].as_str().unwrap_or("?")).collect()
+}
+
+/// Only the followers' disks are full: writes block and reads continue. Once there is space, acknowledged and
+/// blocked writes are all present.
+#[tokio::test(flavor = "multi_thread")]
+async fn followers_with_full_disks_block_writes_and_lose_none() {
+    let disks: Vec<_> = (0..3).map(|_| SmallDisk::mount(DISK_BYTES)).collect();
+    let mut cluster = Cluster::init(PROGRAMS, 3);
+    for (id, disk) in (1..).zip(&disks) {
+        keep_data_on(disk, &cluster.node_dir(id), id);
+        cluster.spawn(id);
+    }
+    for id in cluster.ids() {
+        cluster.ready(id).await;
+    }
+    let owner = cluster.owner().await;
+    owner.create_channel("general", false, None).await.unwrap();
+    under_load(&mut cluster, &owner, "short", async |cluster, writers| {
+        let leader = cluster.leader(&owner).await;
+        let followers = (1..).zip(&disks).filter(|(id, _)| *id != leader);
+        for (_, disk) in followers.clone() {
+            disk.fill_up_to(RESERVE_BYTES / 4);
+        }
+        eventually("writes wait", async || {
+            timeout(Duration::from_secs(2), writers[0].wait_for_acks(1)).await.is_err()
+        })
+        .await;
+        // A follower that lacks committed entries redirects its clients.
+        let reader = cluster.client_with(&[leader], owner.token());
+        assert!(!full_history(&reader, &general()).await.is_empty(), "reads still work");
+        for (_, disk) in followers {
+            disk.remove_ballast();
+        }
+    })
+    .await;
+}
+
+/// Only one follower's disk is full: it falls behind and fails reads at once.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_follower_with_a_full_disk_fails_reads_quickly() {
+    let disk = SmallDisk::mount(DISK_BYTES);
+    let mut cluster = Cluster::init(PROGRAMS, 3);
+    keep_data_on(&disk, &cluster.node_dir(1), 1);
+    cluster.spawn_all().await;
+    let owner = cluster.owner().await;
+    owner.create_channel("general", false, None).await.unwrap();
+    disk.fill_up_to(RESERVE_BYTES / 4);
+    let others = cluster.client_with(&[2, 3], owner.token());
+    let url = format!("{}/v1/conversations", cluster.url(1));
+    eventually("the lagging node rejects reads", async || {
+        let (to, text) = (general(), "onward".to_owned());
+        let (reply_to, after_request, request_id) = (None, None, None);
+        others.send(&Outgoing { to, text, reply_to, after_request, request_id }).await.unwrap();
+        let requested_at = Instant::now();
+        let read = cluster.http().get(&url).bearer_auth(owner.token().unwrap()).send();
+        let status = read.await.expect("the node responds before the client times out").status();
+        assert!(requested_at.elapsed() < Duration::from_secs(3), "{:?}", requested_at.elapsed());
+        status == 503
+    })
+    .await;
+    let reader = cluster.client_with(&[1, 2, 3], owner.token());
+    assert!(!full_history(&reader, &general()).await.is_empty(), "another node serves the read");
+}
+
+/// One of three disks is too small for an upload, which is rejected. It then fills up during another upload.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_upload_completes_when_one_disk_fills_up() {
+    let disk = SmallDisk::mount(DISK_BYTES);
+    let mut cluster = Cluster::init(PROGRAMS, 3);
+    keep_data_on(&disk, &cluster.node_dir(3), 3);
+    cluster.spawn_all().await;
+    let owner = cluster.owner().await;
+    let token = owner.token().unwrap();
+    let uploader = Uploader::new(&cluster, &[1, 2], &token);
+    let url = format!("{}/v1/files", cluster.url(1));
+    let begin = async |bytes: usize| {
+        let request = cluster.http().post(&url).bearer_auth(&token);
+        request.header("Upload-Length", bytes).send().await.unwrap()
+    };
+    eventually("a large file is refused", async || is_disk_full(begin(25 << 20).await).await).await;
+
+    let bytes = random_bytes("halves", 4 << 20);
+    let id = uploader.begin(bytes.len()).await;
+    uploader.upload_rest(&id, &bytes[..bytes.len() / 2]).await;
+    disk.fill_up_to(RESERVE_BYTES / 4);
+    status_where(&owner, "the full disk is reported", |status| disk_states(status)[2] != "enough")
+        .await;
+    uploader.upload_rest(&id, &bytes).await;
+    assert!(uploader.get(&id).await == bytes, "the other nodes have the complete file");
+    disk.remove_ballast();
+    let returned = Uploader::new(&cluster, &[3], &token);
+    assert!(returned.get(&id).await == bytes, "the node has it too once there is space");
+}
+
+/// Only the leader's disk is too full for writes: another node takes over, and writes continue.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_with_a_full_disk_transfers_leadership() {
+    let disk = SmallDisk::mount(DISK_BYTES);
+    let mut cluster = Cluster::init(PROGRAMS, 3);
+    keep_data_on(&disk, &cluster.node_dir(1), 1);
+    for id in cluster.ids() {
+        cluster.spawn(id);
+    }
+    for id in cluster.ids() {
+        cluster.ready(id).await;
+    }
+    let owner = cluster.owner().await;
+    owner.create_channel("general", false, None).await.unwrap();
+    while cluster.leader(&owner).await != 1 {
+        let leader = cluster.leader(&owner).await;
+        assert_eq!(cluster.terminate(leader).await, Some(0));
+        cluster.spawn(leader);
+        cluster.ready(leader).await;
+        cluster.converged(&owner).await;
+    }
+    disk.fill_up_to(RESERVE_BYTES * 3 / 4);
+    let others = cluster.client_with(&[2, 3], owner.token());
+    eventually("a node with free space is the leader", async || cluster.leader(&others).await != 1)
+        .await;
+    let client = cluster.client_with(&[1], owner.token());
+    let message = Outgoing {
+        to: general(),
+        text: "through the node with the full disk".to_owned(),
+        reply_to: None,
+        after_request: None,
+        request_id: None,
+    };
+    client.send(&message).await.unwrap();
+}
+
+/// Checkpoints that fail on a full disk are not fatal, and resume once there is space.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_checkpoint_failure_on_a_full_disk_is_not_fatal() {
+    let disk = SmallDisk::mount(DISK_BYTES);
+    let mut cluster = Cluster::init(PROGRAMS, 1);
+    keep_data_on(&disk, &cluster.node_dir(1), 1);
+    let file = cluster.node_dir(1).join("node.toml");
+    let text = fs::read_to_string(&file).unwrap();
+    // Without a reserve, the log keeps writing into its preallocated segments.
+    let storage =
+        "[storage]\ncheckpoint_bytes = 131072\nsegment_bytes = 8388608\nreserve_bytes = 0\n";
+    fs::write(&file, text.split("[storage]").next().unwrap().to_owned() + storage).unwrap();
+    cluster.spawn(1);
+    cluster.ready(1).await;
+    let owner = cluster.owner().await;
+    owner.create_channel("general", false, None).await.unwrap();
+    let mut accepted = 0;
+    disk.fill_up_to(0);
+    let out_of_space = "no disk space for checkpoints";
+    eventually("a checkpoint fails for lack of space", async || {
+        let message = Outgoing {
+            to: general(),
+            text: "x".repeat(8_000),
+            reply_to: None,
+            after_request: None,
+            request_id: None,
+        };
+        accepted += usize::from(owner.send(&message).await.is_ok());
+        cluster.log(1).contains(out_of_space)
+    })
+    .await;
+    disk.remove_ballast();
+    eventually("there is a checkpoint", async || {
+        cluster.log(1).rsplit(out_of_space).next().unwrap().contains("checkpoint index=")
+    })
+    .await;
+    assert!(full_history(&owner, &general()).await.len() >= accepted);
+}
+
+/// Whether a write failed with `disk_full`. The only other allowed outcome is success.
+async fn is_disk_full(response: Response) -> bool {
+    let status = response.status();
+    if status == 201 {
+        return false;
+    }
+    assert_eq!(status, 503);
+    assert_eq!(response.headers()["retry-after"], "1");
+    let error: serde_json::Value = response.json().await.unwrap();
+    assert_eq!(error["error"]["code"], "disk_full", "{error}");
+    true
+}
+
+async fn texts(response: Response) -> Vec<String> {
+    let page: serde_json::Value = response.json().await.unwrap();
+    let items = page["items"].as_array().unwrap().iter();
+    items.map(|message| message["text"].as_str().unwrap().to_owned()).collect()
+}
+
+/// Moves a node's data directory to the disk.
+fn keep_data_on(disk: &SmallDisk, node_dir: &Path, id: u64) {
+    let data = disk.path().join(format!("data-{id}"));
+    fs::create_dir(&data).unwrap();
+    for entry in fs::read_dir(node_dir.join("data")).unwrap() {
+        let entry = entry.unwrap();
+        fs::copy(entry.path(), data.join(entry.file_name())).unwrap();
+    }
+    let file = node_dir.join("node.toml");
+    let text = fs::read_to_string(&file).unwrap();
+    let old = "data_dir = \"data\"";
+    assert!(text.contains(old) && !text.contains("[storage]"), "{text}");
+    let text = text.replace(old, &format!("data_dir = \"{}\"", data.display()));
+    let storage =
+        format!("[storage]\nsegment_bytes = {SEGMENT_BYTES}\nreserve_bytes = {RESERVE_BYTES}");
+    fs::write(&file, format!("{text}\n{storage}\n")).unwrap();
+}

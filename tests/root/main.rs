@@ -1,0 +1,34 @@
+//! Faults of the operating system: disks, clocks and networks. `cargo test-root` runs these tests. They need root,
+//! `strace` and libfaketime.
+//!
+//! - `backups`: scheduled backups stop before the disk is full
+//! - `clock_gaps`: a clock that jumps by months deletes nothing until it is confirmed
+//! - `clocks`: clock jumps and a wrong first start lose no message
+//! - `failed_disk`: a failed write or fsync stops the node with a clear error and loses no message
+//! - `full_disk`: a full disk rejects only writes, and recovery is automatic
+//! - `namespaces`: five hosts in network namespaces, partitioned and healed
+//! - `released`: sessions and links of earlier releases work on the day on which they were made
+//! - `wal_corruption`: corruption hidden by the page cache is found
+//! - `wal_full_disk`: a full disk is reported in time, and the log recovers
+//! - `wal_kill9`: `kill -9` on a full disk loses nothing acknowledged
+//! - `wal_syscall_faults`: a failed write or sync ends the process, and a restart loses nothing acknowledged
+//!
+//! Labels such as `F16` refer to the rules in `docs/internals/pitfalls.md`.
+
+#![expect(clippy::unwrap_used, reason = "a test fails loudly")]
+
+mod backups;
+mod clock_gaps;
+mod clocks;
+mod failed_disk;
+mod full_disk;
+mod namespaces;
+mod released;
+mod wal_corruption;
+mod wal_full_disk;
+mod wal_kill9;
+mod wal_syscall_faults;
+
+use tests::cluster::Programs;
+
+const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_test_tool") };

@@ -1,0 +1,73 @@
+//! The parts of earlier releases' golden data that expire: sessions, links and unsent uploads.
+
+use std::{collections::BTreeSet, fs, process::Command};
+
+use serde_json::{Value, json};
+use tests::{
+    cluster::{Cluster, PASSWORD},
+    golden::{Api, Release, text},
+};
+
+use crate::PROGRAMS;
+
+/// Starts the node with its clock set back to the day on which the data was written. Returns it with `state.json`.
+async fn start_on_that_day(release: Release) -> (Cluster, Value) {
+    let archive = release.file("team.tar.gz");
+    let mut cluster = release.unpack(PROGRAMS);
+    // The renewed certificate is not yet valid on that day, so restore the original. The test's real clock may
+    // reject that one as expired, so use plain HTTP.
+    let mut tar = Command::new("tar");
+    tar.arg("-xzf").arg(&archive).arg("-C").arg(cluster.dir().parent().unwrap());
+    assert!(tar.arg("team/node-1/node.pem").status().unwrap().success());
+    cluster.serve_plaintext();
+    let state = release.json_lines("state.json").remove(0);
+    let offset_s = state["time"].as_i64().unwrap() + 60 - jiff::Timestamp::now().as_second();
+    cluster.set_clocks(&format!("{offset_s:+}"));
+    cluster.spawn_all().await;
+    (cluster, state)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sessions_links_and_uploads_of_0_2_survive_the_upgrade() {
+    let release = Release(2);
+    let _lock = release.lock_address().await;
+    let (cluster, state) = start_on_that_day(release).await;
+    let mut api = Api::new(&cluster);
+    for user in ["ann", "bob"] {
+        let file = cluster.dir().join(format!("state/holdfast/{user}.json"));
+        let session: Value = serde_json::from_slice(&fs::read(file).unwrap()).unwrap();
+        api.tokens.insert(user, text(&session["token"]).to_owned());
+    }
+    api.assert_responses(release, "expiring.jsonl").await;
+
+    let token = |link: &str| text(&state[link]).rsplit('=').next().unwrap().to_owned();
+    let body = json!({"name": "fritz", "password": PASSWORD, "invite": token("invite")});
+    let session = api.post("", "/v1/register", body).await;
+    api.tokens.insert("fritz", text(&session["token"]).to_owned());
+    let conversations = api.get("fritz", "/v1/conversations").await;
+    let joined = conversations["items"].as_array().unwrap().iter();
+    let joined: BTreeSet<&str> = joined.map(|item| text(&item["conversation"])).collect();
+    assert_eq!(joined, ["#general", "#project1", "#project2"].into());
+
+    api.post("", "/v1/reset", json!({"token": token("reset"), "new_password": "a new password"}))
+        .await;
+    api.post("", "/v1/login", json!({"name": "dora2", "password": "a new password"})).await;
+
+    let body = json!({"to": "@ann", "text": "", "files": [state["unsent"]]});
+    assert_eq!(api.post("bob", "/v1/messages", body).await["files"][0]["name"], "unsent.gif");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sessions_push_devices_and_claim_links_of_0_3_survive_the_upgrade() {
+    let release = Release(3);
+    let _lock = release.lock_address().await;
+    let (cluster, state) = start_on_that_day(release).await;
+    let mut api = Api::new(&cluster);
+    api.tokens =
+        ["ann", "bob"].map(|user| (user, text(&state["sessions"][user]).to_owned())).into();
+    api.assert_responses(release, "expiring.jsonl").await;
+    for round in release.json_lines("credentials.jsonl") {
+        api.post("", "/v1/reset", json!({"token": round["claim"], "new_password": PASSWORD})).await;
+        api.post("", "/v1/login", json!({"name": round["imported"], "password": PASSWORD})).await;
+    }
+}

@@ -1,0 +1,167 @@
+//! `cargo chaos`: injects every kind of fault into a cluster of real processes while clients write and read.
+//!
+//! The last output line is a JSON object with the verdict. The exit code is 0 if it is `ok`, 1 otherwise, and 2 for
+//! invalid arguments. `chaos fence DIR N` is the fence command.
+
+use std::{
+    env,
+    process::ExitCode,
+    time::{Duration, SystemTime, UNIX_EPOCH},
+};
+
+use serde_json::json;
+use tests::{
+    chaos,
+    chaos::{Options, Outcome},
+    cluster::{Cluster, Programs},
+    strace,
+};
+use tokio::{
+    signal::unix::{SignalKind, signal},
+    task::{LocalSet, spawn_local},
+};
+
+const USAGE: &str = "\
+Inject every kind of fault into a cluster of real processes, and check the guarantees to its clients.
+
+  cargo chaos --minutes M --nodes N [--seed S]
+
+  --minutes M   duration of fault injection, 1 to 1440; each kind is injected at least once
+  --nodes N     3 to 7 nodes, each in its own network namespace if permitted
+  --seed S      repeat the plan of an earlier run; the timing varies slightly
+
+The last line is a JSON object with one of these verdicts:
+  ok           No guarantee was violated, every kind of fault was injected, and a sole voter served.
+               After each failure that the status reported as tolerated, clients were served within
+               1.5 s (4.5 s with a fence command), not counting stalls of this machine.
+  incomplete   No guarantee was violated, but some fault was never injected.
+  violation    A guarantee was violated. All data and logs are kept, and their directory is printed.
+
+Example: cargo chaos --minutes 30 --nodes 5";
+
+#[derive(Clone, Copy, Debug)]
+struct Args {
+    minutes: u64,
+    nodes: u64,
+    seed: u64,
+}
+
+pub(crate) fn main() -> ExitCode {
+    let arguments: Vec<String> = env::args().skip(2).collect();
+    match arguments.first().map(String::as_str) {
+        None | Some("--help" | "-h") => {
+            println!("{USAGE}");
+            return ExitCode::SUCCESS;
+        }
+        Some("fence") => return fence(&arguments),
+        Some(_) => {}
+    }
+    match parse(&arguments) {
+        Ok(args) => run(args),
+        Err(problem) => {
+            eprintln!("chaos: {problem}\n\n{USAGE}");
+            ExitCode::from(2)
+        }
+    }
+}
+
+fn fence(arguments: &[String]) -> ExitCode {
+    let [_, dir, node] = arguments else { return ExitCode::from(2) };
+    let Ok(node) = node.parse() else { return ExitCode::from(2) };
+    let runtime = tokio::runtime::Runtime::new().expect("threads can be started");
+    let is_down = runtime.block_on(chaos::fence_node(dir.as_ref(), node));
+    if is_down { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+fn run(args: Args) -> ExitCode {
+    let prerequisites =
+        [chaos::enter(), Cluster::clock_library().map(drop), strace::prerequisites()];
+    for missing in prerequisites.into_iter().filter_map(Result::err) {
+        eprintln!("chaos: some faults cannot be injected, because {missing}");
+    }
+    let Args { minutes, nodes, seed } = args;
+    let replay_command = format!("cargo chaos --minutes {minutes} --nodes {nodes} --seed {seed}");
+    println!("{replay_command}");
+    let me = env::current_exe().expect("this program has a path");
+    let programs = Programs { node: Box::leak(me.to_string_lossy().into_owned().into_boxed_str()) };
+    let time = Duration::from_secs(minutes * 60);
+    let options = Options { programs, time, nodes, seed, progress: |line| println!("{line}") };
+    let runtime = tokio::runtime::Runtime::new().expect("threads can be started");
+    let local = LocalSet::new();
+    let outcome = local.block_on(&runtime, async {
+        let mut task = spawn_local(chaos::run(options));
+        let mut terminated =
+            signal(SignalKind::terminate()).expect("a signal handler can be installed");
+        let stopped = tokio::select! {
+            ended = &mut task => return Some(ended),
+            _ = tokio::signal::ctrl_c() => "Ctrl-C",
+            _ = terminated.recv() => "SIGTERM",
+        };
+        eprintln!("chaos: stopped by {stopped}; all nodes and files are removed");
+        // The task owns the cluster, so dropping the task kills the nodes and removes their files.
+        task.abort();
+        drop(task.await);
+        None
+    });
+    match outcome {
+        Some(Ok(outcome)) => report(args, &outcome, &replay_command),
+        Some(Err(error)) => {
+            let violations = vec![format!("the run aborted: {error}")];
+            report(args, &Outcome { violations, ..Outcome::default() }, &replay_command)
+        }
+        None => ExitCode::FAILURE,
+    }
+}
+
+fn report(args: Args, outcome: &Outcome, replay_command: &str) -> ExitCode {
+    for violation in &outcome.violations {
+        println!("VIOLATION: {violation}");
+    }
+    for missing in &outcome.missing {
+        println!("never injected: {missing}");
+    }
+    let verdict = match (outcome.violations.is_empty(), outcome.missing.is_empty()) {
+        (true, true) => "ok",
+        (true, false) => "incomplete",
+        (false, _) => "violation",
+    };
+    if !outcome.violations.is_empty() {
+        println!("replay: {replay_command}");
+    }
+    println!(
+        "{}",
+        json!({
+            "verdict": verdict,
+            "acked": outcome.acknowledged,
+            "lost": outcome.anomalies.lost,
+            "duplicated": outcome.anomalies.duplicated,
+            "reordered": outcome.anomalies.reordered,
+            "max_unavailable_ms": u64::try_from(outcome.longest_wait.as_millis()).unwrap_or(u64::MAX),
+            "seed": args.seed,
+        })
+    );
+    if verdict == "ok" { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+fn parse(arguments: &[String]) -> Result<Args, String> {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.as_secs());
+    let (mut minutes, mut nodes, mut seed) = (None, None, now);
+    for pair in arguments.chunks(2) {
+        let [flag, value] = pair else { return Err(format!("{} needs a value", pair[0])) };
+        let number: u64 = value.parse().map_err(|error| format!("{flag} {value:?}: {error}"))?;
+        match flag.as_str() {
+            "--minutes" => minutes = Some(within(flag, number, 1, 1_440)?),
+            "--nodes" => nodes = Some(within(flag, number, 3, 7)?),
+            "--seed" => seed = number,
+            _ => return Err(format!("unknown argument {flag:?}")),
+        }
+    }
+    let minutes = minutes.ok_or("--minutes is missing")?;
+    let nodes = nodes.ok_or("--nodes is missing")?;
+    Ok(Args { minutes, nodes, seed })
+}
+
+fn within(flag: &str, number: u64, low: u64, high: u64) -> Result<u64, String> {
+    let fits = (low..=high).contains(&number);
+    fits.then_some(number).ok_or_else(|| format!("{flag} {number}: must be from {low} to {high}"))
+}

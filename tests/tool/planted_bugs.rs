@@ -1,0 +1,183 @@
+//! `cargo planted-bugs`: mutation tests. Removes one consensus rule or log safeguard at a time, and checks that a
+//! simulator seed or a test fails.
+//!
+//! Invariants:
+//! - the working tree is never modified. All selected mutants are compiled into one copy under the target
+//!   directory, and a switch enables one at a time;
+//! - a pattern that does not match exactly once, a build failure and a timeout are errors, and never count as
+//!   caught;
+//! - with no mutant enabled, the first seeds and all tests must pass.
+
+mod consensus;
+mod forks;
+mod log;
+mod mutant;
+mod run_crash_tests;
+mod run_scenarios;
+mod run_seeds;
+mod survival;
+
+use std::{process::ExitCode, time::Instant};
+
+use tests::mutation::{MutatedFiles, MutatedTree, SWITCH, inject_mutants};
+
+use self::{
+    mutant::{By, GATE_MUTANTS, Mutant},
+    run_crash_tests::Crashes,
+    run_scenarios::Scenarios,
+    run_seeds::Simulator,
+};
+
+/// Maximum printed length of a violation.
+const VIOLATION_CHARS: usize = 100;
+
+const USAGE: &str = "\
+Run mutation tests: remove one consensus rule or log safeguard at a time, and check that a simulator
+seed or a test fails.
+
+  cargo planted-bugs            run all mutants
+  cargo planted-bugs --gate     run one mutant of each kind, as .ci/extended does
+  cargo planted-bugs NAME...    run the named mutants
+  cargo planted-bugs --list     list the mutants
+  cargo planted-bugs --check    only check that each mutant still matches the source; takes seconds.
+                                Run this after changing wal, election, replication or chat";
+
+/// The result of running one mutant.
+enum Verdict {
+    /// The violation or test that caught it.
+    Caught(String),
+    Survived,
+    /// It timed out.
+    TimedOut,
+}
+
+pub(crate) fn main() -> ExitCode {
+    let arguments: Vec<String> = std::env::args().skip(2).collect();
+    let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
+    let chosen: Vec<&Mutant> = match arguments[..] {
+        [] => all().collect(),
+        ["--gate"] => gate_mutants(),
+        ["--list"] => {
+            for mutant in all() {
+                println!("{:>4}  {:<28} {}", mutant.trap(), mutant.name, mutant.removed);
+            }
+            return ExitCode::SUCCESS;
+        }
+        ["--check"] => return check(),
+        _ => all().filter(|mutant| arguments.contains(&mutant.name)).collect(),
+    };
+    let is_named = arguments.first().is_some_and(|word| !word.starts_with('-'));
+    if chosen.is_empty() || (is_named && chosen.len() != arguments.len()) {
+        eprintln!("{USAGE}");
+        return ExitCode::from(2);
+    }
+    match run(&chosen) {
+        Ok(0) => ExitCode::SUCCESS,
+        Ok(survivors) => {
+            eprintln!("{survivors} of {} mutants survived", chosen.len());
+            ExitCode::FAILURE
+        }
+        Err(problem) => {
+            eprintln!("planted-bugs: {problem}");
+            ExitCode::from(2)
+        }
+    }
+}
+
+/// Returns the mutants of all lists.
+fn all() -> impl Iterator<Item = &'static Mutant> {
+    consensus::MUTANTS.iter().chain(survival::MUTANTS).chain(forks::MUTANTS).chain(log::MUTANTS)
+}
+
+/// Returns the representative subset that `--gate` runs.
+fn gate_mutants() -> Vec<&'static Mutant> {
+    all().filter(|mutant| GATE_MUTANTS.contains(&mutant.name)).collect()
+}
+
+/// Checks that every mutant's pattern matches the source.
+fn check() -> ExitCode {
+    let all: Vec<&Mutant> = all().collect();
+    match mutated_sources(&all) {
+        Ok(_) => {
+            println!("all {} mutants match the source", all.len());
+            ExitCode::SUCCESS
+        }
+        Err(problems) => {
+            eprintln!("{problems}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+/// Returns the source files with these mutants injected.
+fn mutated_sources(mutants: &[&Mutant]) -> Result<MutatedFiles, String> {
+    inject_mutants(mutants.iter().flat_map(|mutant| mutant.changes()))
+}
+
+/// Builds the mutants and runs the check of each. Returns the number of mutants that were not caught.
+fn run(chosen: &[&Mutant]) -> Result<usize, String> {
+    let copy = MutatedTree::create("planted-bugs", &mutated_sources(chosen)?)?;
+    // The optimized build pays off only for many seeds.
+    let profile = &["--profile", if chosen.len() <= GATE_MUTANTS.len() { "test" } else { "sim" }];
+    let packages = ["build", "-p", "tests", "-p", "crash-recovery", "--no-default-features"];
+    let targets = ["--bin", "test_tool", "--test", "crash_recovery"];
+    let build = copy.build(&[&packages[..], &targets, profile].concat())?;
+    let simulator = Simulator { program: build.program("test_tool")? };
+    let crashes = Crashes {
+        program: build.program("crash_recovery")?,
+        dir: copy.root.join("tests/crash_recovery"),
+    };
+    let has_scenarios = chosen.iter().any(|mutant| matches!(mutant.caught, By::Scenario(_)));
+    let scenarios = has_scenarios.then(|| Scenarios::build(&copy, profile)).transpose()?;
+    simulator.check()?;
+    crashes.check(chosen.iter().filter_map(|mutant| mutant.crashes()))?;
+    println!("All checks pass without mutants. To replay a mutant that a seed catches:");
+    println!("  {}=MUTANT {} sim --seed N --trace\n", SWITCH, simulator.program.display());
+    println!("{:>4}  {:<28} {:<76} {:>4}  caught by", "trap", "mutant", "removed rule", "s");
+    let mut survivors = 0;
+    for mutant in chosen {
+        let start = Instant::now();
+        let verdict = match (mutant.caught, &scenarios) {
+            (By::Seeds(seeds), _) => simulator.run_mutant(mutant.name, seeds)?,
+            (By::Crashes(tests), _) => crashes.run(mutant.name, tests),
+            (By::Scenario(test), Some(scenarios)) => scenarios.run(mutant.name, test)?,
+            (By::Scenario(_), None) => return Err("the scenarios were not built".to_owned()),
+        };
+        survivors += usize::from(!matches!(verdict, Verdict::Caught(_)));
+        let by: String = match verdict {
+            Verdict::Caught(by) => by.chars().take(VIOLATION_CHARS).collect(),
+            Verdict::Survived => "SURVIVED".to_owned(),
+            Verdict::TimedOut => "TIMED OUT".to_owned(),
+        };
+        let (trap, seconds) = (mutant.trap(), start.elapsed().as_secs());
+        println!("{trap:>4}  {:<28} {:<76} {seconds:>4}  {by}", mutant.name, mutant.removed);
+    }
+    Ok(survivors)
+}
+
+#[cfg(test)]
+mod checks {
+    use std::collections::BTreeSet;
+
+    use super::{all, gate_mutants, mutant::GATE_MUTANTS, mutated_sources};
+
+    /// Minimum number of the 48 known pitfalls ("traps") that must have a mutant.
+    const TRAPS_MIN: usize = 25;
+
+    /// Fails when code that a `--gate` mutant quotes has changed. `cargo planted-bugs --check` covers the other mutants.
+    #[test]
+    fn every_gate_mutant_matches_the_source() {
+        let gate_mutants = gate_mutants();
+        assert_eq!(gate_mutants.len(), GATE_MUTANTS.len(), "every `--gate` mutant is defined");
+        assert!(!mutated_sources(&gate_mutants).unwrap().is_empty());
+    }
+
+    #[test]
+    fn mutant_names_are_unique_and_cover_enough_traps() {
+        let names: BTreeSet<&str> = all().map(|mutant| mutant.name).collect();
+        assert_eq!(names.len(), all().count());
+        let traps: BTreeSet<u8> = all().filter_map(|mutant| mutant.trap).collect();
+        assert!(traps.iter().all(|trap| (1..=48).contains(trap)));
+        assert!(traps.len() >= TRAPS_MIN, "{traps:?}");
+    }
+}

@@ -1,0 +1,70 @@
+//! The definition of a mutant and of the check that must catch it.
+
+use tests::mutation::Change;
+
+/// The removal of one rule or safeguard.
+pub(super) struct Mutant {
+    /// The number of the pitfall in `docs/internals/pitfalls.md` that this mutant reintroduces, if any.
+    pub(super) trap: Option<u8>,
+    pub(super) name: &'static str,
+    /// Description of the removed rule.
+    pub(super) removed: &'static str,
+    pub(super) caught: By,
+    /// The crate, the pattern and its replacement: see `Change`.
+    pub(super) changes: &'static [(&'static str, &'static str, &'static str)],
+}
+
+impl Mutant {
+    pub(super) fn changes(&self) -> impl Iterator<Item = Change> {
+        let changes = self.changes.iter();
+        changes.map(|&(package, old, new)| Change { mutant: self.name, package, old, new })
+    }
+
+    /// Returns the pitfall number for the output table, or an empty string.
+    pub(super) fn trap(&self) -> String {
+        self.trap.map(|trap| trap.to_string()).unwrap_or_default()
+    }
+
+    /// Returns the name filter of the crash tests that must catch this mutant, if crash tests check it.
+    pub(super) fn crashes(&self) -> Option<&'static str> {
+        match self.caught {
+            By::Crashes(tests) => Some(tests),
+            By::Seeds(_) | By::Scenario(_) => None,
+        }
+    }
+}
+
+/// The mutants that `--gate` runs: one of each kind, each caught quickly.
+pub(super) const GATE_MUTANTS: [&str; 15] = [
+    // Votes, durability, the log, membership and corruption.
+    "vote-before-fsync",
+    "acknowledge-before-fsync",
+    "truncate-always",
+    "two-changes-at-once",
+    "campaign-with-corrupt-log",
+    // Reads, requests, time, feature levels.
+    "read-without-round",
+    "retry-applied-again",
+    "log-time-from-local-clock",
+    "level-without-all-members",
+    // The sole voter.
+    "paused-counts-as-fenced",
+    // Forks.
+    "fork-undetected",
+    // Storage: checksums, write order, corruption and the archive.
+    "crc-seed",
+    "directory-fsync",
+    "header-crc",
+    "archive-order",
+];
+
+/// The check that must catch a mutant.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum By {
+    /// At least one of the first N simulator seeds must violate an invariant.
+    Seeds(u64),
+    /// This `replication` test fails. Used for conditions too rare for the seeds to reach.
+    Scenario(&'static str),
+    /// A crash test whose name contains this string fails.
+    Crashes(&'static str),
+}

@@ -1,0 +1,35 @@
+//! The programs under test, selected by the name that the tool is invoked as. They are built with the tests, so they
+//! are never out of date.
+
+#[path = "../../bin/chatctl/client/examples/word_count.rs"]
+mod word_count;
+
+use std::{
+    env,
+    path::Path,
+    process::{ExitCode, Termination as _},
+};
+
+use rustix::thread::{CapabilitySet, CapabilitySets, set_capabilities};
+use tests::{cluster::FEATURE_LEVEL_VAR, line_gateway};
+
+pub(crate) fn main() -> ExitCode {
+    // Under `node dev`, the product later replaces this parent-death signal with its own.
+    crate::end_with_parent();
+    let invoked_as = env::args_os().next().unwrap_or_default();
+    match Path::new(&invoked_as).file_name().and_then(|name| name.to_str()) {
+        Some("chatctl") => chatctl::main(),
+        Some("word_count") => word_count::main().report(),
+        Some("unprivileged-node") => {
+            let none = CapabilitySet::empty();
+            let sets = CapabilitySets { effective: none, permitted: none, inheritable: none };
+            set_capabilities(None, sets).expect("capabilities can be given up");
+            node::main()
+        }
+        // With this variable, the node behaves like an older release that supports only that feature level.
+        _ => match env::var(FEATURE_LEVEL_VAR).ok().and_then(|level| level.parse().ok()) {
+            Some(level) => node::main_at(level),
+            None => node::main_with(&line_gateway::gateways),
+        },
+    }
+}
