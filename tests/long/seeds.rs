@@ -1,6 +1,4 @@
 //! Checks that no fresh seed violates an invariant, and that together they cover every expected event.
-//!
-//! This takes minutes, so `cargo test-long` runs it and `cargo test --workspace` does not.
 
 use tests::sim::{Batch, Fault, Options};
 

@@ -279,6 +279,8 @@ impl Cluster {
             let plaintext = text.replace("https://", "http://");
             let plaintext = plaintext.replace("client = \"cluster\"", "client = \"off\"");
             let plaintext = plaintext.replace("client = \"acme\"", "client = \"off\"");
+            // The ACME authority is not one of the node's own URLs.
+            let plaintext = plaintext.replace("directory = \"http:", "directory = \"https:");
             fs::write(&file, plaintext).expect("a configuration can be rewritten");
             let process = self.process(id);
             process.client = process.client.replace("https://", "http://");

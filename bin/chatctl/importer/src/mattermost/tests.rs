@@ -379,6 +379,8 @@ fn lines_are_read_up_to_the_limit() {
 #[cfg(feature = "exports")]
 #[test]
 fn public_exports_give_their_expected_counts() {
+    use std::collections::BTreeSet;
+
     let fixtures = crate::public_exports();
     for name in ["awat/mattermost.zip", "zulip/mattermost-direct.jsonl"] {
         let path = fixtures.join(name);

@@ -353,6 +353,8 @@ fn a_mistake_in_the_mapping_is_named() {
 #[cfg(feature = "exports")]
 #[test]
 fn public_exports_give_their_expected_counts() {
+    use crate::archive::{Archive, Format};
+
     let fixtures = crate::public_exports();
     for (format, path, expected) in [
         (Format::Slack, "slackdump/slack.zip", [10, 1, 14, 3, 0, 2]),

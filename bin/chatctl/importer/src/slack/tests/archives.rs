@@ -208,6 +208,8 @@ fn users_and_conversations_are_limited() {
 #[cfg(feature = "exports")]
 #[test]
 fn public_exports_give_their_expected_counts() {
+    use std::{collections::BTreeSet, fs};
+
     let fixtures = crate::public_exports();
     let parsed = parse(&mut Source::open(&fixtures.join("slackdump/slack.zip")).unwrap()).unwrap();
     let (users, messages) = (&parsed.directory.users, &parsed.messages);
