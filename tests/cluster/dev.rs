@@ -30,11 +30,13 @@ async fn the_banner_commands_survive_the_loss_of_two_nodes() {
     assert_eq!(status_command.trim(), "", "the last command shows the cluster");
 
     let received = home.path().join("heard");
-    let mut follow = shell(&alice, home.path())
-        .stdout(File::create(&received).unwrap())
-        .stderr(Stdio::null())
-        .spawn()
-        .unwrap();
+    let follow = KillOnDrop(
+        shell(&alice, home.path())
+            .stdout(File::create(&received).unwrap())
+            .stderr(Stdio::null())
+            .spawn()
+            .unwrap(),
+    );
     eventually("alice is registered", async || {
         fs::read_to_string(&received).unwrap().contains("registered as alice (owner)")
     })
@@ -66,8 +68,7 @@ async fn the_banner_commands_survive_the_loss_of_two_nodes() {
     let offsets: Vec<_> = expected.iter().map(|text| received.find(text).unwrap()).collect();
     assert!(offsets.is_sorted(), "{received}");
     assert!(expected.iter().all(|text| received.matches(text).count() == 1), "{received}");
-    follow.kill().unwrap();
-    follow.wait().unwrap();
+    drop(follow);
     dev.type_line("q");
     assert_eq!(dev.wait_for_exit(), Some(0));
     assert!((1..=5).all(|node| !dir.join(format!("node-{node}/pid")).exists()));
@@ -108,14 +109,14 @@ async fn node_dev_resumes_restarts_nodes_and_leaves_no_child_behind() {
     let environment = alice.split("chatctl register").next().unwrap();
     let who = succeeds(&mut shell(&format!("{environment}\nchatctl whoami"), home.path()));
     assert!(String::from_utf8_lossy(&who.stdout).contains("alice"), "still logged in");
-    dev.child.kill().unwrap();
-    dev.child.wait().unwrap();
+    dev.child.0.kill().unwrap();
+    dev.child.0.wait().unwrap();
     eventually("the child exits with its parent", async || is_free(base, 1)).await;
 }
 
 /// A running `node dev`. It is killed on drop, and its nodes then exit on their own.
 struct Dev {
-    child: Child,
+    child: KillOnDrop,
     stdin: ChildStdin,
     lines: Receiver<String>,
 }
@@ -141,7 +142,7 @@ impl Dev {
                 }
             }
         });
-        Self { child, stdin, lines }
+        Self { child: KillOnDrop(child), stdin, lines }
     }
 
     /// Reads output lines up to and including the first that contains `text`.
@@ -164,20 +165,23 @@ impl Dev {
     }
 
     fn pid(&self) -> Pid {
-        Pid::from_child(&self.child)
+        Pid::from_child(&self.child.0)
     }
 
     fn wait_for_exit(&mut self) -> Option<i32> {
         self.read_until("All nodes have stopped.");
-        self.child.wait().unwrap().code()
+        self.child.0.wait().unwrap().code()
     }
 }
 
-impl Drop for Dev {
+/// A process that also ends when its test fails.
+struct KillOnDrop(Child);
+
+impl Drop for KillOnDrop {
     fn drop(&mut self) {
         // It may already have exited.
-        drop(self.child.kill());
-        drop(self.child.wait());
+        drop(self.0.kill());
+        drop(self.0.wait());
     }
 }
 

@@ -13,8 +13,7 @@ use tests::{
 use self::runtime::{Container, Host, Service, output, succeed};
 use crate::PROGRAMS;
 
-/// The image's size without the two programs, whose test builds are much larger than their releases. This leaves
-/// them 35 of the image's 40 MB.
+/// The image's size without the two programs, whose test builds are much larger than their releases.
 const BASE_BYTES_MAX: u64 = 5_000_000;
 /// Debian's interpreter, for which `docker-compose` brings a YAML parser.
 const PYTHON: &str = "/usr/bin/python3";
