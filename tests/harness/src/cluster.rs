@@ -276,11 +276,11 @@ impl Cluster {
         for id in self.ids() {
             let file = self.node_dir(id).join("node.toml");
             let text = fs::read_to_string(&file).expect("a configuration");
-            let plaintext = text.replace("https://", "http://");
-            let plaintext = plaintext.replace("client = \"cluster\"", "client = \"off\"");
-            let plaintext = plaintext.replace("client = \"acme\"", "client = \"off\"");
-            // The ACME authority is not one of the node's own URLs.
-            let plaintext = plaintext.replace("directory = \"http:", "directory = \"https:");
+            let plaintext = text
+                .replace("client = \"https:", "client = \"http:")
+                .replace("public = \"https:", "public = \"http:")
+                .replace("client = \"cluster\"", "client = \"off\"")
+                .replace("client = \"acme\"", "client = \"off\"");
             fs::write(&file, plaintext).expect("a configuration can be rewritten");
             let process = self.process(id);
             process.client = process.client.replace("https://", "http://");
