@@ -46,7 +46,16 @@ struct Cli {
     #[arg(long, global = true)]
     smoke: bool,
     #[command(subcommand)]
-    benchmark: Benchmark,
+    command: Command,
+}
+
+#[derive(Subcommand)]
+#[command(rename_all = "snake_case")]
+enum Command {
+    /// The fold's throughput and memory, without nodes
+    ChatFold,
+    #[command(flatten)]
+    OfNodes(Benchmark),
 }
 
 #[derive(Subcommand)]
@@ -54,8 +63,6 @@ struct Cli {
 enum Benchmark {
     /// Delivery from browser to browser, and response times of the web client
     Browser,
-    /// The fold's throughput and memory, without nodes
-    ChatFold,
     /// A company of 10,000 browsers
     Company(company::Args),
     /// Throughput and latency of sends
@@ -86,7 +93,6 @@ impl Benchmark {
     fn run(&self, build: &Build) -> Result<()> {
         match self {
             Self::Browser => browser::run(build),
-            Self::ChatFold => chat_fold::run(),
             Self::Company(args) => company::run(build, args),
             Self::EndToEnd(args) => end_to_end::run(build, args),
             Self::Erasure => erasure::run(build),
@@ -104,16 +110,16 @@ impl Benchmark {
 }
 
 fn main() -> Result<()> {
-    let Cli { node, repeat, smoke, benchmark } = Cli::parse();
+    let Cli { node, repeat, smoke, command } = Cli::parse();
     set_full_run(!smoke);
     let is_single_run = node.len() <= 1 && repeat.get() == 1;
-    if matches!(benchmark, Benchmark::ChatFold) {
+    let Command::OfNodes(benchmark) = command else {
         ensure!(
             node.is_empty() && is_single_run,
             "chat_fold measures this process, so it takes neither --node nor --repeat"
         );
         return chat_fold::run();
-    }
+    };
     let mut builds = node.iter().map(|path| Build::at(path)).collect::<Result<Vec<_>>>()?;
     if builds.is_empty() {
         builds.push(Build::of_checkout()?);
