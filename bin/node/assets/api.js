@@ -6,6 +6,7 @@
 // cookie that is someone else's by now ends it, and no answer reaches whoever came after.
 
 import { withRichFormat } from './rich.js';
+import { roundTrip } from './round_trip.js';
 
 const PATIENCE_MS = 20_000;
 const TRY_MS = 5_000;
@@ -100,7 +101,7 @@ export class Api {
   /** Like `call`, but gives the answer's headers too. */
   async ask(method, path, body, how = {}) {
     const key = method === 'GET' || method === 'HEAD' ? null : (how.key ?? this.ids.next());
-    const until = performance.now() + (how.patience_ms ?? PATIENCE_MS);
+    const until = performance.now() + (how.patience_ms ?? roundTrip.extend(PATIENCE_MS));
     const { session } = this;
     let renewed = false;
     for (let tries = 1; ; tries += 1) {
@@ -143,6 +144,7 @@ export class Api {
     const written = is_json ? JSON.stringify(body) : body;
     const after = (/** @type {number} */ ms) => (signal ? AbortSignal.any([signal, AbortSignal.timeout(ms)]) : AbortSignal.timeout(ms));
     const socket = open || how.is_file || body instanceof Blob ? null : this.socketTo(node);
+    const started = performance.now();
     let answer, json;
     try {
       if (socket) answer = await socket.fetch({ method, path, headers, body }, after(how.try_ms ?? SOCKET_TRY_MS));
@@ -153,10 +155,12 @@ export class Api {
         keepalive: key !== null && (written === undefined || (is_json && written.length <= LASTING_MAX)),
         credentials: 'same-origin',
         cache: 'no-store',
-        signal: after(try_ms),
+        signal: after(roundTrip.extend(try_ms)),
       });
+      if (method === 'GET' && answer.status < 500) roundTrip.responded(performance.now() - started);
       json = how.is_file && answer.ok ? await answer.blob() : parse(await answer.text());
-    } catch {
+    } catch (error) {
+      if (error?.name === 'TimeoutError') roundTrip.timedOut();
       return new ApiError(0, 'unreachable');
     }
     this.clock.hear(answer.headers.get('Holdfast-Time'));

@@ -1,6 +1,7 @@
 // The Unicode emoji, with their shortcodes, keywords and skin tones. The data is large, so it is loaded on first use.
 
 import { Nodes } from './nodes.js';
+import { roundTrip } from './round_trip.js';
 import { language } from './words.js';
 
 const DATA_PATH = '/assets/data/emoji.json';
@@ -49,7 +50,7 @@ async function download() {
   const urls = document.querySelector('meta[name="holdfast-nodes"]')?.getAttribute('content') ?? '';
   for (const node of new Nodes(location.origin, urls.split(' ')).urls) {
     const unresponsive = new AbortController();
-    const timer = setTimeout(() => unresponsive.abort(), RESPONSE_MS);
+    const timer = setTimeout(() => unresponsive.abort(), roundTrip.extend(RESPONSE_MS));
     try {
       const response = await fetch(node + DATA_PATH, { signal: AbortSignal.any([unresponsive.signal, AbortSignal.timeout(DOWNLOAD_MS)]) });
       clearTimeout(timer);

@@ -21,7 +21,7 @@ const PIECE_BYTES_MAX = PIECE_BYTES << 2;
 /** If a proxy refuses even this size, the upload fails. */
 const PIECE_BYTES_MIN = PIECE_BYTES >> 4;
 /** A piece that took less time is followed by a larger one; one that took more than the second, by a smaller. */
-const QUICK_MS = 400;
+const QUICK_MS = 2_000;
 const SLOW_MS = 4_000;
 const PIECE_TRY_MS = 60_000;
 /** How long all nodes may be away before whoever waits is asked. */

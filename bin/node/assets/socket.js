@@ -7,6 +7,7 @@
 // will say so again (`alive`; nodes of before did not). Where that does not come, a new socket is
 // tried.
 
+import { roundTrip } from './round_trip.js';
 import { SocketRequests } from './socket_requests.js';
 
 const READY_MS = 2_500;
@@ -104,7 +105,7 @@ export class Live {
   heard() {
     // The sign that was due did not come in its time: this machine slept, or was without a network.
     if (Date.now() > this.due_ms) this.on.onBack();
-    this.due_ms = Date.now() + this.sign_ms * (1 + LATE);
+    this.due_ms = Date.now() + roundTrip.extend(this.sign_ms * (1 + LATE));
   }
 
   /** @param {boolean} coalesce false for an older node, which has refused it */
@@ -121,7 +122,7 @@ export class Live {
       return;
     }
     this.socket = socket;
-    this.timer = setTimeout(() => this.silent(), this.nodes.is_crowded ? CROWDED_READY_MS : READY_MS);
+    this.timer = setTimeout(() => this.silent(), roundTrip.extend(this.nodes.is_crowded ? CROWDED_READY_MS : READY_MS));
     const isOld = () => this.socket !== socket;
     socket.onopen = () => {
       if (isOld()) return;
