@@ -6,10 +6,12 @@ pub(crate) mod call;
 pub(crate) mod connect_error;
 mod download;
 mod endpoint;
+mod overdue;
 mod request_id;
 pub(crate) mod resolver;
 pub(crate) mod socket;
 mod tls;
+mod tracked_body;
 
 use std::{
     collections::BTreeMap,
@@ -40,8 +42,8 @@ pub use self::{
 use crate::ClientError;
 
 const USER_AGENT: &str = concat!("holdfast-client/", env!("CARGO_PKG_VERSION"));
-/// TCP connect timeout.
-pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// The longest time for DNS, TCP and TLS. An attempt ends much earlier if another node responds (`overdue`).
+pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
 /// Minimum and maximum backoff between retry rounds.
 const BACKOFF_MIN: Duration = Duration::from_millis(20);
 const BACKOFF_MAX: Duration = Duration::from_millis(250);
@@ -98,7 +100,7 @@ pub struct Client {
 pub(crate) struct Inner {
     pub(crate) endpoints: Endpoints,
     pub(crate) resolver: Resolver,
-    pub(crate) http: reqwest::Client,
+    http: Mutex<reqwest::Client>,
     pub(crate) tls: Arc<rustls::ClientConfig>,
     user_agent: String,
     token: Mutex<Option<String>>,
@@ -111,6 +113,22 @@ pub(crate) struct Inner {
 }
 
 impl Inner {
+    pub(crate) fn http(&self) -> reqwest::Client {
+        self.http.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Makes the next attempt at this endpoint use another address of its name. Returns how many it has.
+    pub(crate) fn switch_address(&self, at: usize) -> usize {
+        let count = self.resolver.rotate(self.endpoints.get(at).host());
+        // The pool would reuse its connection to the old address.
+        if count > 1
+            && let Ok(http) = http_client(&self.tls, &self.resolver, &self.user_agent)
+        {
+            *self.http.lock().unwrap_or_else(PoisonError::into_inner) = http;
+        }
+        count
+    }
+
     fn fails_fast(&self) -> bool {
         self.fail_fast.load(Ordering::Relaxed)
     }
@@ -163,7 +181,7 @@ impl Client {
         let inner = Inner {
             endpoints,
             resolver,
-            http,
+            http: Mutex::new(http),
             tls,
             user_agent: user_agent.to_owned(),
             token: Mutex::new(options.token),
@@ -230,7 +248,7 @@ impl Client {
     /// Returns a client with the same session that uses only this node.
     #[must_use]
     pub fn only(&self, endpoint: &Endpoint) -> Self {
-        self.only_through(endpoint, self.inner.http.clone())
+        self.only_through(endpoint, self.inner.http())
     }
 
     /// Like [`only`](Self::only), but shares no connection with this client. A TCP load balancer may therefore choose
@@ -247,7 +265,7 @@ impl Client {
         let inner = Inner {
             endpoints: Endpoints::one(endpoint.clone()),
             resolver: self.inner.resolver.clone(),
-            http,
+            http: Mutex::new(http),
             user_agent: self.inner.user_agent.clone(),
             tls: Arc::clone(&self.inner.tls),
             token: Mutex::new(self.token()),

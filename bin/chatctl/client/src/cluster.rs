@@ -106,7 +106,45 @@ pub struct AcmeStatus {
     pub next_attempt: Option<String>,
 }
 
+/// The link from one node to another.
+#[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct LinkStatus {
+    /// The node at the other end.
+    pub node: u64,
+    /// Whether the two are connected.
+    pub up: bool,
+    /// The round-trip time without queueing.
+    pub rtt_ms: Option<f64>,
+    /// The share of recent packets to that node that were lost.
+    pub loss_percent: Option<f64>,
+    /// The reason why it is down, as in [`NodeProblem::cause`].
+    pub cause: Option<String>,
+}
+
+/// A broken link or stalled disk whose cause is known.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct NodeProblem {
+    /// The affected node.
+    pub node: u64,
+    /// The node that observes the fault.
+    pub seen_by: u64,
+    /// `process`, `udp`, `dns`, `host`, `refused`, `link` or `disk`.
+    pub cause: String,
+    /// A description in English.
+    pub detail: String,
+    /// The suggested fix.
+    pub fix: String,
+}
+
 impl ClusterStatus {
+    /// The faults whose cause the responding node knows.
+    #[must_use]
+    pub fn problems(&self) -> Vec<NodeProblem> {
+        self.more.get("problems").and_then(|all| Vec::deserialize(all).ok()).unwrap_or_default()
+    }
+
     /// The responding node's scheduled backups, if it takes any.
     #[must_use]
     pub fn backup(&self) -> Option<BackupStatus> {
@@ -127,6 +165,18 @@ impl ClusterStatus {
 }
 
 impl NodeStatus {
+    /// The node's links to the others, if it is reachable and reports them.
+    #[must_use]
+    pub fn links(&self) -> Vec<LinkStatus> {
+        self.more.get("links").and_then(|all| Vec::deserialize(all).ok()).unwrap_or_default()
+    }
+
+    /// The median time of the node's recent fsyncs.
+    #[must_use]
+    pub fn fsync_ms(&self) -> Option<f64> {
+        self.more.get("fsync_ms")?.as_f64()
+    }
+
     /// The id of the node's seal key, if it has one and is reachable.
     #[must_use]
     pub fn seal_key(&self) -> Option<&str> {

@@ -4,8 +4,6 @@
 //! means that events other than messages may have been missed. It does not move the cursor, because messages are
 //! still replayed by cursor. An idle connection is pinged, and dropped if there is no response.
 
-use std::time::Duration;
-
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use tokio::time::{Instant, sleep, timeout};
@@ -20,9 +18,6 @@ use crate::{
     },
     decimal,
 };
-
-/// Idle time before a ping, and the timeout of that ping.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The type of a WebSocket frame.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq)]
@@ -142,7 +137,7 @@ impl Follow {
             let Some(socket) = &mut self.socket else {
                 return self.connect().await;
             };
-            match timeout(IDLE_TIMEOUT, socket.next_or_keepalive()).await {
+            match timeout(socket.idle_timeout(), socket.next_or_keepalive()).await {
                 Ok(Ok(Some(event))) => {
                     self.pinged = false;
                     if self.advance_cursor(&event) {

@@ -5,7 +5,10 @@
 
 mod contents;
 
-use std::fs::File;
+use std::{
+    fs::File,
+    time::{Duration, Instant},
+};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use chat::limits::CHUNK_BYTES_MAX;
@@ -16,14 +19,16 @@ use uuid::Uuid;
 pub use self::contents::FileContents;
 use crate::{
     Client, ClientError, Download, Message, Outgoing,
-    client::call::{Body, Call, IdempotencyKey, Response},
+    client::call::{ATTEMPT_TIMEOUT_MAX, Body, Call, IdempotencyKey, Response},
     decimal,
     stream::line_ids::LineIds,
 };
 
-/// Upload chunk size: a whole number of log entries, and small enough for one attempt on a slow link.
+/// The size of the first chunk: a whole number of log entries, and small enough for one attempt on a slow link.
 const CHUNK_BYTES: usize = 4 * CHUNK_BYTES_MAX;
-/// Chunks are halved down to this size while a proxy responds with 413.
+/// Chunks grow up to this size, because each costs several round trips between the nodes.
+const LARGEST_CHUNK_BYTES: usize = 16 * CHUNK_BYTES;
+/// Chunks shrink down to this size on a slow link, or while a proxy responds with 413.
 const CHUNK_BYTES_MIN: usize = CHUNK_BYTES / 16;
 /// Consecutive chunk failures tolerated before the upload fails.
 const FAILURES_MAX: usize = 5;
@@ -148,18 +153,22 @@ impl Client {
         let attachment: Attachment = response.json()?;
         let id = attachment.id.to_string();
         let (mut uploaded, mut failures) = (offset(&response).unwrap_or(0), 0);
-        let mut chunk_bytes = CHUNK_BYTES;
+        let (mut chunk_bytes, mut largest) = (CHUNK_BYTES, LARGEST_CHUNK_BYTES);
+        let chunk_time = ATTEMPT_TIMEOUT_MAX.min(self.inner.timeout) / 2;
         while uploaded < size {
             let rest = &bytes[usize::try_from(uploaded).unwrap_or(bytes.len())..];
             let chunk = &rest[..chunk_bytes.min(rest.len())];
+            let started = Instant::now();
             uploaded = match self.upload_chunk(&id, uploaded, chunk.to_vec()).await {
                 Ok(upto) => {
                     failures = 0;
+                    chunk_bytes = resized(chunk.len(), started.elapsed(), chunk_time).min(largest);
                     upto
                 }
                 // A proxy limits the size of request bodies.
                 Err(ClientError::Refused { status: 413, .. }) if chunk.len() > CHUNK_BYTES_MIN => {
                     chunk_bytes = (chunk.len() / 2).max(CHUNK_BYTES_MIN);
+                    largest = chunk_bytes;
                     uploaded
                 }
                 Err(error) => {
@@ -171,6 +180,7 @@ impl Client {
                     if !is_transient || failures > FAILURES_MAX {
                         return Err(error);
                     }
+                    chunk_bytes = (chunk.len() / 4).max(CHUNK_BYTES_MIN);
                     offset(&self.upload_request(Method::HEAD, vec!["files", &id], None).await?)?
                 }
             };
@@ -259,6 +269,14 @@ impl FileBytes {
     }
 }
 
+/// Returns the size of a chunk that takes about `wanted`, if one of `bytes` took `took`.
+fn resized(bytes: usize, took: Duration, wanted: Duration) -> usize {
+    let scaled = bytes as u128 * wanted.as_micros() / took.as_micros().max(1);
+    // A node writes a partial log entry again with the next chunk, so smaller chunks are only for failures.
+    let entries = usize::try_from(scaled).unwrap_or(usize::MAX).min(bytes * 8) / CHUNK_BYTES_MAX;
+    (entries * CHUNK_BYTES_MAX).max(bytes.min(CHUNK_BYTES_MAX))
+}
+
 /// Builds the `Upload-Metadata` header. Image dimensions let the web client reserve space for the image.
 fn metadata(bytes: &[u8], name: &str, media_type: &str) -> String {
     let size = media_type.starts_with("image/").then(|| imagesize::blob_size(bytes));
@@ -306,6 +324,14 @@ mod tests {
         assert_eq!(plain, "filename YQ==,filetype aW1hZ2UvZ2lm");
         assert_eq!(encode(image, "image/gif"), format!("{plain},width NQ==,height Mw=="));
         assert!(!encode(image, "text/plain").contains("width"));
+    }
+
+    #[test]
+    fn chunks_follow_the_speed_of_the_link() {
+        let after = |bytes, ms| resized(bytes, Duration::from_millis(ms), Duration::from_secs(3));
+        assert_eq!(after(CHUNK_BYTES, 0), 8 * CHUNK_BYTES);
+        assert_eq!(after(CHUNK_BYTES, 6_000), CHUNK_BYTES / 2);
+        assert_eq!(after(CHUNK_BYTES_MIN, 9_000), CHUNK_BYTES_MIN);
     }
 
     #[test]

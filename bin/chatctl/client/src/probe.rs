@@ -14,12 +14,7 @@ use webpki::{EndEntityCert, KeyUsage};
 
 use crate::{
     Client, Endpoint,
-    client::{
-        CONNECT_TIMEOUT,
-        call::{ATTEMPT_TIMEOUT_MIN, root_cause},
-        connect_error,
-        resolver::connect,
-    },
+    client::{CONNECT_TIMEOUT, call::root_cause, connect_error, resolver::connect},
 };
 
 /// Total readiness probes for a node that is not ready.
@@ -88,7 +83,7 @@ impl Client {
 
     async fn addresses(&self, endpoint: &Endpoint) -> Result<Vec<SocketAddr>, String> {
         let found = self.inner.resolver.look_up(endpoint.host(), endpoint.port());
-        let found = timeout(ATTEMPT_TIMEOUT_MIN, found).await;
+        let found = timeout(CONNECT_TIMEOUT, found).await;
         found
             .map_err(|_elapsed| "DNS lookup timed out".to_owned())?
             .map_err(|error| error.to_string())
@@ -96,7 +91,7 @@ impl Client {
 
     async fn probe_readiness(&self, endpoint: &Endpoint) -> Result<ProbeAnswer, String> {
         let before = Timestamp::now();
-        let request = self.inner.http.get(endpoint.readiness()).timeout(ATTEMPT_TIMEOUT_MIN);
+        let request = self.inner.http().get(endpoint.readiness()).timeout(CONNECT_TIMEOUT);
         let response = request.send().await.map_err(|error| root_cause(&error))?;
         let round_trip = before.until(Timestamp::now()).unwrap_or_default();
         let half_round_trip = SignedDuration::try_from(round_trip).unwrap_or_default() / 2;
@@ -116,7 +111,7 @@ async fn expires(
 ) -> Result<Timestamp, String> {
     let tls = Arc::clone(tls);
     let task = tokio::task::spawn_blocking(move || handshake(tls, host, address));
-    match timeout(2 * ATTEMPT_TIMEOUT_MIN, task).await {
+    match timeout(CONNECT_TIMEOUT, task).await {
         Ok(Ok(result)) => result,
         Ok(Err(error)) => Err(error.to_string()),
         Err(_elapsed) => Err("TLS handshake timed out".to_owned()),
@@ -132,8 +127,8 @@ fn handshake(
     let name = ServerName::try_from(host).map_err(|error| error.to_string())?;
     let mut connection = ClientConnection::new(tls, name).map_err(|error| error.to_string())?;
     let mut tcp = BlockingStream::connect_timeout(&address, CONNECT_TIMEOUT).map_err(text)?;
-    tcp.set_read_timeout(Some(Duration::from_secs(1))).map_err(text)?;
-    tcp.set_write_timeout(Some(Duration::from_secs(1))).map_err(text)?;
+    tcp.set_read_timeout(Some(CONNECT_TIMEOUT / 2)).map_err(text)?;
+    tcp.set_write_timeout(Some(CONNECT_TIMEOUT / 2)).map_err(text)?;
     connection.complete_io(&mut tcp).map_err(|error| connect_error::describe(&error))?;
     let chain = connection.peer_certificates().unwrap_or_default();
     let first = chain.iter().filter_map(expiry_of).min();

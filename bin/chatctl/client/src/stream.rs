@@ -35,9 +35,6 @@ use crate::{
     stream::line_ids::LineIds,
 };
 
-/// Response timeout while messages are in flight.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
-
 /// The result of a stream.
 #[derive(Debug, Default)]
 pub struct StreamSummary {
@@ -204,7 +201,11 @@ impl<L: Into<StreamLine>, O: MessageSink> Stream<'_, L, O> {
                     self.summary.reconnects += u64::from(connected_before);
                     connected_before = true;
                     failures = 0;
-                    self.run_connection(socket).await
+                    let end = self.run_connection(socket).await;
+                    if !self.is_finished() {
+                        self.client.inner.switch_address(at);
+                    }
+                    end
                 }
                 Err(error) => End::SocketError(error),
             };
@@ -284,7 +285,7 @@ impl<L: Into<StreamLine>, O: MessageSink> Stream<'_, L, O> {
             any = true;
         }
         if any {
-            match timeout(IDLE_TIMEOUT, socket.flush()).await {
+            match timeout(socket.idle_timeout(), socket.flush()).await {
                 Ok(flushed) => flushed?,
                 Err(_elapsed) => {
                     return Err(SocketError::Down("the node is not accepting data".to_owned()));
@@ -297,12 +298,12 @@ impl<L: Into<StreamLine>, O: MessageSink> Stream<'_, L, O> {
     /// Waits for a response, more input, or capacity in the sink.
     async fn wait(&mut self, socket: &mut Socket) -> Result<Option<Event>, SocketError> {
         let idle_timeout =
-            if self.window.awaits_responses() { IDLE_TIMEOUT } else { Duration::MAX };
+            if self.window.awaits_responses() { socket.idle_timeout() } else { Duration::MAX };
         let (takes_input, is_backpressured) = (self.wants_input(), self.window.has_outcome());
         tokio::select! {
             event = timeout(idle_timeout, socket.next()) => match event {
                 Ok(event) => event.map(Some),
-                Err(_elapsed) => Err(SocketError::Down(format!("no response within {IDLE_TIMEOUT:?}"))),
+                Err(_elapsed) => Err(SocketError::Down(format!("no response within {idle_timeout:.1?}"))),
             },
             line = self.lines.recv(), if takes_input => {
                 match line {

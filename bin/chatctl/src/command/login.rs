@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// Timeout for discovering the other nodes at login.
-const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(2);
+const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Args, Debug)]
 pub(crate) struct RegisterArgs {

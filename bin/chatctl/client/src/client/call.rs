@@ -2,27 +2,36 @@
 //!
 //! Invariants:
 //! - A write keeps its request id across all attempts.
-//! - A node that is down is skipped immediately; one that hangs, after a timeout that grows each round.
+//! - A node that is down is skipped immediately; one that hangs, after a timeout that grows each round and with the
+//!   latency of the network.
 //! - 503 means that the attempt had no effect, so the next node is tried. Rounds are separated by jittered backoff.
 //! - Once an attempt may have taken effect, the outcome is unknown until a response for the same id arrives.
 
-use std::{error::Error as _, time::Duration};
+use std::{
+    error::Error as _,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use reqwest::{Method, StatusCode, header};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 use super::{
     Client, Consistency, backoff,
     connect_error::{self, ConnectError},
+    tracked_body,
 };
 use crate::{ClientError, FailureBody, Finding};
 
 /// Per-attempt timeout in the first round; doubles each round up to the maximum.
-pub(crate) const ATTEMPT_TIMEOUT_MIN: Duration = Duration::from_millis(1_500);
-const ATTEMPT_TIMEOUT_MAX: Duration = Duration::from_secs(6);
+const ATTEMPT_TIMEOUT_MIN: Duration = Duration::from_millis(1_500);
+pub(crate) const ATTEMPT_TIMEOUT_MAX: Duration = Duration::from_secs(6);
 /// No attempt starts with less time left than this: aborting it midway would turn "nothing was done" into an
 /// unknown outcome.
 const TIME_LEFT_MIN: Duration = Duration::from_millis(50);
@@ -40,6 +49,14 @@ pub(crate) struct Call<'a> {
     pub(crate) body: Option<Body>,
     pub(crate) key: IdempotencyKey,
     pub(crate) anonymous: bool,
+}
+
+impl Call<'_> {
+    /// The time for one attempt. A chunk of a file is sized to take up to half of the longest.
+    fn timeout(&self, round: u32) -> Duration {
+        let is_chunk = matches!(&self.body, Some(Body::Bytes { bytes, .. }) if !bytes.is_empty());
+        if is_chunk { ATTEMPT_TIMEOUT_MAX } else { attempt_timeout(round) }
+    }
 }
 
 /// A request body.
@@ -79,6 +96,24 @@ impl Response {
     }
 }
 
+/// The reason why a request has no complete response.
+struct NoResponse {
+    reason: String,
+    /// Whether a node may have received the request.
+    was_sent: bool,
+}
+
+impl From<reqwest::Error> for NoResponse {
+    fn from(error: reqwest::Error) -> Self {
+        let reason = root_cause(&error);
+        // A server that speaks another protocol did not understand the request.
+        Self {
+            was_sent: !error.is_connect() && ConnectError::from_reason(&reason).is_none(),
+            reason,
+        }
+    }
+}
+
 /// The outcome of one attempt.
 pub(crate) enum AttemptOutcome {
     Done(Response),
@@ -104,6 +139,7 @@ impl Client {
         };
         let mut reasons = Failures::default();
         let mut renewable = call.key == IdempotencyKey::Fresh;
+        let mut addresses = 1;
         for round in 0_u32.. {
             let mut wait = backoff(round);
             for at in self.inner.endpoints.order() {
@@ -111,8 +147,7 @@ impl Client {
                 if left.is_zero() || (left < TIME_LEFT_MIN && !reasons.last.is_empty()) {
                     return Err(reasons.give_up(key));
                 }
-                let limit = left.min(attempt_timeout(round));
-                match self.attempt(at, call, key, limit).await {
+                match self.attempt(at, call, key, left.min(call.timeout(round)), deadline).await {
                     AttemptOutcome::Done(response) => {
                         self.inner.endpoints.prefer(at);
                         return Ok(response);
@@ -147,15 +182,15 @@ impl Client {
                         break;
                     }
                     AttemptOutcome::TryNext { reason, maybe_applied } => {
-                        reasons.add(
-                            self.inner.endpoints.get(at).to_string(),
-                            reason,
-                            maybe_applied,
-                        );
+                        addresses = addresses.max(self.inner.switch_address(at));
+                        let endpoint = self.inner.endpoints.get(at).to_string();
+                        reasons.add(endpoint, reason, maybe_applied);
                     }
                 }
             }
-            if reasons.are_permanent() || self.inner.fails_fast() && reasons.outage().is_some() {
+            let is_outage = self.inner.fails_fast() && reasons.outage().is_some();
+            // Each round tries one address of a name.
+            if (reasons.are_permanent() || is_outage) && round as usize + 1 >= addresses {
                 break;
             }
             sleep(wait.min(deadline.saturating_duration_since(Instant::now()))).await;
@@ -170,8 +205,8 @@ impl Client {
         let request_id = Some(self.inner.ids.next());
         let request = self.request(at, call, request_id);
         let request = request.header("holdfast-timeout-ms", server_timeout_ms(limit));
-        let reason = match timeout(limit, exchange(request)).await {
-            Ok(Ok((status, headers, Some(body)))) => {
+        let reason = match self.exchange(request, limit, Instant::now() + limit).await {
+            Ok((status, headers, Some(body))) => {
                 self.read_headers(&headers);
                 if status.is_success() {
                     return Ok(Response { body, headers, request_id, endpoint });
@@ -183,13 +218,11 @@ impl Client {
                 }
                 failure.message
             }
-            Ok(Ok((_, _, None))) => format!("more than {RESPONSE_BYTES_MAX} bytes"),
-            Ok(Err(error)) if error.is_connect() => {
-                let detail = format!("{endpoint}: {}", root_cause(&error));
-                return Err(ClientError::Unavailable { detail });
+            Ok((_, _, None)) => format!("more than {RESPONSE_BYTES_MAX} bytes"),
+            Err(NoResponse { reason, was_sent: false }) => {
+                return Err(ClientError::Unavailable { detail: format!("{endpoint}: {reason}") });
             }
-            Ok(Err(error)) => root_cause(&error),
-            Err(_elapsed) => format!("no response within {limit:?}"),
+            Err(NoResponse { reason, was_sent: true }) => reason,
         };
         // `ClientError::Unknown` would promise that a retry is safe.
         Err(ClientError::Found {
@@ -205,24 +238,17 @@ impl Client {
         call: &Call<'_>,
         key: Option<Uuid>,
         limit: Duration,
+        deadline: Instant,
     ) -> AttemptOutcome {
         let endpoint = self.inner.endpoints.get(at);
         let request =
             self.request(at, call, key).header("holdfast-timeout-ms", server_timeout_ms(limit));
         // A write without a valid response may have taken effect.
         let write = key.is_some();
-        let (status, headers, body) = match timeout(limit, exchange(request)).await {
-            Ok(Ok(parts)) => parts,
-            Ok(Err(error)) => {
-                let reason = root_cause(&error);
-                // A server that speaks another protocol did not understand the request.
-                let maybe_applied =
-                    write && !error.is_connect() && ConnectError::from_reason(&reason).is_none();
-                return AttemptOutcome::TryNext { reason, maybe_applied };
-            }
-            Err(_elapsed) => {
-                let reason = format!("no response within {limit:?}");
-                return AttemptOutcome::TryNext { reason, maybe_applied: write };
+        let (status, headers, body) = match self.exchange(request, limit, deadline).await {
+            Ok(parts) => parts,
+            Err(NoResponse { reason, was_sent }) => {
+                return AttemptOutcome::TryNext { reason, maybe_applied: write && was_sent };
             }
         };
         self.read_headers(&headers);
@@ -242,6 +268,36 @@ impl Client {
         classify(status, &body, retry_after.map(Duration::from_secs), write)
     }
 
+    /// Sends a request, and returns the status, the headers, and the body unless it exceeds the size limit. Each part
+    /// of the response that arrives restarts `limit`.
+    async fn exchange(
+        &self,
+        request: reqwest::RequestBuilder,
+        limit: Duration,
+        deadline: Instant,
+    ) -> Result<(StatusCode, header::HeaderMap, Option<Vec<u8>>), NoResponse> {
+        let is_sent = Arc::new(AtomicBool::new(false));
+        let overdue = |reason| NoResponse { reason, was_sent: is_sent.load(Ordering::SeqCst) };
+        let (http, request) = request.build_split();
+        let mut request = request?;
+        tracked_body::track(&mut request, &is_sent);
+        let mut response = self
+            .unless_overdue(limit, deadline, http.execute(request))
+            .await
+            .map_err(overdue)??;
+        let (status, headers, mut body) =
+            (response.status(), response.headers().clone(), Vec::new());
+        while let Some(chunk) =
+            self.unless_overdue(limit, deadline, response.chunk()).await.map_err(overdue)??
+        {
+            if body.len() + chunk.len() > RESPONSE_BYTES_MAX {
+                return Ok((status, headers, None));
+            }
+            body.extend_from_slice(&chunk);
+        }
+        Ok((status, headers, Some(body)))
+    }
+
     pub(crate) fn request(
         &self,
         at: usize,
@@ -255,7 +311,7 @@ impl Client {
             query.push(("consistency", "stale".to_owned()));
         }
         let url = self.inner.endpoints.get(at).api(&call.path, &query);
-        let mut request = self.inner.http.request(call.method.clone(), url);
+        let mut request = self.inner.http().request(call.method.clone(), url);
         if let (IdempotencyKey::Read, Consistency::Session) = (call.key, self.inner.read) {
             request = request.header("holdfast-min-index", self.index());
         }
@@ -298,27 +354,6 @@ pub(crate) fn attempt_timeout(round: u32) -> Duration {
 pub(crate) fn server_timeout_ms(limit: Duration) -> u64 {
     let margin = (limit / 4).min(RESPONSE_MARGIN);
     u64::try_from((limit - margin).as_millis()).unwrap_or(u64::MAX)
-}
-
-/// Sends a request, and returns the status, the headers and the result of [`read_body`].
-async fn exchange(
-    request: reqwest::RequestBuilder,
-) -> Result<(StatusCode, header::HeaderMap, Option<Vec<u8>>), reqwest::Error> {
-    let response = request.send().await?;
-    let (status, headers) = (response.status(), response.headers().clone());
-    Ok((status, headers, read_body(response).await?))
-}
-
-/// Reads the body. Returns `None` if it exceeds the size limit.
-async fn read_body(mut response: reqwest::Response) -> Result<Option<Vec<u8>>, reqwest::Error> {
-    let mut body = Vec::new();
-    while let Some(chunk) = response.chunk().await? {
-        if body.len() + chunk.len() > RESPONSE_BYTES_MAX {
-            return Ok(None);
-        }
-        body.extend_from_slice(&chunk);
-    }
-    Ok(Some(body))
 }
 
 /// Classifies an error response as final or retryable.

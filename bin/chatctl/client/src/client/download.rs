@@ -39,7 +39,7 @@ impl Client {
                     return Err(reasons.give_up(None));
                 }
                 match self
-                    .start_download_from(at, left.min(attempt_timeout(round)), call, from)
+                    .start_download_from(at, left.min(attempt_timeout(round)), deadline, call, from)
                     .await
                 {
                     Ok(download) => {
@@ -47,6 +47,7 @@ impl Client {
                         return Ok(download);
                     }
                     Err(AttemptOutcome::TryNext { reason, .. }) => {
+                        self.inner.switch_address(at);
                         reasons.add(self.inner.endpoints.get(at).to_string(), reason, false);
                     }
                     Err(AttemptOutcome::Final(error) | AttemptOutcome::RateLimited(_, error)) => {
@@ -64,6 +65,7 @@ impl Client {
         &self,
         at: usize,
         limit: Duration,
+        deadline: Instant,
         call: &Call<'_>,
         from: u64,
     ) -> Result<Download, AttemptOutcome> {
@@ -75,10 +77,8 @@ impl Client {
             request = request.header("range", format!("bytes={from}-"));
             expected = StatusCode::PARTIAL_CONTENT;
         }
-        let result = timeout(limit, request.send()).await;
-        let response = result
-            .map_err(|_elapsed| try_next(format!("no response within {limit:?}")))?
-            .map_err(|error| try_next(root_cause(&error)))?;
+        let result = self.unless_overdue(limit, deadline, request.send()).await;
+        let response = result.map_err(try_next)?.map_err(|error| try_next(root_cause(&error)))?;
         self.read_headers(response.headers());
         let status = response.status();
         if status == expected {

@@ -1,13 +1,13 @@
 //! Happy Eyeballs (RFC 8305): staggered parallel connection attempts to a host's addresses.
 //!
 //! An unresponsive address causes only a short delay, for both HTTP and WebSockets. The address that connected is
-//! remembered and tried first afterwards.
+//! remembered, and used until an attempt through it fails.
 
 use std::{
     collections::BTreeMap,
     io,
     net::{IpAddr, SocketAddr},
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
@@ -30,10 +30,26 @@ const ADDRESSES_MAX: usize = 16;
 pub(crate) struct Resolver {
     /// The port to probe on each host.
     ports: BTreeMap<String, u16>,
-    /// The address that connected first, per host.
-    last_working: Arc<Mutex<BTreeMap<String, IpAddr>>>,
+    /// There are at most as many hosts as endpoints.
+    hosts: Arc<Mutex<BTreeMap<String, Host>>>,
     /// Static addresses that bypass DNS.
     static_hosts: BTreeMap<String, Vec<IpAddr>>,
+}
+
+/// The addresses of one host in the order in which they are tried.
+#[derive(Clone, Debug, Default)]
+struct Host {
+    order: Vec<IpAddr>,
+    /// Whether the first one has connected, and has not failed since.
+    is_working: bool,
+}
+
+impl Host {
+    fn rotate(&mut self) {
+        if std::mem::take(&mut self.is_working) {
+            self.order.rotate_left(1);
+        }
+    }
 }
 
 impl Resolver {
@@ -41,7 +57,7 @@ impl Resolver {
         let ports = endpoints.order().map(|at| endpoints.get(at));
         Self {
             ports: ports.map(|one| (one.host().to_owned(), one.port())).collect(),
-            last_working: Arc::default(),
+            hosts: Arc::default(),
             static_hosts,
         }
     }
@@ -58,16 +74,18 @@ impl Resolver {
             return Err(io::Error::other("the host name has no address"));
         }
         let mut ordered = interleave(&found);
-        if let Some(first) = self.working_address(host) {
-            ordered.sort_by_key(|address| address.ip() != first);
+        // DNS servers shuffle their records, which must not undo a rotation.
+        if let Some(Host { order, .. }) = self.hosts().get(host) {
+            ordered.sort_by_key(|address| {
+                order.iter().position(|ip| *ip == address.ip()).unwrap_or(usize::MAX)
+            });
         }
         Ok(ordered)
     }
 
     /// Connects to the first address that accepts.
     pub(crate) async fn connect(&self, host: &str, port: u16) -> io::Result<TcpStream> {
-        let tcp = connect(&self.look_up(host, port).await?).await?;
-        self.remember(host, &tcp)?;
+        let tcp = self.race(host, &self.look_up(host, port).await?).await?;
         tcp.set_nodelay(true)?;
         Ok(tcp)
     }
@@ -76,29 +94,39 @@ impl Resolver {
     async fn for_http(self, host: String) -> io::Result<Vec<SocketAddr>> {
         let port = self.ports.get(&host).copied().unwrap_or(443);
         let addresses = self.look_up(&host, port).await?;
-        if addresses.len() == 1 || self.working_address(&host).is_some() {
+        if addresses.len() == 1 || self.hosts().get(&host).is_some_and(|host| host.is_working) {
             return Ok(addresses);
         }
-        match connect(&addresses).await {
-            Ok(tcp) => {
-                self.remember(&host, &tcp)?;
-                Ok(vec![tcp.peer_addr()?])
-            }
-            // Let the HTTP client report the connection error.
-            Err(_none) => Ok(addresses),
-        }
+        Ok(vec![self.race(&host, &addresses).await?.peer_addr()?])
     }
 
-    fn working_address(&self, host: &str) -> Option<IpAddr> {
-        self.last_working.lock().unwrap_or_else(PoisonError::into_inner).get(host).copied()
+    /// Connects, and moves the address that accepted to the front.
+    async fn race(&self, host: &str, addresses: &[SocketAddr]) -> io::Result<TcpStream> {
+        let tcp = connect(addresses).await?;
+        let winner = tcp.peer_addr()?;
+        let mut order: Vec<_> = addresses.iter().map(SocketAddr::ip).collect();
+        order.rotate_left(addresses.iter().position(|address| *address == winner).unwrap_or(0));
+        self.hosts().insert(host.to_owned(), Host { order, is_working: true });
+        Ok(tcp)
     }
 
-    /// Records the address that connected. There are at most as many hosts as endpoints.
-    fn remember(&self, host: &str, tcp: &TcpStream) -> io::Result<()> {
-        let address = tcp.peer_addr()?.ip();
-        let mut last_working = self.last_working.lock().unwrap_or_else(PoisonError::into_inner);
-        last_working.insert(host.to_owned(), address);
-        Ok(())
+    /// Moves the address in use to the back. Returns the number of known addresses.
+    pub(crate) fn rotate(&self, host: &str) -> usize {
+        self.hosts().get_mut(host).map_or(1, |host| {
+            host.rotate();
+            host.order.len()
+        })
+    }
+
+    /// Returns an independent resolver that starts with the next address of every host.
+    pub(crate) fn rotated(&self) -> Self {
+        let mut hosts = self.hosts().clone();
+        hosts.values_mut().for_each(Host::rotate);
+        Self { hosts: Arc::new(Mutex::new(hosts)), ..self.clone() }
+    }
+
+    fn hosts(&self) -> MutexGuard<'_, BTreeMap<String, Host>> {
+        self.hosts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

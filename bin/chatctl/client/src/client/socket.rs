@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::{SinkExt, StreamExt};
 use reqwest::StatusCode;
-use tokio::{net::TcpStream, time::timeout};
+use tokio::{net::TcpStream, time::Instant};
 use tokio_tungstenite::{
     Connector, MaybeTlsStream, WebSocketStream, client_async_tls_with_config,
     tungstenite::{Error as WsError, Message as Frame, protocol::WebSocketConfig},
@@ -15,8 +15,10 @@ use crate::{ClientError, Event, EventKind};
 
 /// Maximum frame size. Easily fits an escaped 16 KiB message with its reactions.
 const FRAME_BYTES_MAX: usize = 1 << 20;
-/// Combined timeout for TLS, the upgrade and the `hello` exchange.
-pub(crate) const OPEN_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// The idle timeout on a fast network.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The time for connecting, the upgrade and the `hello` exchange on a fast network.
+const OPEN_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// The reason that a connection failed or closed.
 #[derive(Debug)]
@@ -35,6 +37,7 @@ pub(crate) struct Socket {
     pub(crate) at: usize,
     /// The node's first frame.
     pub(crate) ready: Event,
+    handshake_time: Duration,
 }
 
 impl Socket {
@@ -44,22 +47,27 @@ impl Socket {
         at: usize,
         after: Option<u64>,
     ) -> Result<Self, SocketError> {
-        let endpoint = client.inner.endpoints.get(at);
-        let tcp = client.inner.resolver.connect(endpoint.host(), endpoint.port()).await;
-        let tcp = tcp.map_err(|error| SocketError::Down(error.to_string()))?;
-        match timeout(OPEN_TIMEOUT, Self::handshake(client, at, tcp, after)).await {
-            Ok(opened) => opened,
-            Err(_elapsed) => Err(SocketError::Down(format!("no response within {OPEN_TIMEOUT:?}"))),
-        }
+        let deadline = Instant::now() + client.inner.timeout.max(OPEN_TIMEOUT);
+        let handshake = Box::pin(Self::handshake(client, at, after));
+        let opened = client.unless_overdue(OPEN_TIMEOUT, deadline, handshake).await;
+        opened.map_err(SocketError::Down).flatten().inspect_err(|_| {
+            client.inner.switch_address(at);
+        })
+    }
+
+    /// The silence after which the node may have failed. The handshake has shown how slow the network is.
+    pub(crate) fn idle_timeout(&self) -> Duration {
+        IDLE_TIMEOUT + self.handshake_time
     }
 
     async fn handshake(
         client: &Client,
         at: usize,
-        tcp: TcpStream,
         after: Option<u64>,
     ) -> Result<Self, SocketError> {
-        let endpoint = client.inner.endpoints.get(at);
+        let (endpoint, started) = (client.inner.endpoints.get(at), Instant::now());
+        let tcp = client.inner.resolver.connect(endpoint.host(), endpoint.port()).await;
+        let tcp = tcp.map_err(|error| SocketError::Down(error.to_string()))?;
         let config = WebSocketConfig::default()
             .max_message_size(Some(FRAME_BYTES_MAX))
             .max_frame_size(Some(FRAME_BYTES_MAX));
@@ -83,7 +91,7 @@ impl Socket {
             retry: false,
             more: serde_json::Map::new(),
         };
-        let mut socket = Self { ws, at, ready };
+        let mut socket = Self { ws, at, ready, handshake_time: Duration::ZERO };
         let mut hello = serde_json::json!({"type": "hello", "token": client.token()});
         if let Some(after) = after {
             hello["after"] = after.to_string().into();
@@ -93,7 +101,7 @@ impl Socket {
         loop {
             let event = socket.next().await?;
             if event.kind == EventKind::Ready {
-                socket.ready = event;
+                (socket.ready, socket.handshake_time) = (event, started.elapsed());
                 return Ok(socket);
             }
         }

@@ -44,7 +44,14 @@ struct Node {
 
 impl Node {
     async fn start(reply: impl Fn(usize, &Request) -> Reply + Send + 'static) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        Self::start_at("127.0.0.1:0", reply).await
+    }
+
+    async fn start_at(
+        address: &str,
+        reply: impl Fn(usize, &Request) -> Reply + Send + 'static,
+    ) -> Self {
+        let listener = TcpListener::bind(address).await.unwrap();
         let endpoint = format!("http://{}", listener.local_addr().unwrap()).parse().unwrap();
         let node = Self { endpoint, requests: Arc::default() };
         let requests = Arc::clone(&node.requests);
@@ -53,6 +60,10 @@ impl Node {
             loop {
                 let (mut tcp, _peer) = listener.accept().await.unwrap();
                 let Some(request) = read_request(&mut tcp).await else { continue };
+                if request.line.starts_with("GET /readyz") {
+                    drop(tcp.write_all(b"HTTP/1.1 204 x\r\n\r\n").await);
+                    continue;
+                }
                 let count = {
                     let mut requests = requests.lock().unwrap();
                     requests.push(request.clone());

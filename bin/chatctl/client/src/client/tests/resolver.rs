@@ -51,3 +51,32 @@ async fn an_unresponsive_address_delays_neither_http_nor_websockets() {
         assert!(started.elapsed() < Duration::from_secs(2), "{:?}", started.elapsed());
     }
 }
+
+#[tokio::test]
+async fn an_outage_at_one_address_does_not_hide_the_others() {
+    let serving = Node::start(|_, _| Reply::Respond(200, message(7))).await.endpoint;
+    for host in [2, 3] {
+        let down = json!({"error": {"code": "no_quorum", "message": "chat is down: start node 1"}});
+        let address = format!("127.0.0.{host}:{}", serving.port());
+        Node::start_at(&address, move |_, _| Reply::Respond(503, down.to_string())).await;
+    }
+    let client = client_with_dead_addresses(&serving);
+    client.enable_fail_fast();
+    assert_eq!(client.send(&hello()).await.unwrap().id, 7);
+}
+
+#[tokio::test]
+async fn a_write_has_an_unknown_outcome_only_if_it_was_sent() {
+    let (listener, _waiting) = unresponsive_listener("127.0.0.1:0").await;
+    let unreachable = format!("http://{}", listener.local_addr().unwrap()).parse().unwrap();
+    let hanging = Node::start(|_, _| Reply::Hang).await.endpoint;
+    for (endpoint, was_sent) in [(unreachable, false), (hanging, true)] {
+        let client = client(vec![endpoint], 700);
+        // The second request has no body.
+        for error in
+            [client.send(&hello()).await.unwrap_err(), client.drop_file(1).await.unwrap_err()]
+        {
+            assert_eq!(matches!(error, ClientError::Unknown { .. }), was_sent, "{error}");
+        }
+    }
+}
