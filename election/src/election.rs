@@ -3,12 +3,14 @@
 use alloc::collections::BTreeSet;
 
 use crate::{
-    Effect, Effects, Electorate, EntryId, HardState, Input, Message, Micros, NodeId, Role, Term,
-    Timing, VoterId,
+    Effect, Effects, Electorate, EntryId, HardState, Input, Latency, Message, Micros, NodeId, Role,
+    Term, Timing, VoterId,
     message::VoteRequest,
     role::{Candidate, Follower, Leader, PreCandidate, State},
     timer::Timer,
 };
+
+mod pre_vote;
 
 const NEVER: Micros = Micros(u64::MAX);
 
@@ -30,6 +32,9 @@ pub struct Election {
     timer: Timer,
     /// The term of the most recent known leader.
     last_leader_term: Term,
+    /// The newest term for which this node let another one campaign first, and the end of that wait.
+    yielded_for: Term,
+    yields_until: Micros,
     announced: (Role, Term, Option<NodeId>),
 }
 
@@ -62,6 +67,8 @@ impl Election {
             state,
             timer: Timer::new(timing, seed),
             last_leader_term: hard_state.term,
+            yielded_for: Term(0),
+            yields_until: Micros(0),
             announced: (Role::Follower, hard_state.term, None),
         }
     }
@@ -86,7 +93,7 @@ impl Election {
             Input::Electorate(electorate) => self.set_electorate(now, electorate),
             Input::SkipCheckQuorum(skip_check_quorum) => self.skip_check_quorum = skip_check_quorum,
             Input::Electable(electable) => self.set_electable(now, electable),
-            Input::Latency { rtt, fsync } => self.set_latency(rtt, fsync),
+            Input::Latency(latency) => self.set_latency(latency),
         }
         self.announce(effects);
     }
@@ -96,7 +103,7 @@ impl Election {
     pub fn deadline(&self) -> Micros {
         match &self.state {
             State::Follower(_) if !self.may_campaign() => NEVER,
-            State::Follower(follower) => follower.campaign_at,
+            State::Follower(follower) => follower.campaign_at.max(self.yields_until),
             State::PreCandidate(candidacy) => candidacy.resend_at,
             State::Candidate(candidacy) => candidacy.resend_at.min(candidacy.timeout_at),
             State::Leader(leader) => leader.check_at,
@@ -158,14 +165,14 @@ impl Election {
                 self.become_candidate(now, false, effects);
             }
             State::PreCandidate(candidacy) => {
-                candidacy.resend_at = next_resend(now, &mut self.timer);
+                candidacy.resend_at = now.plus(self.timer.resend_delay());
                 self.send_requests(effects);
             }
             State::Candidate(candidacy) if candidacy.timeout_at <= now => {
                 self.campaign(now, effects);
             }
             State::Candidate(candidacy) => {
-                candidacy.resend_at = next_resend(now, &mut self.timer);
+                candidacy.resend_at = now.plus(self.timer.resend_delay());
                 self.send_requests(effects);
             }
             State::Leader(_) => self.check_quorum(now),
@@ -191,45 +198,6 @@ impl Election {
                 self.pre_vote_rejected(now);
             }
             Message::VoteResponse { term, .. } => self.term_seen(now, term, effects),
-        }
-    }
-
-    /// Responds to a pre-vote without changing any state or timer, with one exception. A non-voter campaigns if its
-    /// log is newer than the candidate's, because that log may keep every voter from winning.
-    fn pre_vote(&mut self, now: Micros, request: VoteRequest, effects: &mut Effects) {
-        let VoteRequest { from, term, last } = request;
-        let has_leader = self.has_live_leader(now);
-        let granted = !has_leader && self.can_vote_for(from, term) && last >= self.possible_last;
-        let term = if granted { term } else { self.term() };
-        send(effects, from.node, Message::PreVoteResponse { term, granted });
-        let is_learner = self.electable && !self.electorate.contains(self.me.node);
-        if is_learner && !has_leader && last < self.last && self.role() == Role::Follower {
-            self.campaign(now, effects);
-        }
-    }
-
-    fn pre_vote_granted(&mut self, now: Micros, from: VoterId, term: Term, effects: &mut Effects) {
-        let requested_term = self.term().next();
-        let State::PreCandidate(candidacy) = &mut self.state else { return };
-        if term != requested_term {
-            return;
-        }
-        candidacy.granted.insert(from.node);
-        if self.electorate.elects(|node| candidacy.granted.contains(&node)) {
-            self.become_candidate(now, false, effects);
-        }
-    }
-
-    /// Handles a rejected pre-vote. If this node is an election quorum by itself, it waits a full election timeout
-    /// before it campaigns, because the leader may still be alive.
-    fn pre_vote_rejected(&mut self, now: Micros) {
-        let timeout = self.timer.randomized_timeout(0);
-        if let State::PreCandidate(candidacy) = &mut self.state
-            && !candidacy.rejected
-            && self.electorate.elects(|node| candidacy.granted.contains(&node))
-        {
-            candidacy.rejected = true;
-            candidacy.resend_at = now.plus(timeout);
         }
     }
 
@@ -460,8 +428,8 @@ impl Election {
     }
 
     /// Adapts the timeouts. A follower applies them to its current wait immediately.
-    fn set_latency(&mut self, rtt: Micros, fsync: Micros) {
-        if !self.timer.set_latency(rtt, fsync) {
+    fn set_latency(&mut self, latency: Latency) {
+        if !self.timer.set_latency(latency) {
             return;
         }
         let rank = self.rank(self.leader());
@@ -481,7 +449,10 @@ impl Election {
         }
         let votes = self.votes().map(core::mem::take);
         let granted = BTreeSet::from([self.me.node]);
-        let resend_at = next_resend(now, &mut self.timer);
+        // A node that needs no other vote goes on when this wait ends, so a live leader needs time to object.
+        let is_quorum = self.electorate.elects(|node| node == self.me.node);
+        let resend_at =
+            now.plus(if is_quorum { self.timer.stagger(1) } else { self.timer.resend_delay() });
         let candidacy = PreCandidate { granted, resend_at, rejected: false, votes };
         self.state = State::PreCandidate(candidacy);
         self.send_requests(effects);
@@ -491,7 +462,7 @@ impl Election {
     fn become_candidate(&mut self, now: Micros, transfer: bool, effects: &mut Effects) {
         assert!(self.electable, "only an electable node becomes a candidate");
         self.persist(HardState { term: self.term().next(), voted_for: Some(self.me) }, effects);
-        let resend_at = next_resend(now, &mut self.timer);
+        let resend_at = now.plus(self.timer.resend_delay());
         let timeout_at =
             now.plus(self.timer.randomized_timeout(0)).plus(self.timer.timing().quorum_timeout);
         let granted = BTreeSet::new();
@@ -575,11 +546,6 @@ impl Election {
         };
         u64::try_from(rank).unwrap_or(u64::MAX)
     }
-}
-
-/// Returns the time at which to repeat a request.
-fn next_resend(now: Micros, timer: &mut Timer) -> Micros {
-    now.plus(timer.timing().slot).plus(timer.jitter())
 }
 
 fn send(effects: &mut Effects, to: NodeId, message: Message) {

@@ -1,6 +1,6 @@
 //! The inputs of the election state machine.
 
-use crate::{Electorate, EntryId, Message, Micros, NodeId, Term, VoterId};
+use crate::{Electorate, EntryId, Latency, Message, NodeId, Term, VoterId};
 
 /// An input. Every input is valid in every state.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -45,13 +45,8 @@ pub enum Input {
     PossibleLast(EntryId),
     /// The voters from now on.
     Electorate(Electorate),
-    /// Measured latencies, as 99th percentiles.
-    Latency {
-        /// The round-trip time to the other voters.
-        rtt: Micros,
-        /// The log's fsync latency.
-        fsync: Micros,
-    },
+    /// Measured latencies, to which the timeouts adapt.
+    Latency(Latency),
     /// Whether check-quorum is off, so that this node stays leader without a quorum. It is off in a pair whose
     /// other voter cannot be elected alone, so that the leader can become sole voter.
     SkipCheckQuorum(bool),

@@ -38,7 +38,7 @@ pub use election::Election;
 pub use input::Input;
 pub use message::Message;
 pub use quorum::{Electorate, InvalidElectorate, Mode, VOTERS_MAX};
-pub use timer::{Random, Timing};
+pub use timer::{Latency, Random, Timing};
 pub use types::{EntryId, HardState, Index, Micros, NodeId, StoreId, Term, Ticket, VoterId};
 
 #[cfg(test)]

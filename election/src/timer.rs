@@ -6,8 +6,34 @@ use crate::Micros;
 /// each.
 const LATENCY_FACTOR: u64 = 10;
 
-/// Upper limit of the adaptive election timeout, however high the measured latency.
-const TIMEOUT_MAX: Micros = Micros::from_millis(500);
+/// The limit of that multiple. Distance alone does not make heartbeats late, so only [`Latency::slack`] raises the
+/// timeout further.
+const SCALED_TIMEOUT_MAX: Micros = Micros::from_millis(500);
+
+/// Longer measurements count as this long, so that a failure is always noticed.
+const MEASUREMENT_MAX: Micros = Micros::from_millis(2_000);
+
+/// The measured behaviour of the slowest link to another node, and of the local disk.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub struct Latency {
+    /// The round-trip time without queueing.
+    pub base_rtt: Micros,
+    /// The highest recent round-trip time.
+    pub peak_rtt: Micros,
+    /// Whether packets were lost recently.
+    pub is_lossy: bool,
+    /// The 99th percentile of the log's fsync time.
+    pub fsync: Micros,
+}
+
+impl Latency {
+    /// The time for which a working link may deliver nothing. A lost packet holds up its stream for about a round
+    /// trip, and its retransmissions can be lost too.
+    #[must_use]
+    pub fn slack(&self) -> Micros {
+        self.peak_rtt.min(MEASUREMENT_MAX).times(if self.is_lossy { 4 } else { 2 })
+    }
+}
 
 /// The election timing parameters.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -15,7 +41,7 @@ pub struct Timing {
     /// The time without a leader's message after which a follower of rank 0 campaigns. Until then, voters reject
     /// other candidates.
     pub election_timeout: Micros,
-    /// The delay between ranks, and the retry interval of vote requests.
+    /// The delay between ranks. The configured value is also the retry interval of vote requests.
     pub slot: Micros,
     /// The maximum random delay added.
     pub jitter: Micros,
@@ -69,26 +95,36 @@ impl Timer {
         &self.timing
     }
 
-    /// Adapts the timeouts with hysteresis: raises them immediately and with headroom, and lowers them only after a
-    /// large drop in latency. Returns whether they changed.
-    pub(crate) fn set_latency(&mut self, rtt: Micros, fsync: Micros) -> bool {
-        let configured = self.configured.election_timeout;
-        let max = TIMEOUT_MAX.max(configured);
-        let needed =
-            Micros(rtt.plus(fsync).0.saturating_mul(LATENCY_FACTOR)).clamp(configured, max);
-        let with_headroom = Micros(needed.0.saturating_add(needed.0 / 8)).min(max);
-        let current = self.timing.election_timeout;
-        let wanted = if needed == configured { configured } else { with_headroom };
-        let is_slower = needed > current;
-        let is_faster = wanted < Micros(current.0 / 4 * 3);
-        if !is_slower && !is_faster {
-            return false;
+    /// Adapts the timeouts, and returns whether they changed.
+    pub(crate) fn set_latency(&mut self, latency: Latency) -> bool {
+        let (configured, before) = (self.configured, self.timing);
+        let least = configured.election_timeout;
+        let max = SCALED_TIMEOUT_MAX.max(least);
+        let scaled = latency.peak_rtt.plus(latency.fsync).times(LATENCY_FACTOR).clamp(least, max);
+        // The configured timeout has room for short delays.
+        let needed = scaled.max(latency.slack().plus(Micros(least.0 / 2)));
+        let with_headroom = needed.plus(Micros(needed.0 / 8)).min(max.max(needed));
+        let wanted = if needed == least { least } else { with_headroom };
+        // The timeout rises at once, and falls only after a large drop in latency.
+        let current = before.election_timeout;
+        if needed > current || wanted < Micros(current.0 / 4 * 3) {
+            let silence = u128::from(configured.quorum_timeout.0) * u128::from(wanted.0);
+            let silence = silence / u128::from(least.0.max(1));
+            self.timing.election_timeout = wanted;
+            self.timing.quorum_timeout = Micros(u64::try_from(silence).unwrap_or(u64::MAX));
         }
-        self.timing.election_timeout = wanted;
-        let silence = u128::from(self.configured.quorum_timeout.0) * u128::from(wanted.0);
-        let silence = silence / u128::from(configured.0.max(1));
-        self.timing.quorum_timeout = Micros(u64::try_from(silence).unwrap_or(u64::MAX));
-        true
+        // A pre-vote and a vote request take 1.5 round trips to reach the next rank. The rest of the slot covers the
+        // jitter. The request does not wait for the candidate's fsync.
+        let rtt = latency.base_rtt.min(MEASUREMENT_MAX);
+        self.timing.slot = configured.slot.max(rtt.times(2));
+        self.timing.jitter = configured.jitter.max(Micros(rtt.0 / 4));
+        self.timing != before
+    }
+
+    /// Returns the time after which a vote request is repeated. It does not grow with the distance, because a voter
+    /// that refused may have stopped waiting for its leader since.
+    pub(crate) fn resend_delay(&mut self) -> Micros {
+        self.configured.slot.plus(Micros(self.random.up_to(self.configured.jitter.0)))
     }
 
     /// Returns the time that a node of this rank waits for a leader before it campaigns.

@@ -84,6 +84,12 @@ impl Micros {
         Self(self.0.saturating_add(span.0))
     }
 
+    /// This duration, `factor` times.
+    #[must_use]
+    pub const fn times(self, factor: u64) -> Self {
+        Self(self.0.saturating_mul(factor))
+    }
+
     /// The duration since `earlier`, or zero if that is in the future.
     #[must_use]
     pub const fn since(self, earlier: Self) -> Self {

@@ -58,7 +58,7 @@ pub struct Boot {
     pub limits: Limits,
 }
 
-/// Timeouts and intervals.
+/// Timeouts and intervals. The timeouts are lower bounds, which grow with the measured latency.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Timing {
     /// The heartbeat interval.
@@ -72,7 +72,7 @@ pub struct Timing {
     pub jitter: Micros,
     /// A leader steps down if no election quorum has responded for this long.
     pub quorum_timeout: Micros,
-    /// The timeout after which an unacknowledged append is retried as a probe.
+    /// The time after which an empty append checks whether unacknowledged ones were dropped.
     pub append_retry: Micros,
     /// The timeout of a request to the leader.
     pub request_timeout: Micros,

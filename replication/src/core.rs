@@ -14,7 +14,7 @@ use election::{
 
 use crate::{
     Boot, ClusterConfig, Committed, DiskSpace, Effect, Effects, Limits, Member, Message, Now,
-    PeerStatus, Role, Status, Timing,
+    PeerStatus, RemovalReason, Role, Status, Timing,
     core::{
         binding::Binding, disk_rollback::RollbackState, fork::Forks, leader::Leader,
         leaderless_recovery::RecoveryState, log::Log, proposal::Proposals,
@@ -23,6 +23,7 @@ use crate::{
     },
 };
 
+mod backoff;
 mod binding;
 mod commit;
 mod disk_rollback;
@@ -38,11 +39,13 @@ mod leaderless_recovery;
 mod learner;
 mod log;
 mod membership;
+mod placement;
 mod progress;
 mod proposal;
 mod read_index;
 mod read_queue;
 pub(crate) mod repair;
+mod responsiveness;
 mod shrink;
 mod solo;
 mod solo_consent;
@@ -62,6 +65,8 @@ pub(crate) struct Core {
     /// The newest feature level that this build understands.
     supported_level: u16,
     pub(crate) timing: Timing,
+    /// The time for which a working link may deliver nothing. Every wait for a peer allows for it.
+    pub(crate) slack: Micros,
     limits: Limits,
     pub(crate) log: Log,
     pub(crate) tickets: Tickets,
@@ -96,6 +101,9 @@ pub(crate) struct Core {
     pub(crate) forks: Forks,
     pub(crate) solo: SoloState,
     rejoins: RejoinHistory,
+    removal: Option<RemovalReason>,
+    /// The term for which an operator chose this node as leader.
+    chosen_for: Term,
     /// The leader that this node followed last.
     previous_leader: Option<NodeId>,
     /// The start time of this process.
@@ -181,6 +189,7 @@ impl Core {
             me,
             supported_level: boot.level,
             timing: boot.timing,
+            slack: Micros(0),
             limits: boot.limits,
             tickets: Tickets::new(boot.ticket),
             commit,
@@ -207,6 +216,8 @@ impl Core {
             forks: Forks::new(u128::from(boot.seed) << 64),
             solo: SoloState::default(),
             rejoins: RejoinHistory::default(),
+            removal: None,
+            chosen_for: Term(0),
             previous_leader: None,
             started_at: now.monotonic,
             forwards_seen: forward::SeenForwards::default(),
@@ -350,7 +361,7 @@ impl Core {
         }
     }
 
-    pub(crate) fn status(&self) -> Status {
+    pub(crate) fn status(&self, now: Micros) -> Status {
         let config = self.log.config();
         let peer = |member: &Member| {
             let progress = self.lead.as_ref().and_then(|lead| lead.peers.get(&member.node));
@@ -386,6 +397,8 @@ impl Core {
             has_solo_right: self.solo_right().is_some(),
             draining: self.shutting_down || self.draining,
             election_timeout: self.timing.election_timeout,
+            stalled: self.tickets.is_stalled(now, self.timing.disk_stall),
+            removal: self.removal,
             peers: others.map(peer).collect(),
         }
     }

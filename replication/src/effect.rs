@@ -11,7 +11,7 @@ pub type Effects = Vec<Effect>;
 /// Streams to a peer. Lanes share no order with each other.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Lane {
-    /// Heartbeats, votes and reads. Small, and never queued after bulk data or an fsync.
+    /// Heartbeats, votes, reads and the responses to appends. Small, and never queued after bulk data or an fsync.
     Control,
     /// Appends and forwarded proposals.
     Log,

@@ -1,7 +1,7 @@
 //! The inputs of a [`Replica`](crate).
 
 use bytes::Bytes;
-use election::{EntryId, Micros, NodeId, StoreId, Ticket, VoterId};
+use election::{EntryId, Latency, Micros, NodeId, StoreId, Ticket, VoterId};
 use wal::{Entry, FaultyRange};
 
 use crate::{FenceMethod, Fork, Member, Message, Setting};
@@ -169,11 +169,9 @@ pub enum Input {
     Fenced(NodeId),
     /// The fence command for this node failed.
     FenceFailed(NodeId),
-    /// The measured network and disk latency, to which election timeouts adapt.
-    Latency {
-        /// The 99th percentile of the round-trip time to the other voters.
-        rtt: Micros,
-        /// The 99th percentile of the time that one fsync of the log takes.
-        fsync: Micros,
-    },
+    /// The measured network and disk latency, to which timeouts adapt.
+    Latency(Latency),
+    /// For each voter that has reported it, its round-trip time to the nearest majority. A leader uses it to find a
+    /// better placed successor.
+    QuorumRtts(Vec<(NodeId, Micros)>),
 }

@@ -37,6 +37,7 @@ mod effect;
 mod error;
 mod input;
 mod lineage;
+mod link_meter;
 mod message;
 #[cfg(feature = "quic")]
 pub mod quic;
@@ -62,13 +63,14 @@ pub use effect::{
 pub use error::DecodeError;
 pub use input::{Change, DiskSpace, FetchId, Input, LinkEvent, Now, ProposalId, ReadId};
 pub use lineage::{EPOCHS_MAX, EpochId, EpochSpan, Fork, LINEAGE_LEVEL, Lineage, LineageReport};
+pub use link_meter::{LinkMeter, LinkQuality, LinkSample};
 pub use message::{Fitness, Message, NO_ROUND, TERM_MAX};
 pub use replica::Replica;
 pub use shrink_message::{FenceMethod, ShrinkMessage};
 pub use state_transfer::{
     Committed, Transfer, TransferRequest, TransferResponse, TransferStep, serve_transfer,
 };
-pub use status::{LostRange, PeerStatus, Status};
+pub use status::{LostRange, PeerStatus, RemovalReason, Status};
 pub use steady_clock::SteadyClock;
 pub use watermarks::{DISKS_MAX, Watermark, Watermarks};
 

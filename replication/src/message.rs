@@ -253,13 +253,16 @@ impl Default for Fitness {
 }
 
 impl Message {
-    /// The stream for this message. Urgent messages are kept apart from large ones.
+    /// The stream for this message. Urgent messages are kept apart from large ones. That includes the responses to
+    /// appends: behind a follower's forwarded uploads, they would delay commits and make it look stuck.
     #[must_use]
     pub const fn lane(&self) -> Lane {
         match self {
             Self::Election(_)
             | Self::Heartbeat { .. }
             | Self::HeartbeatResponse { .. }
+            | Self::Appended { .. }
+            | Self::Conflict { .. }
             | Self::Read { .. }
             | Self::ReadResponse { .. }
             | Self::TimeoutNow { .. }
@@ -277,8 +280,6 @@ impl Message {
             | Self::Lineage(_)
             | Self::Shrink(_) => Lane::Control,
             Self::Append { .. }
-            | Self::Appended { .. }
-            | Self::Conflict { .. }
             | Self::Forward { .. }
             | Self::Reconfigure { .. }
             | Self::Forwarded { .. } => Lane::Log,

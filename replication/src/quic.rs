@@ -6,16 +6,29 @@
 //! queue and frame has a size limit, and no remote input can make this module panic.
 
 use core::fmt;
-use std::{io, net::SocketAddr, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    io,
+    net::SocketAddr,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use bytes::Bytes;
-use election::{NodeId, VoterId};
+use election::{Micros, NodeId, VoterId};
 use quinn::AsyncUdpSocket;
-use tokio::{runtime::Handle, sync::mpsc};
+use tokio::{
+    runtime::Handle,
+    sync::{mpsc, watch},
+};
 
 use self::{error::CloseCode, identity::Credentials, peer::Node};
-use crate::{Lane, LinkEvent, Message, TransferRequest, TransferResponse, codec::Packet};
+use crate::{
+    Lane, LinkEvent, LinkSample, Message, TransferRequest, TransferResponse, codec::Packet,
+};
 
+mod congestion;
+mod dial;
 mod endpoint;
 mod error;
 pub mod identity;
@@ -23,7 +36,7 @@ mod lane;
 mod link;
 mod peer;
 
-pub use error::{StartError, TlsError};
+pub use error::{DialFailure, StartError, TlsError};
 pub use peer::GUESTS_MAX;
 
 /// An event from the transport to the driver.
@@ -135,6 +148,9 @@ pub struct Options {
     pub queues: QueueLimits,
 }
 
+/// The last working IP address for each `HOST:PORT` of a peer.
+pub type Addresses = BTreeMap<String, SocketAddr>;
+
 /// The capacity of the event channel.
 pub const EVENTS_MAX: usize = 256;
 
@@ -233,6 +249,61 @@ impl Transport {
     #[must_use]
     pub fn rtt(&self, peer: NodeId) -> Option<Duration> {
         Some(self.node.link(peer)?.connection.rtt())
+    }
+
+    /// The measurements of the link to a connected peer.
+    #[must_use]
+    pub fn sample(&self, peer: NodeId) -> Option<LinkSample> {
+        let stats = self.node.link(peer)?.connection.stats();
+        Some(LinkSample {
+            rtt: Micros(u64::try_from(stats.path.rtt.as_micros()).unwrap_or(u64::MAX)),
+            sent: stats.path.sent_packets,
+            lost: stats.path.lost_packets,
+            bytes: stats.udp_tx.bytes + stats.udp_rx.bytes,
+        })
+    }
+
+    /// The bytes that have arrived on the lane of a peer's transfer responses, once one response has.
+    #[must_use]
+    pub fn bulk_bytes_received(&self, peer: NodeId) -> Option<u64> {
+        Some(self.node.link(peer)?.bulk_received.get()?.load(Ordering::Relaxed))
+    }
+
+    /// The reason why the last attempt to dial a peer failed, if it is known.
+    #[must_use]
+    pub fn dial_failure(&self, peer: NodeId) -> Option<DialFailure> {
+        self.node.dial_failure(peer)
+    }
+
+    /// Supplies the addresses that an earlier process stored, and returns a channel with their changes. Call it before
+    /// [`Self::set_peers`].
+    #[must_use]
+    pub fn restore_addresses(&self, stored: Addresses) -> watch::Receiver<Addresses> {
+        self.node.addresses.send_replace(stored);
+        self.node.addresses.subscribe()
+    }
+
+    /// The mutual TLS configuration that connects to `peer`, for another protocol between nodes.
+    ///
+    /// # Errors
+    /// If the key does not match the certificate, which was checked when they were loaded.
+    pub fn client_tls(&self, peer: NodeId) -> Result<rustls::ClientConfig, rustls::Error> {
+        self.node.credentials().client(peer)
+    }
+
+    /// The mutual TLS configuration that accepts any node of the cluster, for another protocol between nodes.
+    ///
+    /// # Errors
+    /// As [`Self::client_tls`].
+    pub fn server_tls(&self) -> Result<rustls::ServerConfig, rustls::Error> {
+        self.node.credentials().server()
+    }
+
+    /// Whether a verified certificate belongs to a current member.
+    #[must_use]
+    pub fn is_member(&self, certificate: &[u8]) -> bool {
+        let node = identity::read_identity(certificate, self.node.cluster);
+        node.is_ok_and(|node| self.node.peer(node).is_ok_and(|(_, guest)| guest.is_none()))
     }
 
     /// The local address, with the assigned port if port 0 was requested.

@@ -113,7 +113,7 @@ impl Replica {
     /// A snapshot of the replica's state.
     #[must_use]
     pub fn status(&self) -> Status {
-        self.core.status()
+        self.core.status(self.last_run)
     }
 
     /// This store's durable watermark, for its peers and its own next start.
@@ -234,8 +234,10 @@ impl Replica {
             Input::FenceTimeout { peer, timeout } => self.core.set_fence_timeout(peer, timeout),
             Input::Fenced(node) => self.core.on_peer_fenced(node),
             Input::FenceFailed(node) => self.core.on_fence_failed(now, node, effects),
-            Input::Latency { rtt, fsync } => {
-                self.elect(now, election::Input::Latency { rtt, fsync }, effects);
+            Input::QuorumRtts(rtts) => self.core.check_placement(now, &rtts),
+            Input::Latency(latency) => {
+                self.core.slack = latency.slack();
+                self.elect(now, election::Input::Latency(latency), effects);
                 let timing = *self.election.timing();
                 self.core.timing.election_timeout = timing.election_timeout;
                 self.core.timing.quorum_timeout = timing.quorum_timeout;

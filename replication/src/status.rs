@@ -42,8 +42,27 @@ pub struct Status {
     pub draining: bool,
     /// The current election timeout, excluding rank and jitter.
     pub election_timeout: Micros,
+    /// Whether the disk has completed no write for too long.
+    pub stalled: bool,
+    /// The reason why this node, as leader, last removed a voter.
+    pub removal: Option<RemovalReason>,
     /// The other members. Only the leader knows their progress.
     pub peers: Vec<PeerStatus>,
+}
+
+/// The reason why a leader removed a voter by itself.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum RemovalReason {
+    /// It is shutting down, or has done so.
+    Shutdown,
+    /// It does not respond.
+    Silent,
+    /// Its disk completes no write.
+    DiskStalled,
+    /// Its disk is full.
+    DiskFull,
+    /// It responds, but acknowledges no new entry.
+    NoProgress,
 }
 
 /// A range of lost entries that no other node could supply.

@@ -22,6 +22,7 @@ mod membership;
 mod membership_churn;
 mod membership_rules;
 mod node;
+mod placement;
 mod purged_log;
 mod random_histories;
 mod reads;

@@ -148,6 +148,11 @@ fn fresh_seeds_violate_no_invariant_and_hit_every_counter() {
     assert!(totals.virtual_us >= SEEDS * 30_000_000);
     assert!(totals.faults >= SEEDS * 20);
     assert!(totals.operations >= SEEDS * 200);
+    let count = |what| totals.counters.get(what).copied().unwrap_or(0);
+    assert!(
+        100 * count("a failover on slow links took more than two terms")
+            < count("a failover on slow links")
+    );
     let drawn = Fault::ALL.into_iter().filter(|fault| !NOT_DRAWN.contains(fault));
     let drawn: Vec<&str> = drawn.map(Fault::name).collect();
     for what in REQUIRED_COUNTERS.iter().chain(&drawn) {

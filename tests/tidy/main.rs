@@ -31,10 +31,12 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 4] = [
             "election",
             "postcard",
             "quinn",
+            "quinn-proto",
             "ring",
             "rustls",
             "rustls-pki-types",
             "serde",
+            "socket2",
             "thiserror",
             "tokio",
             "tracing",
@@ -45,8 +47,17 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 4] = [
 ];
 
 /// Dependencies of `replication` that only its transport may use.
-const TRANSPORT_ONLY: [&str; 7] =
-    ["quinn", "ring", "rustls", "rustls_pki_types", "tokio", "tracing", "webpki"];
+const TRANSPORT_ONLY: [&str; 9] = [
+    "quinn",
+    "quinn_proto",
+    "ring",
+    "rustls",
+    "rustls_pki_types",
+    "socket2",
+    "tokio",
+    "tracing",
+    "webpki",
+];
 
 /// Words that would break the determinism of a core.
 const NOT_IN_CORES: [&str; 7] =

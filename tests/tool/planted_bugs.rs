@@ -16,6 +16,7 @@ mod run_crash_tests;
 mod run_scenarios;
 mod run_seeds;
 mod survival;
+mod wan;
 
 use std::{process::ExitCode, time::Instant};
 
@@ -86,7 +87,12 @@ pub(crate) fn main() -> ExitCode {
 
 /// Returns the mutants of all lists.
 fn all() -> impl Iterator<Item = &'static Mutant> {
-    consensus::MUTANTS.iter().chain(survival::MUTANTS).chain(forks::MUTANTS).chain(log::MUTANTS)
+    consensus::MUTANTS
+        .iter()
+        .chain(survival::MUTANTS)
+        .chain(forks::MUTANTS)
+        .chain(wan::MUTANTS)
+        .chain(log::MUTANTS)
 }
 
 /// Returns the representative subset that `--gate` runs.

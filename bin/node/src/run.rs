@@ -33,7 +33,7 @@ use std::{
 use engine::{
     clock::Clock,
     config::{ClientUrl, Config, size},
-    datadir::{fork_marker, fork_marker::Marker, liveness_lock::LivenessLock},
+    datadir::{fork_marker, fork_marker::Marker, liveness_lock::LivenessLock, peer_addresses},
     driver::{
         CoreError, Driver, Durability, PEER_EVENTS_MAX, Parts, Request,
         disk_space::SpaceMonitor,
@@ -120,7 +120,9 @@ async fn serve(
     }
     let mut signals = Signals::listen()?;
     nofile_limit::raise(config.limits);
-    if !join::fetch(config, &mut signals).await? {
+    if !port::wait_for_addresses(config, &mut signals).await
+        || !join::fetch(config, &mut signals).await?
+    {
         return Ok(());
     }
     let Some(mut node) = start(config, gateways, consensus, &mut signals).await? else {
@@ -262,6 +264,7 @@ impl Node {
         // behind thousands of clients, and a reconnect storm would cause elections.
         let on_consensus = consensus.enter();
         let transport = Arc::new(Transport::start(options)?);
+        peer_addresses::restore_and_track(&config.node.data_dir, &transport);
         let reload = Reload::new(config, &transport, listener.certificate());
         let log = boot.me.store.0;
         let (presence, presence_peers) = PresenceRelay::new();
@@ -277,7 +280,7 @@ impl Node {
         let acme = Acme::new(config, &core.service, &listener.certificate())?;
         let (close, close_out) = watch::channel(false);
         let mut gateways = JoinSet::new();
-        let http: Box<dyn Gateway> = Box::new(listener);
+        let http: Box<dyn Gateway> = Box::new(listener.with_peers(&transport));
         for gateway in others.into_iter().chain([http]) {
             gateways.spawn(gateway.serve(core.service.clone(), close_out.clone()));
         }

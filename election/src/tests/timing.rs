@@ -1,6 +1,7 @@
 //! Tests of election timeouts and retries.
 
 use super::*;
+use crate::Latency;
 
 #[test]
 fn an_early_wake_does_nothing() {
@@ -165,7 +166,8 @@ fn same_seed_gives_the_same_deadlines() {
 
 /// Returns the election timeout, without rank and jitter, after reporting these latencies.
 fn election_timeout(node: &mut Node, rtt: u64, fsync: u64) -> u64 {
-    assert_eq!(node.input(Input::Latency { rtt: Micros(rtt), fsync: Micros(fsync) }), []);
+    let latency = Latency { peak_rtt: Micros(rtt), fsync: Micros(fsync), ..Latency::default() };
+    assert_eq!(node.input(Input::Latency(latency)), []);
     node.election.timing().election_timeout.0
 }
 
@@ -183,8 +185,9 @@ fn timeouts_adapt_to_latency_within_limits() {
         "a small drop in latency changes nothing"
     );
     assert_eq!(election_timeout(&mut node, 9_000, 5_000), 150_000, "a large drop does");
-    assert_eq!(election_timeout(&mut node, 40_000, 40_000), 500_000, "the timeout is capped");
-    assert_eq!(election_timeout(&mut node, u64::MAX, u64::MAX), 500_000);
+    assert_eq!(election_timeout(&mut node, 40_000, 40_000), 500_000, "that multiple is capped");
+    assert_eq!(election_timeout(&mut node, 300_000, 0), 675_000, "a retransmission fits");
+    assert_eq!(election_timeout(&mut node, u64::MAX, u64::MAX), 4_075_000);
     assert_eq!(election_timeout(&mut node, 0, 0), 150_000);
     assert_eq!(node.election.timing().quorum_timeout, Micros(300_000));
 }
@@ -291,4 +294,26 @@ fn a_vote_that_comes_late_still_elects() {
     node.input(Input::HardStateDurable);
     assert_eq!(node.receive(2, vote_response(2, true)), vec![]);
     assert_eq!(node.election.role(), Role::PreCandidate);
+}
+
+#[test]
+fn ranks_are_two_round_trips_apart() {
+    let mut node = Node::new(3, 1, at(1, 3));
+    let rtt = Micros::from_millis(250);
+    node.input(Input::Latency(Latency { base_rtt: rtt, peak_rtt: rtt, ..Latency::default() }));
+    node.follow(2, 1);
+    node.input(Input::SteppedDown(NodeId(2)));
+    assert_eq!(node.election.deadline().since(node.now), rtt.times(2));
+}
+
+#[test]
+fn a_pre_candidate_yields_to_a_better_one_but_only_once() {
+    let mut node = Node::new(3, 1, at(1, 3));
+    node.wake();
+    for role in [Role::PreCandidate, Role::Candidate] {
+        node.receive(2, pre_vote(2, at(1, 4)));
+        node.receive(3, pre_vote_response(2, true));
+        assert_eq!(node.election.role(), role);
+        node.now = node.now.plus(TIMING.slot);
+    }
 }

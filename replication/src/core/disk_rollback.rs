@@ -44,12 +44,13 @@ impl RollbackState {
 impl Core {
     /// The end of the startup wait, if this node is the sole voter.
     pub(crate) fn startup_wait_deadline(&self) -> Option<Micros> {
-        self.rollback.wait_until.filter(|_| self.is_only_voter())
+        let until = self.rollback.wait_until.filter(|_| self.is_only_voter())?;
+        Some(until.plus(self.slack))
     }
 
     /// Whether this sole voter is still waiting for rollback reports.
     pub(crate) fn is_in_startup_wait(&mut self, now: Now) -> bool {
-        self.rollback.wait_until.take_if(|until| *until <= now.monotonic);
+        self.rollback.wait_until.take_if(|until| until.plus(self.slack) <= now.monotonic);
         self.startup_wait_deadline().is_some()
     }
 

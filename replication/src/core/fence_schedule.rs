@@ -70,7 +70,9 @@ impl Core {
     /// Records that this process did not run for `length`. The grace period grows with the pause, so that a
     /// scheduling hiccup hardly delays a failover.
     pub(crate) fn note_pause(&mut self, now: Now, length: Micros) {
-        let grace = length.plus(length).min(self.delay_without_timeout().plus(RECONNECT));
+        let grace = length
+            .plus(length)
+            .min(self.delay_without_timeout().plus(self.with_round_trips(RECONNECT)));
         let schedule = &mut self.solo.schedule;
         schedule.resumed_at = now.monotonic;
         schedule.grace_until = schedule.grace_until.max(now.monotonic.plus(grace));
@@ -115,14 +117,19 @@ impl Core {
             && self.recently_resumed(now, other).is_none()
     }
 
+    /// The silence after which a peer may be switched off.
+    fn fence_after(&self) -> Micros {
+        self.log.config().settings.solo_after.plus(self.slack)
+    }
+
     fn delay_without_timeout(&self) -> Micros {
-        let solo_after = self.log.config().settings.solo_after;
+        let solo_after = self.fence_after();
         if self.lead.is_some() { solo_after } else { solo_after.plus(MARGIN) }
     }
 
     fn turns(&self, other: NodeId) -> Option<Turns> {
         let turn = self.solo.schedule.timeouts.get(&other)?.plus(MARGIN);
-        let first = self.last_contact(other).plus(self.log.config().settings.solo_after);
+        let first = self.last_contact(other).plus(self.fence_after());
         // A leader that stepped down keeps the first turn, because its follower does not know of the step-down and
         // still takes the second.
         let goes_first = self.solo.schedule.led == Some(self.term);

@@ -54,9 +54,11 @@ impl SeenForwards {
 impl Core {
     /// Handles a proposal from a local client.
     pub(crate) fn propose(&mut self, now: Now, id: ProposalId, body: Bytes, effects: &mut Effects) {
+        // A lane that overflows closes the link to the leader.
+        let is_lane_busy = self.proposals.forwarded_bytes > self.limits.uncommitted_bytes_max / 2;
         let error = if body.len() + STAMP_BYTES > self.limits.entry_bytes_max {
             Some(ProposeError::TooLarge)
-        } else if self.proposals.len() >= self.limits.pending_proposals_max {
+        } else if self.proposals.len() >= self.limits.pending_proposals_max || is_lane_busy {
             Some(ProposeError::Busy)
         } else {
             None
@@ -71,7 +73,7 @@ impl Core {
             }
         } else if let Some(leader) = self.reachable_leader() {
             let request_id = self.next_request_id();
-            self.proposals.record_request(now.monotonic, request_id, id);
+            self.proposals.record_request(now.monotonic, request_id, id, body.len());
             let message = Message::Forward { id: request_id, body };
             // A forward promises nothing, so it waits for no fsync, and a slow local disk delays no client.
             self.send(leader, message, self.tickets.hard_state, effects);
@@ -98,11 +100,12 @@ impl Core {
     /// Handles the leader's response to a forwarded proposal.
     pub(crate) fn on_forwarded(
         &mut self,
+        now: Now,
         request_id: u64,
         outcome: Result<EntryId, ProposeError>,
         effects: &mut Effects,
     ) {
-        self.proposals.on_response(request_id, outcome, effects);
+        self.proposals.on_response(now.monotonic, request_id, outcome, effects);
         self.proposals.committed(self.commit, &self.log, effects);
     }
 

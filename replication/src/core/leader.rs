@@ -44,6 +44,8 @@ pub(crate) struct Leader {
     pub(crate) removal_since: Option<Micros>,
     /// The time at which this node became leader.
     pub(crate) since: Micros,
+    /// The time since which another voter has been much closer to a majority.
+    pub(crate) misplaced_since: Option<Micros>,
     /// The last checkpoint entry that this leader appended.
     pub(crate) checkpoint: Index,
 }
@@ -93,6 +95,7 @@ impl Core {
             last_resize_check: (Index(u64::MAX), now.monotonic),
             removal_since: None,
             since: now.monotonic,
+            misplaced_since: None,
             checkpoint: Index(0),
         });
         self.sync_progress();
@@ -200,7 +203,7 @@ impl Core {
         self.start_round(now, effects);
     }
 
-    /// Sends a heartbeat to every peer, which also confirms pending reads. Lost appends are retried here too,
+    /// Sends a heartbeat to every peer, which also confirms pending reads. Dropped appends are detected here too,
     /// because under heavy read load no timed heartbeat ever fires.
     pub(super) fn start_round(&mut self, now: Now, effects: &mut Effects) {
         let may_read = self.has_committed_own();
@@ -212,17 +215,33 @@ impl Core {
         }
         let last = self.log.last().index;
         for progress in lead.peers.values_mut() {
-            progress.retry(now.monotonic, self.timing.append_retry);
-            progress.update_target(now.monotonic, last);
+            progress.expect_up_to(now.monotonic, last);
         }
         let (round, peers) = (lead.round, lead.peers.keys().copied().collect::<Vec<_>>());
         for node in peers {
             self.heartbeat(node, round, effects);
+            self.check_for_dropped_appends(now, node, effects);
         }
         self.notify_removed_peers(effects);
         self.send_shrink_updates(now, effects);
         self.update_learners(now);
         self.confirm_reads(effects);
+    }
+
+    /// Sends an empty append after those that are overdue. If they are only slow, it changes nothing. If the peer
+    /// dropped one, its response shows that, and the entries are sent again.
+    fn check_for_dropped_appends(&mut self, now: Now, to: NodeId, effects: &mut Effects) {
+        let span = self.timing.append_retry.plus(self.slack);
+        let Some(progress) = self.lead.as_mut().and_then(|lead| lead.peers.get_mut(&to)) else {
+            return;
+        };
+        if !progress.start_check(now.monotonic, span) {
+            return;
+        }
+        match self.log.id_of(Index(progress.next.0 - 1)) {
+            Some(previous) => self.emit_append(to, previous, Vec::new(), effects),
+            None => progress.restart(),
+        }
     }
 
     /// Sends a heartbeat. Its commit index is capped at the peer's match index (trap 37).
@@ -425,11 +444,21 @@ impl Core {
         let last = entries.last().map_or(previous.index, |entry| Index(entry.index));
         progress.sent(now.monotonic, last, bytes);
         progress.sent_commit = progress.sent_commit.max(self.commit.min(last));
+        self.emit_append(to, previous, entries, effects);
+        true
+    }
+
+    fn emit_append(
+        &self,
+        to: NodeId,
+        previous: EntryId,
+        entries: Vec<Entry>,
+        effects: &mut Effects,
+    ) {
         let epoch = self.epoch_for(to, previous.index).map(|span| span.up_to(previous.index));
         let message =
             Message::Append { term: self.term, previous, commit: self.commit, entries, epoch };
         self.send(to, message, self.tickets.hard_state, effects);
-        true
     }
 
     pub(crate) fn has_committed_own(&self) -> bool {

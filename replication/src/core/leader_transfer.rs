@@ -1,5 +1,5 @@
 //! Leadership transfer: on request, at shutdown, when the disk is stalled or full, or when the leader is not a
-//! voter (Raft thesis §3.10; traps 32 and 34).
+//! voter or is far from the others (Raft thesis §3.10; traps 32 and 34).
 //!
 //! The leader stops accepting proposals, waits until a successor has its whole log, sends it `TimeoutNow`, and
 //! keeps leading until it sees the new term. Its entries are committed by then, or the successor commits them. A
@@ -52,6 +52,8 @@ pub(crate) enum TransferReason {
     Damage,
     /// This node is a learner, and leads only because no voter had its log.
     NotVoter,
+    /// Another voter is much closer to a majority.
+    Placement,
 }
 
 impl TransferReason {
@@ -59,7 +61,7 @@ impl TransferReason {
     const fn is_final(self) -> bool {
         match self {
             Self::Shutdown | Self::Stall | Self::Damage => true,
-            Self::Requested | Self::Drain | Self::Full | Self::NotVoter => false,
+            Self::Requested | Self::Drain | Self::Full | Self::NotVoter | Self::Placement => false,
         }
     }
 }
@@ -76,7 +78,8 @@ impl Core {
 
     /// Whether this node is or just was the sole voter, and another node will soon be an up-to-date voter.
     pub(super) fn waits_for_standby(&self, now: Now) -> bool {
-        let is_late = |since: Micros| now.monotonic.since(since) >= STANDBY_TIMEOUT;
+        let is_late =
+            |since: Micros| now.monotonic.since(since) >= self.with_round_trips(STANDBY_TIMEOUT);
         if !self.shutting_down || self.shutdown_wait_since.is_none_or(is_late) {
             return false;
         }
@@ -123,7 +126,9 @@ impl Core {
             return Err(ProposeError::Draining);
         }
         // The requested leader may be this node.
-        if to != Some(self.me.node) {
+        if to == Some(self.me.node) {
+            self.chosen_for = self.term;
+        } else {
             self.best_successor(now, TransferReason::Requested, to, Index(0))
                 .ok_or(ProposeError::NoSuccessor)?;
             self.start_transfer(now, TransferReason::Requested, to);
@@ -233,8 +238,8 @@ impl Core {
         }
     }
 
-    fn start_transfer(&mut self, now: Now, reason: TransferReason, to: Option<NodeId>) {
-        let until = now.monotonic.plus(self.timing.election_timeout);
+    pub(super) fn start_transfer(&mut self, now: Now, reason: TransferReason, to: Option<NodeId>) {
+        let until = now.monotonic.plus(self.timing.election_timeout).plus(self.slack);
         let Some(lead) = &mut self.lead else { return };
         let timeout_now_sent =
             lead.leader_transfer.as_ref().is_some_and(|transfer| transfer.timeout_now_sent);

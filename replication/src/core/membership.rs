@@ -38,7 +38,7 @@ impl Core {
             }
         } else if let Some(leader) = self.reachable_leader() {
             let request_id = self.next_request_id();
-            self.proposals.record_request(now.monotonic, request_id, id);
+            self.proposals.record_request(now.monotonic, request_id, id, 0);
             let message = Message::Reconfigure { id: request_id, change };
             self.send(leader, message, self.tickets.hard_state, effects);
         } else {
@@ -183,6 +183,8 @@ impl Core {
         config: &ClusterConfig,
         effects: &mut Effects,
     ) -> EntryId {
+        let removed = config.known.iter().find(|member| self.electorate.contains(member.node));
+        self.removal = removed.map(|member| self.removal_reason(now, member.node)).or(self.removal);
         let config = ClusterConfig { epoch: self.new_epoch(now, config.level), ..config.clone() };
         self.append_own(now, EntryKind::Config, config.encode().into(), effects)
     }

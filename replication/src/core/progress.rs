@@ -1,19 +1,20 @@
 //! The leader's replication progress and flow control for one peer.
 //!
 //! ```text
-//!           append accepted             conflict, link up, no progress
+//!           append accepted             conflict, link up
 //!  Probe ────────────────► Stream ────────────────────────────────────► Probe
 //!  one append at a time    a window of appends, limited in number and bytes
 //! ```
 //!
 //! Invariants: `matched < next`. `matched` never decreases within a term, unless the peer reports that it lost
-//! acknowledged entries.
+//! acknowledged entries. An entry is sent again only after a rejection or on a new link: a lane is a reliable stream,
+//! so a second copy would only queue behind the first.
 
 use std::collections::VecDeque;
 
 use election::{Index, Micros, StoreId};
 
-use super::{learner::CatchingUp, shrink::FenceState};
+use super::{backoff::Backoff, learner::CatchingUp, shrink::FenceState};
 use crate::{FetchId, Fitness, Limits};
 
 #[derive(Debug)]
@@ -25,8 +26,9 @@ pub(crate) struct Progress {
     pub(crate) state: ProgressState,
     inflight: VecDeque<Sent>,
     inflight_bytes: usize,
-    /// The time at which the window last advanced.
+    /// The time at which the window last advanced, or was checked for dropped appends.
     advanced_at: Micros,
+    check_backoff: Backoff,
     /// The pending disk read of older entries for this peer.
     pub(crate) fetch: Option<FetchId>,
     /// The commit index last sent to the peer.
@@ -49,8 +51,8 @@ pub(crate) struct Progress {
     pub(crate) store: Option<StoreId>,
     /// Another store that claims the peer's node id, and the time of its first request.
     conflicting_store: Option<(StoreId, Micros)>,
-    /// The index that the peer must make durable to count as responsive, and the time at which it was set.
-    pub(crate) durability_target: (Index, Micros),
+    /// The time since which the peer has lacked entries without acknowledging a new one.
+    pub(crate) stuck_since: Option<Micros>,
     /// The peer's last report on fencing and shutdown.
     pub(crate) fence_state: FenceState,
     /// Catch-up progress, if the peer is a learner.
@@ -84,6 +86,7 @@ impl Progress {
             inflight: VecDeque::new(),
             inflight_bytes: 0,
             advanced_at: Micros(0),
+            check_backoff: Backoff::default(),
             fetch: None,
             sent_commit: Index(0),
             acked_round: 0,
@@ -95,7 +98,7 @@ impl Progress {
             acked_store: None,
             store: None,
             conflicting_store: None,
-            durability_target: (Index(0), Micros(0)),
+            stuck_since: None,
             fence_state: FenceState::default(),
             catching_up: CatchingUp::default(),
         }
@@ -115,10 +118,10 @@ impl Progress {
         self.last_response.is_some_and(|last_response| last_response > since)
     }
 
-    /// Moves the peer's target to `last` once it has reached the previous one.
-    pub(crate) fn update_target(&mut self, now: Micros, last: Index) {
-        if self.matched >= self.durability_target.0 {
-            self.durability_target = (last, now);
+    /// Starts the wait for an acknowledgement if the peer lacks entries up to `last`.
+    pub(crate) fn expect_up_to(&mut self, now: Micros, last: Index) {
+        if self.matched < last {
+            self.stuck_since.get_or_insert(now);
         }
     }
 
@@ -163,7 +166,8 @@ impl Progress {
         }
         self.matched = matched;
         self.next = self.next.max(matched.next());
-        self.advanced_at = now;
+        (self.advanced_at, self.stuck_since) = (now, None);
+        self.check_backoff.reset();
         while let Some(sent) = self.inflight.pop_front_if(|sent| sent.last <= matched) {
             self.inflight_bytes -= sent.bytes;
         }
@@ -197,19 +201,24 @@ impl Progress {
         let next =
             if self.state == ProgressState::Stream { self.matched.next() } else { self.next };
         self.probe(next);
+        self.check_backoff.reset();
     }
 
-    /// Treats in-flight appends as lost after `span`, if the peer responds to other messages.
-    pub(crate) fn retry(&mut self, now: Micros, span: Micros) {
-        let since = match self.state {
-            ProgressState::Probe { sent } => sent,
-            ProgressState::Stream => (!self.inflight.is_empty()).then_some(self.advanced_at),
+    /// Returns whether to check now for dropped appends: the peer responds to other messages, but has acknowledged
+    /// nothing for `span`. The next check then waits longer.
+    pub(crate) fn start_check(&mut self, now: Micros, span: Micros) -> bool {
+        let since = match &mut self.state {
+            ProgressState::Probe { sent } => sent.as_mut(),
+            ProgressState::Stream => (!self.inflight.is_empty()).then_some(&mut self.advanced_at),
         };
-        let Some(since) = since else { return };
-        let is_responding = self.last_response.is_some_and(|last_response| last_response >= since);
-        if is_responding && now.since(since) >= span {
-            self.restart();
+        let Some(since) = since else { return false };
+        let is_due = self.last_response >= Some(*since)
+            && now.since(*since) >= self.check_backoff.apply(span);
+        if is_due {
+            *since = now;
+            self.check_backoff.grow();
         }
+        is_due
     }
 
     /// Backs off because the entries to send are unavailable.

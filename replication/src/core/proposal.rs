@@ -8,13 +8,28 @@ use std::collections::BTreeMap;
 
 use election::{EntryId, Index, Micros, Term};
 
-use super::log::Log;
+use super::{backoff::Backoff, log::Log};
 use crate::{Effect, Effects, Outcome, ProposalId, ProposeError};
+
+/// The time allowed for each forwarded byte, which is that of 20 kB/s. A proposal that times out is proposed again,
+/// and the copy would only queue behind a first one that is still being sent.
+const TIME_PER_BYTE: Micros = Micros(50);
+
+#[derive(Debug)]
+struct Forwarded {
+    id: ProposalId,
+    since: Micros,
+    bytes: usize,
+}
 
 #[derive(Debug, Default)]
 pub(crate) struct Proposals {
     /// Forwarded proposals without a response, by request id and so in time order.
-    forwarded: BTreeMap<u64, (ProposalId, Micros)>,
+    forwarded: BTreeMap<u64, Forwarded>,
+    pub(crate) forwarded_bytes: usize,
+    /// The time at which the oldest forwarded proposal last got its response.
+    advanced_at: Micros,
+    backoff: Backoff,
     /// Proposals by their position in the leader's log.
     appended: BTreeMap<(Index, Term), ProposalId>,
     /// The deadline for proposals whose leader was lost. Until then they may still commit.
@@ -32,8 +47,15 @@ impl Proposals {
         self.forwarded.len() + self.appended.len()
     }
 
-    pub(crate) fn record_request(&mut self, now: Micros, request_id: u64, id: ProposalId) {
-        self.forwarded.insert(request_id, (id, now));
+    pub(crate) fn record_request(
+        &mut self,
+        now: Micros,
+        request_id: u64,
+        id: ProposalId,
+        bytes: usize,
+    ) {
+        self.forwarded.insert(request_id, Forwarded { id, since: now, bytes });
+        self.forwarded_bytes += bytes;
     }
 
     pub(crate) fn record_append(&mut self, at: EntryId, id: ProposalId) {
@@ -43,11 +65,18 @@ impl Proposals {
     /// Handles the leader's response.
     pub(crate) fn on_response(
         &mut self,
+        now: Micros,
         request_id: u64,
         outcome: Result<EntryId, ProposeError>,
         effects: &mut Effects,
     ) {
-        let Some((id, _)) = self.forwarded.remove(&request_id) else { return };
+        let Some(Forwarded { id, bytes, .. }) = self.forwarded.remove(&request_id) else { return };
+        self.forwarded_bytes -= bytes;
+        self.backoff.reset();
+        // A proposal that was overtaken has been dropped, so this response does not extend its wait.
+        if self.forwarded.range(..request_id).next().is_none() {
+            self.advanced_at = now;
+        }
         match outcome {
             Ok(at) => {
                 // Two proposals cannot share a position, so the leader is wrong about one of them.
@@ -102,14 +131,21 @@ impl Proposals {
 
     /// Fails the forwarded proposals that were in flight on a lost link.
     pub(crate) fn responses_lost(&mut self, effects: &mut Effects) {
-        for (id, _) in std::mem::take(&mut self.forwarded).into_values() {
+        self.forwarded_bytes = 0;
+        self.backoff.reset();
+        for Forwarded { id, .. } in std::mem::take(&mut self.forwarded).into_values() {
             reply(id, Outcome::Unknown, effects);
         }
     }
 
     pub(crate) fn deadline(&self, timeout: Micros) -> Option<Micros> {
-        let forwarded = self.forwarded.values().next().map(|(_, since)| since.plus(timeout));
-        [forwarded, self.expires_at].into_iter().flatten().min()
+        [self.forward_deadline(timeout), self.expires_at].into_iter().flatten().min()
+    }
+
+    fn forward_deadline(&self, timeout: Micros) -> Option<Micros> {
+        let oldest = self.forwarded.values().next()?;
+        let timeout = self.backoff.apply(timeout).plus(TIME_PER_BYTE.times(oldest.bytes as u64));
+        Some(oldest.since.max(self.advanced_at).plus(timeout))
     }
 
     /// Fails the proposals that timed out. `lead` is the current leader's term.
@@ -120,11 +156,15 @@ impl Proposals {
         lead: Option<Term>,
         effects: &mut Effects,
     ) {
-        while let Some(first) = self.forwarded.first_entry() {
-            if now < first.get().1.plus(timeout) {
-                break;
-            }
-            reply(first.remove().0, Outcome::Unknown, effects);
+        let before = self.forwarded.len();
+        while self.forward_deadline(timeout).is_some_and(|deadline| deadline <= now)
+            && let Some((_, oldest)) = self.forwarded.pop_first()
+        {
+            self.forwarded_bytes -= oldest.bytes;
+            reply(oldest.id, Outcome::Unknown, effects);
+        }
+        if self.forwarded.len() < before {
+            self.backoff.grow();
         }
         if self.expires_at.is_some_and(|at| at <= now) {
             self.expires_at = None;

@@ -29,7 +29,9 @@ use election::{EntryId, Index, Micros, NodeId, Term, VoterId};
 use wal::{Entry, EntryKind, FaultyRange};
 
 use super::{
-    Core, electorate,
+    Core,
+    backoff::Backoff,
+    electorate,
     leader::fitting,
     log::{Log, id},
 };
@@ -42,6 +44,7 @@ const END_ONLY: (u64, u64) = (1, 0);
 #[derive(Debug, Default)]
 pub(crate) struct Repair {
     in_flight: Option<PendingRepair>,
+    backoff: Backoff,
     /// No request is sent before this time.
     request_at: Micros,
     /// The index at which the search for the next range starts.
@@ -106,10 +109,9 @@ impl Core {
     /// The time of the next request or retry.
     pub(crate) fn repair_deadline(&self) -> Option<Micros> {
         let is_due = !self.log.is_intact() && self.others().next().is_some();
-        let in_flight = self
-            .repair
-            .in_flight
-            .map(|in_flight| in_flight.since.plus(self.timing.request_timeout));
+        let in_flight = self.repair.in_flight.map(|in_flight| {
+            in_flight.since.plus(self.repair.backoff.apply(self.request_timeout()))
+        });
         is_due.then(|| in_flight.unwrap_or(self.repair.request_at))
     }
 
@@ -134,6 +136,7 @@ impl Core {
             return;
         }
         if self.repair.in_flight.take().is_some() {
+            self.repair.backoff.grow();
             self.repair.turn += 1;
         }
         self.repair.request_at = now.monotonic.plus(self.timing.append_retry);
@@ -287,11 +290,15 @@ impl Core {
         let is_match = |in_flight: &mut PendingRepair| {
             in_flight.request_id == reply.id && in_flight.to == from.node
         };
-        let Some(PendingRepair { anchor, first, last, .. }) =
+        let Some(PendingRepair { anchor, first, last, since, .. }) =
             self.repair.in_flight.take_if(is_match)
         else {
             return;
         };
+        // If this response needed the longer timeout, the next one will too.
+        if now.monotonic.since(since) < self.request_timeout() {
+            self.repair.backoff.reset();
+        }
         let end = reply.end.filter(|_| {
             reply.term == self.term && self.leader == Some(from.node) && self.lead.is_none()
         });

@@ -24,9 +24,6 @@ use election::{Index, Micros, NodeId, Term, VoterId};
 use super::Core;
 use crate::{ClusterConfig, Effect, Effects, Message, Mode, Now, ShrinkMessage};
 
-/// A node counts as responsive if it responded within this many heartbeats.
-const RESPONSIVE_HEARTBEATS: u64 = 3;
-
 /// The initial and maximum delay before re-adding a flapping node. The delay doubles each time.
 const BACK_OFF: [Micros; 2] = [Micros::from_millis(250), Micros::from_millis(5_000)];
 
@@ -43,7 +40,7 @@ const LEADERLESS_WAIT: Micros = Micros::from_millis(1_000);
 const RESPONSE_INTERVAL_MAX: Micros = Micros::from_millis(400);
 
 /// A voter that has no sole-voter right after this many heartbeats has given it up.
-const RIGHT_TIMEOUT_HEARTBEATS: u32 = 20;
+const RIGHT_TIMEOUT_HEARTBEATS: u64 = 20;
 
 /// For each member, the number of times it was re-added and the time at which this node last removed it.
 #[derive(Debug, Default)]
@@ -60,28 +57,6 @@ pub(crate) struct FenceState {
 }
 
 impl Core {
-    /// The time since the node last responded or made progress on its disk.
-    pub(crate) fn unresponsive_for(&self, now: Now, node: NodeId) -> Micros {
-        let last_response = self.last_contact(node);
-        let progress = self.lead.as_ref().and_then(|lead| lead.peers.get(&node));
-        // A peer that has caught up since the last heartbeat counts as present at once.
-        let progress = progress.filter(|progress| progress.matched < progress.durability_target.0);
-        let since = progress
-            .map_or(last_response, |progress| last_response.min(progress.durability_target.1));
-        // Time during which this node was paused does not count against the peer.
-        now.monotonic.since(since.max(self.recently_resumed(now, node).unwrap_or_default()))
-    }
-
-    /// Whether the node has responded to this leader recently.
-    pub(super) fn is_responsive(&self, now: Now, node: NodeId) -> bool {
-        let window = Micros(self.timing.heartbeat.0.saturating_mul(RESPONSIVE_HEARTBEATS));
-        let peer = self.lead.as_ref().and_then(|lead| lead.peers.get(&node));
-        let last_response = peer.and_then(|peer| peer.last_response);
-        node == self.me.node
-            || last_response
-                .is_some_and(|last_response| now.monotonic.since(last_response) < window)
-    }
-
     pub(crate) fn on_fence_state(
         &mut self,
         from: NodeId,
@@ -141,7 +116,7 @@ impl Core {
         }
     }
 
-    fn is_shutting_down(&self, node: NodeId) -> bool {
+    pub(super) fn is_shutting_down(&self, node: NodeId) -> bool {
         let peer = self.lead.as_ref().and_then(|lead| lead.peers.get(&node));
         if node == self.me.node {
             self.shutting_down
@@ -187,7 +162,7 @@ impl Core {
                 no_voter_stays() && !self.waits_for_standby(now)
             }
             Some(_) => !auto,
-            None => !auto || now.monotonic.since(since) >= LEADERLESS_WAIT,
+            None => !auto || now.monotonic.since(since) >= self.with_round_trips(LEADERLESS_WAIT),
         };
         if may_stop {
             self.allow_shutdown(effects);
@@ -197,7 +172,7 @@ impl Core {
     pub(crate) fn shutdown_deadline(&self) -> Option<Micros> {
         self.shutdown_wait_since
             .filter(|_| self.leader.is_none())
-            .map(|since| since.plus(LEADERLESS_WAIT))
+            .map(|since| since.plus(self.with_round_trips(LEADERLESS_WAIT)))
     }
 
     /// Handles a leader's notice that it does not need this node. The response shows the leader that this node is
@@ -292,7 +267,7 @@ impl Core {
             self.is_connected(*node)
                 && now.monotonic.since(since) >= wait
                 && last_message > removed
-                && now.monotonic.since(last_message) < RESPONSE_INTERVAL_MAX
+                && now.monotonic.since(last_message) < RESPONSE_INTERVAL_MAX.plus(self.slack)
         };
         let node = config.known.iter().map(|member| member.node).find(is_back)?;
         Some(config.re_adding(self.log.config_index(), node))
@@ -346,7 +321,9 @@ impl Core {
         let Some(peer) = other.and_then(|other| peers?.get(&other)) else { return false };
         let is_fit = peer.fitness.is_some_and(|fit| fit.has_space && !fit.stalled);
         let (reported_at, count) = peer.fence_state.without_right;
-        let is_without = reported_at == at && count >= RIGHT_TIMEOUT_HEARTBEATS;
+        let heartbeat = self.timing.heartbeat;
+        let timeout = self.with_round_trips(heartbeat.times(RIGHT_TIMEOUT_HEARTBEATS));
+        let is_without = reported_at == at && heartbeat.times(count.into()) >= timeout;
         self.is_fenced() && is_fit && (is_without || self.solo.consent.is_given(at))
     }
 
@@ -368,8 +345,9 @@ impl Core {
 
     /// Keeps the pair disarmed for a while, so that the operator's change can be made.
     pub(super) fn stay_disarmed(&mut self, now: Now) {
+        let duration = self.with_round_trips(DISARM_DURATION);
         if let Some(lead) = &mut self.lead {
-            lead.disarmed_until = now.monotonic.plus(DISARM_DURATION);
+            lead.disarmed_until = now.monotonic.plus(duration);
         }
     }
 

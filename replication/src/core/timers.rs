@@ -13,11 +13,11 @@ struct Timer {
 
 const TABLE: [Timer; 10] = [
     Timer {
-        at: |core| core.proposals.deadline(core.timing.request_timeout),
+        at: |core| core.proposals.deadline(core.request_timeout()),
         then: Core::expire_proposals,
     },
     Timer {
-        at: |core| core.read_requests.deadline(core.timing.request_timeout),
+        at: |core| core.read_requests.deadline(core.request_timeout()),
         then: Core::expire_reads,
     },
     Timer { at: Core::binding_deadline, then: Core::request_binding_if_due },
@@ -40,6 +40,15 @@ const TABLE: [Timer; 10] = [
 const fn wake_only(_: &mut Core, _: Now, _: &mut Effects) {}
 
 impl Core {
+    /// Extends a wait that covers several round trips by the time that they may take on these links.
+    pub(super) const fn with_round_trips(&self, wait: Micros) -> Micros {
+        wait.plus(self.slack.times(3))
+    }
+
+    pub(super) const fn request_timeout(&self) -> Micros {
+        self.with_round_trips(self.timing.request_timeout)
+    }
+
     /// The earliest deadline, excluding the election's.
     pub(crate) fn deadline(&self) -> Micros {
         let due = TABLE.iter().filter_map(|due| (due.at)(self));
@@ -55,10 +64,10 @@ impl Core {
 
     fn expire_proposals(&mut self, now: Now, effects: &mut Effects) {
         let lead = self.leader.map(|_| self.term);
-        self.proposals.expire(now.monotonic, self.timing.request_timeout, lead, effects);
+        self.proposals.expire(now.monotonic, self.request_timeout(), lead, effects);
     }
 
     fn expire_reads(&mut self, now: Now, effects: &mut Effects) {
-        self.read_requests.expire(now.monotonic, self.timing.request_timeout, effects);
+        self.read_requests.expire(now.monotonic, self.request_timeout(), effects);
     }
 }

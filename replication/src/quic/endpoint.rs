@@ -5,7 +5,7 @@
 
 use std::{
     io,
-    net::{SocketAddr, UdpSocket},
+    net::{Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket},
     sync::{
         Arc,
         atomic::{AtomicUsize, Ordering},
@@ -21,16 +21,18 @@ use quinn::{
     crypto::rustls::{QuicClientConfig, QuicServerConfig},
 };
 use ring::rand::{SecureRandom, SystemRandom};
+use socket2::{Domain, Socket, Type};
 use tracing::{debug, warn};
 
 use super::{
+    congestion::Factory,
     error::{LinkError, StartError, TlsError},
     identity::Credentials,
     link,
     peer::Node,
 };
 
-/// The idle timeout. It exceeds three probe timeouts on any network suitable for a cluster.
+/// The shortest idle timeout. QUIC extends it to three probe timeouts, so it follows the round-trip time.
 const IDLE_TIMEOUT_MS: u32 = 1_500;
 /// An idle connection is probed this often; several probes fit into the idle timeout.
 pub(super) const KEEP_ALIVE_INTERVAL_MS: u64 = 400;
@@ -62,9 +64,21 @@ const INCOMING_BYTES_MAX: u64 = 1024 * 1024;
 const _: () = assert!(KEEP_ALIVE_INTERVAL_MS * 3 < IDLE_TIMEOUT_MS as u64);
 const _: () = assert!(LANE_WINDOW_BYTES * STREAMS_MAX < CONNECTION_WINDOW_BYTES);
 
-/// Binds the UDP socket for peers.
+/// Binds the UDP socket for peers. A wildcard address covers both address families if the host has them, because the
+/// same socket dials the peers.
 pub(super) fn bind(listen: SocketAddr) -> io::Result<Arc<dyn AsyncUdpSocket>> {
-    TokioRuntime.wrap_udp_socket(UdpSocket::bind(listen)?)
+    let dual_stack = || -> io::Result<UdpSocket> {
+        let socket = Socket::new(Domain::IPV6, Type::DGRAM, None)?;
+        socket.set_only_v6(false)?;
+        socket.bind(&SocketAddr::from((Ipv6Addr::UNSPECIFIED, listen.port())).into())?;
+        Ok(socket.into())
+    };
+    let socket = if listen.ip().is_unspecified() {
+        dual_stack().or_else(|_| UdpSocket::bind((Ipv4Addr::UNSPECIFIED, listen.port())))
+    } else {
+        UdpSocket::bind(listen)
+    };
+    TokioRuntime.wrap_udp_socket(socket?)
 }
 
 /// Listens on the socket that `bind` returns.
@@ -123,7 +137,7 @@ fn transport_config() -> TransportConfig {
     congestion.initial_window(FIRST_WINDOW_BYTES);
     let mut config = TransportConfig::default();
     config
-        .congestion_controller_factory(Arc::new(congestion))
+        .congestion_controller_factory(Arc::new(Factory(Arc::new(congestion))))
         .mtu_discovery_config(Some(datagrams))
         .max_idle_timeout(Some(idle))
         .keep_alive_interval(Some(Duration::from_millis(KEEP_ALIVE_INTERVAL_MS)))

@@ -102,6 +102,15 @@ pub(super) enum LinkError {
     NoDriver,
 }
 
+/// The reason why a peer cannot be dialled, other than a missing response.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum DialFailure {
+    /// Its name has not been resolved to a usable address.
+    Dns,
+    /// It responds, but one side refuses the other's certificate or version.
+    Refused,
+}
+
 /// The application's close codes. Frozen: peers of every version read them.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[repr(u32)]
@@ -137,6 +146,20 @@ impl From<CloseCode> for VarInt {
 }
 
 impl LinkError {
+    pub(super) fn dial_failure(&self) -> Option<DialFailure> {
+        if matches!(self, Self::Resolve { .. } | Self::NoAddress { .. }) {
+            return Some(DialFailure::Dns);
+        }
+        let is_tls = matches!(
+            self,
+            Self::Connection(
+                ConnectionError::TransportError(_) | ConnectionError::ConnectionClosed(_)
+            )
+        );
+        (is_tls || matches!(self.code(), CloseCode::Identity | CloseCode::Version))
+            .then_some(DialFailure::Refused)
+    }
+
     /// Whether either side kept another connection instead.
     pub(super) fn is_duplicate(&self) -> bool {
         let is_duplicate_close = |lost: &ConnectionError| {

@@ -5,7 +5,10 @@
 use std::{
     collections::VecDeque,
     mem,
-    sync::{Mutex, PoisonError},
+    sync::{
+        Arc, Mutex, PoisonError,
+        atomic::{AtomicU64, Ordering},
+    },
 };
 
 use bytes::{Bytes, BytesMut};
@@ -85,11 +88,13 @@ impl Queue {
 pub(super) struct Reader {
     stream: RecvStream,
     buffer: BytesMut,
+    /// The bytes read so far, including those of an incomplete frame.
+    pub(super) received: Arc<AtomicU64>,
 }
 
 impl Reader {
     pub(super) fn new(stream: RecvStream) -> Self {
-        Self { stream, buffer: BytesMut::new() }
+        Self { stream, buffer: BytesMut::new(), received: Arc::default() }
     }
 
     /// The next packet.
@@ -99,7 +104,10 @@ impl Reader {
                 return Ok(codec::decode(frame)?);
             }
             match self.stream.read_chunk(READ_BYTES, true).await? {
-                Some(chunk) => self.buffer.extend_from_slice(&chunk.bytes),
+                Some(chunk) => {
+                    self.received.fetch_add(chunk.bytes.len() as u64, Ordering::Relaxed);
+                    self.buffer.extend_from_slice(&chunk.bytes);
+                }
                 None => return Err(LinkError::StreamEnded),
             }
         }

@@ -5,24 +5,26 @@
 //! only after the peer's hello is validated.
 
 use core::{convert::Infallible, fmt};
-use std::{io, net::SocketAddr, sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, OnceLock, atomic::AtomicU64},
+    time::Duration,
+};
 
 use bytes::Bytes;
 use election::{NodeId, VoterId};
 use quinn::{Connection, ConnectionError, Incoming, SendStream, VarInt};
 use rustls_pki_types::CertificateDer;
 use tokio::{
-    net::lookup_host,
     task::JoinSet,
     time::{Instant, timeout},
 };
 use tracing::{debug, info, warn};
 
 use super::{
-    Event, endpoint,
+    Event,
     endpoint::{HalfOpen, KEEP_ALIVE_INTERVAL_MS},
     error::{CloseCode, LinkError},
-    identity::{IdentityError, read_identity, server_name},
+    identity::{IdentityError, read_identity},
     lane::{Full, Queue, Reader},
     peer::{GuestSlot, Node, Peer},
 };
@@ -41,9 +43,9 @@ const PRESENCE_QUEUE_BYTES: usize = codec::PRESENCE_BYTES_MAX + 256 * 1024;
 /// The stream priority of the presence lane, which is below that of every other lane.
 const PRESENCE_PRIORITY: i32 = -1;
 
-/// The timeout of the handshake.
-pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_millis(1_000);
-/// The timeout of the hello exchange.
+/// The timeout of a handshake once the other side has responded. The idle timeout ends a silent one earlier.
+pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_millis(3_000);
+/// The timeout of the hello exchange, in addition to its round trips.
 pub(super) const HELLO_TIMEOUT: Duration = Duration::from_millis(1_000);
 
 /// The assumed maximum flight time of a packet, unless two round trips are longer.
@@ -71,6 +73,8 @@ pub(super) struct Link {
     version: u16,
     lanes: [Queue; 3],
     presence: Queue,
+    /// The byte counter of the peer's bulk lane. Streams carry no name, so its first transfer response identifies it.
+    pub(super) bulk_received: OnceLock<Arc<AtomicU64>>,
 }
 
 impl fmt::Debug for Link {
@@ -158,27 +162,6 @@ impl Link {
     }
 }
 
-/// Dials a peer and serves the connection until it ends. An error means that no link came up.
-pub(super) async fn dial(node: &Arc<Node>, peer: &Peer, attempt: usize) -> Result<(), LinkError> {
-    let address = peer.address().ok_or(LinkError::NotMember(peer.node))?;
-    let remote = timeout(HANDSHAKE_TIMEOUT, resolve(node, &address, attempt))
-        .await
-        .unwrap_or_else(|elapsed| {
-            Err(LinkError::Resolve {
-                address,
-                source: io::Error::new(io::ErrorKind::TimedOut, elapsed),
-            })
-        })?;
-    let config = endpoint::client_config(node.credentials().client(peer.node)?);
-    let connecting = node.endpoint.connect_with(config, remote, &server_name(peer.node))?;
-    let limit = HANDSHAKE_TIMEOUT;
-    let connection =
-        timeout(limit, connecting).await.unwrap_or_else(|_| Err(ConnectionError::TimedOut))?;
-    // The link runs in its own task, so that aborting the dialler does not drop the link's last event.
-    let serving = tokio::spawn(serve(Arc::clone(node), connection, Side::Dialled));
-    serving.await.unwrap_or(Ok(()))
-}
-
 /// Accepts a peer and serves the connection until it ends. An error means that no link came up.
 pub(super) async fn accept(
     node: &Arc<Node>,
@@ -191,25 +174,18 @@ pub(super) async fn accept(
     serve(Arc::clone(node), connection, Side::Incoming(half_open)).await
 }
 
-/// Resolves the peer's address. Successive attempts rotate through the results.
-async fn resolve(node: &Node, address: &str, attempt: usize) -> Result<SocketAddr, LinkError> {
-    let found = lookup_host(address)
-        .await
-        .map_err(|source| LinkError::Resolve { address: address.to_owned(), source })?;
-    let fits = |remote: &SocketAddr| node.local.is_ipv6() || remote.is_ipv4();
-    let found: Vec<SocketAddr> = found.filter(fits).collect();
-    let chosen = attempt.checked_rem(found.len()).and_then(|at| found.get(at).copied());
-    chosen.ok_or_else(|| LinkError::NoAddress { address: address.to_owned() })
-}
-
 /// The direction of a connection.
-enum Side {
+pub(super) enum Side {
     Dialled,
     Incoming(#[expect(dead_code, reason = "held only for its drop guard")] HalfOpen),
 }
 
-async fn serve(node: Arc<Node>, connection: Connection, side: Side) -> Result<(), LinkError> {
-    let limit = HELLO_TIMEOUT;
+pub(super) async fn serve(
+    node: Arc<Node>,
+    connection: Connection,
+    side: Side,
+) -> Result<(), LinkError> {
+    let limit = HELLO_TIMEOUT + connection.rtt() * 4;
     let exchange = timeout(limit, exchange_hellos(&node, &connection, &side))
         .await
         .unwrap_or(Err(LinkError::Timeout { what: "hello", limit }));
@@ -231,6 +207,7 @@ async fn serve(node: Arc<Node>, connection: Connection, side: Side) -> Result<()
     }
     // The connection is no longer half open.
     drop(side);
+    peer.record_link(&node, &link);
     info!(peer = %link.voter, remote = %connection.remote_address(), is_guest, "link up");
     let event = run(&node, &peer, &link, sender, reader).await;
     peer.unregister(&node, &link, event).await;
@@ -288,6 +265,7 @@ async fn exchange_hellos(
             Queue::new(node.queues.bulk_bytes),
         ],
         presence: Queue::new(PRESENCE_QUEUE_BYTES),
+        bulk_received: OnceLock::new(),
     };
     Ok(HelloExchange { peer, link: Arc::new(link), slot, sender, reader })
 }
@@ -393,7 +371,10 @@ async fn read(node: Arc<Node>, peer: Arc<Peer>, link: Arc<Link>, reader: Option<
                 Packet::GenesisRequest => Event::GenesisRequest { from },
                 Packet::Genesis(bytes) => Event::Genesis { from, bytes },
                 Packet::TransferRequest(request) => Event::TransferRequest { from, request },
-                Packet::TransferResponse(response) => Event::TransferResponse { from, response },
+                Packet::TransferResponse(response) => {
+                    link.bulk_received.get_or_init(|| Arc::clone(&reader.received));
+                    Event::TransferResponse { from, response }
+                }
                 Packet::Hello(_) => return Err(LinkError::Unexpected("a second hello")),
             };
             peer.deliver(&node, &link, event).await?;

@@ -1,4 +1,4 @@
-//! The peer table: dialling, admission, and the choice of one connection per peer as its link.
+//! The peer table: admission, and the choice of one connection per peer as its link.
 //!
 //! A cluster node that is not listed as a peer is a guest. A limited number of guests may connect, and they are
 //! never dialled. A guest's messages reach the core, since it may be a leader that this node does not know yet. Its
@@ -19,36 +19,27 @@ use std::{
 
 use election::{NodeId, VoterId};
 use quinn::Endpoint;
-use ring::rand::{SecureRandom, SystemRandom};
 use tokio::{
     runtime::Handle,
     sync::{mpsc, watch},
     task::AbortHandle,
-    time::{Instant, sleep},
+    time::Instant,
 };
-use tracing::{debug, warn};
+use tracing::debug;
 
 use super::{
-    Event, QueueLimits,
+    Addresses, DialFailure, Event, QueueLimits,
+    dial::keep_dialling,
     error::{CloseCode, LinkError},
     identity::Credentials,
-    link::{self, HANDSHAKE_TIMEOUT, HELLO_TIMEOUT, Link},
+    link::Link,
 };
 use crate::{Lane, LinkEvent, Message, codec::Packet};
 
 /// The maximum number of concurrent guests.
 pub const GUESTS_MAX: usize = 8;
-/// The backoff after the first failed dial. Each delay is jittered to between 50% and 100% of its value.
-const BACKOFF_MIN: Duration = Duration::from_millis(50);
-/// The maximum backoff. It must be shorter than a sole voter's startup wait (`core/disk_rollback.rs`).
-const BACKOFF_MAX: Duration = Duration::from_millis(750);
-/// The extra delay before the node with the higher id dials, so that usually only one side does.
-const DIAL_DELAY: Duration = Duration::from_millis(30);
-/// A link that lasted this long resets the backoff.
-const STABLE_LINK: Duration = Duration::from_millis(1_000);
 /// Two connections that came up within this may have been dialled at the same time.
-const SIMULTANEOUS: Duration =
-    Duration::from_millis(500).saturating_add(HANDSHAKE_TIMEOUT).saturating_add(HELLO_TIMEOUT);
+const SIMULTANEOUS: Duration = Duration::from_millis(2_500);
 /// The minimum interval between warnings about refused connections.
 const WARNING_INTERVAL_MS: u64 = 1_000;
 
@@ -62,6 +53,7 @@ pub(super) struct Node {
     pub(super) queues: QueueLimits,
     pub(super) endpoint: Endpoint,
     pub(super) runtime: Handle,
+    pub(super) addresses: watch::Sender<Addresses>,
     events: mpsc::Sender<Event>,
     credentials: RwLock<Arc<Credentials>>,
     peers: RwLock<BTreeMap<NodeId, Arc<Peer>>>,
@@ -81,7 +73,7 @@ pub(super) struct Peer {
     state: Mutex<State>,
     /// The link that may deliver events. Locked during each delivery.
     delivery: tokio::sync::Mutex<Option<ActiveLink>>,
-    linked: watch::Sender<bool>,
+    pub(super) linked: watch::Sender<bool>,
 }
 
 /// The link whose events are currently delivered.
@@ -116,6 +108,7 @@ struct State {
     address: Option<String>,
     dialler: Option<AbortHandle>,
     link: Option<Arc<Link>>,
+    failure: Option<DialFailure>,
 }
 
 impl Node {
@@ -135,6 +128,7 @@ impl Node {
             queues,
             endpoint,
             runtime,
+            addresses: watch::Sender::default(),
             events,
             credentials: RwLock::new(Arc::new(credentials)),
             peers: RwLock::default(),
@@ -157,6 +151,9 @@ impl Node {
             let peer = peers.entry(node).or_insert_with(|| Arc::new(Peer::new(node)));
             peer.set_address(self, named.get(&node).cloned());
         }
+        self.addresses.send_if_modified(|known| {
+            known.extract_if(.., |name, _| !named.values().any(|listed| listed == name)).count() > 0
+        });
         self.open.store(true, Ordering::Relaxed);
     }
 
@@ -184,6 +181,11 @@ impl Node {
     pub(super) fn link(&self, node: NodeId) -> Option<Arc<Link>> {
         let peers = self.peers.read().unwrap_or_else(PoisonError::into_inner);
         peers.get(&node)?.state().link.clone()
+    }
+
+    pub(super) fn dial_failure(&self, node: NodeId) -> Option<DialFailure> {
+        let peers = self.peers.read().unwrap_or_else(PoisonError::into_inner);
+        peers.get(&node)?.state().failure
     }
 
     pub(super) fn credentials(&self) -> Arc<Credentials> {
@@ -253,6 +255,22 @@ impl Peer {
 
     pub(super) fn address(&self) -> Option<String> {
         self.state().address.clone()
+    }
+
+    pub(super) fn set_failure(&self, failure: Option<DialFailure>) {
+        let mut state = self.state();
+        state.failure = failure.filter(|_| state.link.is_none());
+    }
+
+    /// Remembers the address of a link that came up, if the peer is listed under a name.
+    pub(super) fn record_link(&self, node: &Node, link: &Link) {
+        self.set_failure(None);
+        // A process with epoch 0 is only fetching its data, from a temporary port.
+        let is_name = |address: &String| link.epoch > 0 && address.parse::<SocketAddr>().is_err();
+        let Some(name) = self.address().filter(is_name) else { return };
+        let mut remote = link.connection.remote_address();
+        remote.set_ip(remote.ip().to_canonical());
+        node.addresses.send_if_modified(|known| known.insert(name, remote) != Some(remote));
     }
 
     /// Makes `link` this peer's link, unless the current one takes precedence.
@@ -422,92 +440,13 @@ impl Precedence {
     }
 }
 
-/// Dials the peer whenever there is no link to it, until aborted.
-async fn keep_dialling(node: Arc<Node>, peer: Arc<Peer>) {
-    let mut linked = peer.linked.subscribe();
-    let mut backoff = Backoff::new(node.me.node > peer.node);
-    let mut last_error = String::new();
-    for attempt in 0.. {
-        let since = *linked.borrow_and_update();
-        let waiting = Instant::now();
-        if linked.wait_for(|linked| !linked).await.is_err() {
-            return;
-        }
-        if since && waiting.elapsed() >= STABLE_LINK {
-            backoff.reset();
-        }
-        sleep(backoff.next()).await;
-        if *linked.borrow() {
-            continue;
-        }
-        match link::dial(&node, &peer, attempt).await {
-            Ok(()) => last_error.clear(),
-            // Both sides keep the other connection, so this is not a failure.
-            Err(error) if error.is_duplicate() => {}
-            Err(error) => {
-                // Warn about a dead peer once, not on every attempt.
-                let new = describe(&error);
-                if new == last_error {
-                    debug!(peer = %peer.node, error = new, "cannot connect");
-                } else {
-                    warn!(peer = %peer.node, error = new, "cannot connect; trying on");
-                    last_error = new;
-                }
-            }
-        }
-    }
-}
-
-/// An error and its causes in one line.
-fn describe(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        text.push_str(": ");
-        text.push_str(&error.to_string());
-        cause = error.source();
-    }
-    text
-}
-
-/// Exponential backoff with jitter.
-struct Backoff {
-    random: SystemRandom,
-    dial_delay: Duration,
-    next: Duration,
-}
-
-impl Backoff {
-    fn new(has_dial_delay: bool) -> Self {
-        let dial_delay = if has_dial_delay { DIAL_DELAY } else { Duration::ZERO };
-        Self { random: SystemRandom::new(), dial_delay, next: Duration::ZERO }
-    }
-
-    /// Makes the next delay zero.
-    fn reset(&mut self) {
-        self.next = Duration::ZERO;
-    }
-
-    fn next(&mut self) -> Duration {
-        let pause = self.next;
-        self.next = (pause * 2).clamp(BACKOFF_MIN, BACKOFF_MAX);
-        let mut random = [0; 4];
-        // Without random bytes there is simply no jitter.
-        if self.random.fill(&mut random).is_err() {
-            random = [0; 4];
-        }
-        let share = f64::from(u32::from_le_bytes(random)) / f64::from(u32::MAX);
-        self.dial_delay + pause.mul_f64(0.5 + share / 2.0)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
 
     use election::NodeId;
 
-    use super::{BACKOFF_MAX, BACKOFF_MIN, Backoff, DIAL_DELAY, Precedence, SIMULTANEOUS};
+    use super::{Precedence, SIMULTANEOUS};
 
     #[test]
     fn both_sides_keep_the_same_connection() {
@@ -527,19 +466,5 @@ mod tests {
         let new = Precedence { epoch: 6, dialled_by: NodeId(2) };
         assert!(new.beats(old, Duration::ZERO));
         assert!(!old.beats(new, Duration::MAX));
-    }
-
-    #[test]
-    fn backoff_grows_to_its_limit_and_resets() {
-        let mut backoff = Backoff::new(true);
-        assert_eq!(backoff.next(), DIAL_DELAY);
-        let mut expected = BACKOFF_MIN;
-        for _ in 0..10 {
-            let pause = backoff.next() - DIAL_DELAY;
-            assert!(pause >= expected / 2 && pause <= expected, "{pause:?} {expected:?}");
-            expected = (expected * 2).min(BACKOFF_MAX);
-        }
-        backoff.reset();
-        assert_eq!(backoff.next(), DIAL_DELAY);
     }
 }

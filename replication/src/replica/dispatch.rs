@@ -51,7 +51,7 @@ impl Replica {
                 let origin = Origin { node: from.node, request_id: id };
                 self.core.on_reconfigure(now, origin, change, effects);
             }
-            Message::Forwarded { id, outcome } => self.core.on_forwarded(id, outcome, effects),
+            Message::Forwarded { id, outcome } => self.core.on_forwarded(now, id, outcome, effects),
             Message::Read { id } => self.core.on_read(from.node, id, effects),
             Message::ReadResponse { id, index } => {
                 self.core.on_read_response(from.node, id, index, effects);
@@ -249,6 +249,7 @@ impl Replica {
 
     fn on_timeout_now(&mut self, now: Now, from: VoterId, term: Term, effects: &mut Effects) {
         if term == self.core.term && self.core.leader == Some(from.node) {
+            self.core.note_handover();
             self.elect(now, election::Input::TimeoutNow, effects);
         }
     }

@@ -246,7 +246,13 @@ impl MessageFuzzer {
             5 if self.random.up_to(19) == 0 => Input::Drain { node: peer, undo: self.flag() },
             5 if self.random.up_to(9) == 0 => {
                 let (rtt, fsync) = (self.near(500), self.near(2_000));
-                Input::Latency { rtt: Micros(rtt), fsync: Micros(fsync) }
+                let (rtt, fsync) = (Micros(rtt), Micros(fsync));
+                Input::Latency(election::Latency {
+                    base_rtt: rtt,
+                    peak_rtt: rtt,
+                    is_lossy: true,
+                    fsync,
+                })
             }
             6 | 7 if self.has_lineage => Input::Message { from, message: self.lineage_report() },
             _ => Input::Message { from, message: self.message() },

@@ -233,4 +233,5 @@ fn lagging_node_catches_up_from_disk_without_delaying_commits() {
 fn message_determines_its_lane() {
     assert_eq!(heartbeat(1, 0, 1).lane(), Lane::Control);
     assert_eq!(append(1, at(0, 0), 0, Vec::new()).lane(), Lane::Log);
+    assert_eq!(appended(1, 1).lane(), Lane::Control);
 }

@@ -38,6 +38,7 @@ pub mod rng;
 mod shadow_log;
 mod state_transfer;
 mod trace;
+mod wan;
 mod workload;
 
 use std::{
@@ -66,6 +67,8 @@ pub struct Options {
     pub storm_ms: Option<u64>,
     /// Run only the fork scenario.
     pub only_forks: bool,
+    /// Run only the scenario of slow links.
+    pub only_wan: bool,
     /// Print every event.
     pub print_events: bool,
 }
@@ -95,23 +98,28 @@ pub struct Report {
     pub flags: String,
 }
 
-/// Runs one seed: first the main scenario, then the fork scenario, and for some seeds the push scenario. The latter
-/// two are skipped if an option overrides any of the seed's parameters.
+/// Runs one seed: first the main scenario, then those of forks and slow links, and for some seeds the push scenario.
+/// All but the first are skipped if an option overrides any of the seed's parameters.
 #[must_use]
 pub fn run_seed(seed: u64, options: &Options) -> Report {
     if options.only_forks {
         return forks::run(seed, options);
     }
+    if options.only_wan {
+        return wan::run(seed, options);
+    }
     let mut report = event_loop::run(seed, options);
     if report.violation.is_some() || !report.flags.is_empty() {
         return report;
     }
-    let forks = forks::run(seed, options);
-    if forks.violation.is_some() {
-        return forks;
+    for scenario in [forks::run, wan::run] {
+        let other = scenario(seed, options);
+        if other.violation.is_some() {
+            return other;
+        }
+        report.hash = report.hash.rotate_left(1) ^ other.hash;
+        report.counters.extend(other.counters);
     }
-    report.hash ^= forks.hash.rotate_left(1);
-    report.counters.extend(forks.counters);
     if seed.is_multiple_of(push::EVERY) {
         let pushes = push::run(seed, options);
         if pushes.violation.is_some() {
@@ -122,6 +130,30 @@ pub fn run_seed(seed: u64, options: &Options) -> Report {
         report.counters.extend(pushes.counters.into_iter().filter(|(what, _)| is_own(what)));
     }
     report
+}
+
+impl Report {
+    /// The report of a scenario that `flag` selects, without its counts of nodes and faults.
+    fn of_scenario(
+        seed: u64,
+        flag: &str,
+        trace: &trace::Trace,
+        now: election::Micros,
+        violation: Option<String>,
+    ) -> Self {
+        Self {
+            seed,
+            nodes: 0,
+            virtual_us: now.0,
+            faults: 0,
+            operations: 0,
+            hash: trace.hash(),
+            counters: trace.counters().clone(),
+            tail: if violation.is_some() { trace.tail() } else { Vec::new() },
+            violation,
+            flags: flag.to_owned(),
+        }
+    }
 }
 
 impl fmt::Display for Report {

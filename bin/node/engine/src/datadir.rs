@@ -3,4 +3,5 @@
 pub mod acme_certificate;
 pub mod fork_marker;
 pub mod liveness_lock;
+pub mod peer_addresses;
 pub mod peer_watermarks;

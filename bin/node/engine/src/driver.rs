@@ -24,9 +24,11 @@ pub mod fence_command;
 pub mod fencing;
 pub mod fetch;
 mod fork;
+mod links;
 pub mod presence;
 mod request;
 mod stats;
+mod voter_changes;
 pub mod wal_queue;
 pub mod watermarks;
 
@@ -35,10 +37,8 @@ use std::{collections::BTreeMap, pin::pin, sync::Arc, time::Duration};
 use bytes::Bytes;
 use election::{Index, Micros, NodeId, Ticket, VoterId};
 use replication::{
-    ClusterConfig, DiskSpace, Effect, Effects, FetchId, Halt, Input, Lane, LinkEvent, Message,
-    Outcome, ProposalId, ReadId, Replica, Role,
-    codec::Packet,
-    quic::{self, Transport},
+    DiskSpace, Effect, Effects, FetchId, Halt, Input, Lane, LinkEvent, Message, Outcome,
+    ProposalId, ReadId, Replica, Role, codec::Packet, quic, quic::Transport,
 };
 use tokio::{
     sync::{mpsc, oneshot, watch},
@@ -60,7 +60,7 @@ use crate::{
     clock::Clock,
     fold::{ApplyLock, Fold, Responder, SubmitFailure, deliver},
     history::{History, transfer_server::TransferServer},
-    metrics::{LatencyWindow, Leadership, Metrics},
+    metrics::{Leadership, Metrics},
     peers::{CoreStatus, Reports},
 };
 
@@ -161,9 +161,7 @@ pub struct Driver {
     commit_notifier: CommitNotifier,
     /// Report intervals since the last report.
     intervals_since_report: u32,
-    round_trips: LatencyWindow,
-    /// Report intervals since the core last received RTT and fsync latencies.
-    since_latency_update: u32,
+    links: links::Measurements,
     logged: corruption::LoggedProblems,
     checkpoints: checkpoint::CheckpointSchedule,
     halted: Option<Halt>,
@@ -193,8 +191,7 @@ impl Driver {
             load: Load::new(notified_commit),
             commit_notifier: CommitNotifier::default(),
             intervals_since_report: 0,
-            round_trips: LatencyWindow::default(),
-            since_latency_update: 0,
+            links: links::Measurements::default(),
             logged,
             checkpoints,
             halted: None,
@@ -508,6 +505,7 @@ impl Driver {
                 self.parts.history.transfer(from, || self.parts.replica.committed());
             }
             Effect::Config(config) => {
+                self.log_voter_changes(&config);
                 self.connect(&config);
                 self.parts.clock.set_voters(config.voters.len(), config.target_size.into());
                 self.parts.clock.set_has_peers(!config.is_single_node());
@@ -558,24 +556,6 @@ impl Driver {
             Outcome::Unknown => SubmitFailure::Unknown,
         };
         deliver(responder, Err(failure));
-    }
-
-    fn connect(&self, config: &ClusterConfig) {
-        let me = self.parts.me.node;
-        // The voters in a joining node's configuration may have been removed long ago.
-        let unknown = |seed: &&(NodeId, String)| config.member(seed.0).is_none();
-        let is_member = config.member(me).is_some();
-        let seeds = self.parts.seeds.iter().filter(unknown).filter(|_| !is_member).cloned();
-        let peers = config
-            .voters
-            .iter()
-            .chain(&config.learners)
-            .chain(&config.known)
-            .filter(|member| member.node != me)
-            .map(|member| (member.node, member.peer.clone()))
-            .chain(seeds)
-            .collect();
-        self.parts.transport.set_peers(peers);
     }
 
     /// Publishes the core's status if it changed.

@@ -40,7 +40,7 @@ use self::compaction::CompactionPlan;
 pub use self::{
     error::StateError,
     load_checkpoint::Start,
-    transfer_client::{RESPONSE_TIMEOUT, scan_live_entries},
+    transfer_client::{ResponseDeadline, scan_live_entries},
 };
 use crate::peers::Reports;
 

@@ -12,12 +12,14 @@ pub(crate) mod failover;
 mod forks;
 pub(crate) mod health;
 mod health_summary;
+pub(crate) mod links;
+pub(crate) mod problems;
 mod view;
 mod voter_view;
 
 use std::{
     collections::{BTreeMap, VecDeque},
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{Mutex, MutexGuard, PoisonError, atomic::AtomicU64},
     time::{Duration, Instant},
 };
 
@@ -35,8 +37,11 @@ pub use self::{
     voter_view::Votes,
 };
 use self::{
-    divergence::compare_hashes, failover::FailoverReport, forks::ReportedFork,
+    divergence::compare_hashes,
+    failover::FailoverReport,
+    forks::ReportedFork,
     health::ClusterHealth,
+    links::{Cause, LinksReport},
 };
 use crate::{feature_level, seal::key_name};
 
@@ -47,7 +52,7 @@ pub(crate) const HASH_SAMPLES_MAX: usize = 32;
 const SPARE_BYTES: u64 = 16 << 20;
 /// Peak disk usage of a file while it moves from the log to the history, as a multiple of its size.
 const COPIES_OF_FILE: u64 = 3;
-/// A node counts as reachable for this long after its last report.
+/// A node counts as reachable for this long after its last report, plus the slack of the links.
 const REACHABLE_FOR: Duration = Duration::from_millis(1_000);
 /// A non-member is listed as joining for this long after its last admission request.
 const JOINING_FOR: Duration = Duration::from_secs(5);
@@ -92,9 +97,12 @@ struct ReportExtension {
     /// The stores that the node found to have a forked history. Encoded after `failover`.
     #[serde(skip)]
     forks: Vec<ReportedFork>,
-    /// The id of the node's seal key. Encoded last.
+    /// The id of the node's seal key. Encoded after `forks`.
     #[serde(skip)]
     seal_key: Option<SealKeyId>,
+    /// Sent since release 0.4.0, and encoded last.
+    #[serde(skip)]
+    links: Option<LinksReport>,
 }
 
 /// The node's free disk space level.
@@ -134,6 +142,7 @@ pub struct Reports {
     join_requested: Mutex<BTreeMap<NodeId, (StoreId, Instant)>>,
     /// The id of this node's seal key.
     seal_key: Mutex<Option<SealKeyId>>,
+    slack_us: AtomicU64,
 }
 
 #[derive(Debug, Default)]
@@ -146,6 +155,8 @@ struct PeerRecord {
     last: Option<Instant>,
     /// The state hashes that the node reported, by ascending index.
     hash_samples: VecDeque<(u64, u64)>,
+    /// The result of probing its client port since the link went down.
+    probed: Option<Cause>,
 }
 
 impl Report {
@@ -225,6 +236,7 @@ impl Report {
                         volatile.own_clock_us,
                         &self.extension.forks,
                         self.extension.seal_key,
+                        &self.extension.links,
                     ),
                     bytes,
                 )
@@ -247,9 +259,10 @@ impl Report {
         let (spare, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let ((failover, own_clock_us, forks), rest) =
             postcard::take_from_bytes(rest).unwrap_or_default();
-        let (seal_key, _newer) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let (seal_key, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let (links, _newer) = postcard::take_from_bytes(rest).unwrap_or_default();
         let extension =
-            ReportExtension { unreachable, spare, failover, forks, seal_key, ..extension };
+            ReportExtension { unreachable, spare, failover, forks, seal_key, links, ..extension };
         Some((Self { extension, ..report }, VolatileStats { clock_us, disk, own_clock_us }))
     }
 }
@@ -264,6 +277,7 @@ impl Reports {
             nodes: Mutex::default(),
             join_requested: Mutex::default(),
             seal_key: Mutex::default(),
+            slack_us: AtomicU64::new(0),
         }
     }
 
@@ -363,7 +377,7 @@ impl Reports {
         let nodes = self.nodes();
         let lacks_space = |member: &&Member| {
             let report = nodes.get(&member.node).and_then(|record| record.report.as_ref());
-            let recent = report.filter(|(_, when)| when.elapsed() < REACHABLE_FOR);
+            let recent = report.filter(|(_, when)| self.is_recent(*when));
             let spare = recent.and_then(|(report, _)| report.extension.spare);
             spare.is_some_and(|spare| spare * SPARE_BYTES < bytes.saturating_mul(COPIES_OF_FILE))
         };
@@ -384,7 +398,7 @@ impl Reports {
             let is_other_store =
                 record.voter.is_some_and(|voter| is_other_store(member, voter.store));
             let (report, when) = record.report.as_ref().filter(|_| !is_other_store)?;
-            (member.node == self.me || when.elapsed() < REACHABLE_FOR).then_some(report)
+            (member.node == self.me || self.is_recent(*when)).then_some(report)
         };
         let members =
             || view.config.voters.iter().chain(&view.config.learners).chain(&view.config.known);
@@ -416,6 +430,7 @@ impl Reports {
                     ..node_view(member, recent(member), view.term, commit)
                 })
                 .collect(),
+            problems: voter_view.problems,
             joiners: self.joiners(&view.config),
             times_stand: None,
             public: None,
@@ -444,6 +459,10 @@ impl Reports {
         waiting.map(|(node, _)| node.0).collect()
     }
 
+    fn is_recent(&self, reported: Instant) -> bool {
+        reported.elapsed() < REACHABLE_FOR + self.slack()
+    }
+
     fn nodes(&self) -> MutexGuard<'_, BTreeMap<NodeId, PeerRecord>> {
         self.nodes.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -468,6 +487,7 @@ fn node_view(member: &Member, report: Option<&Report>, term: Term, commit: u64) 
     };
     let applied = report.map_or(0, |report| report.applied);
     let failover = report.and_then(|report| report.extension.failover.as_ref());
+    let links = report.and_then(|report| report.extension.links.as_ref());
     NodeView {
         id: member.node.0,
         role,
@@ -494,6 +514,8 @@ fn node_view(member: &Member, report: Option<&Report>, term: Term, commit: u64) 
         fence: failover.and_then(|failover| failover.fence.clone()),
         clock_gap: failover.and_then(|failover| failover.clock_gap.clone()),
         seal_key: report.and_then(|report| report.extension.seal_key.as_ref()).map(key_name),
+        links: links.map(LinksReport::views).unwrap_or_default(),
+        fsync_ms: links.and_then(|links| links.fsync_us).map(|us| us as f64 / 1e3),
     }
 }
 

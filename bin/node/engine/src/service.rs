@@ -74,6 +74,7 @@ pub use self::{
     gateway::{Gateway, GatewayError},
     operations::{
         backup::{Backup, BackupFailed},
+        health::PeerEndpoint,
         verify,
     },
     submit::SubmitError,
@@ -108,6 +109,8 @@ pub use crate::{
         backup::BackupStatus,
         certificate::PublicCertificate,
         failover::{FenceDrill, FenceFailure, FenceStatus},
+        links::{Cause, LinkView},
+        problems::NodeProblem,
     },
 };
 

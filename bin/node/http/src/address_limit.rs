@@ -22,7 +22,9 @@ use engine::{
 };
 use tower_service::Service;
 
-use super::{forwarded::TrustedProxies, limits::EXEMPT_CONNECTIONS_PER_ACCOUNT};
+use super::{
+    forwarded::TrustedProxies, limits::EXEMPT_CONNECTIONS_PER_ACCOUNT, tunnel::TunneledClient,
+};
 
 /// The open connections of every address and account.
 #[derive(Clone, Debug)]
@@ -68,6 +70,14 @@ impl AddressPermit {
         self.0.is_none()
     }
 
+    /// Charges the connection to another address: that of the client at the far end of a tunnel.
+    pub(crate) fn replace(&self, other: Self) {
+        if let (Some(charge), Some(other)) = (&self.0, other.0.and_then(Arc::into_inner)) {
+            *charge.lock().unwrap_or_else(PoisonError::into_inner) =
+                other.into_inner().unwrap_or_else(PoisonError::into_inner);
+        }
+    }
+
     /// Moves the connection from its address to the account that has authenticated on it, if that has a place left.
     pub(crate) fn transfer_to(&self, account: AccountId) {
         let Some(charge) = &self.0 else { return };
@@ -80,11 +90,12 @@ impl AddressPermit {
     }
 }
 
-/// A connection's service that adds the connection's permit to each request, as an extension.
+/// A connection's service that adds the connection's permit, and the client of a tunnel, to each request.
 #[derive(Clone, Debug)]
 pub(crate) struct WithPermit<S> {
     pub(crate) inner: S,
     pub(crate) permit: AddressPermit,
+    pub(crate) client: Option<TunneledClient>,
 }
 
 impl<S: Service<Request<B>>, B> Service<Request<B>> for WithPermit<S> {
@@ -98,6 +109,9 @@ impl<S: Service<Request<B>>, B> Service<Request<B>> for WithPermit<S> {
 
     fn call(&mut self, mut request: Request<B>) -> S::Future {
         request.extensions_mut().insert(self.permit.clone());
+        if let Some(client) = self.client {
+            request.extensions_mut().insert(client);
+        }
         self.inner.call(request)
     }
 }

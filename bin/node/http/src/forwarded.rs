@@ -17,7 +17,10 @@ use axum::{
 };
 use ipnet::IpNet;
 
-use super::{Api, Options, Tls, error::ApiError, limits::FORWARDED_HOPS_MAX, request::Remote};
+use super::{
+    Api, Options, Tls, error::ApiError, limits::FORWARDED_HOPS_MAX, request::Remote,
+    tunnel::TunneledClient,
+};
 
 pub(crate) const X_FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 
@@ -78,10 +81,12 @@ pub(crate) async fn guard(
     mut request: Request,
     next: Next,
 ) -> Response {
-    if let Err(api_error) = api.trusted_proxies.check_peer(peer.ip(), request.uri().path()) {
+    let peer =
+        request.extensions().get().map_or_else(|| peer.ip(), |TunneledClient(client)| *client);
+    if let Err(api_error) = api.trusted_proxies.check_peer(peer, request.uri().path()) {
         return api_error.into_response();
     }
-    let client = api.trusted_proxies.client_address(peer.ip(), request.headers());
+    let client = api.trusted_proxies.client_address(peer, request.headers());
     request.extensions_mut().insert(Remote(client));
     next.run(request).await
 }

@@ -11,6 +11,7 @@
 //! - This crate only translates the protocol. `service` makes all permission decisions.
 //! - All client input is limited (`limits`), and every failure returns the same error object (`error`).
 
+mod acceptor;
 mod address_limit;
 mod api;
 mod auth;
@@ -32,6 +33,7 @@ mod request;
 mod schema;
 mod timeouts;
 mod tls;
+mod tunnel;
 mod tus;
 mod web_client;
 mod wire;
@@ -195,10 +197,11 @@ async fn serve(
 ) -> Result<(), HttpError> {
     let drain = listener.options().drain_timeout;
     let (sockets, mut ended) = mpsc::channel(1);
+    let tunnels = listener.tunnels(&service);
     let api = Api::new(service, listener.options(), shutdown.clone(), sockets);
     let clients = api.service.metrics().clients.clone();
     let (router, metrics_router) = (router(api.clone()), metrics::open_router(api));
-    let result = listener.serve_http(router, metrics_router, clients, shutdown).await;
+    let result = listener.serve_http(router, metrics_router, clients, tunnels, shutdown).await;
     // The listener does not track WebSockets. Each one holds a sender until it closes.
     if timeout(drain, ended.recv()).await.is_err() {
         tracing::warn!("some WebSockets did not close before the drain timeout");

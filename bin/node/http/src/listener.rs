@@ -1,43 +1,36 @@
-//! The listening socket and connection limits. Each connection, including a WebSocket, holds a permit for its whole
-//! lifetime. If no permit is available, the connection is closed without being read.
+//! The listening sockets, and the HTTP server on them.
 
 use std::{
     io,
-    net::{SocketAddr, TcpListener},
-    ops::{Deref, DerefMut},
-    pin::Pin,
+    net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener},
+    sync::{Arc, Weak},
     task::{Context, Poll},
 };
 
 use axum::Router;
-use axum_server::{
-    Handle,
-    accept::Accept,
-    tls_rustls::{RustlsAcceptor, RustlsConfig},
-};
+use axum_server::Handle;
 use engine::{
     config::{Limits, size},
-    metrics::{Clients, Open},
-    service::concurrency::ConcurrencyLimit,
+    metrics::Clients,
 };
 use futures_util::{FutureExt as _, future::BoxFuture};
-use socket2::SockRef;
+use replication::quic::Transport;
+use socket2::{Domain, Socket, Type};
 use tokio::{
-    io::{AsyncRead, AsyncWrite},
-    net::TcpStream,
-    sync::{OwnedSemaphorePermit, watch},
-    task::yield_now,
+    sync::watch,
+    task::{JoinSet, yield_now},
 };
 use tower_service::Service;
 
 use super::{
     Options, Timeouts,
-    address_limit::{AddressLimit, AddressPermit, WithPermit},
+    acceptor::{Acceptor, ConnectionLimits},
     error::HttpError,
     forwarded::TrustedProxies,
     limits,
     timeouts::TimeoutAcceptor,
     tls::{Reload, Tls},
+    tunnel::Tunnels,
 };
 
 /// A listener whose port is already bound.
@@ -49,6 +42,7 @@ pub struct Listener {
     metrics: Option<TcpListener>,
     options: Options,
     reload: Reload,
+    transport: Option<Weak<Transport>>,
 }
 
 impl Listener {
@@ -61,14 +55,23 @@ impl Listener {
         let public_name = options.public.as_ref().map(|public| public.at.host.as_str());
         let reload = Reload::new(&options.tls, public_name)?;
         let listen = |address| move |source| HttpError::Listen { address, source };
-        let socket = TcpListener::bind(address).map_err(listen(address))?;
-        SockRef::from(&socket).listen(limits::LISTEN_BACKLOG).map_err(listen(address))?;
+        let socket = listen_on(address).map_err(listen(address))?;
         let address = socket.local_addr().map_err(listen(address))?;
         let metrics = options
             .metrics_listen
             .map(|address| TcpListener::bind(address).map_err(listen(address)))
             .transpose()?;
-        Ok(Self { socket, address, metrics, options: options.clone(), reload })
+        Ok(Self { socket, address, metrics, options: options.clone(), reload, transport: None })
+    }
+
+    /// Enables tunnels to and from the other nodes, with the certificates of this transport.
+    #[must_use]
+    pub fn with_peers(self, transport: &Arc<Transport>) -> Self {
+        Self { transport: Some(Arc::downgrade(transport)), ..self }
+    }
+
+    pub(crate) fn tunnels(&self, service: &engine::service::Service) -> Option<Arc<Tunnels>> {
+        Some(Arc::new(Tunnels::new(service.clone(), self.transport.clone()?, &self.options)))
     }
 
     /// Returns the bound address, with the port that the OS chose if port 0 was configured.
@@ -92,6 +95,7 @@ impl Listener {
         router: Router,
         metrics_router: Router,
         clients: Clients,
+        tunnels: Option<Arc<Tunnels>>,
         mut shutdown: watch::Receiver<bool>,
     ) -> Result<(), HttpError> {
         let address = self.address;
@@ -115,7 +119,13 @@ impl Listener {
         let client_limits = self.options.limits;
         let proxies = TrustedProxies::new(&self.options);
         let connection_limits = ConnectionLimits::new(&client_limits, proxies, clients);
-        let acceptor = Acceptor::new(connection_limits, self.reload.config(), timeouts);
+        let _monitor: JoinSet<()> = tunnels.iter().cloned().map(Tunnels::monitor).collect();
+        let acceptor = Acceptor {
+            limits: connection_limits,
+            tls: self.reload.config(),
+            handshake_timeout: timeouts.handshake,
+            tunnels,
+        };
         let served = serve(self.socket, acceptor, handle, router, timeouts.headers, client_limits);
         let result = served.await.map_err(|source| HttpError::Serve { address, source });
         shutdown_task.abort();
@@ -124,6 +134,24 @@ impl Listener {
         }
         result
     }
+}
+
+/// Binds the client port. The IPv6 wildcard also covers IPv4, and only that on a host without IPv6.
+fn listen_on(address: SocketAddr) -> io::Result<TcpListener> {
+    let is_dual_stack = address.ip() == Ipv6Addr::UNSPECIFIED;
+    let socket = match Socket::new(Domain::for_address(address), Type::STREAM, None) {
+        Err(_) if is_dual_stack => {
+            return listen_on((Ipv4Addr::UNSPECIFIED, address.port()).into());
+        }
+        socket => socket?,
+    };
+    if is_dual_stack {
+        socket.set_only_v6(false)?;
+    }
+    socket.set_reuse_address(true)?;
+    socket.bind(&address.into())?;
+    socket.listen(limits::LISTEN_BACKLOG)?;
+    Ok(socket.into())
 }
 
 async fn serve(
@@ -163,7 +191,12 @@ async fn serve_metrics(socket: TcpListener, router: Router, clients: Clients) {
     let timeouts = Timeouts::default();
     let connection_limits =
         ConnectionLimits::new(&client_limits, TrustedProxies::default(), clients);
-    let acceptor = Acceptor::new(connection_limits, None, timeouts);
+    let acceptor = Acceptor {
+        limits: connection_limits,
+        tls: None,
+        handshake_timeout: timeouts.handshake,
+        tunnels: None,
+    };
     if let Err(error) =
         serve(socket, acceptor, Handle::new(), router, timeouts.headers, client_limits).await
     {
@@ -191,103 +224,5 @@ impl<M: Service<SocketAddr, Future: Send + 'static>> Service<SocketAddr> for Pac
         self.accepted = (self.accepted + 1) % limits::ACCEPTS_PER_TURN;
         let service = self.inner.call(from);
         if self.accepted == 0 { yield_now().then(|()| service).boxed() } else { service.boxed() }
-    }
-}
-
-/// Applies the connection limits, and performs the TLS handshake if there is a certificate.
-#[derive(Clone)]
-struct Acceptor {
-    limits: ConnectionLimits,
-    tls: Option<RustlsAcceptor>,
-}
-
-/// A plain or TLS connection as one type, so that the HTTP stack is compiled only once.
-trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
-
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
-
-impl Acceptor {
-    fn new(limits: ConnectionLimits, tls: Option<RustlsConfig>, timeouts: Timeouts) -> Self {
-        let tls = tls.map(|tls| RustlsAcceptor::new(tls).handshake_timeout(timeouts.handshake));
-        Self { limits, tls }
-    }
-}
-
-impl<S: Send + 'static> Accept<TcpStream, S> for Acceptor {
-    type Stream = Box<dyn Connection>;
-    type Service = WithPermit<S>;
-    type Future = BoxFuture<'static, io::Result<(Self::Stream, Self::Service)>>;
-
-    fn accept(&self, stream: TcpStream, inner: S) -> Self::Future {
-        let (stream, tls) = (self.limits.admit(stream), self.tls.clone());
-        async move {
-            let stream = stream?;
-            let service = WithPermit { inner, permit: stream.address_permit.clone() };
-            let stream: Self::Stream = match tls {
-                Some(tls) => Box::new(tls.accept(Pin::new(stream), ()).await?.0),
-                None => Box::new(Pin::new(stream)),
-            };
-            Ok((stream, service))
-        }
-        .boxed()
-    }
-}
-
-/// The total and per-address connection limits.
-#[derive(Clone, Debug)]
-struct ConnectionLimits {
-    all: ConcurrencyLimit,
-    addresses: AddressLimit,
-    metrics: Clients,
-}
-
-impl ConnectionLimits {
-    fn new(client_limits: &Limits, proxies: TrustedProxies, metrics: Clients) -> Self {
-        Self {
-            all: ConcurrencyLimit::new(size(client_limits.connections)),
-            addresses: AddressLimit::new(client_limits, proxies),
-            metrics,
-        }
-    }
-
-    /// Acquires the permits for a new connection.
-    fn admit(&self, stream: TcpStream) -> io::Result<PermittedStream> {
-        let refuse = |limit: &str| {
-            self.metrics.connections_refused.inc();
-            tracing::warn!(limit, "too many client connections; closing a new one");
-            io::Error::from(io::ErrorKind::QuotaExceeded)
-        };
-        let address_permit = self.addresses.take(stream.peer_addr()?.ip());
-        stream.set_nodelay(true)?;
-        Ok(PermittedStream {
-            address_permit: address_permit
-                .ok_or_else(|| refuse("limits.connections_per_address"))?,
-            _permit: self.all.take().ok_or_else(|| refuse("limits.connections"))?,
-            _open: self.metrics.connected(),
-            stream,
-        })
-    }
-}
-
-/// A TCP stream with the permits that it holds until it closes.
-#[derive(Debug)]
-struct PermittedStream {
-    stream: TcpStream,
-    address_permit: AddressPermit,
-    _permit: OwnedSemaphorePermit,
-    _open: Open,
-}
-
-impl Deref for PermittedStream {
-    type Target = TcpStream;
-
-    fn deref(&self) -> &TcpStream {
-        &self.stream
-    }
-}
-
-impl DerefMut for PermittedStream {
-    fn deref_mut(&mut self) -> &mut TcpStream {
-        &mut self.stream
     }
 }

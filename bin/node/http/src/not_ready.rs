@@ -27,5 +27,5 @@ pub async fn serve(
         .route("/healthz", get(async || "ok\n"))
         .fallback(not_ready.clone())
         .method_not_allowed_fallback(not_ready);
-    listener.serve_http(router, Router::new(), clients, shutdown).await
+    listener.serve_http(router, Router::new(), clients, None, shutdown).await
 }

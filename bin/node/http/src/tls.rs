@@ -23,7 +23,7 @@ use rustls_pki_types::{
 use super::error::HttpError;
 
 /// The ALPN protocol of the TLS-ALPN-01 challenge (RFC 8737).
-const ACME_PROTOCOL: &[u8] = b"acme-tls/1";
+pub(crate) const ACME_PROTOCOL: &[u8] = b"acme-tls/1";
 
 /// The certificates for the public name of a cluster that uses ACME.
 pub trait AcmeCertificates: Debug + Send + Sync {

@@ -297,8 +297,9 @@ impl PlannedNode {
     pub(crate) fn public(id: NodeId, peer: HostPort) -> Self {
         let listen = match peer.ip() {
             Some(ip) if ip.is_loopback() => ip,
-            Some(IpAddr::V6(_)) => IpAddr::V6(Ipv6Addr::UNSPECIFIED),
-            Some(IpAddr::V4(_)) | None => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
+            // A name may have addresses of either family, and this wildcard covers both.
+            Some(IpAddr::V6(_)) | None => IpAddr::V6(Ipv6Addr::UNSPECIFIED),
+            Some(IpAddr::V4(_)) => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
         };
         Self { id, peer, listen, dev: false, public: None, container: None }
     }

@@ -1,18 +1,57 @@
-//! Waits for the peer port during an in-process restart. The old socket closes only when the last task that holds
-//! it ends, which can be slow on a busy machine.
+//! Waits until the listen addresses can be bound.
 
 use std::{
+    io::ErrorKind,
     net::{SocketAddr, UdpSocket},
     time::Duration,
 };
 
-use tokio::time::{Instant, sleep};
+use engine::config::Config;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{Signals, join::REMINDER_INTERVAL, systemd};
 
 /// After this time, startup reports the bind error.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Waits until the peer port is free.
+/// The interval at which a missing address is looked for.
+const ADDRESS_POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Waits until this host has the listen addresses, which a VPN or DHCP may assign after the node has started. Returns
+/// false if a stop signal arrived.
+pub(super) async fn wait_for_addresses(config: &Config, signals: &mut Signals) -> bool {
+    for (key, listen) in
+        [("listen.peer", config.listen.peer), ("listen.client", config.listen.client)]
+    {
+        let mut remind_at = Instant::now();
+        while is_unassigned(listen) {
+            if Instant::now() >= remind_at {
+                remind_at = Instant::now() + REMINDER_INTERVAL;
+                let waiting = format!(
+                    "waiting for the address {} to be assigned to this host; if it is wrong, correct {key} in node.toml",
+                    listen.ip()
+                );
+                tracing::warn!("{waiting}");
+                // Otherwise the boot would wait too, and perhaps the service that assigns the address.
+                systemd::notify(systemd::READY);
+            }
+            if timeout(ADDRESS_POLL_INTERVAL, signals.stop()).await.is_ok() {
+                return false;
+            }
+        }
+    }
+    true
+}
+
+fn is_unassigned(mut listen: SocketAddr) -> bool {
+    listen.set_port(0);
+    !listen.ip().is_unspecified()
+        && UdpSocket::bind(listen).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
+}
+
+/// Waits for the peer port during an in-process restart. The old socket closes only when the last task that holds it
+/// ends, which can be slow on a busy machine.
 pub(super) async fn wait_until_free(listen: SocketAddr) {
     let deadline = Instant::now() + WAIT_MAX;
     while UdpSocket::bind(listen).is_err() && Instant::now() < deadline {

@@ -15,7 +15,7 @@ use replication::{
     codec::Packet,
     quic::{Event, Transport},
 };
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{sleep, timeout};
 use wal::{Archive, Store};
 
 use super::{
@@ -110,14 +110,16 @@ struct PeerClient {
 impl PeerClient {
     /// Sends a request and returns the response, or `None` on timeout or disconnection.
     async fn request(&mut self, request: TransferRequest) -> Option<TransferResponse> {
-        let deadline = Instant::now() + history::RESPONSE_TIMEOUT;
+        let mut deadline = history::ResponseDeadline::start(&self.transport, self.current);
         let mut is_sent = false;
         loop {
             if let Some(voter) = self.up.get(&self.current).filter(|_| !is_sent) {
                 self.transport.send(*voter, Lane::Bulk, Packet::TransferRequest(request));
                 is_sent = true;
             }
-            match timeout_at(deadline, self.peer_events.recv()).await.ok()?? {
+            let left = deadline.time_left(&self.transport, self.current)?;
+            let Ok(event) = timeout(left, self.peer_events.recv()).await else { continue };
+            match event? {
                 Event::TransferResponse { response: given, .. }
                     if request.accepts_response(&given) =>
                 {

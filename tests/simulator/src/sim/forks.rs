@@ -104,16 +104,9 @@ pub(super) fn run(seed: u64, options: &Options) -> Report {
         Ok(Err(Violation(reason))) | Err(reason) => Some(reason),
     };
     Report {
-        seed,
         nodes: world.machines.len() as u64,
-        virtual_us: world.queue.now().0,
         faults: world.faults,
-        operations: 0,
-        hash: world.trace.hash(),
-        counters: world.trace.counters().clone(),
-        tail: if violation.is_some() { world.trace.tail() } else { Vec::new() },
-        violation,
-        flags: " --forks".to_owned(),
+        ..Report::of_scenario(seed, " --forks", &world.trace, world.queue.now(), violation)
     }
 }
 

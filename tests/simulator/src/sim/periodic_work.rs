@@ -3,7 +3,7 @@
 //! Invariant: corruption that the log has detected is reported to the core by the next tick. The report is never
 //! made in the middle of another input, so the log has already received all operations that the core requested.
 
-use election::{Micros, NodeId};
+use election::{Latency, Micros, NodeId};
 use replication::Input;
 use wal::{Damage, Error};
 
@@ -55,7 +55,8 @@ impl World {
         let [rtt, fsync] = [conditions.latency_us[0] * 2, fsync_us]
             .map(|us| Micros(us * reported_latency_percent / 100));
         let before = self.running(id).replica.status().election_timeout;
-        self.input(id, Input::Latency { rtt, fsync })?;
+        let latency = Latency { base_rtt: rtt, peak_rtt: rtt, is_lossy: false, fsync };
+        self.input(id, Input::Latency(latency))?;
         let after = self.nodes[&id].process.as_ref();
         let after = after.map_or(before, |process| process.replica.status().election_timeout);
         if after != before {

@@ -1,10 +1,9 @@
-//! Driver statistics for the core and for metrics, and the reports exchanged with peers.
+//! Driver statistics for metrics, and the reports exchanged with peers.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
-use election::{Index, Micros, VoterId};
-use replication::{Input, Lane, Status, codec::Packet};
-use tokio::time::Instant;
+use election::{Index, VoterId};
+use replication::{Lane, Status, codec::Packet};
 
 use super::{Driver, corruption};
 use crate::{
@@ -14,8 +13,6 @@ use crate::{
 
 /// Intervals after which an unchanged report is sent as a keepalive.
 const KEEPALIVE_INTERVALS: u32 = 4;
-/// Intervals between latency updates to the core.
-const LATENCY_UPDATE_INTERVALS: u32 = 20;
 
 impl Driver {
     /// Handles a peer's report.
@@ -43,7 +40,7 @@ impl Driver {
         let clock_us = clock_us.filter(|median_us| self.parts.clock.on_own_median(*median_us));
         self.parts.clock.log_changes();
         self.sample(&status);
-        self.update_latencies(&status);
+        let links = self.measure_links(&status);
         self.log_lost_entries(&status);
         let (applied_and_hash, hash_sample) =
             (self.parts.fold.applied_and_hash(), self.parts.fold.newest_hash_sample());
@@ -57,6 +54,7 @@ impl Driver {
                     self.parts.metrics.disk.free.get().saturating_sub(self.parts.reserve_bytes),
                 )
                 .with_forks(self.parts.watermarks.forks())
+                .with_links(links)
                 .with_votes(votes, unreachable)
                 .with_failover(self.parts.fencing.report(), self.parts.clock.gap());
         self.intervals_since_report += 1;
@@ -109,26 +107,6 @@ impl Driver {
                 None => tracing::info!("chat is available again, or will be shortly"),
             }
             self.view.down = down.map(Arc::from);
-        }
-    }
-
-    /// Passes RTT and fsync latency to the core for its election timeouts. Uses the farthest peer, which may be the
-    /// next leader.
-    pub(super) fn update_latencies(&mut self, status: &Status) {
-        let (now, connected) = (Instant::now().into_std(), status.peers.iter());
-        let connected = connected.filter(|peer| peer.connected);
-        let farthest = connected.filter_map(|peer| self.parts.transport.rtt(peer.node)).max();
-        if let Some(rtt) = farthest {
-            self.round_trips.add(now, rtt);
-        }
-        self.since_latency_update += 1;
-        if self.since_latency_update == LATENCY_UPDATE_INTERVALS {
-            self.since_latency_update = 0;
-            let micros =
-                |span: Duration| Micros(u64::try_from(span.as_micros()).unwrap_or(u64::MAX));
-            let rtt = micros(self.round_trips.p99(now));
-            let fsync = micros(self.parts.metrics.disk.sync_p99());
-            self.push_input(Input::Latency { rtt, fsync });
         }
     }
 

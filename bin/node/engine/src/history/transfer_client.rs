@@ -2,19 +2,46 @@
 
 use std::time::{Duration, Instant};
 
-use election::VoterId;
+use election::{NodeId, VoterId};
 use replication::{
     Committed, Lane, Transfer, TransferRequest, TransferResponse, TransferStep, codec::Packet,
+    quic::Transport,
 };
 
 use super::{CheckpointWorker, StateError, load_checkpoint::read_state};
 
-/// Response timeout, after which another node is tried.
-pub const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The time without progress after which another node is tried.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Interval for checking that the peer is still connected.
 const LINK_CHECK: Duration = Duration::from_millis(100);
 /// Pause after an unusable response.
 const PAUSE: Duration = Duration::from_millis(100);
+
+/// The deadline of a response, which moves while a large one is arriving.
+#[derive(Debug)]
+pub struct ResponseDeadline {
+    at: Instant,
+    bulk_bytes: Option<u64>,
+}
+
+impl ResponseDeadline {
+    /// Starts the wait for a response from `peer`.
+    #[must_use]
+    pub fn start(transport: &Transport, peer: NodeId) -> Self {
+        Self {
+            at: Instant::now() + RESPONSE_TIMEOUT,
+            bulk_bytes: transport.bulk_bytes_received(peer),
+        }
+    }
+
+    /// Returns the time left, or `None` if nothing has arrived for a whole timeout.
+    pub fn time_left(&mut self, transport: &Transport, peer: NodeId) -> Option<Duration> {
+        if transport.bulk_bytes_received(peer) > self.bulk_bytes {
+            *self = Self::start(transport, peer);
+        }
+        self.at.checked_duration_since(Instant::now())
+    }
+}
 
 /// Passes the live entries of the downloaded checkpoint to the transfer.
 pub fn scan_live_entries(transfer: &mut Transfer) -> Result<(), StateError> {
@@ -80,9 +107,10 @@ impl CheckpointWorker {
         let mut queue = self.shared.queue();
         (queue.in_flight, queue.response) = (Some(request), None);
         self.parts.transport.send(peer, Lane::Bulk, Packet::TransferRequest(request));
-        let until = Instant::now() + RESPONSE_TIMEOUT;
+        let mut deadline = ResponseDeadline::start(&self.parts.transport, peer.node);
+        let mut has_time = || deadline.time_left(&self.parts.transport, peer.node).is_some();
         let is_up = || self.parts.reports.connected_peers().contains(&peer);
-        while queue.response.is_none() && !queue.is_stopping && Instant::now() < until && is_up() {
+        while queue.response.is_none() && !queue.is_stopping && has_time() && is_up() {
             queue = self.shared.wait(queue, LINK_CHECK);
         }
         queue.in_flight = None;

@@ -143,6 +143,10 @@ impl Disk {
         self.recent().p99(Instant::now())
     }
 
+    pub(crate) fn sync_median(&self) -> Option<Duration> {
+        self.recent().recent_median()
+    }
+
     fn recent(&self) -> std::sync::MutexGuard<'_, LatencyWindow> {
         self.recent.lock().unwrap_or_else(PoisonError::into_inner)
     }

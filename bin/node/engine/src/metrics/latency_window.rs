@@ -1,4 +1,4 @@
-//! Sliding window of RTT or fsync latencies. Election timeouts adapt to their 99th percentile.
+//! Sliding window of fsync latencies. Election timeouts adapt to their 99th percentile.
 
 use std::{
     collections::VecDeque,
@@ -9,6 +9,8 @@ use std::{
 const SAMPLES_MAX: usize = 256;
 /// Minimum sample count. With fewer, the slowest sample alone would be the percentile.
 const SAMPLES_MIN: usize = 100;
+/// The number of samples behind the median.
+const MEDIAN_SAMPLES: usize = 15;
 /// Older samples are ignored.
 const AGE_MAX: Duration = Duration::from_secs(60);
 
@@ -23,6 +25,14 @@ impl LatencyWindow {
             self.0.pop_front();
         }
         self.0.push_back((now, span));
+    }
+
+    /// The median of the newest samples, however old they are, because an idle node does not sync.
+    pub(crate) fn recent_median(&self) -> Option<Duration> {
+        let mut spans: Vec<_> =
+            self.0.iter().rev().take(MEDIAN_SAMPLES).map(|(_, span)| *span).collect();
+        spans.sort_unstable();
+        spans.get(spans.len() / 2).copied()
     }
 
     /// The 99th percentile of the samples that are not too old; 0 when there are too few.

@@ -188,6 +188,8 @@ fn status() -> Status {
         has_solo_right: false,
     };
     Status {
+        stalled: false,
+        removal: None,
         me: VoterId { node: NodeId(1), store: StoreId(1) },
         role: Role::Leader,
         term: Term(1),

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use replication::{ClusterConfig, Mode};
 use serde::{Deserialize, Serialize};
 
-use super::{failover::FailedFence, health_summary};
+use super::{failover::FailedFence, health_summary, links::Cause, problems::NodeProblem};
 
 /// Silence after which a voter may be down. It normally responds every 50 ms.
 pub(super) const SILENT_MS: u64 = 200;
@@ -74,6 +74,7 @@ pub(super) struct VoterView {
     pub(super) best_copy: Option<u64>,
     /// Fence commands whose last run failed.
     pub(super) failed_fences: Vec<FailedFence>,
+    pub(super) problems: Vec<NodeProblem>,
 }
 
 /// The cluster's current availability and fault tolerance.
@@ -173,9 +174,21 @@ impl VoterView {
         self.voting.voters.iter().copied().find(|voter| *voter != node)
     }
 
-    /// Counts the nodes that have the disk space to store entries.
+    /// Counts the nodes whose disks can store entries.
     fn count_writable(&self, nodes: &[u64]) -> usize {
-        nodes.iter().filter(|node| !self.full.contains(node)).count()
+        nodes.iter().filter(|node| self.is_writable(**node)).count()
+    }
+
+    fn is_writable(&self, node: u64) -> bool {
+        let is_stalled =
+            |problem: &NodeProblem| problem.node == node && problem.cause == Cause::Disk;
+        !self.full.contains(&node) && !self.problems.iter().any(is_stalled)
+    }
+
+    /// The reason why this node cannot be reached, if it may be running.
+    pub(super) fn network_problem(&self, node: u64) -> Option<&NodeProblem> {
+        let mut problems = self.problems.iter();
+        problems.find(|it| it.node == node && !matches!(it.cause, Cause::Process | Cause::Disk))
     }
 
     /// Counts the nodes in `of` that `one` could replicate to. The leader is in contact with every running node. A
@@ -218,7 +231,7 @@ impl VoterView {
                 VotingMode::Fenced => self.may_go_solo.contains(node) && !self.cannot_fence(*node),
                 VotingMode::Majority | VotingMode::Solo => false,
             };
-            may && !self.full.contains(node) && !self.cannot_go_solo.contains(node)
+            may && self.is_writable(*node) && !self.cannot_go_solo.contains(node)
         };
         let lost =
             responsive.iter().filter(|node| self.other(**node).is_some_and(|it| can_go_solo(&it)));

@@ -3,6 +3,7 @@
 use super::{
     failover::FailedFence,
     health::{ClusterHealth, SILENT_MS, VoterView},
+    problems::NodeProblem,
 };
 
 /// Describes the failures that are tolerated, or how to restore chat while it is down.
@@ -48,6 +49,12 @@ fn availability(health: &ClusterHealth, voter_view: &VoterView) -> String {
              that node or sees it stopped"
         );
     }
+    let needed = named(&health.needs);
+    if let Some(problem) = needed.iter().find_map(|node| voter_view.network_problem(*node)) {
+        // The others may be serving. Clients recognize an outage by the first words.
+        let (needed, NodeProblem { detail, fix, .. }) = (nodes(&needed, "or"), problem);
+        return format!("chat is down: this node cannot reach {needed}; {detail}: {fix}");
+    }
     if !health.needs.is_empty() {
         let more = if voter_view.awaits_voter() {
             "; if it is running, it is paused or partitioned"
@@ -89,9 +96,13 @@ fn availability(health: &ClusterHealth, voter_view: &VoterView) -> String {
         return format!("rejects writes, since each must be on two disks{start}{others}");
     }
     let mut text = tolerated_failures(health, &responsive);
-    if !voter_view.down.is_empty() {
-        let are = if voter_view.down.len() == 1 { "is" } else { "are" };
-        text.push_str(&format!("; {} {are} down", nodes(&voter_view.down, "and")));
+    let (down, unreachable): (Vec<u64>, Vec<u64>) =
+        voter_view.down.iter().partition(|node| voter_view.network_problem(**node).is_none());
+    for (ids, state) in [(down, "down"), (unreachable, "unreachable")] {
+        if !ids.is_empty() {
+            let are = if ids.len() == 1 { "is" } else { "are" };
+            text.push_str(&format!("; {} {are} {state}", nodes(&ids, "and")));
+        }
     }
     text
 }

@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use super::{
     ForkView, acme::AcmeStatus, backup::BackupStatus, certificate::PublicCertificate,
-    failover::FenceStatus,
+    failover::FenceStatus, links::LinkView, problems::NodeProblem,
 };
 use crate::clock::{ClockGap, FrozenTimestamps};
 
@@ -50,6 +50,9 @@ pub struct ClusterView {
     pub nodes: Vec<NodeView>,
     /// Nodes that have the cluster's certificate and wait to be admitted.
     pub joiners: Vec<u64>,
+    /// Broken links and stalled disks whose cause is known. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub problems: Vec<NodeProblem>,
     /// Members whose history has forked from that of the responding node. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub forks: Vec<ForkView>,
@@ -96,7 +99,7 @@ pub struct NodeView {
     pub part: &'static str,
     /// Whether it is drained and so does not lead.
     pub draining: bool,
-    /// Whether it has reported within the last second.
+    /// Whether it has reported recently: within a second, or longer on slow links.
     pub reachable: bool,
     /// The newest term it knows.
     pub term: u64,
@@ -135,4 +138,10 @@ pub struct NodeView {
     /// The id of its seal key. Absent if it has none or is unreachable.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seal_key: Option<String>,
+    /// Its links to the other nodes. Absent if it is unreachable or older than 0.4.0, and in WebSocket frames.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub links: Vec<LinkView>,
+    /// The median time of its recent fsyncs. Absent in the same cases.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fsync_ms: Option<f64>,
 }

@@ -14,7 +14,9 @@ use super::{
     CoreStatus, PeerRecord, ReportedDiskSpace, Reports,
     failover::failed_fences,
     health::{DOWN_MS, SILENT_MS, VoterView, Voting},
-    is_other_store, reported,
+    is_other_store,
+    problems::{self, NodeProblem},
+    reported,
 };
 
 /// Time without a report after which a node is unresponsive. Nodes report at least five times a second, and
@@ -81,7 +83,9 @@ impl Reports {
         let ms_max = voting.dead_after_ms.saturating_add(10 * DOWN_MS);
         let silence = status.peers.iter().filter(|peer| peer.voter).map(|peer| {
             let no_response = || self.ms_since_report(&nodes, peer.node.0);
-            let ms = peer.last_response.map_or_else(no_response, |last| now.since(last).0 / 1_000);
+            let ms = peer
+                .last_response
+                .map_or_else(no_response, |last| self.without_slack(now.since(last).0 / 1_000));
             (peer.node.0, ms.min(ms_max) / STEP_MS * STEP_MS)
         });
         silence.filter(|(_, ms)| *ms >= SILENT_MS).collect()
@@ -93,7 +97,17 @@ impl Reports {
             return 0;
         }
         let last = nodes.get(&NodeId(node)).and_then(|record| record.last);
-        ms_since(last.unwrap_or(self.started))
+        self.without_slack(ms_since(last.unwrap_or(self.started)))
+    }
+
+    /// The part of a silence that a slow link does not explain.
+    fn without_slack(&self, ms: u64) -> u64 {
+        ms.saturating_sub(u64::try_from(self.slack().as_millis()).unwrap_or(u64::MAX))
+    }
+
+    fn problems(&self, nodes: &BTreeMap<NodeId, PeerRecord>) -> Vec<NodeProblem> {
+        let reports = nodes.iter().filter_map(|(node, record)| Some((node.0, record.links()?)));
+        problems::find(self.me.0, &reports.collect())
     }
 
     pub(super) fn voter_view(
@@ -125,17 +139,12 @@ impl Reports {
             }),
             cannot_go_solo: reported(nodes, |report| report.faulty > 0 || report.draining),
             corrupt: reported(nodes, |report| report.faulty > 0),
-            unreachable: nodes
-                .iter()
-                .filter_map(|(node, record)| {
-                    Some((node.0, &record.report.as_ref()?.0.extension.unreachable))
-                })
-                .flat_map(|(node, others)| others.iter().map(move |other| (node, *other)))
-                .collect(),
+            unreachable: unreachable_pairs(nodes),
             down: Vec::new(),
             is_informed: true,
             lost_disks: lost_disks.iter().map(|(node, _)| *node).collect(),
             best_copy: None,
+            problems: self.problems(nodes),
             failed_fences: failed_fences(nodes, &view.config),
         };
         match leader.map(|leader| (leader, votes_of(&leader))) {
@@ -144,6 +153,7 @@ impl Reports {
                 Some((Votes { voting, leader_info: Some(leader_info), may_go_solo }, age_ms)),
             )) => {
                 voter_view.leader = Some(leader.0);
+                let age_ms = self.without_slack(age_ms);
                 voter_view.is_settled = leader_info.is_settled;
                 voter_view.voting = voting.clone();
                 voter_view.may_go_solo.clone_from(may_go_solo);
@@ -238,6 +248,17 @@ impl PeerRecord {
         let (report, when) = self.report.as_ref()?;
         Some((report.extension.votes.as_ref()?, ms_since(*when)))
     }
+}
+
+/// The pairs of nodes in which the first reports that it receives nothing from the second.
+fn unreachable_pairs(nodes: &BTreeMap<NodeId, PeerRecord>) -> Vec<(u64, u64)> {
+    nodes
+        .iter()
+        .filter_map(|(node, record)| {
+            Some((node.0, &record.report.as_ref()?.0.extension.unreachable))
+        })
+        .flat_map(|(node, others)| others.iter().map(move |other| (node, *other)))
+        .collect()
 }
 
 /// The reachable node that has the most committed entries on its disk.

@@ -96,7 +96,12 @@ impl StatusPublisher {
     }
 
     fn refresh(&self) {
-        let frame = ServerFrame::Cluster(web_client::cluster(&self.service));
+        let mut status = web_client::cluster(&self.service);
+        // Measurements change all the time, so every idle socket would get a stream of frames.
+        for node in &mut status.nodes {
+            (node.links, node.fsync_ms) = (Vec::new(), None);
+        }
+        let frame = ServerFrame::Cluster(status);
         let Ok(text) = frame.json() else { return };
         self.latest.send_if_modified(|latest| {
             let has_changed = latest.as_str() != text;

@@ -30,6 +30,7 @@ fn majority(voters: u64, silent_ms: &[(u64, u64)]) -> VoterView {
         is_informed: true,
         lost_disks: Vec::new(),
         best_copy: None,
+        problems: Vec::new(),
         failed_fences: Vec::new(),
     }
 }

@@ -14,7 +14,7 @@ use tokio::{sync::OwnedSemaphorePermit, time::Instant};
 
 use crate::service::{
     Caller, RequestContext, ServiceError,
-    admission::{concurrency::KeyPermit, upload_pacing::BATCH_CHUNKS_MAX},
+    admission::{concurrency::KeyPermit, upload_pacing::UploadPacer},
     error::Kind,
 };
 
@@ -33,6 +33,9 @@ pub struct Upload {
     buffer: Vec<u8>,
     /// Timeout for one batch.
     timeout: Duration,
+    pacer: UploadPacer,
+    /// The longest round trip on the way to a commit.
+    rtt: Duration,
     _permits: (OwnedSemaphorePermit, KeyPermit<AccountId>),
 }
 
@@ -69,7 +72,7 @@ impl RequestContext {
             Some(last) if buffer_offset < received => self.read_chunk(file, *last).await?,
             Some(_) | None => Vec::new(),
         };
-        let context = self.clone();
+        let (context, core) = (self.clone(), self.service.inner.core.borrow().clone());
         Ok(Upload {
             context,
             caller,
@@ -79,6 +82,8 @@ impl RequestContext {
             buffer_offset,
             buffer,
             timeout,
+            pacer: shared.upload_pacer.clone(),
+            rtt: self.service.inner.reports.commit_rtt(&core),
             _permits: (permit, share),
         })
     }
@@ -112,7 +117,7 @@ impl Upload {
             ));
         }
         self.buffer.extend_from_slice(bytes);
-        while self.buffer.len() >= BATCH_CHUNKS_MAX * CHUNK_BYTES_MAX {
+        while self.buffer.len() >= self.pacer.buffered_chunks_max(self.rtt) * CHUNK_BYTES_MAX {
             self.commit_batch().await?;
         }
         Ok(())
@@ -136,12 +141,14 @@ impl Upload {
     /// Commits the next batch of chunks. If one is lost, the following ones are rejected and sent again in the next
     /// batch.
     async fn commit_batch(&mut self) -> Result<(), ServiceError> {
-        let mut batch = self.context.service.shared.upload_pacer.next_batch().await;
+        let mut batch = self.pacer.next_batch().await;
         let started = Instant::now();
         let context = self.context.until(started + self.timeout);
-        let mut pending = Vec::with_capacity(batch.chunks);
+        let mut pending = Vec::new();
         let offsets = (self.buffer_offset..).step_by(CHUNK_BYTES_MAX);
-        for (offset, bytes) in offsets.zip(self.buffer.chunks(CHUNK_BYTES_MAX)).take(batch.chunks) {
+        for (offset, bytes) in
+            offsets.zip(self.buffer.chunks(CHUNK_BYTES_MAX)).take(batch.chunks(self.rtt))
+        {
             let chunk = file_chunk(self.caller, self.file, ChunkPosition::At(offset), bytes);
             pending.push(
                 context
@@ -149,7 +156,7 @@ impl Upload {
             );
         }
         let results = join_all(pending).await;
-        batch.record_duration(started.elapsed());
+        batch.record(results.len(), started.elapsed(), self.rtt);
         drop(batch);
         let before = self.received;
         let mut first_error = None;

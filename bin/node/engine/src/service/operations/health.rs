@@ -6,11 +6,21 @@ use election::{Index, NodeId};
 
 use crate::{
     clock::utc::rfc3339_seconds,
+    config::ClientUrl,
     driver::corruption,
-    peers::{ClusterView, certificate::PublicCertificate},
+    peers::{ClusterView, certificate::PublicCertificate, links::Cause},
     seal::key_name,
     service::{Parts, RequestContext, Service, ServiceError, error::Kind},
 };
+
+/// The client port of another member.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct PeerEndpoint {
+    /// The member.
+    pub node: NodeId,
+    /// Its client URL.
+    pub url: ClientUrl,
+}
 
 impl Service {
     /// Returns the cluster status as this node sees it.
@@ -53,6 +63,34 @@ impl Service {
         members.map(|member| self.client_url(member.node, &member.client)).collect()
     }
 
+    /// The client ports of the other members.
+    #[must_use]
+    pub fn peer_endpoints(&self) -> Vec<PeerEndpoint> {
+        let core = self.inner.core.borrow();
+        let config = &core.config;
+        let members = config.voters.iter().chain(&config.learners).chain(&config.known);
+        let peers = members.filter(|member| member.node != self.inner.me);
+        peers
+            .filter_map(|it| Some(PeerEndpoint { node: it.node, url: it.client.parse().ok()? }))
+            .collect()
+    }
+
+    /// Records why a peer whose link is down cannot be reached, as far as its client port shows.
+    pub fn record_probe(&self, peer: NodeId, cause: Option<Cause>) {
+        self.inner.reports.set_probed(peer, cause);
+    }
+
+    /// Whether this node is in contact with a leader and has caught up. Unlike [`Self::readiness`], this does not
+    /// flicker while entries are being applied.
+    #[must_use]
+    pub fn can_serve(&self) -> bool {
+        let core = self.inner.core.borrow().clone();
+        core.leader.is_some_and(|leader| !self.inner.reports.is_silent(leader))
+            && core.down.is_none()
+            && core.ready_index.is_some_and(|index| self.applied_index() >= index.0)
+            && !self.inner.history.is_transferring()
+    }
+
     /// The URL to advertise for a member that has the URL `logged` in the log.
     pub(crate) fn client_url(&self, node: NodeId, logged: &str) -> String {
         let configured = self.inner.client_urls.iter().find(|(id, _)| *id == node);
@@ -82,12 +120,13 @@ impl Service {
 
     /// Whether the node knows a leader, has caught up since startup, and has applied an entry of the leader's term.
     fn is_ready(&self) -> bool {
-        let (commit, term, has_leader, ready_index) = {
+        let (commit, term, leader, ready_index) = {
             let core = self.inner.core.borrow();
-            (core.commit, core.term, core.leader.is_some(), core.ready_index)
+            (core.commit, core.term, core.leader, core.ready_index)
         };
         let applied = self.inner.fold.applied();
-        has_leader
+        // A learner never campaigns, so it still knows a leader that it has lost.
+        leader.is_some_and(|leader| !self.inner.reports.is_silent(leader))
             && commit > Index(0)
             && applied >= commit.0
             && ready_index.is_some_and(|ready_index| applied >= ready_index.0)

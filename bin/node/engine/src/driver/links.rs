@@ -1,0 +1,84 @@
+//! The driver's links: the peers to dial, and the measurements for the core and for the status.
+
+use std::time::Duration;
+
+use election::{Latency, Micros, NodeId};
+use replication::{ClusterConfig, Input, LinkMeter, Role, Status, quic::DialFailure};
+
+use super::Driver;
+use crate::peers::links::{Cause, LinkState, LinksReport};
+
+/// The interval at which fsync times and the placement of the leader are evaluated.
+const SLOW_INTERVAL: Micros = Micros::from_millis(1_000);
+
+#[derive(Debug, Default)]
+pub(super) struct Measurements {
+    meter: LinkMeter,
+    /// The values that the core has.
+    latency: Latency,
+    fsync_median: Option<Micros>,
+    slow_at: Micros,
+}
+
+impl Driver {
+    pub(super) fn connect(&self, config: &ClusterConfig) {
+        let me = self.parts.me.node;
+        // The voters in a joining node's configuration may have been removed long ago.
+        let unknown = |seed: &&(NodeId, String)| config.member(seed.0).is_none();
+        let is_member = config.member(me).is_some();
+        let seeds = self.parts.seeds.iter().filter(unknown).filter(|_| !is_member).cloned();
+        let peers = config
+            .voters
+            .iter()
+            .chain(&config.learners)
+            .chain(&config.known)
+            .filter(|member| member.node != me)
+            .map(|member| (member.node, member.peer.clone()))
+            .chain(seeds)
+            .collect();
+        self.parts.transport.set_peers(peers);
+    }
+
+    /// Samples the links, and passes their latency to the core as soon as it changes: a queue can build up within a
+    /// few heartbeats.
+    pub(super) fn measure_links(&mut self, status: &Status) -> LinksReport {
+        let (now, config) = (self.parts.clock.now().monotonic, &status.config);
+        self.links.meter.advance(now, |node| config.member(node).is_some());
+        let members = config.voters.iter().chain(&config.learners).chain(&config.known);
+        let peers = members.map(|member| member.node).filter(|node| *node != status.me.node);
+        let links = peers.map(|peer| (peer.0, self.measure_link(peer))).collect();
+        let mut fsync = self.links.latency.fsync;
+        if now >= self.links.slow_at {
+            self.links.slow_at = now.plus(SLOW_INTERVAL);
+            fsync = micros(self.parts.metrics.disk.sync_p99());
+            self.links.fsync_median = self.parts.metrics.disk.sync_median().map(micros);
+            if status.role == Role::Leader {
+                self.push_input(Input::QuorumRtts(self.parts.reports.quorum_rtts(config)));
+            }
+        }
+        let mut latency = self.links.meter.latency(fsync);
+        latency.is_lossy |= self.parts.reports.has_inbound_loss();
+        if std::mem::replace(&mut self.links.latency, latency) != latency {
+            self.parts.reports.set_slack(latency.slack());
+            self.push_input(Input::Latency(latency));
+        }
+        let fsync_us = self.links.fsync_median.map(|median| median.0);
+        LinksReport { links, fsync_us, is_disk_stalled: status.stalled }
+    }
+
+    fn measure_link(&mut self, peer: NodeId) -> LinkState {
+        let Some(sample) = self.parts.transport.sample(peer) else {
+            return LinkState::Down(match self.parts.transport.dial_failure(peer) {
+                Some(DialFailure::Dns) => Some(Cause::Dns),
+                Some(DialFailure::Refused) => Some(Cause::Refused),
+                None => self.parts.reports.probed(peer),
+            });
+        };
+        let quality = self.links.meter.record(peer, sample);
+        LinkState::Up { rtt_us: quality.base_rtt.0, loss_per_mille: quality.loss_per_mille }
+    }
+}
+
+fn micros(span: Duration) -> Micros {
+    Micros(u64::try_from(span.as_micros()).unwrap_or(u64::MAX))
+}

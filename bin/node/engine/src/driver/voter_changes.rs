@@ -1,0 +1,47 @@
+//! Logs every change of the voters with its reason.
+
+use replication::{ClusterConfig, RemovalReason, Role};
+
+use super::Driver;
+
+impl Driver {
+    /// Compares the configuration that is about to become active with the current one.
+    pub(super) fn log_voter_changes(&self, next: &ClusterConfig) {
+        let ids =
+            |config: &ClusterConfig| config.voters.iter().map(|it| it.node.0).collect::<Vec<_>>();
+        let (before, voters, mode) = (ids(&self.view.config), ids(next), next.mode);
+        let is_undone = next.predecessor < self.view.config.predecessor;
+        let or_undone =
+            |reason| if is_undone { "an uncommitted change was undone" } else { reason };
+        for node in before.iter().filter(|node| !voters.contains(node)) {
+            let reason = or_undone(self.removal_reason(next, *node));
+            tracing::warn!(node, reason, ?voters, ?mode, "removed a voter");
+        }
+        for node in voters.iter().filter(|node| !before.contains(node)) {
+            tracing::info!(
+                node,
+                reason = or_undone("it has caught up"),
+                ?voters,
+                ?mode,
+                "added a voter"
+            );
+        }
+        if before == voters && mode != self.view.config.mode {
+            tracing::info!(?voters, ?mode, "changed the quorum mode");
+        }
+    }
+
+    fn removal_reason(&self, next: &ClusterConfig, node: u64) -> &'static str {
+        if !next.known.iter().any(|member| member.node.0 == node) {
+            return "an operator removed or replaced it";
+        }
+        match self.parts.replica.status().removal.filter(|_| self.view.role == Role::Leader) {
+            Some(RemovalReason::Shutdown) => "it was shut down",
+            Some(RemovalReason::Silent) => "it does not respond",
+            Some(RemovalReason::DiskStalled) => "its disk is stalled",
+            Some(RemovalReason::DiskFull) => "its disk is full",
+            Some(RemovalReason::NoProgress) => "it responds, but stores no entries",
+            None => "the leader found it failed, and has logged how",
+        }
+    }
+}

@@ -1,0 +1,192 @@
+//! The scenario of slow links: healthy nodes with default settings, at up to 300 ms round-trip time, 2 % loss and
+//! 50 ms per fsync, and down to 5 Mbit/s.
+//!
+//! The other scenarios check safety. This one checks liveness:
+//! - no load causes an election or a change of the voters;
+//! - no entry is queued twice on one stream, unless the receiver has rejected an append or could not take it yet;
+//! - a failover takes at most two terms, with rare exceptions.
+
+mod driver;
+mod links;
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use election::{Index, Micros, NodeId, Term};
+use replication::{Input, LinkEvent, Mode, ProposalId, Role, Settings};
+
+use self::{
+    driver::{Event, Node, identity},
+    links::Links,
+};
+use super::{
+    Options, Report,
+    clock::Queue,
+    invariants::{Checked, Violation, violated},
+    node::genesis,
+    panics,
+    rng::Rng,
+    trace::Trace,
+};
+
+/// The size of a chunk of a file.
+const CHUNK_BYTES: usize = 60 << 10;
+const FAILOVERS: usize = 3;
+const STEP_US: u64 = 100_000;
+/// The limit of every wait, in steps.
+const STEPS_MAX: usize = 6_000;
+
+struct WanWorld {
+    queue: Queue<(NodeId, Event)>,
+    rng: Rng,
+    trace: Trace,
+    nodes: BTreeMap<NodeId, Node>,
+    links: Links,
+    fsync_us: u64,
+    /// The term that must last while all nodes are healthy.
+    stable_term: Option<Term>,
+    /// The newest term and index that are queued on each stream.
+    queued: BTreeMap<(NodeId, NodeId), (Term, u64)>,
+    /// The proposals that have no outcome yet.
+    pending: u64,
+}
+
+pub(super) fn run(seed: u64, options: &Options) -> Report {
+    let mut world = WanWorld::new(seed, options);
+    let violation = match panics::caught(|| world.run()) {
+        Ok(Ok(())) => None,
+        Ok(Err(Violation(reason))) | Err(reason) => {
+            Some(format!("{reason}; {:?}", world.links.profile))
+        }
+    };
+    Report {
+        nodes: world.nodes.len() as u64,
+        ..Report::of_scenario(seed, " --wan", &world.trace, world.queue.now(), violation)
+    }
+}
+
+impl WanWorld {
+    fn new(seed: u64, options: &Options) -> Self {
+        let mut rng = Rng::new(!seed);
+        let ids: Vec<NodeId> = (1..=*rng.pick(&[3, 3, 5])).map(NodeId).collect();
+        let genesis = genesis(&ids, Settings { auto_shrink: true, ..Settings::default() });
+        Self {
+            queue: Queue::new(),
+            trace: Trace::new(seed, options.print_events),
+            nodes: ids.iter().map(|id| (*id, Node::new(*id, &genesis, rng.next_u64()))).collect(),
+            links: Links::new(&ids, rng.fork()),
+            fsync_us: *rng.pick(&[500, 5_000, 50_000]),
+            stable_term: None,
+            queued: BTreeMap::new(),
+            pending: 0,
+            rng,
+        }
+    }
+
+    fn run(&mut self) -> Checked {
+        for node in self.ids() {
+            self.queue.after(self.rng.below(STEP_US), (node, Event::Tick));
+            self.connect(node)?;
+        }
+        self.run_until("the cluster starts", Self::is_whole)?;
+        self.run_for(3_000_000)?;
+        self.load()?;
+        let mut slow = 0;
+        for _ in 0..FAILOVERS {
+            slow += u64::from(self.fail_over()? > 2);
+        }
+        self.trace.add("a failover on slow links", FAILOVERS as u64);
+        self.trace.add("a failover on slow links took more than two terms", slow);
+        if slow > 1 {
+            violated(format!("{slow} failovers took more than two terms"))
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Proposes messages and bursts of up to 3 MB through any node, without the pacing that the service layer adds.
+    fn load(&mut self) -> Checked {
+        self.stable_term = Some(self.term());
+        let bytes = Bytes::from(vec![0; CHUNK_BYTES]);
+        for step in 0..40 {
+            let node = *self.rng.pick(&self.ids());
+            let chunks = if step % 20 == 0 { self.rng.log_uniform(1, 50) } else { 0 };
+            for body in (0..chunks).map(|_| bytes.clone()).chain([bytes.slice(..200)]) {
+                self.pending += 1;
+                let id = ProposalId(self.rng.next_u64());
+                self.input(node, Input::Propose { id, body })?;
+            }
+            self.run_for(STEP_US)?;
+        }
+        self.run_until("the load is committed", |world| world.pending == 0 && world.is_whole())?;
+        self.stable_term = None;
+        Ok(())
+    }
+
+    /// Silences the leader, and returns the number of terms until another one commits.
+    fn fail_over(&mut self) -> Result<u64, Violation> {
+        let (term, commit) = (self.term(), self.commit());
+        let leads = |id: &NodeId| self.nodes[id].replica.status().role == Role::Leader;
+        let leader = self.ids().into_iter().find(leads).expect("a whole cluster has a leader");
+        self.links.cut_off(leader);
+        self.run_until("a new leader commits", |world| {
+            world.term() > term && world.commit() > commit
+        })?;
+        let terms = self.term().0 - term.0;
+        self.connect(leader)?;
+        self.run_until("the old leader is back", Self::is_whole)?;
+        Ok(terms)
+    }
+
+    /// Opens the connections of a node that are down.
+    fn connect(&mut self, node: NodeId) -> Checked {
+        for (from, to) in self.links.connect(node) {
+            self.queued.remove(&(from, to));
+            self.input(from, Input::Link { peer: to, event: LinkEvent::Up(identity(to)) })?;
+        }
+        Ok(())
+    }
+
+    fn run_until(&mut self, what: &str, is_done: impl Fn(&Self) -> bool) -> Checked {
+        for _ in 0..STEPS_MAX {
+            self.run_for(STEP_US)?;
+            if is_done(self) {
+                return Ok(());
+            }
+        }
+        violated(format!("timed out waiting until {what}"))
+    }
+
+    fn run_for(&mut self, span_us: u64) -> Checked {
+        let until = self.queue.now().plus(Micros(span_us));
+        while self.queue.now() < until {
+            let (node, event) = self.queue.next().expect("every node ticks");
+            self.handle(node, event)?;
+        }
+        Ok(())
+    }
+
+    /// Whether every node votes, has a leader, and has committed everything.
+    fn is_whole(&self) -> bool {
+        let commit = self.commit();
+        self.nodes.values().map(|node| node.replica.status()).all(|status| {
+            status.leader.is_some()
+                && status.config_index > Index(0)
+                && (status.commit, status.last.index) == (commit, commit)
+                && (status.config.mode, status.config.voters.len())
+                    == (Mode::Majority, self.nodes.len())
+        })
+    }
+
+    fn ids(&self) -> Vec<NodeId> {
+        self.nodes.keys().copied().collect()
+    }
+
+    fn term(&self) -> Term {
+        self.nodes.values().map(|node| node.replica.status().term).max().unwrap_or_default()
+    }
+
+    fn commit(&self) -> Index {
+        self.nodes.values().map(|node| node.replica.status().commit).max().unwrap_or_default()
+    }
+}

@@ -1,0 +1,150 @@
+//! Links with a distance, a rate, a queue and packet loss, as QUIC's reliable streams show them to a node.
+//!
+//! Nothing is lost or reordered on a stream. A lost packet instead holds up all later messages of its lane until it
+//! has been sent again. The control lane overtakes the data that waits in the sender, but not the data in the
+//! network's queue.
+
+use std::collections::BTreeMap;
+
+use election::{Micros, NodeId};
+use replication::{Lane, LinkSample};
+
+use crate::sim::rng::Rng;
+
+const PACKET_BYTES: u64 = 1_400;
+/// The time beyond a round trip that a sender needs to notice a lost packet.
+const LOSS_DETECTION_US: u64 = 25_000;
+
+/// The conditions of one seed.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Profile {
+    /// The longest round trip.
+    rtt_us: u64,
+    loss_per_mille: u64,
+    /// The rate of each node's uplink, which its links share.
+    bytes_per_s: u64,
+    queue_us: u64,
+}
+
+pub(super) struct Links {
+    pub(super) profile: Profile,
+    rng: Rng,
+    directions: BTreeMap<(NodeId, NodeId), Direction>,
+}
+
+#[derive(Default)]
+struct Direction {
+    rtt_us: u64,
+    is_up: bool,
+    /// The number of the current connection.
+    connection: u64,
+    /// The period in which data has been waiting without a break.
+    busy: (Micros, Micros),
+    last_arrival: BTreeMap<Lane, Micros>,
+    sample: LinkSample,
+}
+
+impl Links {
+    pub(super) fn new(nodes: &[NodeId], mut rng: Rng) -> Self {
+        let profile = Profile {
+            rtt_us: *rng.pick(&[2_000, 20_000, 100_000, 100_000, 250_000, 300_000]),
+            loss_per_mille: *rng.pick(&[0, 0, 10, 20]),
+            bytes_per_s: *rng.pick(&[625_000, 1_250_000, 12_500_000]),
+            queue_us: *rng.pick(&[20_000, 100_000, 600_000]),
+        };
+        let (nearest_us, mut directions) =
+            (profile.rtt_us / rng.pick(&[1, 1, 10]), BTreeMap::new());
+        for (at, &one) in nodes.iter().enumerate() {
+            for &other in &nodes[..at] {
+                let rtt_us = rng.within(nearest_us, profile.rtt_us);
+                let sample = LinkSample { rtt: Micros(rtt_us), ..LinkSample::default() };
+                for ends in [(one, other), (other, one)] {
+                    directions.insert(ends, Direction { rtt_us, sample, ..Direction::default() });
+                }
+            }
+        }
+        Self { profile, rng, directions }
+    }
+
+    /// Opens a node's connections that are down, and returns both directions of each.
+    pub(super) fn connect(&mut self, node: NodeId) -> Vec<(NodeId, NodeId)> {
+        let down = self.of(node).filter(|(_, direction)| !direction.is_up);
+        down.map(|(ends, direction)| {
+            (direction.is_up, direction.connection) = (true, direction.connection + 1);
+            *ends
+        })
+        .collect()
+    }
+
+    /// Ends a node's connections without notifying anybody.
+    pub(super) fn cut_off(&mut self, node: NodeId) {
+        self.of(node).for_each(|(_, direction)| direction.is_up = false);
+    }
+
+    /// The number of the current connection, if there is one.
+    pub(super) fn connection(&self, ends: (NodeId, NodeId)) -> Option<u64> {
+        self.directions.get(&ends).filter(|it| it.is_up).map(|it| it.connection)
+    }
+
+    /// Sends a message, and returns when it arrives.
+    pub(super) fn send(
+        &mut self,
+        now: Micros,
+        ends: (NodeId, NodeId),
+        lane: Lane,
+        bytes: u64,
+    ) -> Micros {
+        let Profile { loss_per_mille, bytes_per_s, .. } = self.profile;
+        let (queue_us, rtt_us) = (self.queue_us(now, ends.0), self.loaded_rtt_us(now, ends));
+        let peers = self.directions.keys().filter(|(from, _)| *from == ends.0).count() as u64;
+        let direction = self.directions.get_mut(&ends).expect("both are nodes");
+        let mut departure = now.plus(Micros(queue_us));
+        if lane != Lane::Control {
+            // Under loss, a plain Cubic sender reaches about this window (Mathis et al., 1997).
+            let window =
+                PACKET_BYTES * (1_500_000_000 / (loss_per_mille * 1_000_000).max(1)).isqrt();
+            let rate = (bytes_per_s / peers).min(window * 1_000_000 / direction.rtt_us);
+            let (since, until) = if direction.busy.1 < now { (now, now) } else { direction.busy };
+            direction.busy = (since, until.plus(Micros(bytes * 1_000_000 / rate)));
+            departure = departure.max(direction.busy.1);
+        }
+        let (packets, mut retransmissions) = (bytes.div_ceil(PACKET_BYTES), 0);
+        for _ in 0..packets {
+            let losses = (0..).take_while(|_| self.rng.chance(loss_per_mille)).count() as u64;
+            direction.sample.lost += losses;
+            retransmissions = losses.max(retransmissions);
+        }
+        direction.sample.sent += packets;
+        direction.sample.bytes += bytes;
+        let flight_us = direction.rtt_us * self.rng.within(45, 55) / 100;
+        let arrival =
+            departure.plus(Micros(flight_us + retransmissions * (rtt_us + LOSS_DETECTION_US)));
+        let last = direction.last_arrival.entry(lane).or_default();
+        *last = arrival.max(*last);
+        *last
+    }
+
+    /// Returns the transport's measurements. Like QUIC's, the round-trip time follows a change only gradually.
+    pub(super) fn sample(&mut self, now: Micros, ends: (NodeId, NodeId)) -> Option<LinkSample> {
+        self.connection(ends)?;
+        let rtt_us = self.loaded_rtt_us(now, ends);
+        let sample = &mut self.directions.get_mut(&ends)?.sample;
+        sample.rtt = Micros((7 * sample.rtt.0 + rtt_us) / 8);
+        Some(*sample)
+    }
+
+    fn loaded_rtt_us(&self, now: Micros, ends: (NodeId, NodeId)) -> u64 {
+        self.directions[&ends].rtt_us + self.queue_us(now, ends.0) + self.queue_us(now, ends.1)
+    }
+
+    /// The delay in front of a node's uplink. Slow start fills the queue as fast as the link drains it.
+    fn queue_us(&self, now: Micros, node: NodeId) -> u64 {
+        let links = self.directions.range((node, NodeId(0))..=(node, NodeId(u64::MAX)));
+        let delays = links.map(|(_, link)| now.since(link.busy.0).min(link.busy.1.since(now)).0);
+        delays.max().unwrap_or(0).min(self.profile.queue_us)
+    }
+
+    fn of(&mut self, node: NodeId) -> impl Iterator<Item = (&(NodeId, NodeId), &mut Direction)> {
+        self.directions.iter_mut().filter(move |((from, to), _)| *from == node || *to == node)
+    }
+}
