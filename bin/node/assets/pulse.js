@@ -5,6 +5,7 @@
 // as dead, and where there is none it is asked who else may be.
 
 import { ApiError } from './api.js';
+import { roundTrip } from './round_trip.js';
 import { isServed } from './standing.js';
 
 const PAUSE_MS = 1_500;
@@ -37,6 +38,8 @@ export class Pulse {
     clearTimeout(this.timer);
     /** The cluster as a node told last. @type {any} */
     this.cluster = null;
+    /** The last status from a request. Unlike a frame, it has the measurements of links and disks. @type {any} */
+    this.polled = null;
     this.heard_at = 0;
     this.leaderless_since = 0;
     this.misses = 0;
@@ -79,6 +82,7 @@ export class Pulse {
 
   answered(cluster) {
     this.misses = 0;
+    this.polled = cluster;
     this.told(cluster);
   }
 
@@ -115,7 +119,7 @@ export class Pulse {
 
   /** Is there no node that answers? */
   get is_unheard() {
-    return this.live.node === null && this.cluster !== null && performance.now() - this.heard_at > UNHEARD_MS;
+    return this.live.node === null && this.cluster !== null && performance.now() - this.heard_at > roundTrip.extend(UNHEARD_MS);
   }
 
   /** The node in use, as far as it is known. @returns {any} */

@@ -1,6 +1,6 @@
 // The cluster in words: which losses it survives, what somebody may want to do about it.
 
-import { locale, native, t } from './words.js';
+import { locale, maybe, native, t } from './words.js';
 
 /**
  * Which losses are survived.
@@ -31,8 +31,11 @@ export function standsHow(cluster) {
 }
 
 /** Which nodes bring chat back. */
-export function toStart({ needs, needs_recovery: needsRecovery, lost_disks: lostDisks }) {
+export function toStart({ needs, needs_recovery: needsRecovery, lost_disks: lostDisks, problems = [] }) {
   if (needsRecovery) return t('down.recover', { nodes: nodes(lostDisks) });
+  const needed = [...new Set(needs.flat())];
+  const mayBeRunning = ({ node, cause }) => needed.includes(node) && cause !== 'process';
+  if (problems.some(mayBeRunning)) return t('down.unreachable', { nodes: nodes(needed, 'nodes.or') });
   return t('down.start', { nodes: needs.map((set) => nodes(set)).join(t('survives.or')) });
 }
 
@@ -49,7 +52,7 @@ export function isServed(cluster) {
  * @param {any} cluster as a node tells it
  */
 export function isWhole(cluster) {
-  return isServed(cluster) && cluster.nodes.every((one) => one.reachable && !(one.faulty > 0));
+  return isServed(cluster) && !cluster.problems && cluster.nodes.every((one) => one.reachable && (one.part ?? 'voter') === 'voter' && !(one.faulty > 0));
 }
 
 /**
@@ -65,10 +68,14 @@ export function standing(cluster) {
 /**
  * What somebody may want to do something about, or to wait for, node by node.
  * @param {any} cluster as a node tells it
- * @returns {{node: number, kind: 'learner' | 'drained' | 'damaged' | 'forked' | 'joiner', text: string, command: string}[]}
+ * @returns {{node: number, kind: 'learner' | 'drained' | 'damaged' | 'forked' | 'joiner' | 'problem', text: string, command: string}[]}
  */
 export function remarks(cluster) {
   const found = (cluster.forks ?? []).map(({ node }) => ({ node, kind: 'forked', text: t('remark.forked', { id: node }), command: 'chatctl doctor' }));
+  for (const { node, seen_by, cause, detail } of cluster.problems ?? []) {
+    const text = maybe(`remark.cause.${cause}`, { id: node, by: seen_by }) ?? detail;
+    found.push({ node, seen_by, kind: 'problem', text, command: '' });
+  }
   for (const { id, part, reachable, lag, draining, faulty } of cluster.nodes) {
     const add = (kind, text, command = '') => found.push({ node: id, kind, text, command });
     if (part === 'learner') {

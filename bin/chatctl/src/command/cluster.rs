@@ -2,6 +2,7 @@
 
 pub(super) mod failover;
 pub(super) mod health;
+pub(super) mod links;
 mod membership;
 pub(super) mod status;
 mod verify;

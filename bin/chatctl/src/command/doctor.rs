@@ -8,6 +8,7 @@ mod certificates;
 mod failover;
 mod forks;
 mod frozen_timestamps;
+mod links;
 mod seal_keys;
 mod views;
 
@@ -193,7 +194,7 @@ fn endpoint_checks(
             } else {
                 let detail = "the node is running, but has no leader or has not caught up";
                 line("answer", Verdict::Fail, detail.to_owned())
-                    .fix("start the other nodes, and check this node's log")
+                    .fix("see the checks of the cluster below, and this node's log")
             });
             lines.push(match answer.ahead {
                 Some(ahead) => clock(&subject, ahead),
@@ -261,6 +262,7 @@ async fn cluster_checks(report: &mut DoctorReport<'_>) -> Result<(), ClientError
             let lines = [
                 Vec::from_iter(unchecked),
                 certificates::check(&views, now),
+                links::check(&state.status),
                 seal_keys::check(&state.status),
                 acme::check(&state.status, &views),
                 backups::check(&state.status, &views, now),
@@ -356,8 +358,8 @@ fn quorum(state: &Health) -> CheckResult {
     let detail = format!("{leader}{}", cluster::status::survives(status));
     if status.more.contains_key("forks") {
         line(Verdict::Warn, detail).fix("see `history` above")
-    } else if status.nodes.iter().any(|node| !node.reachable) {
-        line(Verdict::Warn, detail).fix("start the nodes that are down")
+    } else if let Some(fix) = links::redundancy_fix(status) {
+        line(Verdict::Warn, detail).fix(fix)
     } else {
         line(Verdict::Pass, detail)
     }

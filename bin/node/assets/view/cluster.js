@@ -4,6 +4,7 @@
 import { h, icon, reconcile, s, say, set, show } from '../dom.js';
 import { isServed, remarks, standsHow, toStart } from '../standing.js';
 import { maybe, native, sentence, t } from '../words.js';
+import { ClusterLinks } from './cluster_links.js';
 
 const WIDTH = 460;
 const HEIGHT = 320;
@@ -30,6 +31,7 @@ export class ClusterView {
     this.links = s('g', { class: 'links' });
     this.dots = s('g', {});
     this.picture = s('svg', { class: 'picture', viewBox: `0 0 ${WIDTH} ${HEIGHT}`, role: 'img', 'data-testid': 'cluster-picture' }, this.links, this.dots);
+    this.measurements = new ClusterLinks();
     this.rows = h('tbody', {});
     this.element = h(
       'section',
@@ -55,6 +57,7 @@ export class ClusterView {
             { class: 'table-box', tabindex: '0', role: 'region', 'aria-label': t('cluster.nodes') },
             h('table', {}, h('caption', { class: 'unseen' }, t('cluster.caption')), h('thead', {}, h('tr', {}, ...COLUMNS.map((name) => h('th', { scope: 'col' }, t(`node.${name}`))))), this.rows),
           ),
+          this.measurements.element,
         ),
       ),
     );
@@ -65,6 +68,7 @@ export class ClusterView {
   update() {
     const { pulse } = this.app;
     const cluster = pulse.is_unheard ? unheard(pulse.cluster) : pulse.cluster;
+    this.measurements.update(pulse.is_unheard ? [] : pulse.polled?.nodes);
     if (!cluster) {
       say(this.words, t('cluster.asking'));
       return;
@@ -87,7 +91,7 @@ export class ClusterView {
   list(found) {
     show(this.remarks, found.length > 0);
     const make = (one) => h('li', { 'data-testid': 'remark', 'data-kind': one.kind, 'data-node': one.node }, h('span', {}), h('code', {}));
-    reconcile(this.remarks, found, (one) => `${one.kind} ${one.node}`, make, ({ children: [text, command] }, one) => {
+    reconcile(this.remarks, found, (one) => `${one.kind} ${one.node} ${one.seen_by}`, make, ({ children: [text, command] }, one) => {
       say(text, one.text);
       say(command, one.command);
       show(command, one.command !== '');

@@ -39,11 +39,12 @@ pub(in crate::command) struct Outage {
 pub(in crate::command) async fn fetch(client: &Client) -> Result<Health, ClientError> {
     let end = Instant::now() + ELECTION_TIMEOUT;
     loop {
+        let asked = Instant::now();
         let status = client.cluster().await?;
         if has_leader(&status) {
             return Ok(Health::from_status(status));
         }
-        let state = query_all(client, status).await;
+        let state = query_all(client, status, NODE_TIMEOUT + asked.elapsed() * 4).await;
         let is_decided = has_leader(&state.status) || is_down(&state.status);
         if is_decided || Instant::now() >= end {
             return Ok(state);
@@ -52,11 +53,11 @@ pub(in crate::command) async fn fetch(client: &Client) -> Result<Health, ClientE
     }
 }
 
-/// Queries every node, after one has reported no leader.
-async fn query_all(client: &Client, status: ClusterStatus) -> Health {
+/// Queries every node, after one has reported no leader. `limit` allows for the round trips of a new connection.
+async fn query_all(client: &Client, status: ClusterStatus, limit: Duration) -> Health {
     let queries = status.nodes.iter().map(async |node| {
         let endpoint: Endpoint = node.client.as_deref()?.parse().ok()?;
-        let reported = timeout(NODE_TIMEOUT, client.only(&endpoint).cluster()).await.ok()?.ok()?;
+        let reported = timeout(limit, client.only(&endpoint).cluster()).await.ok()?.ok()?;
         // Behind a proxy, another node may have responded.
         Some((reported.more.get("node").and_then(Value::as_u64).unwrap_or(node.id), reported))
     });
@@ -131,7 +132,9 @@ pub(super) fn outage(status: &ClusterStatus, partitioned: &[u64]) -> Option<Outa
     let missing = voters.iter().filter(|node| !node.reachable).map(|node| node.id);
     let missing: Vec<u64> = missing.collect();
     let running = voters.len() - missing.len();
-    if let Some(what) = summary(status).filter(|_| partitioned.is_empty()) {
+    if let Some(what) =
+        summary(status).filter(|_| partitioned.is_empty() || !status.problems().is_empty())
+    {
         let fix = if status.more.contains_key("needs_recovery") {
             "`node recover` without --force shows what a data directory holds and what may be missing"
         } else if is_down(status) {

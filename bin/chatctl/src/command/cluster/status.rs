@@ -9,6 +9,7 @@ use serde_json::{Map, Value};
 use super::{
     failover,
     health::{self, FullDisks, nodes_are, number_word},
+    links,
     membership::member_kind,
 };
 use crate::{
@@ -91,6 +92,12 @@ fn text(status: &ClusterStatus) -> String {
         table.add_row(row(node, status.term));
     }
     text.push_str(&columns(&table));
+    let measured =
+        |node: &NodeStatus| Some(format!("\nnode {}: {}", node.id, links::measurements(node)?));
+    let measured: String = status.nodes.iter().filter_map(measured).collect();
+    if !measured.is_empty() {
+        text.push_str(&format!("\n{measured}"));
+    }
     for remark in remarks(status) {
         text.push_str(&format!("\n{remark}"));
     }
@@ -108,7 +115,9 @@ fn copies(status: &ClusterStatus) -> String {
 
 /// Notes on nodes that need attention or are still catching up.
 fn remarks(status: &ClusterStatus) -> Vec<String> {
-    let mut remarks: Vec<String> = Vec::new();
+    let problems = status.problems().into_iter();
+    let mut remarks: Vec<String> =
+        problems.map(|it| visible_line(&format!("{}: {}", it.detail, it.fix))).collect();
     for node in &status.nodes {
         let id = node.id;
         if member_kind(node) == "learner" {
