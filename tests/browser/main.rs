@@ -14,6 +14,7 @@
 
 mod import;
 mod media;
+mod networks;
 mod push;
 mod scenarios;
 mod sign_in;

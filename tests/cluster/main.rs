@@ -8,6 +8,7 @@
 //! - `collapsed_threads`: threads, mentions and team setup across an upgrade, a failover, a restart and a restore
 //! - `corruption`: corruption on up to f nodes is repaired from the peers
 //! - `crashes`: SIGKILL of the leader, a follower, every pair of five, or all; nothing is lost or duplicated
+//! - `cut_off`: a node without contact to the leader passes its clients on, and names the cause
 //! - `dev`: the commands that `node dev` prints work through the loss of two nodes
 //! - `diagnostics`: diagnostics for a lost quorum and for connection errors
 //! - `disk_copies`: cloned and rolled-back data directories lose nothing
@@ -32,6 +33,8 @@
 //! - `settings`: cluster settings are shown, validated and restored; `min_copies 2` keeps three voters
 //! - `sign_in_secrets`: second factors, single sign-on and push through `chatctl`; no secret is written out
 //! - `signals`: graceful shutdown on SIGTERM, and reload on SIGHUP
+//! - `slow_clients`: `chatctl` works over a distant or narrow link
+//! - `slow_links`: load and failures with delay and loss between the nodes
 //! - `sole_voter`: the last of three nodes continues; if the wrong node fails, the status names the one to start
 //! - `startup`: a fresh single node serves at once
 //! - `team`: invites, roles and suspensions during upgrades and failures
@@ -50,6 +53,7 @@ mod chatctl;
 mod collapsed_threads;
 mod corruption;
 mod crashes;
+mod cut_off;
 mod dev;
 mod diagnostics;
 mod disk_copies;
@@ -76,6 +80,8 @@ mod secret_search;
 mod settings;
 mod sign_in_secrets;
 mod signals;
+mod slow_clients;
+mod slow_links;
 mod sole_voter;
 mod sso;
 mod startup;

@@ -1,6 +1,7 @@
 //! Faults of the operating system: disks, clocks and networks. `cargo test-root` runs these tests. They need root,
 //! `strace` and libfaketime.
 //!
+//! - `addresses`: failing DNS, both address families, and an address that is assigned late
 //! - `backups`: scheduled backups stop before the disk is full
 //! - `clock_gaps`: a clock that jumps by months deletes nothing until it is confirmed
 //! - `clocks`: clock jumps and a wrong first start lose no message
@@ -8,6 +9,7 @@
 //! - `full_disk`: a full disk rejects only writes, and recovery is automatic
 //! - `namespaces`: five hosts in network namespaces, partitioned and healed
 //! - `released`: sessions and links of earlier releases work on the day on which they were made
+//! - `stalled_disk`: `doctor` and the leader's log name a follower's disk that hangs
 //! - `wal_corruption`: corruption hidden by the page cache is found
 //! - `wal_full_disk`: a full disk is reported in time, and the log recovers
 //! - `wal_kill9`: `kill -9` on a full disk loses nothing acknowledged
@@ -17,6 +19,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails loudly")]
 
+mod addresses;
 mod backups;
 mod clock_gaps;
 mod clocks;
@@ -24,6 +27,7 @@ mod failed_disk;
 mod full_disk;
 mod namespaces;
 mod released;
+mod stalled_disk;
 mod wal_corruption;
 mod wal_full_disk;
 mod wal_kill9;

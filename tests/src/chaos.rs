@@ -18,7 +18,12 @@ use std::time::{Duration, Instant};
 
 use tokio::time::{sleep, timeout};
 
-pub use self::{call_log::Anomalies, fence::fence_node, network::enter, plan::Kind};
+pub use self::{
+    call_log::Anomalies,
+    fence::{fence_node, install_fence},
+    network::enter,
+    plan::Kind,
+};
 use self::{
     cluster::{ChaosCluster, CheckResult},
     network::Network,
@@ -27,6 +32,7 @@ use self::{
 use crate::{
     cluster::{Cluster, Programs, eventually},
     delivery::full_history,
+    relay::Conditions,
     strace,
 };
 
@@ -50,6 +56,8 @@ pub struct Options {
     pub nodes: u64,
     /// The seed of the plan.
     pub seed: u64,
+    /// The conditions of a relay between the nodes.
+    pub links: Option<Conditions>,
     /// Receives the progress lines.
     pub progress: ProgressFn,
 }
@@ -74,15 +82,15 @@ pub struct Outcome {
 /// # Panics
 /// When a node misbehaves. The cluster's files are then kept.
 pub async fn run(options: Options) -> Outcome {
-    let Options { programs, time, nodes, seed, progress } = options;
-    let mut plan = Plan::new(seed, nodes, &available_fault_kinds());
+    let Options { time, nodes, seed, links, progress, .. } = options;
+    let mut plan = Plan::new(seed, nodes, &available_fault_kinds(links.is_some()));
     let first: Vec<String> = plan.first().iter().map(ToString::to_string).collect();
     progress(&format!(
         "{}\nplan: {}; then random faults",
         plan.failure_detection(),
         first.join("; ")
     ));
-    let mut chaos = ChaosCluster::start(programs, nodes, plan.failure_detection(), progress).await;
+    let mut chaos = ChaosCluster::start(options, plan.failure_detection()).await;
     chaos.report(format_args!("{nodes} nodes serve from {}", chaos.cluster.dir().display()));
     let mut clients = chaos.start_clients();
     let (began, mut rounds) = (Instant::now(), 0);
@@ -101,15 +109,16 @@ pub async fn run(options: Options) -> Outcome {
         }
     }
     clients.stop_sending().await;
+    chaos.report(format_args!("{:?} files were uploaded and read back", clients.uploads));
     verify(chaos, violations).await
 }
 
 /// Returns the kinds of fault that this machine can inject.
-fn available_fault_kinds() -> Vec<Kind> {
+fn available_fault_kinds(has_relay: bool) -> Vec<Kind> {
     let (can_fake_clocks, can_trace, has_network) = (
         Cluster::clock_library().is_ok(),
         strace::prerequisites().is_ok(),
-        Network::is_available(),
+        has_relay || Network::is_available(),
     );
     let mut kinds = Kind::ALL.to_vec();
     kinds.retain(|kind| match kind {
@@ -146,7 +155,7 @@ async fn run_round(chaos: &mut ChaosCluster, round: Round) -> CheckResult {
     }
     if !failed_nodes.is_empty() {
         if !disturbed.is_empty() {
-            sleep(node_failures::SETTLED).await;
+            sleep(chaos.settle_time()).await;
         }
         chaos.kill_and_measure(&failed_nodes, &disturbed, false).await?;
     }

@@ -14,6 +14,7 @@ use tests::{
     chaos,
     chaos::{Options, Outcome},
     cluster::{Cluster, Programs},
+    relay::Conditions,
     strace,
 };
 use tokio::{
@@ -24,16 +25,18 @@ use tokio::{
 const USAGE: &str = "\
 Inject every kind of fault into a cluster of real processes, and check the guarantees to its clients.
 
-  cargo chaos --minutes M --nodes N [--seed S]
+  cargo chaos --minutes M --nodes N [--seed S] [--rtt-ms T] [--loss P]
 
   --minutes M   duration of fault injection, 1 to 1440; each kind is injected at least once
   --nodes N     3 to 7 nodes, each in its own network namespace if permitted
   --seed S      repeat the plan of an earlier run; the timing varies slightly
+  --rtt-ms T    put a relay with this round-trip time between the nodes, 0 to 300
+  --loss P      let the relay lose this percentage of packets, 0 to 2
 
 The last line is a JSON object with one of these verdicts:
   ok           No guarantee was violated, every kind of fault was injected, and a sole voter served.
                After each failure that the status reported as tolerated, clients were served within
-               1.5 s (4.5 s with a fence command), not counting stalls of this machine.
+               1.5 s (4.5 s with a fence command) and 20 round trips, not counting stalls of this machine.
   incomplete   No guarantee was violated, but some fault was never injected.
   violation    A guarantee was violated. All data and logs are kept, and their directory is printed.
 
@@ -44,6 +47,8 @@ struct Args {
     minutes: u64,
     nodes: u64,
     seed: u64,
+    rtt_ms: u64,
+    loss: u64,
 }
 
 pub(crate) fn main() -> ExitCode {
@@ -74,18 +79,22 @@ fn fence(arguments: &[String]) -> ExitCode {
 }
 
 fn run(args: Args) -> ExitCode {
-    let prerequisites =
-        [chaos::enter(), Cluster::clock_library().map(drop), strace::prerequisites()];
+    let network = if args.rtt_ms + args.loss > 0 { Ok(()) } else { chaos::enter() };
+    let prerequisites = [network, Cluster::clock_library().map(drop), strace::prerequisites()];
     for missing in prerequisites.into_iter().filter_map(Result::err) {
         eprintln!("chaos: some faults cannot be injected, because {missing}");
     }
-    let Args { minutes, nodes, seed } = args;
-    let replay_command = format!("cargo chaos --minutes {minutes} --nodes {nodes} --seed {seed}");
+    let Args { minutes, nodes, seed, rtt_ms, loss } = args;
+    let replay_command = format!(
+        "cargo chaos --minutes {minutes} --nodes {nodes} --seed {seed} --rtt-ms {rtt_ms} --loss {loss}"
+    );
     println!("{replay_command}");
     let me = env::current_exe().expect("this program has a path");
     let programs = Programs { node: Box::leak(me.to_string_lossy().into_owned().into_boxed_str()) };
     let time = Duration::from_secs(minutes * 60);
-    let options = Options { programs, time, nodes, seed, progress: |line| println!("{line}") };
+    let links = (rtt_ms + loss > 0).then_some(Conditions::new(rtt_ms, loss));
+    let options =
+        Options { programs, links, time, nodes, seed, progress: |line| println!("{line}") };
     let runtime = tokio::runtime::Runtime::new().expect("threads can be started");
     let local = LocalSet::new();
     let outcome = local.block_on(&runtime, async {
@@ -146,19 +155,22 @@ fn report(args: Args, outcome: &Outcome, replay_command: &str) -> ExitCode {
 fn parse(arguments: &[String]) -> Result<Args, String> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.as_secs());
     let (mut minutes, mut nodes, mut seed) = (None, None, now);
+    let (mut rtt_ms, mut loss) = (0, 0);
     for pair in arguments.chunks(2) {
         let [flag, value] = pair else { return Err(format!("{} needs a value", pair[0])) };
         let number: u64 = value.parse().map_err(|error| format!("{flag} {value:?}: {error}"))?;
         match flag.as_str() {
             "--minutes" => minutes = Some(within(flag, number, 1, 1_440)?),
             "--nodes" => nodes = Some(within(flag, number, 3, 7)?),
+            "--rtt-ms" => rtt_ms = within(flag, number, 0, 300)?,
+            "--loss" => loss = within(flag, number, 0, 2)?,
             "--seed" => seed = number,
             _ => return Err(format!("unknown argument {flag:?}")),
         }
     }
     let minutes = minutes.ok_or("--minutes is missing")?;
     let nodes = nodes.ok_or("--nodes is missing")?;
-    Ok(Args { minutes, nodes, seed })
+    Ok(Args { minutes, nodes, seed, rtt_ms, loss })
 }
 
 fn within(flag: &str, number: u64, low: u64, high: u64) -> Result<u64, String> {

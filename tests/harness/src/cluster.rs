@@ -10,6 +10,7 @@ mod clocks;
 mod hosts;
 mod ports;
 mod processes;
+mod relays;
 
 use std::{
     fs,
@@ -339,6 +340,11 @@ impl Cluster {
         for id in self.ids() {
             self.ready(id).await;
         }
+    }
+
+    /// Replaces the programs, for the nodes that start from now on.
+    pub const fn set_programs(&mut self, programs: Programs) {
+        self.programs = programs;
     }
 
     /// Returns the programs that the cluster runs.

@@ -41,7 +41,11 @@ impl FailoverTest {
         Self::of(Cluster::start(programs, count).await).await
     }
 
-    async fn of(cluster: Cluster) -> Self {
+    /// Creates the channel in a new cluster that is running.
+    ///
+    /// # Panics
+    /// When that fails.
+    pub async fn of(cluster: Cluster) -> Self {
         let owner = cluster.owner().await;
         owner.create_channel("general", false, None).await.expect("a channel");
         let general = "#general".parse().expect("a channel's name");

@@ -3,7 +3,7 @@
 use std::{
     sync::{
         Arc,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -15,9 +15,13 @@ use tokio::{
 };
 
 use super::call_log::{CallLog, MessageKey, text};
+use crate::{uploader::random_bytes, wan::upload};
 
 /// Pause between a client's calls. It limits the history, which is read back in full at the end.
 const PAUSE: Duration = Duration::from_millis(25);
+/// The size of each upload, and the pause after it.
+const UPLOAD_BYTES: usize = 500_000;
+const UPLOAD_PAUSE: Duration = Duration::from_secs(10);
 /// Time limit for all clients to stop. Each call times out after ten seconds.
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -70,11 +74,18 @@ pub(super) struct Clients {
     tasks: JoinSet<()>,
     subscribers: JoinSet<()>,
     stopping: Arc<AtomicBool>,
+    /// The files that were uploaded and read back.
+    pub(super) uploads: Arc<AtomicU64>,
 }
 
 impl Clients {
     pub(super) fn new() -> Self {
-        Self { tasks: JoinSet::new(), subscribers: JoinSet::new(), stopping: Arc::default() }
+        Self {
+            tasks: JoinSet::new(),
+            subscribers: JoinSet::new(),
+            stopping: Arc::default(),
+            uploads: Arc::default(),
+        }
     }
 
     pub(super) fn spawn_writer(&mut self, mut sender: Sender) {
@@ -102,6 +113,27 @@ impl Clients {
                     }
                 }
                 sleep(PAUSE).await;
+            }
+        });
+    }
+
+    /// Starts uploading files through each of these clients in turn, and reading them back through the next.
+    pub(super) fn spawn_uploader(&mut self, mut clients: Vec<Client>, call_log: Arc<CallLog>) {
+        let (stopping, uploads) = (Arc::clone(&self.stopping), Arc::clone(&self.uploads));
+        self.tasks.spawn(async move {
+            while !stopping.load(Ordering::Relaxed) {
+                clients.rotate_left(1);
+                match upload_and_compare(&clients[0], &clients[1]).await {
+                    Ok(true) => drop(uploads.fetch_add(1, Ordering::Relaxed)),
+                    Ok(false) => {
+                        call_log.record_unexpected("an uploaded file has changed".to_owned());
+                    }
+                    Err(ClientError::Unknown { .. } | ClientError::Unavailable { .. }) => {}
+                    Err(error) => {
+                        call_log.record_unexpected(format!("an upload was refused: {error:?}"));
+                    }
+                }
+                sleep(UPLOAD_PAUSE).await;
             }
         });
     }
@@ -140,4 +172,18 @@ impl Clients {
         };
         timeout(STOP_TIMEOUT, all).await.expect("every client ends");
     }
+}
+
+/// Returns whether a file is read back unchanged. It is then dropped, so that a long run stays within the quotas.
+async fn upload_and_compare(writer: &Client, reader: &Client) -> Result<bool, ClientError> {
+    let name = writer.request_id().to_string();
+    let id = upload(writer, &name, UPLOAD_BYTES).await?;
+    let (mut file, mut bytes) = (reader.file(id, 0).await?, Vec::new());
+    while let Some(part) =
+        file.next().await.map_err(|detail| ClientError::Unavailable { detail })?
+    {
+        bytes.extend_from_slice(part.as_ref());
+    }
+    writer.drop_file(id).await?;
+    Ok(bytes == random_bytes(&name, UPLOAD_BYTES))
 }

@@ -12,7 +12,7 @@ use chatctl::{Client, ClusterStatus, Target};
 use tokio::time::{sleep, timeout};
 
 use super::{
-    ProgressFn,
+    Options, ProgressFn,
     call_log::CallLog,
     clients::{Clients, Sender},
     counters::Counters,
@@ -21,10 +21,7 @@ use super::{
     plan::{FailureDetection, Fault, Fencing, Kind},
     stalls::StallMonitor,
 };
-use crate::{
-    cluster::{Cluster, Programs},
-    strace::Trace,
-};
+use crate::{cluster::Cluster, strace::Trace};
 
 /// Time limit for full recovery after the last fault is undone.
 pub(super) const RECOVERY_TIMEOUT: Duration = Duration::from_secs(45);
@@ -43,6 +40,8 @@ pub(super) type CheckResult<T = ()> = Result<T, String>;
 pub(super) struct ChaosCluster {
     pub(super) cluster: Cluster,
     network: Option<Network>,
+    /// The round-trip time that the relay adds.
+    pub(super) rtt: Duration,
     pub(super) owner: Client,
     pub(super) general: Target,
     pub(super) call_log: Arc<CallLog>,
@@ -61,23 +60,22 @@ pub(super) struct ChaosCluster {
 impl ChaosCluster {
     /// Starts a cluster of `nodes` nodes and creates the channel that the clients use.
     pub(super) async fn start(
-        programs: Programs,
-        nodes: u64,
+        Options { programs, nodes, links, progress, .. }: Options,
         failure_detection: FailureDetection,
-        progress: ProgressFn,
     ) -> Self {
-        let network = Network::build(nodes);
+        let network = if links.is_some() { None } else { Network::build(nodes) };
         let count = usize::try_from(nodes).expect("a few nodes");
         let mut cluster = match &network {
             Some(network) => Cluster::on_hosts(programs, network.hosts()),
             None => Cluster::init(programs, count),
         };
+        let network = links.map(|links| Network::relayed(&cluster, links)).or(network);
         // `libfaketime` is loaded at process start, so every node starts with an offset of zero that can be changed
         // later.
         cluster.set_clocks("+0");
         match failure_detection.fencing {
             Fencing::Lock => cluster.enable_lock_fencing(),
-            Fencing::Command => fence::install(&cluster, programs),
+            Fencing::Command => fence::install_fence(&cluster, programs),
             Fencing::Disabled => {}
         }
         cluster.spawn_all().await;
@@ -90,6 +88,7 @@ impl ChaosCluster {
         Self {
             cluster,
             network,
+            rtt: links.unwrap_or_default().rtt,
             owner,
             general,
             call_log: Arc::default(),
@@ -124,7 +123,7 @@ impl ChaosCluster {
         Sender::new(client, self.general.clone(), self.senders, Arc::clone(&self.call_log))
     }
 
-    /// Starts a writer, a reader and a subscriber for every node.
+    /// Starts a writer, a reader and a subscriber for every node, and one uploader.
     pub(super) fn start_clients(&mut self) -> Clients {
         let mut clients = Clients::new();
         for node in self.cluster.ids() {
@@ -140,6 +139,8 @@ impl ChaosCluster {
                 Arc::clone(&self.call_log),
             );
         }
+        let uploaders = self.cluster.ids().into_iter().map(|node| self.client_preferring(node));
+        clients.spawn_uploader(uploaders.collect(), Arc::clone(&self.call_log));
         clients
     }
 

@@ -18,7 +18,10 @@ const POLLS_MAX: usize = 500;
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Configures this program as the cluster's fence command.
-pub(super) fn install(cluster: &Cluster, programs: Programs) {
+///
+/// # Panics
+/// When a configuration cannot be rewritten.
+pub fn install_fence(cluster: &Cluster, programs: Programs) {
     let command = format!("{} chaos fence {}", programs.node, cluster.dir().display());
     let section = format!("[cluster]\nfence = \"{command}\"\nfence_timeout_ms = {TIMEOUT_MS}\n");
     for id in cluster.ids() {

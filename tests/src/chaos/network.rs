@@ -1,4 +1,5 @@
-//! A network namespace per node, and partitions between them.
+//! The network between the nodes and its faults: a relay if the links are to be slow, and otherwise a network
+//! namespace per node.
 //!
 //! ```text
 //!   the run and its clients        host-1      host-2      host-3
@@ -19,8 +20,9 @@ use std::{
 };
 
 use crate::{
-    cluster::Host,
+    cluster::{Cluster, Host},
     prerequisites::{Missing, program},
+    relay::{Conditions, Relay},
 };
 
 /// Environment variable that is set once the process runs in its own namespaces.
@@ -34,6 +36,8 @@ const CLIENTS: &str = "10.78.0.254";
 #[derive(Debug)]
 pub(crate) struct Network {
     hosts: u64,
+    /// The relay that takes the place of the namespaces, and its conditions without a fault.
+    relay: Option<(Relay, Conditions)>,
 }
 
 /// A network fault on one host.
@@ -110,7 +114,15 @@ impl Network {
             ip(&format!("-n host-{host} link set eth0 up"));
             ip(&format!("-n host-{host} link set lo up"));
         }
-        Some(Self { hosts })
+        Some(Self { hosts, relay: None })
+    }
+
+    /// Puts a cluster on loopback behind a relay.
+    pub(crate) fn relayed(cluster: &Cluster, conditions: Conditions) -> Self {
+        Self {
+            hosts: cluster.ids().len() as u64,
+            relay: Some((cluster.relay_peers(conditions), conditions)),
+        }
     }
 
     pub(crate) fn hosts(&self) -> Vec<Host> {
@@ -123,6 +135,16 @@ impl Network {
     /// # Panics
     /// When the firewall rule cannot be added.
     pub(crate) fn apply(&self, host: u64, fault: NetworkFault) {
+        if let Some((relay, usual)) = &self.relay {
+            return (1..=self.hosts).for_each(|other| match fault {
+                NetworkFault::DropInbound => relay.set_direction(other, host, Conditions::CUT),
+                NetworkFault::DropOutbound => relay.set_direction(host, other, Conditions::CUT),
+                NetworkFault::DropFrom(from) => relay.set_direction(from, host, Conditions::CUT),
+                NetworkFault::Lossy(loss_percent) => {
+                    relay.set_between(host, &[other], Conditions { loss_percent, ..*usual });
+                }
+            });
+        }
         self.restore(host);
         let nodes = format!("{HOSTS} ip saddr != {CLIENTS} ip daddr != {CLIENTS}");
         let rules = match fault {
@@ -151,7 +173,12 @@ impl Network {
     /// When the rules cannot be removed.
     pub(crate) fn restore(&self, host: u64) {
         assert!(host <= self.hosts, "no host {host}");
-        nft(host, "flush ruleset");
+        match &self.relay {
+            Some((relay, usual)) => {
+                relay.set_between(host, &Vec::from_iter(1..=self.hosts), *usual);
+            }
+            None => nft(host, "flush ruleset"),
+        }
     }
 }
 

@@ -28,6 +28,9 @@ const SERVED_WITHIN: Duration = Duration::from_millis(1_500);
 /// A failover waits for this many fsyncs in a row on each member of the new quorum: the one in progress, the vote,
 /// the new leader's first entry, and the message. An injected fsync delay counts once for each of them.
 const FAILOVER_FSYNCS: u32 = 4;
+/// The round trips of a failover behind a relay: four to notice the failure, two for each of two ranks, five for the
+/// election and the message, and seven for lost packets and a batch of an upload.
+const FAILOVER_ROUND_TRIPS: u32 = 20;
 /// The follower starts its fence command this much later than the leader would: the fence timeout plus a margin.
 const FENCE_COMMAND_DELAY: Duration = Duration::from_millis(super::fence::TIMEOUT_MS + 2_000);
 /// A client that is not served within this time is assumed to use a node without a quorum.
@@ -35,7 +38,7 @@ const READY_WITHIN: Duration = Duration::from_secs(3);
 /// Maximum wait for an acknowledgement.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 /// Time after which the status is accurate: nodes report every 50 ms, and this machine may be busy.
-pub(super) const SETTLED: Duration = Duration::from_millis(500);
+const SETTLED: Duration = Duration::from_millis(500);
 /// Interval between graceful shutdowns.
 const SHUTDOWN_INTERVAL: Duration = Duration::from_secs(1);
 /// Time for which the other nodes run without the sole voter.
@@ -44,6 +47,11 @@ const SOLE_VOTER_DOWNTIME: Duration = Duration::from_secs(3);
 const NEXT_WITHIN: Duration = Duration::from_secs(20);
 
 impl ChaosCluster {
+    /// The time after which the status shows a fault. On slow links, nodes first wait for retransmissions.
+    pub(super) fn settle_time(&self) -> Duration {
+        SETTLED + self.rtt * 6
+    }
+
     /// Kills `failed_nodes` simultaneously, then measures a send through every node that is not in `disturbed`, the
     /// nodes with another active fault. With `only_if_survived`, does nothing unless the status reports the failure
     /// as tolerated. Returns whether the nodes were killed.
@@ -79,7 +87,7 @@ impl ChaosCluster {
             self.failure_detection.fencing == Fencing::Command && claim.contains("(fenced");
         let more = if by_command { FENCE_COMMAND_DELAY } else { Duration::ZERO };
         let injected = self.fsync_delay_except(failed_nodes) * FAILOVER_FSYNCS;
-        if wait <= SERVED_WITHIN + more + injected + stalled {
+        if wait <= SERVED_WITHIN + more + injected + stalled + self.rtt * FAILOVER_ROUND_TRIPS {
             return Ok(true);
         }
         Err(format!(
@@ -133,7 +141,7 @@ impl ChaosCluster {
         self.cluster.kill_all(&failed_nodes);
         self.counters.count_fault(Kind::Kill);
         // Its last acknowledgements may still be in flight.
-        sleep(SETTLED).await;
+        sleep(self.settle_time()).await;
         let before = self.call_log.acknowledged();
         for node in all.difference(last) {
             self.restore(*node).await;
@@ -162,7 +170,7 @@ impl ChaosCluster {
     /// Waits until the status tolerates losing a live node, then kills it. Prefers the leader.
     async fn kill_next(&mut self, live: &BTreeSet<u64>) -> CheckResult<Option<u64>> {
         let waiting_since = Instant::now();
-        sleep(SETTLED).await;
+        sleep(self.settle_time()).await;
         while waiting_since.elapsed() < NEXT_WITHIN {
             self.check_no_exits().await?;
             if let Ok(status) = self.owner.cluster().await {

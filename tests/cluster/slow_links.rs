@@ -1,0 +1,79 @@
+//! Nodes with default settings behind a relay with delay and loss. `cargo bench-cluster wan` measures the times.
+
+use tests::{
+    cluster::Cluster,
+    delivery::{BackgroundSender, check_delivery_guarantees, full_history},
+    operator_cli::status_where,
+    relay::Conditions,
+    wan::Wan,
+    workload::general,
+};
+
+use crate::PROGRAMS;
+
+const LOSSY: Conditions = Conditions::new(100, 1);
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_photo_causes_no_election_voter_change_or_failed_request() {
+    let wan = Wan::start(PROGRAMS, 3, LOSSY).await;
+    let run = wan.upload_while_chatting(wan.wait_until_all_vote().await[1], 3_000_000).await;
+    assert_eq!((run.failures, run.elections, run.lost_a_voter), (0, 0, false));
+    check_delivery_guarantees(&full_history(&wan.owner, &general()).await, &run.sent);
+
+    let nodes = wan.owner.cluster().await.unwrap().nodes;
+    let links: Vec<_> = nodes.iter().flat_map(chatctl::NodeStatus::links).collect();
+    assert!(links.len() == 6 && links.iter().all(|link| link.rtt_ms >= Some(80.0)), "{links:?}");
+    assert!(links.iter().any(|link| link.loss_percent > Some(0.0)), "{links:?}");
+    assert!(nodes.iter().all(|node| node.fsync_ms().is_some()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn catching_up_behind_a_long_queue_sends_each_byte_once() {
+    let conditions = Conditions::new(100, 0);
+    let mut wan = Wan::start(PROGRAMS, 3, conditions).await;
+    let run = wan.catch_up(4_000_000, conditions.limited(10_000_000, 600)).await;
+    assert!(run.traffic <= 1.2 && run.elections == 0, "{run:?}");
+}
+
+/// Kills `at_once` nodes including the leader, `times` times, each as soon as the status tolerates it. Returns the last
+/// mode and the logs.
+async fn lose_leaders(cluster: Cluster, at_once: usize, times: usize) -> (String, String) {
+    let mut wan = Wan::of(cluster, LOSSY).await;
+    let sender = BackgroundSender::start(wan.owner.clone(), general(), "message");
+    let with_leader = |status: &chatctl::ClusterStatus| {
+        let leader = status.leader?;
+        status.survives.iter().find(|set| set.len() == at_once && set.contains(&leader)).cloned()
+    };
+    for _ in 0..times {
+        let status =
+            status_where(&wan.owner, "the leader may fail", |it| with_leader(it).is_some()).await;
+        wan.cluster.kill_all(&with_leader(&status).unwrap());
+        sender.wait_for_acks(5).await;
+    }
+    let sent = sender.stop().await;
+    check_delivery_guarantees(&full_history(&wan.owner, &general()).await, &[sent]);
+    let logs = wan.cluster.ids().into_iter().map(|id| wan.cluster.log(id)).collect();
+    (wan.owner.cluster().await.unwrap().mode, logs)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn five_nodes_survive_two_failures_at_once() {
+    assert_eq!(lose_leaders(Cluster::init(PROGRAMS, 5), 2, 1).await.0, "majority");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn three_nodes_shrink_to_one_and_log_why() {
+    let (mode, logs) = lose_leaders(Cluster::init(PROGRAMS, 3), 1, 2).await;
+    assert_eq!(mode, "solo");
+    let is_removal =
+        |line: &&str| line.contains("removed a voter") && line.contains("it does not respond");
+    assert_eq!(logs.lines().filter(is_removal).count(), 2, "{logs}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_fence_command_lets_the_last_node_continue() {
+    let cluster = Cluster::init(PROGRAMS, 3);
+    tests::chaos::install_fence(&cluster, PROGRAMS);
+    let (mode, logs) = lose_leaders(cluster, 1, 2).await;
+    assert!(mode == "solo" && logs.contains("Fenced"), "{mode}: {logs}");
+}
