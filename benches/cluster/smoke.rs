@@ -20,8 +20,9 @@ fn every_benchmark_runs_and_two_builds_can_be_compared() {
         help.split("\n\n").find_map(|section| section.strip_prefix("Commands:\n")).unwrap();
     for line in commands.lines().filter(|line| !line.starts_with("   ")) {
         let report = match line.split_whitespace().next().unwrap() {
-            // Its other parts wait for most of a minute.
+            // Their other parts wait for most of a minute.
             "survivors" => run(&["survivors", "together", "--smoke"]),
+            "wan" => run(&["wan", "upload", "--smoke"]),
             name => run(&[name, "--smoke"]),
         };
         assert!(report.contains(" smoke "), "no figure in {line}: {report}");

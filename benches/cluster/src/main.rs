@@ -15,6 +15,7 @@ mod kit;
 mod restart;
 mod search;
 mod survivors;
+mod wan;
 
 use std::{collections::BTreeMap, num::NonZero, path::PathBuf};
 
@@ -87,6 +88,8 @@ enum Benchmark {
     Search(search::Args),
     /// Successive failures down to one node
     Survivors(Parts<survivors::Part>),
+    /// Uploads, catching up and failover over slow links
+    Wan(wan::Args),
 }
 
 impl Benchmark {
@@ -105,6 +108,7 @@ impl Benchmark {
             Self::Restart(args) => restart::run(build, args),
             Self::Search(args) => search::run(build, args),
             Self::Survivors(args) => survivors::run(build, args),
+            Self::Wan(args) => wan::run(build, args),
         }
     }
 }

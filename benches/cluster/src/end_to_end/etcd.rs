@@ -8,16 +8,14 @@ use std::{
     time::Duration,
 };
 
-use anyhow::{Context as _, Result, ensure};
-use harness::cluster::free_ports;
-use tempfile::TempDir;
+use anyhow::{Result, ensure};
 
-use super::{
-    NODES, Row,
-    comparison::{Server, System, post, program, retry},
-    holdfast::text,
+use super::{Row, comparison::System, holdfast::text};
+use crate::kit::{
+    etcd::Etcd,
+    load_client::{Sender, Wire},
+    server::Server,
 };
-use crate::kit::load_client::{Sender, Wire};
 
 /// The HTTP/2 client connection preface.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
@@ -35,60 +33,6 @@ const ACK: u8 = 1;
 const END_STREAM: u8 = 1;
 const END_HEADERS: u8 = 4;
 const FRAME_HEAD_BYTES: usize = 9;
-
-/// A running cluster.
-pub(super) struct Etcd {
-    /// The nodes' client addresses, with the leader first.
-    nodes: Vec<SocketAddr>,
-    servers: Vec<Server>,
-    _dir: TempDir,
-}
-
-impl Etcd {
-    pub(super) fn start() -> Result<Self> {
-        let program = program("etcd-server", "etcd")?;
-        let dir = tempfile::tempdir()?;
-        let ports: Vec<u16> = free_ports(2 * NODES).iter().map(|port| port + 1).collect();
-        let (clients, peers) = ports.split_at(NODES);
-        let member = |(number, port): (usize, &u16)| format!("n{number}=http://127.0.0.1:{port}");
-        let all = peers.iter().enumerate().map(member).collect::<Vec<_>>().join(",");
-        let start = |number: usize| {
-            let client = format!("http://127.0.0.1:{}", clients[number]);
-            let peer = format!("http://127.0.0.1:{}", peers[number]);
-            let data = dir.path().join(format!("n{number}")).to_string_lossy().into_owned();
-            let arguments = [
-                ("--name", format!("n{number}")),
-                ("--data-dir", data),
-                ("--listen-client-urls", client.clone()),
-                ("--advertise-client-urls", client),
-                ("--listen-peer-urls", peer.clone()),
-                ("--initial-advertise-peer-urls", peer),
-                ("--initial-cluster", all.clone()),
-                ("--log-level", "error".to_owned()),
-            ];
-            let arguments = arguments.map(|(name, value)| format!("{name}={value}"));
-            Server::start(&program, &arguments, &dir.path().join(format!("n{number}.log")))
-        };
-        let servers = (0..NODES).map(start).collect::<Result<Vec<_>>>()?;
-        let mut nodes: Vec<SocketAddr> =
-            clients.iter().map(|port| SocketAddr::from(([127, 0, 0, 1], *port))).collect();
-        let leads = |node: &SocketAddr| -> Result<bool> {
-            let status = post(*node, "/v3/maintenance/status", "{}")?;
-            let value = |key: &str| {
-                let (_, rest) = status.split_once(&format!("\"{key}\":\""))?;
-                rest.split_once('"').map(|(value, _)| value.to_owned())
-            };
-            Ok(value("leader").context("there is no leader")?
-                == value("member_id").unwrap_or_default())
-        };
-        let leader = retry("etcd elects no leader", || {
-            let led = nodes.iter().map(leads).collect::<Result<Vec<_>>>()?;
-            led.iter().position(|leads| *leads).context("there is no leader")
-        })?;
-        nodes.swap(0, leader);
-        Ok(Self { nodes, servers, _dir: dir })
-    }
-}
 
 impl System for Etcd {
     fn name(&self) -> &'static str {

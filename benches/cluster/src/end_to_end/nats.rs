@@ -12,12 +12,11 @@ use anyhow::{Context as _, Result, ensure};
 use harness::cluster::free_ports;
 use tempfile::TempDir;
 
-use super::{
-    NODES, Row,
-    comparison::{Server, System, program, retry},
-    holdfast::text,
+use super::{NODES, Row, comparison::System, holdfast::text};
+use crate::kit::{
+    load_client::{Sender, Wire},
+    server::{Server, program, retry},
 };
-use crate::kit::load_client::{Sender, Wire};
 
 /// The response timeout.
 const TIMEOUT: Duration = Duration::from_secs(5);
