@@ -255,6 +255,8 @@ fn non_voter_campaigns_when_its_log_blocks_the_election() {
     };
     let mut node = learner();
     assert_eq!(node.receive(2, pre_vote(2, at(1, 3))), [to(2, pre_vote_response(2, true))]);
+    // The node has yielded to that candidate for one slot.
+    node.now = node.now.plus(TIMING.slot);
     let mut expected = vec![to(2, pre_vote_response(1, false))];
     expected.extend([2, 3, 4].map(|voter| to(voter, pre_vote(2, at(1, 3)))));
     expected.push(role(Role::PreCandidate, 1, None));

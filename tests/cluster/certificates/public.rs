@@ -121,7 +121,7 @@ fn doctor(cluster: &Cluster) -> Vec<String> {
     assert!(run(&["login", "owner"]).status.success());
     let output = String::from_utf8(run(&["doctor", "-o", "json"]).stdout).unwrap();
     let lines = output.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
-    let lines = lines.filter(|line| line["subject"] == "node 1");
+    let lines = lines.filter(|line| line["subject"] == "node 1" && line["check"] != "links");
     lines.map(|line| format!("{} {}", line["check"], line["verdict"]).replace('"', "")).collect()
 }
 

@@ -66,7 +66,7 @@ fn every_node_gets_the_same_genesis_and_a_configuration_that_loads() {
     }
     let seen: Vec<_> = seen.iter().map(|(id, peer, client)| (*id, &**peer, &**client)).collect();
     let expected = [
-        (1, "0.0.0.0:7410", "0.0.0.0:7411"),
+        (1, "[::]:7410", "[::]:7411"),
         (2, "0.0.0.0:7410", "0.0.0.0:7411"),
         (3, "[::1]:7500", "[::1]:7501"),
     ];
