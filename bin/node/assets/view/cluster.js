@@ -2,7 +2,7 @@
 // survived now.
 
 import { h, icon, reconcile, s, say, set, show } from '../dom.js';
-import { isServed, remarks, standsHow, toStart } from '../standing.js';
+import { isServed, isWhole, remarks, standsHow, toStart } from '../standing.js';
 import { maybe, native, sentence, t } from '../words.js';
 import { ClusterLinks } from './cluster_links.js';
 
@@ -75,7 +75,7 @@ export class ClusterView {
     }
     const is_served = !pulse.is_unheard && isServed(cluster);
     say(this.words, pulse.is_unheard ? t('cluster.silent') : is_served ? t('cluster.how', { how: standsHow(cluster) }) : outage(cluster));
-    set(this.words, 'data-state', !is_served ? 'lost' : cluster.survives.length === 0 ? 'edge' : 'good');
+    set(this.words, 'data-state', !is_served ? 'lost' : cluster.survives.length === 0 || !isWhole(cluster) ? 'edge' : 'good');
     const { facts } = this;
     say(facts.name.value, cluster.cluster);
     say(facts.leader.value, cluster.leader === null ? t('cluster.none') : t('cluster.node', { id: cluster.leader }));
