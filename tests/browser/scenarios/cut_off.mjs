@@ -14,7 +14,7 @@ export async function play(stage) {
   await owner.sees("through a tunnel");
   await owner.isConnected();
 
-  await owner.visit("#/cluster");
+  await owner.page.goto(`${owner.url}/#/cluster`);
   await owner.at("remarks").getByText(/Node 1 is running, but node \d cannot reach it over UDP/).waitFor();
   await owner.at("cluster-links").getByText("UDP blocked").first().waitFor();
   await owner.at("cluster-links").getByText(/^\d+ ms, 0% loss$/).first().waitFor();

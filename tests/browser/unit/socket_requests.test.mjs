@@ -54,6 +54,8 @@ test("an aborted request is rejected and its late response ignored", async () =>
 
 test("a slow socket is waited for longer than HTTP, unless the caller sets a timeout", async (t) => {
   const timeouts = t.mock.method(AbortSignal, "timeout");
+  // The limits grow with the measured round trip, which a stopped clock keeps at 0.
+  t.mock.method(performance, "now", () => 0);
   t.mock.method(globalThis, "fetch", async () => new Response("{}"));
   const api = new Api({}, { hear() {} }, {});
   api.socketTo = () => ({ fetch: async () => null });

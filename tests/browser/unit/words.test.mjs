@@ -53,8 +53,8 @@ function literals(text) {
 }
 
 test("no text stands outside the languages", () => {
-  // The API's name for a deleted account, names of the product, signatures of image formats, names of keys, of headers and methods, classes, and commands that are typed as they stand.
-  const known = /^(deleted user|Holdfast(-[\w-]+)?|Ctrl|Arrow(Up|Down)|Escape|Enter|Tab|Del(ete)?|Esc|(Ctrl|Alt|Shift)\+.+|Notification|Authorization|Bearer 0|Content-Type|Idempotency-Key|Retry-After|chatctl .*|translate\(.*|avatar .*|node node-.*|\(hover: hover\)|noreferrer noopener|Exif(\\0)*|<x:xmpmeta .*)$/;
+  // The API's name for a deleted account, names of the product, signatures of image formats, names of keys, of errors, of headers and methods, classes, and commands that are typed as they stand.
+  const known = /^(deleted user|Holdfast(-[\w-]+)?|Ctrl|Arrow(Up|Down)|Escape|Enter|Tab|Del(ete)?|Esc|(Ctrl|Alt|Shift)\+.+|Notification|TimeoutError|Authorization|Bearer 0|Content-Type|Idempotency-Key|Retry-After|chatctl .*|translate\(.*|avatar .*|node node-.*|\(hover: hover\)|noreferrer noopener|Exif(\\0)*|<x:xmpmeta .*)$/;
   const isText = (literal) => /^[A-Z][a-z]/.test(literal) || /[a-z]{2,}[,:;]? [a-z]{2,}/i.test(literal);
   const found = sources.flatMap(({ name, text }) => literals(text).filter((one) => isText(one) && !known.test(one)).map((one) => `${name}: ${one}`));
   assert.deepEqual(found, []);
