@@ -221,9 +221,8 @@ impl Core {
     /// the change could be neither committed nor undone.
     fn remaining_voters_responded(&mut self, now: Now, next: &ClusterConfig) -> bool {
         let removes_voter = next.voters.len() < self.log.config().voters.len();
-        let dead_after = self.log.config().settings.dead_after;
-        let stays =
-            |node: &NodeId| *node != self.me.node && self.unresponsive_for(now, *node) < dead_after;
+        let gone = self.gone_voters(now);
+        let stays = |node: &NodeId| *node != self.me.node && !gone.contains(node);
         let staying = next.voters.iter().map(|member| member.node).filter(stays);
         let staying: Vec<NodeId> = staying.collect();
         let Some(lead) = &mut self.lead else { return false };
@@ -358,13 +357,8 @@ impl Core {
         waits || is_wanted && self.learners_that_keep_up(now.monotonic).next().is_some()
     }
 
-    /// The voter to remove: the one unresponsive for longest, if one more failure would stop the cluster.
-    fn voter_to_remove(&self, now: Now) -> Option<NodeId> {
-        let voters = self.electorate.voters();
-        // One voter fewer must still tolerate a failure, unless a single copy is enough.
-        if self.voters_needed_to_serve() > 1 && voters.len() <= 3 {
-            return None;
-        }
+    /// The voters that count as failed. A shutdown that waits for their removal cannot wait for `dead_after`.
+    fn gone_voters(&self, now: Now) -> Vec<NodeId> {
         let waits = self.is_shutdown_blocked(now);
         let span =
             if waits { self.timing.quorum_timeout } else { self.log.config().settings.dead_after };
@@ -373,7 +367,17 @@ impl Core {
                 && (self.unresponsive_for(now, *node) >= span
                     || waits && self.announced_shutdown(*node))
         };
-        let gone: Vec<NodeId> = voters.iter().copied().filter(is_gone).collect();
+        self.electorate.voters().iter().copied().filter(is_gone).collect()
+    }
+
+    /// The voter to remove: the one unresponsive for longest, if one more failure would stop the cluster.
+    fn voter_to_remove(&self, now: Now) -> Option<NodeId> {
+        let voters = self.electorate.voters();
+        // One voter fewer must still tolerate a failure, unless a single copy is enough.
+        if self.voters_needed_to_serve() > 1 && voters.len() <= 3 {
+            return None;
+        }
+        let gone = self.gone_voters(now);
         let mut present = voters.iter().filter(|node| !gone.contains(*node));
         let staying = present.clone().filter(|node| !self.is_shutting_down(**node)).count();
         let tolerates_a_failure = staying > voters.len() / 2 + 1;

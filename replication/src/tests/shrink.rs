@@ -360,13 +360,15 @@ fn operator_cannot_remove_a_voter_with_a_sole_voter_right() {
 
 /// Regardless of `dead_after`, a graceful shutdown waits until the others can continue without the node.
 #[test]
-fn last_of_three_serves_after_two_graceful_shutdowns() {
-    for (seed, order) in [[0, 0], [0, 1], [1, 0], [1, 1]].into_iter().enumerate() {
-        let mut cluster = Cluster::new(3, seed as u64);
+fn the_last_node_serves_after_the_others_shut_down_in_turn() {
+    let orders: [&[u8]; 7] =
+        [&[0, 0], &[0, 1], &[1, 0], &[1, 1], &[0, 0, 0, 0], &[1, 1, 1, 1], &[1, 1, 0, 0]];
+    for (seed, order) in orders.into_iter().enumerate() {
+        let mut cluster = Cluster::new(order.len() as u64 + 1, seed as u64);
         cluster.genesis.settings = Settings { auto_shrink: true, ..Settings::default() };
         cluster.start_all();
         cluster.run_for(millis(1_000));
-        for leads in order {
+        for &leads in order {
             let goes = if leads == 0 { cluster.leader().unwrap() } else { cluster.follower() };
             let requested = cluster.now;
             cluster.input(goes, Input::Shutdown);

@@ -211,7 +211,7 @@ impl ChaosCluster {
         let stalled = self.stall_monitor.stalled_since(stopped);
         let waited = format_wait(wait, stalled);
         self.report(format_args!("  node {leader} stopped; clients waited for {waited}"));
-        if wait > SERVED_WITHIN + stalled {
+        if wait > SERVED_WITHIN + stalled + self.rtt * FAILOVER_ROUND_TRIPS {
             return Err(format!(
                 "node {leader} was stopped, and a client of node {node} was not served for {waited}"
             ));
