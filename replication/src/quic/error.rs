@@ -1,9 +1,9 @@
 //! Transport startup errors, link errors and close codes.
 
-use std::{io, net::SocketAddr, time::Duration};
+use std::{io, net::SocketAddr, ops::Range, time::Duration};
 
 use election::NodeId;
-use quinn::{ConnectionError, ReadError, VarInt, WriteError};
+use quinn::{ConnectionError, ReadError, TransportErrorCode, VarInt, WriteError};
 use rustls::server::VerifierBuilderError;
 use rustls_pki_types::pem;
 
@@ -102,6 +102,9 @@ pub(super) enum LinkError {
     NoDriver,
 }
 
+/// QUIC's error codes for TLS alerts (RFC 9001 §4.8).
+const TLS_ALERTS: Range<u64> = 0x100..0x200;
+
 /// The reason why a peer cannot be dialled, other than a missing response.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum DialFailure {
@@ -150,12 +153,10 @@ impl LinkError {
         if matches!(self, Self::Resolve { .. } | Self::NoAddress { .. }) {
             return Some(DialFailure::Dns);
         }
-        let is_tls = matches!(
-            self,
-            Self::Connection(
-                ConnectionError::TransportError(_) | ConnectionError::ConnectionClosed(_)
-            )
-        );
+        // A peer that is stopping or busy also ends the handshake, but not with a TLS alert.
+        let is_alert = |code: TransportErrorCode| TLS_ALERTS.contains(&code.into());
+        let is_tls = matches!(self, Self::Connection(ConnectionError::TransportError(error)) if is_alert(error.code))
+            || matches!(self, Self::Connection(ConnectionError::ConnectionClosed(close)) if is_alert(close.error_code));
         (is_tls || matches!(self.code(), CloseCode::Identity | CloseCode::Version))
             .then_some(DialFailure::Refused)
     }
@@ -192,5 +193,19 @@ impl LinkError {
             | Self::Write(_)
             | Self::NoDriver => CloseCode::Stopped,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_tls_alert_counts_as_a_refused_handshake() {
+        let failure = |code: TransportErrorCode| {
+            LinkError::Connection(ConnectionError::TransportError(code.into())).dial_failure()
+        };
+        assert_eq!(failure(TransportErrorCode::crypto(42)), Some(DialFailure::Refused));
+        assert_eq!(failure(TransportErrorCode::CONNECTION_REFUSED), None, "it is stopping");
     }
 }
