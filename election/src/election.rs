@@ -32,9 +32,9 @@ pub struct Election {
     timer: Timer,
     /// The term of the most recent known leader.
     last_leader_term: Term,
-    /// The newest term for which this node let another one campaign first, and the end of that wait.
+    /// The newest term for which this node let another one campaign first, and when it did.
     yielded_for: Term,
-    yields_until: Micros,
+    yielded_at: Option<Micros>,
     announced: (Role, Term, Option<NodeId>),
 }
 
@@ -68,7 +68,7 @@ impl Election {
             timer: Timer::new(timing, seed),
             last_leader_term: hard_state.term,
             yielded_for: Term(0),
-            yields_until: Micros(0),
+            yielded_at: None,
             announced: (Role::Follower, hard_state.term, None),
         }
     }
@@ -103,7 +103,7 @@ impl Election {
     pub fn deadline(&self) -> Micros {
         match &self.state {
             State::Follower(_) if !self.may_campaign() => NEVER,
-            State::Follower(follower) => follower.campaign_at.max(self.yields_until),
+            State::Follower(follower) => follower.campaign_at.max(self.yields_until()),
             State::PreCandidate(candidacy) => candidacy.resend_at,
             State::Candidate(candidacy) => candidacy.resend_at.min(candidacy.timeout_at),
             State::Leader(leader) => leader.check_at,

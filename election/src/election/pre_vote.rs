@@ -28,10 +28,10 @@ impl Election {
         term: Term,
         effects: &mut Effects,
     ) {
-        let requested_term = self.term().next();
+        let (requested_term, is_yielding) = (self.term().next(), now < self.yields_until());
         let State::PreCandidate(candidacy) = &mut self.state else { return };
         // A grant that is ignored here is requested again.
-        if term != requested_term || now < self.yields_until {
+        if term != requested_term || is_yielding {
             return;
         }
         candidacy.granted.insert(from.node);
@@ -63,7 +63,12 @@ impl Election {
             && self.me.node < rival.from.node;
         if !goes_first && self.yielded_for < rival.term {
             self.yielded_for = rival.term;
-            self.yields_until = now.plus(self.timer.timing().slot);
+            self.yielded_at = Some(now);
         }
+    }
+
+    /// The end of the wait for another candidate. Like every timeout, it follows the current latency.
+    pub(super) fn yields_until(&self) -> Micros {
+        self.yielded_at.map_or(Micros(0), |at| at.plus(self.timer.timing().slot))
     }
 }
