@@ -153,6 +153,12 @@ impl World {
         let node = packet.to.node;
         self.trace_event("receive", node, packet.from.node.0, hash_bytes(&packet.bytes));
         match codec::decode(packet.bytes.clone()) {
+            // The real transport drops every message for another store. Only this one relies on that.
+            Ok(codec::Packet::Core(Message::Removed { .. }))
+                if self.nodes[&node].identity() != Some(packet.to) =>
+            {
+                Ok(())
+            }
             Ok(codec::Packet::Core(message)) => {
                 self.input(node, Input::Message { from: packet.from, message })
             }
