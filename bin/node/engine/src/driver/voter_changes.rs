@@ -32,7 +32,9 @@ impl Driver {
     }
 
     fn removal_reason(&self, next: &ClusterConfig, node: u64) -> &'static str {
-        if !next.known.iter().any(|member| member.node.0 == node) {
+        // A follower that receives several changes at once may see the node as a learner again.
+        let mut others = next.known.iter().chain(&next.learners);
+        if !others.any(|member| member.node.0 == node && member.store.is_some()) {
             return "an operator removed or replaced it";
         }
         match self.parts.replica.status().removal.filter(|_| self.view.role == Role::Leader) {
