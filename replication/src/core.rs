@@ -335,6 +335,11 @@ impl Core {
         }
         if let Some(progress) = self.lead.as_mut().and_then(|lead| lead.peers.get_mut(&id.node)) {
             progress.restart();
+            // A peer that needed a state transfer may be back with a checkpoint that is newer than the start of the
+            // log. It would accept the entries in between, so the search for its position starts at the end.
+            if progress.next <= self.log.first() && progress.matched.next() < self.log.first() {
+                progress.probe(self.log.last().index.next());
+            }
         }
         if self.leader == Some(id.node) {
             self.proposals.responses_lost(effects);

@@ -10,7 +10,7 @@ use super::{
     harness::{Harness, at, bound_boot, entry, heartbeat, send},
     random_histories::{faults, random_history},
 };
-use crate::{Boot, Effect, Input, Message};
+use crate::{Boot, Effect, Input, LinkEvent, Message};
 
 impl Cluster {
     /// Simulates a state transfer: the node gets the entries that `from` has purged, and restarts.
@@ -106,6 +106,18 @@ fn random_histories_with_purged_logs_never_diverge() {
     for seed in 0..seeds {
         random_history(seed, faults(seed), true);
     }
+}
+
+/// Its checkpoint may be newer than the start of the leader's log, and the entries in between are not needed.
+#[test]
+fn a_node_that_is_back_from_a_state_transfer_is_probed_at_the_end_of_the_log() {
+    let entries = (1..=9).map(|index| entry(1, index)).collect();
+    let boot = Boot { first: Index(6), commit: Index(5), ..bound_boot(3, 1, entries) };
+    let mut one = Harness::lead_with(boot);
+    one.receive(2, Message::Conflict { term: Term(2), refused: at(1, 9), hint: at(1, 2) });
+    let effects = one.input(Input::Link { peer: NodeId(2), event: LinkEvent::Up(voter(2)) });
+    let is_probe = |effect: &Effect| matches!(effect, Effect::Send { message: Message::Append { previous, .. }, .. } if *previous == at(2, 10));
+    assert!(effects.iter().any(is_probe), "{effects:?}");
 }
 
 /// A leader must not deny having a purged entry: the requester would truncate its log or assume a fork.
