@@ -113,7 +113,14 @@ async fn restoring_older_snapshots_loses_nothing() {
     cluster.kill_all(&[1, 2, 3]);
     restore_snapshot(&cluster, 1, &snapshot(1));
     restore_snapshot(&cluster, 2, &snapshot(2));
-    cluster.spawn_all().await;
+    // The manual's order. Otherwise the restored majority may elect a leader before node 3 has started, and fork.
+    cluster.spawn(3);
+    eventually("node 3 runs", async || cluster.log(3).contains("chat is down")).await;
+    cluster.spawn(1);
+    cluster.spawn(2);
+    for id in [1, 2, 3] {
+        cluster.ready(id).await;
+    }
     send_numbered(&owner, 25, 30).await;
     assert_all_present(&cluster, &owner, 30).await;
 }
