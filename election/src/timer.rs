@@ -13,13 +13,15 @@ const SCALED_TIMEOUT_MAX: Micros = Micros::from_millis(500);
 /// Longer measurements count as this long, so that a failure is always noticed.
 const MEASUREMENT_MAX: Micros = Micros::from_millis(2_000);
 
-/// The measured behaviour of the slowest link to another node, and of the local disk.
+/// The measured behavior of the slowest link to another node, and of the local disk.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Latency {
     /// The round-trip time without queueing.
     pub base_rtt: Micros,
     /// The highest recent round-trip time.
     pub peak_rtt: Micros,
+    /// The highest round-trip time of a few seconds ago. A spike counts here only later.
+    pub earlier_peak_rtt: Micros,
     /// Whether packets were lost recently.
     pub is_lossy: bool,
     /// The 99th percentile of the log's fsync time.
@@ -100,7 +102,9 @@ impl Timer {
         let (configured, before) = (self.configured, self.timing);
         let least = configured.election_timeout;
         let max = SCALED_TIMEOUT_MAX.max(least);
-        let scaled = latency.peak_rtt.plus(latency.fsync).times(LATENCY_FACTOR).clamp(least, max);
+        // Ten times a spike would slow down the failover of nodes that have just connected. The slack covers it.
+        let usual_rtt = latency.base_rtt.max(latency.earlier_peak_rtt);
+        let scaled = usual_rtt.plus(latency.fsync).times(LATENCY_FACTOR).clamp(least, max);
         // The configured timeout has room for short delays.
         let needed = scaled.max(latency.slack().plus(Micros(least.0 / 2)));
         let with_headroom = needed.plus(Micros(needed.0 / 8)).min(max.max(needed));

@@ -27,7 +27,7 @@ pub struct LinkSample {
     pub bytes: u64,
 }
 
-/// The recent behaviour of one link.
+/// The recent behavior of one link.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct LinkQuality {
     /// The round-trip time without queueing.
@@ -75,7 +75,7 @@ impl LinkMeter {
             last: sample,
             base_rtt: sample.rtt,
             lowest: None,
-            highest: [sample.rtt; 2],
+            highest: [sample.rtt, Micros(0)],
             sent: 0,
             lost: 0,
         });
@@ -112,11 +112,14 @@ impl LinkMeter {
     #[must_use]
     pub fn latency(&self, fsync: Micros) -> Latency {
         let links = self.links.values().map(Link::quality);
-        links.fold(Latency { fsync, ..Latency::default() }, |worst, link| Latency {
+        let earlier = self.links.values().map(|link| link.highest[1]).max();
+        let start =
+            Latency { fsync, earlier_peak_rtt: earlier.unwrap_or_default(), ..Latency::default() };
+        links.fold(start, |worst, link| Latency {
             base_rtt: worst.base_rtt.max(link.base_rtt),
             peak_rtt: worst.peak_rtt.max(link.peak_rtt),
             is_lossy: worst.is_lossy || link.loss_per_mille > 0,
-            fsync,
+            ..worst
         })
     }
 }

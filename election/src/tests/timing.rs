@@ -166,7 +166,8 @@ fn same_seed_gives_the_same_deadlines() {
 
 /// Returns the election timeout, without rank and jitter, after reporting these latencies.
 fn election_timeout(node: &mut Node, rtt: u64, fsync: u64) -> u64 {
-    let latency = Latency { peak_rtt: Micros(rtt), fsync: Micros(fsync), ..Latency::default() };
+    let (rtt, fsync) = (Micros(rtt), Micros(fsync));
+    let latency = Latency { peak_rtt: rtt, earlier_peak_rtt: rtt, fsync, ..Latency::default() };
     assert_eq!(node.input(Input::Latency(latency)), []);
     node.election.timing().election_timeout.0
 }
@@ -294,6 +295,13 @@ fn a_vote_that_comes_late_still_elects() {
     node.input(Input::HardStateDurable);
     assert_eq!(node.receive(2, vote_response(2, true)), vec![]);
     assert_eq!(node.election.role(), Role::PreCandidate);
+}
+
+#[test]
+fn a_short_spike_does_not_slow_down_a_failover() {
+    let mut node = Node::new(3, 1, at(1, 3));
+    node.input(Input::Latency(Latency { peak_rtt: Micros(35_000), ..Latency::default() }));
+    assert_eq!(node.election.timing().election_timeout, TIMING.election_timeout);
 }
 
 #[test]

@@ -250,6 +250,7 @@ impl MessageFuzzer {
                 Input::Latency(election::Latency {
                     base_rtt: rtt,
                     peak_rtt: rtt,
+                    earlier_peak_rtt: rtt,
                     is_lossy: true,
                     fsync,
                 })

@@ -55,7 +55,7 @@ impl World {
         let [rtt, fsync] = [conditions.latency_us[0] * 2, fsync_us]
             .map(|us| Micros(us * reported_latency_percent / 100));
         let before = self.running(id).replica.status().election_timeout;
-        let latency = Latency { base_rtt: rtt, peak_rtt: rtt, is_lossy: false, fsync };
+        let latency = Latency { base_rtt: rtt, peak_rtt: rtt, fsync, ..Latency::default() };
         self.input(id, Input::Latency(latency))?;
         let after = self.nodes[&id].process.as_ref();
         let after = after.map_or(before, |process| process.replica.status().election_timeout);
