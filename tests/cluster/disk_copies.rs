@@ -114,8 +114,10 @@ async fn restoring_older_snapshots_loses_nothing() {
     restore_snapshot(&cluster, 1, &snapshot(1));
     restore_snapshot(&cluster, 2, &snapshot(2));
     // The manual's order. Otherwise the restored majority may elect a leader before node 3 has started, and fork.
+    let outages = |cluster: &Cluster| cluster.log(3).matches("chat is down").count();
+    let before = outages(&cluster);
     cluster.spawn(3);
-    eventually("node 3 runs", async || cluster.log(3).contains("chat is down")).await;
+    eventually("node 3 waits for the others", async || outages(&cluster) > before).await;
     cluster.spawn(1);
     cluster.spawn(2);
     for id in [1, 2, 3] {
