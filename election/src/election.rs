@@ -93,7 +93,7 @@ impl Election {
             Input::Electorate(electorate) => self.set_electorate(now, electorate),
             Input::SkipCheckQuorum(skip_check_quorum) => self.skip_check_quorum = skip_check_quorum,
             Input::Electable(electable) => self.set_electable(now, electable),
-            Input::Latency(latency) => self.set_latency(latency),
+            Input::Latency(latency) => self.set_latency(now, latency),
         }
         self.announce(effects);
     }
@@ -427,19 +427,23 @@ impl Election {
         }
     }
 
-    /// Adapts the timeouts. A follower applies them to its current wait immediately.
-    fn set_latency(&mut self, latency: Latency) {
+    /// Adapts the timeouts. A follower or leader applies them to its current wait immediately.
+    fn set_latency(&mut self, now: Micros, latency: Latency) {
+        let before = self.timer.timing().election_timeout;
         if !self.timer.set_latency(latency) {
             return;
         }
+        if let State::Leader(leader) = &mut self.state {
+            leader.check_at = leader.check_at.min(now.plus(self.timer.timing().slot));
+        }
         let rank = self.rank(self.leader());
         let timeout = self.timer.randomized_timeout(rank);
-        if let State::Follower(follower) = &mut self.state
-            && follower.leader.is_some()
-            && !follower.suspected
-        {
+        let State::Follower(follower) = &mut self.state else { return };
+        if follower.leader.is_some() && !follower.suspected {
             follower.timeout = timeout;
             follower.campaign_at = follower.last_contact.plus(timeout);
+        } else if self.timer.timing().election_timeout < before {
+            follower.campaign_at = follower.campaign_at.min(now.plus(timeout));
         }
     }
 
