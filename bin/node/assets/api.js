@@ -157,7 +157,9 @@ export class Api {
         cache: 'no-store',
         signal: after(roundTrip.extend(try_ms)),
       });
-      if (method === 'GET' && answer.status < 500) roundTrip.responded(performance.now() - started);
+      // A write takes longer than a round trip, but is better than no measurement: a reloaded page starts with one.
+      const isSample = method === 'GET' || (!roundTrip.isMeasured && !(body instanceof Blob));
+      if (isSample && answer.status < 500) roundTrip.responded(performance.now() - started);
       json = how.is_file && answer.ok ? await answer.blob() : parse(await answer.text());
     } catch (error) {
       if (error?.name === 'TimeoutError') roundTrip.timedOut();

@@ -18,6 +18,11 @@ export class RoundTrip {
     this.estimateMs = Math.min(firstMs, ESTIMATE_MAX_MS);
   }
 
+  /** @returns {boolean} whether a response has arrived since the start or the last timeout */
+  get isMeasured() {
+    return this.samples.length > 0;
+  }
+
   /** @param {number} tookMs the time from a request to the headers of its response */
   responded(tookMs) {
     this.samples = [...this.samples, tookMs].slice(-SAMPLES_MAX);

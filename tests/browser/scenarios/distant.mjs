@@ -5,6 +5,8 @@ export async function play(stage) {
   const owner = await stage.person(1);
   await owner.signIn("owner", stage.director.password);
   await owner.open("#general");
+  // A page that the service worker delivers cannot tell the round trip from its own loading time.
+  await owner.page.evaluate(() => navigator.serviceWorker.ready);
   await owner.say("before");
   await owner.seesSent("before");
 
