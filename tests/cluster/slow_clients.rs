@@ -3,7 +3,12 @@
 use std::fs;
 
 use chatctl::EventKind;
-use tests::{cluster::Cluster, operator_cli::Cli, relay::Conditions, workload::set_up_channel};
+use tests::{
+    cluster::{Cluster, PASSWORD},
+    operator_cli::Cli,
+    relay::Conditions,
+    workload::set_up_channel,
+};
 
 use crate::PROGRAMS;
 
@@ -28,4 +33,15 @@ async fn chatctl_works_over_a_satellite_link_and_a_narrow_one() {
     let before = traffic();
     cli.expect(0, &["send", "#general", "--file", file.to_str().unwrap(), "a photo"]);
     assert!(traffic() - before < 330_000, "no chunk is sent twice");
+}
+
+/// Logins and chunks of files get more time than other requests, but only at a node that has accepted the connection.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_login_gets_past_two_frozen_nodes() {
+    let cluster = Cluster::start(PROGRAMS, 5).await;
+    let leader = cluster.leader(&cluster.owner().await).await;
+    let mut ids = cluster.ids();
+    ids.sort_by_key(|id| *id == leader);
+    ids[..2].iter().for_each(|id| cluster.pause(*id));
+    cluster.client_with(&ids, None).login("owner", PASSWORD).await.unwrap();
 }

@@ -2,8 +2,8 @@
 //!
 //! Invariants:
 //! - A write keeps its request id across all attempts.
-//! - A node that is down is skipped immediately; one that hangs, after a timeout that grows each round and with the
-//!   latency of the network.
+//! - A node that is down is skipped immediately; one that hangs, after a timeout that grows with each timeout and
+//!   with the latency of the network.
 //! - 503 means that the attempt had no effect, so the next node is tried. Rounds are separated by jittered backoff.
 //! - Once an attempt may have taken effect, the outcome is unknown until a response for the same id arrives.
 
@@ -39,6 +39,8 @@ const TIME_LEFT_MIN: Duration = Duration::from_millis(50);
 const RESPONSE_MARGIN: Duration = Duration::from_millis(300);
 /// Maximum response size. Easily fits 200 escaped messages of 16 KiB.
 const RESPONSE_BYTES_MAX: usize = 32 << 20;
+/// The keys of request bodies whose values a node hashes.
+const PASSWORD_KEYS: [&str; 2] = ["password", "new_password"];
 
 /// An API request.
 #[derive(Debug)]
@@ -52,11 +54,30 @@ pub(crate) struct Call<'a> {
 }
 
 impl Call<'_> {
-    /// The time for one attempt. A chunk of a file is sized to take up to half of the longest.
-    fn timeout(&self, round: u32) -> Duration {
-        let is_chunk = matches!(&self.body, Some(Body::Bytes { bytes, .. }) if !bytes.is_empty());
-        if is_chunk { ATTEMPT_TIMEOUT_MAX } else { attempt_timeout(round) }
+    /// The time for one attempt, when `left` remains for the whole call. It grows with the earlier attempts that timed
+    /// out: if commits are slow, they are slow through every node.
+    fn limits(&self, round: u32, timeouts: u32, left: Duration) -> AttemptLimits {
+        let is_slow = match &self.body {
+            // A chunk of a file is sized to take up to half of the longest attempt.
+            Some(Body::Bytes { bytes, .. }) => !bytes.is_empty(),
+            // Password hashes queue on a busy node, and an abandoned one still runs to its end.
+            Some(Body::Json(body)) => PASSWORD_KEYS.iter().any(|key| body.get(key).is_some()),
+            None => false,
+        };
+        let total =
+            if is_slow { ATTEMPT_TIMEOUT_MAX } else { attempt_timeout(round.max(timeouts)) };
+        AttemptLimits { connect: left.min(attempt_timeout(round)), total: left.min(total) }
     }
+}
+
+/// The time limits of one attempt on a fast network.
+#[derive(Clone, Copy)]
+struct AttemptLimits {
+    /// The time until the request is sent. It stays short for slow requests, or two dead hosts would use up the
+    /// timeout of the call.
+    connect: Duration,
+    /// The time until the response begins.
+    total: Duration,
 }
 
 /// A request body.
@@ -139,7 +160,7 @@ impl Client {
         };
         let mut reasons = Failures::default();
         let mut renewable = call.key == IdempotencyKey::Fresh;
-        let mut addresses = 1;
+        let (mut addresses, mut timeouts) = (1, 0);
         for round in 0_u32.. {
             let mut wait = backoff(round);
             for at in self.inner.endpoints.order() {
@@ -147,7 +168,10 @@ impl Client {
                 if left.is_zero() || (left < TIME_LEFT_MIN && !reasons.last.is_empty()) {
                     return Err(reasons.give_up(key));
                 }
-                match self.attempt(at, call, key, left.min(call.timeout(round)), deadline).await {
+                let limits = call.limits(round, timeouts, left);
+                let expires =
+                    Instant::now() + Duration::from_millis(server_timeout_ms(limits.total));
+                match self.attempt(at, call, key, limits, deadline).await {
                     AttemptOutcome::Done(response) => {
                         self.inner.endpoints.prefer(at);
                         return Ok(response);
@@ -182,6 +206,7 @@ impl Client {
                         break;
                     }
                     AttemptOutcome::TryNext { reason, maybe_applied } => {
+                        timeouts += u32::from(Instant::now() >= expires);
                         addresses = addresses.max(self.inner.switch_address(at));
                         let endpoint = self.inner.endpoints.get(at).to_string();
                         reasons.add(endpoint, reason, maybe_applied);
@@ -204,8 +229,8 @@ impl Client {
         let (endpoint, limit) = (self.inner.endpoints.get(at).to_string(), self.inner.timeout);
         let request_id = Some(self.inner.ids.next());
         let request = self.request(at, call, request_id);
-        let request = request.header("holdfast-timeout-ms", server_timeout_ms(limit));
-        let reason = match self.exchange(request, limit, Instant::now() + limit).await {
+        let limits = AttemptLimits { connect: limit, total: limit };
+        let reason = match self.exchange(request, limits, Instant::now() + limit).await {
             Ok((status, headers, Some(body))) => {
                 self.read_headers(&headers);
                 if status.is_success() {
@@ -237,15 +262,14 @@ impl Client {
         at: usize,
         call: &Call<'_>,
         key: Option<Uuid>,
-        limit: Duration,
+        limits: AttemptLimits,
         deadline: Instant,
     ) -> AttemptOutcome {
         let endpoint = self.inner.endpoints.get(at);
-        let request =
-            self.request(at, call, key).header("holdfast-timeout-ms", server_timeout_ms(limit));
+        let request = self.request(at, call, key);
         // A write without a valid response may have taken effect.
         let write = key.is_some();
-        let (status, headers, body) = match self.exchange(request, limit, deadline).await {
+        let (status, headers, body) = match self.exchange(request, limits, deadline).await {
             Ok(parts) => parts,
             Err(NoResponse { reason, was_sent }) => {
                 return AttemptOutcome::TryNext { reason, maybe_applied: write && was_sent };
@@ -269,26 +293,33 @@ impl Client {
     }
 
     /// Sends a request, and returns the status, the headers, and the body unless it exceeds the size limit. Each part
-    /// of the response that arrives restarts `limit`.
+    /// of the response that arrives restarts the time limit.
     async fn exchange(
         &self,
         request: reqwest::RequestBuilder,
-        limit: Duration,
+        limits: AttemptLimits,
         deadline: Instant,
     ) -> Result<(StatusCode, header::HeaderMap, Option<Vec<u8>>), NoResponse> {
         let is_sent = Arc::new(AtomicBool::new(false));
         let overdue = |reason| NoResponse { reason, was_sent: is_sent.load(Ordering::SeqCst) };
+        let request = request.header("holdfast-timeout-ms", server_timeout_ms(limits.total));
         let (http, request) = request.build_split();
         let mut request = request?;
         tracked_body::track(&mut request, &is_sent);
-        let mut response = self
-            .unless_overdue(limit, deadline, http.execute(request))
-            .await
-            .map_err(overdue)??;
+        let late = async {
+            sleep(limits.connect).await;
+            if is_sent.load(Ordering::SeqCst) {
+                sleep(limits.total - limits.connect).await;
+            }
+        };
+        let mut response =
+            self.unless_overdue(late, deadline, http.execute(request)).await.map_err(overdue)??;
         let (status, headers, mut body) =
             (response.status(), response.headers().clone(), Vec::new());
-        while let Some(chunk) =
-            self.unless_overdue(limit, deadline, response.chunk()).await.map_err(overdue)??
+        while let Some(chunk) = self
+            .unless_overdue(sleep(limits.total), deadline, response.chunk())
+            .await
+            .map_err(overdue)??
         {
             if body.len() + chunk.len() > RESPONSE_BYTES_MAX {
                 return Ok((status, headers, None));

@@ -77,7 +77,7 @@ impl Client {
             request = request.header("range", format!("bytes={from}-"));
             expected = StatusCode::PARTIAL_CONTENT;
         }
-        let result = self.unless_overdue(limit, deadline, request.send()).await;
+        let result = self.unless_overdue(sleep(limit), deadline, request.send()).await;
         let response = result.map_err(try_next)?.map_err(|error| try_next(root_cause(&error)))?;
         self.read_headers(response.headers());
         let status = response.status();

@@ -12,17 +12,17 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::{CONNECT_TIMEOUT, Client, http_client};
 
 impl Client {
-    /// Runs an attempt for `limit` plus the time that the network needs, but not beyond `deadline`. Returns the reason
-    /// if it is given up.
+    /// Runs an attempt until `late` completes and then for the time that the network needs, but not beyond `deadline`.
+    /// Returns the reason if it is given up.
     pub(crate) async fn unless_overdue<T>(
         &self,
-        limit: Duration,
+        late: impl Future<Output = ()>,
         deadline: Instant,
         attempt: impl Future<Output = T>,
     ) -> Result<T, String> {
         let started = Instant::now();
         let overdue = async {
-            sleep(limit).await;
+            late.await;
             // An attempt can need more round trips than a health check, such as those of a WebSocket's handshake.
             sleep(self.time_health_check().boxed().await.unwrap_or_default()).await;
         };

@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use futures_util::{SinkExt, StreamExt};
 use reqwest::StatusCode;
-use tokio::{net::TcpStream, time::Instant};
+use tokio::{
+    net::TcpStream,
+    time::{Instant, sleep},
+};
 use tokio_tungstenite::{
     Connector, MaybeTlsStream, WebSocketStream, client_async_tls_with_config,
     tungstenite::{Error as WsError, Message as Frame, protocol::WebSocketConfig},
@@ -49,7 +52,7 @@ impl Socket {
     ) -> Result<Self, SocketError> {
         let deadline = Instant::now() + client.inner.timeout.max(OPEN_TIMEOUT);
         let handshake = Box::pin(Self::handshake(client, at, after));
-        let opened = client.unless_overdue(OPEN_TIMEOUT, deadline, handshake).await;
+        let opened = client.unless_overdue(sleep(OPEN_TIMEOUT), deadline, handshake).await;
         opened.map_err(SocketError::Down).flatten().inspect_err(|_| {
             client.inner.switch_address(at);
         })

@@ -12,6 +12,7 @@ use tokio_tungstenite::{accept_async, tungstenite::Message as Frame};
 
 mod resolver;
 mod slash_commands;
+mod slow_requests;
 mod streams;
 
 use serde_json::json;
@@ -23,6 +24,7 @@ use crate::{Ended, Event, EventKind, HistoryQuery, Load, LoadEvent, Message, Out
 enum Reply {
     Respond(u16, String),
     RespondWithTime(u16, String, &'static str),
+    NoContentAfter(Duration),
     Hang,
     Close,
 }
@@ -73,6 +75,10 @@ impl Node {
                     Reply::Respond(status, body) => (status, body, String::new()),
                     Reply::RespondWithTime(status, body, time) => {
                         (status, body, format!("holdfast-time: {time}\r\n"))
+                    }
+                    Reply::NoContentAfter(delay) => {
+                        tokio::time::sleep(delay).await;
+                        (204, String::new(), String::new())
                     }
                     Reply::Hang => {
                         held.push(tcp);
