@@ -78,4 +78,6 @@ async fn the_loss_of_one_disk_of_three_leads_to_cluster_replace() {
     })
     .await;
     cli.expect(0, &["cluster", "replace", "3", "--yes", "--wait"]);
+    let log = cluster.log(3);
+    assert!(!log.contains("removed a voter"), "replaying the past causes no warning: {log}");
 }

@@ -7,6 +7,10 @@ use super::Driver;
 impl Driver {
     /// Compares the configuration that is about to become active with the current one.
     pub(super) fn log_voter_changes(&self, next: &ClusterConfig) {
+        // A learner replays the changes of the past, which would read as new failures.
+        if self.view.role == Role::Learner {
+            return;
+        }
         let ids =
             |config: &ClusterConfig| config.voters.iter().map(|it| it.node.0).collect::<Vec<_>>();
         let (before, voters, mode) = (ids(&self.view.config), ids(next), next.mode);
