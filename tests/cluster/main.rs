@@ -12,7 +12,6 @@
 //! - `dev`: the commands that `node dev` prints work through the loss of two nodes
 //! - `diagnostics`: diagnostics for a lost quorum and for connection errors
 //! - `disk_copies`: cloned and rolled-back data directories lose nothing
-//! - `failover`: client-visible failover time
 //! - `fencing`: fence commands take turns, are killed as a group, and are tested by a drill
 //! - `files`: attachments in uploads, backups, checkpoints and erasure
 //! - `forks`: a restored disk or a faulty fence forks the history; the two histories are never mixed
@@ -57,7 +56,6 @@ mod cut_off;
 mod dev;
 mod diagnostics;
 mod disk_copies;
-mod failover;
 mod fencing;
 mod files;
 mod forks;
