@@ -1,8 +1,11 @@
 //! Nodes with DNS names, on a host of their own: a network namespace with private `/etc/hosts` and `/etc/resolv.conf`.
 
+mod name_server;
+
 use std::{
     fs::{self, File},
     process::{Child, Command, Stdio},
+    time::Duration,
 };
 
 use tempfile::TempDir;
@@ -11,6 +14,7 @@ use tests::{
     prerequisites::{program, require},
 };
 
+use self::name_server::NameServer;
 use crate::PROGRAMS;
 
 /// The name server is an address on loopback whose packets are dropped, so a name that `/etc/hosts` lacks takes 30 s
@@ -95,6 +99,19 @@ impl Host {
         }
     }
 
+    /// Drops all packets between the nodes until every node has lost both of its links, which takes about 2 s.
+    async fn interrupt_links(&self) {
+        let lost =
+            || [1, 2, 3].map(|id| self.read(&format!("{id}.log")).matches("link lost").count());
+        let before = lost();
+        self.run("nft", "add chain inet t blip { type filter hook input priority 0; }").unwrap();
+        self.run("nft", "add rule inet t blip udp dport 7410-7430 drop").unwrap();
+        let all_lost =
+            async || lost().into_iter().zip(before).all(|(now, before)| now >= before + 2);
+        eventually("all links are lost", all_lost).await;
+        self.run("nft", "flush chain inet t blip").unwrap();
+    }
+
     async fn register(&self, endpoint: &str) {
         let register = format!("register ann --invite {}", self.read("team/owner-token").trim());
         eventually("the owner registers", async || self.chatctl(endpoint, &register).is_ok()).await;
@@ -142,6 +159,30 @@ async fn names_of_both_families_work_and_a_dead_name_server_stops_nothing() {
     host.write("hosts", "::1 a.test b.test c.test\n");
     host.restart(3);
     host.wait_for_status(first, WHOLE).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn links_return_after_an_interruption_while_dns_is_slow_failing_or_dead() {
+    let (mut host, first) = (Host::new("a.test:7410,b.test:7420,c.test:7430").await, "a.test:7411");
+    host.run("nft", "flush chain inet t c").unwrap();
+    let server = NameServer::start(host.shell.id(), Duration::from_millis(1_200));
+    host.restart(3);
+    host.register(first).await;
+    host.wait_for_status(first, WHOLE).await;
+    host.chatctl(first, "channel create dns").unwrap();
+    let survives = async |state: &str| {
+        host.interrupt_links().await;
+        host.wait_for_status(first, WHOLE).await;
+        host.chatctl(first, &format!("send #dns {state}")).unwrap();
+    };
+    survives("slow").await;
+
+    // From here on `chatctl` needs this name, and nodes 2 and 3 have no way to resolve each other.
+    host.write("hosts", "127.0.0.1 a.test\n");
+    drop(server);
+    survives("failing").await;
+    host.run("nft", "add rule inet t c udp dport 53 drop").unwrap();
+    survives("dead").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
