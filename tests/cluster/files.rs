@@ -171,7 +171,7 @@ fn find(cluster: &Cluster, id: u64, needle: &[u8]) -> Option<(PathBuf, usize)> {
     files(cluster, id).into_iter().find_map(|path| {
         // A file may be deleted after it was listed.
         let bytes = fs::read(&path).unwrap_or_default();
-        let at = bytes.windows(needle.len()).position(|window| window == needle)?;
+        let at = memchr::memmem::find(&bytes, needle)?;
         Some((path, at))
     })
 }

@@ -119,7 +119,7 @@ fn file_containing(cluster: &Cluster, id: u64, needle: &[u8]) -> Option<PathBuf>
     files(cluster, id, "").into_iter().chain(index).find(|path| {
         // A file may be deleted after it was listed.
         let bytes = fs::read(path).unwrap_or_default();
-        bytes.windows(needle.len()).any(|window| window == needle)
+        memchr::memmem::find(&bytes, needle).is_some()
     })
 }
 

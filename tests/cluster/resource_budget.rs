@@ -70,6 +70,7 @@ async fn a_message_stays_within_its_resource_budget() {
     let before = Usage::by(&cluster).await;
     send_messages(&owner, &to, MESSAGES).await;
     let after = Usage::by(&cluster).await;
+    assert!(after.allocations > before.allocations, "allocations are counted");
     let each = |after: u64, before: u64| (after - before) as f64 / MESSAGES as f64;
     let costs = [
         ("allocations", each(after.allocations, before.allocations), 70.0),

@@ -7,10 +7,12 @@
 use std::{
     alloc::{GlobalAlloc, Layout, System},
     cell::Cell,
-    sync::atomic::{AtomicU64, Ordering},
+    sync::atomic::{AtomicBool, AtomicU64, Ordering},
 };
 
 static COUNT: AtomicU64 = AtomicU64::new(0);
+/// Threads contend for the counter, so only a process that reads it pays for it.
+static IS_COUNTING: AtomicBool = AtomicBool::new(false);
 
 thread_local! {
     static LARGEST: Cell<usize> = const { Cell::new(0) };
@@ -29,15 +31,18 @@ impl Allocations {
         (result, LARGEST.get())
     }
 
-    /// Returns the number of allocations so far, or 0 unless this is the global allocator.
+    /// Returns the number of allocations since the first call, or 0 unless this is the global allocator.
     #[must_use]
     pub fn count() -> u64 {
+        IS_COUNTING.store(true, Ordering::Relaxed);
         COUNT.load(Ordering::Relaxed)
     }
 }
 
 fn record(bytes: usize) {
-    COUNT.fetch_add(1, Ordering::Relaxed);
+    if IS_COUNTING.load(Ordering::Relaxed) {
+        COUNT.fetch_add(1, Ordering::Relaxed);
+    }
     if bytes > LARGEST.get() {
         LARGEST.set(bytes);
     }
