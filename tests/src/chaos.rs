@@ -50,6 +50,8 @@ const VIOLATIONS_MAX: usize = 5;
 pub struct Options {
     /// The node binary.
     pub programs: Programs,
+    /// The test tool, which the nodes run as their fence command.
+    pub tool: Programs,
     /// Duration of fault injection.
     pub time: Duration,
     /// Number of nodes.

@@ -4,7 +4,7 @@
 //! invalid arguments. `chaos fence DIR N` is the fence command.
 
 use std::{
-    env,
+    env, fs,
     process::ExitCode,
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
@@ -25,13 +25,14 @@ use tokio::{
 const USAGE: &str = "\
 Inject every kind of fault into a cluster of real processes, and check the guarantees to its clients.
 
-  cargo chaos --minutes M --nodes N [--seed S] [--rtt-ms T] [--loss P]
+  cargo chaos --minutes M --nodes N [--seed S] [--rtt-ms T] [--loss P] [--node PATH]
 
   --minutes M   duration of fault injection, 1 to 1440; each kind is injected at least once
   --nodes N     3 to 7 nodes, each in its own network namespace if permitted
   --seed S      repeat the plan of an earlier run; the timing varies slightly
   --rtt-ms T    put a relay with this round-trip time between the nodes, 0 to 300
   --loss P      let the relay lose this percentage of packets, 0 to 2
+  --node PATH   test this `node` program, such as target/release/node, instead of the test build
 
 The last line is a JSON object with one of these verdicts:
   ok           No guarantee was violated, every kind of fault was injected, and a sole voter served.
@@ -49,6 +50,7 @@ struct Args {
     seed: u64,
     rtt_ms: u64,
     loss: u64,
+    node: Option<&'static str>,
 }
 
 pub(crate) fn main() -> ExitCode {
@@ -84,17 +86,19 @@ fn run(args: Args) -> ExitCode {
     for missing in prerequisites.into_iter().filter_map(Result::err) {
         eprintln!("chaos: some faults cannot be injected, because {missing}");
     }
-    let Args { minutes, nodes, seed, rtt_ms, loss } = args;
+    let Args { minutes, nodes, seed, rtt_ms, loss, node } = args;
+    let node_flag = node.map(|path| format!(" --node {path}")).unwrap_or_default();
     let replay_command = format!(
-        "cargo chaos --minutes {minutes} --nodes {nodes} --seed {seed} --rtt-ms {rtt_ms} --loss {loss}"
+        "cargo chaos --minutes {minutes} --nodes {nodes} --seed {seed} --rtt-ms {rtt_ms} --loss {loss}{node_flag}"
     );
     println!("{replay_command}");
     let me = env::current_exe().expect("this program has a path");
-    let programs = Programs { node: Box::leak(me.to_string_lossy().into_owned().into_boxed_str()) };
+    let tool = Programs { node: me.to_string_lossy().into_owned().leak() };
+    let programs = node.map_or(tool, |node| Programs { node });
     let time = Duration::from_secs(minutes * 60);
     let links = (rtt_ms + loss > 0).then_some(Conditions::new(rtt_ms, loss));
     let options =
-        Options { programs, links, time, nodes, seed, progress: |line| println!("{line}") };
+        Options { programs, tool, links, time, nodes, seed, progress: |line| println!("{line}") };
     let runtime = tokio::runtime::Runtime::new().expect("threads can be started");
     let local = LocalSet::new();
     let outcome = local.block_on(&runtime, async {
@@ -155,9 +159,15 @@ fn report(args: Args, outcome: &Outcome, replay_command: &str) -> ExitCode {
 fn parse(arguments: &[String]) -> Result<Args, String> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.as_secs());
     let (mut minutes, mut nodes, mut seed) = (None, None, now);
-    let (mut rtt_ms, mut loss) = (0, 0);
+    let (mut rtt_ms, mut loss, mut node) = (0, 0, None);
     for pair in arguments.chunks(2) {
         let [flag, value] = pair else { return Err(format!("{} needs a value", pair[0])) };
+        if flag == "--node" {
+            let path =
+                fs::canonicalize(value).map_err(|error| format!("{flag} {value}: {error}"))?;
+            node = Some(&*path.to_string_lossy().into_owned().leak());
+            continue;
+        }
         let number: u64 = value.parse().map_err(|error| format!("{flag} {value:?}: {error}"))?;
         match flag.as_str() {
             "--minutes" => minutes = Some(within(flag, number, 1, 1_440)?),
@@ -170,7 +180,7 @@ fn parse(arguments: &[String]) -> Result<Args, String> {
     }
     let minutes = minutes.ok_or("--minutes is missing")?;
     let nodes = nodes.ok_or("--nodes is missing")?;
-    Ok(Args { minutes, nodes, seed, rtt_ms, loss })
+    Ok(Args { minutes, nodes, seed, rtt_ms, loss, node })
 }
 
 fn within(flag: &str, number: u64, low: u64, high: u64) -> Result<u64, String> {

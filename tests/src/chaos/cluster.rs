@@ -25,6 +25,9 @@ use crate::{cluster::Cluster, strace::Trace};
 
 /// Time limit for full recovery after the last fault is undone.
 pub(super) const RECOVERY_TIMEOUT: Duration = Duration::from_secs(45);
+/// The erasure deadline behind a relay. Without it, a wiped node would have to fetch every file that the run has
+/// uploaded and dropped, which soon takes longer than [`RECOVERY_TIMEOUT`].
+const RELAYED_ERASE_WITHIN_S: u64 = 240;
 /// Polling interval.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// A node under write load calls fsync at least once within this time.
@@ -60,7 +63,7 @@ pub(super) struct ChaosCluster {
 impl ChaosCluster {
     /// Starts a cluster of `nodes` nodes and creates the channel that the clients use.
     pub(super) async fn start(
-        Options { programs, nodes, links, progress, .. }: Options,
+        Options { programs, tool, nodes, links, progress, .. }: Options,
         failure_detection: FailureDetection,
     ) -> Self {
         let network = if links.is_some() { None } else { Network::build(nodes) };
@@ -75,7 +78,7 @@ impl ChaosCluster {
         cluster.set_clocks("+0");
         match failure_detection.fencing {
             Fencing::Lock => cluster.enable_lock_fencing(),
-            Fencing::Command => fence::install_fence(&cluster, programs),
+            Fencing::Command => fence::install_fence(&cluster, tool),
             Fencing::Disabled => {}
         }
         cluster.spawn_all().await;
@@ -83,6 +86,9 @@ impl ChaosCluster {
         owner.create_channel("general", false, None).await.expect("a channel");
         let dead_after = serde_json::json!({"dead_after_ms": failure_detection.dead_after_ms});
         owner.set_cluster(dead_after).await.expect("a setting");
+        if links.is_some() {
+            owner.set_settings(None, Some(RELAYED_ERASE_WITHIN_S)).await.expect("a setting");
+        }
         let general = "#general".parse().expect("a channel's name");
         let stall_monitor = StallMonitor::watch(&cluster.dir());
         Self {

@@ -79,10 +79,14 @@ impl ChaosCluster {
         if senders.is_empty() {
             return Err(format!("no client was served, although {claim}"));
         }
-        let (node, wait) = slowest_send(senders, killed).await;
+        let waits = send_once_each(senders, killed).await;
+        let (node, wait) = waits.iter().copied().max_by_key(|(_, wait)| *wait).unwrap_or_default();
         self.counters.record_wait(wait);
         let stalled = self.stall_monitor.stalled_since(killed);
-        self.report(format_args!("  served after {}", format_wait(wait, stalled)));
+        self.report(format_args!(
+            "  served after {}; by node: {waits:.1?}",
+            format_wait(wait, stalled)
+        ));
         let by_command =
             self.failure_detection.fencing == Fencing::Command && claim.contains("(fenced");
         let more = if by_command { FENCE_COMMAND_DELAY } else { Duration::ZERO };
@@ -263,8 +267,8 @@ impl ChaosCluster {
     }
 }
 
-/// Sends once from every sender. Returns the longest wait since `since`, with its node.
-async fn slowest_send(senders: Vec<(u64, Sender)>, since: Instant) -> (u64, Duration) {
+/// Sends once from every sender. Returns each sender's node and its wait since `since`.
+async fn send_once_each(senders: Vec<(u64, Sender)>, since: Instant) -> Vec<(u64, Duration)> {
     let mut sends = JoinSet::new();
     for (node, mut sender) in senders {
         sends.spawn(async move {
@@ -273,8 +277,7 @@ async fn slowest_send(senders: Vec<(u64, Sender)>, since: Instant) -> (u64, Dura
             (node, since.elapsed())
         });
     }
-    let waits = sends.join_all().await;
-    waits.into_iter().max_by_key(|(_, wait)| *wait).unwrap_or_default()
+    sends.join_all().await
 }
 
 /// Sends until the node is down, and once more. Returns the longest single wait, with its node.
