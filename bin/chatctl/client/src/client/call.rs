@@ -2,12 +2,15 @@
 //!
 //! Invariants:
 //! - A write keeps its request id across all attempts.
-//! - A node that is down is skipped immediately; one that hangs, after a timeout that grows with each timeout and
-//!   with the latency of the network.
+//! - A node that is down is skipped immediately; one that hangs, after a timeout that grows each round and with the
+//!   latency of the network.
 //! - 503 means that the attempt had no effect, so the next node is tried. Rounds are separated by jittered backoff.
+//! - A node that was still waiting for the commit (504) is asked once more. It had a leader, whereas the next node may
+//!   be frozen or cut off. Between regions, a failover often takes longer than the first attempt.
 //! - Once an attempt may have taken effect, the outcome is unknown until a response for the same id arrives.
 
 use std::{
+    collections::VecDeque,
     error::Error as _,
     sync::{
         Arc,
@@ -54,9 +57,9 @@ pub(crate) struct Call<'a> {
 }
 
 impl Call<'_> {
-    /// The time for one attempt, when `left` remains for the whole call. It grows with the earlier attempts that timed
-    /// out: if commits are slow, they are slow through every node.
-    fn limits(&self, round: u32, timeouts: u32, left: Duration) -> AttemptLimits {
+    /// The time for one attempt, when `left` remains for the whole call. It grows with each commit that took
+    /// too long, because commits are then slow through every node.
+    fn limits(&self, round: u32, slow_commits: u32, left: Duration) -> AttemptLimits {
         let is_slow = match &self.body {
             // A chunk of a file is sized to take up to half of the longest attempt.
             Some(Body::Bytes { bytes, .. }) => !bytes.is_empty(),
@@ -65,7 +68,7 @@ impl Call<'_> {
             None => false,
         };
         let total =
-            if is_slow { ATTEMPT_TIMEOUT_MAX } else { attempt_timeout(round.max(timeouts)) };
+            if is_slow { ATTEMPT_TIMEOUT_MAX } else { attempt_timeout(round.max(slow_commits)) };
         AttemptLimits { connect: left.min(attempt_timeout(round)), total: left.min(total) }
     }
 }
@@ -145,32 +148,36 @@ pub(crate) enum AttemptOutcome {
         reason: String,
         /// Whether the attempt may still have taken effect.
         maybe_applied: bool,
+        /// Whether the node proposed the write, but did not see it committed in time.
+        is_slow_commit: bool,
     },
     RateLimited(Duration, ClientError),
+}
+
+impl AttemptOutcome {
+    pub(crate) const fn try_next(reason: String, maybe_applied: bool) -> Self {
+        Self::TryNext { reason, maybe_applied, is_slow_commit: false }
+    }
 }
 
 impl Client {
     /// Retries until there is a response or the timeout expires.
     pub(crate) async fn call(&self, call: &Call<'_>) -> Result<Response, ClientError> {
         let deadline = Instant::now() + self.inner.timeout;
-        let mut key = match call.key {
-            IdempotencyKey::Read => None,
-            IdempotencyKey::Fresh => Some(self.inner.ids.next()),
-            IdempotencyKey::Given(id) => Some(id),
-        };
+        let time_left = || deadline.saturating_duration_since(Instant::now());
+        let mut key = self.first_id(call.key);
         let mut reasons = Failures::default();
         let mut renewable = call.key == IdempotencyKey::Fresh;
-        let (mut addresses, mut timeouts) = (1, 0);
+        let (mut addresses, mut slow_commits) = (1, 0);
         for round in 0_u32.. {
             let mut wait = backoff(round);
-            for at in self.inner.endpoints.order() {
-                let left = deadline.saturating_duration_since(Instant::now());
+            let mut order: VecDeque<_> = self.inner.endpoints.order().collect();
+            while let Some(at) = order.pop_front() {
+                let left = time_left();
                 if left.is_zero() || (left < TIME_LEFT_MIN && !reasons.last.is_empty()) {
                     return Err(reasons.give_up(key));
                 }
-                let limits = call.limits(round, timeouts, left);
-                let expires =
-                    Instant::now() + Duration::from_millis(server_timeout_ms(limits.total));
+                let limits = call.limits(round, slow_commits, left);
                 match self.attempt(at, call, key, limits, deadline).await {
                     AttemptOutcome::Done(response) => {
                         self.inner.endpoints.prefer(at);
@@ -190,8 +197,7 @@ impl Client {
                         message,
                         ..
                     }) if reasons.maybe_applied && !code.starts_with("second_factor_") => {
-                        let endpoint = self.inner.endpoints.get(at).to_string();
-                        reasons.add(endpoint, message, true);
+                        reasons.add(self.inner.endpoints.get(at).to_string(), message, true);
                         return Err(reasons.give_up(key));
                     }
                     AttemptOutcome::Final(error) | AttemptOutcome::ClockSkew(error) => {
@@ -199,28 +205,48 @@ impl Client {
                         return Err(error);
                     }
                     AttemptOutcome::RateLimited(after, error) => {
-                        if after >= deadline.saturating_duration_since(Instant::now()) {
+                        if after >= time_left() {
                             return Err(error);
                         }
                         wait = after;
                         break;
                     }
-                    AttemptOutcome::TryNext { reason, maybe_applied } => {
-                        timeouts += u32::from(Instant::now() >= expires);
-                        addresses = addresses.max(self.inner.switch_address(at));
-                        let endpoint = self.inner.endpoints.get(at).to_string();
-                        reasons.add(endpoint, reason, maybe_applied);
+                    AttemptOutcome::TryNext { reason, maybe_applied, is_slow_commit } => {
+                        slow_commits += u32::from(is_slow_commit);
+                        // The other nodes must still get their turn.
+                        let has_time = time_left() >= ATTEMPT_TIMEOUT_MAX;
+                        if is_slow_commit && slow_commits == 1 && has_time {
+                            order.push_front(at);
+                        } else {
+                            addresses = addresses.max(self.inner.switch_address(at));
+                        }
+                        reasons.add(
+                            self.inner.endpoints.get(at).to_string(),
+                            reason,
+                            maybe_applied,
+                        );
                     }
                 }
             }
-            let is_outage = self.inner.fails_fast() && reasons.outage().is_some();
             // Each round tries one address of a name.
-            if (reasons.are_permanent() || is_outage) && round as usize + 1 >= addresses {
+            if self.gives_up_early(&reasons) && round as usize + 1 >= addresses {
                 break;
             }
-            sleep(wait.min(deadline.saturating_duration_since(Instant::now()))).await;
+            sleep(wait.min(time_left())).await;
         }
         Err(reasons.give_up(key))
+    }
+
+    fn gives_up_early(&self, reasons: &Failures) -> bool {
+        reasons.are_permanent() || (self.inner.fails_fast() && reasons.outage().is_some())
+    }
+
+    fn first_id(&self, key: IdempotencyKey) -> Option<Uuid> {
+        match key {
+            IdempotencyKey::Read => None,
+            IdempotencyKey::Fresh => Some(self.inner.ids.next()),
+            IdempotencyKey::Given(id) => Some(id),
+        }
     }
 
     /// Sends a request that is not idempotent to the preferred node, once.
@@ -272,7 +298,7 @@ impl Client {
         let (status, headers, body) = match self.exchange(request, limits, deadline).await {
             Ok(parts) => parts,
             Err(NoResponse { reason, was_sent }) => {
-                return AttemptOutcome::TryNext { reason, maybe_applied: write && was_sent };
+                return AttemptOutcome::try_next(reason, write && was_sent);
             }
         };
         self.read_headers(&headers);
@@ -396,18 +422,18 @@ pub(crate) fn classify(
 ) -> AttemptOutcome {
     let failure = failure(status, body);
     match status {
-        StatusCode::SERVICE_UNAVAILABLE => {
-            AttemptOutcome::TryNext { reason: failure.message, maybe_applied: false }
-        }
+        StatusCode::SERVICE_UNAVAILABLE => AttemptOutcome::try_next(failure.message, false),
         // The node works, but an outside service failed. Another node would get the same response.
         StatusCode::BAD_GATEWAY
             if matches!(failure.code.as_str(), "push_failed" | "sso_unavailable") =>
         {
             AttemptOutcome::Final(failure.into_error(502))
         }
-        StatusCode::GATEWAY_TIMEOUT | StatusCode::BAD_GATEWAY => {
-            AttemptOutcome::TryNext { reason: failure.message, maybe_applied: write }
-        }
+        StatusCode::GATEWAY_TIMEOUT | StatusCode::BAD_GATEWAY => AttemptOutcome::TryNext {
+            reason: failure.message,
+            maybe_applied: write,
+            is_slow_commit: failure.code == "outcome_unknown",
+        },
         StatusCode::TOO_MANY_REQUESTS => AttemptOutcome::RateLimited(
             retry_after.unwrap_or(Duration::from_secs(1)),
             failure.into_error(429),

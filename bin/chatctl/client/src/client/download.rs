@@ -69,7 +69,7 @@ impl Client {
         call: &Call<'_>,
         from: u64,
     ) -> Result<Download, AttemptOutcome> {
-        let try_next = |reason| AttemptOutcome::TryNext { reason, maybe_applied: false };
+        let try_next = |reason| AttemptOutcome::try_next(reason, false);
         let mut request = self.request(at, call, None);
         request = request.header("holdfast-timeout-ms", server_timeout_ms(limit));
         let mut expected = StatusCode::OK;

@@ -12,11 +12,24 @@ async fn a_slow_password_hash_is_not_repeated_on_the_next_node() {
 }
 
 #[tokio::test]
-async fn a_slow_commit_gets_more_time_at_the_second_node() {
-    let first = Node::start(|_, _| Reply::Hang).await;
-    let second = Node::start(|_, _| Reply::NoContentAfter(Duration::from_secs(2))).await;
-    let third = Node::start(|_, _| Reply::Hang).await;
-    let client = client(vec![first.endpoint, second.endpoint, third.endpoint.clone()], 10_000);
+async fn a_slow_commit_gets_more_time_at_the_same_node() {
+    let first = Node::start(|count, _| match count {
+        1 => Reply::Respond(504, error_body("outcome_unknown")),
+        _ => Reply::NoContentAfter(Duration::from_secs(2)),
+    });
+    let frozen = Node::start(|_, _| Reply::Hang).await;
+    let client = client(vec![first.await.endpoint, frozen.endpoint.clone()], 10_000);
     client.join("general").await.unwrap();
-    assert!(third.requests().is_empty());
+    assert!(frozen.requests().is_empty());
+}
+
+#[tokio::test]
+async fn a_node_that_never_commits_is_left_in_time() {
+    for (timeout_ms, attempts) in [(10_000, 2), (3_000, 1)] {
+        let stuck = Node::start(|_, _| Reply::Respond(504, error_body("outcome_unknown"))).await;
+        let healthy = Node::start(|_, _| Reply::Respond(204, String::new())).await;
+        let client = client(vec![stuck.endpoint.clone(), healthy.endpoint], timeout_ms);
+        client.join("general").await.unwrap();
+        assert_eq!(stuck.requests().len(), attempts);
+    }
 }
