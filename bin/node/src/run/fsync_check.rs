@@ -28,10 +28,9 @@ pub(super) fn check(data_dir: &Path) {
     match measured {
         Ok((kind, sync)) => {
             let sync_us = sync.as_micros();
+            tracing::debug!(sync_us, "measured fsync latency");
             if let Some(warning) = durability_warning(kind, sync) {
                 tracing::warn!(path = %data_dir.display(), sync_us, "{warning}");
-            } else {
-                tracing::debug!(sync_us, "measured fsync latency");
             }
         }
         // The probe can fail on a full disk, for example. Opening the log will report the cause.
