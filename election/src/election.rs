@@ -2,6 +2,7 @@
 
 use alloc::collections::BTreeSet;
 
+use self::pre_vote::Yielded;
 use crate::{
     Effect, Effects, Electorate, EntryId, HardState, Input, Latency, Message, Micros, NodeId, Role,
     Term, Timing, VoterId,
@@ -32,9 +33,7 @@ pub struct Election {
     timer: Timer,
     /// The term of the most recent known leader.
     last_leader_term: Term,
-    /// The newest term for which this node let another one campaign first, and when it did.
-    yielded_for: Term,
-    yielded_at: Option<Micros>,
+    yielded: Yielded,
     announced: (Role, Term, Option<NodeId>),
 }
 
@@ -67,8 +66,7 @@ impl Election {
             state,
             timer: Timer::new(timing, seed),
             last_leader_term: hard_state.term,
-            yielded_for: Term(0),
-            yielded_at: None,
+            yielded: Yielded::default(),
             announced: (Role::Follower, hard_state.term, None),
         }
     }
@@ -193,6 +191,9 @@ impl Election {
             Message::VoteResponse { term, granted: true } if term == self.term() => {
                 self.vote_granted(now, from);
             }
+            Message::VoteResponse { term, granted: false } if term == self.term() => {
+                self.vote_rejected(now);
+            }
             Message::PreVoteResponse { term, granted: false } => {
                 self.term_seen(now, term, effects);
                 self.pre_vote_rejected(now);
@@ -224,6 +225,17 @@ impl Election {
         if let Some(votes) = self.votes() {
             votes.insert(from.node);
             self.count_votes(now);
+        }
+    }
+
+    /// Shortens a round in which the vote may be split. One slot is enough for a winner to announce itself, and late
+    /// votes still count during the next pre-vote. After several failed rounds, a slow disk is the likelier cause.
+    fn vote_rejected(&mut self, now: Micros) {
+        if self.grace() == Micros(0)
+            && let State::Candidate(candidacy) = &mut self.state
+            && candidacy.granted.contains(&self.me.node)
+        {
+            candidacy.timeout_at = candidacy.timeout_at.min(now.plus(self.timer.stagger(1)));
         }
     }
 

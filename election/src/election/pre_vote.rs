@@ -1,7 +1,19 @@
 //! The pre-vote: a node raises its term only when a quorum would vote for it (Raft thesis §9.6).
 
+use alloc::collections::BTreeSet;
+
 use super::{Election, send};
-use crate::{Effects, Message, Micros, Role, Term, VoterId, message::VoteRequest, role::State};
+use crate::{
+    Effects, Message, Micros, NodeId, Role, Term, VoterId, message::VoteRequest, role::State,
+};
+
+/// The nodes that this one has let campaign first for a term.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Yielded {
+    term: Term,
+    to: BTreeSet<NodeId>,
+    last_at: Option<Micros>,
+}
 
 impl Election {
     /// Responds to a pre-vote without changing the term or the vote. A non-voter campaigns if its log is newer than
@@ -56,19 +68,25 @@ impl Election {
     /// Gives a node whose pre-vote was granted one slot to request its votes, so that the two do not split them. If
     /// both are campaigning, the newer log goes first, and then the lower id.
     ///
-    /// A node yields once per term. Otherwise a peer that can send but not receive would block every election.
+    /// A node yields once per term and rival. Otherwise a peer that can send but not receive would block every
+    /// election.
     fn yield_to(&mut self, now: Micros, rival: VoteRequest) {
         let goes_first = self.role() == Role::PreCandidate
             && self.last >= rival.last
             && self.me.node < rival.from.node;
-        if !goes_first && self.yielded_for < rival.term {
-            self.yielded_for = rival.term;
-            self.yielded_at = Some(now);
+        if goes_first || rival.term < self.yielded.term {
+            return;
+        }
+        if rival.term > self.yielded.term {
+            self.yielded = Yielded { term: rival.term, ..Yielded::default() };
+        }
+        if self.yielded.to.insert(rival.from.node) {
+            self.yielded.last_at = Some(now);
         }
     }
 
     /// The end of the wait for another candidate. Like every timeout, it follows the current latency.
     pub(super) fn yields_until(&self) -> Micros {
-        self.yielded_at.map_or(Micros(0), |at| at.plus(self.timer.timing().slot))
+        self.yielded.last_at.map_or(Micros(0), |at| at.plus(self.timer.timing().slot))
     }
 }

@@ -325,3 +325,31 @@ fn a_pre_candidate_yields_to_a_better_one_but_only_once() {
         node.now = node.now.plus(TIMING.slot);
     }
 }
+
+#[test]
+fn a_node_that_yielded_in_vain_still_yields_to_the_next_rival() {
+    let mut node = Node::new(5, 1, at(1, 3));
+    node.now = node.election.deadline();
+    for rival in [2, 3] {
+        node.receive(rival, pre_vote(2, at(1, 3)));
+        assert_eq!(node.election.deadline().since(node.now), TIMING.slot);
+        node.now = node.election.deadline();
+    }
+}
+
+#[test]
+fn the_first_two_split_votes_are_retried_after_one_slot() {
+    let mut node = Node::new(3, 1, at(1, 3));
+    node.wake();
+    for (term, is_quick) in [(2, true), (3, true), (4, false)] {
+        node.receive(2, pre_vote_response(term, true));
+        node.input(Input::HardStateDurable);
+        node.receive(2, vote_response(term, false));
+        let since = node.now;
+        while node.election.role() == Role::Candidate {
+            node.wake();
+        }
+        let one_slot = TIMING.slot..=TIMING.slot.plus(TIMING.jitter);
+        assert_eq!(one_slot.contains(&node.now.since(since)), is_quick, "term {term}");
+    }
+}
