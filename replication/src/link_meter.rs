@@ -108,18 +108,21 @@ impl LinkMeter {
         }
     }
 
-    /// The worst of all links, since any peer may be the next leader.
+    /// The worst of all links. A follower of `leader` ignores delays on its other links, which cannot hold up a
+    /// heartbeat. So a node with a bad connection does not slow down a failover, and is the last to campaign.
     #[must_use]
-    pub fn latency(&self, fsync: Micros) -> Latency {
-        let links = self.links.values().map(Link::quality);
-        let earlier = self.links.values().map(|link| link.highest[1]).max();
-        let start =
-            Latency { fsync, earlier_peak_rtt: earlier.unwrap_or_default(), ..Latency::default() };
-        links.fold(start, |worst, link| Latency {
-            base_rtt: worst.base_rtt.max(link.base_rtt),
-            peak_rtt: worst.peak_rtt.max(link.peak_rtt),
-            is_lossy: worst.is_lossy || link.loss_per_mille > 0,
-            ..worst
+    pub fn latency(&self, fsync: Micros, leader: Option<NodeId>) -> Latency {
+        let leader = leader.filter(|leader| self.links.contains_key(leader));
+        self.links.iter().fold(Latency { fsync, ..Latency::default() }, |worst, (peer, link)| {
+            let counts = leader.is_none_or(|leader| leader == *peer);
+            let [recent, earlier] = if counts { link.highest } else { [link.base_rtt; 2] };
+            Latency {
+                base_rtt: worst.base_rtt.max(link.base_rtt),
+                peak_rtt: worst.peak_rtt.max(recent).max(earlier),
+                earlier_peak_rtt: worst.earlier_peak_rtt.max(earlier),
+                is_lossy: worst.is_lossy || link.quality().loss_per_mille > 0,
+                fsync,
+            }
         })
     }
 }
@@ -139,11 +142,22 @@ mod tests {
             (sample.rtt, sample.bytes) = (Micros(rtt), sample.bytes + bytes);
             meter.record(PEER, sample);
             meter.advance(PERIOD.times(number), |_| true);
-            let latency = meter.latency(Micros(0));
+            let latency = meter.latency(Micros(0), None);
             assert_eq!((latency.base_rtt.0, latency.peak_rtt.0), (base, peak), "period {number}");
         }
         meter.advance(PERIOD.times(4), |_| false);
-        assert_eq!(meter.latency(Micros(0)), Latency::default());
+        assert_eq!(meter.latency(Micros(0), None), Latency::default());
+    }
+
+    #[test]
+    fn a_follower_ignores_delays_on_links_to_other_followers() {
+        let (mut meter, me, lossy) = (LinkMeter::default(), NodeId(1), NodeId(3));
+        for (peer, rtt) in [(PEER, 20), (lossy, 30), (lossy, 300)] {
+            meter.record(peer, LinkSample { rtt: Micros(rtt), ..LinkSample::default() });
+        }
+        for (leader, peak) in [(Some(PEER), 30), (Some(lossy), 300), (Some(me), 300), (None, 300)] {
+            assert_eq!(meter.latency(Micros(0), leader).peak_rtt, Micros(peak), "{leader:?}");
+        }
     }
 
     #[test]

@@ -4,7 +4,7 @@
 //! The other scenarios check safety. This one checks liveness:
 //! - no load causes an election or a change of the voters;
 //! - no entry is queued twice on one stream, unless the receiver has rejected an append or could not take it yet;
-//! - a failover takes at most two terms, with rare exceptions.
+//! - a failover takes at most two terms, with rare exceptions, also while one of five nodes loses many packets.
 
 mod driver;
 mod links;
@@ -92,7 +92,10 @@ impl WanWorld {
         self.run_for(3_000_000)?;
         self.load()?;
         let mut slow = 0;
-        for _ in 0..FAILOVERS {
+        for round in 1..=FAILOVERS {
+            if round == FAILOVERS && self.nodes.len() == 5 {
+                self.degrade_a_follower()?;
+            }
             slow += u64::from(self.fail_over()? > 2);
         }
         self.trace.add("a failover on slow links", FAILOVERS as u64);
@@ -123,16 +126,23 @@ impl WanWorld {
         Ok(())
     }
 
+    /// Gives a follower a bad connection until the next failover has ended.
+    fn degrade_a_follower(&mut self) -> Checked {
+        let (leader, mut followers) = (self.leader(), self.ids());
+        followers.retain(|id| *id != leader);
+        self.links.lossy = Some(*self.rng.pick(&followers));
+        self.run_for(1_000_000)
+    }
+
     /// Silences the leader, and returns the number of terms until another one commits.
     fn fail_over(&mut self) -> Result<u64, Violation> {
-        let (term, commit) = (self.term(), self.commit());
-        let leads = |id: &NodeId| self.nodes[id].replica.status().role == Role::Leader;
-        let leader = self.ids().into_iter().find(leads).expect("a whole cluster has a leader");
+        let (term, commit, leader) = (self.term(), self.commit(), self.leader());
         self.links.cut_off(leader);
         self.run_until("a new leader commits", |world| {
             world.term() > term && world.commit() > commit
         })?;
         let terms = self.term().0 - term.0;
+        self.links.lossy = None;
         self.connect(leader)?;
         self.run_until("the old leader is back", Self::is_whole)?;
         Ok(terms)
@@ -176,6 +186,11 @@ impl WanWorld {
                 && (status.config.mode, status.config.voters.len())
                     == (Mode::Majority, self.nodes.len())
         })
+    }
+
+    fn leader(&self) -> NodeId {
+        let leads = |id: &NodeId| self.nodes[id].replica.status().role == Role::Leader;
+        self.ids().into_iter().find(leads).expect("a healthy quorum keeps its leader")
     }
 
     fn ids(&self) -> Vec<NodeId> {

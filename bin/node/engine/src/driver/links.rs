@@ -56,10 +56,12 @@ impl Driver {
                 self.push_input(Input::QuorumRtts(self.parts.reports.quorum_rtts(config)));
             }
         }
-        let mut latency = self.links.meter.latency(fsync);
-        latency.is_lossy |= self.parts.reports.has_inbound_loss();
+        let worst = self.links.meter.latency(fsync, None);
+        let is_lossy = worst.is_lossy || self.parts.reports.has_inbound_loss();
+        // Status reports arrive on every link.
+        self.parts.reports.set_slack(Latency { is_lossy, ..worst }.slack());
+        let latency = Latency { is_lossy, ..self.links.meter.latency(fsync, status.leader) };
         if std::mem::replace(&mut self.links.latency, latency) != latency {
-            self.parts.reports.set_slack(latency.slack());
             self.push_input(Input::Latency(latency));
         }
         let fsync_us = self.links.fsync_median.map(|median| median.0);

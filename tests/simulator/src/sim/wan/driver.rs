@@ -105,7 +105,8 @@ impl WanWorld {
                 self.node(id).meter.record(peer, sample);
             }
         }
-        let latency = self.node(id).meter.latency(fsync);
+        let node = self.node(id);
+        let latency = node.meter.latency(fsync, node.replica.status().leader);
         self.input(id, Input::Latency(latency))
     }
 

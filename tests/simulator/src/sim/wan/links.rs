@@ -14,6 +14,8 @@ use crate::sim::rng::Rng;
 const PACKET_BYTES: u64 = 1_400;
 /// The time beyond a round trip that a sender needs to notice a lost packet.
 const LOSS_DETECTION_US: u64 = 25_000;
+/// The loss on the links of a node with a bad connection.
+const HEAVY_LOSS_PER_MILLE: u64 = 300;
 
 /// The conditions of one seed.
 #[derive(Clone, Copy, Debug)]
@@ -28,6 +30,8 @@ pub(super) struct Profile {
 
 pub(super) struct Links {
     pub(super) profile: Profile,
+    /// A node with a bad connection.
+    pub(super) lossy: Option<NodeId>,
     rng: Rng,
     directions: BTreeMap<(NodeId, NodeId), Direction>,
 }
@@ -63,7 +67,7 @@ impl Links {
                 }
             }
         }
-        Self { profile, rng, directions }
+        Self { profile, lossy: None, rng, directions }
     }
 
     /// Opens a node's connections that are down, and returns both directions of each.
@@ -95,6 +99,8 @@ impl Links {
         bytes: u64,
     ) -> Micros {
         let Profile { loss_per_mille, bytes_per_s, .. } = self.profile;
+        let loss_per_mille =
+            if self.is_lossy(ends) { HEAVY_LOSS_PER_MILLE } else { loss_per_mille };
         let (queue_us, rtt_us) = (self.queue_us(now, ends.0), self.loaded_rtt_us(now, ends));
         let peers = self.directions.keys().filter(|(from, _)| *from == ends.0).count() as u64;
         let direction = self.directions.get_mut(&ends).expect("both are nodes");
@@ -127,10 +133,16 @@ impl Links {
     /// Returns the transport's measurements. Like QUIC's, the round-trip time follows a change only gradually.
     pub(super) fn sample(&mut self, now: Micros, ends: (NodeId, NodeId)) -> Option<LinkSample> {
         self.connection(ends)?;
-        let rtt_us = self.loaded_rtt_us(now, ends);
+        // A lost acknowledgement looks like a longer round trip.
+        let factor = if self.is_lossy(ends) { self.rng.within(1, 3) } else { 1 };
+        let rtt_us = self.loaded_rtt_us(now, ends) * factor;
         let sample = &mut self.directions.get_mut(&ends)?.sample;
         sample.rtt = Micros((7 * sample.rtt.0 + rtt_us) / 8);
         Some(*sample)
+    }
+
+    fn is_lossy(&self, ends: (NodeId, NodeId)) -> bool {
+        self.lossy.is_some_and(|node| node == ends.0 || node == ends.1)
     }
 
     fn loaded_rtt_us(&self, now: Micros, ends: (NodeId, NodeId)) -> u64 {
