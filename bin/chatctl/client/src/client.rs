@@ -6,6 +6,7 @@ pub(crate) mod call;
 pub(crate) mod connect_error;
 mod download;
 mod endpoint;
+pub(crate) mod failures;
 mod overdue;
 mod request_id;
 pub(crate) mod resolver;

@@ -13,7 +13,7 @@ use crate::{
     Client, ClientError, FailureBody, Message,
     client::{
         backoff,
-        call::Failures,
+        failures::Failures,
         socket::{Socket, SocketError},
     },
     decimal,

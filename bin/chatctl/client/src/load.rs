@@ -21,7 +21,7 @@ use crate::{
     Client, ClientError, Event, EventKind, Target,
     client::{
         backoff,
-        call::Failures,
+        failures::Failures,
         socket::{Socket, SocketError},
     },
 };

@@ -29,7 +29,7 @@ use crate::{
     Client, ClientError, Event, EventKind, FailureBody, Message, Target,
     client::{
         backoff,
-        call::Failures,
+        failures::Failures,
         socket::{Socket, SocketError},
     },
     stream::line_ids::LineIds,

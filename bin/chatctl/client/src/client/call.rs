@@ -28,6 +28,7 @@ use uuid::Uuid;
 use super::{
     Client, Consistency, backoff,
     connect_error::{self, ConnectError},
+    failures::Failures,
     tracked_body,
 };
 use crate::{ClientError, FailureBody, Finding};
@@ -57,9 +58,9 @@ pub(crate) struct Call<'a> {
 }
 
 impl Call<'_> {
-    /// The time for one attempt, when `left` remains for the whole call. It grows with each commit that took
-    /// too long, because commits are then slow through every node.
-    fn limits(&self, round: u32, slow_commits: u32, left: Duration) -> AttemptLimits {
+    /// The time for one attempt, when `left` remains for the whole call. It doubles after a slow commit,
+    /// because commits are then slow through every node. More would let two bad nodes use up the timeout of the call.
+    fn limits(&self, round: u32, saw_slow_commit: bool, left: Duration) -> AttemptLimits {
         let is_slow = match &self.body {
             // A chunk of a file is sized to take up to half of the longest attempt.
             Some(Body::Bytes { bytes, .. }) => !bytes.is_empty(),
@@ -67,8 +68,11 @@ impl Call<'_> {
             Some(Body::Json(body)) => PASSWORD_KEYS.iter().any(|key| body.get(key).is_some()),
             None => false,
         };
-        let total =
-            if is_slow { ATTEMPT_TIMEOUT_MAX } else { attempt_timeout(round.max(slow_commits)) };
+        let total = if is_slow {
+            ATTEMPT_TIMEOUT_MAX
+        } else {
+            attempt_timeout(round.max(saw_slow_commit.into()))
+        };
         AttemptLimits { connect: left.min(attempt_timeout(round)), total: left.min(total) }
     }
 }
@@ -168,16 +172,17 @@ impl Client {
         let mut key = self.first_id(call.key);
         let mut reasons = Failures::default();
         let mut renewable = call.key == IdempotencyKey::Fresh;
-        let (mut addresses, mut slow_commits) = (1, 0);
+        let (mut addresses, mut saw_slow_commit) = (1, false);
         for round in 0_u32.. {
             let mut wait = backoff(round);
             let mut order: VecDeque<_> = self.inner.endpoints.order().collect();
             while let Some(at) = order.pop_front() {
                 let left = time_left();
-                if left.is_zero() || (left < TIME_LEFT_MIN && !reasons.last.is_empty()) {
+                if left.is_zero() || (left < TIME_LEFT_MIN && !reasons.is_empty()) {
                     return Err(reasons.give_up(key));
                 }
-                let limits = call.limits(round, slow_commits, left);
+                let limits = call.limits(round, saw_slow_commit, left);
+                let endpoint = || self.inner.endpoints.get(at).to_string();
                 match self.attempt(at, call, key, limits, deadline).await {
                     AttemptOutcome::Done(response) => {
                         self.inner.endpoints.prefer(at);
@@ -197,7 +202,7 @@ impl Client {
                         message,
                         ..
                     }) if reasons.maybe_applied && !code.starts_with("second_factor_") => {
-                        reasons.add(self.inner.endpoints.get(at).to_string(), message, true);
+                        reasons.add(endpoint(), message, true);
                         return Err(reasons.give_up(key));
                     }
                     AttemptOutcome::Final(error) | AttemptOutcome::ClockSkew(error) => {
@@ -212,19 +217,15 @@ impl Client {
                         break;
                     }
                     AttemptOutcome::TryNext { reason, maybe_applied, is_slow_commit } => {
-                        slow_commits += u32::from(is_slow_commit);
                         // The other nodes must still get their turn.
                         let has_time = time_left() >= ATTEMPT_TIMEOUT_MAX;
-                        if is_slow_commit && slow_commits == 1 && has_time {
+                        if is_slow_commit && !saw_slow_commit && has_time {
                             order.push_front(at);
                         } else {
                             addresses = addresses.max(self.inner.switch_address(at));
                         }
-                        reasons.add(
-                            self.inner.endpoints.get(at).to_string(),
-                            reason,
-                            maybe_applied,
-                        );
+                        saw_slow_commit |= is_slow_commit;
+                        reasons.add(endpoint(), reason, maybe_applied);
                     }
                 }
             }
@@ -469,53 +470,4 @@ pub(crate) fn root_cause(error: &reqwest::Error) -> String {
         return "no response".to_owned();
     }
     connect_error::describe(error)
-}
-
-/// The last failure of each endpoint, and whether any attempt may have taken effect.
-#[derive(Debug, Default)]
-pub(crate) struct Failures {
-    last: Vec<(String, String)>,
-    pub(crate) maybe_applied: bool,
-}
-
-impl Failures {
-    pub(crate) fn add(&mut self, endpoint: String, reason: String, maybe_applied: bool) {
-        self.maybe_applied |= maybe_applied;
-        match self.last.iter_mut().find(|(known, _)| *known == endpoint) {
-            Some((_, last)) => *last = reason,
-            None => self.last.push((endpoint, reason)),
-        }
-    }
-
-    /// Whether the failures are permanent, so that retrying is pointless.
-    pub(crate) fn are_permanent(&self) -> bool {
-        let reasons: Vec<&str> = self.last.iter().map(|(_, reason)| reason.as_str()).collect();
-        connect_error::is_permanent(&reasons)
-    }
-
-    /// Returns the outage message, if every node that responded reports an outage.
-    pub(crate) fn outage(&self) -> Option<&str> {
-        connect_error::outage(self.last.iter().map(|(_, reason)| reason.as_str()))
-    }
-
-    /// Returns the error for a request that got no response.
-    pub(crate) fn give_up(&self, key: Option<Uuid>) -> ClientError {
-        let detail = self.detail();
-        match key {
-            Some(request_id) if self.maybe_applied => ClientError::Unknown { request_id, detail },
-            _ => ClientError::Unavailable { detail },
-        }
-    }
-
-    pub(crate) fn detail(&self) -> String {
-        if self.last.is_empty() {
-            return "timed out before any node was contacted".to_owned();
-        }
-        if let Some(outage) = self.outage() {
-            return outage.to_owned();
-        }
-        let each: Vec<_> =
-            self.last.iter().map(|(node, reason)| format!("{node}: {reason}")).collect();
-        each.join("; ")
-    }
 }

@@ -7,9 +7,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{
     Client, backoff,
-    call::{
-        AttemptOutcome, Call, Failures, attempt_timeout, classify, root_cause, server_timeout_ms,
-    },
+    call::{AttemptOutcome, Call, attempt_timeout, classify, root_cause, server_timeout_ms},
+    failures::Failures,
 };
 use crate::ClientError;
 

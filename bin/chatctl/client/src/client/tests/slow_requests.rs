@@ -33,3 +33,13 @@ async fn a_node_that_never_commits_is_left_in_time() {
         assert_eq!(stuck.requests().len(), attempts);
     }
 }
+
+#[tokio::test]
+async fn stuck_and_frozen_nodes_leave_time_for_a_healthy_one() {
+    let stuck = Node::start(|_, _| Reply::Respond(504, error_body("outcome_unknown"))).await;
+    let also_stuck = Node::start(|_, _| Reply::Respond(504, error_body("outcome_unknown"))).await;
+    let frozen = Node::start(|_, _| Reply::Hang).await;
+    let healthy = Node::start(|_, _| Reply::Respond(204, String::new())).await;
+    let endpoints = vec![stuck.endpoint, also_stuck.endpoint, frozen.endpoint, healthy.endpoint];
+    client(endpoints, 6_000).join("general").await.unwrap();
+}
