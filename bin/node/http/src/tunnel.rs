@@ -38,7 +38,7 @@ use tokio::{
 };
 use tokio_rustls::{StartHandshake, TlsConnector, client, server};
 
-use self::closable::Closable;
+use self::closable::closable;
 use super::{Options, Tls, acceptor::Connection, tls::ACME_PROTOCOL};
 
 /// The ALPN protocol of a tunnel. A node before 0.4.0 refuses it.
@@ -87,7 +87,7 @@ impl Tunnels {
     ) -> io::Result<Box<dyn Connection>> {
         let mut target = self.target.subscribe();
         let Some(peer) = target.borrow_and_update().clone() else {
-            return Ok(Box::new(Closable::new(stream, async move {
+            return Ok(Box::new(closable(stream, async move {
                 // The sender is dropped at shutdown, when connections must drain instead.
                 if target.changed().await.is_err() {
                     std::future::pending::<()>().await;

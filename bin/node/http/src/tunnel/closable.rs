@@ -7,27 +7,26 @@ use std::{
 };
 
 use futures_util::{FutureExt as _, future::BoxFuture};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, ReadBuf, ReadHalf};
 
 use crate::acceptor::Connection;
 
-/// A connection whose reads fail once a future has completed.
-pub(super) struct Closable {
+/// Returns a connection whose reads fail once `close` has completed.
+pub(super) fn closable(
     stream: Box<dyn Connection>,
+    close: impl Future<Output = ()> + Send + 'static,
+) -> impl Connection {
+    let (stream, writer) = tokio::io::split(stream);
+    tokio::io::join(Reader { stream, close: Some(close.boxed()) }, writer)
+}
+
+struct Reader {
+    stream: ReadHalf<Box<dyn Connection>>,
     /// `None` once it has completed.
     close: Option<BoxFuture<'static, ()>>,
 }
 
-impl Closable {
-    pub(super) fn new(
-        stream: Box<dyn Connection>,
-        close: impl Future<Output = ()> + Send + 'static,
-    ) -> Self {
-        Self { stream, close: Some(close.boxed()) }
-    }
-}
-
-impl AsyncRead for Closable {
+impl AsyncRead for Reader {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -38,23 +37,5 @@ impl AsyncRead for Closable {
             return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
         }
         Pin::new(&mut self.stream).poll_read(context, buffer)
-    }
-}
-
-impl AsyncWrite for Closable {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write(context, bytes)
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(context)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(context)
     }
 }
