@@ -8,6 +8,7 @@ use crate::{
     checkpoint::section::{Section, all, item},
     conversations::{Conversation, Kind},
     id::{AccountId, ConversationId},
+    limits::NAME_BYTES_MAX,
     name::Name,
     outcome::{CommandResponse, Event},
     rejection::Rejection,
@@ -52,10 +53,7 @@ impl State {
         self.check_channel_quota(by)?;
         people.iter().try_for_each(|person| self.check_membership_quota(by, *person))?;
         people.iter().try_for_each(|person| self.check_conversation_limit(*person))?;
-        let mut name = format!("group-{}", entry.index);
-        while self.channels.contains_key(name.as_bytes()) {
-            name.push('-');
-        }
+        let name = self.free_group_name(entry.index)?;
         let id = ConversationId(entry.index);
         self.channels.insert(Name::new(&name), id);
         let channel = Channel::new(name, String::new(), true, entry.time_us);
@@ -68,6 +66,14 @@ impl State {
         }
         let event = Event::Channel { index: entry.index, conversation: id };
         Ok((CommandResponse::ChannelCreated { conversation: id }, Some(event)))
+    }
+
+    /// Released logs depend on the names with trailing hyphens, so those come first.
+    fn free_group_name(&self, index: u64) -> Result<String, Rejection> {
+        let stem = format!("group-{index}");
+        let mut padded = (stem.len()..=NAME_BYTES_MAX).map(|width| format!("{stem:-<width$}"));
+        let free = padded.find(|name| !self.channels.contains_key(name.as_bytes()));
+        free.map_or_else(|| self.free_channel_name(&stem), Ok)
     }
 
     /// For a group DM, the other participants' usernames; otherwise empty.

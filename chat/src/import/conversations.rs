@@ -143,7 +143,7 @@ impl State {
         Ok(())
     }
 
-    fn free_channel_name(&self, name: &str) -> Result<String, Rejection> {
+    pub(crate) fn free_channel_name(&self, name: &str) -> Result<String, Rejection> {
         free_name(name, |name| !self.channels.contains_key(name.as_bytes()))
             .ok_or(Rejection::ChannelExists)
     }
