@@ -88,13 +88,27 @@ impl State {
             }
             last = id;
             let expired = self.expired_messages(id, now_us, u64::MAX);
-            if expired.iter().any(|post| post.text.is_some())
+            // A full batch of deleted messages needs a tick too, or the ones behind it would never be reached.
+            if (expired.len() == TICK_MESSAGES_MAX
+                || expired.iter().any(|post| post.text.is_some()))
                 && let Some(newest) = expired.last()
             {
                 return (Some(Tick { conversation: id, upto: newest.seq }), last);
             }
         }
         (None, ConversationId::default())
+    }
+
+    /// The longest time for which a message has outlived its retention period. This visits every conversation.
+    #[must_use]
+    pub fn retention_overdue_us(&self, now_us: u64) -> u64 {
+        let overdue = self.conversations.iter().filter_map(|(id, conversation)| {
+            let expired_upto_us = now_us.checked_sub(self.retention_us(*id)?)?;
+            let posts = conversation.posts.after(self.channel_retention(*id).deleted_upto);
+            let mut expired = posts.take_while(|post| post.time_us <= expired_upto_us);
+            Some(expired_upto_us - expired.find(|post| post.text.is_some())?.time_us)
+        });
+        overdue.max().unwrap_or(0)
     }
 
     /// The oldest expired messages up to `upto` that no earlier tick has processed.

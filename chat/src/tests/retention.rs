@@ -5,6 +5,7 @@ use crate::{
     Tick, Window,
     limits::{DAY_US, TICK_MESSAGES_MAX},
     tests::{
+        access_kit::{message_id, must},
         checkpoint::{read, written},
         kit::{World, target},
         team::{change, channel},
@@ -75,4 +76,20 @@ fn team_retention_applies_unless_a_channel_overrides_it() {
     assert_eq!(read(&written(&world.state), 999).as_ref(), Ok(&world.state));
     let short = RetentionPolicy::For { within_us: 1 };
     assert_eq!(world.act("mia", keep(short)).outcome, Err(Rejection::RetentionInvalid));
+}
+
+#[test]
+fn retention_gets_past_whole_batches_of_deleted_messages() {
+    let (mut world, _) = channel(false);
+    for _ in 0..2 * TICK_MESSAGES_MAX {
+        let message = message_id(world.send("max", "#ops", "deleted"));
+        must(&mut world, "max", Action::Delete { message });
+    }
+    world.send("max", "#ops", "behind them").unwrap();
+    must(&mut world, "mia", keep(RetentionPolicy::For { within_us: DAY_US }));
+    assert_eq!(world.state.retention_overdue_us(world.clock_us), 0);
+    world.clock_us = world.state.time_us() + 3 * DAY_US;
+    assert_eq!(world.state.retention_overdue_us(world.clock_us) / DAY_US, 2);
+    tick_all(&mut world);
+    assert_eq!((texts(&world, "#ops"), world.state.retention_overdue_us(world.clock_us)), (0, 0));
 }
