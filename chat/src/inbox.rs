@@ -110,6 +110,9 @@ impl State {
 
     /// The conversations of `account` with an activity before `before`, latest first.
     ///
+    /// The channels of one invite share an activity, so the cursor cannot point between them. A page ends before such
+    /// a group, and exceeds `limit` only if the group alone does.
+    ///
     /// # Errors
     /// [`Rejection::LimitInvalid`].
     pub fn inbox(
@@ -125,8 +128,14 @@ impl State {
             .filter(|(activity, _)| before.is_none_or(|before| *activity < before))
             .collect();
         found.sort_unstable_by(|one, other| other.cmp(one));
-        let has_more = found.len() > limit;
-        found.truncate(limit);
+        let count = found.get(limit).map_or(found.len(), |(cut, _)| {
+            match found.partition_point(|(activity, _)| activity > cut) {
+                0 => found.partition_point(|(activity, _)| activity == cut),
+                count => count,
+            }
+        });
+        let has_more = found.len() > count;
+        found.truncate(count);
         let items: Vec<_> =
             found.into_iter().filter_map(|(_, id)| self.inbox_item(account, id)).collect();
         let next = items.last().filter(|_| has_more).map(|item| item.activity);
