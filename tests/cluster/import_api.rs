@@ -296,3 +296,18 @@ async fn check_claim_links(cluster: &Cluster, owner: &Client, provider: &OidcPro
     }
     assert!(cli.expect(0, &["read", "#history"]).contains(" (imported) #history ada: "));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_alert_during_an_import_is_retried_and_arrives_afterwards() {
+    let cluster = Cluster::start(PROGRAMS, 1).await;
+    let (owner, _) = team(&cluster).await;
+    let import = Import::begin(&owner).await;
+    let hook =
+        serde_json::to_value(owner.create_hook("history", "CI", None).await.unwrap()).unwrap();
+    let request =
+        cluster.http().post(hook["url"].as_str().unwrap()).json(&json!({"text": "disk full"}));
+    let request = request.header("idempotency-key", uuid::Uuid::now_v7().to_string());
+    assert_eq!(request.try_clone().unwrap().send().await.unwrap().status(), 503);
+    import.finish(&owner, 0).await;
+    assert_eq!(request.send().await.unwrap().status(), 200);
+}

@@ -125,7 +125,9 @@ fn slack_error(error: ServiceError) -> Response {
         plain(StatusCode::NOT_FOUND, "channel_not_found")
     } else if is(Rejection::ChannelArchived) {
         plain(StatusCode::GONE, "channel_is_archived")
-    } else if matches!(error.kind, Kind::TooFast | Kind::Unavailable) {
+    } else if matches!(error.kind, Kind::TooFast | Kind::Unavailable)
+        || is(Rejection::ConversationLocked)
+    {
         // Alertmanager and Sentry drop an alert after a 429.
         ([(header::RETRY_AFTER, "1")], plain(StatusCode::SERVICE_UNAVAILABLE, error.code))
             .into_response()

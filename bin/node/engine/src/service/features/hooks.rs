@@ -177,6 +177,10 @@ impl RequestContext {
                 self.find_hook(token).ok_or(Rejection::NoSuchHook)?
             }
         };
+        // The fold would remember its rejection, and give it to every retry with the same id.
+        if self.read_untracked(|state| state.is_locked(channel)) {
+            return Err(Rejection::ConversationLocked.into());
+        }
         let limits = &self.service.shared.hooks;
         let each = limits.each.take(caller.session, bytes, "a webhook")?;
         let held = (self.service.reserve(bytes)?, limits.all.take((), bytes, "webhooks")?, each);
