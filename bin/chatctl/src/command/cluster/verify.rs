@@ -207,12 +207,7 @@ fn check_result(
                 "message bodies or files on {} are corrupt or differ from the other nodes'",
                 nodes(&with_other_bodies)
             ),
-            hint: Some(
-                "nodes repair disk corruption automatically, so verify again in a minute. If the problem \
-                 persists, the node holds entries of another history: stop it, replace its data directory \
-                 with an empty one, run `chatctl cluster replace N` and start it"
-                    .to_owned(),
-            ),
+            hint: Some(repair_hint(compared)),
         });
     }
     let missing: Vec<u64> =
@@ -233,6 +228,22 @@ fn check_result(
             "the other nodes agree; start the nodes that are down and verify again".to_owned(),
         ),
     })
+}
+
+/// Suggests replacing a node's data only if another node has just read and checked all of its own.
+fn repair_hint(compared: &[NodeResult]) -> String {
+    let step = match compared.iter().find(|node| node.bodies == Some(Bodies::Same)) {
+        Some(NodeResult { node, .. }) => format!(
+            "node {node} has a good copy: for one affected node at a time, stop it, move its data directory aside, \
+             create an empty one, run `chatctl cluster replace N` and start it"
+        ),
+        None => "no node is known to have a good copy: keep every data directory and your backups, start any node \
+                 that is down, and read the nodes' logs"
+            .to_owned(),
+    };
+    format!(
+        "nodes repair disk corruption from each other, so verify again in a minute. If the problem persists, {step}"
+    )
 }
 
 fn nodes(ids: &[u64]) -> String {
@@ -257,6 +268,17 @@ mod tests {
         match check_result(7, &compared, common(&compared).as_deref()) {
             Ok(()) => (0, String::new()),
             Err(error) => (error.exit_code(), error.to_string()),
+        }
+    }
+
+    #[test]
+    fn data_is_replaced_only_from_a_verified_copy() {
+        let down = Bodies::Failed("down".to_owned());
+        for (other, replaces) in [(Bodies::Differ, false), (down, false), (Bodies::Same, true)] {
+            let mut nodes = compared(&[Some("a"), Some("a")]);
+            (nodes[0].bodies, nodes[1].bodies) = (Some(Bodies::Differ), Some(other));
+            assert_eq!(repair_hint(&nodes).contains("cluster replace"), replaces);
+            assert!(repair_hint(&nodes[..1]).contains("keep every data directory"));
         }
     }
 

@@ -14,8 +14,8 @@ pub(super) fn lines(status: &ClusterStatus) -> impl Iterator<Item = CheckResult>
             "node {node} has a forked history: its committed entries differ from the cluster's at index {index}"
         );
         Some(CheckResult::new("history", "cluster", Verdict::Fail, detail).fix(format!(
-            "on node {node}, save its messages with `node salvage` and replace its data directory with an empty \
-             one; then run `chatctl cluster replace {node}` and start it"
+            "on node {node}, save its messages with `node salvage`, move its data directory aside and create an \
+             empty one; then run `chatctl cluster replace {node}` and start it"
         )))
     })
 }

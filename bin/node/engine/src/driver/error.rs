@@ -64,7 +64,7 @@ fn describe(node: NodeId, halt: &Halt) -> String {
         Halt::Removed => format!(
             "this node was removed from the cluster: do not start it with this data directory again. To \
              rejoin, use a new node id (`node certs issue`). If the node was replaced, start it as node \
-             {node} with an empty data directory"
+             {node} with a new, empty data directory, and keep this one until it has caught up"
         ),
         Halt::TooOld { level } => format!(
             "the cluster is at feature level {level}, but this version supports only {}: nothing was \
@@ -76,7 +76,7 @@ fn describe(node: NodeId, halt: &Halt) -> String {
                 "forked history: this node and node {by} have committed different entries at index {at}. A disk was \
              restored from a snapshot, or a fence command reported a running node as off. This node has stopped \
              and keeps its data unchanged. Save the messages that only it has with `node salvage --config FILE \
-             --out FILE`. To rejoin, replace its data directory with an empty one, run \
+             --out FILE`. To rejoin, move its data directory aside and keep it, create an empty one, run \
              `chatctl cluster replace {node}` and start it again. To keep this node's history instead, see \
              `node clear-fork --help`"
             )
@@ -90,8 +90,8 @@ fn describe(node: NodeId, halt: &Halt) -> String {
         Halt::RolledBack { by, held } => format!(
             "node {by} saw entry {} on this disk, but it is missing: the data directory was restored from a \
              copy made while this node was the sole voter, and the other nodes have moved on. Nothing was \
-             changed. Run `chatctl cluster replace {node}` against one of them, then start this node with an \
-             empty data directory",
+             changed. Run `chatctl cluster replace {node}` against one of them, move this data directory aside \
+             and keep it, and start this node with an empty one",
             held.index
         ),
     }
