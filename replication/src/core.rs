@@ -64,6 +64,7 @@ pub(crate) struct Core {
     pub(crate) me: VoterId,
     /// The newest feature level that this build understands.
     supported_level: u16,
+    pub(crate) is_level_held: bool,
     pub(crate) timing: Timing,
     /// The time for which a working link may deliver nothing. Every wait for a peer allows for it.
     pub(crate) slack: Micros,
@@ -188,6 +189,7 @@ impl Core {
         Self {
             me,
             supported_level: boot.level,
+            is_level_held: false,
             timing: boot.timing,
             slack: Micros(0),
             limits: boot.limits,

@@ -174,4 +174,6 @@ pub enum Input {
     /// For each voter that has reported it, its round-trip time to the nearest majority. A leader uses it to find a
     /// better placed successor.
     QuorumRtts(Vec<(NodeId, Micros)>),
+    /// Whether to advertise the cluster's feature level instead of the supported one, so that it does not rise.
+    HoldLevel(bool),
 }

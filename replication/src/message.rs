@@ -40,7 +40,7 @@ pub enum Message {
         wall: Micros,
         /// The responder's fitness to lead.
         fitness: Fitness,
-        /// The newest feature level that the responder supports.
+        /// The newest feature level that the responder supports, or the current one while it holds the level.
         level: u16,
     },
     /// Append `entries` after `previous` (Raft §5.3).

@@ -234,6 +234,7 @@ impl Replica {
             Input::FenceTimeout { peer, timeout } => self.core.set_fence_timeout(peer, timeout),
             Input::Fenced(node) => self.core.on_peer_fenced(node),
             Input::FenceFailed(node) => self.core.on_fence_failed(now, node, effects),
+            Input::HoldLevel(is_held) => self.core.is_level_held = is_held,
             Input::QuorumRtts(rtts) => self.core.check_placement(now, &rtts),
             Input::Latency(latency) => {
                 self.core.slack = latency.slack();

@@ -16,6 +16,11 @@ impl Core {
         self.committed_config().map_or(0, |(_, config)| config.level)
     }
 
+    /// The highest level to which this node agrees to rise.
+    pub(crate) fn advertised_level(&self) -> u16 {
+        if self.is_level_held { self.log.config().level } else { self.supported_level }
+    }
+
     /// The first level among these configurations that this build does not support.
     pub(crate) fn unsupported_level<'a>(
         &self,
@@ -37,7 +42,7 @@ impl Core {
     pub(crate) fn raise_level(&mut self, now: Now, effects: &mut Effects) {
         let Some(lead) = &self.lead else { return };
         let config = self.log.config();
-        if self.supported_level <= config.level
+        if self.advertised_level() <= config.level
             || !config.has_all_store_ids()
             || !self.may_append_config()
         {

@@ -57,7 +57,7 @@ impl Core {
         effects: &mut Effects,
     ) {
         let fitness = self.fitness(now);
-        let (term, wall, level) = (self.term, now.wall, self.supported_level);
+        let (term, wall, level) = (self.term, now.wall, self.advertised_level());
         let message = Message::HeartbeatResponse { term, round, wall, fitness, level };
         self.send_to(to, message, self.tickets.hard_state, effects);
     }
