@@ -137,6 +137,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }} has no valid ACME certificate, so browsers show a warning'
+      - alert: HoldfastRetentionOverdue
+        expr: holdfast_retention_overdue_seconds > 3600
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} keeps messages beyond their retention period; run `chatctl doctor`'
       - alert: HoldfastBackupFailing
         expr: holdfast_backup_failures > 0
         for: 15m

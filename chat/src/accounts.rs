@@ -22,6 +22,7 @@ pub use self::{
 };
 use crate::{
     id::{AccountId, ConversationId, SessionId},
+    limits::shrinkable,
     messages::store::Authorship,
     name::Name,
     persistent_map::Map,
@@ -33,7 +34,7 @@ use crate::{
 };
 
 /// Accounts, deleted ones included.
-pub const ACCOUNTS_MAX: usize = 1_000_000;
+pub const ACCOUNTS_MAX: usize = shrinkable(1_000_000);
 
 /// An account's role. Roles compare by privilege, but are encoded in the order in which they were introduced.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     checkpoint::section::{Items, Section, all, item},
     rejection::Rejection,
-    sealed::Sealed,
+    sealed::{SealKeyId, Sealed},
     state::State,
 };
 
@@ -100,6 +100,16 @@ impl AcmeRecord {
     pub(crate) fn sealed_values(&self) -> impl Iterator<Item = &Sealed> {
         let certificate = self.certificate.iter().map(|certificate| &certificate.key);
         self.account.iter().chain(self.order.iter().map(|order| &order.key)).chain(certificate)
+    }
+
+    /// Removes the parts that another key has sealed. An order cannot go on without its account.
+    pub(crate) fn retain_sealed_with(&mut self, key: SealKeyId) {
+        if self.sealed_values().any(|sealed| sealed.key != key) {
+            self.account.take_if(|account| account.key != key);
+            self.certificate.take_if(|certificate| certificate.key.key != key);
+            (self.order, self.attempts) = (None, AcmeAttempts::default());
+            self.revision = self.revision.saturating_add(1);
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! The audit log: the newest administrative actions, for admins and owners to read.
 
-use alloc::{string::String, vec::Vec};
+use alloc::{collections::BTreeMap, string::String, vec::Vec};
 
 use serde::{Deserialize, Serialize};
 
@@ -11,7 +11,7 @@ use crate::{
     conversations::Kind,
     files::FileLimits,
     id::{AccountId, ConversationId, InviteId, MessageId, SessionId},
-    limits::{self, ACCESS_LEVEL},
+    limits::{self, ACCESS_LEVEL, shrinkable},
     permissions::Permission,
     rejection::Rejection,
     settings::Setting,
@@ -19,11 +19,11 @@ use crate::{
 };
 
 /// Audit log entries. The newest are kept.
-pub const AUDIT_MAX: usize = 10_000;
+pub const AUDIT_MAX: usize = shrinkable(10_000);
 /// Channel moderation and token entries of one account with the member role: its share of [`AUDIT_MAX`].
-pub const AUDIT_PER_MEMBER_MAX: usize = 1_000;
+pub const AUDIT_PER_MEMBER_MAX: usize = shrinkable(1_000);
 /// Entries that no user caused, such as scheduled backups: their share of [`AUDIT_MAX`].
-pub const AUDIT_SCHEDULED_BACKUPS_MAX: usize = 1_000;
+pub const AUDIT_SCHEDULED_BACKUPS_MAX: usize = shrinkable(1_000);
 
 /// The actor of an entry that no user caused. No account has this id, because the log starts at index 1.
 const NO_ACCOUNT: AccountId = AccountId(0);
@@ -182,6 +182,8 @@ pub enum AuditAction {
         /// Whether other people's private conversations were included.
         private: bool,
     },
+    /// The secrets of other seal keys were dropped.
+    SecretsDropped,
 }
 
 /// A change to an import. New variants are appended.
@@ -257,6 +259,7 @@ impl AuditAction {
             | Self::RegistrationSet { .. }
             | Self::Set(_)
             | Self::TeamRenamed
+            | Self::SecretsDropped
             | Self::SsoSignupSet { .. }
             | Self::BackupTaken { .. }
             | Self::Import { .. }
@@ -368,6 +371,18 @@ impl State {
         {
             self.audit.remove(&oldest);
         }
+    }
+
+    /// The index from which no action of an account can have been trimmed. A full log, or a member's full share of it,
+    /// may have lost entries before its oldest one.
+    pub(crate) fn audit_complete_from(&self) -> u64 {
+        let oldest = self.audit.keys().next().filter(|_| self.audit.len() >= AUDIT_MAX);
+        let mut shares = BTreeMap::new();
+        for (index, audited) in self.audit.iter().filter(|(_, it)| it.action.is_open_to_members()) {
+            shares.entry(audited.by).or_insert((index, 0)).1 += 1;
+        }
+        let full = shares.into_values().filter(|(_, count)| *count >= AUDIT_PER_MEMBER_MAX);
+        full.map(|(first, _)| first).chain(oldest).max().copied().unwrap_or(0)
     }
 
     /// The audit log before the entry `before`, newest first.

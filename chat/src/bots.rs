@@ -23,6 +23,7 @@ use crate::{
     checkpoint::section::{Section, all, item},
     id::{AccountId, ConversationId},
     limits,
+    limits::shrinkable,
     outcome::{CommandResponse, Event},
     permissions::Permission,
     profiles::Profile,
@@ -31,9 +32,9 @@ use crate::{
 };
 
 /// Bots that are not deleted.
-pub const BOTS_MAX: usize = 1_000;
+pub const BOTS_MAX: usize = shrinkable(1_000);
 /// Bots that one admin manages: their share of [`BOTS_MAX`].
-pub const BOTS_PER_ADMIN_MAX: usize = 250;
+pub const BOTS_PER_ADMIN_MAX: usize = shrinkable(250);
 
 /// A bot, as admins see it.
 #[derive(Clone, Debug, Eq, PartialEq)]

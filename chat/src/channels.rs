@@ -4,6 +4,7 @@ pub(crate) mod deletion;
 pub(crate) mod directory;
 pub(crate) mod group_dm;
 pub(crate) mod quota;
+pub(crate) mod renames;
 pub(crate) mod settings;
 
 use alloc::{string::String, sync::Arc};
@@ -20,6 +21,7 @@ use crate::{
     conversations::{Conversation, Kind},
     id::{AccountId, ConversationId},
     limits,
+    limits::shrinkable,
     name::Name,
     outcome::{Change, CommandResponse, Event},
     persistent_map::Map,
@@ -28,9 +30,9 @@ use crate::{
 };
 
 /// Channels.
-pub const CHANNELS_MAX: usize = 65_536;
+pub const CHANNELS_MAX: usize = shrinkable(65_536);
 /// Members of a channel.
-pub const MEMBERS_MAX: usize = 10_000;
+pub const MEMBERS_MAX: usize = shrinkable(10_000);
 
 /// The channel-specific part of a conversation.
 #[derive(Clone, Debug, Eq, PartialEq)]

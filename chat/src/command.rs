@@ -189,6 +189,18 @@ impl Command {
         }
     }
 
+    /// The names of its outermost variants, such as `Team::OpenGroup`. They contain no user's text.
+    #[must_use]
+    pub fn kind(&self) -> String {
+        let action = self.body().action();
+        let debug =
+            action.map_or_else(|| format!("{:?}", self.body()), |(_, it)| format!("{it:?}"));
+        let head = debug.split(|c: char| !c.is_ascii_alphabetic() && c != '(').next();
+        let mut names: Vec<&str> = head.unwrap_or_default().split_terminator('(').take(2).collect();
+        names.dedup();
+        names.join("::")
+    }
+
     /// Whether the command contains a message body or file data.
     pub(crate) const fn has_content(&self) -> bool {
         let has_file_data = matches!(

@@ -11,7 +11,7 @@ use crate::{
     channels::{Channel, MEMBERS_MAX},
     command::Target,
     id::{AccountId, ConversationId},
-    limits::TEAM_LEVEL,
+    limits::{TEAM_LEVEL, shrinkable},
     messages::{
         packed::Post,
         store::{Authorship, Posts},
@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// Conversations that one account is in.
-pub const CONVERSATIONS_PER_ACCOUNT_MAX: usize = 16_384;
+pub const CONVERSATIONS_PER_ACCOUNT_MAX: usize = shrinkable(16_384);
 
 /// A conversation.
 #[derive(Clone, Debug, Eq, PartialEq)]

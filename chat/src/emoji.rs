@@ -11,6 +11,7 @@ use crate::{
     files::images::{Image, ImageOwner, Images},
     id::{AccountId, FileId},
     limits,
+    limits::shrinkable,
     name::Name,
     outcome::{CommandResponse, Event},
     permissions::Permission,
@@ -19,9 +20,9 @@ use crate::{
 };
 
 /// Custom emoji per team.
-pub const CUSTOM_EMOJI_MAX: usize = 1_000;
+pub const CUSTOM_EMOJI_MAX: usize = shrinkable(1_000);
 /// Custom emoji that one account added: its share of [`CUSTOM_EMOJI_MAX`]. Owners are exempt.
-pub const EMOJI_PER_ACCOUNT_MAX: usize = 500;
+pub const EMOJI_PER_ACCOUNT_MAX: usize = shrinkable(500);
 
 /// A custom emoji.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]

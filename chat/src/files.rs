@@ -25,12 +25,12 @@ pub use self::{
 };
 use crate::{
     id::{AccountId, ConversationId, FileId},
-    limits::{CHUNK_BYTES_MAX, DAY_US},
+    limits::{CHUNK_BYTES_MAX, DAY_US, shrinkable},
     persistent_map::Map,
 };
 
 /// Files per team, including uploads.
-pub const FILES_MAX: usize = 262_144;
+pub const FILES_MAX: usize = shrinkable(262_144);
 /// Files of one account: its share of [`FILES_MAX`].
 #[expect(clippy::cast_possible_truncation, reason = "the number of shares is small")]
 pub const FILES_PER_ACCOUNT_MAX: usize = FILES_MAX / FILE_SHARES as usize;
@@ -47,7 +47,7 @@ pub const ALL_FILES_BYTES_DEFAULT: u64 = 10 << 30;
 /// Lifetime of an upload that is not attached to a message.
 pub const UPLOAD_LIFETIME_US: u64 = DAY_US;
 /// Expired files that one entry removes.
-pub const TICK_FILES_MAX: usize = 256;
+pub const TICK_FILES_MAX: usize = shrinkable(256);
 
 /// All files.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]

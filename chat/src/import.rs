@@ -35,7 +35,7 @@ use crate::{
     apply::{Caller, Entry, ExecResult},
     audit::{AuditAction, ImportChange},
     id::{AccountId, ConversationId, FileId},
-    limits::{self, NAME_BYTES_MAX},
+    limits::{self, NAME_BYTES_MAX, shrinkable},
     name::Name,
     outcome::{Applied, CommandResponse, Event},
     permissions::Permission,
@@ -45,7 +45,7 @@ use crate::{
 };
 
 /// Finished imports that are remembered, so that no archive is imported twice. The oldest is forgotten first.
-pub const FINISHED_IMPORTS_MAX: usize = 64;
+pub const FINISHED_IMPORTS_MAX: usize = shrinkable(64);
 /// The highest number that is appended to a taken name.
 pub const NAME_SUFFIX_MAX: u32 = 1_000;
 /// The start of the metadata of the importer's uploads. An importer that is killed leaves some behind, and they are

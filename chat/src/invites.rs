@@ -11,17 +11,18 @@ use crate::{
     audit::AuditAction,
     checkpoint::section::{Section, all, item},
     id::{AccountId, ConversationId, InviteId, TokenHash},
-    limits::{self, CONVERSATIONS_PER_ACCOUNT_MAX, INVITE_USES_MAX},
+    limits::{self, CONVERSATIONS_PER_ACCOUNT_MAX, INVITE_USES_MAX, shrinkable},
     outcome::{Change, CommandResponse, Event},
     permissions::Permission,
+    persistent_map::Map,
     rejection::Rejection,
     state::State,
 };
 
 /// Active invites per team.
-pub const INVITES_MAX: usize = 1_024;
+pub const INVITES_MAX: usize = shrinkable(1_024);
 /// Active invites of one admin: their share of [`INVITES_MAX`]. Owners are exempt.
-pub const INVITES_PER_ADMIN_MAX: usize = 512;
+pub const INVITES_PER_ADMIN_MAX: usize = shrinkable(512);
 /// Channels per invite.
 pub const INVITE_CHANNELS_MAX: usize = 16;
 
@@ -228,6 +229,19 @@ impl State {
     /// [`Rejection::NotAllowed`].
     pub fn invites(&self, reader: AccountId, now_us: u64) -> Result<Vec<InviteView>, Rejection> {
         self.check_permission(reader, Permission::Invite)?;
+        Ok(self.open_invites(Some(reader), now_us))
+    }
+
+    /// Removes all invites, for a restore.
+    #[must_use]
+    pub fn without_invites(mut self) -> Self {
+        self.invites = Map::new();
+        self
+    }
+
+    /// The invites that can still be used, with the channels that `reader` sees, or else their creator.
+    #[must_use]
+    pub fn open_invites(&self, reader: Option<AccountId>, now_us: u64) -> Vec<InviteView> {
         let now_us = now_us.max(self.time_us());
         let open = self.invites.values().filter(|invite| invite.is_open(now_us));
         let open = open.filter(|invite| self.can_invite(invite.by));
@@ -238,11 +252,11 @@ impl State {
                 expires_us: invite.expires_us,
                 uses: invite.uses,
                 used: invite.used,
-                channels: self.visible_channel_names(reader, &invite.channels),
+                channels: self.visible_channel_names(reader.unwrap_or(invite.by), &invite.channels),
             })
             .collect();
         all.sort_unstable_by_key(|invite| Reverse(invite.id));
-        Ok(all)
+        all
     }
 
     fn visible_channel_names(&self, reader: AccountId, ids: &[ConversationId]) -> Vec<String> {

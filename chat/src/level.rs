@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use crate::{
     accounts::Role,
     id::AccountId,
-    limits::{ACCESS_LEVEL, CLOCKS_LEVEL, EMOJI_LEVEL, SWEEP_EVERY, THREADS_LEVEL},
+    limits::{ACCESS_LEVEL, CLOCKS_LEVEL, EMOJI_LEVEL, RECOVERY_LEVEL, SWEEP_EVERY, THREADS_LEVEL},
     request::{RequestId, newest_old},
     state::State,
 };
@@ -41,6 +41,9 @@ impl State {
         if gains_access_rules {
             self.revoke_stale_links();
             self.delete_abandoned_channels();
+        }
+        if level >= RECOVERY_LEVEL {
+            self.begin_recording_renames();
         }
         // Outcomes forgotten before this level raised no floor, so the floor is raised now. In the log's first
         // entries nothing was forgotten yet.

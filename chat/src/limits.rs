@@ -97,7 +97,7 @@ pub const FILE_BYTES_MAX: u64 = 100 << 20;
 /// The highest storage limit that an admin can set.
 pub const ALL_FILES_BYTES_MAX: u64 = 50 << 30;
 /// Remembered requests of an account.
-pub const REQUESTS_MAX: usize = 65_536;
+pub const REQUESTS_MAX: usize = shrinkable(65_536);
 /// Expired requests that one entry may sweep.
 pub const SWEPT_REQUESTS_MAX: usize = 16;
 /// Sweeping runs on one in this many entries, because touching an idle account causes cache misses.
@@ -143,8 +143,11 @@ pub const BOTS_LEVEL: u16 = 11;
 pub const SIGN_IN_LEVEL: u16 = 12;
 /// The level that adds imports, claim links, and exports in the audit log.
 pub const IMPORT_LEVEL: u16 = 13;
+/// The level of release 0.4.0. It records channel renames, lets owners drop unreadable secrets and revoke unmanaged
+/// hooks, and makes a password reset revoke the account's links.
+pub const RECOVERY_LEVEL: u16 = 14;
 /// The newest feature level, and so the one that a node of this build understands.
-pub const NEWEST_LEVEL: u16 = IMPORT_LEVEL;
+pub const NEWEST_LEVEL: u16 = RECOVERY_LEVEL;
 
 /// Minimum retention period.
 pub const RETENTION_US_MIN: u64 = 5 * SECOND_US;
@@ -157,6 +160,14 @@ pub const ERASE_WITHIN_US_MIN: u64 = 5 * SECOND_US;
 pub const ERASE_WITHIN_US_MAX: u64 = 365 * DAY_US;
 /// The end of the year 9999. Timestamps are capped here, so that every time can be formatted.
 pub const STAMP_US_MAX: u64 = 253_402_300_799_999_999;
+
+/// Whether this is the fold generator's build, in which short runs reach the large limits. No node may use it.
+pub const ARE_SHRUNK: bool = cfg!(feature = "small-limits");
+
+/// Returns `limit`, unless the limits [are shrunk](ARE_SHRUNK). The square root keeps their order.
+pub(crate) const fn shrinkable(limit: usize) -> usize {
+    if ARE_SHRUNK { limit.isqrt() } else { limit }
+}
 
 const _: () = assert!(
     TEXT_BYTES_MAX + MENTIONS_MAX * 10 + 1024 <= COMMAND_BYTES_MAX,

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::{
     details::Details,
-    history::{Content, DELETED_USER, History, MessageMeta, MessageView, Window},
+    history::{Content, DELETED_USER, History, MessageMeta, MessageView, UNREADABLE_TEXT, Window},
     scan::{MessageFilter, MessageScan, ScannedMessage},
 };
 use crate::{
@@ -22,6 +22,7 @@ use crate::{
     conversations::{Conversation, Kind, pair},
     id::{AccountId, ConversationId, MessageId},
     limits,
+    limits::shrinkable,
     mentions::Recipients,
     messages::packed::Post,
     outcome::{CommandResponse, Event},
@@ -31,7 +32,7 @@ use crate::{
 };
 
 /// Hidden messages per account.
-pub const HIDDEN_MAX: usize = 16_384;
+pub const HIDDEN_MAX: usize = shrinkable(16_384);
 
 /// A message with its mentions. The proposing node parses them from the body, and the fold does not parse it again.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]

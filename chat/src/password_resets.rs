@@ -10,7 +10,7 @@ use crate::{
     checkpoint::section::{Section, all, item},
     hash::{self, Tag},
     id::{AccountId, TokenHash},
-    limits::{self, ACCESS_LEVEL, DAY_US, SECOND_US},
+    limits::{self, ACCESS_LEVEL, DAY_US, SECOND_US, shrinkable},
     outcome::{Applied, CommandResponse},
     permissions::Permission,
     rejection::Rejection,
@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// Active password-reset links per team.
-pub const RESETS_MAX: usize = 1_024;
+pub const RESETS_MAX: usize = shrinkable(1_024);
 /// Lifetime of a password-reset link.
 pub const RESET_LIFETIME_US: u64 = DAY_US;
 /// A used claim link is kept among the reset links for this long, for retries.
@@ -141,6 +141,7 @@ impl State {
             link.is_used = true;
         }
         self.end_all_sessions(account);
+        self.revoke_links_after_reset(account);
         self.identities.unlink(account);
         for bot in self.bots_of(account).collect::<Vec<_>>() {
             self.revoke_bot_secrets(bot);

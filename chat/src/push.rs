@@ -17,7 +17,7 @@ use crate::{
     permissions::Permission,
     persistent_map::Map,
     rejection::Rejection,
-    sealed::Sealed,
+    sealed::{SealKeyId, Sealed},
     state::State,
 };
 
@@ -123,6 +123,21 @@ impl Push {
 
     pub(crate) fn remove_subscriptions(&mut self) {
         (self.subscriptions, self.by_endpoint) = (Map::new(), Map::new());
+    }
+
+    pub(crate) fn sealed_values(&self) -> impl Iterator<Item = &Sealed> {
+        let targets = self.subscriptions.values().map(|it| &it.target.sealed);
+        self.key.iter().map(|key| &key.private).chain(targets)
+    }
+
+    /// Removes what another seal key has sealed. Browsers bind their subscriptions to the VAPID key.
+    pub(crate) fn retain_sealed_with(&mut self, key: SealKeyId) {
+        self.key.take_if(|vapid| vapid.private.key != key);
+        for (id, subscription) in self.subscriptions.clone().iter() {
+            if self.key.is_none() || subscription.target.sealed.key != key {
+                self.remove(*id);
+            }
+        }
     }
 }
 

@@ -7,7 +7,7 @@ use crate::{
     apply::{Entry, ExecResult},
     checkpoint::section::{Section, all, batched, conversation_mut, conversations, item},
     id::{AccountId, ConversationId, MessageId},
-    limits::{self, EMOJI_LEVEL, FILES_LEVEL},
+    limits::{self, EMOJI_LEVEL, FILES_LEVEL, shrinkable},
     outcome::{CommandResponse, Event},
     persistent_map::Map,
     rejection::Rejection,
@@ -20,7 +20,7 @@ pub const REACTION_KINDS_MAX: usize = 20;
 /// [`REACTION_KINDS_MAX`]. It can still join the reactions of others.
 pub const REACTION_KINDS_PER_ACCOUNT_MAX: usize = 15;
 /// Reactions to one message.
-pub const REACTIONS_MAX: usize = 1_000;
+pub const REACTIONS_MAX: usize = shrinkable(1_000);
 
 /// Selects the colour form of a character. Keyboards differ in whether they add it, as in ❤ and ❤️.
 const VARIATION_SELECTOR: char = '\u{fe0f}';

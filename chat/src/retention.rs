@@ -13,7 +13,7 @@ use crate::{
     apply::Entry,
     checkpoint::section::{Section, all, item},
     id::{AccountId, ConversationId},
-    limits::{self, ACCESS_LEVEL},
+    limits::{self, ACCESS_LEVEL, shrinkable},
     messages::packed::Post,
     outcome::{Applied, CommandResponse, Event},
     rejection::Rejection,
@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// Expired messages that one entry deletes.
-pub const TICK_MESSAGES_MAX: usize = 1_024;
+pub const TICK_MESSAGES_MAX: usize = shrinkable(1_024);
 
 /// A channel's message retention.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]

@@ -9,7 +9,7 @@ use crate::{
     accounts::Role,
     audit::AuditAction,
     id::AccountId,
-    limits::ACCESS_LEVEL,
+    limits::{ACCESS_LEVEL, RECOVERY_LEVEL},
     password_resets::{RESET_LIFETIME_US, ResetLink},
     state::State,
 };
@@ -26,12 +26,22 @@ impl State {
     /// may still invite. A used reset link stays, to answer retries.
     pub(crate) fn revoke_links_by(&mut self, issuer: AccountId) {
         self.revoke_unmanaged_secrets(issuer);
-        if self.level < ACCESS_LEVEL {
-            return;
+        if self.level >= ACCESS_LEVEL {
+            self.drop_links_by(issuer, !self.can_invite(issuer));
         }
+    }
+
+    /// Revokes the links of an account whose password was reset, because a thief may have created them.
+    pub(crate) fn revoke_links_after_reset(&mut self, issuer: AccountId) {
+        if self.level >= RECOVERY_LEVEL {
+            self.drop_links_by(issuer, true);
+        }
+    }
+
+    fn drop_links_by(&mut self, issuer: AccountId, with_invites: bool) {
         self.resets.retain(|link| link.is_used || link.issuer != Some(issuer));
         self.claims.revoke(|link| link.issuer == Some(issuer));
-        if !self.can_invite(issuer) {
+        if with_invites {
             self.invites.retain(|invite| invite.by != issuer);
         }
     }

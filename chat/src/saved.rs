@@ -8,6 +8,7 @@ use crate::{
     checkpoint::section::{Section, all, item},
     id::{AccountId, ConversationId, MessageId},
     limits,
+    limits::shrinkable,
     messages::history::MessageMeta,
     outcome::{CommandResponse, Event},
     rejection::Rejection,
@@ -15,7 +16,7 @@ use crate::{
 };
 
 /// Saved messages per account.
-pub const SAVED_MAX: usize = 1_000;
+pub const SAVED_MAX: usize = shrinkable(1_000);
 
 impl State {
     pub(crate) fn save(

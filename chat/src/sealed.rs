@@ -6,7 +6,15 @@ use alloc::{sync::Arc, vec::Vec};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{persistent_map::Map, state::State};
+use crate::{
+    apply::{Entry, ExecResult},
+    audit::AuditAction,
+    id::AccountId,
+    outcome::{CommandResponse, Event},
+    permissions::Permission,
+    persistent_map::Map,
+    state::State,
+};
 
 /// A fingerprint of a seal key.
 pub type SealKeyId = [u8; 8];
@@ -23,17 +31,53 @@ pub struct Sealed {
 }
 
 impl State {
-    /// The key of the state's sealed values, or `None` if it has none.
+    /// The keys of the state's sealed values. There are several only after a key was replaced.
     #[must_use]
-    pub fn sealed_with(&self) -> Option<SealKeyId> {
+    pub fn seal_keys(&self) -> Vec<SealKeyId> {
         let webhooks = self.webhooks.values().map(|webhook| &webhook.endpoint);
         let commands = self.slash_commands.values().map(|command| &command.endpoint);
         let factors = self.second_factors.values().map(|factor| &factor.seed);
         let enrollments = self.enrollments.values().map(|enrollment| &enrollment.seed);
-        // Subscriptions exist only with this key.
-        let push = self.push.key.iter().map(|key| &key.private);
-        let others = webhooks.chain(commands).chain(factors).chain(enrollments).chain(push);
-        self.acme.sealed_values().chain(others).next().map(|sealed| sealed.key)
+        let others = webhooks.chain(commands).chain(factors).chain(enrollments);
+        let mut keys = Vec::new();
+        for sealed in self.acme.sealed_values().chain(others).chain(self.push.sealed_values()) {
+            if !keys.contains(&sealed.key) {
+                keys.push(sealed.key);
+            }
+        }
+        keys
+    }
+
+    /// Removes the values of all keys but `keep`, and what depends on them.
+    pub(crate) fn drop_secrets(
+        &mut self,
+        entry: Entry,
+        by: AccountId,
+        keep: SealKeyId,
+    ) -> ExecResult {
+        self.check_permission(by, Permission::SetSignInPolicy)?;
+        if self.seal_keys().iter().all(|key| *key == keep) {
+            return Ok((CommandResponse::SettingChanged, None));
+        }
+        Arc::make_mut(&mut self.acme).retain_sealed_with(keep);
+        self.push.retain_sealed_with(keep);
+        self.webhooks.retain(|webhook| webhook.endpoint.key == keep);
+        self.slash_commands.retain(|command| command.endpoint.key == keep);
+        self.enrollments.retain(|enrollment| enrollment.seed.key == keep);
+        for (account, factor) in self.second_factors.clone().iter() {
+            if factor.seed.key != keep {
+                self.drop_second_factor(*account);
+                self.end_sessions_without_factor(*account);
+            }
+        }
+        // The old key may have leaked, so its values must also leave the disks.
+        self.erasure.record_deletion(entry.time_us);
+        self.audit(entry, by, AuditAction::SecretsDropped);
+        // This event reaches every connection, so those whose session has ended close.
+        Ok((
+            CommandResponse::SettingChanged,
+            Some(Event::AccountChanged { index: entry.index, account: by }),
+        ))
     }
 
     /// Removes all sealed values and what depends on them, for a restore without the seal key.

@@ -280,7 +280,7 @@ impl State {
         self.check_second_factor(entry, account, check)
     }
 
-    fn end_sessions_without_factor(&mut self, account: AccountId) {
+    pub(crate) fn end_sessions_without_factor(&mut self, account: AccountId) {
         if self.must_enroll(account) {
             self.end_other_sessions(account, None);
         }

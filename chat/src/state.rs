@@ -118,6 +118,8 @@ pub struct State {
     pub(crate) push: Push,
     pub(crate) imports: Imports,
     pub(crate) claims: Claims,
+    /// The index of each channel's last rename; `None` until renames are recorded.
+    pub(crate) renames: Option<Map<ConversationId, u64>>,
 }
 
 impl State {
@@ -166,6 +168,7 @@ impl State {
             push: Push::default(),
             imports: Imports::default(),
             claims: Claims::default(),
+            renames: None,
         }
     }
 
@@ -392,4 +395,5 @@ pub(crate) const SECTIONS: &[Section] = &[
     import::checkpoint::IMPORTED,
     import::checkpoint::FINISHED,
     import::claims::CLAIMS,
+    channels::renames::RENAMES,
 ];

@@ -213,7 +213,7 @@ async fn the_certificate_is_renewed_and_replaced_after_the_seal_key_is_lost() {
     cluster.kill_all(&[1, 2, 3]);
     let restore = ["restore", backup.to_str().unwrap(), "--forget-sealed"];
     let mut restored = create(&pebble, pebble.address, &restore, 1, 1);
-    let sealed_with = |file: &Path| Contents::of(file).unwrap().sealed_with;
+    let sealed_with = |file: &Path| Contents::of(file).unwrap().seal_keys.pop();
     assert!(sealed_with(&backup).is_some());
     assert_eq!(sealed_with(&restored.node_dir(1).join("data/backup")), None);
     restored.spawn_all().await;

@@ -76,9 +76,10 @@ export function remarks(cluster) {
     const text = maybe(`remark.cause.${cause}`, { id: node, by: seen_by }) ?? detail;
     found.push({ node, seen_by, kind: 'problem', text, command: '' });
   }
-  for (const { id, part, reachable, lag, draining, faulty } of cluster.nodes) {
+  for (const { id, part, reachable, lag, draining, faulty, too_old } of cluster.nodes) {
     const add = (kind, text, command = '') => found.push({ node: id, kind, text, command });
-    if (part === 'learner') {
+    if (too_old) add('old', t('remark.old', { id }));
+    else if (part === 'learner') {
       add('learner', t(!reachable ? 'remark.away' : lag === 0 ? 'remark.ready' : 'remark.learns', { id, n: lag }));
     }
     if (draining) add('drained', t('remark.drained', { id }), `chatctl cluster drain ${id} --undo`);

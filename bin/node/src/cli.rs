@@ -13,7 +13,7 @@ pub(crate) mod output;
 pub(crate) mod public;
 pub(crate) mod recover;
 pub(crate) mod restore;
-pub(crate) mod restored_bots;
+pub(crate) mod restored_access;
 pub(crate) mod seal;
 pub(crate) mod second_factor;
 pub(crate) mod wal;

@@ -135,6 +135,8 @@ impl NodeError {
             | Self::Core(
                 CoreError::State(
                     StateError::Log(wal::Error::Damaged { .. } | wal::Error::Faulty { .. })
+                    | StateError::Panicked { .. }
+                    | StateError::InvalidCheckpoint(_)
                     | StateError::NoState,
                 )
                 | CoreError::DivergedState { .. }

@@ -337,7 +337,7 @@ impl Core {
         draining: watch::Receiver<bool>,
     ) -> Result<Self, NodeError> {
         let fold = Arc::new(Fold::new(&boot.start, Arc::clone(&clock), metrics.fold.clone()));
-        let (reports, fencer) = (Arc::new(Reports::new(boot.me.node)), Fencer::new(config));
+        let (reports, fencer) = (Arc::new(Reports::of_node(config)), Fencer::new(config));
         let store = Store { archive: boot.archive, reader: boot.log.reader() };
         let (requests, requests_in) = mpsc::channel(size(config.limits.queued_requests));
         let (view, view_out) = watch::channel(CoreStatus::of(&boot.replica));

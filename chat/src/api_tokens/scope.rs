@@ -122,6 +122,7 @@ const fn team_action_needs_login(action: &TeamAction) -> bool {
         | TeamAction::RevokeReset { .. }
         | TeamAction::DeleteChannel { .. }
         | TeamAction::SetTeamName { .. }
+        | TeamAction::DropSecrets { .. }
         | TeamAction::AcceptInvite { .. } => true,
     }
 }

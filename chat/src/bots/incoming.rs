@@ -5,11 +5,12 @@ use alloc::{format, string::String, vec::Vec};
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    accounts::Role,
     api_tokens::{ApiToken, TokenScope},
     apply::{Entry, ExecResult},
     audit::AuditAction,
     id::{AccountId, ConversationId, SessionId, TokenHash},
-    limits::NAME_BYTES_MAX,
+    limits::{NAME_BYTES_MAX, RECOVERY_LEVEL},
     outcome::CommandResponse,
     permissions::Permission,
     rejection::Rejection,
@@ -138,11 +139,15 @@ impl State {
         }
     }
 
-    /// The channel of a webhook that `reader` may know of: it can see the channel, or manages the bot.
+    /// The channel of a webhook that `reader` may know of: it can see the channel, or manages the bot. An owner stands
+    /// in for a manager who has lost that role.
     fn visible_hook_channel(&self, reader: AccountId, hook: &ApiToken) -> Option<ConversationId> {
         let TokenScope::Post(channel) = hook.scope else { return None };
         let is_manager = self.bots.get(&hook.account) == Some(&reader);
-        (is_manager || self.reads(reader, channel)).then_some(channel)
+        let stands_in = self.level >= RECOVERY_LEVEL
+            && self.account_known(reader).role == Role::Owner
+            && self.is_unmanaged(hook.account);
+        (is_manager || stands_in || self.reads(reader, channel)).then_some(channel)
     }
 
     /// Up to `limit` of the incoming webhooks that `reader` may see, after the id `after`, oldest first.

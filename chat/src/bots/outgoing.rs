@@ -14,7 +14,7 @@ use crate::{
     conversations::{Conversation, Kind},
     delivery::{DELIVERY_STREAMS_MAX, StreamId},
     id::{AccountId, MessageId},
-    limits::{DAY_US, SECOND_US},
+    limits::{DAY_US, SECOND_US, shrinkable},
     messages::{MessageMeta, packed::Post},
     outcome::CommandResponse,
     rejection::Rejection,
@@ -23,9 +23,9 @@ use crate::{
 };
 
 /// Outgoing webhooks. A bot has at most one.
-pub const WEBHOOKS_MAX: usize = 100;
+pub const WEBHOOKS_MAX: usize = shrinkable(100);
 /// Outgoing webhooks of one admin's bots: their share of [`WEBHOOKS_MAX`].
-pub const WEBHOOKS_PER_ADMIN_MAX: usize = 50;
+pub const WEBHOOKS_PER_ADMIN_MAX: usize = shrinkable(50);
 /// Maximum size of a trigger word, in UTF-8.
 pub const TRIGGER_WORD_BYTES_MAX: usize = 64;
 /// Maximum size of a sealed URL with its signing key.

@@ -16,7 +16,7 @@ use crate::{
     checkpoint::section::{Section, all, item},
     conversations::Kind,
     id::{AccountId, ConversationId},
-    limits::{self, ACCESS_LEVEL},
+    limits::{self, ACCESS_LEVEL, shrinkable},
     name::Name,
     outcome::{CommandResponse, Event},
     permissions::ChannelPermission,
@@ -26,7 +26,7 @@ use crate::{
 
 /// Former members remembered across all deleted channels, so that they receive the deletion event. The oldest are
 /// dropped first.
-pub const TOMBSTONE_MEMBERS_MAX: usize = 65_536;
+pub const TOMBSTONE_MEMBERS_MAX: usize = shrinkable(65_536);
 
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Tombstones {
@@ -118,6 +118,7 @@ impl State {
         }
         self.default_channels.remove(&id);
         self.retention.remove(&id);
+        self.forget_renames(id);
         self.remove_from_invites(id);
         self.remove_hooks_of(id);
         self.erasure.record_deletion(self.time_us());

@@ -7,6 +7,7 @@ use core::ops::Bound;
 use crate::{
     checkpoint::section::{Section, all, item},
     id::{AccountId, ConversationId},
+    limits::shrinkable,
     persistent_map::Map,
     rejection::Rejection,
     state::State,
@@ -14,13 +15,13 @@ use crate::{
 
 /// Existing channels and group DMs that one account created: its share of
 /// [`CHANNELS_MAX`](crate::limits::CHANNELS_MAX).
-pub const CHANNELS_PER_CREATOR_MAX: usize = 4_096;
+pub const CHANNELS_PER_CREATOR_MAX: usize = shrinkable(4_096);
 /// An account's channels and group DMs to which one other account added it: that account's share of
 /// [`CONVERSATIONS_PER_ACCOUNT_MAX`](crate::limits::CONVERSATIONS_PER_ACCOUNT_MAX).
-pub const MEMBERSHIPS_PER_ADDER_MAX: usize = 4_096;
+pub const MEMBERSHIPS_PER_ADDER_MAX: usize = shrinkable(4_096);
 /// Direct conversations that an account can always have, even if channels have used up
 /// [`CONVERSATIONS_PER_ACCOUNT_MAX`](crate::limits::CONVERSATIONS_PER_ACCOUNT_MAX).
-pub const DIRECTS_RESERVED: usize = 4_096;
+pub const DIRECTS_RESERVED: usize = shrinkable(4_096);
 
 /// The account that each channel and each membership is charged to.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]

@@ -87,6 +87,7 @@ impl State {
         if let Some(name) = renamed {
             self.channels.remove(change.channel.as_bytes());
             self.channels.insert(Name::new(name), id);
+            self.record_rename(id);
         }
         if let Some(is_default) = change.is_default {
             if is_default {

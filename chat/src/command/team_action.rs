@@ -10,11 +10,12 @@ use crate::{
     channels::settings::SetChannel,
     id::{AccountId, InviteId, MessageId, SessionId, TokenHash},
     invites::InviteTerms,
-    limits::{ACCESS_LEVEL, FOLLOW_LEVEL, TEAM_LEVEL},
+    limits::{ACCESS_LEVEL, FOLLOW_LEVEL, RECOVERY_LEVEL, TEAM_LEVEL},
     moderation::ModeratorChange,
     outcome::CommandResponse,
     profiles::SetProfile,
     rejection::Rejection,
+    sealed::SealKeyId,
     settings::Setting,
     state::State,
 };
@@ -120,6 +121,11 @@ pub enum TeamAction {
         /// SHA-256 of the token.
         token_hash: TokenHash,
     },
+    /// Drop the secrets that a lost or replaced seal key has sealed.
+    DropSecrets {
+        /// The key that the nodes have now.
+        keep: SealKeyId,
+    },
 }
 
 impl TeamAction {
@@ -142,6 +148,7 @@ impl TeamAction {
             Self::Set(setting) => setting.level(),
             Self::RevokeReset { .. } | Self::DeleteChannel { .. } => ACCESS_LEVEL,
             Self::SetTeamName { .. } | Self::AcceptInvite { .. } => FOLLOW_LEVEL,
+            Self::DropSecrets { .. } => RECOVERY_LEVEL,
         }
     }
 
@@ -200,6 +207,7 @@ impl State {
             TeamAction::AcceptInvite { token_hash } => {
                 self.accept_invite(entry, account, token_hash)
             }
+            TeamAction::DropSecrets { keep } => self.drop_secrets(entry, account, *keep),
             TeamAction::KeepSession => self.renew_session(entry, account, session),
         }
     }

@@ -9,7 +9,7 @@ use crate::{
     conversations::{Conversation, Kind, Member, pair},
     id::{AccountId, ConversationId},
     import::{ConversationKind, Effect, NewConversation, STEP_ACCOUNTS_MAX, append, free_name},
-    limits::{self, NAME_BYTES_MAX},
+    limits::{self, NAME_BYTES_MAX, shrinkable},
     name::Name,
     outcome::Event,
     rejection::Rejection,
@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// Conversations of one import.
-pub const IMPORTED_CONVERSATIONS_MAX: usize = 1_000_000;
+pub const IMPORTED_CONVERSATIONS_MAX: usize = shrinkable(1_000_000);
 
 /// The suffix of a channel that an imported one replaces.
 const REPLACED_SUFFIX: &str = "-old";
@@ -138,7 +138,7 @@ impl State {
         if let Some(channel) = self.channel_known_mut(id) {
             channel.name = renamed;
         }
-        // The check of message bodies relies on the audit log to know that a channel had another name.
+        self.record_rename(id);
         self.audit(entry, by, AuditAction::ChannelSet { conversation: id });
         Ok(())
     }

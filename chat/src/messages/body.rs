@@ -1,14 +1,10 @@
 //! Message bodies: the state names the log entry that holds a message's text, and checks that entry before it is
 //! shown. The check is independent of replication, so a node that holds entries of another history leaks nothing.
 
-use core::ops::Bound;
-
 use crate::{
-    audit::{AUDIT_MAX, AuditAction},
-    channels::Channel,
     command::{Action, Command, Target},
     conversations::Kind,
-    id::{AccountId, ConversationId},
+    id::AccountId,
     messages::history::MessageMeta,
     state::State,
 };
@@ -59,21 +55,12 @@ impl State {
                 self.accounts.id_of(name) == Some(*recipient)
             }
             (Kind::Channel(channel), Target::Channel(name)) => {
-                channel.name == *name || self.may_be_renamed(at.conversation, channel, at.id.0)
+                // Older logs have no record of the renames of private channels.
+                channel.name == *name
+                    || channel.private
+                    || self.may_be_renamed(at.conversation, at.id.0)
             }
             (Kind::Direct(..), Target::Channel(_)) | (Kind::Channel(_), Target::User(_)) => false,
         }
-    }
-
-    /// Whether the channel may have been renamed after the entry at `index`. Former names are not kept, but the
-    /// audit log records that a public channel was changed.
-    fn may_be_renamed(&self, id: ConversationId, channel: &Channel, index: u64) -> bool {
-        let audit = &self.audit;
-        let is_complete =
-            audit.len() < AUDIT_MAX || audit.keys().next().is_some_and(|first| *first < index);
-        let change = AuditAction::ChannelSet { conversation: id };
-        channel.private
-            || !is_complete
-            || audit.after(Bound::Excluded(&index)).any(|(_, audited)| audited.action == change)
     }
 }

@@ -40,6 +40,8 @@ pub struct Details {
     pub imported: bool,
     /// The cards that lay out its text. An edit removes them.
     pub cards: Vec<Card>,
+    /// Whether a placeholder stands in for its text.
+    pub unreadable: bool,
 }
 
 impl State {
@@ -72,6 +74,7 @@ impl State {
             bot: self.is_bot(at.author),
             imported: conversation.is_imported(at.seq),
             cards: Vec::new(),
+            unreadable: false,
             files,
             expired_files,
             reactions,

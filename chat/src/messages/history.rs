@@ -15,6 +15,8 @@ use crate::{
 
 /// The author name shown for a deleted account's messages. It is not a valid username, so it cannot be registered.
 pub const DELETED_USER: &str = "deleted user";
+/// The text shown in place of a body that cannot be read.
+pub const UNREADABLE_TEXT: &str = "[The server cannot read this message.]";
 
 /// The position of a page in a conversation.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -225,6 +227,16 @@ impl State {
             content,
             details: Box::new(Details { cards: cards.to_vec(), ..self.details(at) }),
         })
+    }
+
+    /// Shows a message whose body cannot be read, with [`UNREADABLE_TEXT`] in its place.
+    #[must_use]
+    pub fn unreadable_view(&self, reader: AccountId, at: &MessageMeta) -> Option<MessageView> {
+        let mut view = self.view(reader, &MessageMeta { body: None, ..*at }, None)?;
+        view.content =
+            Some(Content { text: UNREADABLE_TEXT.into(), edited: false, reply_to: at.reply_to });
+        view.details.unreadable = true;
+        Some(view)
     }
 
     /// Up to `limit` messages that `account` can see after the entry `cursor`, oldest first. Subscribers use this

@@ -2,8 +2,15 @@
 
 use std::{borrow::ToOwned, vec::Vec};
 
-use super::kit::{World, create, join};
-use crate::{Action, Command, MessageMeta, SetChannel, TeamAction};
+use super::{
+    access_kit::{assert_round_trip, must, raise, restore},
+    kit::{World, create, join},
+    team::change,
+};
+use crate::{
+    Action, Command, MessageMeta, SetChannel, TeamAction,
+    limits::{AUDIT_PER_MEMBER_MAX, IMPORT_LEVEL, RECOVERY_LEVEL},
+};
 
 /// Sends a message, and returns it with its log entry.
 fn sent(world: &mut World, actor: &str, to: &str) -> (MessageMeta, Command) {
@@ -58,5 +65,35 @@ fn a_renamed_channel_keeps_its_messages() {
         world.act("ann", Action::Team(TeamAction::SetChannel(rename))).outcome.unwrap();
         world.act("ann", create("old"));
         assert_eq!(world.state.body_text(&at, &body), Some("text"));
+    }
+}
+
+#[test]
+fn a_rename_outlives_its_audit_entry_and_newer_names_are_still_compared() {
+    for level in [IMPORT_LEVEL, RECOVERY_LEVEL] {
+        let mut world = World::with(&["ann"]);
+        raise(&mut world.state, level);
+        for name in ["old", "other"] {
+            must(&mut world, "ann", create(name));
+        }
+        let (before, body) = sent(&mut world, "ann", "#old");
+        let (untouched, foreign) = sent(&mut world, "ann", "#other");
+        must(
+            &mut world,
+            "ann",
+            change("old", SetChannel { name: Some("new".into()), ..SetChannel::default() }),
+        );
+        for _ in 0..AUDIT_PER_MEMBER_MAX {
+            must(&mut world, "ann", change("other", SetChannel::default()));
+        }
+        let (after, _) = sent(&mut world, "ann", "#new");
+        for _ in 0..2 {
+            assert_eq!(world.state.body_text(&before, &body), Some("text"));
+            assert_eq!(world.state.body_text(&after, &foreign), None);
+            assert_eq!(world.state.body_text(&untouched, &body).is_none(), level == RECOVERY_LEVEL);
+            assert_round_trip(&world.state);
+            restore(&mut world);
+            raise(&mut world.state, RECOVERY_LEVEL);
+        }
     }
 }

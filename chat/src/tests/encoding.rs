@@ -273,6 +273,12 @@ fn bodies_since_level_9() -> impl Iterator<Item = (&'static str, Body)> {
         .chain(bodies_of_level_11())
         .chain(super::sign_in_samples::bodies_of_level_12())
         .chain(super::imports::samples::bodies_of_level_13())
+        .chain(bodies_of_level_14())
+}
+
+fn bodies_of_level_14() -> [(&'static str, Body); 1] {
+    let action = Action::Team(TeamAction::DropSecrets { keep: [1; 8] });
+    [("drop_secrets", Body::Act { account: AccountId(1), session: SessionId(200), action })]
 }
 
 fn bodies_of_level_11() -> impl Iterator<Item = (&'static str, Body)> {

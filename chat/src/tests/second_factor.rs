@@ -291,9 +291,9 @@ fn a_backup_keeps_a_factor_and_deleting_the_account_removes_it() {
     let mut world = enrolled();
     let (mia, backup) = (world.id("mia"), world.state.clone().without_sessions());
     assert!(backup.second_factor(mia).is_some());
-    assert_eq!(backup.sealed_with(), Some(sealed(1).key));
-    assert_eq!(backup.without_sealed().sealed_with(), None);
+    assert_eq!(backup.seal_keys().pop(), Some(sealed(1).key));
+    assert_eq!(backup.without_sealed().seal_keys().pop(), None);
     must(&mut world, "mia", delete_account());
-    assert_eq!(world.state.sealed_with(), None);
+    assert_eq!(world.state.seal_keys().pop(), None);
     assert_round_trip(&world.state);
 }

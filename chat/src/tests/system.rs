@@ -64,13 +64,13 @@ fn skip_to(world: &mut World, index: u64) {
 #[test]
 fn a_deposed_leader_cannot_overwrite_the_acme_record() {
     let mut world = ops();
-    assert_eq!(world.state.sealed_with(), None);
+    assert_eq!(world.state.seal_keys().pop(), None);
     let first = record(1, vec![vec![7]]);
     replace(&mut world, first.clone()).unwrap();
     for stale in [0, 1, 3] {
         assert_eq!(replace(&mut world, record(stale, vec![vec![8]])), Err(Rejection::OutOfOrder));
     }
-    assert_eq!((&**world.state.acme(), world.state.sealed_with()), (&first, Some([1; 8])));
+    assert_eq!((&**world.state.acme(), world.state.seal_keys().pop()), (&first, Some([1; 8])));
     assert_round_trip(&world.state);
 }
 

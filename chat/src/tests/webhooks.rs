@@ -161,8 +161,8 @@ fn a_restore_pauses_webhooks_and_a_new_url_keeps_the_backlog() {
     must(&mut world, "adam", set_webhook("deploy", Trigger::All));
     assert!(world.state.is_webhook_enabled(bot));
     assert_eq!(due(&world, bot), [waiting]);
-    assert_eq!(world.state.sealed_with(), Some([1; 8]));
-    assert_eq!(world.state.without_sealed().sealed_with(), None);
+    assert_eq!(world.state.seal_keys().pop(), Some([1; 8]));
+    assert_eq!(world.state.without_sealed().seal_keys().pop(), None);
 }
 
 #[test]

@@ -17,6 +17,7 @@ use crate::{
     conversations::Kind,
     id::{AccountId, ConversationId, MessageId},
     limits,
+    limits::shrinkable,
     messages::history::MessageMeta,
     outcome::{CommandResponse, Event},
     rejection::Rejection,
@@ -24,7 +25,7 @@ use crate::{
 };
 
 /// Followed threads per account. Beyond this, the least recently active one is unfollowed.
-pub const FOLLOWS_MAX: usize = 1_000;
+pub const FOLLOWS_MAX: usize = shrinkable(1_000);
 
 /// A thread's conversation and the `seq` of its root.
 pub(crate) type ThreadKey = (ConversationId, u64);

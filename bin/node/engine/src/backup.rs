@@ -28,7 +28,7 @@ mod write;
 
 use std::io;
 
-pub use self::{forget::copy_without_sealed, read::Reader, write::Writer};
+pub use self::{forget::copy_reduced, read::Reader, write::Writer};
 
 /// The backup format version. Older versions always remain readable.
 pub const BACKUP_VERSION: u32 = 1;

@@ -24,6 +24,7 @@ pub mod fence_command;
 pub mod fencing;
 pub mod fetch;
 mod fork;
+mod level_hold;
 mod links;
 pub mod presence;
 mod request;
@@ -162,6 +163,7 @@ pub struct Driver {
     /// Report intervals since the last report.
     intervals_since_report: u32,
     links: links::Measurements,
+    hold: level_hold::LevelHold,
     logged: corruption::LoggedProblems,
     checkpoints: checkpoint::CheckpointSchedule,
     halted: Option<Halt>,
@@ -192,6 +194,7 @@ impl Driver {
             commit_notifier: CommitNotifier::default(),
             intervals_since_report: 0,
             links: links::Measurements::default(),
+            hold: level_hold::LevelHold::default(),
             logged,
             checkpoints,
             halted: None,
@@ -213,6 +216,7 @@ impl Driver {
     }
 
     async fn event_loop(&mut self) -> Result<(), CoreError> {
+        self.update_level_hold(&self.parts.replica.status().config);
         self.renew_entropy();
         self.push_input(Input::Wake);
         self.on_space();

@@ -13,6 +13,7 @@ use std::sync::OnceLock;
 pub(crate) const FEATURE_LEVEL: u16 = chat::limits::NEWEST_LEVEL;
 
 const _: () = assert!(FEATURE_LEVEL >= replication::SETTINGS_LEVEL, "the core knows its levels");
+const _: () = assert!(!chat::limits::ARE_SHRUNK, "other limits would give other outcomes");
 
 static SUPPORTED: OnceLock<u16> = OnceLock::new();
 

@@ -15,6 +15,7 @@ mod body_reader;
 pub mod digests;
 pub mod event_buffer;
 mod fan_out;
+mod panics;
 mod subscribers;
 
 use std::{
@@ -32,6 +33,7 @@ use wal::{Entry, EntryKind, Reader};
 pub use self::{
     body_reader::BodyError,
     event_buffer::{BufferedEvent, Lagged},
+    panics::inject_fault_for_test,
 };
 pub(crate) use self::{
     body_reader::{BodyReader, BodySelection, bodies_at},
@@ -356,7 +358,8 @@ impl Fold {
             for entry in entries {
                 let command = decode(entry)?;
                 urgency.log_bytes += weight(entry, command.as_ref()) as u64;
-                done.push(apply_one(&mut state, entry, command));
+                let applied = try_apply(&mut state, entry, command.as_ref());
+                done.push(applied.unwrap_or_else(|error| panics::exit(&error)));
                 match entry.kind {
                     EntryKind::Command => {}
                     EntryKind::NoOp | EntryKind::Config => source.head.record(entry),
@@ -458,10 +461,15 @@ pub(crate) fn deliver<T>(sender: oneshot::Sender<T>, value: T) {
 
 /// Applies entries to a standalone state, without responses or events.
 pub fn fold_into(state: &mut chat::State, entries: &[Entry]) -> Result<(), StateError> {
-    entries.iter().try_for_each(|entry| {
-        apply_one(state, entry, decode(entry)?);
-        Ok(())
-    })
+    entries.iter().try_for_each(|entry| fold_one(state, entry).map(drop))
+}
+
+/// Applies one entry to a standalone state, and returns its outcome if it is a command.
+pub fn fold_one(
+    state: &mut chat::State,
+    entry: &Entry,
+) -> Result<Option<chat::Outcome>, StateError> {
+    Ok(try_apply(state, entry, decode(entry)?.as_ref())?.outcome)
 }
 
 /// Decodes an entry's timestamp and command. Returns `None` for other kinds of entry.
@@ -491,10 +499,18 @@ fn weight(entry: &Entry, command: Option<&(u64, chat::Command)>) -> usize {
     (if is_chunk { bytes / CHUNK_WEIGHT_DIVISOR } else { bytes }).max(ENTRY_BYTES_MIN)
 }
 
+fn try_apply(
+    state: &mut chat::State,
+    entry: &Entry,
+    command: Option<&(u64, chat::Command)>,
+) -> Result<Applied, StateError> {
+    panics::catch(entry, command.map(|(_, it)| it), || apply_one(state, entry, command))
+}
+
 fn apply_one(
     state: &mut chat::State,
     entry: &Entry,
-    command: Option<(u64, chat::Command)>,
+    command: Option<&(u64, chat::Command)>,
 ) -> Applied {
     let index = entry.index;
     let Some((stamp_us, command)) = command else {
@@ -514,9 +530,9 @@ fn apply_one(
             deferred: None,
         };
     };
-    let chat::Applied { outcome, event } = state.apply(index, stamp_us, &command);
-    let affected = state.affected_by(&command, event.as_ref());
-    let deferred = event.and_then(|event| digests::deferred(state, &command, &event));
+    let chat::Applied { outcome, event } = state.apply(index, *stamp_us, command);
+    let affected = state.affected_by(command, event.as_ref());
+    let deferred = event.and_then(|event| digests::deferred(state, command, &event));
     Applied { outcome: Some(outcome), hash: state.hash(), affected, event, deferred }
 }
 

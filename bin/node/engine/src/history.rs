@@ -18,6 +18,7 @@ mod load_checkpoint;
 mod repair;
 mod transfer_client;
 pub mod transfer_server;
+mod unreadable;
 
 use std::{
     collections::VecDeque,
@@ -71,6 +72,7 @@ struct Shared {
     changed: Condvar,
     transfer_installed: Notify,
     checkpoint_bytes: AtomicU64,
+    unreadable: Mutex<unreadable::Unreadable>,
 }
 
 /// Pending jobs of the worker.
@@ -155,7 +157,16 @@ impl History {
         let queue = Mutex::new(JobQueue { states, ..JobQueue::default() });
         let checkpoint_bytes = AtomicU64::new(checkpoint_bytes);
         let (changed, transfer_installed) = (Condvar::new(), Notify::new());
-        Self { shared: Arc::new(Shared { queue, changed, transfer_installed, checkpoint_bytes }) }
+        let unreadable = Mutex::default();
+        Self {
+            shared: Arc::new(Shared {
+                queue,
+                changed,
+                transfer_installed,
+                checkpoint_bytes,
+                unreadable,
+            }),
+        }
     }
 
     /// A history without a thread, for tests.

@@ -14,6 +14,7 @@ pub(crate) mod health;
 mod health_summary;
 pub(crate) mod links;
 pub(crate) mod problems;
+mod setup;
 mod view;
 mod voter_view;
 
@@ -42,8 +43,9 @@ use self::{
     forks::ReportedFork,
     health::ClusterHealth,
     links::{Cause, LinksReport},
+    setup::{LastKnown, SetupReport},
 };
-use crate::{feature_level, seal::key_name};
+use crate::{datadir::level_hold::HoldFile, feature_level, seal::key_name};
 
 /// Number of recent state hashes that a node keeps for comparison with its peers.
 pub(crate) const HASH_SAMPLES_MAX: usize = 32;
@@ -100,9 +102,12 @@ struct ReportExtension {
     /// The id of the node's seal key. Encoded after `forks`.
     #[serde(skip)]
     seal_key: Option<SealKeyId>,
-    /// Sent since release 0.4.0, and encoded last.
+    /// Sent since release 0.4.0, after `seal_key`.
     #[serde(skip)]
     links: Option<LinksReport>,
+    /// Encoded last.
+    #[serde(skip)]
+    setup: Option<SetupReport>,
 }
 
 /// The node's free disk space level.
@@ -143,6 +148,8 @@ pub struct Reports {
     /// The id of this node's seal key.
     seal_key: Mutex<Option<SealKeyId>>,
     slack_us: AtomicU64,
+    pub(crate) hold: HoldFile,
+    sections: [u32; 3],
 }
 
 #[derive(Debug, Default)]
@@ -153,6 +160,7 @@ struct PeerRecord {
     report: Option<(Report, Instant)>,
     /// When the node reported last, even if the link was lost since.
     last: Option<Instant>,
+    known: Option<LastKnown>,
     /// The state hashes that the node reported, by ascending index.
     hash_samples: VecDeque<(u64, u64)>,
     /// The result of probing its client port since the link went down.
@@ -237,6 +245,7 @@ impl Report {
                         &self.extension.forks,
                         self.extension.seal_key,
                         &self.extension.links,
+                        self.extension.setup,
                     ),
                     bytes,
                 )
@@ -260,9 +269,18 @@ impl Report {
         let ((failover, own_clock_us, forks), rest) =
             postcard::take_from_bytes(rest).unwrap_or_default();
         let (seal_key, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let (links, _newer) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let extension =
-            ReportExtension { unreachable, spare, failover, forks, seal_key, links, ..extension };
+        let (links, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let (setup, _newer) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let extension = ReportExtension {
+            unreachable,
+            spare,
+            failover,
+            forks,
+            seal_key,
+            links,
+            setup,
+            ..extension
+        };
         Some((Self { extension, ..report }, VolatileStats { clock_us, disk, own_clock_us }))
     }
 }
@@ -278,6 +296,8 @@ impl Reports {
             join_requested: Mutex::default(),
             seal_key: Mutex::default(),
             slack_us: AtomicU64::new(0),
+            hold: HoldFile::default(),
+            sections: [0; 3],
         }
     }
 
@@ -316,7 +336,8 @@ impl Reports {
     /// Records a lost link. The peer counts as unreachable until it reports again.
     pub(crate) fn lost(&self, node: NodeId) {
         if let Some(record) = self.nodes().get_mut(&node) {
-            *record = PeerRecord { last: record.last, ..PeerRecord::default() };
+            *record =
+                PeerRecord { last: record.last, known: record.known, ..PeerRecord::default() };
         }
     }
 
@@ -332,6 +353,7 @@ impl Reports {
                 record.hash_samples.pop_front();
             }
         }
+        record.known = Some(LastKnown::of(&report));
         let now = Instant::now();
         (record.report, record.last) = (Some((report, now)), Some(now));
         Some(volatile)
@@ -391,7 +413,10 @@ impl Reports {
 
     /// Builds the cluster status.
     pub(crate) fn cluster_status(&self, cluster: &str, view: &CoreStatus) -> ClusterView {
+        let (level_held, level_awaits) =
+            (self.newest_hold().is_held, self.level_awaits(&view.config));
         let nodes = self.nodes();
+        let level_of = |member: &Member| Some(nodes.get(&member.node)?.known?.level);
         let recent = |member: &Member| {
             let record = nodes.get(&member.node)?;
             // An empty store that is waiting to replace a lost one is not that member.
@@ -415,6 +440,8 @@ impl Reports {
             term: view.term.0,
             mode: voter_view.voting.mode_name(),
             level: view.level,
+            level_held,
+            level_awaits,
             survives,
             ready_in_s,
             serves,
@@ -427,6 +454,7 @@ impl Reports {
             nodes: members()
                 .map(|member| NodeView {
                     part: membership(&view.config, &voter_view.voting.voters, member),
+                    too_old: level_of(member).is_some_and(|level| level < view.level),
                     ..node_view(member, recent(member), view.term, commit)
                 })
                 .collect(),
@@ -439,6 +467,8 @@ impl Reports {
             node_certificate_expires: None,
             acme: None,
             sealed_with: None,
+            seal_keys: Vec::new(),
+            retention_overdue_h: None,
             backup: None,
             page: None,
         }
@@ -509,6 +539,8 @@ fn node_view(member: &Member, report: Option<&Report>, term: Term, commit: u64) 
         level: report.map_or(0, |report| report.level),
         hash: report.map_or_else(String::new, |report| format!("{:016x}", report.hash)),
         hash_index: applied,
+        too_old: false,
+        config: report.and_then(|it| it.extension.setup).map(SetupReport::section_checksums),
         disk: member.store.map(|store| format!("{:032x}", store.0)),
         client: member.client.clone(),
         fence: failover.and_then(|failover| failover.fence.clone()),

@@ -315,6 +315,9 @@ pub(crate) struct RestoreArgs {
     /// webhooks and slash commands are deleted, and the cluster orders a new ACME certificate.
     #[arg(long, conflicts_with = "seal_key")]
     pub(crate) forget_sealed: bool,
+    /// Revoke all invites, because some may have been revoked or used up since the backup.
+    #[arg(long)]
+    pub(crate) drop_invites: bool,
 }
 
 /// `node recover`
@@ -334,6 +337,9 @@ pub(crate) struct RecoverArgs {
     /// The output directory. It must be empty or not exist (default: `recovered`, next to the data directory).
     #[arg(long, value_name = "DIR")]
     pub(crate) dir: Option<PathBuf>,
+    /// Go on without this log entry, at which a bug stops the nodes. May be repeated.
+    #[arg(long, value_name = "N")]
+    pub(crate) skip_entry: Vec<u64>,
     /// Create the new cluster. Prompts for the cluster's name to confirm.
     #[arg(long)]
     pub(crate) force: bool,
@@ -367,6 +373,16 @@ pub(crate) enum CertsCommand {
         /// Renew only this node's certificate.
         #[arg(long, value_name = "N")]
         node: Option<u64>,
+    },
+    /// Replace the cluster's CA, and the key and certificate of every node, after a key has leaked.
+    #[command(
+        after_help = "All nodes must then be stopped and get their new files.\n\nExample:\n  node certs replace-ca \
+        --dir chat"
+    )]
+    ReplaceCa {
+        /// The directory created by `node init`.
+        #[arg(long, value_name = "DIR")]
+        dir: PathBuf,
     },
     /// Create seal.key, which encrypts the secrets that the cluster stores, for nodes that lack it.
     #[command(
@@ -488,7 +504,7 @@ Exit codes: 0 intact, 2 in use or no log, 4 damaged.";
 const REPAIR_HELP: &str = "\
 Data that may have been acknowledged is never modified, so a log that has lost such entries stays
 damaged. In a cluster, start the node: it fetches them from the other nodes. If it does not start,
-give it an empty data directory and run `chatctl cluster replace N`.
+move its data directory aside, keep it, create an empty one and run `chatctl cluster replace N`.
 
 Examples:
   node wal repair --dry-run chat/node-1/data

@@ -33,11 +33,16 @@ use crate::{
     },
 };
 
+/// The hosts' own `node.toml` files have these sections, so a new node directory cannot copy them.
+pub(crate) const SHARED_SECTIONS_NOTICE: &str = "A new node.toml has no [sso], [outbound] or [push] section. If your \
+    nodes had any, copy them and the files that they name. `chatctl doctor` compares the nodes.\n\n";
+
 /// Runs the command and returns its output.
 pub(crate) fn command(command: &CertsCommand) -> Result<String, NodeError> {
     match command {
         CertsCommand::Issue { dir, node, at } => issue(dir, NodeId(*node), at),
         CertsCommand::Renew { dir, node } => renew(dir, node.map(NodeId)),
+        CertsCommand::ReplaceCa { dir } => replace_ca(dir),
         CertsCommand::Seal { dir } => seal::command(dir),
         CertsCommand::Show { dir, node } => show(dir, node.map(NodeId)),
     }
@@ -98,7 +103,7 @@ fn issue(dir: &Path, node: NodeId, at: &HostPort) -> Result<String, NodeError> {
     };
     let node_dir = node_dir.display();
     Ok(format!(
-        "Created {node_dir}.\n\n{start}, and add it to the \
+        "Created {node_dir}.\n\n{SHARED_SECTIONS_NOTICE}{start}, and add it to the \
          cluster:\n  chatctl cluster add {node} --peer {} --client {}\n",
         planned.peer,
         planned.client()
@@ -127,6 +132,40 @@ pub(crate) fn renew(dir: &Path, only: Option<NodeId>) -> Result<String, NodeErro
     }
     text.push_str("\nCopy each certificate to its host, replacing the old one.\n");
     Ok(text)
+}
+
+/// Creates a new CA for the same cluster. The nodes get new keys too, because they are stored beside the CA's. After an
+/// interruption, it can simply be run again.
+fn replace_ca(dir: &Path) -> Result<String, NodeError> {
+    let layout = Layout::new(dir);
+    let (first, cluster) = founding_node(&layout)?;
+    let (authority, ca) = Authority::create(cluster, &first.cluster.name)?;
+    let mut files = Vec::new();
+    for node_dir in node_dirs(dir, None)? {
+        let tls = Config::read(&node_dir.join("node.toml"))?.tls;
+        let old = read(&tls.cert)?;
+        let new = authority.issue(cluster, old.node, &old.hosts)?;
+        files.extend([
+            (tls.ca, ca.cert_pem.clone(), Access::Public),
+            (tls.cert, new.cert_pem, Access::Public),
+            (tls.key, new.key_pem, Access::Private),
+        ]);
+    }
+    durable_fs::replace_file(&layout.ca_key(), ca.key_pem.as_bytes(), Access::Private)?;
+    files.push((layout.ca_cert(), ca.cert_pem, Access::Public));
+    let mut text = String::new();
+    for (path, pem, access) in files {
+        // A container's user must still be able to read its key.
+        let owner = Owner::of(&path)?;
+        durable_fs::replace_file(&path, pem.as_bytes(), access)?;
+        owner.apply(&path)?;
+        write_line(&mut text, format_args!("{}: replaced", path.display()));
+    }
+    Ok(format!(
+        "{text}\nStop all nodes, copy each node's three files to its host, and start them again. Clients that trust \
+         the cluster's CA need the new {}.\n",
+        layout.ca_cert().display()
+    ))
 }
 
 /// Returns a chain for a new certificate that the node of `config` accepts: the certificate alone, or followed by

@@ -10,6 +10,7 @@
 //! - the new cluster has its own id and CA, so no node of the old cluster can join or disturb it.
 
 pub(crate) mod salvage;
+mod skip;
 mod survey;
 #[cfg(test)]
 mod tests;
@@ -36,7 +37,7 @@ use self::survey::Survey;
 use crate::{
     NodeError,
     cli::{
-        args::RecoverArgs, init, init::Layout, output::print, restore::BACKUP_FILE, restored_bots,
+        args::RecoverArgs, init, init::Layout, output::print, restore::BACKUP_FILE, restored_access,
     },
 };
 
@@ -48,7 +49,7 @@ const CONFIRMATION_BYTES_MAX: u64 = 256;
 /// Runs the command.
 pub(crate) fn command(args: &RecoverArgs) -> Result<(), NodeError> {
     let config = Config::load(&args.config)?;
-    let survey = Survey::of(&config)?;
+    let survey = Survey::of(&config, &args.skip_entry)?;
     if survey.findings.last.index.0 == 0 {
         return Err(NodeError::Usage(format!(
             "{} has an empty log: there is nothing to recover",
@@ -64,8 +65,8 @@ pub(crate) fn command(args: &RecoverArgs) -> Result<(), NodeError> {
         // The directory was empty before, and a partial cluster would block the next attempt.
         drop(fs::remove_dir_all(layout.dir()));
     })?;
-    let bots = restored_bots::notice(&contents);
-    print(&text::next_steps(&survey.findings, &config, &layout, &bots))
+    let access = restored_access::notice(&contents);
+    print(&text::next_steps(&survey.findings, &config, &layout, &access))
 }
 
 fn default_output_dir(data_dir: &Path) -> PathBuf {

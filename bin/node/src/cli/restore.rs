@@ -16,7 +16,7 @@ use std::path::Path;
 use engine::{
     backup::{
         contents::{Contents, open, to_file_error},
-        copy_without_sealed,
+        copy_reduced,
     },
     config::{CLUSTER_NAME_ALLOWED, is_cluster_name},
     durable_fs,
@@ -30,10 +30,11 @@ use crate::{
     NodeError,
     cli::{
         args::RestoreArgs,
+        certs::SHARED_SECTIONS_NOTICE,
         init,
         init::{Layout, Plan, Restored},
         manifests::Platform,
-        restored_bots, seal, second_factor,
+        restored_access, seal, second_factor,
     },
     run::systemd,
 };
@@ -53,8 +54,8 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
         ));
     }
     let contents = Contents::of(&args.file)?;
-    let mut bots = restored_bots::notice(&contents);
-    let Contents { head, settings, digest, sealed_with, second_factors, .. } = contents;
+    let mut access = restored_access::notice(&contents);
+    let Contents { head, settings, digest, seal_keys, second_factors, .. } = contents;
     let name = args.name.as_ref().unwrap_or(&head.cluster_name).clone();
     if !is_cluster_name(&name) {
         return Err(NodeError::Usage(format!(
@@ -63,20 +64,23 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
         )));
     }
     let nodes = args.containers.nodes(&name, &args.nodes, args.public.check()?)?;
-    let seal_key = seal::key_for_restore(args, sealed_with)?;
+    let seal_key = seal::key_for_restore(args, &seal_keys)?;
     // The backup contains the sign-up policy.
     let plan = Plan { name, nodes, registration: chat::Registration::Open, seal_key };
     let layout = Layout::new(&args.dir);
     let (settings, notices) = adapt_settings(settings, plan.nodes.len());
     let restored = Restored { file: &args.file, name: BACKUP_FILE, digest, settings };
     init::prepare_dir(&layout, &plan)?;
-    let forgets_sealed = sealed_with.is_some_and(|id| id != plan.seal_key.id());
+    let forgets_sealed = !seal_keys.is_empty() && !seal_keys.contains(&plan.seal_key.id());
     let factors = second_factor::restore_notice(second_factors, !forgets_sealed);
-    if forgets_sealed {
+    if forgets_sealed || args.drop_invites {
         let copy = args.dir.join(BACKUP_FILE);
-        copy_without_sealed(&args.file, &copy)?;
+        copy_reduced(&args.file, &copy, |state| {
+            let state = if forgets_sealed { state.without_sealed() } else { state };
+            if args.drop_invites { state.without_invites() } else { state }
+        })?;
         let kept = Contents::of(&copy)?;
-        bots = restored_bots::notice(&kept);
+        access = restored_access::notice(&kept);
         let digest = kept.digest;
         init::restore(&layout, &plan, &Restored { file: &copy, digest, ..restored })?;
         durable_fs::remove_file(&copy)?;
@@ -87,7 +91,7 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
     let (dir, entries) = (args.dir.display(), head.entries);
     Ok(format!(
         "Created cluster \"{}\" of {} node{} in {dir}, with the old cluster's data up to entry {} ({entries} \
-         messages and attachment chunks).\n\n{notices}{factors}{bots}{}\
+         messages and attachment chunks).\n\n{notices}{factors}{access}{SHARED_SECTIONS_NOTICE}{}\
          Sign in as before:              chatctl --config {dir}/chatctl.toml login NAME\n\n{}",
         plan.name,
         plan.nodes.len(),

@@ -43,18 +43,18 @@ pub(crate) fn cluster_key(dir: &Path) -> Result<Option<SealKey>, NodeError> {
     existing_key(&nodes(dir)?)
 }
 
-/// The key of a restored cluster. `sealed_with` is the key that the backup's secrets need, if it has any.
+/// The key of a restored cluster. `needed` are the keys of the backup's secrets.
 pub(crate) fn key_for_restore(
     args: &RestoreArgs,
-    sealed_with: Option<SealKeyId>,
+    needed: &[SealKeyId],
 ) -> Result<SealKey, NodeError> {
     let Some(path) = &args.seal_key else {
-        return match sealed_with {
+        return match needed.first() {
             Some(id) if !args.forget_sealed => Err(NodeError::Usage(format!(
                 "the backup holds secrets that are sealed with key {}: pass --seal-key with the old cluster's \
                  {SEAL_KEY_FILE}, or --forget-sealed to give them up, which deletes any second factors, push key, \
                  outgoing webhooks, slash commands and ACME certificate; nothing was created",
-                key_name(&id)
+                key_name(id)
             ))),
             Some(_) | None => Ok(SealKey::generate()),
         };
@@ -62,13 +62,13 @@ pub(crate) fn key_for_restore(
     let key = SealKey::load(path)?.ok_or_else(|| {
         NodeError::Usage(format!("--seal-key: there is no file {}", path.display()))
     })?;
-    match sealed_with {
-        Some(id) if id != key.id() => Err(NodeError::Usage(format!(
+    match needed.first() {
+        Some(id) if !needed.contains(&key.id()) => Err(NodeError::Usage(format!(
             "--seal-key: {} is key {}, but the backup needs key {}: pass the old cluster's {SEAL_KEY_FILE}, or \
              use --forget-sealed; nothing was created",
             path.display(),
             key_name(&key.id()),
-            key_name(&id)
+            key_name(id)
         ))),
         Some(_) | None => Ok(key),
     }

@@ -89,6 +89,7 @@ export const CLUSTER = {
   'remark.drained': 'Knoten {id} ist entlastet und wird nicht Leader, bis du ihn neu startest oder Folgendes ausführst:',
   'remark.damaged': { one: 'Knoten {id} hat {n} beschädigten Logeintrag. Die anderen Knoten reparieren ihn.', other: 'Knoten {id} hat {n} beschädigte Logeinträge. Die anderen Knoten reparieren sie.' },
   'remark.forked': 'Knoten {id} hat eine abweichende Historie, und ein Neustart hilft nicht. Die Schritte, um seine Nachrichten zu sichern und ihn wieder aufzunehmen, zeigt:',
+  'remark.old': 'Die Version auf Knoten {id} ist zu alt für diesen Cluster. Aktualisiere sie.',
   'remark.empty': 'Knoten {id} hat ein leeres Datenverzeichnis. Falls sein Datenträger ausgefallen ist, führe aus:',
   'remark.joiner': 'Knoten {id} wartet auf die Aufnahme. Sein Log zeigt den genauen Befehl:',
 };

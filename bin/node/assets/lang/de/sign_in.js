@@ -99,6 +99,7 @@ export const SIGN_IN = {
   'policy.push_text': 'Nachrichtentext mitsenden',
   'policy.push_text.text': 'Er wird für das Gerät verschlüsselt, kann aber auf dem Sperrbildschirm erscheinen. Sonst werden nur Absender und Unterhaltung angezeigt.',
 
+  'audit.drop_secrets': '{by} hat die mit einem alten Schlüssel gesicherten Zugangsdaten verworfen',
   'audit.remove_second_factor': '{by} hat die Zwei-Faktor-Authentifizierung für {user} entfernt',
   'audit.rescue': 'Ein Notfallcode hat die Zwei-Faktor-Authentifizierung für {user} entfernt',
   'audit.require_second_factor.on': '{by} hat die Zwei-Faktor-Authentifizierung vorgeschrieben',

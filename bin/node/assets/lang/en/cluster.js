@@ -89,6 +89,7 @@ export const CLUSTER = {
   'remark.drained': 'Node {id} is drained and will not become leader until you restart it or run:',
   'remark.damaged': { one: 'Node {id} has {n} corrupted log entry. The other nodes are repairing it.', other: 'Node {id} has {n} corrupted log entries. The other nodes are repairing them.' },
   'remark.forked': 'Node {id} has a forked history, and restarting it does not help. For the steps to save its messages and rejoin, run:',
+  'remark.old': 'Node {id} runs a version that is too old for this cluster. Upgrade it.',
   'remark.empty': 'Node {id} has an empty data directory. If its disk is lost, run:',
   'remark.joiner': 'Node {id} is waiting to join. Its log shows the exact command:',
 };

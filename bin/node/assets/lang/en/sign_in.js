@@ -99,6 +99,7 @@ export const SIGN_IN = {
   'policy.push_text': 'Include message text',
   'policy.push_text.text': 'It is encrypted for the device, but may appear on its lock screen. Otherwise only sender and conversation are shown.',
 
+  'audit.drop_secrets': '{by} dropped the secrets of an old seal key',
   'audit.remove_second_factor': '{by} removed two-factor authentication for {user}',
   'audit.rescue': 'A rescue code removed two-factor authentication for {user}',
   'audit.require_second_factor.on': '{by} made two-factor authentication required',

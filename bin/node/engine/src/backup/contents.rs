@@ -30,8 +30,10 @@ pub struct Contents {
     pub live: IndexSet,
     /// The backup's SHA-256, which identifies it in a genesis.
     pub digest: [u8; 32],
-    /// The key that its secrets are sealed with, if it has any.
-    pub sealed_with: Option<SealKeyId>,
+    /// The keys that its secrets are sealed with.
+    pub seal_keys: Vec<SealKeyId>,
+    /// The invites that were valid when it was taken.
+    pub invites: Vec<chat::InviteView>,
     /// Its incoming webhooks.
     pub hooks: Vec<HookView>,
     /// The number of its outgoing webhooks, which are all paused.
@@ -114,7 +116,8 @@ impl Contents {
             id,
             live,
             digest,
-            sealed_with: state.sealed_with(),
+            seal_keys: state.seal_keys(),
+            invites: state.open_invites(None, 0),
             hooks: state.all_hooks(),
             outgoing_webhooks: state.webhooks().count(),
             second_factors: state.second_factor_count(),

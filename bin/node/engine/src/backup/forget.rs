@@ -1,4 +1,4 @@
-//! Copies a backup without its sealed values, for a restore whose seal key is lost.
+//! Copies a backup without the parts of its state that a restore gives up.
 
 use std::{io::Write as _, iter, path::Path};
 
@@ -11,11 +11,15 @@ use crate::{
     file_error::FileError,
 };
 
-/// Writes the copy to the new file `to`. The backup must have been validated.
+/// Writes the copy to the new file `to`. The backup must have been validated, and `reduce` must keep all bodies.
 ///
 /// # Errors
 /// The backup cannot be read, or the copy cannot be written.
-pub fn copy_without_sealed(from: &Path, to: &Path) -> Result<(), FileError> {
+pub fn copy_reduced(
+    from: &Path,
+    to: &Path,
+    reduce: impl FnOnce(chat::State) -> chat::State,
+) -> Result<(), FileError> {
     let mut reader = open(from)?;
     let mut out = Vec::new();
     let mut writer = Writer::begin(reader.head(), &mut out);
@@ -31,7 +35,7 @@ pub fn copy_without_sealed(from: &Path, to: &Path) -> Result<(), FileError> {
         let mut flush = |out: &mut Vec<u8>| {
             file.write_all(&std::mem::take(out)).map_err(FileError::io("write", to))
         };
-        state.without_sealed().write_checkpoint(&mut |chunk: &[u8]| {
+        reduce(state).write_checkpoint(&mut |chunk: &[u8]| {
             writer.state(chunk, &mut out);
             flush(&mut out)
         })?;

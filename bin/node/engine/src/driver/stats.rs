@@ -41,6 +41,7 @@ impl Driver {
         self.parts.clock.log_changes();
         self.sample(&status);
         let links = self.measure_links(&status);
+        self.update_level_hold(&status.config);
         self.log_lost_entries(&status);
         let (applied_and_hash, hash_sample) =
             (self.parts.fold.applied_and_hash(), self.parts.fold.newest_hash_sample());
@@ -55,6 +56,7 @@ impl Driver {
                 )
                 .with_forks(self.parts.watermarks.forks())
                 .with_links(links)
+                .with_setup(&self.parts.reports)
                 .with_votes(votes, unreachable)
                 .with_failover(self.parts.fencing.report(), self.parts.clock.gap());
         self.intervals_since_report += 1;

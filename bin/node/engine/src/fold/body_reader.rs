@@ -51,21 +51,34 @@ pub enum BodyError {
     Invalidated,
 }
 
-/// Returns the commands that contain the message bodies at `indexes`, omitting any that were just deleted.
+/// Returns the commands that contain the message bodies at `indexes`, omitting any that were just deleted or have
+/// not been repaired in time.
 pub(crate) fn bodies_at(
     store: &Store,
     history: &History,
     mut indexes: Vec<u64>,
 ) -> Result<Vec<(u64, Command)>, StateError> {
     indexes.sort_unstable();
-    let entries = store.pick(&indexes).inspect_err(|error| {
-        if matches!(error, wal::Error::Rotten { .. }) {
-            let damaged = |index: &&u64| store.pick(&[**index]).is_err();
-            for &index in indexes.iter().filter(damaged) {
-                history.repair(RottenPart::Entries { first: index, last: index });
+    let entries = match store.pick(&indexes) {
+        Err(error @ (wal::Error::Rotten { .. } | wal::Error::Faulty { .. })) => {
+            let mut readable = Vec::new();
+            let is_damaged = |index: &mut u64| {
+                store.pick(&[*index]).map(|entry| readable.extend(entry)).is_err()
+            };
+            let damaged = Vec::from_iter(indexes.extract_if(.., is_damaged));
+            // The driver repairs the log's own entries.
+            if matches!(error, wal::Error::Rotten { .. }) {
+                for &index in &damaged {
+                    history.repair(RottenPart::Entries { first: index, last: index });
+                }
             }
+            if !history.gives_up_on(&damaged) {
+                return Err(error.into());
+            }
+            readable
         }
-    })?;
+        entries => entries?,
+    };
     for &index in &indexes {
         // This body was live, so it is lost unless it was just deleted.
         if entries.binary_search_by_key(&index, |entry| entry.index).is_err() {

@@ -17,6 +17,23 @@ pub enum StateError {
         /// The decoding error.
         reason: String,
     },
+    /// A bug in the fold.
+    #[error(
+        "a bug in this version stops it at log entry {index} ({kind}); no data was changed. Report it, and install a \
+         version that fixes it. To go on without that entry instead, stop all nodes and run `node recover --config \
+         FILE --skip-entry {index}`"
+    )]
+    Panicked {
+        /// The entry's index.
+        index: u64,
+        /// The kind of command, without any user's text.
+        kind: String,
+    },
+    /// A checkpoint with valid checksums that this version should understand, but whose state breaks an invariant.
+    #[error(
+        "a checkpoint fails validation ({0}): keep the data directory, and report this as a bug"
+    )]
+    InvalidCheckpoint(String),
     /// A checkpoint with valid checksums that this version cannot decode.
     #[error("a checkpoint cannot be read ({0}): run the version that the other nodes run")]
     UnreadableCheckpoint(String),

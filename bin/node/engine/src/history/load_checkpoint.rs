@@ -8,6 +8,7 @@ use replication::{CheckpointHeader, read_chunks};
 use wal::{Archive, CheckpointId};
 
 use super::{StateError, level_of};
+use crate::feature_level;
 
 /// A starting point for the fold: a state and the log metadata up to it.
 #[derive(Debug)]
@@ -31,6 +32,7 @@ impl Start {
         log: RangeInclusive<u64>,
         genesis: chat::Genesis,
     ) -> Result<Self, StateError> {
+        let mut failure = StateError::NoState;
         for id in archive.checkpoints_before(*log.start()) {
             let started = Instant::now();
             match Self::from_checkpoint(archive, id) {
@@ -42,11 +44,16 @@ impl Start {
                     let error = &error as &dyn std::error::Error;
                     tracing::error!(index = id.index, error, "checkpoint");
                 }
+                Err(error @ StateError::InvalidCheckpoint(_)) => {
+                    tracing::error!(index = id.index, %error, "trying an older checkpoint");
+                    // The peers have the same bytes, so a state transfer would not help.
+                    failure = error;
+                }
                 Err(error) => return Err(error),
             }
         }
         if *log.start() > 1 || *log.end() < archive.upto() {
-            return Err(StateError::NoState);
+            return Err(failure);
         }
         archive.drop_checkpoints()?;
         Ok(Self::from_genesis(genesis))
@@ -80,7 +87,14 @@ pub(super) fn read_state(
 ) -> Result<(CheckpointHeader, chat::State), StateError> {
     let (head, state_at) = CheckpointHeader::read(read)?
         .map_err(|error| StateError::UnreadableCheckpoint(error.to_string()))?;
-    let state = chat::State::read_checkpoint(read_chunks(read, state_at))?;
     let level = head.configs.last().map_or(0, level_of);
-    Ok((head, state.at_level(level)))
+    match chat::State::read_checkpoint(read_chunks(read, state_at)) {
+        // A newer version's values look malformed too.
+        Err(error @ chat::CheckpointError::Malformed { .. })
+            if level <= feature_level::supported() =>
+        {
+            Err(StateError::InvalidCheckpoint(error.to_string()))
+        }
+        state => Ok((head, state?.at_level(level))),
+    }
 }

@@ -1,4 +1,4 @@
-//! Background jobs: scheduled backups and ACME issuance. The gauges of a job that is not configured are 0.
+//! Background jobs: retention, scheduled backups and ACME issuance. An unused job's gauges are 0.
 
 use chat::limits::SECOND_US;
 use prometheus_client::registry::{Registry, Unit};
@@ -12,6 +12,7 @@ use crate::{
 /// Gauges that mirror the jobs' status.
 #[derive(Clone, Debug)]
 pub(crate) struct Jobs {
+    pub(crate) retention_overdue: IntGauge,
     backup_interval: IntGauge,
     backup_last_success: IntGauge,
     backup_size: IntGauge,
@@ -30,6 +31,10 @@ impl Jobs {
             gauge
         };
         Self {
+            retention_overdue: seconds(
+                "retention_overdue",
+                "Longest time for which a message has outlived its retention period",
+            ),
             backup_interval: seconds(
                 "backup_interval",
                 "Interval between scheduled backups; 0 if this node takes none",

@@ -44,23 +44,24 @@ fn reports_are_compatible_across_versions() {
         extension: ReportExtension { spare: None, ..low.extension.clone() },
         ..low.clone()
     };
-    // Two bytes for the free space, and one each for the absent failover report, clock, forks, seal key and links.
-    assert_eq!(Report::decode(&before[..before.len() - 7]), Some((older, volatile)));
-    assert_eq!(Report::decode(&before[..before.len() - 5]), Some((low.clone(), volatile)), "0.2.0");
+    // Two bytes for the free space, and one for each of the six absent fields after it.
+    assert_eq!(Report::decode(&before[..before.len() - 8]), Some((older, volatile)));
+    assert_eq!(Report::decode(&before[..before.len() - 6]), Some((low.clone(), volatile)), "0.2.0");
     let with_failover = low.clone().with_failover(FailoverReport::default(), None);
     let level_9 = with_failover.encode(volatile);
     assert_eq!(
-        Report::decode(&level_9[..level_9.len() - 2]),
+        Report::decode(&level_9[..level_9.len() - 3]),
         Some((with_failover.clone(), volatile))
     );
     let sealed = with_failover.with_seal_key(Some([7; 8]));
     let level_13 = sealed.encode(volatile);
-    let level_13 = &level_13[..level_13.len() - 1];
+    let level_13 = &level_13[..level_13.len() - 2];
     assert_eq!(Report::decode(level_13), Some((sealed.clone(), volatile)), "0.3.0");
     let newest = sealed.with_links(LinksReport { fsync_us: Some(3), ..LinksReport::default() });
+    let newest = newest.with_setup(&Reports::new(NodeId(1)));
     assert!(newest.encode(volatile).starts_with(level_13));
     let timed = VolatileStats { own_clock_us: Some(9), ..volatile };
-    assert!(newest.encode(timed).starts_with(&before[..before.len() - 5]));
+    assert!(newest.encode(timed).starts_with(&before[..before.len() - 6]));
     assert_eq!(Report::decode(&newest.encode(timed)), Some((newest, timed)));
     // This is what the first release sends, and how it reads today's report.
     let first = postcard::to_allocvec(&report()).unwrap();

@@ -1,5 +1,7 @@
 //! The cluster status that clients receive.
 
+use std::collections::BTreeMap;
+
 use serde::Serialize;
 
 use super::{
@@ -25,6 +27,12 @@ pub struct ClusterView {
     pub mode: &'static str,
     /// The feature level that every node is known to support.
     pub level: u16,
+    /// An operator keeps the feature level from rising. Absent otherwise.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub level_held: bool,
+    /// Absent nodes that may hold the feature level, so that it does not rise yet. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub level_awaits: Vec<u64>,
     /// The maximal sets of voters whose simultaneous failure is currently tolerated.
     pub survives: Vec<Vec<u64>>,
     /// Seconds until unresponsive voters are removed and another failure is tolerated. Present only while none is
@@ -79,6 +87,12 @@ pub struct ClusterView {
     /// The id of the seal key that the cluster's secrets are encrypted with. Absent if there are no secrets.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sealed_with: Option<String>,
+    /// The ids of all seal keys in use, starting with `sealed_with`. Absent if there are no secrets.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub seal_keys: Vec<String>,
+    /// The most hours for which a message has outlived its retention period. Absent below one hour.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub retention_overdue_h: Option<u64>,
     /// The responding node's scheduled backups. Absent if it takes none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backup: Option<BackupStatus>,
@@ -120,6 +134,13 @@ pub struct NodeView {
     pub version: String,
     /// The highest feature level that its version supports; 0 while it is absent.
     pub level: u16,
+    /// The version that it last ran does not support the cluster's feature level. Absent otherwise.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub too_old: bool,
+    /// Checksums of the sections of its `node.toml` that should be the same on all nodes. Absent if it is unreachable
+    /// or older than 0.4.0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub config: Option<BTreeMap<&'static str, String>>,
     /// The running hash of its state, in hex, at `hash_index`.
     pub hash: String,
     /// The log index of `hash`.

@@ -3,5 +3,6 @@
 pub(super) mod backup;
 pub(super) mod failover;
 pub(super) mod health;
+mod level_hold;
 pub(super) mod membership;
 pub mod verify;

@@ -2,9 +2,9 @@
 
 use std::sync::PoisonError;
 
-use chat::sealed::Sealed;
+use chat::{RequestId, Role, TeamAction, sealed::Sealed};
 
-use super::Service;
+use super::{Caller, RequestContext, Service, ServiceError};
 use crate::seal::{Purpose, SealError, SealKey};
 
 impl Service {
@@ -21,10 +21,14 @@ impl Service {
     /// This node has no key, or a voter reports another.
     pub fn sealing_key(&self) -> Result<SealKey, SealError> {
         let key = self.seal_key()?;
+        let is_in_use = self.inner.fold.state().seal_keys().contains(&key.id());
+        if is_in_use { Ok(key) } else { self.agreed_key() }
+    }
+
+    /// Returns this node's key if all voters report it.
+    fn agreed_key(&self) -> Result<SealKey, SealError> {
+        let key = self.seal_key()?;
         let id = Some(key.id());
-        if self.inner.fold.state().sealed_with() == id {
-            return Ok(key);
-        }
         let voters = self.inner.core.borrow().config.voters.clone();
         match voters.iter().find(|voter| self.inner.reports.seal_key(voter.node) != id) {
             Some(voter) => Err(SealError::Disagreement(voter.node.0)),
@@ -51,5 +55,21 @@ impl Service {
     pub(super) fn seal_key(&self) -> Result<SealKey, SealError> {
         let key = self.shared.seal_key.lock().unwrap_or_else(PoisonError::into_inner);
         key.clone().ok_or(SealError::NoKey)
+    }
+}
+
+impl RequestContext {
+    /// Drops the secrets that the voters' common seal key cannot open.
+    ///
+    /// # Errors
+    /// The caller is not an owner, or the voters have different keys.
+    pub async fn drop_secrets(
+        &self,
+        caller: Caller,
+        request: RequestId,
+    ) -> Result<(), ServiceError> {
+        self.require_role(caller, Role::Owner).await?;
+        let keep = self.service.agreed_key()?.id();
+        self.execute_team_action(caller, request, TeamAction::DropSecrets { keep }).await.map(drop)
     }
 }

@@ -70,7 +70,7 @@ pub(crate) struct AuditEntry {
     /// `create_token`, `revoke_token`, `create_hook`, `revoke_hook`, `set_webhook`, `remove_webhook`, `pause_webhook`,
     /// `resume_webhook`, `set_command`, `remove_command`, `remove_second_factor`, `push`, `push_text`,
     /// `require_second_factor`, `password_login`, `sso_signup`, `import_begun`, `import_resumed`, `import_finished`,
-    /// `import_abandoned`, `claim_links_issued` or `exported`.
+    /// `import_abandoned`, `claim_links_issued`, `exported` or `drop_secrets`.
     act: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
@@ -170,12 +170,11 @@ impl From<AuditView> for AuditEntry {
             AuditAction::SecondFactorRemoved { .. } => {
                 Self { act: "remove_second_factor", ..entry }
             }
-            AuditAction::SsoSignupSet { enabled, by_group } => Self {
-                act: "sso_signup",
-                enabled: Some(enabled),
-                by_group: Some(by_group),
-                ..entry
-            },
+            AuditAction::SecretsDropped => Self { act: "drop_secrets", ..entry },
+            AuditAction::SsoSignupSet { enabled, by_group } => {
+                let (enabled, by_group) = (Some(enabled), Some(by_group));
+                Self { act: "sso_signup", enabled, by_group, ..entry }
+            }
             AuditAction::BackupTaken { node, index } => {
                 Self { act: "backup", node: Some(node), index: Some(index.to_string()), ..entry }
             }

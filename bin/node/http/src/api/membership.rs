@@ -32,6 +32,9 @@ super::table! {
     post "/v1/admin/cluster/settings" => set,
     post "/v1/admin/cluster/nodes/{node}/fence" => fence,
     post "/v1/admin/cluster/confirm-time" => confirm_time,
+    post "/v1/admin/cluster/hold-level" => hold_level,
+    post "/v1/admin/cluster/release-level" => release_level,
+    post "/v1/admin/cluster/drop-secrets" => drop_secrets,
 }
 
 /// Add a node to the cluster.
@@ -168,6 +171,46 @@ async fn confirm_time(
 ) -> Result<Json<TimeConfirmed>, ApiError> {
     let (node, confirmed, time_us) = call.confirm_time(caller).await?;
     Ok(Json(TimeConfirmed { node: node.0, confirmed, time: rfc3339(time_us) }))
+}
+
+/// Keep the feature level from rising, so that an upgrade can be undone.
+#[cfg_attr(test, utoipa::path(
+    post, path = "/v1/admin/cluster/hold-level", tag = "admin",
+    responses((status = 204, description = "The reachable nodes have stored the hold")),
+))]
+async fn hold_level(call: RequestContext, caller: Caller, _: Key) -> Result<StatusCode, ApiError> {
+    call.hold_level(caller, true).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Let the feature level rise once the voters and learners support a higher one.
+#[cfg_attr(test, utoipa::path(
+    post, path = "/v1/admin/cluster/release-level", tag = "admin",
+    responses((status = 204, description = "The reachable nodes have stored the release")),
+))]
+async fn release_level(
+    call: RequestContext,
+    caller: Caller,
+    _: Key,
+) -> Result<StatusCode, ApiError> {
+    call.hold_level(caller, false).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Drop the secrets that the nodes' seal key cannot open.
+///
+/// This deletes such second factors, push subscriptions, outgoing webhooks and slash commands. Owners only.
+#[cfg_attr(test, utoipa::path(
+    post, path = "/v1/admin/cluster/drop-secrets", tag = "admin",
+    responses((status = 204, description = "All remaining secrets can be opened")),
+))]
+async fn drop_secrets(
+    call: RequestContext,
+    caller: Caller,
+    key: Key,
+) -> Result<StatusCode, ApiError> {
+    call.drop_secrets(caller, key.id).await?;
+    Ok(StatusCode::NO_CONTENT)
 }
 
 /// Change the failover settings, which control how the cluster handles unresponsive nodes.

@@ -282,6 +282,9 @@ pub(crate) struct VisibleMessage {
     /// The number of attachments that have expired; absent if zero.
     #[serde(skip_serializing_if = "is_zero")]
     files_gone: u64,
+    /// True if the node cannot read the text, so that `text` is a placeholder; otherwise absent.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    unreadable: bool,
     /// In the list of mentions, true if you have not read the message; otherwise absent.
     #[serde(skip_serializing_if = "is_false")]
     unread: bool,
@@ -431,6 +434,7 @@ impl From<MessageView> for Message {
                 pinned: details.pinned,
                 files: details.files.into_iter().map(File::from).collect(),
                 files_gone: details.expired_files,
+                unreadable: details.unreadable,
                 request_id: None,
             }),
         }

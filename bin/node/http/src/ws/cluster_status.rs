@@ -101,7 +101,7 @@ impl StatusPublisher {
         for node in &mut status.nodes {
             (node.links, node.fsync_ms) = (Vec::new(), None);
         }
-        let frame = ServerFrame::Cluster(status);
+        let frame = ServerFrame::Cluster(Box::new(status));
         let Ok(text) = frame.json() else { return };
         self.latest.send_if_modified(|latest| {
             let has_changed = latest.as_str() != text;

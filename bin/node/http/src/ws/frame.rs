@@ -226,7 +226,7 @@ pub(super) enum ServerFrame {
     /// valid.
     Resync { cursor: String },
     /// The cluster status as this node sees it.
-    Cluster(ClusterView),
+    Cluster(Box<ClusterView>),
     /// A heartbeat for browsers, which cannot observe pings. The next one follows within `next_ms` milliseconds.
     /// Sent only to clients that requested the cluster status.
     Alive {

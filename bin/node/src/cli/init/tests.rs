@@ -242,8 +242,9 @@ fn a_sealed_backup_needs_its_key_or_consent() {
             containers: crate::cli::manifests::PlatformArgs::default(),
             seal_key: seal_key.map(Path::to_path_buf),
             forget_sealed,
+            drop_invites: false,
         };
-        seal::key_for_restore(&args, sealed_with.map(SealKey::id))
+        seal::key_for_restore(&args, sealed_with.map(SealKey::id).as_slice())
             .map_err(|error| error.to_string())
     };
     choose(None, false, None).unwrap();

@@ -66,7 +66,7 @@ pub(crate) fn command(args: &SalvageArgs) -> Result<String, NodeError> {
             existing.display()
         )));
     }
-    let salvage = Salvage { survey: Survey::of(&config)?, files_dir };
+    let salvage = Salvage { survey: Survey::of(&config, &[])?, files_dir };
     let count = salvage.write(marker.common, &args.out)?;
     let mut report = format!("messages written to {}: {count}\n", args.out.display());
     if salvage.files_dir.exists() {

@@ -14,7 +14,7 @@ use engine::{
     config::Config,
     durable_fs,
     durable_fs::Access,
-    fold::{command_of, fold_into},
+    fold::command_of,
     genesis::Genesis,
     history::{Start, StateError},
 };
@@ -24,6 +24,7 @@ use wal::{
     Recovery, Store,
 };
 
+use super::skip::Skipper;
 use crate::{
     NodeError,
     cli::wal::{log_error, open_error},
@@ -54,6 +55,8 @@ pub(super) struct Findings {
     pub(super) accounts: usize,
     /// The inclusive ranges of unreadable entries, which were not applied.
     pub(super) lost: Vec<(u64, u64)>,
+    /// Describes the entries that the operator skips, and the commands after them.
+    pub(super) skipped: Vec<String>,
     /// The first entry of the log's damaged tail, if any.
     pub(super) damaged_tail: Option<u64>,
     /// The number of live bodies, and the indexes of those that are unreadable.
@@ -75,8 +78,8 @@ pub(super) struct Survey {
 }
 
 impl Survey {
-    /// Reads the data directory in `config`.
-    pub(super) fn of(config: &Config) -> Result<Self, NodeError> {
+    /// Reads the data directory in `config`. The entries at `skipped` have no effect.
+    pub(super) fn of(config: &Config, skipped: &[u64]) -> Result<Self, NodeError> {
         let dir = &config.node.data_dir;
         let disk = RealIo::read_only(dir).map_err(|error| open_error(dir, error))?;
         let overlay = Overlay::over(Arc::new(disk)).map_err(|error| log_error(dir, error))?;
@@ -91,7 +94,8 @@ impl Survey {
         let start = Start::read(&archive, recovery.first_index..=recovery.last.0, chat)?;
         let members = members(&genesis, &start, &recovery)?;
         let store = Store { archive, reader: log.reader() };
-        let (state, lost) = fold(&store, start.state, recovery.last.0)?;
+        let mut skipper = Skipper::new(skipped, start.at.index.0, recovery.last.0)?;
+        let (state, lost) = fold(&store, start.state, recovery.last.0, &mut skipper)?;
         // A log that lost its end can end before the newest checkpoint.
         let (index, term) = recovery.last.max((start.at.index.0, start.at.term.0));
         let live: IndexSet = state.live().collect();
@@ -104,6 +108,7 @@ impl Survey {
             time_us: state.time_us(),
             accounts: state.stats().accounts,
             lost,
+            skipped: skipper.into_lines(),
             damaged_tail: damaged_tail.map(|range| range.first),
             bodies: live.count(0, index),
             lost_bodies: IndexSet::default(),
@@ -247,13 +252,14 @@ fn fold(
     store: &Store,
     mut state: chat::State,
     last: u64,
+    skipper: &mut Skipper,
 ) -> Result<(chat::State, Vec<(u64, u64)>), NodeError> {
     let mut lost: Vec<(u64, u64)> = Vec::new();
     while state.applied() < last {
         let next = state.applied() + 1;
         let until = match store.reader.read(next, last, FOLD_BATCH_BYTES) {
             Ok(entries) if !entries.is_empty() => {
-                fold_into(&mut state, &entries)?;
+                entries.iter().try_for_each(|entry| skipper.apply(&mut state, entry))?;
                 continue;
             }
             Err(wal::Error::Faulty { range, .. }) => range.last.min(last),

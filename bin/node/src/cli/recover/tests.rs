@@ -7,7 +7,13 @@ use wal::IndexSet;
 use super::{survey::Findings, *};
 
 fn args(force: bool, yes: bool) -> RecoverArgs {
-    RecoverArgs { config: PathBuf::from("node.toml"), dir: None, force, yes }
+    RecoverArgs {
+        config: PathBuf::from("node.toml"),
+        dir: None,
+        skip_entry: Vec::new(),
+        force,
+        yes,
+    }
 }
 
 #[test]
@@ -50,6 +56,7 @@ fn findings(mode: Mode, voters: &[u64], known: &[u64]) -> Findings {
         nodes.iter().map(member).collect()
     };
     Findings {
+        skipped: Vec::new(),
         last: EntryId { term: Term(4), index: Index(20) },
         members: ClusterConfig {
             mode,

@@ -30,13 +30,19 @@ pub(super) fn summary(findings: &Findings, config: &Config, dir: &Path) -> Strin
         ),
         "users must sign in again with their existing passwords; the old nodes can never join"
             .to_owned(),
+        "all sessions and API tokens end".to_owned(),
         format!("it changes nothing in {data}"),
     ];
-    for (heading, points) in [
+    let sections = [
+        (
+            "Skipped entries, and later ones, which may turn out differently",
+            findings.skipped.clone(),
+        ),
         ("What may be missing", missing(findings, id)),
         ("Alternatives that lose less data", alternatives(findings, id)),
         ("What `node recover --force` does", effects),
-    ] {
+    ];
+    for (heading, points) in sections.iter().filter(|(_, points)| !points.is_empty()) {
         line(&mut text, format_args!("\n{heading}:"));
         points.iter().for_each(|point| line(&mut text, format_args!("  - {point}")));
     }
@@ -44,12 +50,12 @@ pub(super) fn summary(findings: &Findings, config: &Config, dir: &Path) -> Strin
     text
 }
 
-/// Describes the next steps after a recovery. `bots` is the notice about tokens and webhooks.
+/// Describes the next steps after a recovery. `access` is the notice about invites, tokens and webhooks.
 pub(super) fn next_steps(
     findings: &Findings,
     config: &Config,
     layout: &Layout,
-    bots: &str,
+    access: &str,
 ) -> String {
     let (id, dir) = (config.node.id, layout.dir().display());
     let (node, file) = (layout.node(id), config.file.display());
@@ -66,7 +72,7 @@ pub(super) fn next_steps(
     };
     format!(
         "Created cluster \"{}\" of node {id} in {dir}, with the old cluster's data up to entry {}.\n\n\
-         {bots}\
+         {access}\
          Start it:                       node --config {node}/node.toml\n\
          Sign in as before:              chatctl --config {dir}/chatctl.toml login NAME\n\
          Add two more nodes, each with:  node certs issue --dir {dir} --node {next} HOST\n\n\
@@ -127,6 +133,12 @@ fn missing(findings: &Findings, me: NodeId) -> Vec<String> {
 
 /// Alternatives that would lose less data.
 fn alternatives(findings: &Findings, me: NodeId) -> Vec<String> {
+    if !findings.skipped.is_empty() {
+        return vec![
+            "install a version that fixes the bug on all nodes: they resume with no data loss"
+                .to_owned(),
+        ];
+    }
     let is_damaged = !findings.lost.is_empty()
         || findings.lost_bodies.next(0).is_some()
         || findings.damaged_tail.is_some();

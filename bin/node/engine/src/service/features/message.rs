@@ -403,7 +403,7 @@ impl RequestContext {
 
     /// Loads messages as `reader` sees them, with bodies from the log and history. A message that was erased
     /// meanwhile is returned as deleted, even in a point-in-time read. Messages of a channel that was deleted
-    /// meanwhile are omitted.
+    /// meanwhile are omitted. A body that stays unreadable gets a placeholder.
     pub(crate) async fn messages(
         &self,
         reader: AccountId,
@@ -416,18 +416,24 @@ impl RequestContext {
         let indexes = metas.iter().filter_map(|meta| meta.body).collect();
         let commands = self.service.commands(indexes).await?;
         let state = self.service.inner.fold.state();
+        let mut unreadable = Vec::new();
         let view = |meta: &MessageMeta| {
             let body = meta.body.and_then(|index| commands.get(&index));
             let current = || state.message_at(reader, meta.conversation, meta.seq);
             let is_erased = meta.body.is_some() && body.is_none();
             let meta = if is_erased { current()? } else { *meta };
-            state.view(reader, &meta, body)
+            state.view(reader, &meta, body).or_else(|| {
+                unreadable.push(meta.body?);
+                state.unreadable_view(reader, &meta)
+            })
         };
         let existing = metas.iter().filter(|meta| state.has_conversation(meta.conversation));
         let found: Option<Vec<_>> = existing.map(view).collect();
         drop(state);
-        found.ok_or_else(|| {
-            tracing::error!(places = ?metas, "a message's body is missing from the log");
+        if !unreadable.is_empty() {
+            tracing::error!(entries = ?unreadable, "a message's body is missing from the log");
+        }
+        found.filter(|_| self.service.inner.history.gives_up_on(&unreadable)).ok_or_else(|| {
             ServiceError::unavailable("unavailable", "this node cannot read its log now")
         })
     }

@@ -27,7 +27,8 @@ impl Service {
     #[must_use]
     pub fn cluster(&self) -> ClusterView {
         let core = self.inner.core.borrow().clone();
-        let sealed_with = self.inner.fold.state().sealed_with().as_ref().map(key_name);
+        let seal_keys: Vec<_> = self.inner.fold.state().seal_keys().iter().map(key_name).collect();
+        let overdue_h = self.metrics().jobs.retention_overdue.get() / 3_600;
         let certificates = &self.metrics().certificates;
         let mut view = self.inner.reports.cluster_status(&self.inner.cluster_name, &core);
         for node in &mut view.nodes {
@@ -43,7 +44,9 @@ impl Service {
             }),
             node_certificate_expires: certificates.own_expiry_s().and_then(rfc3339_seconds),
             acme: self.acme_status().clone(),
-            sealed_with,
+            sealed_with: seal_keys.first().cloned(),
+            seal_keys,
+            retention_overdue_h: (overdue_h > 0).then_some(overdue_h),
             backup: self.backup_status().clone(),
             ..view
         }

@@ -43,7 +43,7 @@ impl Service {
             let warnings = Warnings(FixedWindows::new(1, WARNING_INTERVAL));
             loop {
                 if self.is_pushing() {
-                    // A restore with `--forget-sealed` leaves push on and removes the key.
+                    // Dropping sealed secrets leaves push on and removes the key.
                     match self.ensure_push_key().await {
                         Ok(()) => self.push_while_leader(delay, poll_interval, &warnings).await,
                         Err(error) => warnings.log(&error.message),
@@ -80,7 +80,7 @@ impl Service {
         let (mut attempts, mut reports) = (JoinSet::new(), JoinSet::new());
         let mut ticks = interval(poll_interval);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        while self.is_pushing() {
+        while self.is_pushing() && self.inner.fold.state().push_key().is_some() {
             tokio::select! {
                 _ = ticks.tick() => {
                     let (state, now) = (self.state_snapshot(), now());

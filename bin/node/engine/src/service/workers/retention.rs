@@ -7,10 +7,11 @@ use std::time::Duration;
 
 use chat::{
     Body, Command, ConversationId,
-    limits::{ACCESS_LEVEL, FILES_LEVEL, TEAM_LEVEL},
+    limits::{ACCESS_LEVEL, FILES_LEVEL, SECOND_US, TEAM_LEVEL},
 };
 use tokio::{
     sync::watch,
+    task::spawn_blocking,
     time::{Instant, sleep},
 };
 
@@ -18,6 +19,8 @@ use crate::service::{GatewayError, Service};
 
 /// Interval between checks for expired data.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Interval between measurements of overdue retention.
+const OVERDUE_INTERVAL: Duration = Duration::from_secs(10);
 /// Maximum conversations examined while holding the state lock.
 const CONVERSATIONS_MAX: usize = 1_000;
 /// Timeout for one deletion.
@@ -30,7 +33,12 @@ impl Service {
         mut shutdown: watch::Receiver<bool>,
     ) -> Result<(), GatewayError> {
         let mut after = ConversationId::default();
+        let mut measure_at = Instant::now();
         while !*shutdown.borrow_and_update() {
+            if Instant::now() >= measure_at {
+                self.measure_overdue().await?;
+                measure_at = Instant::now() + OVERDUE_INTERVAL;
+            }
             let is_deleted = self.delete_next(&mut after).await;
             if is_deleted {
                 continue;
@@ -40,6 +48,14 @@ impl Service {
                 changed = shutdown.changed() => if changed.is_err() { break },
             }
         }
+        Ok(())
+    }
+
+    /// Every node measures this, without the leader's search for expired messages, so that a fault there shows.
+    async fn measure_overdue(&self) -> Result<(), GatewayError> {
+        let (state, now_us) = (self.inner.fold.state().clone(), self.inner.clock.cluster_time_us());
+        let overdue_us = spawn_blocking(move || state.retention_overdue_us(now_us)).await?;
+        self.metrics().jobs.retention_overdue.set(overdue_us / SECOND_US);
         Ok(())
     }
 

@@ -2,12 +2,14 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    mem,
+    mem, thread,
+    time::Duration,
 };
 
 use chat::{
     AccountId, Body, Command, ConversationId, FileView, State,
     export::{DELETED_AUTHOR, ExportScope, ExportedMessage},
+    messages::UNREADABLE_TEXT,
 };
 use jiff::civil::Date;
 
@@ -17,10 +19,12 @@ use super::{
     paths::{self, Directories},
     slack::{self, Id, MessageBody},
 };
-use crate::fold::bodies_at;
+use crate::{fold::bodies_at, history::StateError};
 
 /// Messages that are read at a time.
 const PAGE_MESSAGES: usize = 128;
+/// The pause before an unreadable page is read again.
+const REPAIR_PAUSE: Duration = Duration::from_millis(100);
 /// File chunks that are read at a time.
 const READ_CHUNKS: usize = 4;
 /// A day continues in another file after this many bytes, because readers load a whole file into memory.
@@ -115,28 +119,44 @@ impl Writer<'_> {
     }
 
     /// Reads the next messages with their bodies. A body that was just erased is missing from the log, and then from
-    /// the next state too. A body that is missing twice is lost.
+    /// the next state too. A body that stays unreadable gets a placeholder.
+    #[expect(clippy::disallowed_methods, reason = "an export runs on a blocking thread")]
     fn page(
         &self,
         conversation: ConversationId,
         after: u64,
     ) -> Result<Vec<(ExportedMessage, Option<MessageBody>)>, ExportFailed> {
-        let mut missed = None;
         loop {
             let state = self.export.state()?;
             let messages = state.exported_messages(self.export.filter, conversation, after);
             let messages: Vec<_> = messages.take(PAGE_MESSAGES).collect();
-            let commands = self.read(messages.iter().filter_map(|it| it.meta.body).collect())?;
-            let with_body = |message: ExportedMessage| {
-                let body = |index| body(&state, &message, commands.get(&index)).ok_or(index);
-                let body = message.meta.body.map(body).transpose()?;
-                Ok((message, body))
+            let commands = match self.read(messages.iter().filter_map(|it| it.meta.body).collect())
+            {
+                Err(StateError::Log(wal::Error::Rotten { .. } | wal::Error::Faulty { .. })) => {
+                    thread::sleep(REPAIR_PAUSE);
+                    continue;
+                }
+                commands => commands?,
             };
-            match messages.into_iter().map(with_body).collect() {
-                Ok(page) => return Ok(page),
-                Err(index) if missed == Some(index) => return Err(ExportFailed::Missing(index)),
-                Err(index) => missed = Some(index),
+            let mut unreadable = Vec::new();
+            let with_body = |message: ExportedMessage| {
+                let body = message.meta.body.map(|index| {
+                    body(&state, &message, commands.get(&index)).unwrap_or_else(|| {
+                        unreadable.push(index);
+                        MessageBody {
+                            text: UNREADABLE_TEXT.into(),
+                            cards: Vec::new(),
+                            edited: false,
+                        }
+                    })
+                });
+                (message, body)
+            };
+            let page = messages.into_iter().map(with_body).collect();
+            if self.export.service.inner.history.gives_up_on(&unreadable) {
+                return Ok(page);
             }
+            thread::sleep(REPAIR_PAUSE);
         }
     }
 
@@ -204,7 +224,7 @@ impl Writer<'_> {
         Ok(())
     }
 
-    fn read(&self, indexes: Vec<u64>) -> Result<BTreeMap<u64, Command>, ExportFailed> {
+    fn read(&self, indexes: Vec<u64>) -> Result<BTreeMap<u64, Command>, StateError> {
         let parts = &self.export.service.inner;
         Ok(bodies_at(&parts.store, &parts.history, indexes)?.into_iter().collect())
     }

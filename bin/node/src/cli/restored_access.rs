@@ -1,11 +1,40 @@
-//! The notice of `node restore` and `node recover` about tokens and webhooks.
+//! The notice of `node restore` and `node recover` about the access that older data brings back or ends.
 
-use chat::bots::incoming::HookView;
+use std::time::SystemTime;
+
+use chat::{InviteView, bots::incoming::HookView, limits::SECOND_US};
 use engine::backup::contents::Contents;
 
-/// Describes the state of tokens and webhooks in a cluster that starts from this backup.
+use crate::certs::format_time;
+
+/// Describes the invites, secrets, tokens and webhooks of a cluster that starts from this backup.
 pub(crate) fn notice(contents: &Contents) -> String {
-    format_notice(&contents.hooks, contents.outgoing_webhooks)
+    let mut text = format!(
+        "Repeat any offboarding since {}: suspended and deleted accounts, old passwords, roles and channel \
+         memberships are back as they were then.\n\n",
+        time(contents.head.time_us)
+    );
+    let now_us = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_micros();
+    let valid = contents.invites.iter().filter(|invite| u128::from(invite.expires_us) > now_us);
+    let invites: String = valid.map(invite_line).collect();
+    if !invites.is_empty() {
+        text.push_str(&format!(
+            "These invites are valid again, even if they have since been revoked or used. Revoke one with \
+             `chatctl admin invite --revoke ID`, or all with `node restore --drop-invites`:\n{invites}\n"
+        ));
+    }
+    if contents.seal_keys.len() > 1 {
+        text.push_str("Some secrets need another seal key. Give them up with `chatctl cluster drop-secrets`.\n\n");
+    }
+    text + &format_notice(&contents.hooks, contents.outgoing_webhooks)
+}
+
+fn invite_line(InviteView { id, by, expires_us, uses, used, .. }: &InviteView) -> String {
+    format!("  {id}  by @{by}, used {used} of {uses} times, valid until {}\n", time(*expires_us))
+}
+
+fn time(us: u64) -> String {
+    format_time(i64::try_from(us / SECOND_US).unwrap_or(i64::MAX))
 }
 
 fn format_notice(hooks: &[HookView], outgoing_webhooks: usize) -> String {
