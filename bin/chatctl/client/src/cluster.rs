@@ -162,6 +162,13 @@ impl ClusterStatus {
     pub fn sealed_with(&self) -> Option<&str> {
         self.more.get("sealed_with")?.as_str()
     }
+
+    /// The ids of all seal keys that the cluster's secrets need. A node before 0.4.0 names only one.
+    #[must_use]
+    pub fn seal_keys(&self) -> Vec<&str> {
+        let all = self.more.get("seal_keys").and_then(|keys| Vec::deserialize(keys).ok());
+        all.unwrap_or_else(|| self.sealed_with().into_iter().collect())
+    }
 }
 
 impl NodeStatus {
@@ -279,6 +286,24 @@ impl Client {
     pub async fn confirm_time(&self) -> Result<Value, ClientError> {
         let path = vec!["admin", "cluster", "confirm-time"];
         self.write(Method::POST, path, None, IdempotencyKey::Fresh).await?.json()
+    }
+
+    /// Keeps the feature level from rising, or lets it rise again.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn hold_level(&self, is_held: bool) -> Result<(), ClientError> {
+        let path = vec!["admin", "cluster", if is_held { "hold-level" } else { "release-level" }];
+        self.write(Method::POST, path, None, IdempotencyKey::Fresh).await.map(drop)
+    }
+
+    /// Drops the secrets that the nodes' seal key cannot open.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn drop_secrets(&self) -> Result<(), ClientError> {
+        let path = vec!["admin", "cluster", "drop-secrets"];
+        self.write(Method::POST, path, None, IdempotencyKey::Fresh).await.map(drop)
     }
 
     /// Stops a node from becoming leader until it restarts, or undoes that.

@@ -2,8 +2,10 @@
 
 pub(super) mod failover;
 pub(super) mod health;
+pub(super) mod level;
 pub(super) mod links;
 mod membership;
+pub(super) mod secrets;
 pub(super) mod status;
 mod verify;
 
@@ -74,6 +76,19 @@ Example:
         after_help = "Example:\n  chatctl cluster confirm-time\n\nCheck the time in `chatctl cluster status` first: messages that have expired by it are deleted permanently."
     )]
     ConfirmTime,
+    /// Keep the feature level from rising, so that an upgrade can be undone
+    #[command(after_help = "Example:\n  chatctl cluster hold-level")]
+    HoldLevel,
+    /// Let the feature level rise; older versions can then no longer run
+    #[command(after_help = "Example:\n  chatctl cluster release-level")]
+    ReleaseLevel,
+    /// Drop the secrets of a lost or replaced seal key (owners only)
+    #[command(after_help = "Example:\n  chatctl cluster drop-secrets --yes")]
+    DropSecrets {
+        /// Do not ask for confirmation
+        #[arg(long)]
+        yes: bool,
+    },
 }
 
 pub(super) async fn run(app: &App, command: ClusterCommand) -> Result<(), ClientError> {
@@ -89,5 +104,8 @@ pub(super) async fn run(app: &App, command: ClusterCommand) -> Result<(), Client
         ClusterCommand::Settings => failover::settings(app).await,
         ClusterCommand::Fence(args) => failover::fence(app, args).await,
         ClusterCommand::ConfirmTime => failover::confirm_time(app).await,
+        ClusterCommand::HoldLevel => level::hold(app, true).await,
+        ClusterCommand::ReleaseLevel => level::hold(app, false).await,
+        ClusterCommand::DropSecrets { yes } => secrets::drop_unreadable(app, yes).await,
     }
 }

@@ -10,6 +10,7 @@ mod forks;
 mod frozen_timestamps;
 mod links;
 mod seal_keys;
+mod upkeep;
 mod views;
 
 use futures_util::future::join_all;
@@ -264,6 +265,7 @@ async fn cluster_checks(report: &mut DoctorReport<'_>) -> Result<(), ClientError
                 certificates::check(&views, now),
                 links::check(&state.status),
                 seal_keys::check(&state.status),
+                upkeep::check(&state.status),
                 acme::check(&state.status, &views),
                 backups::check(&state.status, &views, now),
             ];

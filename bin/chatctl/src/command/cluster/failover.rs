@@ -256,7 +256,7 @@ fn drill_warning(status: &ClusterStatus, target: u64, fencer: u64) -> String {
 
 /// Returns a client for one particular node. If it is the only reachable node, the configured endpoints are used,
 /// because its advertised address may not work from this machine.
-fn connect(client: &Client, status: &ClusterStatus, node: &NodeStatus) -> Client {
+pub(super) fn connect(client: &Client, status: &ClusterStatus, node: &NodeStatus) -> Client {
     let has_others = status.nodes.iter().any(|other| other.id != node.id && other.reachable);
     let endpoint = node.client.as_deref().and_then(|url| url.parse::<Endpoint>().ok());
     endpoint

@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 use super::{
     failover,
     health::{self, FullDisks, nodes_are, number_word},
-    links,
+    level, links,
     membership::member_kind,
 };
 use crate::{
@@ -118,9 +118,10 @@ fn remarks(status: &ClusterStatus) -> Vec<String> {
     let problems = status.problems().into_iter();
     let mut remarks: Vec<String> =
         problems.map(|it| visible_line(&format!("{}: {}", it.detail, it.fix))).collect();
+    remarks.extend(level::notes(status).iter().map(|(note, step)| format!("{note}: {step}")));
     for node in &status.nodes {
         let id = node.id;
-        if member_kind(node) == "learner" {
+        if member_kind(node) == "learner" && !level::is_too_old(node) {
             remarks.push(match node.lag.filter(|_| node.reachable) {
                 None => format!("learner {id} is offline: start it"),
                 Some(0) => format!("node {id} has caught up and will be promoted to voter shortly"),
@@ -274,7 +275,7 @@ fn combinations(from: usize, size: usize) -> usize {
 }
 
 /// Formats ids as "1, 2 and 3".
-pub(super) fn join_ids(ids: &[u64], word: &str) -> String {
+pub(in crate::command) fn join_ids(ids: &[u64], word: &str) -> String {
     let texts: Vec<String> = ids.iter().map(ToString::to_string).collect();
     match texts.split_last() {
         Some((last, [])) => last.clone(),

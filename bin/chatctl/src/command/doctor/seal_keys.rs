@@ -1,15 +1,15 @@
-//! Checks that all nodes have the same seal key. A cluster without any key needs none.
+//! Checks that all nodes have the same seal key, and that it opens all secrets. A cluster without any key needs none.
 
 use super::{CheckResult, Verdict};
-use crate::{ClusterStatus, NodeStatus};
+use crate::{ClusterStatus, NodeStatus, command::cluster::secrets};
 
 pub(super) fn check(status: &ClusterStatus) -> Vec<CheckResult> {
     let nodes: Vec<&NodeStatus> = status.nodes.iter().filter(|node| node.reachable).collect();
     let holders = |key: &str| nodes.iter().filter(|node| node.seal_key() == Some(key)).count();
     // Of equally common keys, `max_by_key` returns the last, so this prefers the first node's.
     let keys = nodes.iter().rev().filter_map(|node| node.seal_key());
-    let Some(expected) = status.sealed_with().or_else(|| keys.max_by_key(|key| holders(key)))
-    else {
+    let needed = status.seal_keys().into_iter().rev().max_by_key(|key| holders(key));
+    let Some(expected) = needed.or_else(|| keys.max_by_key(|key| holders(key))) else {
         return Vec::new();
     };
     let holder = nodes.iter().find(|node| node.seal_key() == Some(expected));
@@ -27,6 +27,11 @@ pub(super) fn check(status: &ClusterStatus) -> Vec<CheckResult> {
             .fix(format!("copy seal.key from {source} into the directory of this node's node.key"))
     });
     let mut lines: Vec<_> = differing.collect();
+    lines.extend(secrets::missing_keys(status).into_iter().map(|key| {
+        let detail = format!("some secrets need seal key {key}, which no running node has");
+        CheckResult::new("seal", "cluster", Verdict::Fail, detail)
+            .fix("if that key is lost or was replaced, run `chatctl cluster drop-secrets`")
+    }));
     if lines.is_empty() {
         let detail = format!("every running node has seal key {expected}");
         lines.push(CheckResult::new("seal", "cluster", Verdict::Pass, detail));
@@ -57,6 +62,9 @@ mod tests {
         assert_eq!(verdicts(None, [b, a, a]), ["node 1 Warn"]);
         assert_eq!(verdicts(None, [None, a, None]), ["node 1 Warn", "node 3 Warn"]);
         assert_eq!(verdicts(b, [b, a, a]), ["node 2 Fail", "node 3 Fail"]);
-        assert_eq!(verdicts(a, [None; 3]).len(), 3);
+        assert_eq!(
+            verdicts(a, [None; 3]),
+            ["node 1 Fail", "node 2 Fail", "node 3 Fail", "cluster Fail"]
+        );
     }
 }

@@ -1,0 +1,39 @@
+//! `cluster drop-secrets`.
+
+use std::io::{self, IsTerminal as _};
+
+use serde_json::json;
+
+use crate::{ClientError, ClusterStatus, app::App, confirm::confirm_yes, output::visible_line};
+
+/// The keys that some secrets need, and that no running node has.
+pub(in crate::command) fn missing_keys(status: &ClusterStatus) -> Vec<&str> {
+    let mut keys = status.seal_keys();
+    keys.retain(|key| status.nodes.iter().all(|node| node.seal_key() != Some(key)));
+    keys
+}
+
+pub(super) async fn drop_unreadable(app: &App, yes: bool) -> Result<(), ClientError> {
+    let client = app.client()?;
+    let status = client.cluster().await?;
+    let keys = missing_keys(&status);
+    if keys.is_empty() {
+        return app.output.done(
+            &json!({"dropped": keys}),
+            "a running node can open every secret: nothing was dropped",
+        );
+    }
+    let what = format!(
+        "the second factors, push subscriptions, outgoing webhooks, slash commands and ACME keys of seal key {}",
+        visible_line(&keys.join(" and "))
+    );
+    let can_ask = !app.no_input && io::stdin().is_terminal();
+    if !(yes || (can_ask && confirm_yes(&format!("Permanently delete {what}?"))?)) {
+        return Err(ClientError::usage_hint(
+            "nothing was dropped",
+            format!("add --yes to delete {what}"),
+        ));
+    }
+    client.drop_secrets().await?;
+    app.output.done(&json!({"dropped": keys}), &format!("deleted {what}"))
+}

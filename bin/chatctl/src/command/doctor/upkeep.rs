@@ -1,0 +1,56 @@
+//! Checks what goes wrong quietly: a held feature level, overdue retention, and nodes with different settings.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+use super::{CheckResult, Verdict};
+use crate::{
+    ClusterStatus,
+    command::cluster::{level, status::join_ids},
+};
+
+pub(super) fn check(status: &ClusterStatus) -> Vec<CheckResult> {
+    let warn = |check, detail| CheckResult::new(check, "cluster", Verdict::Warn, detail);
+    let mut lines: Vec<_> = level::notes(status)
+        .into_iter()
+        .map(|(note, step)| warn("level", note).fix(step))
+        .collect();
+    if let Some(hours) = status.more.get("retention_overdue_h").and_then(Value::as_u64) {
+        let line = warn("expiry", format!("retention is overdue by {hours} h"));
+        lines.push(line.fix("unless it was just shortened, check the clocks and the leader's log"));
+    }
+    for section in ["sso", "outbound", "push"] {
+        let mut groups = BTreeMap::<&str, Vec<u64>>::new();
+        for node in &status.nodes {
+            if let Some(checksum) = node.more.get("config").and_then(|all| all[section].as_str()) {
+                groups.entry(checksum).or_default().push(node.id);
+            }
+        }
+        if let Some(odd) = groups.values().min_by_key(|ids| ids.len()).filter(|_| groups.len() > 1)
+        {
+            let line =
+                warn("config", format!("[{section}] differs on node {}", join_ids(odd, "and")));
+            lines.push(line.fix("use the same section in every node.toml, or it depends on which node responds or leads"));
+        }
+    }
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn overdue_retention_is_a_warning_and_an_older_node_is_not_compared() {
+        let nodes = json!([{"id": 1, "config": {"sso": "a"}}, {"id": 2}]);
+        let status = json!({"cluster": "x", "retention_overdue_h": 30, "nodes": nodes});
+        let lines = check(&serde_json::from_value(status).unwrap());
+        assert_eq!(
+            Vec::from_iter(lines.iter().map(|line| &line.detail)),
+            ["retention is overdue by 30 h"]
+        );
+    }
+}
