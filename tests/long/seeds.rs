@@ -51,6 +51,7 @@ const REQUIRED_COUNTERS: &[&str] = &[
     "a message had an attachment",
     "an upload was abandoned",
     "an attachment was deleted with its message",
+    "a generated command was accepted",
     // Push notifications.
     "a push arrived",
     "a push failed",

@@ -184,8 +184,8 @@ fn nothing_depends_on_tests_or_benches() {
     ];
     for package in packages {
         for dependency in dependencies(&format!("{package}/Cargo.toml")) {
-            let is_test =
-                ["tests", "simulator", "harness", "benches"].contains(&dependency.as_str());
+            let is_test = ["tests", "simulator", "fold-generator", "harness", "benches"]
+                .contains(&dependency.as_str());
             assert!(!is_test, "{package}: {dependency}");
             assert!(dependency != "node" || package == "tests", "{package} depends on node");
         }

@@ -19,6 +19,7 @@ mod faults;
 mod feature_levels;
 mod fencing;
 mod forks;
+mod generated;
 mod import;
 mod invariants;
 pub mod linearizability;
@@ -126,7 +127,9 @@ pub fn run_seed(seed: u64, options: &Options) -> Report {
             return pushes;
         }
         report.hash ^= pushes.hash.rotate_left(2);
-        let is_own = |what: &str| what.starts_with("a push") || what.starts_with("an import");
+        let is_own = |what: &str| {
+            ["a push", "an import", "a generated"].iter().any(|start| what.starts_with(start))
+        };
         report.counters.extend(pushes.counters.into_iter().filter(|(what, _)| is_own(what)));
     }
     report

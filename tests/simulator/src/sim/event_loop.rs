@@ -14,6 +14,7 @@ use super::{
     fault_mix::{Fault, Mix},
     feature_levels::{Levels, oldest_build},
     fencing::{FenceEvent, Survival},
+    generated::Generated,
     import::Importer,
     invariants::{Checked, Checkers, Violation, violated},
     liveness::LivenessCheck,
@@ -120,6 +121,7 @@ pub(crate) struct World {
     pub(super) pushes: Option<Pushes>,
     /// Only in the push scenario.
     pub(super) importer: Option<Importer>,
+    pub(super) generated: Option<Generated>,
     pub(super) survival: Survival,
     /// Until this time, a pending fence command may power a node off.
     pub(super) commands_until: Micros,
@@ -173,6 +175,7 @@ impl World {
             levels: Levels::default(),
             pushes: None,
             importer: None,
+            generated: None,
             survival,
             commands_until: Micros(0),
             trace: Trace::new(seed, options.print_events),

@@ -41,6 +41,7 @@ impl World {
         self.scrub(id)?;
         self.push_tick(id)?;
         self.import_tick(id)?;
+        self.generated_tick(id)?;
         self.report_corruption(id)
     }
 

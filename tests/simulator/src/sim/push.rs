@@ -16,7 +16,7 @@ use std::{
 use chat::{
     Accepted, AccountAction, AccountId, Action, Body, Command, CommandResponse, ConversationId,
     RequestId, SessionId, Setting, State, SystemAction, Target, TeamAction,
-    limits::{IMPORT_LEVEL, SIGN_IN_LEVEL},
+    limits::{NEWEST_LEVEL, SIGN_IN_LEVEL},
     push::{PUBLIC_KEY_BYTES, PushTarget, VapidKey},
     sealed::Sealed,
 };
@@ -28,6 +28,7 @@ use super::{
     Options, Report,
     clock::WALL_EPOCH_US,
     event_loop::{World, run_world},
+    generated::Generated,
     import::Importer,
     invariants::{Checked, violated},
     rng::Rng,
@@ -269,7 +270,8 @@ pub(super) fn run(seed: u64, options: &Options) -> Report {
 }
 
 pub(super) fn world(seed: u64, options: &Options) -> World {
-    let mut world = World::new(seed, options, IMPORT_LEVEL);
+    let mut world = World::new(seed, options, NEWEST_LEVEL);
+    world.generated = Some(Generated::new(seed));
     world.pushes = Some(Pushes::new(seed));
     world.importer = Some(Importer::new(seed));
     world

@@ -180,9 +180,13 @@ impl World {
         if let (true, Some((command, outcome, _))) = (is_first, &applied) {
             self.check_pushes(id, *outcome)?;
             self.check_import_step(command, *outcome)?;
+            self.record_generated(id, command, *outcome);
         }
-        let is_clients =
-            |request| !self.is_push_request(request) && !self.is_import_request(request);
+        let is_clients = |request| {
+            !self.is_push_request(request)
+                && !self.is_import_request(request)
+                && !self.is_generated(request)
+        };
         let applied = applied.filter(|(command, ..)| is_clients(command.request()));
         if let (true, Some((command, outcome, has_lost_files))) = (is_first, applied) {
             self.record_effect(index, &command, outcome, has_lost_files)?;

@@ -1,0 +1,147 @@
+//! The recipes for every kind of command, with their weights.
+
+/// Defines the recipes for the variants of an enum. A variant without one does not compile.
+macro_rules! recipes {
+    ($table:ident: $type:ident, |$draw:ident| $($weight:literal => $variant:ident $fields:tt),+ $(,)?) => {
+        pub(crate) const $table: &[crate::commands::Recipe<$type>] = &[$(crate::commands::Recipe {
+            weight: $weight,
+            kind: concat!(stringify!($type), "::", stringify!($variant)),
+            make: |$draw| {
+                let _ = &$draw;
+                $type::$variant $fields
+            },
+        }),+];
+        const _: fn(&$type) = |value| match value { $($type::$variant { .. })|+ => {} };
+    };
+}
+
+mod accounts;
+mod imports;
+mod integrations;
+mod messages;
+mod team;
+
+use chat::{
+    Action, Body, DeviceSignIn, FileId, FileTick, FirstFactor, Registration, Tick,
+    limits::{DEVICE_BYTES_MAX, TEXT_BYTES_MAX, TOPIC_BYTES_MAX},
+};
+
+use crate::draw::Draw;
+
+const FAVORED_FACTOR: u32 = 20;
+
+/// An enum variant, such as `TeamAction::OpenGroup`.
+pub(crate) type Kind = &'static str;
+
+pub(crate) struct Recipe<T> {
+    weight: u32,
+    kind: Kind,
+    make: fn(&mut Draw<'_>) -> T,
+}
+
+recipes!(BODIES: Body, |d|
+    3 => Register(d.register()),
+    1 => Login(d.login()),
+    100 => Act { account: d.focus.actor, session: d.session(), action: d.variant(ACTIONS) },
+    1 => Reset(d.reset()),
+    1 => Tick(Tick { conversation: d.focus.conversation, upto: d.about(d.seq()) }),
+    1 => FileChunk(d.chunk()),
+    1 => FileTick(FileTick { upto: FileId(d.about(d.index())) }),
+    2 => DeviceSignIn(DeviceSignIn {
+        sign_in: d.variant(accounts::SIGN_INS),
+        device: d.text(DEVICE_BYTES_MAX),
+    }),
+    3 => System(d.variant(integrations::SYSTEM)),
+    4 => VerifiedSignIn(d.verified(|d| d.variant(accounts::FIRST_FACTORS))),
+    1 => Import(d.import_step()),
+);
+
+recipes!(ACTIONS: Action, |d|
+    2 => Logout { session: d.session() },
+    8 => CreateChannel { name: d.name(), private: d.one_in(3), topic: d.text(TOPIC_BYTES_MAX) },
+    8 => Join { channel: d.channel() },
+    3 => Leave { channel: d.channel() },
+    10 => Invite { channel: d.channel(), user: d.user() },
+    24 => Send {
+        to: d.target(),
+        text: d.text(TEXT_BYTES_MAX),
+        reply_to: d.maybe(Draw::message),
+        after_request: d.after_request(),
+    },
+    4 => Mark { to: d.target(), upto: d.about(d.seq()) },
+    2 => SetRegistration {
+        registration: if d.one_in(4) { d.one_of([Registration::Invite, Registration::Closed]) } else { Registration::Open },
+    },
+    6 => Edit { message: d.message(), text: d.text(TEXT_BYTES_MAX) },
+    16 => Delete { message: d.message() },
+    2 => SetPassword { password_generation: d.generation(), password_hash: d.password_hash() },
+    1 => DeleteAccount { password_generation: d.generation(), erase_messages: d.one_in(2) },
+    1 => OpenToken { token_hash: d.new_token() },
+    1 => SetEraseWithin { within_us: d.duration_us() },
+    80 => Team(d.variant(team::ACTIONS)),
+    50 => Message(d.variant(messages::ACTIONS)),
+    24 => File(d.variant(messages::FILES)),
+    10 => Image(d.variant(messages::IMAGES)),
+    40 => Bot(d.variant(integrations::BOTS)),
+    24 => Account(d.variant(accounts::ACTIONS)),
+    6 => Import(d.variant(imports::ACTIONS)),
+);
+
+pub(crate) fn kinds() -> impl Iterator<Item = Kind> {
+    fn of<T>(recipes: &[Recipe<T>]) -> Vec<Kind> {
+        recipes.iter().map(|recipe| recipe.kind).collect()
+    }
+    let tables = [
+        of(BODIES),
+        of(ACTIONS),
+        of(accounts::ACTIONS),
+        of(accounts::SIGN_INS),
+        of(accounts::FIRST_FACTORS),
+        of(imports::ACTIONS),
+        of(imports::STEPS),
+        of(integrations::BOTS),
+        of(integrations::SYSTEM),
+        of(messages::ACTIONS),
+        of(messages::FILES),
+        of(messages::IMAGES),
+        of(team::ACTIONS),
+        of(team::SETTINGS),
+    ];
+    tables.into_iter().flatten()
+}
+
+impl Draw<'_> {
+    /// Draws any command. It often continues what the actor has begun, which chance alone would rarely do.
+    pub(crate) fn body(&mut self) -> Body {
+        let (state, actor, luck) = (self.state, self.focus.actor, self.rng.u8(..8));
+        let upload = state.file(actor, FileId(state.applied()));
+        if luck < 7 && self.live_session().is_none() && state.can_log_in_with_password(actor) {
+            match state.second_factor(actor) {
+                Some(_) => Body::VerifiedSignIn(self.verified(|d| FirstFactor::Login(d.login()))),
+                None => Body::Login(self.login()),
+            }
+        } else if luck < 6 && upload.is_ok() {
+            Body::FileChunk(self.chunk())
+        } else if luck < 3 && state.import_status(actor).is_ok() {
+            Body::Import(self.import_step())
+        } else {
+            self.variant(BODIES)
+        }
+    }
+
+    fn variant<T>(&mut self, recipes: &[Recipe<T>]) -> T {
+        let favored = self.favored;
+        let weights = (3 * recipes.len()..).zip(recipes).map(|(bit, recipe)| {
+            recipe.weight * if favored >> (bit % 64) & 1 == 1 { FAVORED_FACTOR } else { 1 }
+        });
+        let mut left = self.rng.u32(..weights.clone().sum::<u32>());
+        for (recipe, weight) in recipes.iter().zip(weights) {
+            if left < weight {
+                self.kinds.push(recipe.kind);
+                return (recipe.make)(self);
+            }
+            left -= weight;
+        }
+        unreachable!("the number is below the sum of the weights")
+    }
+}

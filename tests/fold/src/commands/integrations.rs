@@ -1,0 +1,106 @@
+//! Bots, tokens and webhooks, and the commands that nodes propose themselves.
+
+use chat::{
+    BotAction, SessionId, SystemAction,
+    acme::{AcmeCertificate, AcmeRecord, CHAIN_CERTIFICATES_MAX, ITEM_BYTES_MAX},
+    api_tokens::{LABEL_BYTES_MAX, NewToken},
+    bots::{
+        cards::{BotPost, CARDS_MAX, Card, Span},
+        incoming::NewHook,
+        outgoing::{Attempt, ENDPOINT_BYTES_MAX, TRIGGER_WORD_BYTES_MAX, Trigger, WEBHOOKS_MAX},
+        slash_commands::{DESCRIPTION_BYTES_MAX, SetSlashCommand},
+    },
+    delivery::{DELIVERY_STREAMS_MAX, Delivered, StreamId},
+    limits::{DISPLAY_NAME_BYTES_MAX, MENTIONS_MAX, TEXT_BYTES_MAX},
+    push::{PUBLIC_KEY_BYTES, Pushed, SEALED_BYTES_MAX, VapidKey},
+};
+
+use crate::draw::Draw;
+
+recipes!(BOTS: BotAction, |d|
+    2 => Create { name: d.name(), display_name: d.text(DISPLAY_NAME_BYTES_MAX) },
+    1 => Delete { bot: d.bot() },
+    1 => Transfer { bot: d.bot(), manager: d.user_where(|state, id| state.bots(id).is_ok()) },
+    4 => CreateToken(NewToken {
+        bot: d.maybe(Draw::bot),
+        label: d.text(LABEL_BYTES_MAX),
+        can_write: !d.one_in(4),
+        lifetime_us: d.maybe(Draw::duration_us),
+        token_hash: d.new_token(),
+    }),
+    3 => RevokeToken { token: d.any(d.state.api_tokens(d.focus.actor, SessionId(0), 4, 0).iter().map(|it| it.id)) },
+    3 => CreateHook(NewHook {
+        channel: d.channel(),
+        label: d.text(LABEL_BYTES_MAX),
+        bot: d.maybe(Draw::bot),
+        token_hash: d.new_token(),
+    }),
+    1 => RevokeHook { hook: d.any(d.state.hooks(d.focus.actor, SessionId(0), 4).iter().flatten().map(|it| it.id)) },
+    6 => Post(BotPost {
+        conversation: d.focus.conversation,
+        text: d.text(TEXT_BYTES_MAX),
+        cards: d.list(CARDS_MAX, Draw::card),
+        mentions: d.list(MENTIONS_MAX, Draw::account),
+        everyone: d.one_in(8),
+    }),
+    4 => SetWebhook {
+        bot: d.bot(),
+        trigger: {
+            let word = d.text(TRIGGER_WORD_BYTES_MAX);
+            d.one_of([Trigger::All, Trigger::Mention, Trigger::Word(word)])
+        },
+        endpoint: d.sealed(ENDPOINT_BYTES_MAX),
+    },
+    1 => RemoveWebhook { bot: d.bot() },
+    1 => PauseWebhook { bot: d.bot(), paused: d.one_in(2) },
+    2 => SetCommand(SetSlashCommand {
+        name: d.name(),
+        bot: d.bot(),
+        description: d.text(DESCRIPTION_BYTES_MAX),
+        endpoint: d.sealed(ENDPOINT_BYTES_MAX),
+    }),
+    1 => RemoveCommand { name: d.any(d.state.slash_commands().map(|(name, _)| name)).into() },
+);
+
+recipes!(SYSTEM: SystemAction, |d|
+    1 => Acme(Box::new(AcmeRecord {
+        revision: d.about(d.state.acme().revision + 1),
+        account: d.maybe(|d| d.sealed(ITEM_BYTES_MAX)),
+        certificate: d.maybe(Draw::certificate),
+        ..AcmeRecord::default()
+    })),
+    1 => Delivered(Delivered {
+        as_of: d.about(d.state.applied()),
+        cursors: d.list(DELIVERY_STREAMS_MAX, |d| (d.stream(), d.about(d.state.applied()))),
+    }),
+    1 => BackupTaken { by: d.maybe(Draw::account), node: 1, index: d.about(d.state.applied()) },
+    1 => WebhookAttempts(d.list(WEBHOOKS_MAX, |d| (d.stream(), d.one_of([Attempt::Status(200), Attempt::Timeout])))),
+    1 => PushKey(VapidKey {
+        public: vec![4; d.length(PUBLIC_KEY_BYTES, PUBLIC_KEY_BYTES)],
+        private: d.sealed(SEALED_BYTES_MAX),
+    }),
+    1 => Pushed(Pushed { upto: d.about(d.state.applied()), gone: d.list(4, |d| (d.focus.actor, d.subscription())) }),
+);
+
+impl Draw<'_> {
+    pub(super) fn card(&mut self) -> Card {
+        let end = if self.one_in(24) { u16::MAX } else { 1 };
+        Card { title: Span { start: 0, end }, ..Card::default() }
+    }
+
+    fn stream(&mut self) -> StreamId {
+        let existing = self.any(self.state.webhooks().map(|(_, webhook)| webhook.stream.0));
+        StreamId(if self.one_in(3) { self.rng.u64(..=self.index()) } else { existing })
+    }
+
+    fn certificate(&mut self) -> AcmeCertificate {
+        AcmeCertificate {
+            directory: self.text(ITEM_BYTES_MAX),
+            name: self.name(),
+            chain: self.list(CHAIN_CERTIFICATES_MAX, |d| vec![1; d.length(9, ITEM_BYTES_MAX)]),
+            key: self.sealed(ITEM_BYTES_MAX),
+            renew_s: self.about(1),
+            expires_s: self.about(2),
+        }
+    }
+}

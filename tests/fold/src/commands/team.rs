@@ -1,0 +1,62 @@
+//! Roles, invites, channels and settings.
+
+use chat::{
+    RetentionPolicy, Role, SetChannel, SetProfile, Setting, Status, TeamAction,
+    limits::{
+        DISPLAY_NAME_BYTES_MAX, GROUP_MAX, INVITE_CHANNELS_MAX, INVITE_USES_MAX,
+        PREFERENCE_BYTES_MAX, PREFERENCE_KEY_BYTES_MAX, STATUS_BYTES_MAX, TEAM_NAME_BYTES_MAX,
+        TOPIC_BYTES_MAX,
+    },
+};
+
+use crate::draw::Draw;
+
+recipes!(ACTIONS: TeamAction, |d|
+    2 => SetRole { user: d.user(), role: d.one_of([Role::Member, Role::Member, Role::Admin, Role::Owner]) },
+    2 => Suspend { user: d.user(), suspended: d.one_in(4) },
+    3 => OpenReset { user: d.user(), token_hash: d.link() },
+    3 => MakeInvite {
+        token_hash: d.new_token(),
+        uses: d.one_of([0, 1, 2, 50, INVITE_USES_MAX]),
+        lifetime_us: d.duration_us(),
+        channels: d.list(INVITE_CHANNELS_MAX, |d| d.channel()),
+    },
+    1 => RevokeInvite { invite: d.invite() },
+    1 => SetProfile(SetProfile {
+        display_name: d.maybe(|d| d.text(DISPLAY_NAME_BYTES_MAX)),
+        status: d.maybe(|d| Status { text: d.text(STATUS_BYTES_MAX), until_us: d.maybe(|d| d.about(d.now_us)) }),
+    }),
+    20 => SetChannel(SetChannel {
+        channel: d.channel(),
+        name: d.maybe(Draw::name),
+        topic: d.maybe(|d| d.text(TOPIC_BYTES_MAX)),
+        archived: d.maybe(|d| d.one_in(6)),
+        is_default: d.one_in(8).then(|| !d.one_in(3)),
+        keep: d.maybe(|d| {
+            let within_us = d.duration_us();
+            d.one_of([RetentionPolicy::TeamDefault, RetentionPolicy::Forever, RetentionPolicy::For { within_us }])
+        }),
+    }),
+    2 => RemoveMember { channel: d.channel(), user: d.username() },
+    3 => SetModerator { channel: d.channel(), user: d.username(), is_moderator: !d.one_in(3) },
+    3 => RemoveMessage { message: d.message() },
+    1 => KeepSession {},
+    1 => SetPreference { key: d.text(PREFERENCE_KEY_BYTES_MAX), value: d.text(PREFERENCE_BYTES_MAX) },
+    3 => OpenGroup { users: d.list(GROUP_MAX, Draw::username) },
+    8 => Set(d.variant(SETTINGS)),
+    1 => RevokeReset { user: d.user() },
+    1 => DeleteChannel { channel: d.channel() },
+    1 => SetTeamName { name: d.text(TEAM_NAME_BYTES_MAX) },
+    1 => DropSecrets { keep: d.sealed(0).key },
+    2 => AcceptInvite { token_hash: d.invite_token() },
+);
+
+// The last two lock most accounts out, so they are usually off.
+recipes!(SETTINGS: Setting, |d|
+    1 => KeepForever {},
+    1 => KeepFor { within_us: d.duration_us() },
+    1 => Push(!d.one_in(4)),
+    1 => PushText(d.one_in(2)),
+    2 => RequireSecondFactor(d.one_in(8)),
+    2 => SsoOnly(d.one_in(8)),
+);

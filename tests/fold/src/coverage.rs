@@ -1,0 +1,64 @@
+//! Counts outcomes, to show that the generator reaches what it claims to test.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
+
+use chat::Outcome;
+
+use crate::commands::{self, Kind};
+
+/// The fold ignores the invalid parts of these commands.
+const NEVER_REJECTED: [Kind; 5] = [
+    "Body::Tick",
+    "Body::FileTick",
+    "SystemAction::Delivered",
+    "SystemAction::WebhookAttempts",
+    "SystemAction::Pushed",
+];
+
+/// The outcomes of all commands so far.
+#[derive(Debug, Default)]
+pub struct Coverage {
+    commands: u64,
+    /// The numbers of accepted and of rejected commands.
+    kinds: BTreeMap<Kind, [u64; 2]>,
+    rejections: BTreeSet<&'static str>,
+}
+
+impl Coverage {
+    pub(crate) fn count(&mut self, kinds: &[Kind], outcome: &Outcome) {
+        self.commands += 1;
+        self.rejections.extend(outcome.err().map(chat::Rejection::code));
+        for kind in kinds {
+            self.kinds.entry(kind).or_default()[usize::from(outcome.is_err())] += 1;
+        }
+    }
+
+    /// The kinds of commands that were never accepted, or never rejected.
+    #[must_use]
+    pub fn gaps(&self) -> Vec<&'static str> {
+        let has_gap = |kind: &Kind| {
+            let [accepted, rejected] = self.kinds.get(kind).copied().unwrap_or_default();
+            accepted == 0 || (rejected == 0 && !NEVER_REJECTED.contains(kind))
+        };
+        commands::kinds().filter(has_gap).collect()
+    }
+}
+
+impl fmt::Display for Coverage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "{:>10} {:>10}", "accepted", "rejected")?;
+        for (kind, [accepted, rejected]) in &self.kinds {
+            writeln!(f, "{accepted:>10} {rejected:>10}  {kind}")?;
+        }
+        writeln!(f, "rejections: {:?}", self.rejections)?;
+        write!(
+            f,
+            "commands: {}, never accepted or never rejected: {:?}",
+            self.commands,
+            self.gaps()
+        )
+    }
+}

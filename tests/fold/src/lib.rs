@@ -1,0 +1,37 @@
+//! Drives the chat state machine alone with random commands, without I/O. A bug in the fold stops every node at the
+//! same entry, so replication is no defense against it.
+//!
+//! ```text
+//!   State ──► Focus ──► Draw ──► commands ──► State::apply ──► checks
+//!             who and    values   every kind
+//!             where
+//! ```
+//!
+//! A seed determines a whole run.
+
+mod checks;
+mod commands;
+mod coverage;
+mod draw;
+mod focus;
+mod members;
+mod run;
+
+pub use self::{coverage::Coverage, members::Members, run::run};
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_command_is_accepted_and_rejected_and_none_breaks_the_state() {
+        let mut coverage = Coverage::default();
+        // Some commands are rarely accepted, so a change of the generator may need more seeds.
+        for seed in 0..500 {
+            if seed < 200 || !coverage.gaps().is_empty() {
+                run(seed, 1_500, &mut coverage);
+            }
+        }
+        assert_eq!(coverage.gaps(), [""; 0]);
+    }
+}

@@ -1,0 +1,259 @@
+//! One run: short episodes of commands, repetitions that reach the limits, jumps in time, and rising feature levels.
+
+use std::collections::BTreeMap;
+
+use chat::{
+    AccountId, Action, Body, Command, ConversationId, Genesis, Register, RequestId, State,
+    limits::{ARE_SHRUNK, DAY_US, FILES_LEVEL, IMPORT_LEVEL, NEWEST_LEVEL, SECOND_US},
+};
+use fastrand::Rng;
+
+use crate::{
+    Coverage,
+    checks::{self, Readers},
+    commands::Kind,
+    draw::{Draw, OWNER_TOKEN, token},
+    focus::{Focus, Known, Varied},
+};
+
+const START_US: u64 = 1_767_225_600 * SECOND_US;
+/// Numbers of repetitions, each above a group of limits. All get about the same share of a run's commands.
+const REPETITIONS: &[usize] = if ARE_SHRUNK {
+    &[40, 40, 70, 130, 300, 1_100]
+} else {
+    &[24, 110, 300, 1_100, 2_200, 4_200, 17_000, 66_000]
+};
+/// A repetition ends after this many rounds in a row without an accepted command.
+const REJECTED_ROUNDS_MAX: usize = 8;
+
+struct Run<'a> {
+    rng: Rng,
+    state: State,
+    level: u16,
+    now_us: u64,
+    /// The commands that remain to be applied.
+    left: u64,
+    known: Known,
+    favored: u64,
+    /// The account that acts most in this run, by its position in `known`.
+    lead: usize,
+    readers: Readers,
+    /// The entries that may hold message bodies.
+    bodies: BTreeMap<u64, Command>,
+    /// An earlier command, which a client may send again.
+    retry: Option<Command>,
+    coverage: &'a mut Coverage,
+}
+
+/// Applies at least this many commands to a new state, and checks it along the way.
+///
+/// # Panics
+/// If the fold panics or a check fails.
+pub fn run(seed: u64, commands: u64, coverage: &mut Coverage) {
+    let mut run = Run {
+        rng: Rng::with_seed(seed),
+        state: State::new(Genesis { owner_token_hash: Some(OWNER_TOKEN), ..Genesis::default() }),
+        level: 0,
+        now_us: START_US,
+        left: commands,
+        known: Known::default(),
+        favored: 0,
+        lead: usize::from(seed.to_le_bytes()[0] % 4),
+        readers: Readers::default(),
+        bodies: BTreeMap::new(),
+        retry: None,
+        coverage,
+    };
+    run.raise_level();
+    for (name, invite) in [("owner", Some(OWNER_TOKEN)), ("ann", None), ("bob", None)] {
+        run.apply(run.command(run.registration(name.into(), invite)), &[]);
+    }
+    while run.left > 0 {
+        // A check takes time in proportion to the state, so checks get rarer as it grows.
+        let until = run.left.saturating_sub(50 + run.state.applied());
+        while run.left > until {
+            run.pass_time();
+            run.episode();
+        }
+        if run.rng.u8(..4) == 0 {
+            run.raise_level();
+        }
+        run.check();
+        if run.rng.bool() {
+            run.favored = run.rng.u64(..) & run.rng.u64(..) & run.rng.u64(..);
+        }
+    }
+}
+
+impl Run<'_> {
+    fn check(&mut self) {
+        self.state = checks::reloaded(&self.state, self.level);
+        checks::bodies(&self.state, &self.bodies, usize::MAX);
+        checks::queries(&self.state, &self.known, &self.readers, &mut self.rng);
+        checks::expiry(self.state.clone());
+        let restored = checks::restored(&self.state, self.level, &mut self.rng);
+        if self.rng.u8(..12) == 0 {
+            self.state = restored;
+        }
+        self.state.pass_checkpoint(self.state.applied() + 1);
+    }
+
+    /// Prefers the levels at which releases have left clusters.
+    fn raise_level(&mut self) {
+        let levels = [1, FILES_LEVEL, IMPORT_LEVEL, NEWEST_LEVEL, self.rng.u16(1..=NEWEST_LEVEL)];
+        self.level = self.level.max(levels[self.rng.usize(..levels.len())]);
+        self.state.pass_level(self.state.applied() + 1, self.level);
+    }
+
+    fn pass_time(&mut self) {
+        self.now_us = match self.rng.u32(..1_000) {
+            0 => self.now_us + 366 * DAY_US,
+            1 => self.now_us + 8 * DAY_US,
+            2 => self.now_us - self.rng.u64(..2 * DAY_US),
+            3..8 => self.now_us + DAY_US,
+            8..40 => self.now_us + 1_800 * SECOND_US,
+            _ => self.now_us + self.rng.u64(..SECOND_US),
+        };
+    }
+
+    /// Applies a few commands with one focus, and sometimes repeats the last accepted ones. Further repetitions of the
+    /// same length may follow, and change or delete what the first has created.
+    fn episode(&mut self) {
+        let mut focus = self.known.focus(&self.state, self.lead, &mut self.rng);
+        if self.rng.u8(..8) == 0 {
+            self.take_made_up_names(focus);
+        }
+        let rounds = REPETITIONS[self.rng.usize(..REPETITIONS.len())];
+        let repetitions = if self.rng.usize(..rounds) < 12 { self.rng.u8(1..=4) } else { 0 };
+        for repetition in 0..=repetitions {
+            let mut recipes: Vec<u64> = (0..self.rng.u8(1..8)).map(|_| self.rng.u64(..)).collect();
+            recipes.retain(|recipe| self.step(&mut focus, *recipe));
+            if repetition < repetitions && (rounds as u64) < self.left {
+                let first = recipes.len().saturating_sub(self.rng.usize(1..=3));
+                self.repeat(focus, &recipes[first..], rounds);
+                // Later commands can hide a fault again.
+                checks::bodies(&self.state, &self.bodies, rounds);
+            }
+        }
+        if let Some(command) = self.retry.take_if(|_| self.rng.u8(..4) == 0) {
+            self.apply(command, &[]);
+        }
+    }
+
+    fn repeat(&mut self, focus: Focus, recipes: &[u64], rounds: usize) {
+        let (varied, mut last_accepted) = (Varied::ALL[self.rng.usize(..Varied::ALL.len())], 0);
+        let interval_us = if self.rng.u8(..16) == 0 { 1_800 * SECOND_US } else { 1_000 };
+        for round in 0..rounds {
+            self.now_us += interval_us;
+            let mut focus = self.known.vary(focus, varied, round);
+            for recipe in recipes {
+                if self.step(&mut focus, *recipe) {
+                    last_accepted = round;
+                }
+            }
+            if self.left == 0 || round - last_accepted >= REJECTED_ROUNDS_MAX {
+                return;
+            }
+        }
+    }
+
+    /// Plans a command for a later index. Until then, it tries the command on a copy of the state, and gives each name
+    /// that the fold chose there to something else.
+    fn take_made_up_names(&mut self, focus: Focus) {
+        let (recipe, rounds) = (self.rng.u64(..), [2, 2, 30, 110][self.rng.usize(..4)]);
+        let mut draw = self.draw(focus, recipe);
+        let (session, planned) = (draw.session(), self.command(draw.body()));
+        if planned.level() > self.level {
+            return;
+        }
+        let index = self.state.applied() + 1 + rounds;
+        while self.state.applied() + 1 < index {
+            let mut copy = self.state.clone();
+            (copy.applied() + 1..index).for_each(|skipped| copy.skip(skipped));
+            copy.apply(index, self.now_us, &planned);
+            let label = copy.label(focus.actor, ConversationId(index)).unwrap_or_default();
+            let body = if let Some(name) = label.strip_prefix('#') {
+                let (name, topic) = (name.into(), String::new());
+                let action = Action::CreateChannel { name, private: false, topic };
+                Body::Act { account: focus.actor, session, action }
+            } else if let Some(name) = copy.name(AccountId(index)) {
+                self.registration(name, None)
+            } else {
+                break;
+            };
+            if !self.submit(body, &[]) {
+                break;
+            }
+        }
+        self.apply(planned, &[]);
+    }
+
+    fn registration(&self, name: String, invite: Option<chat::TokenHash>) -> Body {
+        let token_hash = token(b's', self.state.applied());
+        Body::Register(Register { name, password_hash: "$hash".into(), invite, token_hash })
+    }
+
+    fn draw(&self, focus: Focus, recipe: u64) -> Draw<'_> {
+        let (state, known, now_us) = (&self.state, &self.known, self.now_us);
+        let favored = self.favored;
+        Draw {
+            state,
+            known,
+            favored,
+            focus,
+            now_us,
+            rng: Rng::with_seed(recipe),
+            kinds: Vec::new(),
+        }
+    }
+
+    /// Applies the command that the seed `recipe` gives, and returns whether it was accepted.
+    fn step(&mut self, focus: &mut Focus, recipe: u64) -> bool {
+        let mut draw = self.draw(*focus, recipe);
+        let (body, kinds) = (draw.body(), draw.kinds);
+        let is_accepted = self.submit(body, &kinds);
+        if is_accepted {
+            focus.follow(&self.state);
+        }
+        is_accepted
+    }
+
+    fn submit(&mut self, body: Body, kinds: &[Kind]) -> bool {
+        let odd_ms = [0, self.now_us / 1_000, u64::MAX].get(self.rng.usize(..512)).copied();
+        let request = odd_ms.map_or_else(|| self.request(0), |ms| RequestId::new(ms, 0));
+        self.apply(Command::new(request, body), kinds)
+    }
+
+    fn command(&self, body: Body) -> Command {
+        Command::new(self.request(1), body)
+    }
+
+    /// One of the two request ids that belong to the next entry.
+    fn request(&self, which: u64) -> RequestId {
+        let floor_us = self.state.floor_us().unwrap_or_else(|| self.state.time_us());
+        let unique = 2 * self.state.applied() + which;
+        RequestId::new(self.now_us.max(floor_us + 1_000) / 1_000, unique.into())
+    }
+
+    fn apply(&mut self, command: Command, kinds: &[Kind]) -> bool {
+        // No node proposes a command above the cluster's level.
+        if command.level() > self.level {
+            return false;
+        }
+        let index = self.state.applied() + 1;
+        let applied = self.state.apply(index, self.now_us, &command);
+        self.left = self.left.saturating_sub(1);
+        self.coverage.count(kinds, &applied.outcome);
+        self.known.update(&self.state);
+        let _woken = self.state.affected_by(&command, applied.event.as_ref());
+        if self.retry.is_none() {
+            self.retry = Some(command.clone());
+        }
+        let Some(accepted) = applied.outcome.ok().filter(|it| !it.repeated) else { return false };
+        self.readers.apply(&self.state, command.body(), accepted.response);
+        if command.text().is_some() {
+            self.bodies.insert(index, command);
+        }
+        true
+    }
+}
