@@ -14,10 +14,13 @@
 //! - `disk_copies`: cloned and rolled-back data directories lose nothing
 //! - `fencing`: fence commands take turns, are killed as a group, and are tested by a drill
 //! - `files`: attachments in uploads, backups, checkpoints and erasure
+//! - `fold_bugs`: a fatal entry, an invalid checkpoint or an unreadable message costs nothing else
 //! - `forks`: a restored disk or a faulty fence forks the history; the two histories are never mixed
 //! - `gateway`: a client protocol other than HTTP
 //! - `import_api`: imports and claim links across a failover, a demotion, a restore and a recovery
 //! - `invalid_input`: invalid input is rejected with a clear message and loses nothing
+//! - `keys`: a leaked CA or seal key is replaced; a restore names the access that it brings back
+//! - `level_hold`: a held feature level keeps an upgrade reversible
 //! - `lost_disk`: the status names the right command when a voter returns with an empty directory
 //! - `membership`: adding, removing and replacing nodes, and leadership transfer, under load
 //! - `metrics`: every node's metrics stay valid through an election
@@ -58,10 +61,13 @@ mod diagnostics;
 mod disk_copies;
 mod fencing;
 mod files;
+mod fold_bugs;
 mod forks;
 mod gateway;
 mod import_api;
 mod invalid_input;
+mod keys;
+mod level_hold;
 mod lost_disk;
 mod membership;
 mod metrics;

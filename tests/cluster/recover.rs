@@ -22,7 +22,7 @@ use crate::PROGRAMS;
 const SMALL: &str = "[storage]\ncheckpoint_bytes = 65536\nsegment_bytes = 1048576\n";
 
 /// Runs `node recover` for node 1 without a terminal, and returns its exit code and output.
-fn recover(cluster: &Cluster, arguments: &[&str]) -> (Option<i32>, String) {
+pub(crate) fn recover(cluster: &Cluster, arguments: &[&str]) -> (Option<i32>, String) {
     let output = Command::new(PROGRAMS.node)
         .args(["recover", "--config"])
         .arg(cluster.node_dir(1).join("node.toml"))
@@ -43,7 +43,7 @@ fn files(dir: &Path) -> BTreeMap<String, Vec<u8>> {
         .collect()
 }
 
-async fn signed_in(cluster: &Cluster, name: &str) -> Client {
+pub(crate) async fn signed_in(cluster: &Cluster, name: &str) -> Client {
     let client = cluster.client(&[1]);
     client.login(name, PASSWORD).await.unwrap();
     client

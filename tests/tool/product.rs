@@ -10,12 +10,17 @@ use std::{
     process::{ExitCode, Termination as _},
 };
 
+use chat::{Action, Command, TeamAction};
 use rustix::thread::{CapabilitySet, CapabilitySets, set_capabilities};
-use tests::{cluster::FEATURE_LEVEL_VAR, line_gateway};
+use tests::{
+    cluster::{FATAL_NAME, FEATURE_LEVEL_VAR},
+    line_gateway,
+};
 
 pub(crate) fn main() -> ExitCode {
     // Under `node dev`, the product later replaces this parent-death signal with its own.
     crate::end_with_parent();
+    engine::fold::inject_fault_for_test(panic_at_fatal_name);
     let invoked_as = env::args_os().next().unwrap_or_default();
     match Path::new(&invoked_as).file_name().and_then(|name| name.to_str()) {
         Some("chatctl") => chatctl::main(),
@@ -31,5 +36,11 @@ pub(crate) fn main() -> ExitCode {
             Some(level) => node::main_at(level),
             None => node::main_with(&line_gateway::gateways),
         },
+    }
+}
+
+fn panic_at_fatal_name(command: &Command) {
+    if let Some((_, Action::Team(TeamAction::SetChannel(change)))) = command.body().action() {
+        assert!(change.name.as_deref() != Some(FATAL_NAME), "a test's fault");
     }
 }

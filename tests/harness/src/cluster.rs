@@ -35,6 +35,8 @@ pub const PASSWORD: &str = "correct horse battery";
 
 /// Environment variable that limits the feature level of the test build of the node.
 pub const FEATURE_LEVEL_VAR: &str = "HOLDFAST_TESTS_LEVEL";
+/// Renaming a channel to this name makes the fold of the test build panic.
+pub const FATAL_NAME: &str = "injected-fault";
 
 /// The programs under test.
 #[derive(Clone, Copy, Debug)]
@@ -210,10 +212,20 @@ impl Cluster {
     /// When `node recover` fails.
     #[must_use]
     pub fn recover(&self) -> (Self, String) {
+        self.recover_with(&[])
+    }
+
+    /// Like [`Self::recover`], with more arguments.
+    ///
+    /// # Panics
+    /// When `node recover` fails.
+    #[must_use]
+    pub fn recover_with(&self, arguments: &[&str]) -> (Self, String) {
         let dir = tempfile::tempdir().expect("a directory for the cluster");
         let output = Command::new(self.programs.node)
             .args(["recover", "--force", "--yes", "--config"])
             .arg(self.node_dir(1).join("node.toml"))
+            .args(arguments)
             .arg("--dir")
             .arg(dir.path().join("team"))
             .output()

@@ -1,0 +1,101 @@
+//! Upgrades that can be undone, by the steps of docs/operations/upgrading.md.
+
+use std::{fs, time::Duration};
+
+use chat::limits::{IMPORT_LEVEL as OLD, NEWEST_LEVEL as NEW};
+use chatctl::Client;
+use tests::{
+    cluster::{Cluster, eventually},
+    operator_cli::{Cli, send, status_where},
+    workload::set_up_channel,
+};
+
+use crate::PROGRAMS;
+
+/// Many heartbeats, each of which would let a leader raise the level.
+const TIME_TO_RISE: Duration = Duration::from_secs(1);
+
+async fn old_cluster(count: usize) -> (Cluster, Client, Cli) {
+    let mut cluster = Cluster::init(PROGRAMS, count);
+    cluster.ids().into_iter().for_each(|id| cluster.set_feature_level(id, OLD));
+    cluster.spawn_all().await;
+    let owner = set_up_channel(&cluster).await;
+    status_where(&owner, "the old level applies", |status| status.level == Some(OLD)).await;
+    cluster.converged(&owner).await;
+    let cli = Cli::logged_in(&cluster, "owner");
+    (cluster, owner, cli)
+}
+
+async fn start(cluster: &mut Cluster, ids: &[u64], level: u16) {
+    for id in ids {
+        cluster.set_feature_level(*id, level);
+        cluster.spawn(*id);
+    }
+    for id in ids {
+        cluster.ready(*id).await;
+    }
+}
+
+async fn assert_level_stays(owner: &Client, mode: fn(&str) -> bool) {
+    status_where(owner, "the voters have settled", |status| mode(&status.mode)).await;
+    tokio::time::sleep(TIME_TO_RISE).await;
+    send(owner, "still held").await;
+    assert_eq!(owner.cluster().await.unwrap().level, Some(OLD));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_empty_file_holds_a_single_node_until_the_release() {
+    let (mut cluster, owner, cli) = old_cluster(1).await;
+    fs::write(cluster.node_dir(1).join("data/HOLD_LEVEL"), "").unwrap();
+    for level in [NEW, OLD, NEW] {
+        cluster.kill(1);
+        start(&mut cluster, &[1], level).await;
+        assert_level_stays(&owner, |_| true).await;
+    }
+    for command in [&["doctor"][..], &["cluster", "status"]] {
+        assert!(cli.expect(0, command).contains("the feature level is held at 13"));
+    }
+    cli.expect(0, &["cluster", "release-level"]);
+    status_where(&owner, "the level rises", |status| status.level == Some(NEW)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_hold_of_one_node_counts_while_it_is_down_and_spreads() {
+    let (mut cluster, owner, cli) = old_cluster(3).await;
+    cluster.kill_all(&[1, 2, 3]);
+    let files = [1, 2, 3].map(|id| cluster.node_dir(id).join("data/HOLD_LEVEL"));
+    fs::write(&files[2], "").unwrap();
+    start(&mut cluster, &[1, 2], NEW).await;
+    assert_level_stays(&owner, |mode| mode != "majority").await;
+    assert!(cli.expect(0, &["cluster", "status"]).contains("node 3 may hold it"));
+
+    start(&mut cluster, &[3], NEW).await;
+    eventually("all nodes store the hold", async || files.iter().all(|file| file.exists())).await;
+    assert_level_stays(&owner, |mode| mode == "majority").await;
+    cluster.kill(3);
+    assert_level_stays(&owner, |mode| mode != "majority").await;
+
+    cli.expect(0, &["cluster", "release-level"]);
+    status_where(&owner, "the level rises", |status| status.level == Some(NEW)).await;
+    start(&mut cluster, &[3], NEW).await;
+    let is_released = async || fs::read_to_string(&files[2]).unwrap().starts_with("released");
+    eventually("the release replaces the older hold", is_released).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_last_old_node_can_stop_during_a_hold_and_is_named_after_the_release() {
+    let (mut cluster, owner, cli) = old_cluster(3).await;
+    cli.expect(0, &["cluster", "hold-level"]);
+    cluster.kill_all(&[1, 2]);
+    start(&mut cluster, &[1, 2], NEW).await;
+    assert_level_stays(&owner, |mode| mode == "majority").await;
+    cluster.kill(3);
+    assert_level_stays(&owner, |mode| mode != "majority").await;
+
+    cli.expect(0, &["cluster", "release-level"]);
+    status_where(&owner, "the level rises", |status| status.level == Some(NEW)).await;
+    cluster.spawn(3);
+    assert_eq!(cluster.wait_for_exit(3).await, Some(1));
+    let status = cli.expect(0, &["cluster", "status"]);
+    assert!(status.contains("node 3 is too old") && !status.contains("caught up"), "{status}");
+}
