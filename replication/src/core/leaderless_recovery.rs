@@ -28,6 +28,8 @@
 //! - A lost entry that is followed by readable ones is truncated together with them if no other voter's log reaches
 //!   it. Then neither it nor any later entry was committed, no peer could repair it, and the later entries would
 //!   block every election.
+//! - A lost entry of unknown term can be repaired only from a log that has its anchor. If no other voter's log reaches
+//!   the anchor, that is truncated for the same reasons. The lost entry stays, now at the end of the log.
 //!
 //! All this assumes that the fault tolerance was not exceeded. If it is known to be exceeded, nothing is concluded,
 //! and the cluster stays down until a voter with the missing entries returns or an operator intervenes. This is the
@@ -228,7 +230,13 @@ impl Core {
 
     fn conclude(&mut self, now: Now, effects: &mut Effects) {
         let Some(newest) = self.newest_readable(self.log.doubt_term()) else { return };
-        let hole = self.log.holes().find(|lost| self.is_on_no_other_voter(lost));
+        let needs_anchor =
+            |lost: &FaultyRange| lost.term().is_none() && lost.kind != FaultyKind::EndUnknown;
+        let anchors = self.log.holes().filter(needs_anchor).filter_map(|lost| {
+            let EntryId { term: Term(term), index: Index(index) } = self.log.anchor(&lost)?;
+            Some(FaultyRange { first: index, last: index, term_min: term, term_max: term, ..lost })
+        });
+        let hole = self.log.holes().chain(anchors).find(|lost| self.is_on_no_other_voter(lost));
         if let Some(lost) = hole {
             // The other lost ranges are handled after the next round of responses.
             self.recovery.discarded_from = Some(Index(lost.first));

@@ -276,6 +276,26 @@ fn trap_13_hole_that_no_other_log_reaches_is_discarded() {
     }
 }
 
+/// The lost entry 3 may be node 3's, and committed. Entry 4 is on no other node, and would block every election.
+#[test]
+fn trap_13_anchor_that_no_other_log_reaches_is_discarded() {
+    for (end, goes) in [(at(1, 3), true), (at(1, 9), true), (at(2, 4), false)] {
+        let entries = vec![entry(1, 1), entry(1, 2), entry(1, 3), entry(2, 4)];
+        let faulty = vec![lost(FaultyKind::Corrupt, 3, 3, (1, 2))];
+        let mut one = linked(Boot { faulty: faulty.clone(), ..bound_boot(3, TERM, entries) }, 3);
+        let (id, term, _) = in_new_term(&mut one);
+        one.receive(2, response(&one, id, term, at(1, 2)));
+        let effects = one.receive(3, response(&one, id, term, end));
+        assert_eq!(ops(&effects), Vec::from_iter(goes.then_some(&Op::TruncateAfter(3))));
+        assert_eq!(one.replica.status().faulty, faulty);
+
+        let (id, term, _) = next_request(&mut one);
+        one.receive(3, response(&one, id, term, end));
+        assert!(!grants(&mut one, term + 1, at(1, 2)), "this log may lack a committed entry");
+        assert!(grants(&mut one, term + 2, end));
+    }
+}
+
 /// A hole that another log reaches is not discarded, because it can be repaired from there.
 #[test]
 fn repairable_hole_is_kept_when_the_end_is_settled() {

@@ -119,7 +119,11 @@ impl World {
 
     /// Treats a log that corruption has made unopenable as a lost disk.
     pub(super) fn handle_unopenable_log(&mut self, id: NodeId, error: &wal::Error) -> Checked {
-        if self.nodes[&id].damaged_at.is_none() {
+        let node = &self.nodes[&id];
+        // A checkpoint can be corrupted while it is being fetched, when no scrub covers it yet.
+        let was_corrupted =
+            matches!(error, wal::Error::Rotten { .. }) && node.may_find_corruption(false);
+        if node.damaged_at.is_none() && !was_corrupted {
             return violated(format!("unexpected disk error on node {id}: {error:?}"));
         }
         self.trace.count("a damaged log could not be opened");
