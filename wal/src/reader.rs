@@ -120,6 +120,14 @@ impl Reader {
         Ok(self.read(index, index, 0)?.pop())
     }
 
+    /// The entry at `index`, if it is in memory. This never waits for the disk.
+    #[must_use]
+    pub fn cached_entry(&self, index: u64) -> Option<Entry> {
+        let view = self.shared.lock();
+        (!view.poisoned && index > view.terms.base.0).then_some(())?;
+        view.plan(index, index, 0).ok()?.in_memory.pop()
+    }
+
     /// The term of the entry at `index`, including the last purged one; 0 at index 0. `None` for earlier purged
     /// entries, past the end, or for a faulty entry of unknown term.
     #[must_use]

@@ -11,6 +11,7 @@ mod engine;
 mod footers;
 mod inspect;
 mod purge;
+mod read_budget;
 mod rebase;
 mod scrub;
 mod seal_footer;

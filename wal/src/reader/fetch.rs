@@ -28,6 +28,8 @@ use crate::{
 /// Minimum and maximum read-ahead in an unsealed segment.
 const READ_AHEAD_BYTES: usize = 16 * 1024;
 const READ_BYTES_MAX: usize = 1024 * 1024;
+/// The read-ahead for one entry at a known offset. A short entry takes one read, and a longer one two.
+const SINGLE_ENTRY_BYTES: usize = 144;
 
 /// Consecutive entries of one segment, to be read without the lock.
 #[derive(Debug)]
@@ -76,6 +78,9 @@ impl Extent {
             // Do not read ahead beyond the budget.
             reading.read_ahead = (*budget).clamp(READ_AHEAD_BYTES, READ_BYTES_MAX);
             let found = if let FrameIndex::Dense(offsets) = &self.run.frame_index {
+                if self.count() == 1 {
+                    reading.read_ahead = SINGLE_ENTRY_BYTES;
+                }
                 let at = to_usize(index.saturating_sub(self.run.first));
                 let offset = offsets.get(at).copied().map(u64::from);
                 let offset = offset.ok_or_else(|| self.run.segment.damaged(0, Damage::Entry))?;
@@ -91,6 +96,10 @@ impl Extent {
                 };
                 stride = now;
                 let now = now.ok_or_else(|| self.run.segment.damaged(0, Damage::Entry))?;
+                if self.count() == 1 {
+                    reading.read_ahead =
+                        to_usize(now.to.saturating_sub(offset)).min(READ_AHEAD_BYTES);
+                }
                 match reading.next(index, offset).filter(|_| offset < now.to) {
                     Some(found) => Ok(found),
                     None => reading.find(index, offset, now),
