@@ -11,10 +11,13 @@
 //! on, the leader's clock is used, which can be set back. An expired id could then become valid again, so every
 //! eviction raises the floor.
 
+mod packed_result;
+
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use self::packed_result::PackedResult;
 use crate::{
     apply::Entry,
     id::{AccountId, ConversationId},
@@ -126,12 +129,15 @@ pub(crate) struct Requests {
 }
 
 /// A remembered outcome.
-#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(crate) struct Remembered {
     /// Hash of the command, excluding fields that a retry may change.
     body_hash: u64,
-    result: Result<CommandResponse, Rejection>,
+    result: PackedResult,
 }
+
+const _: () =
+    assert!(size_of::<(RequestId, Remembered)>() <= 48, "a large team remembers millions");
 
 /// The result of checking a request id.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -152,7 +158,7 @@ impl Requests {
         }
         if let Some(remembered) = self.outcome_of(id) {
             return if remembered.body_hash == body_hash {
-                Admission::Repeated(remembered.result)
+                Admission::Repeated(remembered.result.get())
             } else {
                 Admission::Rejected(Rejection::RequestIdConflict)
             };
@@ -184,7 +190,7 @@ impl Requests {
         body_hash: u64,
         result: Result<CommandResponse, Rejection>,
     ) {
-        let before = self.remembered.insert(id, Remembered { body_hash, result });
+        let before = self.remembered.insert(id, Remembered { body_hash, result: result.into() });
         assert!(before.is_none(), "a request is executed once");
         if self.len() > REQUESTS_MAX {
             // Evict the lowest id, not the earliest arrival, so that the floor is above every evicted id.
@@ -219,7 +225,7 @@ impl Requests {
     /// The conversation of the newest request, if it sent a message.
     pub(crate) fn latest_sent_to(&self) -> Option<ConversationId> {
         let (_, newest) = self.remembered.last()?;
-        if let Ok(CommandResponse::Sent { conversation, .. }) = newest.result {
+        if let Ok(CommandResponse::Sent { conversation, .. }) = newest.result.get() {
             Some(conversation)
         } else {
             None
@@ -233,7 +239,7 @@ impl Requests {
             || self
                 .remembered
                 .values()
-                .any(|outcome| outcome.result == Ok(CommandResponse::PasswordSet))
+                .any(|outcome| outcome.result.get() == Ok(CommandResponse::PasswordSet))
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -330,7 +336,7 @@ impl State {
         account: AccountId,
         request: RequestId,
     ) -> Option<Result<CommandResponse, Rejection>> {
-        Some(self.accounts.get(account)?.requests.outcome_of(request)?.result)
+        Some(self.accounts.get(account)?.requests.outcome_of(request)?.result.get())
     }
 }
 
