@@ -7,7 +7,7 @@
 
 use crate::{
     api_tokens::scope::Credential,
-    command::{Action, Body, Command},
+    command::{Action, Body, Command, MessageAction},
     id::{AccountId, SessionId},
     limits::BOTS_LEVEL,
     outcome::{Accepted, Applied, CommandResponse, Event},
@@ -94,7 +94,13 @@ impl State {
         if credential.is_none() && self.level >= BOTS_LEVEL && action.creates_secret() {
             return Applied::rejected(Rejection::SessionEnded);
         }
-        match actor.requests.admit(request, body_hash, entry) {
+        let is_remembered = !matches!(action, Action::Message(MessageAction::MarkAsOf { .. }));
+        let admission = if is_remembered {
+            actor.requests.admit(request, body_hash, entry)
+        } else {
+            Admission::Fresh
+        };
+        match admission {
             Admission::Repeated(result) => {
                 let result = self.retry_action(entry, caller, action, result);
                 return Applied::repeated(result);
@@ -114,7 +120,7 @@ impl State {
             Some(Credential::Login | Credential::SlashCommand) => {}
         }
         let executed = self.apply_action(entry, account, session, action);
-        if executed != Err(Rejection::OutOfOrder) {
+        if is_remembered && executed != Err(Rejection::OutOfOrder) {
             let result = executed.map(|(response, _)| response);
             self.remember(account, request, body_hash, result);
         }

@@ -49,6 +49,8 @@ pub(crate) struct Member {
     pub(crate) joined: u64,
     /// The read marker: the highest `seq` read. Messages from before joining count as read.
     pub(crate) read_upto: u64,
+    /// The index at which the member last marked a message as unread, or 0.
+    pub(crate) marked_unread: u64,
     /// Own messages after `read_upto` that are not deleted.
     pub(crate) own_after: u64,
     pub(crate) wrote: Authorship,
@@ -143,7 +145,10 @@ impl Conversation {
             return false;
         }
         let read_upto = self.posts.last_seq();
-        self.members.insert(account, Member { joined: index, read_upto, own_after: 0, wrote });
+        self.members.insert(
+            account,
+            Member { joined: index, read_upto, marked_unread: 0, own_after: 0, wrote },
+        );
         true
     }
 

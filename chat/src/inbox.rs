@@ -5,6 +5,7 @@ use core::ops::Bound;
 
 use crate::{
     apply::{Entry, ExecResult},
+    checkpoint::section::{Section, all, conversation_mut, conversations, item},
     command::Target,
     conversations::{Conversation, Member},
     id::{AccountId, ConversationId, MessageId},
@@ -74,6 +75,21 @@ impl State {
         Ok((CommandResponse::Marked { conversation: id, upto }, moved.then_some(event)))
     }
 
+    /// A join also voids older markers, which may be meant for a deleted channel of the same name.
+    pub(crate) fn mark_as_of(
+        &mut self,
+        entry: Entry,
+        account: AccountId,
+        to: &Target,
+        upto: u64,
+        as_of: u64,
+    ) -> ExecResult {
+        let id = self.resolve(account, to)?.ok_or(Rejection::NoSuchMessage)?;
+        let member = self.conversation_known(id).members.get(&account);
+        let is_outdated = member.is_some_and(|it| as_of < it.joined.max(it.marked_unread));
+        self.mark(entry, account, to, if is_outdated { 0 } else { upto })
+    }
+
     pub(crate) fn mark_unread(
         &mut self,
         entry: Entry,
@@ -85,6 +101,11 @@ impl State {
         let ordinal = self.account_known(account).ordinal;
         let marked = self.conversation_known_mut(id).mark_unread(account, ordinal, post.seq - 1);
         let (upto, moved) = marked.ok_or(Rejection::NotAMember)?;
+        if self.level >= limits::SCALE_LEVEL
+            && let Some(member) = self.conversation_known_mut(id).members.get_mut(&account)
+        {
+            member.marked_unread = entry.index;
+        }
         let event = Event::Read { index: entry.index, account, conversation: id, upto };
         Ok((CommandResponse::Marked { conversation: id, upto }, moved.then_some(event)))
     }
@@ -203,3 +224,19 @@ impl State {
         })
     }
 }
+
+pub(crate) const MARKED_UNREAD: Section = Section {
+    tag: 59,
+    items: |state| {
+        all(conversations(state).flat_map(|(id, conversation)| {
+            let members = conversation.members.iter().filter(|(_, it)| it.marked_unread > 0);
+            members.map(move |(account, member)| (id, account, member.marked_unread))
+        }))
+    },
+    load: |state, bytes| {
+        let (id, account, index) = item::<(ConversationId, AccountId, u64)>(bytes)?;
+        (index <= state.applied()).then_some(())?;
+        conversation_mut(state, id)?.members.get_mut(&account)?.marked_unread = index;
+        Some(())
+    },
+};

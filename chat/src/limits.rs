@@ -146,6 +146,8 @@ pub const IMPORT_LEVEL: u16 = 13;
 /// The level of release 0.4.0. It records channel renames, lets owners drop unreadable secrets and revoke unmanaged
 /// hooks, and makes a password reset revoke the account's links.
 pub const RECOVERY_LEVEL: u16 = 14;
+/// The feature level that adds read markers without a remembered request, and access tokens outside the log.
+pub const SCALE_LEVEL: u16 = 14;
 /// The newest feature level, and so the one that a node of this build understands.
 pub const NEWEST_LEVEL: u16 = RECOVERY_LEVEL;
 

@@ -14,9 +14,17 @@ impl State {
 
     /// The live entries that hold message bodies.
     pub fn texts(&self) -> impl Iterator<Item = u64> {
+        self.texts_after(0)
+    }
+
+    /// Those of [`texts`](Self::texts) after `index`. Decodes only the chunks of messages that have one.
+    pub fn texts_after(&self, index: u64) -> impl Iterator<Item = u64> {
         let readable =
             self.conversations.values().filter(|conversation| conversation.is_readable());
-        readable.flat_map(|conversation| conversation.posts.after(0)).filter_map(|post| post.text)
+        let chunks = readable.flat_map(|conversation| conversation.posts.chunks(0, u64::MAX));
+        let newer = chunks.filter(move |(_, chunk)| *chunk.texts().end() > index);
+        let posts = newer.flat_map(|(first, chunk)| chunk.posts(first));
+        posts.filter_map(move |post| post.text.filter(|text| *text > index))
     }
 
     /// The indexes from [`live`](Self::live), each with its author.

@@ -154,6 +154,14 @@ impl State {
         Some((account, id, view))
     }
 
+    /// The expiry of an access token that stands for this login token, if it is made at `now_us`. Returns `None` for
+    /// any other kind of token.
+    pub fn access_expires_us(&self, token: &TokenHash, now_us: u64) -> Option<u64> {
+        let &(account, id) = self.tokens.get(token)?;
+        let session = self.accounts.get(account)?.sessions.get(&id)?;
+        session.tokens.contains(token).then(|| session.access_expires_us(now_us))
+    }
+
     /// Whether the session or API token is active. `now_us` is as for [`session`](Self::session).
     #[must_use]
     pub fn is_session(&self, account: AccountId, session: SessionId, now_us: u64) -> bool {

@@ -29,6 +29,7 @@ use crate::{
     hash,
     id::{AccountId, ConversationId, FileId, MessageId, SessionId, TokenHash},
     import::{self, Imported, Imports, claims::Claims},
+    inbox,
     invites::{self, Invite},
     limits::{CLOCKS_LEVEL, STAMP_US_MAX},
     mentions::{self, Mentions},
@@ -396,4 +397,5 @@ pub(crate) const SECTIONS: &[Section] = &[
     import::checkpoint::FINISHED,
     import::claims::CLAIMS,
     channels::renames::RENAMES,
+    inbox::MARKED_UNREAD,
 ];

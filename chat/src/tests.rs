@@ -28,6 +28,7 @@ mod profiles;
 mod properties;
 mod push;
 mod quotas;
+mod read_markers;
 mod requests;
 mod retention;
 mod revocation;

@@ -117,9 +117,12 @@ impl State {
             .filter_map(|&id| named(id))
             .filter(|(name, _)| after.is_none_or(|after| *name > after))
             .collect();
-        members.sort_unstable();
         let has_more = members.len() > limit;
-        members.truncate(limit);
+        if has_more {
+            members.select_nth_unstable(limit);
+            members.truncate(limit);
+        }
+        members.sort_unstable();
         let next = members.last().filter(|_| has_more).map(|(name, _)| (*name).to_owned());
         let regular_moderators = self.moderators(conversation);
         let view = |(_, id)| Some((self.account(id)?, regular_moderators.contains(&id)));

@@ -117,7 +117,13 @@ impl State {
         }
         Some((
             account.ordinal,
-            Member { joined, read_upto, own_after: 0, wrote: Authorship::default() },
+            Member {
+                joined,
+                read_upto,
+                marked_unread: 0,
+                own_after: 0,
+                wrote: Authorship::default(),
+            },
         ))
     }
 

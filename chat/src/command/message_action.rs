@@ -6,8 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     apply::{Entry, ExecResult},
+    command::Target,
     id::{AccountId, FileId, MessageId},
-    limits::{FOLLOW_LEVEL, THREADS_LEVEL},
+    limits::{FOLLOW_LEVEL, SCALE_LEVEL, THREADS_LEVEL},
     messages::Posting,
     reactions::ReactionChange,
     state::State,
@@ -69,6 +70,16 @@ pub enum MessageAction {
     },
     /// Mark all conversations and followed threads as read.
     MarkAll,
+    /// Advance a read marker, unless the member has marked a message as unread since. Repeating it is therefore
+    /// harmless, and its request id is not remembered.
+    MarkAsOf {
+        /// The conversation.
+        to: Target,
+        /// The last `seq` that was read.
+        upto: u64,
+        /// The newest log index that the client knew.
+        as_of: u64,
+    },
 }
 
 impl MessageAction {
@@ -84,6 +95,7 @@ impl MessageAction {
             | Self::Follow { .. }
             | Self::MarkThread { .. }
             | Self::MarkAll => FOLLOW_LEVEL,
+            Self::MarkAsOf { .. } => SCALE_LEVEL,
         }
     }
 }
@@ -117,6 +129,9 @@ impl State {
                 self.mark_thread(entry, account, *message, *upto)
             }
             MessageAction::MarkAll => Ok(self.mark_all(entry, account)),
+            MessageAction::MarkAsOf { to, upto, as_of } => {
+                self.mark_as_of(entry, account, to, *upto, *as_of)
+            }
         }
     }
 }

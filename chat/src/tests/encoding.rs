@@ -276,9 +276,15 @@ fn bodies_since_level_9() -> impl Iterator<Item = (&'static str, Body)> {
         .chain(bodies_of_level_14())
 }
 
-fn bodies_of_level_14() -> [(&'static str, Body); 1] {
-    let action = Action::Team(TeamAction::DropSecrets { keep: [1; 8] });
-    [("drop_secrets", Body::Act { account: AccountId(1), session: SessionId(200), action })]
+fn bodies_of_level_14() -> [(&'static str, Body); 2] {
+    let marker = MessageAction::MarkAsOf { to: Target::channel("ops"), upto: 9, as_of: 300 };
+    [
+        ("drop_secrets", Action::Team(TeamAction::DropSecrets { keep: [1; 8] })),
+        ("mark_as_of", Action::Message(marker)),
+    ]
+    .map(|(name, action)| {
+        (name, Body::Act { account: AccountId(1), session: SessionId(200), action })
+    })
 }
 
 fn bodies_of_level_11() -> impl Iterator<Item = (&'static str, Body)> {

@@ -25,6 +25,7 @@ recipes!(ACTIONS: MessageAction, |d|
     2 => Follow { message: d.message(), following: !d.one_in(4) },
     1 => MarkThread { message: d.message(), upto: d.about(d.seq()) },
     1 => MarkAll {},
+    2 => MarkAsOf { to: d.target(), upto: d.about(d.seq()), as_of: d.message().0 },
 );
 
 recipes!(FILES: FileAction, |d|
