@@ -14,6 +14,7 @@
 
 mod bitmap;
 mod builder;
+mod dictionary;
 mod excerpt;
 mod index;
 mod normalize;

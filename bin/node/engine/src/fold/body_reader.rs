@@ -33,8 +33,9 @@ pub(crate) enum BodySelection {
     All,
     /// Message bodies, avatars and custom emoji. The state is returned without attachments.
     WithoutFiles,
-    /// Message bodies only. Their count in a log range never grows, whereas an old upload can become an avatar.
-    MessagesOnly,
+    /// Only the message bodies after this index. Their count in a log range never grows, whereas an old upload can
+    /// become an avatar.
+    MessagesAfter(u64),
 }
 
 /// An error while reading message bodies.
@@ -112,7 +113,7 @@ impl Fold {
             let at = EntryId { term: Term(term), index: Index(index) };
             let live = match selection {
                 BodySelection::All | BodySelection::WithoutFiles => state.live().collect(),
-                BodySelection::MessagesOnly => state.texts().collect(),
+                BodySelection::MessagesAfter(index) => state.texts_after(index).collect(),
             };
             return Ok((state, BodyReader { at, after: cursor, live, snapshot }));
         }

@@ -6,9 +6,9 @@
 //!                                                  gap: an invalid segment, to be rebuilt
 //! ```
 //!
-//! Invariant: a segment is kept only while every message body that it indexes is live. Deleted bodies never return,
-//! so comparing counts is enough. Counts are checked after each checkpoint, and two checkpoints follow a deletion
-//! within half of the erasure period.
+//! Invariant: a segment outlasts a checkpoint only if every message body that it indexes is live. Deleted bodies never
+//! return, so comparing counts is enough. Two checkpoints follow a deletion within half of the erasure period. Until
+//! then, a segment's deleted words only add candidates, which a search checks anyway.
 
 use std::{
     fs, io, mem,
@@ -36,6 +36,8 @@ const DIRECTORY: &str = "search";
 const EXTENSION: &str = "part";
 /// Minimum number of new messages for a segment. Every search reads all unindexed messages.
 const BODIES_MIN: u64 = 512;
+/// Maximum text of the segments that are merged into a new one.
+const MERGED_BYTES_MAX: u64 = SEGMENT_BYTES as u64 / 2;
 /// With more unindexed entries than this, the next segment is built immediately.
 const BEHIND_ENTRIES: u64 = 1 << 16;
 /// Bytes of entries that are read in one step.
@@ -98,8 +100,10 @@ struct Builder {
     /// Segments from a previous run, held until the state has caught up and they are validated.
     unvalidated: Vec<SegmentFile>,
     last_file_number: u64,
-    /// The newest checkpoint and the applied index at the last validation.
+    /// The newest checkpoint and the applied index at the last round of work.
     validated: (u64, u64),
+    /// The index up to which no segment will be built or merged before the next validation.
+    complete_upto: u64,
     /// Earliest time to process new messages. A new checkpoint is processed immediately, because it may follow a
     /// deletion.
     backoff_until: Instant,
@@ -139,6 +143,7 @@ impl Builder {
             index,
             unvalidated,
             last_file_number,
+            complete_upto: 0,
             validated,
             backoff_until,
             applied,
@@ -229,8 +234,14 @@ impl Builder {
             return Ok(false);
         }
         let started = Instant::now();
-        let snapshot = self.snapshot_for_counting()?;
-        self.validate(&snapshot)?;
+        let must_validate =
+            checkpoint != last_checkpoint || is_broken || !self.unvalidated.is_empty();
+        let snapshot =
+            self.snapshot_for_counting(if must_validate { 0 } else { self.complete_upto })?;
+        if must_validate {
+            self.validate(&snapshot)?;
+        }
+        self.complete_upto = self.complete_prefix(&snapshot);
         self.backoff_until =
             Instant::now() + COUNT_BACKOFF_MIN.max(started.elapsed() * COUNT_BACKOFF_FACTOR);
         self.validated = (checkpoint, applied);
@@ -249,10 +260,10 @@ impl Builder {
         self.sources.store.archive.checkpoints().first().map_or(0, |checkpoint| checkpoint.index)
     }
 
-    /// Takes a snapshot for counting live messages. It reads no bodies, so it pins nothing in the log.
-    fn snapshot_for_counting(&self) -> Result<BodyReader, BodyError> {
+    /// Takes a snapshot for counting the live messages after an index. It reads no bodies, so it pins nothing in the log.
+    fn snapshot_for_counting(&self, after: u64) -> Result<BodyReader, BodyError> {
         let Sources { fold, store, .. } = &self.sources;
-        fold.bodies_after(store, fold.applied(), BodySelection::MessagesOnly)
+        fold.bodies_after(store, fold.applied(), BodySelection::MessagesAfter(after))
             .map(|(_, snapshot)| snapshot)
     }
 
@@ -288,6 +299,21 @@ impl Builder {
         Ok(())
     }
 
+    /// Returns the end of the last segment that is too large to be merged, and has no unindexed message before it.
+    fn complete_prefix(&self, snapshot: &BodyReader) -> u64 {
+        let (mut before, mut complete) = (0, 0);
+        for LogRange { after, upto, bytes, .. } in self.index.segments().iter().map(|it| it.range) {
+            if snapshot.count(before + 1, after) > 0 {
+                break;
+            }
+            if bytes > MERGED_BYTES_MAX {
+                complete = upto;
+            }
+            before = upto;
+        }
+        complete
+    }
+
     /// Returns the next range to index, as `(after, upto)`.
     fn next_range(&self, snapshot: &BodyReader) -> Option<(u64, u64)> {
         let segments = self.index.segments();
@@ -308,7 +334,7 @@ impl Builder {
         for LogRange { after, bodies, bytes: more, .. } in segments.iter().rev().map(|it| it.range)
         {
             bytes += more;
-            if bodies > 2 * count || bytes > SEGMENT_BYTES as u64 / 2 {
+            if bodies > 2 * count || bytes > MERGED_BYTES_MAX {
                 break;
             }
             (before, count) = (after, count + bodies);
@@ -348,7 +374,7 @@ impl Builder {
             // this one is built.
             let checkpoint = self.newest_checkpoint();
             if checkpoint != validated {
-                let current = self.snapshot_for_counting()?;
+                let current = self.snapshot_for_counting(0)?;
                 self.validate(&current)?;
                 validated = checkpoint;
             }

@@ -4,6 +4,7 @@
 //! rebuilt.
 
 use std::{
+    collections::BTreeMap,
     io,
     ops::{Range, RangeInclusive},
     path::PathBuf,
@@ -16,13 +17,66 @@ use std::{
 use super::{
     Words,
     bitmap::Bitmap,
+    dictionary::{Dictionary, SegmentSet},
     segment::{LogRange, Segment},
     terms::{Clause, clauses},
 };
 
+/// A smaller segment is soon merged into another, and its own terms are quick to scan.
+const DICTIONARY_BODIES_MIN: u64 = 16_384;
+/// The size at which the dictionaries take no more segments. A query scans the terms of each further one.
+const DICTIONARY_BYTES_MAX: usize = 32 << 20;
+
+/// A dictionary, and the segment behind each of its bits.
+#[derive(Clone, Debug, Default)]
+struct Group {
+    dictionary: Arc<Dictionary>,
+    members: BTreeMap<SegmentSet, Arc<SegmentFile>>,
+}
+
+impl Group {
+    fn bit_of(&self, segment: &Arc<SegmentFile>) -> Option<SegmentSet> {
+        self.members.iter().find(|(_, member)| Arc::ptr_eq(member, segment)).map(|(bit, _)| *bit)
+    }
+
+    fn free_bit(&self) -> Option<SegmentSet> {
+        (0..SegmentSet::BITS).map(|slot| 1 << slot).find(|bit| !self.members.contains_key(bit))
+    }
+}
+
+/// Brings the dictionaries up to date with `segments`.
+fn regroup(groups: &mut Vec<Group>, segments: &[Arc<SegmentFile>], bytes_max: usize) {
+    for Group { dictionary, members } in groups.iter_mut() {
+        let gone =
+            members.extract_if(.., |_, member| !segments.iter().any(|it| Arc::ptr_eq(it, member)));
+        let gone = gone.fold(0, |all, (bit, _)| all | bit);
+        if gone != 0 {
+            *dictionary = dictionary.without(gone).into();
+        }
+    }
+    for file in segments.iter().filter(|it| it.range.bodies >= DICTIONARY_BODIES_MIN) {
+        let is_full = groups.iter().map(|it| it.dictionary.bytes()).sum::<usize>() >= bytes_max;
+        if is_full || groups.iter().any(|group| group.bit_of(file).is_some()) {
+            continue;
+        }
+        if groups.iter().all(|group| group.free_bit().is_none()) {
+            groups.push(Group::default());
+        }
+        if let Some(terms) = file.segment.terms()
+            && let Some((bit, group)) = groups.iter_mut().find_map(|it| Some((it.free_bit()?, it)))
+        {
+            group.dictionary = group.dictionary.with(bit, &terms).into();
+            group.members.insert(bit, Arc::clone(file));
+        }
+    }
+}
+
 /// The shared list of segments that searches use.
 #[derive(Clone, Debug, Default)]
-pub struct TextIndex(Arc<Mutex<Segments>>);
+pub struct TextIndex {
+    segments: Arc<Mutex<Segments>>,
+    groups: Arc<Mutex<Vec<Group>>>,
+}
 
 /// Segments with disjoint ranges, in ascending order.
 pub(super) type Segments = Arc<Vec<Arc<SegmentFile>>>;
@@ -75,11 +129,18 @@ impl SegmentFile {
 
 impl TextIndex {
     pub(super) fn segments(&self) -> Segments {
-        Arc::clone(&self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.segments.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     pub(super) fn set(&self, segments: Vec<Arc<SegmentFile>>) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(segments);
+        *self.segments.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(segments);
+        let mut groups = self.groups();
+        regroup(&mut groups, &self.segments(), DICTIONARY_BYTES_MAX);
+        *self.groups.lock().unwrap_or_else(PoisonError::into_inner) = groups;
+    }
+
+    fn groups(&self) -> Vec<Group> {
+        self.groups.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Returns the candidate filter for these words.
@@ -87,7 +148,8 @@ impl TextIndex {
         let segments = if words.has_required() { self.segments() } else { Segments::default() };
         let candidates = vec![None; segments.len()];
         let (clauses, ruled_out, buffer) = (clauses(words), 0..0, Vec::new());
-        CandidateFilter { clauses, segments, candidates, ruled_out, buffer }
+        let groups = self.groups().into_iter().map(|group| (group, None)).collect();
+        CandidateFilter { clauses, segments, groups, candidates, ruled_out, buffer }
     }
 }
 
@@ -96,6 +158,8 @@ impl TextIndex {
 pub struct CandidateFilter {
     clauses: Vec<Clause>,
     segments: Segments,
+    /// The groups, each with the segments that may match once its dictionary has been scanned.
+    groups: Vec<(Group, Option<SegmentSet>)>,
     /// The candidates of each segment that has been read.
     candidates: Vec<Option<Bitmap>>,
     /// The entries of the segment that was last found to have no candidates.
@@ -121,7 +185,17 @@ impl CandidateFilter {
             let covering = older.next().filter(|(segment, _)| last <= segment.range.upto);
             let Some((segment, candidates)) = covering else { return true };
             let candidates = candidates.get_or_insert_with(|| {
-                let candidates = segment.candidates(&self.clauses, &mut self.buffer);
+                let lacks_words = self.groups.iter_mut().any(|(group, found)| {
+                    let scan = || group.dictionary.segments(&self.clauses);
+                    group
+                        .bit_of(segment)
+                        .is_some_and(|bit| *found.get_or_insert_with(scan) & bit == 0)
+                });
+                let candidates = if lacks_words {
+                    Bitmap::default()
+                } else {
+                    segment.candidates(&self.clauses, &mut self.buffer)
+                };
                 if candidates.is_empty() {
                     self.ruled_out = segment.range.after + 1..segment.range.upto + 1;
                 }
@@ -133,5 +207,57 @@ impl CandidateFilter {
             last = segment.range.after;
         }
         false
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::search::{Filters, Query, segment::SegmentBuilder};
+
+    /// Returns more segments than one dictionary holds. Segment `N` covers entry `N`, and has the word `wNx`.
+    fn segments(dir: &tempfile::TempDir) -> Vec<Arc<SegmentFile>> {
+        let segment = |index: u64| {
+            let (mut builder, path) =
+                (SegmentBuilder::after(index - 1), dir.path().join(index.to_string()));
+            builder.push(index, 0, &format!("hay w{index}x"));
+            std::fs::write(&path, builder.finish(index, 0).1).unwrap();
+            let mut file = SegmentFile::open(path, 0).unwrap().unwrap();
+            file.range.bodies = DICTIONARY_BODIES_MIN;
+            Arc::new(file)
+        };
+        (1..=70).map(segment).collect()
+    }
+
+    #[test]
+    fn a_query_reads_only_the_segments_that_have_its_words() {
+        let (dir, index) = (tempfile::tempdir().unwrap(), TextIndex::default());
+        let segments = segments(&dir);
+        index.set(segments[..66].to_vec());
+        index.set(segments[2..].to_vec());
+        // A segment that is read now counts as a candidate.
+        segments.iter().for_each(|it| std::fs::write(&it.path, "").unwrap());
+        for (query, expected) in [
+            ("absent", None),
+            ("w1x", None),
+            ("hay w9x", Some(9)),
+            ("w67x", Some(67)),
+            ("w70x", Some(70)),
+        ] {
+            let mut filter =
+                index.candidate_filter(&Query::parse(query, Filters::default()).unwrap().words);
+            assert!((3..=70).filter(|at| filter.may_match(&(*at..=*at))).eq(expected), "{query}");
+        }
+    }
+
+    #[test]
+    fn full_dictionaries_take_no_more_segments() {
+        let (segments, mut groups) = (segments(&tempfile::tempdir().unwrap()), Vec::new());
+        regroup(&mut groups, &segments[..5], usize::MAX);
+        let bytes = groups[0].dictionary.bytes();
+        for (bytes_max, count) in [(bytes, 5), (bytes + 1, 6)] {
+            regroup(&mut groups, &segments, bytes_max);
+            assert_eq!(groups[0].members.len(), count);
+        }
     }
 }

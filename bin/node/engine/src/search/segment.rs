@@ -87,6 +87,11 @@ impl Segment {
         Ok(layout.map(|layout| Self { layout, file: PagedFile::new(file, &bytes) }))
     }
 
+    /// Reads the term list. Returns `None` if it is unreadable or corrupt.
+    pub(super) fn terms(&self) -> Option<Vec<u8>> {
+        Some(self.file.reader(&mut Vec::new()).read(self.layout.terms.clone())?.to_vec())
+    }
+
     pub(super) const fn range(&self) -> LogRange {
         self.layout.range
     }

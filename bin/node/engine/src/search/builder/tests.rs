@@ -263,6 +263,22 @@ fn checkpoint_after_a_deletion_skips_the_backoff() {
 }
 
 #[test]
+fn new_messages_neither_recount_nor_discard_a_full_segment() {
+    let dir = tempfile::tempdir().unwrap();
+    let (before, _log) = sources(&dir, &texts(), &[]);
+    let mut builder = built(before);
+    let mut full = SegmentFile::open(files(&dir).remove(0), builder.seed).unwrap().unwrap();
+    full.range.bytes = SEGMENT_BYTES as u64;
+    builder.index.set(vec![Arc::new(full)]);
+    let (after, _log) = sources(&dir, &[texts(), texts()].concat(), &[5]);
+    (builder.sources, builder.backoff_until) = (after, Instant::now());
+    while builder.work().unwrap() {}
+    assert!(builder.index.segments().iter().map(|it| it.range.bodies).eq([2_000, 2_000]));
+    let counted = builder.snapshot_for_counting(builder.complete_upto).unwrap();
+    assert_eq!(counted.count(1, u64::MAX), 2_000);
+}
+
+#[test]
 fn segment_of_an_older_format_is_rebuilt() {
     let dir = tempfile::tempdir().unwrap();
     let (sources, _log) = sources(&dir, &texts(), &[]);

@@ -40,6 +40,8 @@ pub(crate) const WAITING_MAX: usize = 64;
 const PAUSE_MESSAGES: usize = 1 << 19;
 /// A request pauses at the first such point after it has run for this long.
 const PAUSE_AFTER: Duration = Duration::from_millis(250);
+/// A search starts further steps for this long before it lets another one run.
+const TURN: Duration = Duration::from_millis(3);
 /// Log entries scanned in the first step, which is often enough.
 const STEP_ENTRIES_MIN: u64 = 16_384;
 /// Maximum log entries scanned per step.
@@ -158,6 +160,17 @@ impl Pause {
 }
 
 impl SearchCursor {
+    /// Runs steps for one turn. Returns whether the search is finished.
+    fn take_turn(&mut self) -> Result<bool, ReadError> {
+        let until = Instant::now() + TURN;
+        while !self.step()? {
+            if Instant::now() >= until {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
     /// Runs one step. Returns whether the search is finished.
     fn step(&mut self) -> Result<bool, ReadError> {
         if self.pending.is_empty() {
@@ -283,7 +296,7 @@ impl RequestContext {
         loop {
             let guard = self.acquire_step_lock(caller).await?;
             let step = spawn_blocking(move || {
-                let is_done = cursor.step();
+                let is_done = cursor.take_turn();
                 drop(guard);
                 (cursor, is_done)
             });
