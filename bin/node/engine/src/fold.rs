@@ -15,12 +15,15 @@ mod body_reader;
 pub mod digests;
 pub mod event_buffer;
 mod fan_out;
+mod marker_buffer;
 mod panics;
 mod subscribers;
 
 use std::{
     collections::{BTreeMap, VecDeque},
-    sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard},
+    sync::{
+        Arc, Condvar, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard,
+    },
     time::{Duration, Instant},
 };
 
@@ -234,7 +237,8 @@ impl Fold {
         let is_small = index - progress.applied <= INLINE_ENTRIES_MAX;
         drop(progress);
         if is_small && let Ok(mut source) = apply_lock.try_lock() {
-            self.advance(&mut source)?;
+            // The caller is the consensus thread, which must not wait for a reader.
+            self.advance(&mut source, || self.state.try_write().ok())?;
         }
         if self.applied() < index {
             self.committed.notify_one();
@@ -295,8 +299,11 @@ impl Fold {
     /// The log cannot be read, or contains a command that this version does not support.
     pub fn run(&self, apply_lock: &ApplyLock) -> Result<(), StateError> {
         while self.wait_for_work() {
-            let is_readable =
-                self.advance(&mut apply_lock.lock().unwrap_or_else(PoisonError::into_inner))?;
+            let lock_state = || Some(self.state.write().unwrap_or_else(PoisonError::into_inner));
+            let is_readable = self.advance(
+                &mut apply_lock.lock().unwrap_or_else(PoisonError::into_inner),
+                lock_state,
+            )?;
             if !is_readable {
                 self.wait_for_repair();
             }
@@ -305,7 +312,11 @@ impl Fold {
     }
 
     /// Applies the next batch. Returns false if it is unreadable; the driver detects and repairs such entries.
-    fn advance(&self, source: &mut ApplyContext) -> Result<bool, StateError> {
+    fn advance<'a>(
+        &'a self,
+        source: &mut ApplyContext,
+        lock_state: impl Fn() -> Option<RwLockWriteGuard<'a, chat::State>>,
+    ) -> Result<bool, StateError> {
         let (applied, commit) = {
             let progress = self.progress();
             (progress.applied, progress.commit)
@@ -319,7 +330,8 @@ impl Fold {
         };
         assert!(!entries.is_empty(), "a committed entry is in the log");
         for chunk in entries.chunks(APPLY_ENTRIES_MAX) {
-            self.apply(chunk, source)?;
+            let Some(state) = lock_state() else { break };
+            self.apply(state, chunk, source)?;
         }
         Ok(true)
     }
@@ -349,34 +361,38 @@ impl Fold {
         }
     }
 
-    fn apply(&self, entries: &[Entry], source: &mut ApplyContext) -> Result<(), StateError> {
+    fn apply(
+        &self,
+        mut state: RwLockWriteGuard<'_, chat::State>,
+        entries: &[Entry],
+        source: &mut ApplyContext,
+    ) -> Result<(), StateError> {
         let mut done = Vec::with_capacity(entries.len());
         let mut urgency = self.urgency();
-        {
-            let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
-            let started = Instant::now();
-            for entry in entries {
-                let command = decode(entry)?;
-                urgency.log_bytes += weight(entry, command.as_ref()) as u64;
-                let applied = try_apply(&mut state, entry, command.as_ref());
-                done.push(applied.unwrap_or_else(|error| panics::exit(&error)));
-                match entry.kind {
-                    EntryKind::Command => {}
-                    EntryKind::NoOp | EntryKind::Config => source.head.record(entry),
-                    EntryKind::Checkpoint => {
-                        urgency =
-                            CheckpointUrgency { last: entry.index, ..CheckpointUrgency::default() };
-                        // The clone is cheap: it shares all unchanged data with the live state.
-                        let (state, head) = (state.clone(), source.head.clone());
-                        let at = EntryId { index: Index(entry.index), term: Term(entry.term) };
-                        source.history.queue_checkpoint(Start { at, state, head });
-                    }
+
+        let started = Instant::now();
+        for entry in entries {
+            let command = decode(entry)?;
+            urgency.log_bytes += weight(entry, command.as_ref()) as u64;
+            let applied = try_apply(&mut state, entry, command.as_ref());
+            done.push(applied.unwrap_or_else(|error| panics::exit(&error)));
+            match entry.kind {
+                EntryKind::Command => {}
+                EntryKind::NoOp | EntryKind::Config => source.head.record(entry),
+                EntryKind::Checkpoint => {
+                    urgency =
+                        CheckpointUrgency { last: entry.index, ..CheckpointUrgency::default() };
+                    // The clone is cheap: it shares all unchanged data with the live state.
+                    let (state, head) = (state.clone(), source.head.clone());
+                    let at = EntryId { index: Index(entry.index), term: Term(entry.term) };
+                    source.history.queue_checkpoint(Start { at, state, head });
                 }
             }
-            urgency.due_us = state.checkpoint_due_us();
-            self.clock.on_applied(&state);
-            self.metrics.record_batch(entries.len(), started.elapsed());
         }
+        urgency.due_us = state.checkpoint_due_us();
+        self.clock.on_applied(&state);
+        self.metrics.record_batch(entries.len(), started.elapsed());
+        drop(state);
         self.publish(entries, done, urgency);
         Ok(())
     }

@@ -2,12 +2,12 @@
 //!
 //! Invariants: the buffer holds every event after the last evicted one, in log order, and stays within its limits.
 
-use std::{collections::VecDeque, ops::RangeInclusive};
+use std::{collections::VecDeque, iter, ops::RangeInclusive};
 
 use bytes::{Bytes, BytesMut};
 use chat::{AccountId, Command, Event};
 
-use super::subscribers::Audience;
+use super::{marker_buffer::MarkerBuffer, subscribers::Audience};
 
 /// Maximum buffered events. A subscriber is disconnected if an event is evicted before it has read it.
 pub const BUFFERED_EVENTS_MAX: usize = 8_192;
@@ -50,13 +50,14 @@ pub(crate) struct EventBuffer {
     /// The index of the newest evicted event that was not a message.
     non_message_evicted: u64,
     events: VecDeque<BufferedEvent>,
+    markers: MarkerBuffer,
     bytes: usize,
     /// The unused part of the current block.
     block: BytesMut,
 }
 
 impl BufferedEvent {
-    /// Decodes the command that caused the event.
+    /// Decodes the command that caused the event. A read marker's is not kept.
     pub(crate) fn command(&self) -> Command {
         Command::decode(&self.command).expect("the fold already decoded it")
     }
@@ -71,7 +72,16 @@ impl Default for EventBuffer {
 impl EventBuffer {
     fn new(count_max: usize, bytes_max: usize) -> Self {
         let (events, block) = (VecDeque::new(), BytesMut::new());
-        Self { count_max, bytes_max, evicted: 0, non_message_evicted: 0, events, bytes: 0, block }
+        Self {
+            count_max,
+            bytes_max,
+            evicted: 0,
+            non_message_evicted: 0,
+            events,
+            markers: MarkerBuffer::default(),
+            bytes: 0,
+            block,
+        }
     }
 
     /// Creates an empty buffer that treats events up to `index` as evicted.
@@ -81,6 +91,12 @@ impl EventBuffer {
 
     /// Appends an event with a copy of its encoded command, and evicts the oldest events beyond the limits.
     pub(crate) fn push(&mut self, event: Event, audience: Audience, command: &[u8]) {
+        if let Event::Read { account, .. }
+        | Event::ReadAll { account, .. }
+        | Event::Thread { account, .. } = event
+        {
+            return self.markers.push(account, event, self.evicted);
+        }
         if self.block.capacity() < command.len() {
             self.block = BytesMut::with_capacity(BLOCK_BYTES.max(command.len()));
         }
@@ -108,14 +124,26 @@ impl EventBuffer {
         count_max: usize,
     ) -> Result<(Vec<BufferedEvent>, Option<u64>), Lagged> {
         let cursor = indexes.start().saturating_sub(1);
-        if cursor < self.evicted {
-            return Err(Lagged { upto: self.evicted, others: cursor < self.non_message_evicted });
+        let (marker_evicted, markers) = self.markers.after(account, cursor);
+        let mut markers = markers.take_while(|it| it.index() <= *indexes.end()).peekable();
+        let upto = self.evicted.max(marker_evicted);
+        if cursor < upto {
+            let skips_marker = markers.peek().is_some_and(|it| it.index() <= upto);
+            let others = skips_marker || cursor < self.non_message_evicted.max(marker_evicted);
+            return Err(Lagged { upto, others });
         }
         let in_range = self.events.range(self.position_after(cursor)..);
         let in_range = in_range.take_while(|event| event.index <= *indexes.end());
-        let mut visible =
-            in_range.filter(|event| event.audience.may_include(account, is_coalescing));
-        let events = visible.by_ref().take(count_max).cloned().collect();
+        let mut shared =
+            in_range.filter(|event| event.audience.may_include(account, is_coalescing)).peekable();
+        let mut visible = iter::from_fn(|| {
+            let marker =
+                markers.next_if(|it| shared.peek().is_none_or(|next| it.index() < next.index));
+            let Some(&event) = marker else { return shared.next().cloned() };
+            let audience = Audience { only_for: Some([account; 2]), deferred_except: None };
+            Some(BufferedEvent { index: event.index(), event, audience, command: Bytes::new() })
+        });
+        let events = visible.by_ref().take(count_max).collect();
         Ok((events, visible.next().map(|event| event.index - 1)))
     }
 
@@ -140,6 +168,7 @@ mod tests {
     use chat::{Action, Body, ConversationId, RequestId, SessionId};
 
     use super::*;
+    use crate::fold::marker_buffer::MARKERS_PER_ACCOUNT_MAX;
 
     const CONVERSATION: ConversationId = ConversationId(1);
 
@@ -153,6 +182,43 @@ mod tests {
     fn indexes(buffer: &EventBuffer, cursor: u64, count_max: usize) -> Vec<u64> {
         let (events, _) = buffer.visible_in(cursor + 1..=u64::MAX, ANN, false, count_max).unwrap();
         events.iter().map(|event| event.index).collect()
+    }
+
+    fn marker(index: u64, account: AccountId) -> Event {
+        Event::Read { index, account, conversation: CONVERSATION, upto: index }
+    }
+
+    #[test]
+    fn markers_of_others_evict_nothing() {
+        let mut buffer = EventBuffer::new(2, usize::MAX);
+        let own = [marker(1, ANN), message(2), marker(3, ANN), message(4), marker(5, ANN)];
+        for event in
+            own.into_iter().chain((6..20_000).map(|index| marker(index, AccountId(2 + index % 9))))
+        {
+            buffer.push(event, Audience::default(), COMMAND);
+        }
+        assert_eq!(indexes(&buffer, 0, 9), [1, 2, 3, 4, 5]);
+        assert_eq!(buffer.visible_in(2..=9, ANN, false, 1).unwrap().1, Some(2));
+    }
+
+    #[test]
+    fn a_subscriber_gets_each_of_its_markers_or_learns_that_it_missed_some() {
+        let full = MARKERS_PER_ACCOUNT_MAX as u64;
+        let is_marker = |index: u64| index <= full + 1 || index.is_multiple_of(7);
+        let mut buffer = EventBuffer::new(3, usize::MAX);
+        for last in 1..full + 30 {
+            let event = if is_marker(last) { marker(last, ANN) } else { message(last) };
+            buffer.push(event, Audience::default(), COMMAND);
+            assert_eq!(buffer.visible_in(1..=last, ANN, false, 0).is_ok(), last <= full);
+            for first in (last.max(40) - 39..=last).chain([1]) {
+                match buffer.visible_in(first..=last, ANN, false, usize::MAX) {
+                    Ok((events, _)) => assert!(events.iter().map(|it| it.index).eq(first..=last)),
+                    Err(Lagged { upto, others }) => {
+                        assert_eq!(others, (first..=upto).any(is_marker));
+                    }
+                }
+            }
+        }
     }
 
     #[test]

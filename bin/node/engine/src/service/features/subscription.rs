@@ -200,10 +200,21 @@ impl Subscription {
     ) -> Result<Vec<(u64, Delivery<T>)>, ServiceError> {
         let reader = self.caller.account;
         let resolved: Vec<_> = self.read_state(|state| {
-            events.iter().map(|buffered| resolve_event(state, reader, buffered, &cached)).collect()
+            // After a reconnect, nearly all events are of other people's channels. The last one advances the cursor.
+            let last = events.last().map(|last| last.index);
+            let is_needed = |it: &&BufferedEvent| {
+                Some(it.index) == last
+                    || it.event.conversation_audience().is_none()
+                    || state.sees(reader, &it.event)
+            };
+            events
+                .iter()
+                .filter(is_needed)
+                .map(|it| (it, resolve_event(state, reader, it, &cached)))
+                .collect()
         })?;
-        let mut deliveries = Vec::with_capacity(events.len());
-        for (buffered, resolved) in events.iter().zip(resolved) {
+        let mut deliveries = Vec::with_capacity(resolved.len());
+        for (buffered, resolved) in resolved {
             let delivery = match resolved {
                 Resolved::Ready(delivery) => delivery,
                 Resolved::Edited(meta) => Box::pin(self.resolve_edited(buffered, meta)).await?,

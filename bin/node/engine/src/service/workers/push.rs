@@ -1,6 +1,6 @@
 //! The push worker: runs the [`Schedule`] on the leader and sends what is due.
 
-use std::{panic::resume_unwind, time::Duration};
+use std::{iter, panic::resume_unwind, time::Duration};
 
 use chat::State;
 use push_schedule::{Now, Outcome, Push, Schedule};
@@ -106,8 +106,8 @@ impl Service {
                 }
                 Some(result) = reports.join_next() => joined(result).unwrap_or_default(),
             }
-            let (state, now) = (self.state_snapshot(), now());
-            while let Some(push) = schedule.start(&state, now) {
+            let now = now();
+            for push in iter::from_fn(|| schedule.start(&self.inner.fold.state(), now)) {
                 let service = self.clone();
                 attempts.spawn(async move {
                     let attempt = service.attempt_push(&push, now).await;
@@ -121,17 +121,19 @@ impl Service {
     /// the attempt fails, and the schedule decides again.
     async fn attempt_push(&self, push: &Push, now: Now) -> Result<Attempt, ServiceError> {
         let Push { device: (account, _), message, .. } = *push;
-        let state = self.state_snapshot();
-        let Some(subscription) = push_schedule::subscription(&state, push.device, now.wall_us)
-        else {
-            return Ok(Attempt::failed(None));
+        let address = self.address();
+        let (receiver, content, has_text) = {
+            let state = self.inner.fold.state();
+            let Some(subscription) = push_schedule::subscription(&state, push.device, now.wall_us)
+            else {
+                return Ok(Attempt::failed(None));
+            };
+            let receiver = self.open_receiver(account, &subscription.target.sealed)?;
+            let content =
+                notification::of_message(&state, account, &message, &address, receiver.language);
+            (receiver, content, state.settings().push_text)
         };
-        let receiver = self.open_receiver(account, &subscription.target.sealed)?;
-        let content =
-            notification::of_message(&state, account, &message, &self.address(), receiver.language);
         let Some(mut content) = content else { return Ok(Attempt::failed(None)) };
-        let has_text = state.settings().push_text;
-        drop(state);
         if has_text {
             let view =
                 self.request_context(Instant::now()).messages(account, &[message]).await?.pop();
