@@ -11,6 +11,10 @@ use crate::fold::CheckpointUrgency;
 
 /// Time after which an unfulfilled checkpoint request is repeated.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
+/// A restart replays this many entries within the second for which a sole voter waits anyway.
+const REPLAYED_ENTRIES_MAX: u64 = 100_000;
+/// The shortest interval between checkpoints that only the number of entries causes.
+const ENTRIES_INTERVAL_MIN: Duration = Duration::from_secs(60);
 
 /// The last checkpoint request and log start that were passed to the core.
 #[derive(Debug)]
@@ -22,12 +26,13 @@ pub(super) struct CheckpointSchedule {
     /// The last log index at that time, or before this node became leader. The fold may still reach a checkpoint
     /// entry up to here.
     upto: u64,
+    started: Instant,
 }
 
 impl CheckpointSchedule {
     pub(super) fn new(reader: &Reader) -> Self {
         let (first, upto) = reader.bounds();
-        Self { first, requested: None, upto }
+        Self { first, requested: None, upto, started: Instant::now() }
     }
 }
 
@@ -58,9 +63,32 @@ impl Driver {
         }
     }
 
-    /// Large checkpoints are taken less often, so that they never cause more writes than the log does.
-    fn is_due(&self, CheckpointUrgency { log_bytes, due_us, .. }: CheckpointUrgency) -> bool {
+    /// Large checkpoints are taken less often, so that in a burst they cause no more writes than the log does.
+    fn is_due(&self, CheckpointUrgency { last, log_bytes, due_us }: CheckpointUrgency) -> bool {
         let enough = self.parts.checkpoint_bytes.max(self.parts.history.checkpoint_bytes());
-        log_bytes >= enough || due_us.is_some_and(|due| due <= self.parts.clock.cluster_time_us())
+        let since = self.checkpoints.requested.map_or(self.checkpoints.started, |(_, when)| when);
+        let entries = self.parts.fold.applied() - last;
+        log_bytes >= enough
+            || is_replay_long(entries, since.elapsed(), self.parts.checkpoint_bytes)
+            || due_us.is_some_and(|due| due <= self.parts.clock.cluster_time_us())
+    }
+}
+
+/// An operator who has raised `storage.checkpoint_bytes` wants a longer log, so the limit grows with it.
+fn is_replay_long(entries: u64, elapsed: Duration, checkpoint_bytes: u64) -> bool {
+    entries >= REPLAYED_ENTRIES_MAX.max(checkpoint_bytes / 512) && elapsed >= ENTRIES_INTERVAL_MIN
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn many_entries_cause_a_checkpoint_at_most_once_a_minute() {
+        let is_due = |entries, seconds, mib: u64| {
+            is_replay_long(entries, Duration::from_secs(seconds), mib << 20)
+        };
+        assert!(is_due(100_000, 60, 48) && is_due(1_000_000, 60, 480));
+        assert!(!is_due(99_999, 60, 48) && !is_due(1_000_000, 59, 48) && !is_due(100_000, 60, 480));
     }
 }
