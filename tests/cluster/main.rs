@@ -1,5 +1,6 @@
 //! Tests of user-facing guarantees with real processes and injected failures.
 //!
+//! - `access_tokens`: renewals stay out of the log, and end with their session
 //! - `asset_headers`: HTTP headers, `ETag`s, and identical content on every node
 //! - `backup`: a backup taken under load restores into a cluster of another size
 //! - `bots`: incoming webhooks survive a restore, API tokens do not, and no secret is written out
@@ -47,6 +48,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails loudly")]
 
+mod access_tokens;
 mod asset_headers;
 mod backup;
 mod bots;

@@ -14,6 +14,7 @@
 //!           └────────────────────────────────────────────────────────────────────┘
 //! ```
 
+mod background;
 mod checkpoint;
 mod commit_notify;
 mod commit_rate;
@@ -24,6 +25,8 @@ pub mod fence_command;
 pub mod fencing;
 pub mod fetch;
 mod fork;
+mod gather;
+mod housekeeping;
 mod level_hold;
 mod links;
 pub mod presence;
@@ -44,10 +47,11 @@ use replication::{
 use tokio::{
     sync::{mpsc, oneshot, watch},
     task::{spawn_blocking, yield_now},
-    time::{Instant, MissedTickBehavior, sleep},
+    time::{Instant, sleep, sleep_until},
 };
 
 use self::{
+    background::BackgroundQueue,
     commit_notify::CommitNotifier,
     commit_rate::Load,
     fencing::Fencing,
@@ -56,10 +60,13 @@ use self::{
     wal_queue::WalQueue,
     watermarks::{WatermarkStore, log_rollback, on_fatal},
 };
-pub use self::{error::CoreError, request::Request};
+pub use self::{
+    error::CoreError,
+    request::{Pace, Request},
+};
 use crate::{
     clock::Clock,
-    fold::{ApplyLock, Fold, Responder, SubmitFailure, deliver},
+    fold::{ApplyLock, Fold, Responder},
     history::{History, transfer_server::TransferServer},
     metrics::{Leadership, Metrics},
     peers::{CoreStatus, Reports},
@@ -69,8 +76,6 @@ use crate::{
 pub const PEER_EVENTS_MAX: usize = quic::EVENTS_MAX;
 /// Maximum inputs handled between two deadline checks.
 const INPUTS_PER_ITERATION_MAX: usize = 256;
-/// Interval between status reports to peers while the status changes.
-const REPORT_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The WAL's fsync progress, or the error that stopped it.
 #[derive(Clone, Debug)]
@@ -144,6 +149,10 @@ pub struct Driver {
     parts: Parts,
     /// Inputs collected during this iteration.
     inputs: Vec<Input>,
+    held_proposals: BackgroundQueue<Input>,
+    held_reads: BackgroundQueue<Input>,
+    gather: gather::Gather,
+    housekeeping: housekeeping::Schedule,
     effects: Effects,
     view: CoreStatus,
     durable: Ticket,
@@ -180,6 +189,10 @@ impl Driver {
             parts,
             view,
             inputs: Vec::new(),
+            held_proposals: BackgroundQueue::new(),
+            held_reads: BackgroundQueue::new(),
+            gather: gather::Gather::default(),
+            housekeeping: housekeeping::Schedule::default(),
             effects: Effects::new(),
             durable: Ticket(0),
             awaiting_fsync: BTreeMap::new(),
@@ -221,14 +234,12 @@ impl Driver {
         self.push_input(Input::Wake);
         self.on_space();
         self.process_inputs()?;
-        let mut report = tokio::time::interval(REPORT_INTERVAL);
-        report.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
         // The deadline moves with every message, usually forward. Resetting the timer only after it fires, or when
         // it would fire late, is cheaper than resetting it every time, despite occasional spurious wakeups.
         let mut timer = pin!(sleep(Duration::ZERO));
         loop {
-            let deadline = self.parts.replica.deadline().min(self.commit_notifier.deadline());
-            let wake = Instant::from_std(self.parts.clock.instant(deadline));
+            let wake = self.next_wake();
             if timer.is_elapsed() || wake < timer.deadline() {
                 timer.as_mut().reset(wake);
             }
@@ -243,25 +254,10 @@ impl Driver {
                 Some(event) = self.parts.peer_events.recv() => self.on_peer(event),
                 Some(proof) = self.parts.fencing.next_result() => self.push_input(proof),
                 Some((fetch, read)) = self.parts.fetched.recv() => self.on_fetched(fetch, read)?,
-                Some(request) = self.parts.requests.recv() => {
+                Some(request) = self.parts.requests.recv(), if !self.gather.is_waiting() => {
                     if self.on_request(request) {
                         return Ok(());
                     }
-                }
-                _ = report.tick() => {
-                    self.check_corruption()?;
-                    self.compare_hashes()?;
-                    self.schedule_checkpoint();
-                    self.renew_entropy();
-                    self.record_forks();
-                    self.request_ready_index();
-                    self.report();
-                    self.update_presence_peers();
-                    let clock_ahead_s = self.parts.clock.median_ahead_s();
-                    self.parts.watermarks.record_time(self.parts.clock.trusted_us());
-                    self.parts.watermarks.record_own(self.parts.replica.watermark(), clock_ahead_s);
-                    self.load.sample(self.view.commit);
-                    self.commit_notifier.sample(self.load.is_steady());
                 }
                 Some(packet) = self.parts.presence.next_outgoing() => self.broadcast_presence(&packet),
             }
@@ -273,17 +269,54 @@ impl Driver {
             if self.drain()? {
                 return Ok(());
             }
-            // Check the deadline last, so that a stalled node does not time out on peers whose messages are still
-            // queued.
             let now = self.parts.clock.now().monotonic;
-            if now >= self.parts.replica.deadline() {
-                self.push_input(Input::Wake);
+            if self.finish_iteration(now)? {
+                return Ok(());
             }
-            self.process_inputs()?;
-            while let Some((to, notification)) = self.commit_notifier.due(now) {
-                self.send(to, notification.lane(), notification);
+            if self.housekeeping.start_if_due(now) {
+                self.do_housekeeping()?;
+                // A timer that is only reset still wakes the thread at its old time.
+                timer.set(sleep_until(self.next_wake()));
             }
         }
+    }
+
+    /// Processes the collected inputs, and those whose wait is over. Returns whether to stop.
+    fn finish_iteration(&mut self, now: Micros) -> Result<bool, CoreError> {
+        // Check the deadline last, so that a stalled node does not time out on peers whose messages are still
+        // queued.
+        if now >= self.parts.replica.deadline() {
+            self.push_input(Input::Wake);
+        }
+        self.held_proposals.release_due(now, &mut self.inputs);
+        self.held_reads.release_due(now, &mut self.inputs);
+        self.process_inputs()?;
+        if self.gather.is_due(now, self.view.commit) {
+            self.gather.release(&mut self.inputs);
+            if self.drain()? {
+                return Ok(true);
+            }
+            self.process_inputs()?;
+        }
+        if self.load.is_high() {
+            self.gather.start(now, self.view.commit);
+        }
+        while let Some((to, notification)) = self.commit_notifier.due(now) {
+            self.send(to, notification.lane(), notification);
+        }
+        Ok(false)
+    }
+
+    fn next_wake(&self) -> Instant {
+        let own = [
+            self.held_proposals.deadline(),
+            self.held_reads.deadline(),
+            self.gather.deadline(),
+            self.commit_notifier.deadline(),
+            self.housekeeping.deadline(),
+        ];
+        let earliest = own.into_iter().fold(self.parts.replica.deadline(), Micros::min);
+        Instant::from_std(self.parts.clock.instant(earliest))
     }
 
     /// Handles queued events without blocking. Returns whether to stop.
@@ -293,14 +326,15 @@ impl Driver {
                 self.on_durable()?;
             }
             let event = self.parts.peer_events.try_recv();
-            let request = self.parts.requests.try_recv();
-            if event.is_err() && request.is_err() {
+            let request =
+                if self.gather.is_waiting() { None } else { self.parts.requests.try_recv().ok() };
+            if event.is_err() && request.is_none() {
                 break;
             }
             if let Ok(event) = event {
                 self.on_peer(event);
             }
-            if let Ok(request) = request
+            if let Some(request) = request
                 && self.on_request(request)
             {
                 return Ok(true);
@@ -363,7 +397,11 @@ impl Driver {
                 }
                 log_rollback(from.node, &message);
                 self.commit_notifier.on_message(from, &message);
-                self.push_input(Input::Message { from, message });
+                if matches!(message, Message::Forward { .. }) {
+                    self.gather.push(Input::Message { from, message }, &mut self.inputs);
+                } else {
+                    self.push_input(Input::Message { from, message });
+                }
             }
             quic::Event::Report { from, .. }
             | quic::Event::Presence { from, .. }
@@ -403,40 +441,11 @@ impl Driver {
                     LinkEvent::Lost | LinkEvent::SteppedDown => self.parts.reports.lost(peer),
                 }
                 tracing::debug!(%peer, ?event, "link");
+                // The core relies on no message outliving its link.
+                self.gather.release(&mut self.inputs);
                 self.push_input(Input::Link { peer, event });
             }
         }
-    }
-
-    /// Handles a gateway's request. Returns whether to stop.
-    fn on_request(&mut self, request: Request) -> bool {
-        match request {
-            Request::Propose { body, responder } => {
-                let id = ProposalId(self.allocate_id());
-                self.proposals.insert(id, responder);
-                self.push_input(Input::Propose { id, body });
-            }
-            Request::Read { responder } => {
-                let id = ReadId(self.allocate_id());
-                self.reads.insert(id, responder);
-                self.push_input(Input::Read { id });
-            }
-            Request::Reconfigure { change, responder } => {
-                let id = ProposalId(self.allocate_id());
-                self.changes.insert(id, responder);
-                self.push_input(Input::Reconfigure { id, change });
-            }
-            Request::Drain { node, undo } => self.push_input(Input::Drain { node, undo }),
-            Request::Leave => self.push_input(Input::Shutdown),
-            Request::Stop => return true,
-        }
-        false
-    }
-
-    fn allocate_id(&mut self) -> u64 {
-        let id = self.next_id;
-        self.next_id += 1;
-        id
     }
 
     /// Passes the queued inputs to the core and executes its effects in order.
@@ -475,9 +484,11 @@ impl Driver {
             Effect::Persist { ticket, op } => {
                 self.parts.metrics.disk.record_submit(ticket.0, &op);
                 fork::log_truncation(&op);
+                self.gather.on_persist(&op);
                 self.parts.wal_queue.submit(ticket, op);
             }
             Effect::Send { to, lane, message, after } => {
+                self.housekeeping.on_send(&message);
                 if after > self.durable {
                     self.awaiting_fsync.entry(after).or_default().push((to, lane, message));
                 } else if let Some(message) = self.commit_notifier.send_or_delay(now, to, message) {
@@ -520,46 +531,6 @@ impl Driver {
             Effect::Halt(halt) => self.halted = Some(halt),
         }
         Ok(())
-    }
-
-    /// Requests the index that this node must apply before it is ready: the commit index when it first knew a
-    /// leader.
-    fn request_ready_index(&mut self) {
-        if self.view.ready_index.is_none()
-            && self.view.leader.is_some()
-            && self.ready_read.is_none()
-        {
-            let id = ReadId(self.allocate_id());
-            self.ready_read = Some(id);
-            self.push_input(Input::Read { id });
-        }
-    }
-
-    fn complete_read(&mut self, id: ReadId, index: Option<u64>) {
-        if self.ready_read == Some(id) {
-            self.ready_read = None;
-            self.view.ready_index = index.map(Index);
-        }
-        if let Some(responder) = self.reads.remove(&id) {
-            deliver(responder, index);
-        }
-    }
-
-    fn complete_proposal(&mut self, id: ProposalId, outcome: Outcome) {
-        if let Some(responder) = self.changes.remove(&id) {
-            return deliver(responder, outcome);
-        }
-        let Some(responder) = self.proposals.remove(&id) else { return };
-        self.parts.metrics.core.record_outcome(outcome);
-        let failure = match outcome {
-            Outcome::Committed(index) => {
-                self.committed.push((index.0, responder));
-                return;
-            }
-            Outcome::NotAccepted(failure) => SubmitFailure::NotAccepted(failure),
-            Outcome::Unknown => SubmitFailure::Unknown,
-        };
-        deliver(responder, Err(failure));
     }
 
     /// Publishes the core's status if it changed.

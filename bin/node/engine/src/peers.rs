@@ -314,6 +314,14 @@ impl Reports {
         self.nodes().get(&node)?.report.as_ref()?.0.extension.seal_key
     }
 
+    /// Whether a peer reports another seal key, or none.
+    pub(crate) fn disputes_seal_key(&self, id: SealKeyId) -> bool {
+        let differs = |(report, _): &(Report, _)| report.extension.seal_key != Some(id);
+        self.nodes()
+            .iter()
+            .any(|(node, it)| *node != self.me && it.report.as_ref().is_some_and(differs))
+    }
+
     /// Stores this node's own report.
     pub(crate) fn set_own(&self, report: Report) {
         self.nodes().entry(self.me).or_default().report = Some((report, Instant::now()));

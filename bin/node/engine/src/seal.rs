@@ -172,6 +172,13 @@ impl SealKey {
         key.expect("HKDF can produce one hash of output").into()
     }
 
+    /// Derives the key of one access token. A large team makes too many of them for random nonces under one key.
+    pub(crate) fn access_token_key(&self, salt: &[u8]) -> LessSafeKey {
+        let secret = hkdf::Salt::new(hkdf::HKDF_SHA256, salt).extract(&self.0);
+        let key = secret.expand(&[b"holdfast access token"], &CHACHA20_POLY1305);
+        LessSafeKey::new(key.expect("HKDF can produce one hash of output").into())
+    }
+
     fn cipher(&self) -> LessSafeKey {
         let key = UnboundKey::new(&CHACHA20_POLY1305, &self.0);
         LessSafeKey::new(key.expect("the key has the cipher's key size"))

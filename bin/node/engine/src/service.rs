@@ -116,6 +116,8 @@ pub use crate::{
 
 /// Delay before a refused proposal is retried, unless the leader changes first.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
+/// Maximum pages of messages that are read from disk at once.
+const PAGE_READS_MAX: usize = 4;
 /// Maximum concurrent backup downloads.
 const BACKUPS_MAX: usize = 1;
 /// Maximum concurrent requests with steps of an import. Steps are ordered, so more would not be faster.
@@ -190,6 +192,7 @@ struct Shared {
     searches: search::Searches,
     index: TextIndex,
     presence: Hub,
+    page_reads: shares::FairLock,
     /// Allows one point-in-time read at a time.
     point_in_time_lock: shares::FairLock,
     /// Allows one message to be highlighted at a time.
@@ -230,6 +233,7 @@ impl Service {
             searches: search::Searches::new(),
             index: TextIndex::default(),
             presence: Hub::default(),
+            page_reads: shares::FairLock::for_holders(PAGE_READS_MAX),
             point_in_time_lock: shares::FairLock::default(),
             highlight_lock: shares::FairLock::default(),
             renewal_permit: Arc::new(Semaphore::new(1)),

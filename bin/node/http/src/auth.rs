@@ -5,15 +5,16 @@ use axum::{
     http::{HeaderMap, header::AUTHORIZATION, request::Parts},
 };
 use chat::TokenHash;
-use engine::{
-    genesis::token_hash,
-    service::{Caller, RequestContext},
-};
+use engine::service::{Caller, RequestContext};
 
 use super::{Api, error::ApiError, request::requested_freshness};
 
 /// Returns the hash of the request's bearer token, if it has one.
-pub(crate) fn bearer(headers: &HeaderMap) -> Result<Option<TokenHash>, ApiError> {
+pub(crate) fn bearer(api: &Api, headers: &HeaderMap) -> Result<Option<TokenHash>, ApiError> {
+    Ok(bearer_text(headers)?.map(|token| api.service.bearer_hash(token)))
+}
+
+pub(crate) fn bearer_text(headers: &HeaderMap) -> Result<Option<&str>, ApiError> {
     let Some(value) = headers.get(AUTHORIZATION) else {
         return Ok(None);
     };
@@ -26,7 +27,7 @@ pub(crate) fn bearer(headers: &HeaderMap) -> Result<Option<TokenHash>, ApiError>
         .ok_or_else(|| {
             ApiError::unauthenticated("the Authorization header must have the form `Bearer TOKEN`")
         })?;
-    Ok(Some(token_hash(token)))
+    Ok(Some(token))
 }
 
 /// Extracts the request context that the middleware created before routing.
@@ -43,7 +44,7 @@ impl FromRequestParts<Api> for Caller {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, api: &Api) -> Result<Self, ApiError> {
-        let token = bearer(&parts.headers)?.ok_or_else(no_token)?;
+        let token = bearer(api, &parts.headers)?.ok_or_else(no_token)?;
         Ok(RequestContext::from_request_parts(parts, api)
             .await?
             .authenticate_and_count(token)
@@ -77,7 +78,7 @@ impl FromRequestParts<Api> for Reader {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, api: &Api) -> Result<Self, ApiError> {
-        let token = bearer(&parts.headers)?.ok_or_else(no_token)?;
+        let token = bearer(api, &parts.headers)?.ok_or_else(no_token)?;
         let freshness = requested_freshness(parts)?;
         let call = RequestContext::from_request_parts(parts, api).await?;
         let (caller, call) = call.reader(token, freshness).await?;

@@ -20,6 +20,7 @@ use engine::{
 };
 
 use super::{Api, error::ApiError, origin};
+use crate::auth;
 
 /// The `__Host-` prefix makes the browser restrict the cookie to this host, path `/` and TLS.
 const NAME: &str = "__Host-holdfast";
@@ -37,8 +38,9 @@ pub(crate) struct CookiePolicy {
 /// The caller of `POST /v1/token`, authenticated by bearer token or, for this node's web client, by cookie.
 pub(crate) struct TokenCaller {
     pub(crate) caller: Caller,
-    /// The cookie's value, if the caller authenticated with it.
-    pub(crate) cookie: Option<String>,
+    /// The token with which the caller authenticated.
+    pub(crate) token: String,
+    pub(crate) is_cookie: bool,
 }
 
 /// The `Set-Cookie` headers of a response.
@@ -100,11 +102,13 @@ impl FromRequestParts<Api> for TokenCaller {
                 let token = token.to_owned();
                 let call = RequestContext::from_request_parts(parts, api).await?;
                 let caller = call.authenticate_and_count(token_hash(&token)).await?;
-                Ok(Self { caller, cookie: Some(token) })
+                Ok(Self { caller, token, is_cookie: true })
             }
             Some(_) | None => {
                 let caller = Caller::from_request_parts(parts, api).await?;
-                Ok(Self { caller, cookie: None })
+                let token =
+                    auth::bearer_text(&parts.headers)?.ok_or_else(auth::no_token)?.to_owned();
+                Ok(Self { caller, token, is_cookie: false })
             }
         }
     }

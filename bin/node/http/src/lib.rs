@@ -387,7 +387,7 @@ fn charge(api: &Api, request: &Request, bytes: usize) -> Result<Option<InFlight>
     let from = request.extensions().get::<request::Remote>();
     let Some(request::Remote(from)) = from.filter(|_| bytes > 0) else { return Ok(None) };
     // The route reports a malformed header.
-    let token = auth::bearer(request.headers()).ok().flatten();
+    let token = auth::bearer(api, request.headers()).ok().flatten();
     let in_flight = api.service.charge_request(token, *from, bytes)?;
     if let InFlight::Account { account, .. } = in_flight
         && let Some(permit) = request.extensions().get::<AddressPermit>()

@@ -64,6 +64,8 @@ pub const PING_INTERVAL: Duration = Duration::from_secs(5);
 pub const UNCROWDED_BROWSERS_MAX: usize = 256;
 /// A crowded node pings those sockets this many times less often.
 pub const CROWDED_PING_FACTOR: u32 = 2;
+/// The same for sockets that have sent `quiet`. Proxies commonly close a connection after 60 s of silence.
+pub const QUIET_PING_FACTOR: u32 = 6;
 /// A WebSocket client that sends nothing for this long is disconnected.
 pub const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Deadline for one WebSocket write. A client that misses it is disconnected as too slow.

@@ -30,7 +30,7 @@ pub(crate) async fn guarded(
     headers: HeaderMap,
     _: Params<wire::EmptyQuery>,
 ) -> Result<Response, ApiError> {
-    let token = auth::bearer(&headers)?
+    let token = auth::bearer(&api, &headers)?
         .ok_or_else(|| ApiError::unauthenticated("the metrics require a token"))?;
     if !api.metrics_token.is_some_and(|expected| constant_time_eq(&expected, &token)) {
         api.call().caller(token).await?;

@@ -141,7 +141,7 @@ pub const PARSERS: &[Parser] = &[
         no_action(Fresh::of(&read_query(bytes)?, &HeaderMap::new()))
     }),
     parser(RequestPart::Header, "Authorization", |bytes| {
-        require_some(auth::bearer(&headers(header::AUTHORIZATION, bytes)?)?)
+        require_some(auth::bearer_text(&headers(header::AUTHORIZATION, bytes)?)?)
     }),
     parser(RequestPart::Header, "Cookie", |bytes| {
         require_some(cookie::cookie(&headers(header::COOKIE, bytes)?))

@@ -18,6 +18,7 @@ mod files;
 mod formatting;
 mod harness;
 mod hooks;
+mod idle_pages;
 mod import;
 mod large_audience;
 mod limits;

@@ -25,7 +25,14 @@ pub(crate) mod requests;
 mod socket;
 mod timers;
 
-use std::{net::IpAddr, time::Duration};
+use std::{
+    net::IpAddr,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use axum::{
     Extension,
@@ -40,7 +47,6 @@ use cluster_status::StatusSubscription;
 use echo::{PendingEchoes, SendAck};
 use engine::{
     config::size,
-    genesis::token_hash,
     service::{
         BufferedEvent, Caller, ClientEvent, Delivery, Draft, Lagged, RequestContext, Subscription,
         concurrency::KeyPermit, presence::PresenceSession, subscription::Resume,
@@ -122,7 +128,7 @@ pub(crate) async fn upgrade(
     let permit = api.websockets.take().ok_or_else(|| {
         ApiError::unavailable("busy", "this node has reached its limit of open WebSockets")
     })?;
-    let subscriber = match auth::bearer(&headers)? {
+    let subscriber = match auth::bearer(&api, &headers)? {
         None => None,
         Some(token) => {
             let caller = api.call().caller(token).await?;
@@ -222,10 +228,21 @@ async fn begin<'a>(
     let presence = call.open_presence(caller);
     socket.feed(&ServerFrame::Ready { cursor: subscription.cursor().to_string() }).await?;
     socket.flush().await?;
-    let echoes = PendingEchoes::default();
+    let (echoes, status) = (PendingEchoes::default(), api.cluster_status.watch(cluster));
+    let is_quiet = Arc::clone(&status.is_quiet);
     Ok((
-        Connection { api, call, caller, subscription, presence, format, echoes, _slot: slot },
-        api.cluster_status.watch(cluster),
+        Connection {
+            api,
+            call,
+            caller,
+            subscription,
+            presence,
+            format,
+            echoes,
+            is_quiet,
+            _slot: slot,
+        },
+        status,
     ))
 }
 
@@ -240,7 +257,7 @@ async fn read_hello(api: &Api, socket: &mut Socket) -> Result<Subscriber, CloseR
     let Hello::Hello { token, after, cluster, coalesce, settled } = hello
         .await
         .map_err(|_elapsed| ApiError::unauthenticated("no `hello` frame arrived in time"))??;
-    let caller = api.call().caller(token_hash(normalize::word(&token))).await;
+    let caller = api.call().caller(api.service.bearer_hash(normalize::word(&token))).await;
     let caller = caller.map_err(ApiError::from)?;
     let slot = api.service.websocket_slot(caller).map_err(ApiError::from)?;
     Ok(Subscriber { caller, resume: resume(after, coalesce, settled), cluster, slot })
@@ -259,6 +276,7 @@ struct Connection<'a> {
     presence: PresenceSession,
     format: Format,
     echoes: PendingEchoes,
+    is_quiet: Arc<AtomicBool>,
     /// Counts the socket against the account's WebSocket limit.
     _slot: KeyPermit<AccountId>,
 }
@@ -273,13 +291,13 @@ impl Connection<'_> {
         requests: &mut Requests,
     ) -> Result<(), CloseReason> {
         let heartbeat = cluster_status.heartbeat();
-        let first_ping = heartbeat.interval;
+        let mut ping_interval = heartbeat.interval;
         Box::pin(heartbeat.write(socket, self.subscription.cursor())).await?;
         Box::pin(self.catch_up(socket)).await?;
         // The replay may have skipped a change of the preference.
         self.presence.reload_preference();
         let (wakeup, shutdown) = (self.presence.wakeup(), self.api.shutdown.clone());
-        let mut timer_events = timer_events(cluster_status, wakeup, first_ping, shutdown);
+        let mut timer_events = timer_events(cluster_status, wakeup, ping_interval, shutdown);
         let mut sends = FuturesUnordered::new();
         let mut last_received = Instant::now();
         let mut is_shutting_down = *self.api.shutdown.borrow();
@@ -294,18 +312,18 @@ impl Connection<'_> {
                 Some(ack) = sends.next(), if !sends.is_empty() => {
                     socket.feed_text(self.echoes.insert(ack?)).await?;
                     self.write_acks(&mut sends, socket).await?;
-                    if let Some(events) = self.subscription.ready(limits::FRAMES_PER_WRITE_MAX).map_err(too_slow)? {
-                        self.write_events(events, socket).await?;
-                    }
+                    self.write_ready_events(socket).await?;
                 }
                 events = self.subscription.next(limits::FRAMES_PER_WRITE_MAX) => {
                     // Acknowledge this socket's sends first, so that their events can reuse the serialized message.
                     self.write_acks(&mut sends, socket).await?;
                     self.write_events(events.map_err(too_slow)?, socket).await?;
                     self.write_digests(socket).await?;
+                    requests.write_ready(socket).await?;
                 }
                 Some(response) = requests.next(), if !requests.is_empty() => {
                     Box::pin(socket.feed_large(response?)).await?;
+                    self.write_ready_events(socket).await?;
                 }
                 message = socket.receive(), if has_capacity && !is_shutting_down => {
                     last_received = Instant::now();
@@ -318,10 +336,11 @@ impl Connection<'_> {
                 Some(event) = timer_events.next() => match event {
                     TimerEvent::ClusterStatus(status) => socket.feed_text(status).await?,
                     TimerEvent::Presence => Box::pin(presence::write(&mut self.presence, socket)).await?,
-                    TimerEvent::Ping(_) if last_received.elapsed() > self.api.sockets.idle_timeout => {
+                    TimerEvent::Ping(_) if last_received.elapsed() > self.api.sockets.idle_timeout.max(2 * ping_interval) => {
                         return Err(CloseReason::Disconnected);
                     }
                     TimerEvent::Ping(heartbeat) => {
+                        ping_interval = heartbeat.interval;
                         self.subscription.check_session().map_err(ApiError::from)?;
                         socket.ping().await?;
                         Box::pin(heartbeat.write(socket, self.subscription.cursor())).await?;
@@ -344,6 +363,13 @@ impl Connection<'_> {
             socket.feed_text(self.echoes.insert(ack?)).await?;
         }
         Ok(())
+    }
+
+    /// Adds the events that are ready to the current write.
+    async fn write_ready_events(&mut self, socket: &mut Socket) -> Result<(), CloseReason> {
+        let events = self.subscription.ready(limits::FRAMES_PER_WRITE_MAX).map_err(too_slow)?;
+        let Some(events) = events else { return Ok(()) };
+        self.write_events(events, socket).await
     }
 
     /// Replays messages from the log for a cursor that is older than the event buffer.
@@ -426,6 +452,10 @@ impl Connection<'_> {
                 self.presence.typing(&conversation, thread);
             }
             ClientFrame::Idle { idle } => self.presence.set_idle(idle),
+            ClientFrame::Quiet { quiet } => {
+                self.is_quiet.store(quiet, Ordering::Relaxed);
+                self.presence.set_quiet(quiet);
+            }
         }
         Ok(None)
     }

@@ -13,7 +13,7 @@ use election::{Micros, VoterId};
 use replication::{Message, NO_ROUND};
 
 /// Maximum time that a notification waits for an append to supersede it.
-const DELAY_MAX: Micros = Micros(1_000);
+const DELAY_MAX: Micros = Micros(5_000);
 
 /// Delayed commit notifications.
 #[derive(Debug, Default)]

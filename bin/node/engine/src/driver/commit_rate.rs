@@ -1,7 +1,7 @@
 //! Tracks the commit rate.
 //!
-//! A driver iteration costs about the same for one input or many. Under high load the driver yields to other tasks
-//! to batch more inputs. With a single client that would only add latency.
+//! A driver iteration costs about the same for one input or many. Under high load the driver gathers proposals
+//! and yields to other tasks. With a single client that would only add latency.
 
 use election::Index;
 

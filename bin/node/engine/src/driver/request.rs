@@ -1,11 +1,21 @@
-//! The requests that the service layer sends to the driver.
+//! The requests that the service layer sends to the driver, and their responses.
 
 use bytes::Bytes;
-use election::NodeId;
-use replication::{Change, Outcome};
+use election::{Index, NodeId};
+use replication::{Change, Input, Outcome, ProposalId, ReadId};
 use tokio::sync::oneshot;
 
-use crate::fold::Responder;
+use super::Driver;
+use crate::fold::{Responder, SubmitFailure, deliver};
+
+/// The urgency of a proposal or a read.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Pace {
+    /// Somebody waits for it.
+    Now,
+    /// It may wait briefly, to share a round with other requests.
+    Background,
+}
 
 /// A request from a gateway to the driver.
 #[derive(Debug)]
@@ -16,11 +26,15 @@ pub enum Request {
         body: Bytes,
         /// Receives the outcome.
         responder: Responder,
+        /// Its urgency.
+        pace: Pace,
     },
     /// Requests the read index for a linearizable read. Responds with `None` if no leader could be confirmed.
     Read {
         /// Receives the read index, or `None` without a leader.
         responder: oneshot::Sender<Option<u64>>,
+        /// Its urgency.
+        pace: Pace,
     },
     /// Changes the cluster configuration. Responds once the change is committed or refused.
     Reconfigure {
@@ -40,4 +54,79 @@ pub enum Request {
     Leave,
     /// Stops the event loop.
     Stop,
+}
+
+impl Driver {
+    /// Handles a gateway's request. Returns whether to stop.
+    pub(super) fn on_request(&mut self, request: Request) -> bool {
+        match request {
+            Request::Propose { body, responder, pace } => {
+                let id = ProposalId(self.allocate_id());
+                self.proposals.insert(id, responder);
+                self.held_proposals.push(Input::Propose { id, body }, pace, &mut self.inputs);
+            }
+            Request::Read { responder, pace } => {
+                let id = ReadId(self.allocate_id());
+                self.reads.insert(id, responder);
+                self.held_reads.push(Input::Read { id }, pace, &mut self.inputs);
+            }
+            Request::Reconfigure { change, responder } => {
+                let id = ProposalId(self.allocate_id());
+                self.changes.insert(id, responder);
+                self.push_input(Input::Reconfigure { id, change });
+            }
+            Request::Drain { node, undo } => self.push_input(Input::Drain { node, undo }),
+            Request::Leave => {
+                self.held_proposals.push(Input::Shutdown, Pace::Now, &mut self.inputs);
+            }
+            Request::Stop => return true,
+        }
+        false
+    }
+
+    fn allocate_id(&mut self) -> u64 {
+        let id = self.next_id;
+        self.next_id += 1;
+        id
+    }
+
+    /// Requests the index that this node must apply before it is ready: the commit index when it first knew a
+    /// leader.
+    pub(super) fn request_ready_index(&mut self) {
+        if self.view.ready_index.is_none()
+            && self.view.leader.is_some()
+            && self.ready_read.is_none()
+        {
+            let id = ReadId(self.allocate_id());
+            self.ready_read = Some(id);
+            self.push_input(Input::Read { id });
+        }
+    }
+
+    pub(super) fn complete_read(&mut self, id: ReadId, index: Option<u64>) {
+        if self.ready_read == Some(id) {
+            self.ready_read = None;
+            self.view.ready_index = index.map(Index);
+        }
+        if let Some(responder) = self.reads.remove(&id) {
+            deliver(responder, index);
+        }
+    }
+
+    pub(super) fn complete_proposal(&mut self, id: ProposalId, outcome: Outcome) {
+        if let Some(responder) = self.changes.remove(&id) {
+            return deliver(responder, outcome);
+        }
+        let Some(responder) = self.proposals.remove(&id) else { return };
+        self.parts.metrics.core.record_outcome(outcome);
+        let failure = match outcome {
+            Outcome::Committed(index) => {
+                self.committed.push((index.0, responder));
+                return;
+            }
+            Outcome::NotAccepted(failure) => SubmitFailure::NotAccepted(failure),
+            Outcome::Unknown => SubmitFailure::Unknown,
+        };
+        deliver(responder, Err(failure));
+    }
 }

@@ -29,7 +29,7 @@ pub(super) const GRACE_PERIOD: Duration = Duration::from_secs(5);
 /// Presence changes are collected for this long.
 pub(super) const BATCH_DELAY: Duration = Duration::from_millis(200);
 /// Typing notifications are collected for this long. It is short because they should precede the message.
-pub(super) const TYPING_DELAY: Duration = Duration::from_millis(20);
+pub(super) const TYPING_DELAY: Duration = Duration::from_millis(100);
 /// The minimum interval between a user's typing notifications.
 pub(super) const TYPING_INTERVAL: Duration = Duration::from_secs(3);
 /// The minimum interval between two broadcasts of the whole list.

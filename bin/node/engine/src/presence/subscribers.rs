@@ -15,6 +15,8 @@ use super::{ConversationKey, Presence, Typing, Wakeup};
 
 /// Typing notifications that wait for one socket. Further ones are dropped.
 pub(super) const PENDING_TYPING_MAX: usize = 32;
+/// A conversation with more viewers on this node shows quiet sockets no typing.
+pub(super) const TYPING_VIEWERS_MAX: usize = 100;
 
 /// The id of a socket on this node.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -45,6 +47,7 @@ struct Subscriber {
     /// In ascending order.
     watched: Vec<AccountId>,
     viewing: Option<ConversationKey>,
+    is_quiet: bool,
     pending: Pending,
     wakeup: Wakeup,
 }
@@ -54,7 +57,10 @@ impl Subscribers {
         let id = SocketId(self.next_id);
         self.next_id += 1;
         let (watched, pending) = (Vec::new(), Pending::default());
-        self.sockets.insert(id, Subscriber { account, watched, viewing: None, pending, wakeup });
+        self.sockets.insert(
+            id,
+            Subscriber { account, watched, viewing: None, is_quiet: false, pending, wakeup },
+        );
         id
     }
 
@@ -104,6 +110,10 @@ impl Subscribers {
         socket.pending.typing.retain(|typing| Some(typing.conversation) == conversation);
     }
 
+    pub(crate) fn set_quiet(&mut self, id: SocketId, is_quiet: bool) {
+        self.sockets.entry(id).and_modify(|socket| socket.is_quiet = is_quiet);
+    }
+
     /// Removes and returns a socket's pending updates.
     pub(crate) fn take(&mut self, id: SocketId) -> Pending {
         self.sockets.get_mut(&id).map(|socket| mem::take(&mut socket.pending)).unwrap_or_default()
@@ -123,9 +133,12 @@ impl Subscribers {
         }
         for typing in typing {
             let key = typing.conversation;
-            for (_, id) in self.viewers.range((key, SocketId(0))..=(key, SocketId(u64::MAX))) {
+            let viewers = self.viewers.range((key, SocketId(0))..=(key, SocketId(u64::MAX)));
+            let is_large = viewers.clone().nth(TYPING_VIEWERS_MAX).is_some();
+            for (_, id) in viewers {
                 if let Some(socket) = self.sockets.get_mut(id)
                     && socket.account != typing.account
+                    && !(is_large && socket.is_quiet)
                     && socket.pending.typing.len() < PENDING_TYPING_MAX
                 {
                     socket.pending.typing.push(*typing);

@@ -12,7 +12,7 @@ use super::{
         BATCH_DELAY, GRACE_PERIOD, HEARTBEAT_INTERVAL, SNAPSHOT_INTERVAL, SOURCE_TIMEOUT,
         SOURCES_MAX, TYPING_BATCH_MAX, TYPING_DELAY, TYPING_INTERVAL, USERS_PER_NODE_MAX,
     },
-    subscribers::PENDING_TYPING_MAX,
+    subscribers::{PENDING_TYPING_MAX, TYPING_VIEWERS_MAX},
     *,
 };
 
@@ -242,6 +242,23 @@ fn only_subscribers_are_woken_and_their_queues_are_limited() {
     subscribers.close(watcher);
     subscribers.close(other);
     assert!(subscribers.is_empty());
+}
+
+#[test]
+fn quiet_sockets_get_no_typing_above_the_limit_of_viewers() {
+    let mut subscribers = Subscribers::default();
+    for viewers in 1..=TYPING_VIEWERS_MAX + 1 {
+        let socket = subscribers.open(BOB, Wakeup::default());
+        subscribers.view(socket, Some(typing(ANN).conversation));
+        for is_quiet in [false, true] {
+            subscribers.set_quiet(socket, is_quiet);
+            subscribers.publish(&[], &[typing(ANN)]);
+            assert_eq!(
+                subscribers.take(socket).typing.is_empty(),
+                is_quiet && viewers > TYPING_VIEWERS_MAX
+            );
+        }
+    }
 }
 
 proptest! {

@@ -6,6 +6,7 @@ use std::{
         Arc,
         atomic::{AtomicU64, Ordering},
     },
+    time::Duration,
 };
 
 use chat::{Accepted, Action, Body, Command, RequestId, State, TeamAction, TokenHash, limits};
@@ -13,9 +14,12 @@ use futures_util::FutureExt as _;
 use tokio::time::Instant;
 
 use super::{Caller, Service, ServiceError, point_in_time::EarlierState};
+use crate::driver::Pace;
 
 /// Sentinel for "no index".
 const NO_INDEX: u64 = u64::MAX;
+/// A request with less time left than this is never held back.
+const BACKGROUND_TIMEOUT_MIN: Duration = Duration::from_secs(2);
 
 /// The context of one client request.
 #[derive(Clone, Debug)]
@@ -113,8 +117,22 @@ impl RequestContext {
         &self,
         command: &Command,
     ) -> impl Future<Output = Result<Accepted, ServiceError>> + Send + use<> {
+        self.paced_submit(command, Pace::Now)
+    }
+
+    /// The pace for a request that no person waits for.
+    pub(super) fn background_pace(&self) -> Pace {
+        let has_time = self.deadline > Instant::now() + BACKGROUND_TIMEOUT_MIN;
+        if has_time { Pace::Background } else { Pace::Now }
+    }
+
+    pub(super) fn paced_submit(
+        &self,
+        command: &Command,
+        pace: Pace,
+    ) -> impl Future<Output = Result<Accepted, ServiceError>> + Send + use<> {
         let started = Instant::now();
-        let submitted = self.service.submit(command, self.deadline);
+        let submitted = self.service.paced_submit(command, self.deadline, pace);
         let (shared, response_index) =
             (Arc::clone(&self.service.shared), Arc::clone(&self.response_index));
         submitted.map(move |submitted| {

@@ -1,5 +1,6 @@
 //! The chat's features, one module each.
 
+mod access_token;
 pub(super) mod account;
 pub mod activity;
 pub mod api_tokens;

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, future::pending, sync::Arc, time::Duration};
 
-use chat::Command;
+use chat::{AccountId, Command};
 use futures_util::FutureExt as _;
 use replication::DiskSpace;
 use tokio::{
@@ -12,7 +12,11 @@ use tokio::{
 };
 
 use super::{RETRY_PAUSE, Service};
-use crate::{driver::Request, file_error::chain, fold::bodies_at};
+use crate::{
+    driver::{Pace, Request},
+    file_error::chain,
+    fold::{bodies_at, command_of},
+};
 
 /// Time allowed for in-flight entries to reach a node whose disk is full.
 const IN_FLIGHT_GRACE: Duration = Duration::from_millis(100);
@@ -54,6 +58,14 @@ impl Service {
     /// A linearizable read barrier: when it returns, the local state holds everything that was
     /// acknowledged anywhere before the call.
     pub(super) async fn barrier(&self, deadline: Instant) -> Result<u64, ReadError> {
+        self.paced_barrier(deadline, Pace::Now).await
+    }
+
+    pub(super) async fn paced_barrier(
+        &self,
+        deadline: Instant,
+        pace: Pace,
+    ) -> Result<u64, ReadError> {
         let started = Instant::now();
         loop {
             let mut core = self.inner.core.clone();
@@ -61,7 +73,7 @@ impl Service {
                 return Err(ReadError::Down(down));
             }
             let (responder, response) = oneshot::channel();
-            if self.inner.requests.try_send(Request::Read { responder }).is_ok()
+            if self.inner.requests.try_send(Request::Read { responder, pace }).is_ok()
                 && let Ok(Ok(Some(index))) = timeout_at(deadline, response).await
             {
                 let index = self.applied(index, deadline).await?;
@@ -130,6 +142,25 @@ impl Service {
                 .boxed(),
             );
         }
+    }
+
+    /// Like [`commands`](Self::commands), for a page of messages. Recent ones are in memory. Reads from disk take turns,
+    /// or thousands of reloading clients would each get a thread.
+    pub(super) async fn message_bodies(
+        &self,
+        reader: AccountId,
+        indexes: Vec<u64>,
+    ) -> Result<BTreeMap<u64, Command>, ReadError> {
+        let cached = |index: &u64| {
+            let entry = self.inner.store.reader.cached_entry(*index)?;
+            (entry.kind == wal::EntryKind::Command).then_some(())?;
+            Some((*index, command_of(&entry).ok()?.1))
+        };
+        if let Some(commands) = indexes.iter().map(cached).collect() {
+            return Ok(commands);
+        }
+        let _turn = self.shared.page_reads.lock(reader).await;
+        self.commands(indexes).await
     }
 
     /// Reads the commands at these indexes, omitting any that were just deleted.

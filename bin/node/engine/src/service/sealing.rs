@@ -26,7 +26,7 @@ impl Service {
     }
 
     /// Returns this node's key if all voters report it.
-    fn agreed_key(&self) -> Result<SealKey, SealError> {
+    pub(super) fn agreed_key(&self) -> Result<SealKey, SealError> {
         let key = self.seal_key()?;
         let id = Some(key.id());
         let voters = self.inner.core.borrow().config.voters.clone();

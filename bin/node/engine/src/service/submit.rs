@@ -12,7 +12,7 @@ use tokio::{
 
 use super::{RETRY_PAUSE, Service};
 use crate::{
-    driver::Request,
+    driver::{Pace, Request},
     fold::{SubmitFailure, Submitted},
     peers::CoreStatus,
 };
@@ -78,6 +78,15 @@ impl Service {
         command: &Command,
         deadline: Instant,
     ) -> impl Future<Output = Result<Submitted, SubmitError>> + Send + use<> {
+        self.paced_submit(command, deadline, Pace::Now)
+    }
+
+    pub(super) fn paced_submit(
+        &self,
+        command: &Command,
+        deadline: Instant,
+        pace: Pace,
+    ) -> impl Future<Output = Result<Submitted, SubmitError>> + Send + use<> {
         let (body, level) = (Bytes::from(command.encode()), command.level());
         let first = if Instant::now() >= deadline {
             // The deadline passed before the first attempt, perhaps during password hashing.
@@ -85,7 +94,7 @@ impl Service {
         } else if level > self.inner.core.borrow().level {
             Err(SubmitError::UpgradeUnderWay)
         } else {
-            self.enqueue(&body).map_err(SubmitError::Down)
+            self.enqueue(&body, pace).map_err(SubmitError::Down)
         };
         let service = self.clone();
         async move {
@@ -93,7 +102,7 @@ impl Service {
                 // The box keeps the usual future small.
                 Err(SubmitError::UpgradeUnderWay) => {
                     Box::pin(service.await_level(level, deadline)).await?;
-                    service.enqueue(&body).map_err(SubmitError::Down)
+                    service.enqueue(&body, Pace::Now).map_err(SubmitError::Down)
                 }
                 first => first,
             };
@@ -137,19 +146,21 @@ impl Service {
             }
             // Leadership may change before the pause ends. The box keeps the usual future small.
             drop(Box::pin(timeout(RETRY_PAUSE, proposal.core.changed())).await);
-            proposal = self.enqueue(body).map_err(|down| or_unknown(SubmitError::Down(down)))?;
+            proposal = self
+                .enqueue(body, Pace::Now)
+                .map_err(|down| or_unknown(SubmitError::Down(down)))?;
         }
     }
 
     /// Queues the command for the driver. Fails immediately while the cluster is down: waiting would not help, and another
     /// node may have newer information.
-    fn enqueue(&self, body: &Bytes) -> Result<QueuedProposal, Arc<str>> {
+    fn enqueue(&self, body: &Bytes, pace: Pace) -> Result<QueuedProposal, Arc<str>> {
         let mut core = self.inner.core.clone();
         if let Some(down) = core.borrow_and_update().down.clone() {
             return Err(down);
         }
         let (responder, response) = oneshot::channel();
-        let request = Request::Propose { body: body.clone(), responder };
+        let request = Request::Propose { body: body.clone(), responder, pace };
         let receiver = match self.inner.requests.try_send(request) {
             Ok(()) => Ok(response),
             Err(TrySendError::Full(_)) => {

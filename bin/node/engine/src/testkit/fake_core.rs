@@ -224,17 +224,17 @@ async fn run_leader(
             Request::Propose { responder, .. } if leaderless.load(Ordering::Relaxed) => {
                 responder.send(Err(SubmitFailure::NotAccepted(ProposeError::NoLeader))).ok();
             }
-            Request::Read { responder } if leaderless.load(Ordering::Relaxed) => {
+            Request::Read { responder, .. } if leaderless.load(Ordering::Relaxed) => {
                 responder.send(None).ok();
             }
-            Request::Propose { body, responder } => {
+            Request::Propose { body, responder, .. } => {
                 last += 1;
                 let mut payload = clock.client_us().to_le_bytes().to_vec();
                 payload.extend_from_slice(&body);
                 append(&mut log, Entry::new(last, TERM, EntryKind::Command, payload.into()));
                 fold.commit(last, [(last, responder)], &turn).unwrap();
             }
-            Request::Read { responder } => drop(responder.send(Some(last))),
+            Request::Read { responder, .. } => drop(responder.send(Some(last))),
             Request::Reconfigure { change, responder } => {
                 // Respond as a single-node cluster would.
                 let reason = match change {

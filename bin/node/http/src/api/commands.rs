@@ -2,6 +2,7 @@
 
 use axum::{
     Json,
+    extract::State,
     http::{HeaderMap, StatusCode},
 };
 use chat::Rejection;
@@ -20,6 +21,7 @@ use crate::request::Fresh;
 #[cfg(test)]
 use crate::schema;
 use crate::{
+    Api,
     auth::{Reader, Writer, bearer},
     error::ApiError,
     request::{Body, Key, Params, Segment},
@@ -72,13 +74,14 @@ async fn set_command(
     responses((status = 200, description = "The bot's reply", body = CommandResult)),
 ))]
 async fn run_command(
+    State(api): State<Api>,
     Writer { call, .. }: Writer,
     headers: HeaderMap,
     key: Key,
     Segment(name): Segment,
     Body(params): Body<RunCommand>,
 ) -> Result<Json<CommandResult>, ApiError> {
-    let token = bearer(&headers)?.ok_or(Rejection::SessionEnded)?;
+    let token = bearer(&api, &headers)?.ok_or(Rejection::SessionEnded)?;
     let reply = call.run_slash_command(token, key.id, &name, &params.to, &params.text).await?;
     Ok(Json(reply.into()))
 }

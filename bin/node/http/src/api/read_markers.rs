@@ -1,6 +1,7 @@
 //! Read markers: marking conversations as read and messages as unread.
 
 use axum::http::StatusCode;
+use chat::Target;
 use engine::{
     service,
     service::{Caller, RequestContext},
@@ -13,6 +14,7 @@ use crate::schema;
 use crate::{
     error::ApiError,
     request::{Body, Key, Segment},
+    wire::Id,
 };
 
 super::table! {
@@ -36,8 +38,7 @@ async fn mark_channel(
     Segment(name): Segment,
     Body(params): Body<MarkRead>,
 ) -> Result<StatusCode, ApiError> {
-    call.mark_read(caller, key.id, service::channel(&name)?, params.upto).await?;
-    Ok(StatusCode::NO_CONTENT)
+    mark(&call, caller, key, service::channel(&name)?, params).await
 }
 
 /// Mark a direct conversation as read up to a message. The read marker never moves back.
@@ -54,7 +55,20 @@ async fn mark_direct(
     Segment(name): Segment,
     Body(params): Body<MarkRead>,
 ) -> Result<StatusCode, ApiError> {
-    call.mark_read(caller, key.id, service::user(&name)?, params.upto).await?;
+    mark(&call, caller, key, service::user(&name)?, params).await
+}
+
+async fn mark(
+    call: &RequestContext,
+    caller: Caller,
+    key: Key,
+    to: Target,
+    MarkRead { upto, as_of }: MarkRead,
+) -> Result<StatusCode, ApiError> {
+    match as_of {
+        Some(Id(as_of)) => call.mark_read_as_of(caller, key.id, to, upto, as_of).await?,
+        None => call.mark_read(caller, key.id, to, upto).await?,
+    }
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -92,4 +106,9 @@ async fn mark_all(call: RequestContext, caller: Caller, key: Key) -> Result<Stat
 pub(crate) struct MarkRead {
     #[cfg_attr(test, schema(value_type = schema::Seq))]
     pub(crate) upto: u64,
+    /// The newest `Holdfast-Index` or cursor that you have seen. It replaces the idempotency key: the marker is ignored
+    /// if you have joined the conversation or marked a message as unread since. The node may delay such a marker by 250 ms.
+    /// It has no effect on threads. Requires feature level 14.
+    #[cfg_attr(test, schema(value_type = Option<schema::DecimalId>))]
+    as_of: Option<Id>,
 }

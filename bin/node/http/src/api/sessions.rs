@@ -77,14 +77,19 @@ async fn logout(
 ))]
 async fn token(
     call: RequestContext,
-    BeforeEnrollment(TokenCaller { caller, cookie }): BeforeEnrollment<TokenCaller>,
+    BeforeEnrollment(TokenCaller { caller, token: presented, is_cookie }): BeforeEnrollment<
+        TokenCaller,
+    >,
     cookies: CookiePolicy,
     key: Key,
 ) -> Result<(SetCookie, Json<ShortToken>), ApiError> {
-    let NewSession { account, token, expires_us, .. } = call.create_token(caller, key.id).await?;
-    let cookie = cookie.map_or_else(CookiePolicy::unchanged, |cookie| {
-        cookies.set_cookie(&cookie, call.session_ttl_us(caller))
-    });
+    let NewSession { account, token, expires_us, .. } =
+        call.create_token(caller, key.id, &presented).await?;
+    let cookie = if is_cookie {
+        cookies.set_cookie(&presented, call.session_ttl_us(caller))
+    } else {
+        CookiePolicy::unchanged()
+    };
     let expires = rfc3339(expires_us);
     let must_enroll = call.security(caller)?.must_enroll.then_some(true);
     Ok((cookie, Json(ShortToken { user: account.into(), token, expires, must_enroll })))

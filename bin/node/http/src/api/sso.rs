@@ -2,6 +2,7 @@
 
 use axum::{
     Json,
+    extract::State,
     http::{HeaderMap, StatusCode, header},
 };
 use chat::TokenHash;
@@ -16,7 +17,7 @@ use super::sessions::LoginResponse;
 #[cfg(test)]
 use crate::schema;
 use crate::{
-    auth,
+    Api, auth,
     cookie::{CookiePolicy, SetCookie},
     error::ApiError,
     origin,
@@ -43,13 +44,14 @@ super::table! {
     ),
 ))]
 async fn start(
+    State(api): State<Api>,
     call: RequestContext,
     _: Key,
     headers: HeaderMap,
     Remote(address): Remote,
     Body(params): Body<StartSso>,
 ) -> Result<Json<SsoRedirect>, ApiError> {
-    let token = || auth::bearer(&headers)?.ok_or_else(auth::no_token);
+    let token = || auth::bearer(&api, &headers)?.ok_or_else(auth::no_token);
     let purpose = match (params.purpose, params.password.as_deref(), params.token.as_deref()) {
         (Purpose::Login, None, link) => SsoPurpose::Login { link },
         (Purpose::Link, password, None) => {

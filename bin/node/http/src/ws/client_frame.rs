@@ -37,6 +37,11 @@ pub(crate) enum ClientFrame {
     Idle {
         idle: bool,
     },
+    /// Requests fewer frames: no cluster status in which only log positions have changed, rarer heartbeats from a
+    /// crowded node, and no `typing` frames where many people are watching. Requires feature level 14.
+    Quiet {
+        quiet: bool,
+    },
 }
 
 impl ClientFrame {

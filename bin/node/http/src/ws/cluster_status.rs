@@ -4,9 +4,18 @@
 //! there are no subscribers.
 //!
 //! Every commit changes the status. A node with many subscribers is *crowded*: it sends the status only together with a
-//! heartbeat, sends those less often, and asks the web client not to poll.
+//! heartbeat, sends those less often, and asks the web client not to poll. A *quiet* socket gets the status only when
+//! more than log positions have changed.
 
-use std::{future::pending, sync::Arc, time::Duration};
+use std::{
+    future::pending,
+    mem,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use engine::service::Service;
 use futures_util::FutureExt as _;
@@ -17,16 +26,24 @@ use tokio::{
 use tokio_tungstenite::tungstenite::Utf8Bytes;
 
 use super::{
-    frame::ServerFrame,
+    frame::{ServerFrame, json},
     socket::{CloseReason, Socket},
 };
 use crate::{limits, web_client};
+
+/// A serialized cluster status.
+#[derive(Clone, Default, PartialEq)]
+struct Status {
+    frame: Utf8Bytes,
+    /// The status without log positions.
+    outline: Utf8Bytes,
+}
 
 /// Publisher of the latest cluster status frame.
 #[derive(Clone)]
 pub(crate) struct StatusPublisher {
     service: Service,
-    latest: Arc<watch::Sender<Utf8Bytes>>,
+    latest: Arc<watch::Sender<Status>>,
     ping_interval: Duration,
 }
 
@@ -34,9 +51,10 @@ pub(crate) struct StatusPublisher {
 pub(super) struct StatusSubscription {
     publisher: StatusPublisher,
     /// `None` if the client did not request the status.
-    latest: Option<watch::Receiver<Utf8Bytes>>,
+    latest: Option<watch::Receiver<Status>>,
     /// The last status that the socket was given.
-    sent: Utf8Bytes,
+    sent: Status,
+    pub(super) is_quiet: Arc<AtomicBool>,
 }
 
 /// The frames that accompany a ping.
@@ -57,7 +75,7 @@ impl StatusPublisher {
         ping_interval: Duration,
         mut stop: watch::Receiver<bool>,
     ) -> Self {
-        let (latest, _) = watch::channel(Utf8Bytes::default());
+        let (latest, _) = watch::channel(Status::default());
         let publisher = Self { service, latest: Arc::new(latest), ping_interval };
         let refresher = publisher.clone();
         tokio::spawn(
@@ -88,7 +106,12 @@ impl StatusPublisher {
             self.refresh();
         }
         let latest = is_requested.then(|| self.latest.subscribe());
-        StatusSubscription { publisher: self.clone(), latest, sent: Utf8Bytes::default() }
+        StatusSubscription {
+            publisher: self.clone(),
+            latest,
+            sent: Status::default(),
+            is_quiet: Arc::default(),
+        }
     }
 
     fn is_crowded(&self) -> bool {
@@ -101,14 +124,15 @@ impl StatusPublisher {
         for node in &mut status.nodes {
             (node.links, node.fsync_ms) = (Vec::new(), None);
         }
-        let frame = ServerFrame::Cluster(Box::new(status));
-        let Ok(text) = frame.json() else { return };
+        let Ok(frame) = ServerFrame::Cluster(Box::new(status.clone())).json() else { return };
+        for node in &mut status.nodes {
+            (node.commit, node.applied, node.durable, node.lag, node.hash_index) = (0, 0, 0, 0, 0);
+            node.hash.clear();
+        }
+        let Ok(outline) = json(&status) else { return };
+        let status = Status { frame: frame.into(), outline: outline.into() };
         self.latest.send_if_modified(|latest| {
-            let has_changed = latest.as_str() != text;
-            if has_changed {
-                *latest = text.into();
-            }
-            has_changed && !self.is_crowded()
+            mem::replace(latest, status) != *latest && !self.is_crowded()
         });
     }
 }
@@ -117,7 +141,11 @@ impl StatusSubscription {
     /// Returns the heartbeat to send now.
     pub(super) fn heartbeat(&mut self) -> Heartbeat {
         let is_crowded = self.latest.as_ref().map(|_| self.publisher.is_crowded());
-        let factor = if is_crowded == Some(true) { limits::CROWDED_PING_FACTOR } else { 1 };
+        let factor = match (is_crowded, self.is_quiet.load(Ordering::Relaxed)) {
+            (Some(true), true) => limits::QUIET_PING_FACTOR,
+            (Some(true), false) => limits::CROWDED_PING_FACTOR,
+            (Some(false) | None, _) => 1,
+        };
         let interval = self.publisher.ping_interval * factor;
         Heartbeat { interval, is_crowded, status: self.take_unsent() }
     }
@@ -136,9 +164,15 @@ impl StatusSubscription {
 
     fn take_unsent(&mut self) -> Option<Utf8Bytes> {
         let latest = self.latest.as_mut()?.borrow_and_update().clone();
-        (latest != self.sent).then(|| {
-            self.sent = latest.clone();
-            latest
+        let is_quiet = self.is_quiet.load(Ordering::Relaxed);
+        let is_new = if is_quiet {
+            latest.outline != self.sent.outline
+        } else {
+            latest.frame != self.sent.frame
+        };
+        is_new.then(|| {
+            self.sent = latest;
+            self.sent.frame.clone()
         })
     }
 }

@@ -17,7 +17,7 @@ use axum::{
     middleware::{Next, from_fn},
     response::{IntoResponse as _, Response},
 };
-use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use futures_util::{FutureExt as _, StreamExt as _, stream::FuturesUnordered};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, value::RawValue};
 use tokio::task::JoinHandle;
@@ -25,7 +25,10 @@ use tower_service::Service as _;
 #[cfg(test)]
 use utoipa::ToSchema;
 
-use super::{frame::json, socket::CloseReason};
+use super::{
+    frame::json,
+    socket::{CloseReason, Socket},
+};
 use crate::{limits, request::Remote};
 
 /// The routes that an open page uses all day, and those with which it reloads after a reconnect.
@@ -139,6 +142,14 @@ impl Requests {
             let response = serve(routes, id, request).await;
             response.unwrap_or_else(|| json(&ResponseFrame::UseHttp { id }))
         }));
+    }
+
+    /// Adds the results that are ready to the current write.
+    pub(super) async fn write_ready(&mut self, socket: &mut Socket) -> Result<(), CloseReason> {
+        while let Some(Some(response)) = self.next().now_or_never() {
+            Box::pin(socket.feed_large(response?)).await?;
+        }
+        Ok(())
     }
 
     /// Returns the frame for the next request that finishes, or `None` if there are no requests. Cancel safe.

@@ -10,7 +10,7 @@ use std::{
 };
 
 use chat::{AccountId, TokenHash};
-use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
+use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard, OwnedSemaphorePermit, Semaphore};
 
 use super::{
     concurrency::{KeyPermit, PerKeyLimit},
@@ -165,23 +165,35 @@ fn exceeded(client: &str, limit: &str) -> ServiceError {
 
 /// A lock that accounts take in round-robin order: each account has at most one waiter in the shared queue, however
 /// many requests it has.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct FairLock {
-    shared: Arc<AsyncMutex<()>>,
+    shared: Arc<Semaphore>,
     accounts: Mutex<BTreeMap<AccountId, Weak<AsyncMutex<()>>>>,
 }
 
 /// Holds a [`FairLock`] until it is dropped.
 #[derive(Debug)]
 pub(crate) struct FairGuard {
-    _shared: OwnedMutexGuard<()>,
+    _shared: OwnedSemaphorePermit,
     _account: OwnedMutexGuard<()>,
 }
 
+impl Default for FairLock {
+    fn default() -> Self {
+        Self::for_holders(1)
+    }
+}
+
 impl FairLock {
+    /// Creates a lock that this many accounts can hold at once.
+    pub(crate) fn for_holders(count: usize) -> Self {
+        Self { shared: Arc::new(Semaphore::new(count)), accounts: Mutex::default() }
+    }
+
     pub(crate) async fn lock(&self, account: AccountId) -> FairGuard {
         let own = self.queue_of(account).lock_owned().await;
-        FairGuard { _shared: Arc::clone(&self.shared).lock_owned().await, _account: own }
+        let shared = Arc::clone(&self.shared).acquire_owned().await;
+        FairGuard { _shared: shared.expect("the semaphore is never closed"), _account: own }
     }
 
     fn queue_of(&self, account: AccountId) -> Arc<AsyncMutex<()>> {
@@ -200,6 +212,14 @@ mod tests {
     use futures_util::FutureExt as _;
 
     use super::*;
+
+    #[test]
+    fn one_account_takes_only_one_of_several_turns() {
+        let lock = FairLock::for_holders(2);
+        let guards =
+            [1, 1, 2, 3].map(|id| futures_util::FutureExt::now_or_never(lock.lock(AccountId(id))));
+        assert_eq!(guards.each_ref().map(Option::is_some), [true, false, true, false]);
+    }
 
     #[test]
     fn another_account_goes_before_the_backlog_of_the_first() {

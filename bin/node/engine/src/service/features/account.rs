@@ -147,23 +147,6 @@ impl RequestContext {
         Ok(self.new_session(self.account(account)?, token, expires_us))
     }
 
-    /// Creates a short-lived token that has the session's permissions and ends with it.
-    ///
-    /// # Errors
-    /// The session has ended, or the write timed out.
-    pub async fn create_token(
-        &self,
-        caller: Caller,
-        request: RequestId,
-    ) -> Result<NewSession, ServiceError> {
-        let (token, token_hash) = generate_token()?;
-        let accepted = self.execute(caller, request, Action::OpenToken { token_hash }).await?;
-        let CommandResponse::TokenOpened { expires_us, .. } = accepted.response else {
-            return Err(unexpected_result(&accepted));
-        };
-        Ok(self.new_session(self.account(caller.account)?, token, expires_us))
-    }
-
     /// Ends one of the caller's sessions.
     ///
     /// # Errors

@@ -414,7 +414,7 @@ impl RequestContext {
         }
         let metas = self.with_current_bodies(reader, metas);
         let indexes = metas.iter().filter_map(|meta| meta.body).collect();
-        let commands = self.service.commands(indexes).await?;
+        let commands = self.service.message_bodies(reader, indexes).await?;
         let state = self.service.inner.fold.state();
         let mut unreadable = Vec::new();
         let view = |meta: &MessageMeta| {

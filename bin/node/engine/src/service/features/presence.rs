@@ -176,6 +176,11 @@ impl PresenceSession {
         }
     }
 
+    /// Sets whether the connection skips the typing notifications of conversations with many viewers.
+    pub fn set_quiet(&self, is_quiet: bool) {
+        self.hub().update(|tables, _| tables.subscribers.set_quiet(self.socket, is_quiet));
+    }
+
     /// Applies the user's `presence` preference. Call it whenever a preference may have changed.
     pub fn reload_preference(&self) {
         let account = self.caller.account;
