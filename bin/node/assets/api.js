@@ -65,6 +65,8 @@ export class Api {
     this.who = null;
     /** Counts who has been here: what was asked for one is not told the next. */
     this.session = 0;
+    /** The newest log index of any response. */
+    this.index = 0;
     /** From when on it is renewed, and when it ends. */
     this.renew_ms = Infinity;
     this.ends_ms = Infinity;
@@ -78,8 +80,8 @@ export class Api {
     this.onEnded = (/** @type {ApiError} */ _refusal) => {};
   }
 
-  get(path) {
-    return this.call('GET', this.is_rich ? withRichFormat(path) : path);
+  get(path, how = {}) {
+    return this.call('GET', this.is_rich ? withRichFormat(path) : path, undefined, how);
   }
 
   post(path, body) {
@@ -166,6 +168,7 @@ export class Api {
       return new ApiError(0, 'unreachable');
     }
     this.clock.hear(answer.headers.get('Holdfast-Time'));
+    this.index = Math.max(this.index, Number(answer.headers.get('Holdfast-Index')));
     if (answer.ok) return { json, index: answer.headers.get('Holdfast-Index'), headers: answer.headers };
     const { code = 'unknown', message = '', hint = '' } = json?.error ?? {};
     const error = new ApiError(answer.status, code, message, hint);
@@ -277,6 +280,7 @@ export class Api {
     this.user = null;
     this.who = null;
     this.session += 1;
+    this.index = 0;
     this.renewing = null;
   }
 }

@@ -15,6 +15,7 @@ import { Followed } from './followed.js';
 import { Highlights } from './highlights.js';
 import { Histories, address } from './histories.js';
 import { Kept } from './kept.js';
+import { readMarker } from './known_index.js';
 import { hasFollowLevel } from './levels.js';
 import { Listing } from './listing.js';
 import { Marks } from './marks.js';
@@ -109,7 +110,7 @@ export class App {
     /** What is said when it ends now, because someone wants it to. @type {string | null} */
     this.parting = null;
     this.marks = new Marks(
-      (label, upto) => this.api.post(`${address(label)}/read`, { upto }),
+      (label, upto) => this.api.post(`${address(label)}/read`, readMarker(this, upto)),
       (label) => this.marked(label),
     );
     /** When whoever looks came back last: to this window, or from a sleep. */
@@ -292,7 +293,7 @@ export class App {
       this.pulse.connected();
       this.listing.loaded();
       this.histories.connected();
-      if (this.route.label) this.histories.open(this.route.label);
+      if (this.route.label && !this.histories.isFollowed(this.route.label)) this.histories.open(this.route.label);
       this.pump();
     } else {
       this.store.disconnected();
@@ -304,6 +305,7 @@ export class App {
     if (error.code === 'cursor_ahead') {
       // Another cluster stands here now, or one from a backup.
       this.store = this.store.afresh();
+      this.api.index = 0;
       this.drop();
       this.followed.reload();
     } else {

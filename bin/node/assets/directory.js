@@ -48,8 +48,12 @@ export function onResync(app) {
   app.learnMe();
   app.channels_version += 1;
   app.team.reload();
+  const { label } = app.route;
+  if (!label) return;
   // The open conversation may not have existed before.
-  if (app.route.label && app.closed.delete(app.route.label)) app.histories.open(app.route.label);
+  if (app.closed.delete(label)) app.histories.open(label);
+  else if (label.startsWith('#')) app.histories.learnChannel(label);
+  else app.histories.learnPerson(label);
 }
 
 /**

@@ -2,6 +2,7 @@
 
 import { pause } from './api.js';
 import { dropIfReplaced } from './deletion.js';
+import { followedByEvents } from './known_index.js';
 import { reason, t } from './words.js';
 
 const PAGE = 50;
@@ -31,6 +32,12 @@ export class Histories {
   connected() {
     for (const label of this.behind) this.app.store.conversation(label).is_stale = true;
     this.behind.clear();
+  }
+
+  /** Whether a conversation is loaded, and events keep it current. @param {string} label */
+  isFollowed(label) {
+    const one = this.app.store.conversations.get(label);
+    return Boolean(one?.is_member && one.is_loaded && !one.is_stale) && (label.startsWith('@') || this.app.channels.has(label));
   }
 
   /** Loads an opened conversation: where the reading stopped, or its end. */
@@ -85,7 +92,8 @@ export class Histories {
   async learnChannel(label, tries = CHANNEL_TRIES) {
     try {
       const cached = this.app.channels.get(label);
-      const channel = await this.app.api.get(`/v1/channels/${label.slice(1)}`);
+      const how = this.app.store.conversations.get(label)?.is_member ? followedByEvents(this.app) : {};
+      const channel = await this.app.api.get(`/v1/channels/${label.slice(1)}`, how);
       // An event that arrived during the request may be newer than the response.
       if (this.app.channels.get(label) !== cached) {
         if (tries > 1) await this.learnChannel(label, tries - 1);

@@ -8,6 +8,8 @@ const BOTS_LEVEL = 11;
 const SIGN_IN_LEVEL = 12;
 /** Imports, claim links and exports. */
 const IMPORT_LEVEL = 13;
+/** Quiet sockets, and read markers with a log index. */
+const SCALE_LEVEL = 14;
 
 /** @param {import('./app.js').App} app */
 export function hasFollowLevel(app) {
@@ -27,4 +29,9 @@ export function hasSignInLevel(app) {
 /** @param {import('./app.js').App} app */
 export function hasImportLevel(app) {
   return (app.pulse.cluster?.level ?? 0) >= IMPORT_LEVEL;
+}
+
+/** @param {import('./app.js').App} app */
+export function hasScaleLevel(app) {
+  return (app.pulse.cluster?.level ?? 0) >= SCALE_LEVEL;
 }

@@ -2,6 +2,7 @@
 
 import { ApiError, isPassing } from './api.js';
 import { dropIfReplaced } from './deletion.js';
+import { followedByEvents } from './known_index.js';
 
 /** Between two questions for the list: no fault of the page may keep a node busy. */
 const REFRESH_MS = 500;
@@ -47,7 +48,7 @@ export class Listing {
       const items = [];
       let after = '';
       do {
-        const page = await app.api.get(`/v1/conversations?limit=200${after}`);
+        const page = await app.api.get(`/v1/conversations?limit=200${after}`, followedByEvents(app));
         if (store !== app.store) return;
         for (const item of page.items) dropIfReplaced(app, item.conversation, item.id);
         items.push(...page.items);

@@ -1,6 +1,6 @@
 // Presence and typing indicators. A node keeps them per socket, so the settings are sent again after a reconnect.
 
-import { hasFollowLevel } from './levels.js';
+import { hasFollowLevel, hasScaleLevel } from './levels.js';
 
 /** The most users that one socket may watch. */
 export const WATCHED_MAX = 500;
@@ -53,7 +53,7 @@ export class Presence {
     const { app } = this;
     if (app.presence !== this || !hasFollowLevel(app)) return;
     const frames = [{ type: 'viewing', conversation: app.route.label }, { type: 'watch', users: this.watched }, { type: 'idle', idle: this.isIdle }];
-    for (const frame of frames) {
+    for (const frame of hasScaleLevel(app) ? [...frames, { type: 'quiet', quiet: true }] : frames) {
       const text = JSON.stringify(frame);
       if (this.sent.get(frame.type) !== text && app.live.send(frame)) this.sent.set(frame.type, text);
     }

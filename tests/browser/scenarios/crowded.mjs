@@ -36,19 +36,26 @@ export async function play(stage) {
   await ben.send("@ann", "good night");
   await eventually("a read marker is in flight", () => socket.requests.includes("/v1/direct/ben/read"));
   socket.drops_requests = false;
+  [over_http.length, socket.requests.length] = [0, 0];
   stage.nodesMayDie();
   await stage.director.kill(1);
   await ann.isServedByAnother(1);
   await eventually("another node stores the read marker", isRead);
+
+  // The `company` benchmark simulates this: a page that resumes reloads nothing.
+  assert.deepEqual(new Set([...over_http, ...socket.requests].filter((path) => path.startsWith("/v1/") && path !== "/v1/cluster")), new Set(["/v1/direct/ben/read"]));
+  assert.ok(socket.sent.some((frame) => frame.type === "quiet"));
+  assert.ok(socket.sent.some((frame) => frame.body?.as_of));
 }
 
 /** Marks every heartbeat as coming from a crowded node, and records the paths of the page's `request` frames. */
 async function pretendCrowded({ page }) {
-  const state = { is_crowded: false, drops_requests: false, requests: [] };
+  const state = { is_crowded: false, drops_requests: false, requests: [], sent: [] };
   await page.routeWebSocket(/\/v1\/events(\?|$)/, (socket) => {
     const server = socket.connectToServer();
     socket.onMessage((data) => {
       const { type, path } = JSON.parse(data);
+      state.sent.push(JSON.parse(data));
       if (type === "request") state.requests.push(path);
       if (type !== "request" || !state.drops_requests) server.send(data);
     });
