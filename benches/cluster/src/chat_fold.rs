@@ -30,7 +30,8 @@ pub(crate) fn run() -> Result<()> {
     let sizes = if is_full_run() { FULL } else { SMOKE };
     let team = TeamShape { accounts: sizes.accounts, channels: 100, interval_us: INTERVAL_US };
     let (mut generator, mut state) =
-        (ChatGenerator::after(0, team), State::new(Genesis::default()));
+        (ChatGenerator::after(1, team), State::new(Genesis::default()));
+    state.pass_level(1, chat::limits::NEWEST_LEVEL);
     report_line("fold                            figure      bound            more");
     fold(&mut generator, &mut state, sizes.early)?;
     let (early, early_bytes) = (generator.messages(), memory_bytes("self", "VmRSS")?);

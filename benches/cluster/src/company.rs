@@ -5,12 +5,15 @@
 //! 2. Steady: 50 messages per second in random ordinary channels, with typing, read markers, reactions and presence.
 //!    This load continues to the end.
 //! 3. Announcement: an `@all` message that everybody opens and marks as read, and a tenth react to.
-//! 4. Failover: the leader is killed, and its browsers reconnect and reload.
+//! 4. Failover: the leader is killed, and its browsers resume on the other nodes.
+//!
+//! The browsers behave like the page of the build that is measured.
 //!
 //! Every browser checks that it receives each message of its channels once and in order.
 
 mod api;
 mod browser;
+pub(crate) mod days;
 mod staff;
 mod tally;
 
@@ -27,7 +30,7 @@ use benches::{
     report_target,
 };
 use browser::Browser;
-use chat::RequestId;
+use chat::{RequestId, limits::SCALE_LEVEL};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use harness::cluster::Cluster;
 use holdfast_client::Client;
@@ -61,7 +64,7 @@ const TIMEOUT: Duration = Duration::from_secs(35);
 /// The durations of the run.
 #[derive(Clone, Copy)]
 struct Plan {
-    /// The length of the idle phase, and of the steady phase.
+    /// The length of the idle phase, and of the steady phase. It spans the longest interval between heartbeats.
     phase: Duration,
     /// The time that it takes to write a message.
     typing: Duration,
@@ -76,6 +79,10 @@ struct Company {
     endpoint: Endpoint,
     /// Whether the browsers opt in to coalesced events.
     coalesce: bool,
+    /// Whether the nodes, and so their page, are older than 0.4.0.
+    is_old_page: bool,
+    /// Whether the browsers reload what they show after a reconnect.
+    reload: bool,
     /// The number of idle HTTP connections for which the generator has file descriptors.
     http_connections_kept: usize,
     random: Mutex<Random>,
@@ -107,6 +114,9 @@ pub(crate) struct Args {
     /// Do not request coalesced events
     #[arg(long)]
     no_coalesce: bool,
+    /// Reload the list and the open channel after the failover, instead of only resuming
+    #[arg(long)]
+    reload: bool,
 }
 
 /// One thread generates the load, so that the nodes have the rest of the machine.
@@ -116,13 +126,15 @@ pub(crate) async fn run(build: &Build, args: &Args) -> Result<()> {
     let Office { company, browsers, .. } = &office;
     let plan = company.plan;
     tokio::spawn(run_timers(Arc::clone(browsers)));
-    // The pages' first presence frames are not part of idling.
-    sleep(plan.typing).await;
+    // The pages' first presence frames and first heartbeat are not part of idling.
+    sleep(plan.reading).await;
+    let commit = office.commit_index().await?;
     let (_, idle_cpu) = office.phase("idle", sleep(plan.phase)).await?;
+    let idle_entries = office.commit_index().await? - commit;
 
     let chatter = tokio::spawn(chatter(Arc::clone(company), Arc::clone(browsers)));
     sleep(plan.typing).await;
-    let (steady, _) = office.phase("steady", sleep(plan.phase)).await?;
+    let (steady, steady_cpu) = office.phase("steady", sleep(plan.phase)).await?;
     let (announcement, _) = office.phase("announcement", office.announce()).await?;
 
     let leader = office.cluster.leader(&office.owner).await;
@@ -144,8 +156,10 @@ pub(crate) async fn run(build: &Build, args: &Args) -> Result<()> {
     let seconds = (caught_up - failover.start).as_secs_f64();
     report_target("caught up after kill -9, s", seconds, AtMost(5.0), &more);
     let more = format!("peak RSS, with {} HTTP connections", tally.http_connections_max);
-    report_target("memory per node, MB", peak_bytes / 1e6, AtMost(300.0), &more);
+    report_target("memory per node, MB", peak_bytes / 1e6, AtMost(220.0), &more);
     report_target("idle CPU, % of a core", idle_cpu, AtMost(10.0), "all nodes");
+    report_target("steady CPU, % of a core", steady_cpu, AtMost(35.0), "all nodes");
+    report_target("log entries while idle", idle_entries as f64, AtMost(0.0), "");
     check(&tally, browsers.len())
 }
 
@@ -154,7 +168,7 @@ impl Office {
         let (accounts, divisor) = if is_full_run() { (FULL_SIZE, 1) } else { (20, 100) };
         let staff = Staff::new(args.accounts.unwrap_or(accounts).max(NODES));
         let scaled = |seconds| Duration::from_secs(seconds) / divisor;
-        let plan = Plan { phase: scaled(20), typing: scaled(4), reading: scaled(10) };
+        let plan = Plan { phase: scaled(30), typing: scaled(4), reading: scaled(10) };
         let files = usize::try_from(allow_files((2 * staff.accounts + SPARE_FILES) as u64)?)?;
         let http_connections_kept =
             files.checked_sub(staff.accounts + SPARE_FILES).context("`ulimit -Hn` is too low")?;
@@ -168,12 +182,14 @@ impl Office {
             staff.write(&cluster.node_dir(id).join("data"), now)?;
         }
         cluster.spawn_all().await;
-        cluster.converged(&owner).await;
+        let level = cluster.converged(&owner).await.level;
 
         let company = Arc::new(Company {
             plan,
             endpoint: Endpoint::of(&cluster)?,
             coalesce: !args.no_coalesce,
+            is_old_page: level < Some(SCALE_LEVEL),
+            reload: args.reload,
             http_connections_kept,
             random: Mutex::default(),
             tally: Mutex::new(Tally::new(staff.channels.len())),
@@ -184,7 +200,9 @@ impl Office {
         let browsers: Arc<[_]> = memberships.iter().enumerate().map(browser).collect();
         let connect = async |browser: &Arc<Browser>| {
             let connection = browser.connect().await?;
+
             tokio::spawn(Arc::clone(browser).run(connection));
+            browser.sign_in().await;
             anyhow::Ok(())
         };
         let connects = stream::iter(browsers.iter()).map(connect);
@@ -221,6 +239,18 @@ impl Office {
              {megabytes:>8.0}"
         ));
         Ok((start.at..end.at, nodes))
+    }
+
+    async fn commit_index(&self) -> Result<u64> {
+        Ok(self
+            .owner
+            .cluster()
+            .await?
+            .nodes
+            .iter()
+            .filter_map(|node| node.commit)
+            .max()
+            .unwrap_or(0))
     }
 
     fn sample(&self) -> Result<Sample> {

@@ -19,7 +19,7 @@ mod wan;
 
 use std::{collections::BTreeMap, num::NonZero, path::PathBuf};
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail};
 use benches::{median, report_line, set_full_run, take_figures};
 use clap::{Parser, Subcommand};
 
@@ -55,6 +55,8 @@ struct Cli {
 enum Command {
     /// The fold's throughput and memory, without nodes
     ChatFold,
+    /// The state of a company of 10,000 after whole working days, without nodes
+    CompanyDays(company::days::Args),
     #[command(flatten)]
     OfNodes(Benchmark),
 }
@@ -117,12 +119,13 @@ fn main() -> Result<()> {
     let Cli { node, repeat, smoke, command } = Cli::parse();
     set_full_run(!smoke);
     let is_single_run = node.len() <= 1 && repeat.get() == 1;
-    let Command::OfNodes(benchmark) = command else {
-        ensure!(
-            node.is_empty() && is_single_run,
-            "chat_fold measures this process, so it takes neither --node nor --repeat"
-        );
-        return chat_fold::run();
+    let benchmark = match command {
+        Command::OfNodes(benchmark) => benchmark,
+        Command::ChatFold | Command::CompanyDays(_) if !node.is_empty() || !is_single_run => {
+            bail!("this benchmark runs no nodes, so it takes neither --node nor --repeat")
+        }
+        Command::ChatFold => return chat_fold::run(),
+        Command::CompanyDays(args) => return company::days::run(&args),
     };
     let mut builds = node.iter().map(|path| Build::at(path)).collect::<Result<Vec<_>>>()?;
     if builds.is_empty() {

@@ -1,6 +1,6 @@
 //! Restart time and memory use of a node that is killed with a hundred days of synthetic chat.
 //!
-//! The log is written directly, with checkpoint entries at a leader's usual spacing. It ends just before the next
+//! The log is written directly, with checkpoint entries at a leader's spacing. It ends just before the next
 //! checkpoint, the worst case for replay. A first run of the node creates the checkpoints and history.
 
 use anyhow::Result;
@@ -9,8 +9,10 @@ use harness::cluster::Cluster;
 
 use crate::kit::{build::Build, large_node, synthetic_log};
 
-/// A leader's checkpoint spacing for a state of this size.
+/// A leader's checkpoint spacing during a burst, for a state of this size. Before 0.4.0, it was the only rule.
 const SPACING_BYTES: u64 = 96 << 20;
+/// The entries after which a leader otherwise takes a checkpoint.
+const SPACING_ENTRIES: u64 = 100_000;
 const ROUNDS: usize = 5;
 
 #[derive(clap::Args)]
@@ -18,6 +20,9 @@ pub(crate) struct Args {
     /// The size of the log
     #[arg(default_value_t = 10_000_000)]
     messages: u64,
+    /// End the log with a burst, during which checkpoints are further apart
+    #[arg(long)]
+    burst: bool,
     /// Keep the generated data in this directory for the next run
     #[arg(long, value_name = "DIR")]
     keep: Option<std::path::PathBuf>,
@@ -38,12 +43,16 @@ pub(crate) async fn run(build: &Build, args: &Args) -> Result<()> {
 
     let messages = if is_full_run() { args.messages } else { 2_000 };
     let spacing = if is_full_run() { SPACING_BYTES } else { 64 << 10 };
-    let name = format!("restart-{messages}");
+    let tail = spacing / 10 * 9;
+    let tail =
+        if args.burst { tail } else { tail.min(SPACING_ENTRIES * synthetic_log::ENTRY_BYTES_MIN) };
+    let name = format!("restart-{messages}-{tail}");
     let mut cluster =
         large_node::prepared(build.programs, args.keep.as_deref(), &name, async |cluster| {
             large_node::stop(cluster).await?;
-            let should_continue =
-                |written_messages, since| written_messages < messages || since < spacing / 10 * 9;
+            let should_continue = |written_messages, since| {
+                written_messages < messages || !(tail..tail + spacing / 50).contains(&since)
+            };
             let data = large_node::data_dir(cluster);
             synthetic_log::write(&data, spacing, should_continue, |_, command| command)?;
             large_node::start_and_compact(cluster).await

@@ -34,6 +34,7 @@ struct Call<'a> {
     method: Method,
     path: &'a str,
     key: Option<String>,
+    min_index: Option<usize>,
     body: Bytes,
 }
 
@@ -45,7 +46,11 @@ impl Browser {
     /// Makes a request and returns the response's body. A final failure is recorded in the tally.
     pub(super) async fn call(&self, method: Method, path: &str, body: String) -> Option<String> {
         let key = (method != Method::GET).then(|| self.company.request_id());
-        let call = Call { method, path, key, body: body.into() };
+        // As in `known_index.js`.
+        let is_channel = path.strip_prefix("/v1/channels/").is_some_and(|rest| !rest.contains('/'));
+        let is_followed = is_channel || path.starts_with("/v1/conversations");
+        let min_index = self.page().cursor.filter(|_| is_followed && !self.company.is_old_page);
+        let call = Call { method, path, key, min_index, body: body.into() };
         let deadline = Instant::now() + PATIENCE;
         for tries in 1.. {
             let node = self.page().node;
@@ -101,6 +106,9 @@ impl Browser {
         if let Some(key) = &call.key {
             head = head.header("idempotency-key", key);
         }
+        if let Some(index) = call.min_index {
+            head = head.header("holdfast-min-index", index);
+        }
         if !call.body.is_empty() {
             head = head.header("content-type", "application/json");
             head = head.header("content-length", call.body.len());
@@ -118,6 +126,9 @@ impl Browser {
             "headers": {"Authorization": format!("Bearer {}", self.page().token), "Holdfast-Timeout-Ms": "4500"}});
         if let Some(key) = &call.key {
             frame["headers"]["Idempotency-Key"] = key.as_str().into();
+        }
+        if let Some(index) = call.min_index {
+            frame["headers"]["Holdfast-Min-Index"] = index.to_string().into();
         }
         if !call.body.is_empty() {
             frame["headers"]["Content-Type"] = "application/json".into();

@@ -39,9 +39,9 @@ const DIRECTORY_PAGES_MAX: usize = 5;
 /// The users whose presence a sidebar shows.
 const WATCHED_USERS: usize = 10;
 /// One in this many recipients of an ordinary message sends a read marker.
-const MARKS_READ: usize = 10;
+pub(super) const MARKS_READ: usize = 10;
 /// One in this many recipients of an ordinary message reacts to it.
-const REACTS: usize = 100;
+pub(super) const REACTS: usize = 100;
 /// The URL encoding of the thumbs-up emoji.
 const EMOJI: &str = "%F0%9F%91%8D";
 
@@ -53,6 +53,7 @@ pub(super) struct Browser {
     page: Mutex<Page>,
     /// Signals that `Page::outgoing` has frames.
     has_outgoing: Notify,
+    first_heartbeat: Notify,
 }
 
 /// The state of the page.
@@ -60,7 +61,7 @@ pub(super) struct Page {
     /// The node in use.
     pub(super) node: usize,
     pub(super) token: String,
-    cursor: Option<usize>,
+    pub(super) cursor: Option<usize>,
     settled: Option<usize>,
     /// By channel: the `seq` of the last message received.
     last_seq: BTreeMap<usize, usize>,
@@ -119,6 +120,7 @@ impl Browser {
             http: tokio::sync::Mutex::default(),
             page: Mutex::new(page),
             has_outgoing: Notify::new(),
+            first_heartbeat: Notify::new(),
         })
     }
 
@@ -165,11 +167,19 @@ impl Browser {
             json!({"type": "idle", "idle": page.is_idle}),
         ];
         let unacknowledged = page.outbox.values().cloned();
-        page.outgoing = settings.iter().map(Value::to_string).chain(unacknowledged).collect();
+        let quiet = (!self.company.is_old_page).then(|| json!({"type": "quiet", "quiet": true}));
+        page.outgoing =
+            settings.iter().chain(&quiet).map(Value::to_string).chain(unacknowledged).collect();
         drop(page);
         self.has_outgoing.notify_one();
         self.company.tally().connected += 1;
         Ok((node, socket))
+    }
+
+    /// Exchanges the login token for an access token, once the first heartbeat has shown whether the node is crowded.
+    pub(super) async fn sign_in(&self) {
+        self.first_heartbeat.notified().await;
+        self.renew_token().await;
     }
 
     /// Serves the socket, and reconnects whenever it closes.
@@ -238,7 +248,10 @@ impl Browser {
         match kind {
             "message" => self.on_message(&mut page, rest, cursor?)?,
             "reaction" | "reactions" => self.on_reactions(&mut page.reactors, rest),
-            "alive" => page.is_crowded = rest.contains(r#""crowded":true"#),
+            "alive" => {
+                page.is_crowded = rest.contains(r#""crowded":true"#);
+                self.first_heartbeat.notify_one();
+            }
             "cluster" => {
                 page.is_cluster_serving = serves(rest);
                 let mut tally = self.company.tally();
@@ -385,7 +398,11 @@ impl Browser {
 
     async fn mark(&self, channel: usize, upto: usize) -> Option<String> {
         let path = format!("{}/read", path(channel));
-        self.call(Method::POST, &path, json!({"upto": upto}).to_string()).await
+        let mut body = json!({"upto": upto});
+        if !self.company.is_old_page {
+            body["as_of"] = self.page().cursor?.to_string().into();
+        }
+        self.call(Method::POST, &path, body.to_string()).await
     }
 
     async fn react(&self, message: usize) {
@@ -438,15 +455,19 @@ impl Browser {
         page.probe_at = Some(Instant::now() + pause);
     }
 
-    /// Reloads what the page shows, and after a `resync` also the directory. The page has caught up when it then has
-    /// every message that any other page had.
+    /// Makes the requests that follow a reconnect or a `resync`, which `tests/browser/scenarios/crowded.mjs` checks in
+    /// Chromium. The page has caught up when it then has every message that any other page had.
     fn start_reload(self: &Arc<Self>, is_resync: bool) {
         self.company.tally().reloading += 1;
         self.after(Duration::ZERO, async move |browser| {
             let channel = path(browser.page().viewing);
             let messages = format!("{channel}/messages?limit=50&collapsed=true&format=rich");
-            let list = browser.get("/v1/conversations?limit=200");
-            tokio::join!(list, browser.get(&channel), browser.get(&messages));
+            if is_resync || browser.company.reload {
+                let list = browser.get("/v1/conversations?limit=200");
+                tokio::join!(list, browser.get(&channel), browser.get(&messages));
+            } else if browser.company.is_old_page {
+                browser.get(&channel).await;
+            }
             if is_resync {
                 let me = browser.get("/v1/me");
                 tokio::join!(me, browser.load_pages("channels"), browser.load_pages("users"));

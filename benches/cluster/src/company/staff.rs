@@ -79,7 +79,7 @@ impl Staff {
 
     /// Returns the commands for the entries from index `first`. The id of an account and of its first session is the
     /// index of its registration.
-    fn commands(&self, first: u64) -> Vec<Body> {
+    pub(super) fn commands(&self, first: u64) -> Vec<Body> {
         let register = |account| {
             let (name, password_hash) = (username(account), PHC.to_owned());
             let token_hash = Sha256::digest(token(account)).into();

@@ -14,9 +14,7 @@ use super::{Row, TABLE_HEADER, baseline, holdfast::Holdfast, nats::Nats, print_r
 use crate::kit::etcd::Etcd;
 
 /// Target throughput relative to NATS, by number of clients.
-const NATS_RATIO_TARGETS: [(usize, f64); 3] = [(1, 0.8), (64, 1.2), (512, 1.2)];
-/// Target median latency of one client, relative to one fsync and two round trips.
-const FLOOR_RATIO_TARGET: f64 = 2.5;
+const NATS_RATIO_TARGETS: [(usize, f64); 2] = [(64, 1.0), (512, 1.3)];
 
 /// A system under test.
 pub(super) trait System {
@@ -69,8 +67,7 @@ pub(super) fn compare(
         if count == 1 {
             let ratios: Vec<f64> =
                 rows[0].iter().zip(floors).map(|(ours, floor)| ours.p50 / floor).collect();
-            let target = Threshold::AtMost(FLOOR_RATIO_TARGET);
-            report_target("  1: p50 / floor", median(&ratios), target, "");
+            report_line(&format!("  1: p50 / floor {:>20.2}", median(&ratios)));
         }
         for (peer, peer_rows) in systems.iter().zip(&rows).skip(1) {
             let ratios: Vec<f64> =

@@ -16,7 +16,7 @@ const TEAM: TeamShape = TeamShape { accounts: 1_000, channels: 100, interval_us:
 /// Entries in a batch.
 const BATCH: usize = 4_096;
 /// A smaller entry still counts as this many bytes toward the checkpoint spacing.
-const ENTRY_BYTES_MIN: u64 = 256;
+pub(crate) const ENTRY_BYTES_MIN: u64 = 256;
 
 /// Appends synthetic chat to a stopped node's log, with a checkpoint entry every `spacing` bytes. Returns the last
 /// index.
@@ -35,14 +35,12 @@ pub(crate) fn write(
     let mut log = Appender::open(dir, spacing)?;
     let mut generator = ChatGenerator::after(log.index, TEAM);
     while should_continue(generator.messages(), log.since) {
-        for _ in 0..BATCH {
-            if log.checkpoint_if_due()? {
-                generator.skip_index();
-                continue;
-            }
-            let (stamp_us, command) = generator.next().context("the generator never ends")?;
-            log.command(stamp_us, &modify(generator.index(), command))?;
+        if log.checkpoint_if_due()? {
+            generator.skip_index();
+            continue;
         }
+        let (stamp_us, command) = generator.next().context("the generator never ends")?;
+        log.command(stamp_us, &modify(generator.index(), command))?;
     }
     log.close()
 }

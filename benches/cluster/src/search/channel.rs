@@ -29,8 +29,8 @@ use crate::kit::{
 const CHANNEL: &str = "archive";
 /// Interleaved rounds of all queries.
 const ROUNDS: usize = 9;
-/// The indexer looks for deleted messages after this many new log entries, or after a checkpoint.
-const RECOUNT_ENTRIES: usize = 512;
+/// The indexer looks for deleted messages after a checkpoint. This deadline causes one at once.
+const ERASE_SOON: [&str; 4] = ["admin", "settings", "--erase-within", "5s"];
 const RECOUNT_TIMEOUT: Duration = Duration::from_secs(120);
 const MIB: f64 = (1 << 20) as f64;
 
@@ -42,9 +42,11 @@ pub(super) async fn run(build: &Build, keep: Option<&Path>, messages: u64) -> Re
     .await?;
     large_node::start(&mut cluster).await?;
     settled(&cluster).await?;
-    time_queries(build, &cluster, messages).await?;
+    let home = tempfile::tempdir()?;
+    chatctl(build, &cluster, home.path(), &["login", "owner"]).await?;
+    time_queries(build, &cluster, home.path(), messages).await?;
     if is_full_run() {
-        erase_one(&cluster, messages).await?;
+        erase_one(build, &cluster, home.path(), messages).await?;
     }
     Ok(())
 }
@@ -80,9 +82,7 @@ async fn fill(cluster: &mut Cluster, messages: u64) -> Result<()> {
     Ok(())
 }
 
-async fn time_queries(build: &Build, cluster: &Cluster, messages: u64) -> Result<()> {
-    let home = tempfile::tempdir()?;
-    chatctl(build, cluster, home.path(), &["login", "owner"]).await?;
+async fn time_queries(build: &Build, cluster: &Cluster, home: &Path, messages: u64) -> Result<()> {
     // Each query with its number of results and its target in milliseconds.
     let queries = [
         ("word of the oldest message", word(OLDEST_RANK), 1, 50.0),
@@ -94,8 +94,7 @@ async fn time_queries(build: &Build, cluster: &Cluster, messages: u64) -> Result
     for _ in 0..if is_full_run() { ROUNDS } else { 1 } {
         for ((name, query, expected, _), waits) in queries.iter().zip(&mut waits) {
             let started = Instant::now();
-            let output =
-                chatctl(build, cluster, home.path(), &["search", query, "--output=json"]).await?;
+            let output = chatctl(build, cluster, home, &["search", query, "--output=json"]).await?;
             waits.push(millis(started.elapsed()));
             let results = output.lines().filter(|line| line.contains("\"excerpt\"")).count();
             ensure!(results == *expected, "{name}: {results} results instead of {expected}");
@@ -126,7 +125,7 @@ async fn chatctl(
 }
 
 /// Deletes a message in the middle of the channel, and reports the cost of removing it from the index.
-async fn erase_one(cluster: &Cluster, messages: u64) -> Result<()> {
+async fn erase_one(build: &Build, cluster: &Cluster, home: &Path, messages: u64) -> Result<()> {
     let owner = cluster.client(&[1]);
     owner.login("owner", PASSWORD).await?;
     owner.join(CHANNEL).await?;
@@ -135,10 +134,7 @@ async fn erase_one(cluster: &Cluster, messages: u64) -> Result<()> {
     let found = owner.search(&query).await?.items.pop().context("a message to delete")?;
     let (before, cpu_before) = (index_files(cluster)?, indexer_cpu_time(cluster)?);
     owner.delete_for_everyone(found.message.id).await?;
-    for _ in 0..RECOUNT_ENTRIES {
-        owner.join(CHANNEL).await?;
-    }
-    // The slower the machine, the longer the indexer waits between two checks.
+    chatctl(build, cluster, home, &ERASE_SOON).await?;
     let started = Instant::now();
     while index_files(cluster)? == before && started.elapsed() < RECOUNT_TIMEOUT {
         tokio::time::sleep(Duration::from_millis(100)).await;
