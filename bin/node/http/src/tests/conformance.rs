@@ -222,7 +222,7 @@ fn body_of(schema: &Value) -> Value {
         "channels" | "files" | "steps" => json!([]),
         "import" => json!("1"),
         "first" => json!(0),
-        "after" => json!(null),
+        "after" | "as_of" => json!(null),
         "file" => json!("6"),
         "display_name" => json!("Ann"),
         "retention" => json!("forever"),
