@@ -6,7 +6,7 @@ use std::{convert::Infallible, time::Duration};
 
 use anyhow::{Result, ensure};
 use benches::{Threshold, is_full_run, median, memory_bytes, millis, report_line, report_target};
-use chat::{Command, Genesis, State};
+use chat::{Command, Genesis, State, limits::NEWEST_LEVEL};
 use rustix::time::{ClockId, clock_gettime};
 
 use crate::kit::synthetic_chat::{ChatGenerator, TeamShape};
@@ -31,7 +31,7 @@ pub(crate) fn run() -> Result<()> {
     let team = TeamShape { accounts: sizes.accounts, channels: 100, interval_us: INTERVAL_US };
     let (mut generator, mut state) =
         (ChatGenerator::after(1, team), State::new(Genesis::default()));
-    state.pass_level(1, chat::limits::NEWEST_LEVEL);
+    state.pass_level(1, NEWEST_LEVEL);
     report_line("fold                            figure      bound            more");
     fold(&mut generator, &mut state, sizes.early)?;
     let (early, early_bytes) = (generator.messages(), memory_bytes("self", "VmRSS")?);
@@ -92,7 +92,7 @@ fn measure_checkpoint(state: &State, rounds: usize) -> Result<()> {
         written.push(millis(span));
         let chunks = bytes.chunks(CHUNK_BYTES).map(Ok::<_, Infallible>);
         let (span, again) = cpu_timed(|| State::read_checkpoint(chunks));
-        ensure!(again? == copy, "the checkpoint does not round-trip");
+        ensure!(again?.at_level(NEWEST_LEVEL) == copy, "the checkpoint does not round-trip");
         read.push(millis(span));
         listed.push(millis(cpu_timed(|| copy.live().count()).0));
     }
