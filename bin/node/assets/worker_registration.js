@@ -7,6 +7,9 @@ const WORKER_URL = '/service-worker.js';
 const POLICY_NAME = 'service-worker';
 const NOTIFICATION_ICON = '/assets/icon-192.png';
 
+/** The policy is created at once, so that no other code can take its name before the worker is registered. */
+const TRUSTED_URL = trustedWorkerUrl();
+
 /** @type {Promise<ServiceWorkerRegistration | null> | undefined} */
 let registration;
 
@@ -30,13 +33,12 @@ export function hasWorker() {
 }
 
 async function register() {
-  const url = trustedWorkerUrl();
   const container = navigator.serviceWorker;
   // The worker sends the route of a notification that was clicked.
   container.addEventListener('message', ({ data }) => {
     if (data?.hash) location.hash = data.hash;
   });
-  await container.register(url);
+  await container.register(TRUSTED_URL);
   return container.ready;
 }
 
