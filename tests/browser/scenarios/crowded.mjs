@@ -26,11 +26,6 @@ export async function play(stage) {
   assert.ok(socket.requests.includes("/v1/direct/ben/read"), socket.requests.join(" "));
   assert.ok(!over_http.includes("/v1/direct/ben/read"));
 
-  // The node refers this route to HTTP.
-  await ann.createChannel("plans");
-  assert.ok(over_http.includes("/v1/channels"));
-
-  await ann.open("@ben");
   socket.drops_requests = true;
   socket.requests.length = 0;
   await ben.send("@ann", "good night");
@@ -46,6 +41,10 @@ export async function play(stage) {
   assert.deepEqual(new Set([...over_http, ...socket.requests].filter((path) => path.startsWith("/v1/") && path !== "/v1/cluster")), new Set(["/v1/direct/ben/read"]));
   assert.ok(socket.sent.some((frame) => frame.type === "quiet"));
   assert.ok(socket.sent.some((frame) => frame.body?.as_of));
+
+  // The node refers this route to HTTP. It comes last, because the page reloads its list up to 500 ms later.
+  await ann.createChannel("plans");
+  assert.ok(socket.requests.includes("/v1/channels") && over_http.includes("/v1/channels"));
 }
 
 /** Marks every heartbeat as coming from a crowded node, and records the paths of the page's `request` frames. */
