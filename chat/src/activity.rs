@@ -11,13 +11,16 @@ use crate::{
     state::State,
 };
 
+/// The preference that holds the log index up to which mentions count as read, whatever the read markers say.
+pub const READ_PREFERENCE: &str = "activity-read";
+
 /// A message that mentions the reader.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Mention {
     /// The message.
     pub message: MessageMeta,
     /// Whether it is after the read marker: its thread's for a thread-only reply in a followed thread, and
-    /// otherwise its conversation's.
+    /// otherwise its conversation's. See also [`READ_PREFERENCE`].
     pub unread: bool,
 }
 
@@ -43,15 +46,23 @@ impl State {
             let message = self.mention_before(account, id, end.map_or(u64::MAX, |post| post.seq));
             newest.extend(message.map(|message| (message.id, message)));
         }
-        let mut items = Vec::new();
+        let (mut items, cleared) = (Vec::new(), self.activity_read_upto(account));
         while items.len() < limit {
             let Some((_, message)) = newest.pop_last() else { break };
             let older = self.mention_before(account, message.conversation, message.seq);
             newest.extend(older.map(|older| (older.id, older)));
-            items.push(Mention { message, unread: self.is_unread(account, &message) });
+            items.push(Mention {
+                message,
+                unread: message.id.0 > cleared && self.is_unread(account, &message),
+            });
         }
         let next = items.last().filter(|_| !newest.is_empty()).map(|item| item.message.id);
         Ok((items, next))
+    }
+
+    pub(crate) fn activity_read_upto(&self, account: AccountId) -> u64 {
+        let value = self.preferences.get(&(account, READ_PREFERENCE.into()));
+        value.and_then(|index| index.parse().ok()).unwrap_or(0)
     }
 
     fn mention_before(

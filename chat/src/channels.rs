@@ -6,8 +6,9 @@ pub(crate) mod group_dm;
 pub(crate) mod quota;
 pub(crate) mod renames;
 pub(crate) mod settings;
+pub mod titles;
 
-use alloc::{string::String, sync::Arc};
+use alloc::{string::String, sync::Arc, vec::Vec};
 
 pub use self::{
     deletion::TOMBSTONE_MEMBERS_MAX,
@@ -38,6 +39,10 @@ pub const MEMBERS_MAX: usize = shrinkable(10_000);
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Channel {
     pub(crate) name: String,
+    /// Empty if it has none.
+    pub(crate) title: String,
+    /// Newest first.
+    pub(crate) former_names: Vec<String>,
     pub(crate) topic: String,
     pub(crate) private: bool,
     pub(crate) created_us: u64,
@@ -53,6 +58,8 @@ impl Channel {
     pub(crate) const fn new(name: String, topic: String, private: bool, created_us: u64) -> Self {
         Self {
             name,
+            title: String::new(),
+            former_names: Vec::new(),
             topic,
             private,
             created_us,
@@ -126,6 +133,9 @@ impl State {
     pub(crate) fn leave(&mut self, entry: Entry, account: AccountId, name: &str) -> ExecResult {
         let id = self.visible_channel(account, name)?;
         let left = self.leave_channel(entry, account, id);
+        if left.is_some() {
+            self.record_departure(id, account, account);
+        }
         Ok((CommandResponse::Left { conversation: id }, left))
     }
 
@@ -187,6 +197,7 @@ impl State {
         self.check_conversation_limit(account)?;
         self.add_member(entry, account, id);
         self.charge_membership(adder, account, id);
+        self.record_join(id, adder, account);
         Ok(Some(Event::Member {
             index: entry.index,
             conversation: id,

@@ -32,6 +32,8 @@ pub struct InboxItem {
     pub id: ConversationId,
     /// `#channel` or `@other`.
     pub conversation: String,
+    /// A channel's title; may be empty.
+    pub title: String,
     /// For a group DM, the other participants' usernames; otherwise empty.
     pub people: Vec<String>,
     /// Messages by others after the read marker that are not deleted.
@@ -174,6 +176,7 @@ impl State {
         Some(InboxItem {
             id,
             conversation: self.label(account, id)?,
+            title: self.channel_title(id).into(),
             people: self.group_participants(account, id),
             unread,
             mentions,

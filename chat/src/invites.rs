@@ -132,6 +132,7 @@ impl State {
         }
         for id in channels {
             self.add_member(entry, account, id);
+            self.record_join(id, account, account);
         }
         if let Some(invite) = self.invites.get_mut(token) {
             invite.used += 1;
@@ -160,6 +161,13 @@ impl State {
             account,
             change: Change::Joined,
         })
+    }
+
+    /// The creator of an invite that can still be used.
+    #[must_use]
+    pub fn inviter(&self, token: &TokenHash, now_us: u64) -> Option<AccountId> {
+        let invite = self.open_invite(token, now_us.max(self.time_us()))?;
+        self.can_invite(invite.by).then_some(invite.by)
     }
 
     /// Gives an invite the token of a retry.

@@ -63,6 +63,7 @@ pub mod invites;
 pub mod mentions;
 pub mod messages;
 pub mod moderation;
+pub mod notices;
 pub mod password_resets;
 pub mod pins;
 pub mod preferences;

@@ -148,6 +148,8 @@ pub const IMPORT_LEVEL: u16 = 13;
 pub const RECOVERY_LEVEL: u16 = 14;
 /// The feature level that adds read markers without a remembered request, and access tokens outside the log.
 pub const SCALE_LEVEL: u16 = 14;
+/// The feature level that adds channel titles and notices, and keeps the order of reactions.
+pub const NOTICES_LEVEL: u16 = 14;
 /// The newest feature level, and so the one that a node of this build understands.
 pub const NEWEST_LEVEL: u16 = RECOVERY_LEVEL;
 

@@ -1,13 +1,13 @@
 //! Mentions: the accounts that a message notifies. The proposing node finds them in the body; the fold parses no text.
 
 use alloc::{string::String, vec::Vec};
-use core::ops::Bound;
+use core::{cell::LazyCell, ops::Bound};
 
 use crate::{
     checkpoint::section::{Section, all, batched, conversation_mut, conversations, item},
     id::{AccountId, ConversationId},
     inbox::Membership,
-    limits::FOLLOW_LEVEL,
+    limits::{FOLLOW_LEVEL, NOTICES_LEVEL},
     outcome::{CommandResponse, Event},
     persistent_map::Map,
     seq_index::SeqIndex,
@@ -104,7 +104,13 @@ impl State {
             return sent;
         }
         let undeleted = |id: &AccountId| self.accounts.get(*id).filter(|account| !account.deleted);
-        let named = mentions.iter().filter_map(undeleted).map(|account| account.ordinal);
+        let is_recorded =
+            |account: &&AccountId| self.level < NOTICES_LEVEL || self.is_notified(**account, id);
+        let named = mentions
+            .iter()
+            .filter(is_recorded)
+            .filter_map(undeleted)
+            .map(|account| account.ordinal);
         let mut people: Vec<u32> = named.take(MENTIONS_MAX).collect();
         let conversation = self.conversation_known(id);
         let parent = conversation.posts.get(seq).and_then(|post| post.parent);
@@ -155,11 +161,16 @@ impl State {
         Membership { id, conversation, member }: Membership<'_>,
     ) -> (u64, u64) {
         let (reader, annotations) = (self.account_known(account), &conversation.annotations);
-        let is_by_others =
-            |seq| conversation.posts.get(seq).is_some_and(|post| post.author != reader.ordinal);
+        let cleared = LazyCell::new(|| self.activity_read_upto(account));
+        let is_new = |seq| {
+            conversation
+                .posts
+                .get(seq)
+                .is_some_and(|post| post.author != reader.ordinal && post.index > *cleared)
+        };
         let (mut total, mut collapsed) = (0, 0);
         for seq in annotations.mentions.after(reader.ordinal, member.read_upto) {
-            if !reader.hidden.contains_key(&(id, seq)) && is_by_others(seq) {
+            if !reader.hidden.contains_key(&(id, seq)) && is_new(seq) {
                 total += 1;
                 collapsed += u64::from(!annotations.threads.thread_only.contains(seq));
             }
@@ -167,14 +178,17 @@ impl State {
         (total, collapsed)
     }
 
+    fn is_notified(&self, account: AccountId, id: ConversationId) -> bool {
+        self.is_member(account, id) && self.is_active(account)
+    }
+
     /// The usernames of those among `mentioned` whom a message in this conversation does not notify, because they
     /// are not members or are suspended.
     #[must_use]
     pub fn not_notified(&self, id: ConversationId, mentioned: &[AccountId]) -> Vec<String> {
-        let missed = mentioned.iter().filter(|account| {
-            self.is_undeleted(**account)
-                && !(self.is_member(**account, id) && self.is_active(**account))
-        });
+        let missed = mentioned
+            .iter()
+            .filter(|account| self.is_undeleted(**account) && !self.is_notified(**account, id));
         missed.filter_map(|account| self.name(*account)).collect()
     }
 }

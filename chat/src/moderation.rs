@@ -82,6 +82,7 @@ impl State {
         let account = self.existing_user(user)?;
         let left = self.leave_channel(entry, account, id);
         if left.is_some() {
+            self.record_departure(id, by, account);
             self.audit_in(entry, by, id, AuditAction::MemberRemoved { conversation: id, account });
         }
         Ok((CommandResponse::Left { conversation: id }, left))

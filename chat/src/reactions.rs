@@ -7,7 +7,7 @@ use crate::{
     apply::{Entry, ExecResult},
     checkpoint::section::{Section, all, batched, conversation_mut, conversations, item},
     id::{AccountId, ConversationId, MessageId},
-    limits::{self, EMOJI_LEVEL, FILES_LEVEL, shrinkable},
+    limits::{self, EMOJI_LEVEL, FILES_LEVEL, NOTICES_LEVEL, shrinkable},
     outcome::{CommandResponse, Event},
     persistent_map::Map,
     rejection::Rejection,
@@ -39,6 +39,8 @@ pub(crate) struct Reactions {
     /// The emoji in use, by number.
     emoji: Map<u32, Emoji>,
     numbers: Map<String, u32>,
+    /// The numbers of a message's emoji in the order of their first use, unless they ascend.
+    order: Map<u64, Vec<u32>>,
 }
 
 /// `seq` of the message, number of the emoji, ordinal of the account.
@@ -53,12 +55,16 @@ struct Emoji {
 
 impl Reactions {
     pub(crate) const fn new() -> Self {
-        Self { all: Map::new(), emoji: Map::new(), numbers: Map::new() }
+        Self { all: Map::new(), emoji: Map::new(), numbers: Map::new(), order: Map::new() }
     }
 
-    /// The reactions to a message as emoji and account ordinal, grouped by emoji.
+    /// The reactions to a message as emoji and account ordinal, grouped by emoji in the order of first use.
     pub(crate) fn to(&self, seq: u64) -> impl Iterator<Item = (&str, u32)> {
-        self.all_to(seq).filter_map(|(_, number, ordinal)| {
+        let mut all: Vec<_> = self.all_to(seq).collect();
+        if let Some(order) = self.order.get(&seq) {
+            all.sort_by_key(|(_, number, _)| order.iter().position(|it| it == number));
+        }
+        all.into_iter().filter_map(|(_, number, ordinal)| {
             Some((self.emoji.get(&number)?.text.as_str(), ordinal))
         })
     }
@@ -69,12 +75,26 @@ impl Reactions {
         from.take_while(move |(to, ..)| *to == seq)
     }
 
+    /// The numbers of a message's emoji, ascending.
+    fn kinds(&self, seq: u64) -> Vec<u32> {
+        let mut kinds: Vec<_> = self.all_to(seq).map(|(_, number, _)| number).collect();
+        kinds.dedup();
+        kinds
+    }
+
+    fn set_order(&mut self, seq: u64, order: Vec<u32>) {
+        if !order.is_sorted() {
+            self.order.insert(seq, order);
+        }
+    }
+
     /// Adds a reaction. Returns whether it is new.
     pub(crate) fn add_reaction(
         &mut self,
         seq: u64,
         text: &str,
         reactor: u32,
+        level: u16,
     ) -> Result<bool, Rejection> {
         let known = self.numbers.get(text).copied();
         let (mut all, mut kinds, mut last, mut is_kind_new) = (0, 0, None, true);
@@ -94,6 +114,12 @@ impl Reactions {
         if known.is_none() {
             self.name(number, text.into());
         }
+        // A restored cluster has stored orders before it is back at this level.
+        if is_kind_new && (level >= NOTICES_LEVEL || self.order.contains_key(&seq)) {
+            let mut order = self.order.remove(&seq).unwrap_or_else(|| self.kinds(seq));
+            order.push(number);
+            self.set_order(seq, order);
+        }
         self.put((seq, number, reactor));
         Ok(true)
     }
@@ -101,7 +127,13 @@ impl Reactions {
     /// Removes a reaction. Returns whether it existed.
     pub(crate) fn remove_reaction(&mut self, seq: u64, text: &str, reactor: u32) -> bool {
         let number = self.numbers.get(text).copied();
-        number.is_some_and(|number| self.remove((seq, number, reactor)))
+        let existed = number.is_some_and(|number| self.remove((seq, number, reactor)));
+        if existed && let Some(mut order) = self.order.remove(&seq) {
+            let kinds = self.kinds(seq);
+            order.retain(|number| kinds.contains(number));
+            self.set_order(seq, order);
+        }
+        existed
     }
 
     fn is_canonical(&self) -> bool {
@@ -122,6 +154,7 @@ impl Reactions {
     }
 
     pub(crate) fn forget(&mut self, seq: u64) {
+        self.order.remove(&seq);
         for reaction in self.all_to(seq).collect::<Vec<_>>() {
             self.remove(reaction);
         }
@@ -188,13 +221,13 @@ impl State {
         let stored = (self.level >= EMOJI_LEVEL).then(|| canonical(emoji));
         let emoji = stored.as_deref().unwrap_or(emoji);
         let (id, post) = self.find_writable(account, message)?;
-        let ordinal = self.account_known(account).ordinal;
+        let (ordinal, level) = (self.account_known(account).ordinal, self.level);
         if added {
             self.check_reaction_quota(ordinal, id, post.seq, emoji)?;
         }
         let reactions = &mut self.conversation_known_mut(id).annotations.reactions;
         let is_changed = if added {
-            reactions.add_reaction(post.seq, emoji, ordinal)?
+            reactions.add_reaction(post.seq, emoji, ordinal, level)?
         } else {
             reactions.remove_reaction(post.seq, emoji, ordinal)
         };
@@ -220,6 +253,16 @@ impl State {
             let number = numbers.get(stored.as_deref().unwrap_or(emoji));
             number.is_some_and(|number| all.contains_key(&(seq, *number, account.ordinal)))
         })
+    }
+
+    /// The emoji on the message at `seq`, in the order of their first use.
+    #[must_use]
+    pub fn reaction_order(&self, id: ConversationId, seq: u64) -> Vec<&str> {
+        let reactions =
+            self.conversations.get(&id).into_iter().flat_map(|it| it.annotations.reactions.to(seq));
+        let mut order: Vec<_> = reactions.map(|(emoji, _)| emoji).collect();
+        order.dedup();
+        order
     }
 
     /// Merges the stored reactions that differ only in variation selectors.
@@ -295,5 +338,27 @@ pub(crate) const REACTIONS: Section = Section {
             conversation.annotations.reactions.put(reaction).then_some(())?;
         }
         Some(())
+    },
+};
+
+pub(crate) const ORDER: Section = Section {
+    tag: 63,
+    items: |state| {
+        all(conversations(state).flat_map(|(id, conversation)| {
+            conversation
+                .annotations
+                .reactions
+                .order
+                .iter()
+                .map(move |(seq, order)| (id, seq, order))
+        }))
+    },
+    load: |state, bytes| {
+        let (id, seq, order) = item::<(ConversationId, u64, Vec<u32>)>(bytes)?;
+        let reactions = &mut conversation_mut(state, id)?.annotations.reactions;
+        let mut sorted = order.clone();
+        sorted.sort_unstable();
+        (sorted == reactions.kinds(seq) && sorted != order).then_some(())?;
+        reactions.order.push(seq, order).ok()
     },
 };

@@ -258,6 +258,8 @@ pub enum Rejection {
     ImportStepInvalid,
     /// An import is still writing to the conversation.
     ConversationLocked,
+    /// A channel's title is too long or not one line.
+    TitleInvalid,
 }
 
 /// The class of a rejection, which determines the HTTP status.
@@ -358,6 +360,7 @@ impl Rejection {
             }
             Self::NoSuchSession => (NotFound, "no_such_session", "check the list of sessions"),
             Self::ChannelExists => (Conflict, "channel_exists", "choose another name"),
+            Self::TitleInvalid => (OutOfBounds, "title_invalid", "choose another title"),
             Self::TopicInvalid => (OutOfBounds, "topic_invalid", "make it shorter"),
             Self::TooManyChannels => (Conflict, "too_many_channels", "use an existing channel"),
             Self::ChannelFull => (Conflict, "channel_full", "create another channel"),

@@ -37,7 +37,7 @@ pub enum RetentionPolicy {
     },
 }
 
-/// Deletes expired messages. The leader proposes it, and the fold checks it against the entry's time.
+/// Deletes expired messages and notices. The leader proposes it, and the fold checks it against the entry's time.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Tick {
     /// The conversation.
@@ -95,6 +95,12 @@ impl State {
             {
                 return (Some(Tick { conversation: id, upto: newest.seq }), last);
             }
+            let expired_upto_us = self.expired_upto_us(id, now_us);
+            if expired_upto_us
+                .is_some_and(|upto| self.notices.oldest_us(id).is_some_and(|oldest| oldest <= upto))
+            {
+                return (Some(Tick { conversation: id, upto: 0 }), last);
+            }
         }
         (None, ConversationId::default())
     }
@@ -103,12 +109,17 @@ impl State {
     #[must_use]
     pub fn retention_overdue_us(&self, now_us: u64) -> u64 {
         let overdue = self.conversations.iter().filter_map(|(id, conversation)| {
-            let expired_upto_us = now_us.checked_sub(self.retention_us(*id)?)?;
+            let expired_upto_us = self.expired_upto_us(*id, now_us)?;
             let posts = conversation.posts.after(self.channel_retention(*id).deleted_upto);
             let mut expired = posts.take_while(|post| post.time_us <= expired_upto_us);
             Some(expired_upto_us - expired.find(|post| post.text.is_some())?.time_us)
         });
         overdue.max().unwrap_or(0)
+    }
+
+    /// The log time up to which a conversation has expired.
+    fn expired_upto_us(&self, id: ConversationId, now_us: u64) -> Option<u64> {
+        now_us.checked_sub(self.retention_us(id)?)
     }
 
     /// The oldest expired messages up to `upto` that no earlier tick has processed.
@@ -131,6 +142,9 @@ impl State {
     pub(crate) fn tick(&mut self, entry: Entry, tick: &Tick) -> Applied {
         let Tick { conversation: id, upto } = *tick;
         let expired = self.expired_messages(id, self.expiry_time_us(entry), upto);
+        if let Some(upto_us) = self.expired_upto_us(id, self.expiry_time_us(entry)) {
+            self.notices.remove_upto(id, upto_us);
+        }
         let mut is_changed = false;
         for post in &expired {
             if let Some(author) = self.accounts.author(post.author) {

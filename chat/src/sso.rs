@@ -222,6 +222,7 @@ impl State {
         }
         for channel in self.initial_channels(entry, login.link) {
             self.add_member(entry, id, channel);
+            self.record_join(channel, id, id);
         }
         Ok(id)
     }

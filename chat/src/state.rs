@@ -35,6 +35,7 @@ use crate::{
     mentions::{self, Mentions},
     moderation,
     name::Name,
+    notices::{self, Notices},
     outcome::Outcome,
     password_resets::{self, ResetLink},
     persistent_map::Map,
@@ -121,6 +122,7 @@ pub struct State {
     pub(crate) claims: Claims,
     /// The index of each channel's last rename; `None` until renames are recorded.
     pub(crate) renames: Option<Map<ConversationId, u64>>,
+    pub(crate) notices: Notices,
 }
 
 impl State {
@@ -170,6 +172,7 @@ impl State {
             imports: Imports::default(),
             claims: Claims::default(),
             renames: None,
+            notices: Notices::default(),
         }
     }
 
@@ -398,4 +401,8 @@ pub(crate) const SECTIONS: &[Section] = &[
     import::claims::CLAIMS,
     channels::renames::RENAMES,
     inbox::MARKED_UNREAD,
+    notices::NOTICES,
+    notices::ADDITIONS,
+    channels::titles::TITLES,
+    reactions::ORDER,
 ];

@@ -21,6 +21,7 @@ mod imports;
 mod kit;
 mod limits;
 mod model;
+mod notices;
 mod offboarding;
 mod packed_messages;
 mod persistent_map;

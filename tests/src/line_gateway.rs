@@ -18,8 +18,8 @@ use engine::{
     file_error::FileError,
     genesis::token_hash,
     service::{
-        Caller, ClientEvent, Delivery, Draft, Gateway, GatewayError, RequestContext, Service,
-        ServiceError,
+        Caller, ClientEvent, Delivery, Draft, Gateway, GatewayError, NewChannel, RequestContext,
+        Service, ServiceError,
     },
 };
 use futures_util::{
@@ -149,7 +149,8 @@ impl Client {
         match *words {
             ["logout"] => self.call.end_session(caller, request, caller.session).await?,
             ["create", name] => {
-                self.call.create_channel(caller, request, name, "", true).await?;
+                let channel = NewChannel { name, private: true, ..NewChannel::default() };
+                self.call.create_channel(caller, request, channel).await?;
             }
             ["send", request, to, text] => {
                 let (to, text) = (to.to_owned(), text.to_owned());

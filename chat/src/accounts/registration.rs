@@ -114,6 +114,7 @@ impl State {
         self.accounts.insert(id, Account { sessions, requests, ..account });
         for channel in self.initial_channels(entry, register.invite) {
             self.add_member(entry, id, channel);
+            self.record_join(channel, id, id);
         }
         self.tokens.insert(register.token_hash, (id, session_id));
         if role == Role::Owner {

@@ -108,6 +108,7 @@ const fn team_action_needs_login(action: &TeamAction) -> bool {
         TeamAction::SetProfile(_)
         | TeamAction::KeepSession
         | TeamAction::SetPreference { .. }
+        | TeamAction::CreateTitledChannel { .. }
         | TeamAction::OpenGroup { .. } => false,
         TeamAction::SetRole { .. }
         | TeamAction::Suspend { .. }
@@ -115,6 +116,7 @@ const fn team_action_needs_login(action: &TeamAction) -> bool {
         | TeamAction::MakeInvite { .. }
         | TeamAction::RevokeInvite { .. }
         | TeamAction::SetChannel(_)
+        | TeamAction::SetTitledChannel { .. }
         | TeamAction::RemoveMember { .. }
         | TeamAction::SetModerator { .. }
         | TeamAction::RemoveMessage { .. }

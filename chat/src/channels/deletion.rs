@@ -119,6 +119,7 @@ impl State {
         self.default_channels.remove(&id);
         self.retention.remove(&id);
         self.forget_renames(id);
+        self.notices.remove_upto(id, u64::MAX);
         self.remove_from_invites(id);
         self.remove_hooks_of(id);
         self.erasure.record_deletion(self.time_us());

@@ -20,6 +20,10 @@ pub struct ChannelView {
     pub id: ConversationId,
     /// Its name, without `#`.
     pub name: String,
+    /// The title; may be empty.
+    pub title: String,
+    /// Its latest former names, newest first.
+    pub former_names: Vec<String>,
     /// The topic; may be empty.
     pub topic: String,
     /// Only members know of it.
@@ -140,6 +144,8 @@ impl State {
             Kind::Channel(channel) => Some(ChannelView {
                 id,
                 name: channel.name.clone(),
+                title: channel.title.clone(),
+                former_names: channel.former_names.clone(),
                 topic: channel.topic.clone(),
                 private: channel.private,
                 created_us: channel.created_us,

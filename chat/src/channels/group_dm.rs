@@ -8,7 +8,7 @@ use crate::{
     checkpoint::section::{Section, all, item},
     conversations::{Conversation, Kind},
     id::{AccountId, ConversationId},
-    limits::NAME_BYTES_MAX,
+    limits::{NAME_BYTES_MAX, NOTICES_LEVEL},
     name::Name,
     outcome::{CommandResponse, Event},
     rejection::Rejection,
@@ -57,7 +57,11 @@ impl State {
         let id = ConversationId(entry.index);
         self.channels.insert(Name::new(&name), id);
         let channel = Channel::new(name, String::new(), true, entry.time_us);
-        let channel = Channel { is_group: true, ..channel };
+        let mut channel = Channel { is_group: true, ..channel };
+        // All members join at once, so the oldest account would otherwise moderate.
+        if self.level >= NOTICES_LEVEL && !self.is_bot(by) {
+            channel.moderators.insert(by, ());
+        }
         self.conversations.insert(id, Arc::new(Conversation::new(Kind::Channel(channel))));
         self.charge_channel(id, by);
         for person in people {

@@ -12,6 +12,7 @@ use crate::{
     id::{AccountId, ConversationId},
     limits,
     name::Name,
+    notices::NoticeKind,
     outcome::{CommandResponse, Event},
     permissions::ChannelPermission,
     rejection::Rejection,
@@ -77,10 +78,31 @@ impl State {
         if let Some(keep) = change.keep {
             self.set_channel_retention(by, id, keep)?;
         }
+        self.record_changes(id, by, change);
         self.update_channel(id, change, renamed.map(|name| &**name));
         self.audit_in(entry, by, id, AuditAction::ChannelSet { conversation: id });
         let event = Event::Channel { index: entry.index, conversation: id };
         Ok((CommandResponse::SettingChanged, Some(event)))
+    }
+
+    /// Records a notice for each setting that is about to change.
+    fn record_changes(&mut self, id: ConversationId, by: AccountId, change: &SetChannel) {
+        let Some(channel) = self.channel_at(id) else { return };
+        let kinds = [
+            change.name.clone().filter(|name| *name != channel.name).map(NoticeKind::Renamed),
+            change
+                .topic
+                .as_ref()
+                .filter(|topic| **topic != channel.topic)
+                .map(|_| NoticeKind::Topic),
+            change
+                .archived
+                .filter(|archived| *archived != channel.archived)
+                .map(NoticeKind::Archived),
+        ];
+        for kind in kinds.into_iter().flatten() {
+            self.record_notice(id, by, kind);
+        }
     }
 
     fn update_channel(&mut self, id: ConversationId, change: &SetChannel, renamed: Option<&str>) {
@@ -96,8 +118,12 @@ impl State {
                 self.default_channels.remove(&id);
             }
         }
+        let keeps_names = self.level >= limits::NOTICES_LEVEL;
         let Some(channel) = self.channel_known_mut(id) else { return };
         if let Some(name) = renamed {
+            if keeps_names {
+                channel.remember_name(name);
+            }
             channel.name = name.into();
         }
         if let Some(topic) = &change.topic {

@@ -7,10 +7,10 @@ use serde::{Deserialize, Serialize};
 use crate::{
     accounts::Role,
     apply::{Entry, ExecResult},
-    channels::settings::SetChannel,
+    channels::{NewChannel, settings::SetChannel},
     id::{AccountId, InviteId, MessageId, SessionId, TokenHash},
     invites::InviteTerms,
-    limits::{ACCESS_LEVEL, FOLLOW_LEVEL, RECOVERY_LEVEL, TEAM_LEVEL},
+    limits::{ACCESS_LEVEL, FOLLOW_LEVEL, NOTICES_LEVEL, RECOVERY_LEVEL, TEAM_LEVEL},
     moderation::ModeratorChange,
     outcome::CommandResponse,
     profiles::SetProfile,
@@ -126,6 +126,24 @@ pub enum TeamAction {
         /// The key that the nodes have now.
         keep: SealKeyId,
     },
+    /// Create a channel with a title, and join it.
+    CreateTitledChannel {
+        /// Its name, without `#`, in lowercase.
+        name: String,
+        /// Its title.
+        title: String,
+        /// Only members know that a private channel exists.
+        private: bool,
+        /// The topic; may be empty.
+        topic: String,
+    },
+    /// Change a channel's title together with its other settings.
+    SetTitledChannel {
+        /// The other settings.
+        change: SetChannel,
+        /// The new title. An empty one removes it.
+        title: String,
+    },
 }
 
 impl TeamAction {
@@ -149,6 +167,7 @@ impl TeamAction {
             Self::RevokeReset { .. } | Self::DeleteChannel { .. } => ACCESS_LEVEL,
             Self::SetTeamName { .. } | Self::AcceptInvite { .. } => FOLLOW_LEVEL,
             Self::DropSecrets { .. } => RECOVERY_LEVEL,
+            Self::CreateTitledChannel { .. } | Self::SetTitledChannel { .. } => NOTICES_LEVEL,
         }
     }
 
@@ -208,6 +227,13 @@ impl State {
                 self.accept_invite(entry, account, token_hash)
             }
             TeamAction::DropSecrets { keep } => self.drop_secrets(entry, account, *keep),
+            TeamAction::CreateTitledChannel { name, title, private, topic } => {
+                let channel = NewChannel { name, topic, private: *private };
+                self.create_titled_channel(entry, account, channel, title)
+            }
+            TeamAction::SetTitledChannel { change, title } => {
+                self.set_titled_channel(entry, account, change, title)
+            }
             TeamAction::KeepSession => self.renew_session(entry, account, session),
         }
     }

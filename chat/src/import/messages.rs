@@ -148,10 +148,10 @@ impl State {
         }
         let (emoji, mut effect) = (reactions::canonical(emoji), Effect::default());
         for account in accounts {
-            let ordinal = self.account_known(*account).ordinal;
+            let (ordinal, level) = (self.account_known(*account).ordinal, self.level);
             let reactions = &mut self.conversation_known_mut(id).annotations.reactions;
             effect.skipped_other +=
-                u64::from(reactions.add_reaction(seq, &emoji, ordinal).is_err());
+                u64::from(reactions.add_reaction(seq, &emoji, ordinal, level).is_err());
         }
         Ok(effect)
     }

@@ -160,12 +160,18 @@ impl State {
         }
     }
 
-    /// A message of a conversation that `reader` is in.
+    /// A message of a conversation that `reader` is in, or of a public channel.
     ///
     /// # Errors
     /// [`Rejection::NoSuchMessage`], also for what the reader may not see.
     pub fn message(&self, reader: AccountId, message: MessageId) -> Result<MessageMeta, Rejection> {
-        let (id, post) = self.find(reader, message).ok_or(Rejection::NoSuchMessage)?;
+        let in_channel = |&id: &ConversationId| {
+            Some((id, self.visible_conversation(reader, id).ok()?.posts.find(message)?))
+        };
+        // A conversation is older than its messages.
+        let mut older = self.channels.values().filter(|id| id.0 < message.0);
+        let found = self.find(reader, message).or_else(|| older.find_map(in_channel));
+        let (id, post) = found.ok_or(Rejection::NoSuchMessage)?;
         self.for_reader(reader, id, post).ok_or(Rejection::NoSuchMessage)
     }
 
@@ -267,7 +273,7 @@ impl State {
     }
 
     /// The username, or [`DELETED_USER`].
-    fn author_name(&self, account: AccountId) -> Option<String> {
+    pub(crate) fn author_name(&self, account: AccountId) -> Option<String> {
         let account = self.accounts.get(account)?;
         Some(if account.deleted { DELETED_USER.to_owned() } else { account.name.clone() })
     }

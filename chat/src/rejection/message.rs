@@ -5,6 +5,7 @@ use alloc::{format, string::String};
 use crate::{
     api_tokens,
     bots::{self, outgoing, slash_commands},
+    channels::titles::TITLE_BYTES_MAX,
     limits, push,
     rejection::Rejection,
     sso,
@@ -60,6 +61,9 @@ impl Rejection {
             Self::NoSuchMessage => "there is no such message".into(),
             Self::NoSuchSession => "there is no such session".into(),
             Self::ChannelExists => "a channel with this name already exists".into(),
+            Self::TitleInvalid => {
+                format!("a title must be one line of at most {TITLE_BYTES_MAX} bytes")
+            }
             Self::TopicInvalid => format!(
                 "topics must be a single line of at most {} bytes, without control characters",
                 limits::TOPIC_BYTES_MAX

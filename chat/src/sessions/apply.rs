@@ -86,7 +86,7 @@ impl State {
         if self.tokens.contains_key(&token) {
             return Err(Rejection::Malformed);
         }
-        self.claims.remove_account(account);
+        self.claim_account(entry, account);
         self.sweep_sessions(account, entry.time_us);
         let sessions = &self.account_known(account).sessions;
         if sessions.len() >= SESSIONS_MAX

@@ -276,11 +276,20 @@ fn bodies_since_level_9() -> impl Iterator<Item = (&'static str, Body)> {
         .chain(bodies_of_level_14())
 }
 
-fn bodies_of_level_14() -> [(&'static str, Body); 2] {
+fn bodies_of_level_14() -> [(&'static str, Body); 4] {
+    let (name, topic) = ("ops".into(), "on call".into());
+    let create =
+        TeamAction::CreateTitledChannel { name, title: "Ops".into(), private: true, topic };
+    let change = SetChannel { channel: "ops".into(), ..SetChannel::default() };
     let marker = MessageAction::MarkAsOf { to: Target::channel("ops"), upto: 9, as_of: 300 };
     [
         ("drop_secrets", Action::Team(TeamAction::DropSecrets { keep: [1; 8] })),
         ("mark_as_of", Action::Message(marker)),
+        ("create_titled_channel", Action::Team(create)),
+        (
+            "set_titled_channel",
+            Action::Team(TeamAction::SetTitledChannel { change, title: "Ops".into() }),
+        ),
     ]
     .map(|(name, action)| {
         (name, Body::Act { account: AccountId(1), session: SessionId(200), action })

@@ -408,11 +408,14 @@ proptest! {
             prop_assert_eq!(event.index(), index);
             for reader in everyone(&state) {
                 let receives = state.sees(reader, &event);
-                let sent = matches!(event, Event::Message { .. });
+                let sent_to = event.message().filter(|_| matches!(event, Event::Message { .. }));
+                let is_public = |(id, _)| state.channel_at(id).is_some_and(|it| !it.private);
+                let is_open = sent_to.is_some_and(|to| receives || is_public(to));
                 let found = state.message(reader, MessageId(index));
                 let readable =
                     found.is_ok_and(|found| state.view(reader, &found, Some(command)).is_some());
-                prop_assert_eq!(receives && sent, readable, "{}", format!("{event:?} for {reader}"));
+                prop_assert!(sent_to.is_none_or(|(id, _)| receives == state.is_member(reader, id)));
+                prop_assert_eq!(is_open, readable, "{}", format!("{event:?} for {reader}"));
                 if let Event::Edited { conversation, seq, .. }
                 | Event::Deleted { conversation, seq, .. } = event
                 {

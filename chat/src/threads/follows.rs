@@ -262,7 +262,11 @@ impl State {
             unread += 1;
             mentions += u64::from(
                 annotations.mentions.contains(reply, reader.ordinal)
-                    && annotations.threads.thread_only.contains(reply),
+                    && annotations.threads.thread_only.contains(reply)
+                    && conversation
+                        .posts
+                        .get(reply)
+                        .is_some_and(|post| post.index > self.activity_read_upto(account)),
             );
         }
         Some(ThreadStatus {

@@ -26,9 +26,8 @@ mod tests {
     #[test]
     fn every_command_is_accepted_and_rejected_and_none_breaks_the_state() {
         let mut coverage = Coverage::default();
-        // Some commands are rarely accepted, so a change of the generator may need more seeds. Seed 597 is the
-        // first to end a push subscription.
-        for seed in [597].into_iter().chain(0..500) {
+        // Some commands are rarely accepted, so a change of the generator may need more seeds.
+        for seed in 0..1_000 {
             if seed < 200 || !coverage.gaps().is_empty() {
                 run(seed, 1_500, &mut coverage);
             }

@@ -51,7 +51,7 @@ pub use self::{
     features::{
         account::{Account, NewSession},
         activity, api_tokens,
-        channel::ChangeChannel,
+        channel::{ChangeChannel, NewChannel, channel_name_for},
         claim_links, export,
         file::{Download, FileProgress},
         hooks, import,

@@ -22,6 +22,7 @@ pub(crate) mod import;
 pub(crate) mod invites;
 pub(crate) mod membership;
 pub(crate) mod messages;
+pub(crate) mod notices;
 pub(crate) mod password_resets;
 pub(crate) mod pins;
 pub(crate) mod preferences;
@@ -130,6 +131,7 @@ const TABLES: &[Table] = &[
     invites::TABLE,
     membership::TABLE,
     messages::TABLE,
+    notices::TABLE,
     password_resets::TABLE,
     pins::TABLE,
     preferences::TABLE,

@@ -4,6 +4,7 @@
 use chat::{
     RequestId,
     api_tokens::{LABEL_BYTES_MAX, TOKEN_LIFETIME_US_MAX, TOKEN_LIFETIME_US_MIN},
+    channels::titles::TITLE_BYTES_MAX,
     import::{CLAIM_LINKS_PER_COMMAND_MAX, STEP_ACCOUNTS_MAX},
     limits::{
         ALL_FILES_BYTES_MAX, CHUNK_BYTES_MAX, DISPLAY_NAME_BYTES_MAX, EMOJI_BYTES_MAX,
@@ -69,6 +70,8 @@ schemas! {
     DisplayName => text(0, DISPLAY_NAME_BYTES_MAX),
     /// The team's name: a single line, or empty to show the cluster's name. The maximum length is in UTF-8 bytes.
     TeamName => text(0, TEAM_NAME_BYTES_MAX),
+    /// A channel's title: a single line in any script, or empty for none. The maximum length is in UTF-8 bytes.
+    Title => text(0, TITLE_BYTES_MAX),
     /// A status message: a single line, or empty to clear it. The maximum length is in UTF-8 bytes.
     StatusText => text(0, STATUS_BYTES_MAX),
     /// A single emoji, or `:name:` for a custom emoji. The maximum length is in UTF-8 bytes.

@@ -238,6 +238,7 @@ fn policy(clients: &[String]) -> String {
     let Build { script, style, .. } = &*BUILD;
     format!(
         "default-src 'none'; script-src {script}; style-src {style}; img-src 'self' data: blob:; \
+         media-src blob:; \
          font-src 'self'; manifest-src 'self'; worker-src 'self'; connect-src {connect}; \
          base-uri 'none'; form-action 'none'; frame-ancestors 'none'; \
          require-trusted-types-for 'script'; trusted-types service-worker"

@@ -181,3 +181,11 @@ pub(crate) const fn is_false(value: &bool) -> bool {
 pub(crate) const fn is_zero(count: &u64) -> bool {
     *count == 0
 }
+
+/// Serializes pairs as a JSON object that keeps their order.
+pub(crate) fn ordered_map<S: serde::Serializer>(
+    pairs: &[(String, impl Serialize)],
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    serializer.collect_map(pairs.iter().map(|(key, value)| (key, value)))
+}

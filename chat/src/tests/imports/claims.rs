@@ -5,13 +5,13 @@ use std::{format, vec, vec::Vec};
 use super::{assert_round_trips, importing, new_account};
 use crate::{
     AccountAction, AccountId, Action, AuditAction, CommandResponse, FirstFactor, Outcome,
-    Rejection, RequestId, Reset, Role, Setting, TeamAction, TokenHash,
+    Rejection, RequestId, Reset, Role, SetChannel, Setting, TeamAction, TokenHash,
     import::{CLAIM_LIFETIME_US, CLAIM_LINKS_PER_COMMAND_MAX, ImportAction, NewAccount, Step},
-    limits::{DAY_US, RESETS_MAX},
+    limits::{DAY_US, NOTICES_LEVEL, RESETS_MAX},
     second_factor::Code,
     sso::SsoLogin,
     tests::{
-        access_kit::{delete_account, must, restore},
+        access_kit::{delete_account, leave, must, raise, restore},
         kit::{PHC, World, create},
         second_factor::{FIRST_STEP, checked, enroll, sealed, set, sign_in},
         sso::{person, sso},
@@ -222,4 +222,20 @@ fn a_team_has_more_claim_links_than_reset_links_and_using_them_displaces_none() 
     }
     assert_eq!(world.state.reset_link(&OTHER_LINK, 0), Some(world.id("mia")));
     assert_round_trips(&world.state);
+}
+
+#[test]
+fn claiming_joins_the_default_channels_once() {
+    let (mut world, zoe) = issued();
+    raise(&mut world.state, NOTICES_LEVEL);
+    must(&mut world, "olga", create("welcome"));
+    let change =
+        SetChannel { channel: "welcome".into(), is_default: Some(true), ..SetChannel::default() };
+    must(&mut world, "olga", Action::Team(TeamAction::SetChannel(change)));
+    claim(&mut world, zoe, LINK).unwrap();
+    assert!(world.state.channel(zoe, "welcome").unwrap().joined);
+    world.login("zoe").outcome.unwrap();
+    must(&mut world, "zoe", leave("welcome"));
+    world.login("zoe").outcome.unwrap();
+    assert!(!world.state.channel(zoe, "welcome").unwrap().joined);
 }

@@ -98,6 +98,14 @@ fn in_conversation(
         messages.push(exported.meta);
     }
     black_box(state.thread_status(reader, id, seq));
+    if let Some(name) = label.strip_prefix('#') {
+        assert_eq!(
+            state.notices(reader, name).is_ok(),
+            state.reads(reader, id),
+            "notices of {label}"
+        );
+    }
+    black_box(state.additions(reader));
     black_box(state.members(reader, label.trim_start_matches('#'), None, 1).ok());
     messages
 }

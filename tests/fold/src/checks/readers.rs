@@ -57,7 +57,11 @@ impl Readers {
             self.create(state, false, [by, id_of(name)]);
         }
         match (action, response) {
-            (Action::CreateChannel { private, .. }, _) => self.create(state, !private, [by]),
+            (
+                Action::CreateChannel { private, .. }
+                | Action::Team(TeamAction::CreateTitledChannel { private, .. }),
+                _,
+            ) => self.create(state, !private, [by]),
             (Action::Team(TeamAction::OpenGroup { users }), _) => {
                 self.create(state, false, users.iter().map(id_of).chain([by]));
             }

@@ -53,12 +53,12 @@ recipes!(ACTIONS: AccountAction, |d|
         let group = d.text(GROUP_BYTES_MAX);
         d.one_of([SsoSignup::Off, SsoSignup::Everyone, SsoSignup::Group(group)])
     }),
-    3 => Subscribe(PushTarget {
+    6 => Subscribe(PushTarget {
         endpoint_hash: d.identity(),
         sealed: d.sealed(SEALED_BYTES_MAX),
         utc_offset_minutes: d.one_of([0, 60, -840, 840, i16::MIN]),
     }),
-    1 => Unsubscribe(d.subscription()),
+    4 => Unsubscribe(d.subscription()),
 );
 
 impl Draw<'_> {

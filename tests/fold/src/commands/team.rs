@@ -2,6 +2,7 @@
 
 use chat::{
     RetentionPolicy, Role, SetChannel, SetProfile, Setting, Status, TeamAction,
+    channels::titles::TITLE_BYTES_MAX,
     limits::{
         DISPLAY_NAME_BYTES_MAX, GROUP_MAX, INVITE_CHANNELS_MAX, INVITE_USES_MAX,
         PREFERENCE_BYTES_MAX, PREFERENCE_KEY_BYTES_MAX, STATUS_BYTES_MAX, TEAM_NAME_BYTES_MAX,
@@ -37,6 +38,16 @@ recipes!(ACTIONS: TeamAction, |d|
             d.one_of([RetentionPolicy::TeamDefault, RetentionPolicy::Forever, RetentionPolicy::For { within_us }])
         }),
     }),
+    1 => CreateTitledChannel {
+        name: d.name(),
+        title: d.text(TITLE_BYTES_MAX),
+        private: d.one_in(3),
+        topic: d.text(TOPIC_BYTES_MAX),
+    },
+    2 => SetTitledChannel {
+        change: SetChannel { channel: d.channel(), name: d.maybe(Draw::name), ..SetChannel::default() },
+        title: d.text(TITLE_BYTES_MAX),
+    },
     2 => RemoveMember { channel: d.channel(), user: d.username() },
     3 => SetModerator { channel: d.channel(), user: d.username(), is_moderator: !d.one_in(3) },
     3 => RemoveMessage { message: d.message() },

@@ -97,6 +97,9 @@ pub enum QueryError {
     /// `has:` has an unknown value.
     #[error("`has:{0}` is not a known filter")]
     Has(String),
+    /// The filter exists in other chat services only.
+    #[error("`{0}` is not a known filter")]
+    Unknown(String),
     /// The value is neither a date nor a timestamp.
     #[error("`{0}:{1}` is not a valid date")]
     Date(&'static str, String),
@@ -115,6 +118,9 @@ impl QueryError {
             Self::Missing("has") | Self::Has(_) => "write `has:file` or `has:link`",
             Self::Missing(_) | Self::Date(..) => {
                 "write a day like 2026-01-31, or a time like 2026-01-31T12:00:00Z"
+            }
+            Self::Unknown(_) => {
+                "use `from:`, `in:`, `before:`, `after:`, `on:` or `has:`, or put the text in quotes"
             }
             Self::Twice(_) => "use each filter only once",
         }
@@ -165,6 +171,9 @@ impl Query {
                 continue;
             };
             match filter_of(word).filter(|_| !is_excluded) {
+                None if is_foreign_filter(word) => {
+                    return Err(QueryError::Unknown(word.to_owned()));
+                }
                 None => terms.push((token, is_excluded)),
                 Some(("has", "")) => return Err(QueryError::Missing("has")),
                 Some(("has", what)) if what.eq_ignore_ascii_case("file") => has_file = true,
@@ -201,6 +210,14 @@ fn next_term<'a>(text: &mut &'a str) -> Option<(Token<'a>, bool)> {
         negated.filter(|rest| rest.starts_with(|c: char| c.is_alphabetic() || is_quote(c)));
     *text = negated.unwrap_or(text);
     Some((next_token(text)?, negated.is_some()))
+}
+
+/// Whether a word is a filter of Slack, Mattermost or Zulip. Other words with a colon, such as `error:42`, are text.
+fn is_foreign_filter(word: &str) -> bool {
+    let names = ["is", "to", "with", "during", "hasmy", "ext", "sender", "channel"];
+    let (name, value) = word.split_once(':').unwrap_or_default();
+    let has_value = !value.is_empty() && !value.starts_with(':');
+    has_value && names.iter().any(|known| name.eq_ignore_ascii_case(known))
 }
 
 /// Splits a word into filter name and value, if it is a filter.

@@ -19,6 +19,7 @@ pub(super) mod invites;
 pub(super) mod link;
 pub(super) mod mentions;
 pub(super) mod message;
+mod notices;
 pub(super) mod password;
 pub(super) mod password_resets;
 pub(super) mod pins;

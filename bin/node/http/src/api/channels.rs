@@ -25,6 +25,7 @@ super::table! {
     post "/v1/groups" => open_group,
     get "/v1/channels" => list,
     post "/v1/channels" => create,
+    get "/v1/channel-name" => derive_name,
     get "/v1/channels/{name}" => get_channel,
     patch "/v1/channels/{name}" => change,
     delete "/v1/channels/{name}" => delete_channel,
@@ -49,9 +50,22 @@ async fn create(
     key: Key,
     Body(params): Body<CreateChannel>,
 ) -> Result<(StatusCode, Json<Channel>), ApiError> {
-    let CreateChannel { name, private, topic } = params;
-    let channel = call.create_channel(caller, key.id, &name, &topic, private).await?;
+    let CreateChannel { name, title, private, topic } = &params;
+    let channel = service::NewChannel { name, title, topic, private: *private };
+    let channel = call.create_channel(caller, key.id, channel).await?;
     Ok((StatusCode::CREATED, Json(channel.into())))
+}
+
+/// Derive a channel name from a title in any script. The name may be taken.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/channel-name", tag = "channel", params(TitleQuery),
+    responses((status = 200, description = "A valid name", body = DerivedName)),
+))]
+async fn derive_name(
+    _: Caller,
+    Params(params): Params<TitleQuery>,
+) -> Result<Json<DerivedName>, ApiError> {
+    Ok(Json(DerivedName { name: service::channel_name_for(&params.title)? }))
 }
 
 /// List channels by name: all public channels, and the private channels you belong to.
@@ -148,7 +162,7 @@ async fn invite(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Update a channel: rename it, set its topic, archive or unarchive it, or make it a default channel for new users.
+/// Update a channel: rename it, set its title or topic, archive or unarchive it, or make it a default channel.
 #[cfg_attr(test, utoipa::path(
     patch, path = "/v1/channels/{name}", tag = "channel", operation_id = "change_channel",
     params(("name" = schema::Name, Path)),
@@ -247,6 +261,25 @@ async fn open_group(
     Ok(Json(call.open_group(caller, key.id, &params.users).await?.into()))
 }
 
+/// The query of `GET /v1/channel-name`.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
+#[serde(deny_unknown_fields)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
+pub(crate) struct TitleQuery {
+    #[serde(default)]
+    #[cfg_attr(test, param(value_type = Option<schema::Title>))]
+    title: String,
+}
+
+/// A name for a channel.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct DerivedName {
+    #[cfg_attr(test, schema(value_type = schema::Name))]
+    name: String,
+}
+
 /// The request body of `POST /v1/channels`.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
@@ -254,6 +287,10 @@ async fn open_group(
 pub(crate) struct CreateChannel {
     #[cfg_attr(test, schema(value_type = schema::Name))]
     pub(crate) name: String,
+    /// Requires feature level 14.
+    #[serde(default)]
+    #[cfg_attr(test, schema(value_type = schema::Title))]
+    pub(crate) title: String,
     #[serde(default)]
     pub(crate) private: bool,
     #[serde(default)]
@@ -290,6 +327,12 @@ pub(crate) struct Channel {
     pub(crate) id: String,
     #[cfg_attr(test, schema(value_type = schema::Name))]
     pub(crate) name: String,
+    /// The title, which is for display and need not be unique; absent if there is none.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(crate) title: String,
+    /// Up to four former names, newest first, for resolving old links; absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) former_names: Vec<String>,
     pub(crate) private: bool,
     #[cfg_attr(test, schema(value_type = schema::Topic))]
     pub(crate) topic: String,
@@ -331,6 +374,8 @@ impl From<ChannelView> for Channel {
         Self {
             id: view.id.to_string(),
             name: view.name,
+            title: view.title,
+            former_names: view.former_names,
             private: view.private,
             topic: view.topic,
             members: view.members,
@@ -363,6 +408,9 @@ pub(crate) struct OpenGroup {
 pub(crate) struct ChangeChannel {
     #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
     name: Option<String>,
+    /// Requires feature level 14.
+    #[cfg_attr(test, schema(value_type = Option<schema::Title>))]
+    title: Option<String>,
     #[cfg_attr(test, schema(value_type = Option<schema::Topic>))]
     topic: Option<String>,
     /// Whether the channel is archived (read-only).
@@ -375,8 +423,8 @@ pub(crate) struct ChangeChannel {
 
 impl From<ChangeChannel> for service::ChangeChannel {
     fn from(params: ChangeChannel) -> Self {
-        let ChangeChannel { name, topic, archived, newcomers, retention } = params;
+        let ChangeChannel { name, title, topic, archived, newcomers, retention } = params;
         let keep = retention.map(|keep| keep.0);
-        Self { name, topic, archived, is_default: newcomers, keep }
+        Self { name, title, topic, archived, is_default: newcomers, keep }
     }
 }

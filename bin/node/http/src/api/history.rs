@@ -148,6 +148,9 @@ pub(crate) struct Conversation {
     pub(crate) id: String,
     #[cfg_attr(test, schema(value_type = schema::Label))]
     pub(crate) conversation: String,
+    /// A channel's title; absent if it has none.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(crate) title: String,
     /// For a group DM, the usernames of the other members, which clients show as its title; otherwise absent.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) people: Vec<String>,
@@ -192,6 +195,7 @@ impl From<service::Conversation> for Conversation {
         Self {
             id: item.id.to_string(),
             conversation: item.label,
+            title: item.title,
             people: item.people,
             unread: item.unread,
             mentions: item.mentions,

@@ -1,7 +1,5 @@
 //! Sending, reading, editing and deleting messages, and the JSON form of a message.
 
-use std::collections::BTreeMap;
-
 use axum::{Json, http::StatusCode};
 use chat::{DELETED_USER, FileId, MessageId, MessageView, Rejection, RequestId};
 use engine::{
@@ -20,7 +18,7 @@ use crate::{
     auth::Reader,
     error::ApiError,
     request::{Body, Key, Params, Segment},
-    wire::{Format, FormatQuery, Id, Page, ReadQuery, is_false, is_zero, parse_id},
+    wire::{Format, FormatQuery, Id, Page, ReadQuery, is_false, is_zero, ordered_map, parse_id},
 };
 
 super::table! {
@@ -55,7 +53,7 @@ async fn send(
     Ok((status, Json(message.with_request_id(key.id))))
 }
 
-/// Get a message.
+/// Get a message of one of your conversations, or of a public channel.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/messages/{id}", tag = "message", operation_id = "message",
     params(("id" = schema::DecimalId, Path), Fresh, FormatQuery),
@@ -244,8 +242,10 @@ pub(crate) struct VisibleMessage {
     edited: bool,
     #[cfg_attr(test, schema(value_type = Option<schema::DecimalId>))]
     reply_to: Option<String>,
-    /// A map from each emoji to the usernames of those who reacted with it.
-    reactions: BTreeMap<String, Vec<String>>,
+    /// A map from each emoji to the usernames of those who reacted with it, in the order of first use.
+    #[serde(serialize_with = "ordered_map")]
+    #[cfg_attr(test, schema(value_type = BTreeMap<String, Vec<String>>))]
+    reactions: Vec<(String, Vec<String>)>,
     /// The usernames that the message notifies: mentioned users and, for a reply, the thread's participants. `all`
     /// means everyone. Absent if empty.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -442,15 +442,15 @@ impl From<MessageView> for Message {
 }
 
 /// Until all nodes are upgraded, the state may have one emoji in two spellings, which are shown as one.
-fn reactions_json(reactions: Vec<(String, Vec<String>)>) -> BTreeMap<String, Vec<String>> {
-    let mut json = BTreeMap::<String, Vec<String>>::new();
+fn reactions_json(reactions: Vec<(String, Vec<String>)>) -> Vec<(String, Vec<String>)> {
+    let mut json = Vec::<(String, Vec<String>)>::new();
     for (emoji, mut users) in reactions {
         let shown = display_emoji(&emoji);
-        if let Some(known) = json.get_mut(shown) {
+        if let Some((_, known)) = json.iter_mut().find(|(known, _)| known == shown) {
             users.retain(|user| !known.contains(user));
             known.extend(users);
         } else {
-            json.insert(if shown == emoji { emoji } else { shown.to_owned() }, users);
+            json.push((if shown == emoji { emoji } else { shown.to_owned() }, users));
         }
     }
     json

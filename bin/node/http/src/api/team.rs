@@ -1,6 +1,6 @@
 //! Setting up and joining a team: its public status, and invites for existing accounts.
 
-use axum::Json;
+use axum::{Json, http::HeaderMap};
 use engine::service::{Caller, RequestContext};
 use serde::{Deserialize, Serialize};
 
@@ -8,6 +8,7 @@ use super::settings::Registration;
 #[cfg(test)]
 use crate::schema;
 use crate::{
+    auth::bearer_text,
     error::ApiError,
     request::{Body, Key, Params},
     wire::EmptyQuery,
@@ -19,13 +20,21 @@ super::table! {
 }
 
 /// Get whether the team has an owner, who may register, and how to sign in. Needs no token.
+///
+/// With an invite as the bearer token, the response also names the team and the inviter.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/setup", tag = "account", security(()),
     responses((status = 200, description = "The setup status", body = Setup)),
 ))]
-async fn setup(call: RequestContext, _: Params<EmptyQuery>) -> Result<Json<Setup>, ApiError> {
+async fn setup(
+    call: RequestContext,
+    headers: HeaderMap,
+    _: Params<EmptyQuery>,
+) -> Result<Json<Setup>, ApiError> {
     let setup = call.setup().await?;
+    let invitation = bearer_text(&headers).ok().flatten().and_then(|token| call.invitation(token));
     Ok(Json(Setup {
+        invitation: invitation.map(|it| Invitation { team: it.team, inviter: it.inviter }),
         has_owner: setup.has_owner,
         registration: setup.registration.into(),
         password_login: setup.password_login,
@@ -63,6 +72,19 @@ pub(crate) struct Setup {
     /// Absent if this node has no single sign-on provider.
     #[serde(skip_serializing_if = "Option::is_none")]
     sso: Option<SsoProvider>,
+    /// Present if the bearer token is an invite that can still be used.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    invitation: Option<Invitation>,
+}
+
+/// The origin of an invite.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = InviteOrigin))]
+struct Invitation {
+    /// The team's name, or null if it has none.
+    team: Option<String>,
+    /// The inviter's display name, or else their username.
+    inviter: String,
 }
 
 /// The single sign-on provider.

@@ -130,3 +130,37 @@ async fn presence_is_listed_in_the_given_order() {
         assert_eq!(node.get(&path, &bob).await.status, status);
     }
 }
+
+#[tokio::test]
+async fn only_a_usable_invite_names_the_team_and_the_inviter() {
+    let (node, ann, bob) = team().await;
+    node.write(&ann, "PATCH /v1/admin/settings", json!({"name": "Acme"})).await;
+    let invite = node.write(&ann, "POST /v1/admin/invites", json!({})).await;
+    let [id, token] = ["id", "token"].map(|key| invite[key].as_str().unwrap());
+    let invitation = async |token| node.get("/v1/setup", token).await.json["invitation"].take();
+    assert_eq!(invitation(token).await, json!({"team": "Acme", "inviter": "ann"}));
+    node.write(&ann, &format!("DELETE /v1/admin/invites/{id}"), Value::Null).await;
+    assert_eq!([invitation(token).await, invitation(&bob).await], [Value::Null, Value::Null]);
+}
+
+#[tokio::test]
+async fn a_valid_name_is_derived_from_any_title() {
+    let (node, ann, _) = team().await;
+    let (long, cut) = ("abc ".repeat(20), ["abc"; 8].join("-"));
+    for (title, name) in [
+        ("Product Launch", "product-launch"),
+        ("продажи", "prodazhi"),
+        ("Ann’s Café!", "anns-cafe"),
+        ("V1.2_rc", "v1.2_rc"),
+        ("!!!", "untitled"),
+        (long.trim(), &cut),
+    ] {
+        assert_eq!(
+            node.get(&format!("/v1/channel-name?title={title}"), &ann).await.json["name"],
+            name
+        );
+        let channel =
+            node.write(&ann, "POST /v1/channels", json!({"name": name, "title": title})).await;
+        assert_eq!(channel["title"], title);
+    }
+}

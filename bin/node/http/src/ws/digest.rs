@@ -12,7 +12,7 @@ use super::{
 };
 #[cfg(test)]
 use crate::schema::{DecimalId, Seq};
-use crate::{api::users::UserItem, error::ApiError};
+use crate::{api::users::UserItem, error::ApiError, wire::ordered_map};
 
 /// A frame that the node sends only with `coalesce`. It lists the entries that have changed, with their current
 /// values, and may repeat an entry. To resume, pass the last `settled` together with the last cursor.
@@ -31,9 +31,11 @@ pub(super) enum DigestFrame {
         seq: u64,
         /// The usernames of the added reactions, by emoji.
         #[cfg_attr(test, schema(value_type = BTreeMap<String, Vec<String>>))]
+        #[serde(serialize_with = "ordered_map")]
         given: Reactors,
         /// The usernames of the removed reactions, by emoji.
         #[cfg_attr(test, schema(value_type = BTreeMap<String, Vec<String>>))]
+        #[serde(serialize_with = "ordered_map")]
         removed: Reactors,
     },
     /// Users joined or left a large channel.

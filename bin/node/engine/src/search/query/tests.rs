@@ -218,3 +218,13 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn filters_of_other_services_are_reported_unless_quoted() {
+    for word in ["is:thread", "to:me", "During:december"] {
+        assert_eq!(Query::parse(word, Filters::default()), Err(QueryError::Unknown(word.into())));
+    }
+    for text in ["\"to:me\"", "error:42", "channel::new", "reply to: ann"] {
+        assert!(Query::parse(text, Filters::default()).is_ok(), "{text}");
+    }
+}

@@ -2,7 +2,7 @@
 
 use chat::{
     Action, ChannelPage, ChannelView, CommandResponse, MemberPage, Rejection, RequestId,
-    RetentionPolicy, SetChannel, TeamAction, limits, normalize,
+    RetentionPolicy, SetChannel, TeamAction, channels::titles::check_title, limits, normalize,
 };
 
 use super::{account::validate_new_name, users::lookup_username};
@@ -16,6 +16,8 @@ use crate::service::{
 pub struct ChangeChannel {
     /// Its new name.
     pub name: Option<String>,
+    /// Its new title. An empty one removes it.
+    pub title: Option<String>,
     /// Its new topic.
     pub topic: Option<String>,
     /// Whether it is archived, and so read-only.
@@ -24,6 +26,19 @@ pub struct ChangeChannel {
     pub is_default: Option<bool>,
     /// Its retention policy.
     pub keep: Option<RetentionPolicy>,
+}
+
+/// A channel to create.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct NewChannel<'a> {
+    /// Its name.
+    pub name: &'a str,
+    /// Its title; may be empty.
+    pub title: &'a str,
+    /// Its topic; may be empty.
+    pub topic: &'a str,
+    /// Whether only its members can see it.
+    pub private: bool,
 }
 
 impl RequestContext {
@@ -58,7 +73,7 @@ impl RequestContext {
         channel: &str,
         change: ChangeChannel,
     ) -> Result<ChannelView, ServiceError> {
-        let ChangeChannel { name, topic, archived, is_default, keep } = change;
+        let ChangeChannel { name, title, topic, archived, is_default, keep } = change;
         let channel = lookup_channel_name(channel)?;
         let name = name
             .as_deref()
@@ -67,7 +82,11 @@ impl RequestContext {
         let topic = topic.map(|topic| topic.trim_end_matches(['\r', '\n']).to_owned());
         let current_name = name.clone().unwrap_or_else(|| channel.clone());
         let change = SetChannel { channel, name, topic, archived, is_default, keep };
-        self.execute_team_action(caller, request, TeamAction::SetChannel(change)).await?;
+        let action = match title {
+            Some(title) => TeamAction::SetTitledChannel { change, title: validate_title(&title)? },
+            None => TeamAction::SetChannel(change),
+        };
+        self.execute_team_action(caller, request, action).await?;
         self.channel(caller, &current_name)
     }
 
@@ -112,14 +131,22 @@ impl RequestContext {
         &self,
         caller: Caller,
         request: RequestId,
-        name: &str,
-        topic: &str,
-        private: bool,
+        NewChannel { name, title, topic, private }: NewChannel<'_>,
     ) -> Result<ChannelView, ServiceError> {
         let name = validate_new_name(name)?;
         let topic = topic.trim_end_matches(['\r', '\n']).to_owned();
         limits::topic(&topic)?;
-        let action = Action::CreateChannel { name: name.clone(), private, topic };
+        let title = validate_title(title)?;
+        let action = if title.is_empty() {
+            Action::CreateChannel { name: name.clone(), private, topic }
+        } else {
+            Action::Team(TeamAction::CreateTitledChannel {
+                name: name.clone(),
+                title,
+                private,
+                topic,
+            })
+        };
         self.execute(caller, request, action).await?;
         self.channel(caller, &name)
     }
@@ -221,6 +248,27 @@ impl RequestContext {
         let (limit, channel) = (page_size(limit)?, lookup_channel_name(channel)?);
         Ok(self.read_state(|state| state.members(caller.account, &channel, after, limit))?)
     }
+}
+
+fn validate_title(title: &str) -> Result<String, Rejection> {
+    let title = normalize::word(title);
+    check_title(title).map(|()| title.to_owned())
+}
+
+/// Derives a channel name from a title by transliteration. The name may be taken.
+///
+/// # Errors
+/// The title is invalid.
+pub fn channel_name_for(title: &str) -> Result<String, ServiceError> {
+    let title = validate_title(title)?;
+    if let Ok(name) = lookup_channel_name(&title) {
+        return Ok(name);
+    }
+    let ascii = deunicode::deunicode(&title).to_ascii_lowercase().replace('\'', "");
+    let words = ascii.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+    let mut name = words.collect::<Vec<_>>().join("-");
+    name.truncate(limits::NAME_BYTES_MAX);
+    Ok(if name.is_empty() { "untitled" } else { name.trim_end_matches('-') }.to_owned())
 }
 
 /// Normalizes a channel name for lookup. An invalid name is reported as a nonexistent channel.

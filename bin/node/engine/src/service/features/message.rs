@@ -68,6 +68,8 @@ pub struct Conversation {
     pub id: ConversationId,
     /// `#channel` or `@user`.
     pub label: String,
+    /// A channel's title; may be empty.
+    pub title: String,
     /// The other members of a group DM, whose names form its title. Empty otherwise.
     pub people: Vec<String>,
     /// The number of unread messages.
@@ -368,6 +370,7 @@ impl RequestContext {
         let items = page.items.into_iter().map(|item| Conversation {
             id: item.id,
             label: item.conversation,
+            title: item.title,
             people: item.people,
             unread: item.unread,
             mentions: item.mentions,

@@ -21,6 +21,15 @@ pub struct Setup {
     pub sso_label: Option<String>,
 }
 
+/// The origin of an invite, which its holder may know.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Invitation {
+    /// The team's name, if set.
+    pub team: Option<String>,
+    /// The inviter's display name, or else their username.
+    pub inviter: String,
+}
+
 /// The result of using an invite with an existing account.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct AcceptedInvite {
@@ -43,6 +52,17 @@ impl RequestContext {
             password_login: !state.settings().sso_only,
             sso_label: self.service.sso_label().map(str::to_owned),
         }))
+    }
+
+    /// Describes an invite that can still be used.
+    #[must_use]
+    pub fn invitation(&self, token: &str) -> Option<Invitation> {
+        let (hash, now_us) = (token_hash(token), self.service.clock_us());
+        self.read_state(|state| {
+            let by = state.inviter(&hash, now_us)?;
+            let inviter = state.display_name(by).or_else(|| state.name(by))?;
+            Some(Invitation { team: state.team_name().map(str::to_owned), inviter })
+        })
     }
 
     /// Returns the team's name, if set.

@@ -13,8 +13,8 @@ use crate::{
     service::{ServiceError, display_emoji},
 };
 
-/// Usernames by emoji.
-pub type Reactors = BTreeMap<String, BTreeSet<String>>;
+/// Emoji with their usernames, in the order of first use.
+pub type Reactors = Vec<(String, BTreeSet<String>)>;
 
 /// Coalesced events. They look the same to all recipients.
 #[derive(Clone, Debug)]
@@ -123,13 +123,19 @@ fn view(state: &State, reader: AccountId, digest: &Digest) -> Option<DigestView>
     let changes = digest.changes.iter().filter(|change| !state.is_deleted(change.account));
     Some(match digest.topic {
         Topic::Reactions { conversation, seq } => {
-            let (mut added, mut removed) = (Reactors::new(), Reactors::new());
+            let (mut added, mut removed) = (BTreeMap::new(), BTreeMap::new());
             for Change { account, emoji } in changes {
                 let exists = state.has_reacted(*account, conversation, seq, emoji);
                 let reactors = if exists { &mut added } else { &mut removed };
-                let users = reactors.entry(display_emoji(emoji).to_owned()).or_default();
+                let users: &mut BTreeSet<_> =
+                    reactors.entry(display_emoji(emoji).to_owned()).or_default();
                 users.extend(state.name(*account));
             }
+            let order = state.reaction_order(conversation, seq);
+            let (mut added, removed) = (Reactors::from_iter(added), Reactors::from_iter(removed));
+            added.sort_by_cached_key(|(emoji, _)| {
+                order.iter().position(|it| display_emoji(it) == emoji)
+            });
             let id = state.message_at(reader, conversation, seq)?.id;
             let conversation = state.label(reader, conversation)?;
             DigestView::Reactions { conversation, id, seq, added, removed }
