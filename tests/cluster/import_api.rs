@@ -287,6 +287,17 @@ async fn check_claim_links(cluster: &Cluster, owner: &Client, provider: &OidcPro
         let unclaimed = people.iter().filter(|it| it.more.contains_key("unclaimed"));
         assert_eq!(unclaimed.map(|it| &it.user.name).collect::<Vec<_>>(), expected);
     }
+    let map = cluster.dir().join("mapping.toml");
+    let display_name =
+        links[3]["display_name"].as_str().map_or(String::new(), |it| format!(" ({it})"));
+    for (original, is_shown) in [(display_name.as_str(), true), (" (Somebody Else)", false)] {
+        let entry = format!(
+            "[users.U1]\nname = 'dee'\noriginal = 'dee{original}'\nemail = 'dee@example.org'"
+        );
+        fs::write(&map, entry).unwrap();
+        let output = cli.expect(0, &["admin", "claim-links", "--map", map.to_str().unwrap()]);
+        assert_eq!(output.contains("dee@example.org"), is_shown, "{output}");
+    }
     let output = cli.expect(1, &["admin", "claim-links", "ada", "dee"]);
     assert!(output.contains("/#/claim/") && output.contains("no link for ada:"), "{output}");
     assert_eq!(code(claim(cluster, url(3)).await), "reset_unknown", "a new link replaces it");

@@ -7,6 +7,7 @@
 //! - `certificates`: renewed certificates load without a restart, and invalid ones are ignored
 //! - `chatctl`: every command of the command-line client
 //! - `collapsed_threads`: threads, mentions and team setup across an upgrade, a failover, a restart and a restore
+//! - `conversations`: titles, groups, thread ids and excluded words in `chatctl`
 //! - `corruption`: corruption on up to f nodes is repaired from the peers
 //! - `crashes`: SIGKILL of the leader, a follower, every pair of five, or all; nothing is lost or duplicated
 //! - `cut_off`: a node without contact to the leader passes its clients on, and names the cause
@@ -55,6 +56,7 @@ mod bots;
 mod certificates;
 mod chatctl;
 mod collapsed_threads;
+mod conversations;
 mod corruption;
 mod crashes;
 mod cut_off;

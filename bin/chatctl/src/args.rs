@@ -46,6 +46,12 @@ pub(crate) fn command() -> clap::Command {
 pub(crate) fn parse(words: &[OsString]) -> Result<Cli, clap::Error> {
     let mut command = command();
     let matches = command.try_get_matches_from_mut(words).or_else(|original| {
+        if let Some(words) = usage_error::with_search_exclusions(words) {
+            let matches = self::command().try_get_matches_from(words).ok();
+            if let Some(matches) = matches.filter(|it| it.subcommand_name() == Some("search")) {
+                return Ok(matches);
+            }
+        }
         if !usage_error::has_dashed_text(words) {
             return Err(original);
         }

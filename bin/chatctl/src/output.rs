@@ -198,7 +198,10 @@ fn notes(message: &Message) -> String {
         1 => notes.push_str(" (1 reply)"),
         many => notes.push_str(&format!(" ({many} replies)")),
     }
-    notes.push_str(if message.thread_only { " (in thread)" } else { "" });
+    // `read --thread` takes the id of any message in a thread.
+    if message.thread_only {
+        notes.push_str(&format!(" (in thread {})", message.reply_to.unwrap_or(message.id)));
+    }
     notes.push_str(if message.pinned { " (pinned)" } else { "" });
     notes
 }

@@ -63,7 +63,25 @@ impl Client {
         self.write(Method::POST, vec!["channels"], Some(body), IdempotencyKey::Fresh).await?.json()
     }
 
-    /// Updates the fields `name`, `topic`, `archived`, `retention` and `newcomers` (makes it a default channel).
+    /// Creates a channel with a title in any script, and joins it. Its name is derived from the title.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn create_titled_channel(
+        &self,
+        title: &str,
+        private: bool,
+        topic: Option<&str>,
+    ) -> Result<Channel, ClientError> {
+        let derived: Value =
+            self.get(vec!["channel-name"], vec![("title", title.to_owned())]).await?;
+        let topic = topic.unwrap_or_default();
+        let body =
+            json!({"name": derived["name"], "title": title, "private": private, "topic": topic});
+        self.write(Method::POST, vec!["channels"], Some(body), IdempotencyKey::Fresh).await?.json()
+    }
+
+    /// Updates the fields `name`, `title`, `topic`, `archived`, `retention` and `newcomers` (makes it a default channel).
     ///
     /// # Errors
     /// See [`ClientError`].

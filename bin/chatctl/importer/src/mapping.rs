@@ -83,6 +83,19 @@ impl Mapping {
         write!(file, "{HEADER}{text}").inspect_err(|_| drop(fs::remove_file(path)))
     }
 
+    /// The email address of an imported account. The display name must match too, because the username may belong to
+    /// somebody from another import.
+    #[must_use]
+    pub fn email(&self, name: &str, display_name: Option<&str>) -> Option<&str> {
+        let entry = self.users.values().find(|entry| entry.name.as_deref() == Some(name))?;
+        let original = entry
+            .original
+            .as_deref()?
+            .split_once(" (")
+            .and_then(|(_, rest)| rest.strip_suffix(')'));
+        entry.email.as_deref().filter(|_| original == display_name)
+    }
+
     /// The mapping that spells out every default name.
     fn with_defaults(directory: &Directory) -> Self {
         let mut mapping = Self::default();

@@ -35,6 +35,22 @@ pub(super) fn has_dashed_text(words: &[OsString]) -> bool {
     })
 }
 
+/// Puts a space before each word after `search` that looks like `-staging`, so that it is not parsed as options.
+pub(super) fn with_search_exclusions(words: &[OsString]) -> Option<Vec<OsString>> {
+    let is_exclusion = |word: &&str| {
+        let is_option =
+            word.len() < 3 || word.contains('=') || matches!(*word, "-ojson" | "-otext");
+        !is_option && word.strip_prefix('-').is_some_and(|rest| !rest.starts_with('-'))
+    };
+    let (before, after) = words.split_at(words.iter().position(|word| word == "search")?);
+    let spaced = |word: &OsString| {
+        word.to_str()
+            .filter(is_exclusion)
+            .map_or_else(|| word.clone(), |it| format!(" {it}").into())
+    };
+    Some(before.iter().cloned().chain(after.iter().map(spaced)).collect())
+}
+
 /// Lets the message text of `send` and `edit`, and the text of `command`, start with a dash.
 pub(super) fn with_dashed_texts(command: clap::Command) -> clap::Command {
     let dashed =

@@ -2,6 +2,7 @@
 
 use std::io::{self, IsTerminal};
 
+use chat::channels::titles::check_title;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
@@ -19,7 +20,9 @@ pub(crate) enum ChannelCommand {
     /// Create a channel and join it
     #[command(after_help = "Example:\n  chatctl channel create general --topic 'all of us'")]
     Create {
-        name: ChannelName,
+        /// A name, or a title such as 'Product Launch', from which the name is derived
+        #[arg(value_parser = name_or_title)]
+        name: String,
         /// Make the channel visible only to its members
         #[arg(long)]
         private: bool,
@@ -39,6 +42,9 @@ pub(crate) enum ChannelCommand {
     /// Set a channel's topic
     #[command(after_help = "Example:\n  chatctl channel topic general 'all of us'")]
     Topic { name: ChannelName, topic: String },
+    /// Set the title that a channel is shown with, in any script; an empty one removes it
+    #[command(after_help = "Example:\n  chatctl channel title launch 'Product Launch'")]
+    Title { name: ChannelName, text: String },
     /// Rename a channel, keeping its messages and members
     #[command(after_help = "Example:\n  chatctl channel rename ops on-call")]
     Rename { name: ChannelName, to: ChannelName },
@@ -99,7 +105,7 @@ pub(crate) enum ChannelCommand {
 pub(super) async fn run(app: &App, command: ChannelCommand) -> Result<(), ClientError> {
     match command {
         ChannelCommand::Create { name, private, topic } => {
-            create(app, &name.0, private, topic.as_deref()).await
+            create(app, &name, private, topic.as_deref()).await
         }
         ChannelCommand::Join { name } => join(app, &name.0).await,
         ChannelCommand::Leave { name } => leave(app, &name.0).await,
@@ -107,6 +113,7 @@ pub(super) async fn run(app: &App, command: ChannelCommand) -> Result<(), Client
         ChannelCommand::Topic { name, topic } => {
             change(app, &name.0, json!({"topic": topic})).await
         }
+        ChannelCommand::Title { name, text } => change(app, &name.0, json!({"title": text})).await,
         ChannelCommand::Rename { name, to } => change(app, &name.0, json!({"name": to.0})).await,
         ChannelCommand::Archive { name, undo } => {
             change(app, &name.0, json!({"archived": !undo})).await
@@ -160,11 +167,22 @@ fn text(channel: &Channel) -> String {
     let retention = retention.map_or(String::new(), |retention| {
         format!(" (retention {})", format_retention(Some(retention)))
     });
+    let title = channel.more.get("title").and_then(Value::as_str);
+    let title = title.map_or(String::new(), |title| format!(" \"{}\"", visible_line(title)));
     let name = participants(&channel.more).map_or_else(
-        || format!("#{}{private}", visible_line(&channel.name)),
+        || format!("#{}{title}{private}", visible_line(&channel.name)),
         |people| format!("{people} (group DM)"),
     );
     format!("{name}{archived}{retention}{topic}")
+}
+
+/// Text without a letter or digit is more likely a mistake than a title.
+fn name_or_title(text: &str) -> Result<String, ClientError> {
+    let title = chat::normalize::name(text, '#');
+    if check_title(title).is_ok() && title.contains(char::is_alphanumeric) {
+        return Ok(title.to_owned());
+    }
+    text.parse().map(|ChannelName(name)| name)
 }
 
 async fn create(
@@ -173,7 +191,10 @@ async fn create(
     private: bool,
     topic: Option<&str>,
 ) -> Result<(), ClientError> {
-    let channel = app.client()?.create_channel(name, private, topic).await?;
+    let channel = match name.parse() {
+        Ok(ChannelName(name)) => app.client()?.create_channel(&name, private, topic).await?,
+        Err(_not_a_name) => app.client()?.create_titled_channel(name, private, topic).await?,
+    };
     app.output.done(&channel, &format!("created {}", text(&channel)))
 }
 

@@ -1,6 +1,9 @@
 //! `group`: opens a group DM.
 
+use std::str::FromStr;
+
 use clap::Args;
+use holdfast_client::Target;
 use serde_json::{Map, Value};
 
 use crate::{ClientError, app::App, args::Name, output::visible_line};
@@ -10,6 +13,36 @@ pub(crate) struct GroupArgs {
     /// The other participants
     #[arg(required = true)]
     users: Vec<Name>,
+}
+
+/// A conversation, or the participants of a group DM as `inbox` lists them.
+#[derive(Clone, Debug)]
+pub(crate) enum Recipients {
+    One(Target),
+    Group(Vec<String>),
+}
+
+impl FromStr for Recipients {
+    type Err = ClientError;
+
+    fn from_str(text: &str) -> Result<Self, ClientError> {
+        let words: Vec<_> = text.split([' ', ',']).filter(|word| !word.is_empty()).collect();
+        if words.len() < 2 || !words.iter().all(|word| word.starts_with('@')) {
+            return text.parse().map(Self::One);
+        }
+        let users = words.into_iter().map(|word| word.parse().map(|Name(user)| user));
+        users.collect::<Result<_, _>>().map(Self::Group)
+    }
+}
+
+impl Recipients {
+    /// Returns the conversation. A group DM is created if there is none.
+    pub(super) async fn target(&self, app: &App) -> Result<Target, ClientError> {
+        match self {
+            Self::One(target) => Ok(target.clone()),
+            Self::Group(users) => Ok(Target::Channel(app.client()?.open_group(users).await?.name)),
+        }
+    }
 }
 
 pub(super) async fn open(app: &App, args: GroupArgs) -> Result<(), ClientError> {

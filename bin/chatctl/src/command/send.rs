@@ -11,9 +11,9 @@ use chat::normalize;
 use clap::Args;
 use uuid::Uuid;
 
-use super::files;
+use super::{files, group_dm::Recipients};
 use crate::{
-    ClientError, Outgoing, Target,
+    ClientError, Outgoing,
     app::App,
     output::{format_size, visible_line},
 };
@@ -37,8 +37,8 @@ Examples:
 
 #[derive(Args, Debug)]
 pub(crate) struct SendArgs {
-    /// @user or '#channel'
-    pub(crate) to: Target,
+    /// @user, '#channel', or '@ann @bob' for a group DM
+    pub(crate) to: Recipients,
     /// Message text; read from stdin if omitted
     pub(crate) text: Option<String>,
     /// Attach a file (up to 10); the message text is then optional
@@ -69,7 +69,7 @@ pub(super) async fn send(app: &App, args: SendArgs) -> Result<(), ClientError> {
         None => from_stdin(app)?,
     };
     let mut outgoing = Outgoing {
-        to: args.to,
+        to: args.to.target(app).await?,
         text,
         reply_to: args.reply_to,
         after_request: None,

@@ -1,8 +1,18 @@
 //! `admin claim-links`: issues the links with which people take over their imported accounts.
 
-use clap::Args;
+use std::{
+    io::{self, IsTerminal as _},
+    path::PathBuf,
+};
 
-use crate::{ClaimLink, ClientError, Finding, app::App, args::Name, output::visible_line};
+use clap::Args;
+use importer::mapping::Mapping;
+use serde::Serialize;
+
+use crate::{
+    ClaimLink, ClientError, Finding, app::App, args::Name, confirm::confirm_yes,
+    output::visible_line,
+};
 
 pub(super) const HELP: &str = "\
 Each link works once, is valid for 30 days, and replaces the account's earlier link. Anyone who has
@@ -11,23 +21,44 @@ a link can take over its account, so send each one only to its owner.
 Example:
   chatctl admin claim-links
   chatctl admin claim-links alice bob
-  chatctl admin claim-links -o json | jq -r '[.user, .display_name, .url] | @csv' > links.csv";
+  chatctl admin claim-links --map slack.mapping.toml -o json | jq -r '[.user, .email, .url] | @csv' > links.csv";
 
 #[derive(Args, Debug)]
 pub(crate) struct ClaimLinksArgs {
     /// Only these users (every unclaimed account if omitted)
     #[arg(value_name = "USER")]
     users: Vec<Name>,
+    /// Show the email addresses from this mapping, which `import --dry-run` writes
+    #[arg(long, value_name = "FILE")]
+    map: Option<PathBuf>,
+    /// Do not ask for confirmation on a terminal
+    #[arg(long)]
+    yes: bool,
+}
+
+#[derive(Serialize)]
+struct AddressedLink<'a> {
+    #[serde(flatten)]
+    link: &'a ClaimLink,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    email: Option<&'a str>,
 }
 
 pub(super) async fn run(app: &App, args: ClaimLinksArgs) -> Result<(), ClientError> {
     let mut users: Vec<String> = args.users.into_iter().map(|Name(user)| user).collect();
     users.sort_unstable();
     users.dedup();
+    let mapping = args.map.as_deref().map(Mapping::read).transpose();
+    let mapping = mapping.map_err(|error| ClientError::usage(error.to_string()))?;
+    let must_ask = users.is_empty() && !args.yes && !app.no_input && io::stdin().is_terminal();
+    if must_ask
+        && !confirm_yes("Issue new links for all unclaimed accounts? Earlier links stop working.")?
+    {
+        return Err(ClientError::usage("no links were issued"));
+    }
     let links = app.client()?.claim_links(&users).await?;
     if !links.is_empty() {
-        let header = ["user", "display name", "expires", "link"];
-        app.output.table(&links, header, |link| row(app, link))?;
+        print(app, &links, mapping.as_ref())?;
         app.output.note("earlier links of these accounts no longer work");
     } else if users.is_empty() {
         app.output.note("there are no unclaimed accounts, other than suspended ones");
@@ -43,6 +74,21 @@ pub(super) async fn run(app: &App, args: ClaimLinksArgs) -> Result<(), ClientErr
             "unsuspend a suspended user first; for others, run `chatctl admin reset-password USER`"
                 .to_owned(),
         ),
+    })
+}
+
+fn print(app: &App, links: &[ClaimLink], mapping: Option<&Mapping>) -> Result<(), ClientError> {
+    let Some(mapping) = mapping else {
+        return app
+            .output
+            .table(links, ["user", "display name", "expires", "link"], |link| row(app, link));
+    };
+    let email = |link: &ClaimLink| mapping.email(&link.user, link.display_name.as_deref());
+    let links: Vec<_> =
+        links.iter().map(|link| AddressedLink { link, email: email(link) }).collect();
+    app.output.table(&links, ["user", "display name", "email", "expires", "link"], |it| {
+        let [user, display_name, expires, url] = row(app, it.link);
+        [user, display_name, visible_line(it.email.unwrap_or("-")), expires, url]
     })
 }
 

@@ -23,7 +23,7 @@ const OUTPUT_QUEUE_MAX: usize = 256;
 const LINE_BYTES_MAX: usize = chat::limits::TEXT_BYTES_MAX;
 
 pub(super) async fn send_lines(app: &App, args: &SendArgs) -> Result<(), ClientError> {
-    let (client, to) = (app.client()?, &args.to);
+    let (client, to) = (app.client()?, &args.to.target(app).await?);
     let (sender, lines) = mpsc::channel(LINES_AHEAD_MAX);
     let (signal_empty, input_is_empty) = oneshot::channel();
     let failure = Arc::new(Mutex::new(None));
