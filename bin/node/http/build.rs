@@ -41,7 +41,7 @@ fn main() -> Result<()> {
     for name in files.iter().filter(|name| name.starts_with("styles/")) {
         styles.push_str(&read(name)?);
     }
-    let page = inline(&page, STYLE, "style", &styles)?;
+    let page = inline(&page, STYLE, "style", &without_comments(&styles))?;
     let last = page.find(LAST_PLACEHOLDER).ok_or("assets/index.html lacks {{page}}")?;
     let end = page.get(last..).and_then(|rest| rest.find('\n')).ok_or("{{page}} has a line")?;
     let (head, rest) = page.split_at(last + end + 1);
@@ -161,8 +161,8 @@ impl Modules<'_> {
     }
 }
 
-/// Removes the comments that start a line, and keeps line numbers. This is no parser: a line of a template literal
-/// must not start with `//` or `/*`.
+/// Removes indentation and the comments that start a line, and keeps line numbers. This is no parser: a line of a
+/// template literal must not start with a space, `//` or `/*`.
 fn without_comments(text: &str) -> String {
     let mut code = String::new();
     let mut is_in_block = false;
@@ -173,7 +173,7 @@ fn without_comments(text: &str) -> String {
             is_in_block = rest.is_none();
             code.push_str(rest.unwrap_or_default());
         } else if !start.starts_with("//") {
-            code.push_str(line);
+            code.push_str(start);
         }
         code.push('\n');
     }
