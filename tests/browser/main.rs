@@ -4,6 +4,7 @@
 //! a fresh profile per user. A console error, an uncaught exception, a content security policy violation or a
 //! request to a host outside the cluster fails the test.
 //!
+//! - `everyday`: the outbox, notices, previews and touch screens
 //! - `import`: imported history, claim links and exports
 //! - `media`: search, attachments and emoji
 //! - `push`: the service worker and Web Push
@@ -12,6 +13,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails loudly")]
 
+mod everyday;
 mod import;
 mod media;
 mod networks;

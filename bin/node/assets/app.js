@@ -1,9 +1,11 @@
 // The page at work: it joins what is known (`store`), the nodes (`api`, `socket`) and whoever looks
 // (`view`). Views call it and are told when something is different; they hold no state of the chat.
 
+import { Activity } from './activity.js';
 import { Api, ApiError, pause } from './api.js';
 import { Auth } from './auth.js';
 import { ChannelNames } from './channel_names.js';
+import { ChannelNotices } from './channel_notices.js';
 import { dropIfReplaced, onChannelDeleted } from './deletion.js';
 import { onDigest } from './digests.js';
 import { onChannel, onMember, onPerson, onResync } from './directory.js';
@@ -19,7 +21,9 @@ import { readMarker } from './known_index.js';
 import { hasFollowLevel } from './levels.js';
 import { Listing } from './listing.js';
 import { Marks } from './marks.js';
+import { MessagePreviews } from './message_links.js';
 import { Nodes } from './nodes.js';
+import { Outbox } from './outbox.js';
 import { Pulse } from './pulse.js';
 import { notesAfter } from './not_notified.js';
 import { Notices } from './notices.js';
@@ -58,6 +62,9 @@ export class App {
     this.highlights = new Highlights(this);
     this.followed = new Followed(this);
     this.presence = new Presence(this);
+    this.activity = new Activity(this);
+    this.channelNotices = new ChannelNotices(this);
+    this.previews = new MessagePreviews(this);
     /** @type {import('./not_notified.js').Missed[]} */
     this.not_notified = [];
     this.entry = new Entry(this);
@@ -65,6 +72,7 @@ export class App {
     this.push = new Push(this);
     this.notices = new Notices(this);
     this.files = new Files(this);
+    this.outbox = new Outbox(this);
     this.live = new Live(this.nodes, {
       token: () => this.api.token,
       cursor: () => this.store.cursor,
@@ -153,6 +161,7 @@ export class App {
     window.addEventListener('hashchange', () => this.follow());
     document.addEventListener('visibilitychange', () => this.wake());
     window.addEventListener('online', () => this.live.renew());
+    window.addEventListener('offline', () => this.tell());
     if (await this.auth.finishSsoLogin()) return;
     for (;;) {
       try {
@@ -172,7 +181,7 @@ export class App {
   useTicket() {
     if (this.ticket === null) return;
     this.ticket = null;
-    history.replaceState(null, '', '#/');
+    history.replaceState(history.state, '', '#/');
     this.follow();
   }
 
@@ -198,6 +207,9 @@ export class App {
     this.highlights = new Highlights(this);
     this.followed = new Followed(this);
     this.presence = new Presence(this);
+    this.activity = new Activity(this);
+    this.channelNotices = new ChannelNotices(this);
+    this.previews = new MessagePreviews(this);
     this.not_notified = [];
     this.entry.entering(me.name);
     this.refuseTicket();
@@ -270,6 +282,7 @@ export class App {
     this.toasts = [];
     this.is_connected = false;
     this.was_connected = false;
+    this.outbox.claim();
     for (const held of [this.channels, this.closed, this.gone]) held.clear();
     this.screen = 'sign';
     this.notice = notice;
@@ -294,10 +307,10 @@ export class App {
       this.listing.loaded();
       this.histories.connected();
       if (this.route.label && !this.histories.isFollowed(this.route.label)) this.histories.open(this.route.label);
-      this.pump();
     } else {
       this.store.disconnected();
     }
+    this.outbox.claim();
     this.tell();
   }
 
@@ -323,13 +336,14 @@ export class App {
     if (frame.type === 'cluster') return this.pulse.told(frame);
     // Imported users, conversations and messages have no frames, which is the same as having missed them.
     if (frame.type === 'import_ended') return this.frame({ ...frame, type: 'resync' });
+    if (frame.type === 'failed' && this.outbox.resolveConflict(frame)) return;
     const was = this.store.outgoing(frame.request_id);
     // A mark that is on its way here is newer than one that comes back.
     this.store.receive(frame.type === 'read' && this.marks.isAhead(frame.conversation) ? { ...frame, unread: undefined } : frame);
     if (frame.type === 'failed' && was?.state === 'pending') {
-      setTimeout(() => this.pump(), Math.min(RESEND_MS * Math.max(1, was.tries), RESEND_MAX_MS));
+      setTimeout(() => this.outbox.pump(), Math.min(RESEND_MS * Math.max(1, was.tries), RESEND_MAX_MS));
     }
-    if (frame.type === 'sent') this.pump();
+    if (frame.type === 'sent' || was?.state === 'failed') this.outbox.pump();
     if (frame.type === 'channel') onChannel(this, frame.channel);
     if (frame.type === 'channel_deleted') onChannelDeleted(this, frame);
     if (frame.type === 'person') onPerson(this, frame.person);
@@ -354,6 +368,9 @@ export class App {
   dispatch(frame) {
     this.followed.receive(frame);
     this.presence.receive(frame);
+    this.activity.receive(frame);
+    this.channelNotices.receive(frame);
+    this.previews.receive(frame);
     this.not_notified = notesAfter(this.not_notified, frame);
     for (const listener of this.frame_listeners) listener(frame);
   }
@@ -362,8 +379,8 @@ export class App {
   called(label) {
     const [held, known] = [this.store.conversations.get(label), this.channels.get(label)];
     const people = held?.people.length ? held.people : known?.people;
-    if (people) return people.map((name) => this.people.called(name)).join(', ');
-    if (label.startsWith('#')) return label.slice(1);
+    if (people?.length) return people.map((name) => this.people.called(name)).join(', ');
+    if (label.startsWith('#')) return (known ?? held)?.title || label.slice(1);
     return label.slice(1) === this.store.me?.name ? t('talk.notes') : this.people.called(label);
   }
 
@@ -381,21 +398,6 @@ export class App {
     }
     const { label } = this.route;
     if (label && this.is_connected && this.store.conversations.get(label)?.is_stale) this.histories.reload(label);
-  }
-
-  /** Sends what is to be sent, as far as there is a connection. */
-  pump() {
-    if (!this.is_connected) return;
-    for (const item of this.store.take()) {
-      const { request_id, to, text, after, reply_to, files, thread_only } = item;
-      const frame = { type: 'send', request_id, to, text };
-      if (files.length > 0) frame.files = files.map(({ id }) => id);
-      if (after) frame.after_request = after;
-      if (reply_to) frame.reply_to = reply_to;
-      if (thread_only) frame.thread_only = true;
-      if (!this.live.send(frame)) item.is_in_flight = false;
-    }
-    this.tell();
   }
 
   async askCluster(node, timeout_ms) {
@@ -441,6 +443,7 @@ export class App {
       return;
     }
     this.cameBack();
+    this.outbox.claim();
     this.notices.look();
     this.followed.reload();
     this.live.check();
@@ -462,6 +465,7 @@ export class App {
     if (this.ticket !== null && this.screen === 'main') this.refuseTicket();
     if (this.route.message && this.screen === 'main') this.talk.go(this.route.message);
     this.entry.navigated();
+    this.previews.navigated();
     this.tell();
   }
 
@@ -486,24 +490,6 @@ export class App {
 
   // ---- messages ------------------------------------------------------------------------------
 
-  /** @param {string} to @param {string} text @param {string} [reply_to] the message that it answers @param {any[]} [files] */
-  send(to, text, reply_to, files, thread_only = false) {
-    this.store.enqueue(to, wellFormed(text), this.ids.next(), this.clock.now(), reply_to, files, thread_only);
-    this.pump();
-    this.tell();
-  }
-
-  retry(request_id) {
-    this.store.retry(request_id, this.ids.next());
-    this.pump();
-    this.tell();
-  }
-
-  discard(request_id) {
-    this.store.discard(request_id);
-    this.tell();
-  }
-
   async edit(id, text) {
     this.changed(await this.api.call('PATCH', `/v1/messages/${id}`, { text: wellFormed(text) }));
   }
@@ -525,8 +511,8 @@ export class App {
 
   // ---- channels ------------------------------------------------------------------------------
 
-  async createChannel(name, topic, is_private) {
-    const channel = await this.api.post('/v1/channels', { name, topic, private: is_private });
+  async createChannel(name, topic, is_private, title = '') {
+    const channel = await this.api.post('/v1/channels', { name, topic, private: is_private, title: title || undefined });
     this.joined(channel);
     return channel;
   }
@@ -540,6 +526,7 @@ export class App {
 
   async join(label) {
     const channel = await this.api.post(`/v1/channels/${label.slice(1)}/join`);
+    this.store.conversation(label).is_stale = true;
     this.joined(channel);
     await this.histories.open(label);
   }

@@ -2,6 +2,7 @@
 // team requires one, its enrollment.
 
 import { ApiError, isPassing, pause } from './api.js';
+import { checkNewPassword } from './common_passwords.js';
 import { hasSignInLevel } from './levels.js';
 import { redirect, takeCallback } from './sso_redirect.js';
 
@@ -9,7 +10,7 @@ import { redirect, takeCallback } from './sso_redirect.js';
 const SSO_TIMEOUT_MS = 30_000;
 const SETUP_RETRY_MS = 3_000;
 
-/** The response of `GET /v1/setup`. @typedef {{has_owner?: boolean, password_login?: boolean, sso?: {label: string}}} Setup */
+/** The response of `GET /v1/setup`. @typedef {{has_owner?: boolean, password_login?: boolean, sso?: {label: string}, invitation?: {team: string | null, inviter: string}}} Setup */
 
 /**
  * The response of `GET /v1/me/security`.
@@ -60,7 +61,8 @@ export class Auth {
     const { app } = this;
     for (;;) {
       try {
-        this.setup = await app.api.call('GET', '/v1/setup', undefined, { open: true });
+        const headers = app.ticket?.kind === 'invite' ? { Authorization: `Bearer ${app.ticket.token}` } : undefined;
+        this.setup = await app.api.call('GET', '/v1/setup', undefined, { open: true, headers });
         return app.tell();
       } catch (error) {
         if (app.screen !== 'sign' || !isPassing(/** @type {ApiError} */ (error))) return;
@@ -90,6 +92,7 @@ export class Auth {
 
   /** @param {string} name @param {string} password @param {string} invite @param {string} displayName */
   async signUp(name, password, invite, displayName) {
+    checkNewPassword(password, name);
     const isSetup = this.app.ticket?.kind === 'setup';
     await this.open(await this.post('/v1/register', { name, password, invite: invite || undefined }), displayName);
     await this.app.entry.registered(isSetup);
@@ -97,6 +100,7 @@ export class Auth {
 
   /** Uses a password-reset link or a claim link. @param {string} password */
   async resetPassword(password) {
+    checkNewPassword(password);
     const { ticket, entry } = this.app;
     await this.open(await this.post('/v1/reset', { token: ticket?.token ?? '', new_password: password }));
     if (ticket?.kind !== 'claim') return;

@@ -6,6 +6,7 @@
  * @typedef {object} Conversation
  * @property {string} label
  * @property {string} [id] unchanged by a rename
+ * @property {string} [title] a channel's title
  * @property {string[]} people the other members of a group DM
  * @property {number} unread without thread-only replies
  * @property {number} mentions the unread messages that mention the user

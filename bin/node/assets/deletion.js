@@ -66,6 +66,7 @@ export function onChannelDeleted(app, { conversation: label, id }) {
     app.follow();
   }
   dropCache(app, label);
+  app.files.discard(label);
   app.store.setMember(label, false);
   app.tell();
 }
@@ -106,7 +107,6 @@ function dropCache(app, label) {
   app.marks.forget(label);
   app.talk.forget(label);
   app.drafts.discard(label);
-  app.files.discard(label);
   app.channels_version += 1;
   app.dispatch({ type: 'discarded', conversation: label });
 }

@@ -84,7 +84,13 @@ export function onMember(app, { conversation, user, change }) {
     channel.members += hasJoined ? 1 : -1;
     if (isMe) channel.member = hasJoined;
   }
-  if (!isMe) return;
+  if (!isMe) {
+    const groups = [channel, app.store.conversations.get(conversation)].filter((it) => it?.people?.length > 0);
+    for (const group of groups) group.people = [...group.people.filter((/** @type {string} */ name) => name !== user), ...(hasJoined ? [user] : [])];
+    // The nodes decide the order of the names.
+    if (groups.length > 0) app.store.is_dirty = true;
+    return;
+  }
   if (!hasJoined && channel?.private) hideMessages(app, conversation);
   if (hasJoined && app.closed.delete(conversation)) app.store.conversation(conversation).is_stale = true;
 }

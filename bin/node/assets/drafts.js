@@ -132,7 +132,7 @@ export class Drafts extends Map {
 }
 
 /** @returns {{owner: string, texts: Record<string, string>} | null} */
-function read() {
+export function read() {
   try {
     const kept = JSON.parse(localStorage.getItem(KEPT) ?? 'null');
     return typeof kept?.texts === 'object' ? kept : null;

@@ -1,5 +1,6 @@
 // What happens right after signing in: links are redeemed, interrupted work resumes, and a conversation opens.
 
+import { adoptDrafts } from './draft_handover.js';
 import { hasFollowLevel } from './levels.js';
 import { path } from './route.js';
 import { t } from './words.js';
@@ -31,6 +32,8 @@ export class Entry {
     }
     this.interrupted = null;
     drafts.clear();
+    this.app.outbox.clear();
+    this.app.files.clear();
     this.app.push.signedOut();
     remember(null);
     if (route.view !== 'list') location.hash = '#/';
@@ -47,6 +50,8 @@ export class Entry {
     if (interrupted?.name === name) app.store.outbox = interrupted.outbox;
     else app.files.clear();
     app.drafts.open(name);
+    adoptDrafts(app.drafts);
+    app.outbox.open(name);
     const last = remembered();
     // The address still names the previous user's conversation.
     if (interrupted && interrupted.name !== name && app.route.label === last?.label) this.replace('#/');
@@ -62,7 +67,7 @@ export class Entry {
 
   /** @param {string} hash */
   replace(hash) {
-    history.replaceState(null, '', hash);
+    history.replaceState(history.state, '', hash);
     this.app.follow();
   }
 

@@ -2,12 +2,13 @@
 //
 // What always holds:
 // - A file goes up in pieces, through whichever node answers: after a break it goes on behind what has come.
-// - What somebody has chosen stays with its conversation until it is sent, taken away, or the page goes.
+// - What somebody has chosen stays with its conversation until it is sent or taken away, also through a reload.
 // - Of the pictures that are shown so many are kept; an address that a picture has here leads nowhere else.
 
-import { ApiError } from './api.js';
+import { ApiError, pause } from './api.js';
 import { labelOf } from './drafts.js';
 import { withoutLocation } from './location.js';
+import { StoredUploads } from './outbox/stored_uploads.js';
 import { look } from './picture.js';
 
 /** Nodes of this feature level take files. */
@@ -31,8 +32,11 @@ const HELD_MAX = 200;
 
 /**
  * @typedef {object} Upload
- * @property {number} key
+ * @property {string} key
+ * @property {boolean} [is_queued] it belongs to a message in the outbox
+ * @property {Blob | null} [thumbnail] undefined until the file has been prepared
  * @property {string} draft the conversation that it is for
+ * @property {string} [conversation_id] which reveals a missed rename
  * @property {Blob} blob
  * @property {string} name
  * @property {string} type
@@ -51,9 +55,7 @@ export class Files {
     this.app = app;
     /** @type {Upload[]} */
     this.uploads = [];
-    this.count = 0;
-    /** By draft: messages that wait for their uploads while no composer shows them. @type {Map<string, {to: string, text: string, reply_to?: string, thread_only: boolean}>} */
-    this.waiting = new Map();
+    this.stored = new StoredUploads(app);
     /** The largest chunk to try. It is halved whenever a proxy answers 413. */
     this.chunk_bytes_max = PIECE_BYTES_MAX;
     /** Small pictures by their paths, those shown last at the end. @type {Map<string, Promise<string>>} */
@@ -67,60 +69,112 @@ export class Files {
 
   /** What is to go out with the next message. @param {string} draft */
   of(draft) {
-    return this.uploads.filter((one) => one.draft === draft);
+    return this.uploads.filter((one) => one.draft === draft && !one.is_queued);
+  }
+
+  /** @param {string[]} keys @returns {Upload[]} */
+  withKeys(keys) {
+    return keys.flatMap((key) => this.uploads.find((one) => one.key === key) ?? []);
+  }
+
+  /** Takes the outbox's uploads out of their drafts, and forgets those that have left it. @param {Set<string>} keys */
+  setQueued(keys) {
+    for (const upload of this.uploads) {
+      if (keys.has(upload.key)) upload.is_queued = true;
+      else if (upload.is_queued) this.release(upload);
+    }
+  }
+
+  /**
+   * Resumes stored uploads.
+   * @param {string[]} queued the keys of the outbox's uploads
+   * @param {boolean} with_drafts whether to resume those of drafts too
+   */
+  async restore(queued, with_drafts) {
+    if (!with_drafts && this.withKeys(queued).length === queued.length) return;
+    const { session } = this.app.api;
+    const records = await this.stored.all().catch(() => []);
+    if (session !== this.app.api.session) return;
+    for (const key of [...queued, ...(with_drafts ? records.map((one) => one.key) : [])]) {
+      if (this.withKeys([key]).length > 0) continue;
+      // Without its record it fails as unreadable, and its message says so.
+      const upload = newUpload({ key, ...records.find((one) => one.key === key), is_queued: queued.includes(key) });
+      this.uploads.push(upload);
+      this.stored.saved.add(upload);
+      this.bring(upload);
+    }
   }
 
   /** @param {string} draft @param {Iterable<File>} chosen @returns {boolean} whether all had room */
   add(draft, chosen) {
     const [room, files] = [FILES_MAX - this.of(draft).length, [...chosen]];
-    for (const blob of files.slice(0, room)) {
-      /** @type {Upload} */
-      const upload = {
-        key: (this.count += 1), draft, blob, name: blob.name, type: blob.type, bytes: blob.size,
-        sent: 0, state: 'going', error: null, file: null, preview: '', end: new AbortController(),
-      };
-      this.uploads.push(upload);
-      this.bring(upload);
-    }
+    for (const blob of files.slice(0, Math.max(0, room))) this.start(draft, blob, blob);
     this.app.tell();
     return files.length <= room;
   }
 
+  /** @param {string} draft @param {Blob} blob @param {{name: string, type: string}} about @returns {string} its key */
+  start(draft, blob, { name, type }) {
+    const conversation_id = this.app.store.conversations.get(labelOf(draft))?.id;
+    const upload = newUpload({ key: this.app.ids.next(), draft, conversation_id, blob, name, type, bytes: blob?.size ?? 0 });
+    this.uploads.push(upload);
+    this.stored.add(upload);
+    this.bring(upload);
+    return upload.key;
+  }
+
   /** Brings it to the nodes, or goes on with that. @param {Upload} upload */
-  async bring(upload) {
+  async bring(upload, delay_ms = 0) {
     Object.assign(upload, { state: 'going', error: null });
     this.app.tell();
     try {
-      await this.begin(upload);
-      await this.rest(upload);
+      if (delay_ms > 0) await pause(delay_ms);
+      await this.stored.exclusively(upload, async () => {
+        await this.begin(upload);
+        await this.rest(upload);
+      });
       upload.state = 'done';
     } catch (error) {
       if (upload.end.signal.aborted) return;
       Object.assign(upload, { state: 'failed', error: error instanceof ApiError ? error : { code: 'file_unreadable', message: String(error) } });
-      if (this.waiting.has(upload.draft)) this.app.toast(upload.error);
     }
-    this.sendIfReady(upload.draft);
-    this.app.tell();
+    this.app.outbox.pump();
   }
 
-  /** Sends the message that waits under this draft, once all its uploads are done. @param {string} draft */
-  sendIfReady(draft) {
-    const message = this.waiting.get(draft);
-    if (!message || this.of(draft).some(({ state }) => state !== 'done')) return;
-    this.waiting.delete(draft);
-    for (const key of [draft, `${draft}|reply`]) this.app.drafts.delete(key);
-    this.app.send(message.to, message.text, message.reply_to, this.take(draft), message.thread_only);
+  /**
+   * Replaces an upload with a new one, because the nodes may have used or dropped the first. Returns the new key.
+   * @param {Upload} upload
+   */
+  restart(upload, draft = upload.draft) {
+    const key = this.start(draft, upload.blob, upload);
+    this.release(upload);
+    return key;
+  }
+
+  /** Removes the location, and makes the thumbnail. The bytes are the same in every tab. @param {Upload} upload */
+  async prepare(upload) {
+    // This fails at once for a folder. `fetch` would report it as a network error, which is retried for minutes.
+    await upload.blob.slice(0, 1).arrayBuffer();
+    const blob = await withoutLocation(upload.blob);
+    const { width, height, preview = null } = await look(blob);
+    Object.assign(upload, { blob, bytes: blob.size, width, height, thumbnail: preview, preview: preview ? URL.createObjectURL(preview) : '' });
+  }
+
+  /** Finds out how much the nodes have, or starts a new file if they have dropped it. @param {Upload} upload */
+  async begin(upload) {
+    const known = upload.file && (await this.ask(upload, 'HEAD', `/v1/files/${upload.file.id}`).catch((error) => (error.status === 404 ? null : Promise.reject(error))));
+    upload.sent = Number(known?.headers.get('upload-offset') ?? 0);
+    // A finished upload needs no local copy, which the browser may have failed to store.
+    if (known && !upload.blob) return void (upload.bytes = upload.file.bytes);
+    if (upload.thumbnail === undefined) await this.prepare(upload);
+    if (known) return;
+    await this.create(upload);
+    await this.stored.update(upload);
   }
 
   /** @param {Upload} upload */
-  async begin(upload) {
-    if (upload.file) return;
-    // This fails at once for a folder. `fetch` would report it as a network error, which is retried for minutes.
-    await upload.blob.slice(0, 1).arrayBuffer();
-    upload.blob = await withoutLocation(upload.blob);
-    upload.bytes = upload.blob.size;
-    const { width, height, preview } = await look(upload.blob);
-    if (preview) upload.preview = URL.createObjectURL(preview);
+  async create(upload) {
+    const { width, height, thumbnail: preview } = upload;
     const about = { filename: upload.name, filetype: upload.type, width, height };
     const told = Object.entries(about).filter(([, value]) => value).map(([name, value]) => `${name} ${base64(String(value))}`);
     const headers = { 'upload-length': String(upload.bytes), 'upload-metadata': told.join(',') };
@@ -165,31 +219,49 @@ export class Files {
 
   /** It is not to be sent. @param {Upload} upload */
   drop(upload) {
-    upload.end.abort();
-    this.uploads = this.uploads.filter((one) => one !== upload);
+    this.release(upload);
     // The nodes forget by themselves what nobody sends.
     if (upload.file) this.app.api.call('DELETE', `/v1/files/${upload.file.id}`).catch(() => {});
     this.app.tell();
   }
 
-  /** What goes out now. @param {string} draft */
-  take(draft) {
-    const taken = this.of(draft);
-    this.uploads = this.uploads.filter((one) => !taken.includes(one));
-    return taken.map(({ file }) => file);
+  /** Forgets it in this browser. @param {Upload} upload */
+  release(upload) {
+    upload.end.abort();
+    this.uploads = this.uploads.filter((one) => one !== upload);
+    this.stored.remove(upload.key);
+    this.app.outbox.tabs.postMessage(upload.key);
+  }
+
+  /** Another tab has sent or removed an upload. A queued one goes with its message. @param {string} key */
+  removedElsewhere(key) {
+    for (const upload of this.withKeys([key])) if (!upload.is_queued) this.release(upload);
+    this.app.tell();
+  }
+
+  /**
+   * Moves the drafts' uploads to their conversations' current names, and drops those whose conversation is gone.
+   * @param {Map<string, string>} labels by id
+   */
+  followRenames(labels) {
+    for (const upload of this.uploads.filter((one) => one.conversation_id && !one.is_queued)) {
+      const label = labels.get(upload.conversation_id);
+      if (label) upload.draft = label + upload.draft.slice(labelOf(upload.draft).length);
+      else this.drop(upload);
+    }
   }
 
   /** A channel was deleted. @param {string} label */
   discard(label) {
-    for (const upload of this.uploads) if (labelOf(upload.draft) === label) this.drop(upload);
-    for (const draft of this.waiting.keys()) if (labelOf(draft) === label) this.waiting.delete(draft);
+    for (const upload of this.uploads) if (labelOf(upload.draft) === label && !upload.is_queued) this.drop(upload);
   }
 
   /** A channel has another name. */
   rename(old, label) {
-    const renamed = (draft) => (labelOf(draft) === old ? label + draft.slice(old.length) : draft);
-    for (const upload of this.uploads) upload.draft = renamed(upload.draft);
-    this.waiting = new Map([...this.waiting].map(([draft, message]) => [renamed(draft), { ...message, to: renamed(message.to) }]));
+    for (const upload of this.uploads.filter(({ draft }) => labelOf(draft) === old)) {
+      upload.draft = label + upload.draft.slice(old.length);
+      this.stored.update(upload);
+    }
   }
 
   /** Drops all uploads and held files: the user has signed out. */
@@ -197,7 +269,6 @@ export class Files {
     for (const { end } of this.uploads) end.abort();
     for (const address of this.held.values()) forget(address);
     this.uploads = [];
-    this.waiting.clear();
     this.held.clear();
   }
 
@@ -231,9 +302,15 @@ export class Files {
   }
 }
 
+/** @param {Partial<Upload>} fields @returns {Upload} */
+function newUpload(fields) {
+  return { draft: '', name: '', bytes: 0, sent: 0, state: 'going', error: null, file: null, preview: '', end: new AbortController(), ...fields };
+}
+
 /** Saves a blob as a browser download. @param {Blob} blob @param {string} name */
 export function download(blob, name) {
-  const address = URL.createObjectURL(blob);
+  // The address has the page's origin, so it must never be opened as a document.
+  const address = URL.createObjectURL(new Blob([blob], { type: 'application/octet-stream' }));
   const link = document.createElement('a');
   Object.assign(link, { href: address, download: name });
   link.click();

@@ -46,6 +46,9 @@ export class Histories {
       const { app } = this;
       const one = app.store.conversation(label);
       const known = label.startsWith('#') ? this.learnChannel(label) : this.learnPerson(label);
+      // Only members get the events that keep it current.
+      if (one.is_loaded && app.channels.get(label)?.member === false) one.is_stale = true;
+      const notices = app.channelNotices.open(label);
       const is_there = () => one.is_loaded && !one.is_stale;
       // Mostly its end is what is needed: nobody waits for the list to say so.
       const end = is_there() || isFar(one) ? null : this.ask(label, '');
@@ -53,6 +56,8 @@ export class Histories {
       let is_over = false;
       const listing = app.listing.loaded().then(() => (is_over = true));
       while (!is_over && !one.is_member) await Promise.race([listing, pause(LISTED_MS)]);
+      // They would move the messages if they came later.
+      await notices;
       if (!is_there()) await this.load(label, isFar(one) ? unread(one) : '', 'fresh', isFar(one) ? null : end);
       await known;
     });
@@ -104,7 +109,9 @@ export class Histories {
       this.app.settle();
       this.app.tell();
     } catch (error) {
-      if (error.code === 'no_such_channel') this.app.closed.set(label, t('talk.hidden'));
+      if (error.code !== 'no_such_channel') return;
+      this.app.closed.set(label, t('talk.hidden'));
+      await this.app.channelNames.redirect(label);
     }
   }
 

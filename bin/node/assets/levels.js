@@ -10,6 +10,8 @@ const SIGN_IN_LEVEL = 12;
 const IMPORT_LEVEL = 13;
 /** Quiet sockets, and read markers with a log index. */
 const SCALE_LEVEL = 14;
+/** Channel titles and notices. */
+const NOTICES_LEVEL = 14;
 
 /** @param {import('./app.js').App} app */
 export function hasFollowLevel(app) {
@@ -34,4 +36,9 @@ export function hasImportLevel(app) {
 /** @param {import('./app.js').App} app */
 export function hasScaleLevel(app) {
   return (app.pulse.cluster?.level ?? 0) >= SCALE_LEVEL;
+}
+
+/** @param {import('./app.js').App} app */
+export function hasNoticesLevel(app) {
+  return (app.pulse.cluster?.level ?? 0) >= NOTICES_LEVEL;
 }

@@ -37,6 +37,7 @@ export class Listing {
     this.timer ??= setTimeout(() => this.refresh(), Math.max(wait_ms, rest_ms));
   }
 
+  /** @returns {Promise<true | undefined>} true if the list was loaded */
   async refresh() {
     const { app } = this;
     const { store } = app;
@@ -59,8 +60,11 @@ export class Listing {
       this.is_loaded = true;
       // A composer may still show the draft under a name that now belongs to another channel.
       for (const conversation of app.drafts.followRenames(items)) app.dispatch({ type: 'discarded', conversation });
+      app.outbox.followRenames();
       for (const item of items) app.closed.delete(item.conversation);
       app.settle();
+      app.tell();
+      return true;
     } catch (error) {
       if (app.screen !== 'main' || store !== app.store) return;
       if (!(error instanceof ApiError) || isPassing(error) || error.status >= 500) this.refreshIn(AGAIN_MS);

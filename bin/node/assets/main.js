@@ -1,11 +1,15 @@
 // The page's start: who is asked, and where it is shown.
 
 import { App } from './app.js';
+import { receiveDrafts } from './draft_handover.js';
 import { offerFresh } from './fresh.js';
 import { offerOtherNodes } from './other_nodes.js';
+import { pollUnjoinedChannel } from './unjoined.js';
+import { closePanelsOnBack } from './view/back.js';
 import { Page } from './view/page.js';
 import { speakAsWanted, t } from './words.js';
 
+receiveDrafts();
 const told = document.querySelector('meta[name="holdfast-nodes"]')?.getAttribute('content') ?? '';
 const app = new App({ own: location.origin, nodes: told.split(' ').filter(Boolean) });
 speakAsWanted();
@@ -18,6 +22,8 @@ app.onLanguage = () => {
 };
 offerFresh(app);
 offerOtherNodes(app);
+pollUnjoinedChannel(app);
+closePanelsOnBack(app);
 app.push.startAfterFirstRender();
 // This is the newest browser feature that the web client needs. Without it, uploads would hang.
 if (globalThis.AbortSignal?.any) app.start();

@@ -3,6 +3,8 @@
 
 import { ApiError } from './api.js';
 import { h } from './dom.js';
+import { withDrafts } from './draft_handover.js';
+import { countUnsent } from './outbox.js';
 import { t } from './words.js';
 
 const PROBE_TIMEOUT_MS = 2_000;
@@ -11,7 +13,8 @@ const PROBE_TIMEOUT_MS = 2_000;
 export function offerOtherNodes(app) {
   const element = h('div', { class: 'other-nodes', role: 'status', 'data-testid': 'other-nodes' });
   let isProbing = false;
-  let offered = '';
+  /** @type {string | null} */
+  let offered = null;
   const stop = app.watch(async () => {
     if (app.screen !== 'loading') {
       element.remove();
@@ -22,11 +25,13 @@ export function offerOtherNodes(app) {
     if (app.notice === '' || isProbing) return;
     isProbing = true;
     const urls = (await reachableNodes(app)).map((node) => `${node}/${location.hash}`);
+    const unsent = await countUnsent();
     isProbing = false;
     if (app.screen !== 'loading' || urls.join() === offered) return;
     offered = urls.join();
-    const links = urls.map((url) => h('a', { href: url }, new URL(url).host));
-    element.replaceChildren(...(links.length > 0 ? [h('p', {}, t('offline.others')), ...links] : []));
+    const links = urls.map((url) => h('a', { href: url, onclick: (/** @type {Event} */ event) => (event.preventDefault(), location.assign(withDrafts(url))) }, new URL(url).host));
+    const notes = [t('offline.history'), unsent > 0 && t('offline.unsent', { n: unsent })].filter(Boolean);
+    element.replaceChildren(h('p', {}, notes.join(' ')), ...(links.length > 0 ? [h('p', {}, t('offline.others')), ...links] : []));
     document.querySelector('.sign-card')?.append(element);
   });
 }

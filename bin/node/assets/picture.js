@@ -2,7 +2,7 @@
 
 /** What browsers show, and nodes give out as a picture. */
 export const PICTURES = new Set(['image/png', 'image/jpeg', 'image/gif', 'image/webp', 'image/avif']);
-const PREVIEW_BYTES_MAX = 60 << 10;
+export const PREVIEW_BYTES_MAX = 60 << 10;
 /** The longer side of the small one: it is shown at half of that, for screens with fine dots. */
 const PREVIEW_PX = 800;
 /** The best of these that fits is taken. */

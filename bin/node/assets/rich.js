@@ -39,12 +39,14 @@ export function treeOf({ text, rich }) {
 /**
  * Returns the text that a reader sees.
  * @param {RichNode[]} nodes
+ * @param {(name: string) => string} [called] returns the display name for a mention
  * @returns {string}
  */
-function visibleText(nodes) {
+function visibleText(nodes, called) {
   const texts = nodes.map(({ type, text = '', value, children = [] }) => {
     if (type === 'markup') return /[\n|]/.test(text) ? ' ' : '';
-    return type === 'emoji' ? (value ?? text) : text + visibleText(children);
+    if (type === 'mention' && called && value && value !== 'all') return `@${called(value)}`;
+    return type === 'emoji' ? (value ?? text) : text + visibleText(children, called);
   });
   return texts.join('');
 }
@@ -52,9 +54,10 @@ function visibleText(nodes) {
 /**
  * Summarizes a message in one line: its text without markup, or else the names of its attachments.
  * @param {{text: string | null, rich?: RichNode[], files?: {name: string}[]}} message
+ * @param {(name: string) => string} [called] returns the display name for a mention
  */
-export function inLine(message) {
-  const text = visibleText(treeOf(message)).replace(/\s+/g, ' ').trim().slice(0, SUMMARY_CHARS_MAX);
+export function inLine(message, called) {
+  const text = visibleText(treeOf(message), called).replace(/\s+/g, ' ').trim().slice(0, SUMMARY_CHARS_MAX);
   return text || (message.files ?? []).map(({ name }) => name).join(', ');
 }
 

@@ -12,6 +12,7 @@ const NUMBER = /^[1-9]\d{0,15}$/;
  * @property {number} [seq] of the message that is looked for
  * @property {number} [thread] the place of what began the thread that is open beside the conversation
  * @property {number} [reply] the seq of the reply to show in that thread
+ * @property {string} [section] of the account settings
  * @property {string} [token_hash] the hash of the token that `chatctl login --sso` wants approved
  * @property {string} [message] its id, where the conversation is not known yet
  */
@@ -27,6 +28,7 @@ export function routeOf(hash) {
   const label = sign + name.toLowerCase();
   if (sign && name !== '') return { view: 'conversation', label, ...(NUMBER.test(place) && { [more === 'thread' ? 'thread' : 'seq']: Number(place) }), ...(more === 'thread' && NUMBER.test(reply) && { reply: Number(reply) }) };
   if (kind === 'approve' && /^[0-9a-f]{64}$/.test(name)) return { view: 'approve', label: null, token_hash: name };
+  if (kind === 'account' && name !== '') return { view: 'account', label: null, section: name };
   if (kind === 'm' && NUMBER.test(name)) return { view: 'list', label: null, message: name };
   return /** @type {Route} */ ({ view: VIEWS.get(kind) ?? 'list', label: null });
 }

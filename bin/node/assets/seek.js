@@ -1,6 +1,6 @@
 // What nodes find in the texts, for a box in which somebody types.
 
-import { reason, sentence } from './words.js';
+import { native, reason, sentence, t } from './words.js';
 
 const PAGE = 20;
 /** A day in a search, where it stands for itself. */
@@ -41,5 +41,5 @@ export async function seek(app, text, next, isWanted, limit = PAGE) {
 
 /** Describes a failed search. For an invalid query, it adds the node's advice on the syntax. @param {any} error */
 export function searchError(error) {
-  return error.code === 'search_malformed' ? `${reason(error)} ${sentence(error.hint)}` : reason(error);
+  return error.code === 'search_malformed' ? `${reason(error)} ${native(error.hint) ? sentence(error.hint) : t('search.syntax')}` : reason(error);
 }

@@ -8,7 +8,7 @@ import { wellFormed } from './text.js';
 /** @typedef {{name: string, text: string}} Invocation */
 /** @typedef {{posted: boolean, text?: string, rich?: import('./rich.js').RichNode[], cards?: import('./view/cards.js').Card[]}} Reply */
 
-const INVOCATION = /^\/([a-z0-9][a-z0-9._-]*)(?:\s+|$)/i;
+const INVOCATION = /^\/([\p{L}\p{N}][\p{L}\p{M}\p{N}._-]*)(?:\s+|$|(?=@))/u;
 /** Longer than a node waits for the receiver. */
 const RUN_TIMEOUT_MS = 20_000;
 
@@ -54,7 +54,7 @@ export class SlashCommands {
   async exists(name) {
     const isKnown = () => this.matching(name).some((command) => command.name === name);
     if (isKnown()) return true;
-    // Without a connection, the last list decides at once, and a message can wait in the outbox.
+    // Without a connection, the last list decides at once.
     if (this.known !== null && !this.app.is_connected) return false;
     await this.load().catch((error) => {
       if (this.known === null) throw error;

@@ -144,6 +144,7 @@ export class Store {
       const last_seq = item.last?.seq ?? 0;
       one.id = item.id;
       one.people = item.people ?? [];
+      one.title = item.title;
       one.place = place;
       one.read_upto = Math.max(one.read_upto, item.read_upto);
       if (last_seq < one.last_seq) {
@@ -342,7 +343,7 @@ export class Store {
     const taken = new Set(this.conversation(message.conversation).messages.map((it) => it.request_id));
     const alike = this.outbox.filter(
       (it) => it.to === message.conversation && it.text === message.text && it.files[0]?.id === message.files?.[0]?.id && it.above < message.seq && !taken.has(it.request_id) && !it.is_adopted,
-    );
+    ).filter((it) => (it.reply_to ?? null) === (message.reply_to ?? null) && it.files.length >= (it.uploads?.length ?? 0));
     // What no node could say the fate of may well be this one.
     const mine = alike.find((it) => it.is_in_flight) ?? alike.find((it) => it.was_out && !it.is_refused);
     if (!mine) return;
@@ -469,16 +470,20 @@ export class Store {
 
   /**
    * What goes out now, in order: nothing overtakes what must come before it.
+   * @param {(item: Outgoing) => boolean} [isReady]
    * @returns {Outgoing[]}
    */
-  take() {
+  take(isReady = () => true) {
     let room = IN_FLIGHT_MAX - this.outbox.filter((it) => it.is_in_flight).length;
     const ready = [];
+    const latest = new Map();
     for (const item of this.outbox) {
       if (room <= 0) break;
-      if (item.state !== 'pending' || item.is_in_flight) continue;
-      const before = this.outgoing(item.after);
-      if (before && before.state === 'pending' && !before.is_in_flight) continue;
+      if (item.state !== 'pending') continue;
+      const before = latest.get(item.to);
+      latest.set(item.to, item);
+      // The nodes keep the order only if this one names its predecessor, which may be another tab's.
+      if (item.is_in_flight || (before && !(before.is_in_flight && before.request_id === item.after)) || !isReady(item)) continue;
       item.is_in_flight = true;
       item.was_out = true;
       room -= 1;
@@ -524,6 +529,8 @@ export class Store {
     // Nodes that cannot do it now will be able to: it waits, under its id, however long that takes.
     if (!may_retry) item.state = 'failed';
     item.is_refused = !may_retry && !error.code.startsWith('request_id');
+    // The message that was taken for it may be another with the same text, so the user decides.
+    if (!may_retry) delete this.conversations.get(item.to)?.messages.find((it) => it.request_id === request_id)?.request_id;
   }
 
   /**

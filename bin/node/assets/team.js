@@ -66,6 +66,7 @@ export class Team {
     });
     app.talk.faces.meet();
     app.followed.start();
+    app.activity.start();
     if (!this.is_there) return;
     this.once('users', (one) => app.people.learn(one));
     if (app.talk.can('saved') && !this.asked.has('saved')) {

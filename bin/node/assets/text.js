@@ -116,9 +116,9 @@ export function wellFormed(text) {
 
 const UNITS = ['byte', 'kilobyte', 'megabyte', 'gigabyte'];
 
-/** How large a file is, as people say it. @param {number} bytes */
+/** How large a file is, with the same figure as the nodes and `chatctl`: binary units, rounded down. @param {number} bytes */
 export function size(bytes) {
-  const step = Math.min(UNITS.length - 1, Math.floor(Math.log10(Math.max(1, bytes)) / 3));
-  const digits = bytes / 1000 ** step;
-  return digits.toLocaleString(locale(), { style: 'unit', unit: UNITS[step], unitDisplay: step === 0 ? 'long' : 'short', maximumFractionDigits: digits < 10 && step > 0 ? 1 : 0 });
+  const step = Math.min(UNITS.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+  const digits = Math.floor((10 * bytes) / 1024 ** step) / 10;
+  return digits.toLocaleString(locale(), { style: 'unit', unit: UNITS[step], unitDisplay: step === 0 ? 'long' : 'short' });
 }

@@ -73,6 +73,7 @@ export function markRead(app, label) {
 export async function markAllRead(app) {
   const conversations = app.store.list();
   for (const conversation of conversations) conversation.is_left = false;
+  app.activity.markAdditionsRead();
   if (hasFollowLevel(app)) await app.api.post('/v1/read-all').catch((error) => app.toast(error));
   else for (const { label } of conversations) markRead(app, label);
 }

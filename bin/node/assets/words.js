@@ -99,7 +99,10 @@ export function native(said) {
  */
 export function reason(error) {
   const said = error.message ? sentence(error.message) : t('error');
-  return maybe(`error.${error.code}`, { said, status: error.status }) ?? said;
+  // Translations can repeat the parts of the node's message that are not words.
+  const [limit, term] = [/limit is (.+)$/, /`(.+)`/].map((pattern) => pattern.exec(error.message ?? '')?.[1]);
+  const key = `error.${error.code}`;
+  return ((limit || term) && maybe(`${key}.detail`, { said, limit, term })) || (maybe(key, { said, status: error.status }) ?? said);
 }
 
 /** With a capital letter and a full stop. */

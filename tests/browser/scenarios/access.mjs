@@ -54,8 +54,11 @@ export async function play(stage) {
     await seat.at("node-row").first().waitFor();
     await check("the cluster");
     await seat.page.goto(`${seat.url}/#/account`);
-    await seat.at("session-row").first().waitFor();
-    await check("the account");
+    await seat.at("session-row").first().waitFor({ state: "attached" });
+    for (const section of ["profile", "notifications", "security", "advanced"]) {
+      await seat.at(`tab-${section}`).click();
+      await check(`the account's ${section} section`);
+    }
     await seat.page.context().close();
   }
   assert.ok(found.length === 0, found.join("\n"));

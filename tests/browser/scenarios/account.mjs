@@ -36,7 +36,7 @@ async function leave(stage, ann, { name, erase }) {
 
   stage.mayBeRefused(401, 403, 409);
   await someone.unread("@ann", 1);
-  await someone.at("me").click();
+  await someone.openSettings("advanced");
   await someone.at("account-delete").click();
   await someone.at("delete-unread").filter({ hasText: /\b1\b/ }).waitFor();
   await someone.at("delete-password").fill("not the password");

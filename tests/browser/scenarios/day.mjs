@@ -127,7 +127,7 @@ async function deletes(ann) {
   for (const text of ["one", "two", "three"]) await ann.say(text);
   await ann.seesSent("three");
   await ann.message("three").hover();
-  assert.deepEqual(await ann.message("three").getByRole("button").evaluateAll((all) => all.map(({ dataset }) => dataset.testid)), ["reply", "react", "edit", "more"]);
+  assert.deepEqual(await ann.message("three").getByRole("button").evaluateAll((all) => all.map(({ dataset }) => dataset.testid)), [...Array(3).fill("quick-reaction"), "reply", "react", "edit", "more"]);
   await ann.act("one", "delete");
   await ann.confirm();
   await ann.message("one").waitFor({ state: "detached" });

@@ -43,6 +43,7 @@ async function ownerDeletes(ann, ben, cleo) {
   assert.equal(await ben.at("channel-delete").count(), 0, "members cannot delete");
 
   await ann.at("members").click();
+  await ann.at("tab-settings").click();
   await ann.at("channel-delete").click();
   await ann.at("cancel").click();
   assert.equal((await cleo.history("#plans")).length, 2, "cancelling deletes nothing");
@@ -121,6 +122,7 @@ async function ownerDeletesWithoutJoining(stage) {
   await ann.signIn("ann", stage.director.password);
   await ann.find("#notes");
   await ann.at("members").click();
+  await ann.at("tab-settings").click();
   await ann.at("channel-delete").getByText("Kanal löschen").click();
   await ann.at("confirm-dialog").getByText("#notes löschen?").waitFor();
   await ann.confirm();

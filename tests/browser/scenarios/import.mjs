@@ -170,7 +170,7 @@ async function claims(stage, ben, link) {
 }
 
 async function exportsData(stage, ann) {
-  await ann.at("me").click();
+  await ann.openSettings("advanced");
   stage.mayBeRefused(503);
   const refusal = { status: 503, json: { error: { code: "busy", message: "too many exports are in progress" } } };
   await ann.page.route("**/v1/me/export", (route) => route.fulfill(refusal), { times: 1 });

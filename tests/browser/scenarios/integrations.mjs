@@ -83,7 +83,7 @@ function botPanel(person, name) {
 
 async function personalToken(stage, ben) {
   await ben.page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
-  await go(ben, "#/account");
+  await go(ben, "#/account/advanced");
   await submit(ben, ben.at("token-create"), { label: "Backup script" }, { scope: "read", expiry: "30 days" });
   await ben.at("copy-secret").click();
   await ben.at("secret-dialog").getByText("Copied.").waitFor();
@@ -159,6 +159,7 @@ async function slashCommands(ann, owner, receiver) {
   const texts = ["/etc/hosts is wrong", "/deployment is slow", "ship it"];
   for (const text of texts) {
     await ann.say(text);
+    if (text.startsWith("/deployment")) await ann.at("send-as-text").click();
     await ann.seesSent(text);
   }
   assert.deepEqual(receiver.commands, ["staging", "broken", "production"]);

@@ -85,7 +85,7 @@ async function twoScreens(stage, ann, ben) {
   await ann.unread("@ben", 0);
 
   stage.mayBeRefused(401, 403);
-  await ann.at("me").click();
+  await ann.openSettings("security");
   await eventually("both sessions are listed", async () => (await ann.at("session-row").count()) === 2);
   await ann.at("password-current").fill("not the password");
   await ann.at("password-new").fill(NEW_PASSWORD);
@@ -127,8 +127,6 @@ async function itTakesAnInvitation(stage) {
   const screen = await stage.person(3);
   await screen.signIn("ann", NEW_PASSWORD);
   await owner.must("PATCH", "/v1/admin/settings", { registration: "invite" });
-  await screen.at("me").click();
-  await screen.at("joining").getByText(/(requires|need) an invite/).waitFor();
   await screen.signOut();
   stage.mayBeRefused(403);
   await screen.at("sign-tab-up").click();

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 
 import { eventually } from "../stage/wait.mjs";
 
-const THUMB_PX = 40;
+const THUMB_PX = 44;
 
 export async function play(stage) {
   const { password, ownerToken } = stage.director;
@@ -28,8 +28,9 @@ export async function play(stage) {
   await ann.at("write-emoji").tap();
   await fits(ann, "the emoji");
   await ann.page.keyboard.press("Escape");
-  await ann.message("hello from the desk").tap();
+  await ann.longPress(ann.message("hello from the desk"));
   await fits(ann, "a message");
+  await ann.page.keyboard.press("Escape");
   await ann.at("rest").tap();
   await fits(ann, "what one needs seldom");
   await ann.page.keyboard.press("Escape");
@@ -40,8 +41,8 @@ export async function play(stage) {
   await ann.at("profile-card").waitFor();
   await fits(ann, "a profile card");
   await ann.page.keyboard.press("Escape");
-  await ann.message("hello from the desk").tap();
-  await ann.at("reply").tap();
+  await ann.longPress(ann.message("hello from the desk"));
+  await ann.at("action-sheet").getByTestId("reply").tap();
   await ann.at("also-send").waitFor();
   await fits(ann, "a thread");
   await ann.at("close-thread").tap();
@@ -83,7 +84,7 @@ async function installs(ann) {
 }
 
 /** Nothing is wider than the screen, and what one can press is as large as a thumb. */
-async function fits(ann, what) {
+export async function fits(ann, what) {
   const wide = await ann.page.evaluate(() => document.documentElement.scrollWidth - window.innerWidth);
   assert.ok(wide <= 0, `${what}: ${wide} pixels too wide`);
   const small = await ann.page.evaluate((thumb) =>

@@ -37,6 +37,7 @@ export async function play(stage) {
   await first.type(testId("sign-password"), director.password);
   await first.click(testId("sign-in"));
   await first.click(testId("me"));
+  await first.click(testId("tab-notifications"));
   await first.sees(testId("push", { state: "off" }));
   await first.click(testId("push-toggle"));
   await first.sees(testId("push", { state: "on" }));
@@ -71,6 +72,7 @@ export async function play(stage) {
   assert.equal((await browser.pages()).length, pageCount);
 
   await ann.click(testId("me"));
+  await ann.click(testId("tab-notifications"));
   await ann.click(testId("push-remove"));
   await ann.sees(testId("push", { state: "off" }));
   await eventually("Firefox has unsubscribed", () => service.channels.size === 0);

@@ -55,7 +55,7 @@ async function openSettings(stage, service, look) {
   await page.addInitScript(replacePushApi, service.url);
   const person = new Person(page, stage.director.url(1));
   stage.people.push(person);
-  await person.visit("#/account");
+  await person.visit("#/account/notifications");
   return person;
 }
 
@@ -102,8 +102,10 @@ async function turnOnAndTest(stage, ann, service) {
 /** The nodes learn of a new language or time zone, and of a subscription that had to be replaced. */
 async function followsBrowser(ann, account) {
   const [id] = await deviceIds(account);
+  await ann.at("tab-profile").click();
   assert.equal((await posted(ann, () => ann.at("language").selectOption("de"))).language, "de");
   await posted(ann, () => ann.at("language").selectOption("en"));
+  await ann.at("tab-notifications").click();
   await ann.page.addInitScript(() => (Date.prototype.getTimezoneOffset = () => -330));
   assert.equal((await posted(ann, () => ann.page.reload())).utc_offset, 330);
   assert.deepEqual(await deviceIds(account), [id]);
@@ -123,27 +125,27 @@ async function followsSessions(ann, account, password) {
   assert.deepEqual(await deviceIds(account), []);
 
   await ann.signIn("olga", password);
-  await ann.at("me").click();
+  await ann.openSettings("notifications");
   await shows(ann, "off");
   await ann.page.evaluate(() => navigator.locks.request("holdfast-push", () => {}));
   assert.equal(await endpoint(ann), undefined);
   await ann.signOut();
 
   await posted(ann, () => ann.signIn("ann", password));
-  await ann.at("me").click();
+  await ann.openSettings("notifications");
   await shows(ann, "on");
 }
 
 /** A device that was removed elsewhere does not add itself again, after a reload or when its settings are opened. */
 async function staysRemoved(ann, account) {
-  for (const notice of [() => ann.page.reload(), () => ann.at("me").click()]) {
+  for (const notice of [() => ann.page.reload(), () => ann.openSettings("notifications")]) {
     await ann.page.goto(`${ann.url}/#/`);
     await ann.at("account-view").waitFor({ state: "hidden" });
     await account.must("DELETE", `/v1/me/push/${(await deviceIds(account))[0]}`);
     await notice();
     await eventually("the browser is unsubscribed", async () => (await endpoint(ann)) === undefined);
     assert.deepEqual(await deviceIds(account), []);
-    await ann.at("me").click();
+    await ann.openSettings("notifications");
     await shows(ann, "off");
     await ann.at("push-toggle").click();
     await shows(ann, "on");

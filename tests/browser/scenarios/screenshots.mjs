@@ -68,6 +68,10 @@ export async function play(stage) {
     await seat.sees("I'll bring the cake.");
     await seat.row("@ines").locator('[data-presence="online"]').waitFor();
   });
+  await shoot(stage, 2, { phone: true }, join(settings.folder, "phone.png"), async (seat) => {
+    await seat.open("#operations");
+    await seat.at("replies").waitFor();
+  });
   await shoot(stage, 3, { dark: true }, join(settings.folder, "cluster.png"), async (seat) => {
     await seat.at("open-cluster").click();
     await eventually("all nodes are seen", async () => {

@@ -62,7 +62,7 @@ async function switcherFindsPeople(ann) {
   await items.filter({ hasText: "general" }).waitFor();
   assert.doesNotMatch(await ann.at("finder").innerText(), /group-\d/);
   await ann.at("finder-input").fill("иван");
-  await eventually("Olga and her group DM are listed", async () => (await items.count()) === 2);
+  await eventually("Olga and her group DM are listed", async () => (await items.count()) === 2 && (await items.filter({ hasText: "@olga" }).count()) === 1);
   const [group, person] = await items.allInnerTexts();
   assert.match(person, /Ольга Иванова\s+@olga\s+suspended/);
   assert.match(group, /^ben, Ольга Иванова\s+3 members$/);

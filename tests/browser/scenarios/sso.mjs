@@ -175,7 +175,7 @@ async function link(ann, password) {
     await ann.at("sso-link-submit").click();
     await signInAtProvider(ann, subject);
   };
-  await goTo(ann, "#/account");
+  await goTo(ann, "#/account/security");
   await linkAs("id-ben");
   await seesError(ann, "security-error", "identity_taken");
   await forgetAtProvider(ann);
@@ -189,7 +189,7 @@ async function link(ann, password) {
 
 /** Ben's session is still confirmed by the approval. Returns one of his recovery codes. */
 async function secondFactor(ben) {
-  await goTo(ben, "#/account");
+  await goTo(ben, "#/account/security");
   await ben.at("password-submit").getByText("Set a password").waitFor();
   await ben.at("password-new").fill("his very first password");
   await ben.at("password-submit").click();
@@ -227,7 +227,7 @@ async function providerIsDown(ann, ben, provider, password) {
   await seesError(ann, "sign-error", "password_login_disabled");
   await enterPassword(ann, "ann", password);
   await ann.isIn("ann");
-  await goTo(ann, "#/account");
+  await goTo(ann, "#/account/security");
   await ann.at("sso-unlink").click();
   await ann.at("sso-unlink-dialog").getByTestId("confirm-password").fill(password);
   await checkScreen(ann, "unlinking");

@@ -46,7 +46,7 @@ async function joinWhileLeaderDies(stage, admin, provider, balancer) {
 
 async function confirmAndDelete(cleo) {
   const dialog = cleo.at("delete-account-dialog");
-  await goTo(cleo, "#/account");
+  await goTo(cleo, "#/account/advanced");
   await cleo.at("account-delete").click();
   await cleo.at("delete-erase").check();
   await cleo.at("delete-submit").click();

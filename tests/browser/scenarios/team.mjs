@@ -15,6 +15,7 @@ export async function play(stage) {
   await ann.at("setup-invite").check();
   await ann.at("setup-general").uncheck();
   await ann.at("setup-finish").click();
+  await ann.at("next-steps-done").click();
   await ann.page.locator(".welcome").getByTestId("start-setup").waitFor({ state: "hidden" });
   await ann.createChannel("welcome");
   const link = await invites(ann);
@@ -55,7 +56,7 @@ async function invites(ann) {
 /** By a link: a name and a password are enough. */
 async function comes(stage, hash, name, node) {
   const someone = await stage.person(node, { hash });
-  await someone.at("sign-notice").getByText("You have been invited").waitFor();
+  await someone.at("sign-notice").getByText("ann has invited you to Acme").waitFor();
   assert.ok(!(await someone.at("sign-invite").isVisible()), "the link has the token");
   await someone.at("sign-name").fill(name);
   await someone.at("sign-password").fill(stage.director.password);
@@ -165,6 +166,8 @@ async function looksAfter(ann, ben, cleo) {
 
   await ann.at("members").click();
   await isFit(ann, "a channel that one runs");
+  await ann.at("tab-settings").click();
+  await isFit(ann, "its settings");
   await ann.at("channel-rename").fill("lobby");
   await ann.at("channel-retopic").fill("Come in");
   await ann.at("channel-save").click();
@@ -185,6 +188,7 @@ async function looksAfter(ann, ben, cleo) {
   await member("cleo").getByTestId("member-remove").click();
   await ann.confirm();
   await cleo.row("#lobby").waitFor({ state: "detached" });
+  await ann.at("tab-settings").click();
   await ann.at("channel-archive").click();
   await ann.confirm();
   await ben.at("conversation-pane").getByText("This channel is archived").waitFor();

@@ -60,10 +60,10 @@ async function joins(stage, node, hash, name, displayName) {
 async function setsUpTheTeam(stage) {
   const ann = await joins(stage, 1, `#setup=${stage.director.ownerToken}`, "ann", "Ann Müller");
   await ann.at("setup-name").fill("Acme");
-  assert.ok(await ann.at("setup-open").isChecked(), "the set-up shows who can join now");
-  await ann.at("setup-invite").check();
+  assert.ok(await ann.at("setup-invite").isChecked(), "the recommended choice is preselected");
   await isAccessible(ann, "the set-up");
   await ann.at("setup-finish").click();
+  await ann.at("next-steps-done").click();
   await ann.isAt("#general");
   await ann.at("team").getByText("Acme").waitFor();
   return ann;
@@ -123,7 +123,7 @@ async function followTheThread(ann, ben, cleo) {
   await ann.at("open-threads").click();
   await ann.at("feed-item").getByText("Tomorrow, then.").waitFor();
   await isAccessible(ann, "the Threads view");
-  await ann.at("feed-item").click();
+  await ann.at("feed-open").click();
   await ann.at("threads-badge").waitFor({ state: "hidden" });
   await ann.at("also-send").check();
   await reply(ann, "Thanks, it ships **tomorrow**.");
@@ -155,7 +155,7 @@ async function findMentions(ann, ben, cleo) {
   // A deleted reply leaves the summary and the list of mentions.
   await cleo.at("open-activity").click();
   await cleo.at("feed-item").waitFor();
-  await ben.act("@cleo please review", "delete");
+  await ben.act(await ben.at("message-text").filter({ hasText: "please review" }).textContent(), "delete");
   await ben.confirm();
   await cleo.at("activity-view").getByText("Nobody has mentioned you yet.").waitFor();
   await summary(ann).getByText("3 replies").waitFor();
@@ -246,8 +246,8 @@ async function marksAsRead(ann, ben, api) {
 }
 
 async function toolbarCoversNoText(person) {
-  await person.sees("@ben three");
-  for (const text of ["one", "two", "@ben three"]) {
+  await person.seesSent("three");
+  for (const text of ["one", "two", await person.sent("three").getByTestId("message-text").textContent()]) {
     await person.message(text).hover();
     const bar = await person.page.getByRole("toolbar", { name: "Message actions" }).boundingBox();
     const boxes = await person.at("messages").getByTestId("message-text").evaluateAll((all) => all.map((one) => one.getBoundingClientRect().toJSON()));
@@ -258,8 +258,9 @@ async function toolbarCoversNoText(person) {
 
 async function hidesAndIsSuspended(stage, ann, ben, cleo, api) {
   await ann.row("@ben").locator('[data-presence="online"]').waitFor();
-  await ben.at("me").click();
+  await ben.openSettings("security");
   await ben.at("session-row").getByText(/Chrome on Linux/).waitFor();
+  await ben.at("tab-profile").click();
   await ben.at("appear-offline").check();
   await ann.row("@ben").locator('[data-presence="offline"]').waitFor();
 

@@ -39,7 +39,7 @@ async function prove(person, name, password, code) {
 }
 
 async function setUp(ann, password) {
-  await goTo(ann, "#/account");
+  await goTo(ann, "#/account/security");
   await ann.at("totp-setup").click();
   await hasFocus(ann.at("totp-setup-dialog").getByTestId("confirm-password"));
   await prove(ann, "totp-setup", "not the password");
@@ -90,7 +90,7 @@ async function signInWithCode(ann, password, app) {
 }
 
 async function replaceCodes(ann, password, codes) {
-  await goTo(ann, "#/account");
+  await goTo(ann, "#/account/security");
   await ann.at("totp-codes").click();
   await checkScreen(ann, "password and code");
   await prove(ann, "totp-codes", password, codes[0]);
@@ -126,7 +126,7 @@ async function enrollByForce(ben, password) {
   const codes = await app.turnOn(ben);
   await ben.at("recovery-done").click();
   await ben.isIn("ben");
-  await goTo(ben, "#/account");
+  await goTo(ben, "#/account/security");
   await ben.at("totp-status").getByText("Your team requires it").waitFor();
   assert.equal(await ben.at("totp-off").isVisible(), false);
   return codes;
@@ -150,7 +150,7 @@ async function resetPassword(ann, ben, codes) {
   assert.equal(await ben.page.getByLabel("Recovery code", { exact: true }).getAttribute("inputmode"), "text");
   await enterCode(ben, codes[0]);
   await ben.isIn("ben");
-  await goTo(ben, "#/account");
+  await goTo(ben, "#/account/security");
   await ben.at("recovery-status").getByText("9 codes left").waitFor();
 }
 
@@ -168,7 +168,7 @@ async function removeAsAdmin(ann, ben) {
 async function replaceAndTurnOff(ann, password, app, codes) {
   await openTeamSettings(ann);
   await changesSettings(ann, () => ann.at("policy-require_second_factor").click());
-  await goTo(ann, "#/account");
+  await goTo(ann, "#/account/security");
   await ann.at("totp-setup").click();
   await prove(ann, "totp-setup", password, codes[0]);
   const newApp = await Authenticator.scan(ann);

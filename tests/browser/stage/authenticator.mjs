@@ -36,6 +36,8 @@ export class Authenticator {
 
 export async function recoveryCodes(person) {
   await person.at("recovery-codes").waitFor();
+  // They are shown once, so Esc must not close them. Browsers treat a second Esc differently.
+  for (const key of ["Escape", "Escape"]) await person.page.keyboard.press(key);
   const codes = await person.at("recovery-codes").getByRole("listitem").allTextContents();
   assert.equal(new Set(codes).size, 10);
   return codes;

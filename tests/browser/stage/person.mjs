@@ -60,8 +60,22 @@ export class Person {
     });
   }
 
-  async signOut({ hasDrafts = false } = {}) {
+  async openSettings(section) {
     await this.at("me").click();
+    await this.at(`tab-${section}`).click();
+  }
+
+  /** Holds a finger on an element until the action sheet opens. */
+  async longPress(locator) {
+    await locator.scrollIntoViewIfNeeded();
+    const [{ x, y }, session] = [await locator.boundingBox(), await this.page.context().newCDPSession(this.page)];
+    await session.send("Input.dispatchTouchEvent", { type: "touchStart", touchPoints: [{ x: x + 5, y: y + 10 }] });
+    await this.at("action-sheet").waitFor();
+    await session.send("Input.dispatchTouchEvent", { type: "touchEnd", touchPoints: [] });
+  }
+
+  async signOut({ hasDrafts = false } = {}) {
+    await this.openSettings("security");
     // A request for the sessions that is still in flight would get 401.
     await this.at("session-row").first().waitFor();
     await this.at("sign-out").click();
@@ -109,7 +123,7 @@ export class Person {
 
   async say(text) {
     await this.at("composer").fill(text);
-    await this.at("composer").press("Enter");
+    await (this.hasTouch ? this.at("send").tap() : this.at("composer").press("Enter"));
   }
 
   /** The messages whose text is `text`, edited or not. */

@@ -55,7 +55,7 @@ export async function changesSettings({ page }, act) {
 
 /** Signs out once the account page has loaded. A request that is still in flight would get 401. */
 export async function signOut(person) {
-  await goTo(person, "#/account");
+  await goTo(person, "#/account/security");
   await person.at("security").waitFor();
   await person.at("sign-out").click();
   await person.at("sign-form").waitFor();

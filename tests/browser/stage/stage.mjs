@@ -43,12 +43,13 @@ export class Stage {
     const stage = new Stage();
     stage.director = director;
     const keys = director.nodes.map(({ certificate }) => keyHash(certificate)).join(",");
-    stage.browser = await chromium.launch({
+    stage.launchOptions = {
       executablePath: director.chromium,
       // Chromium's own reader of hosts takes one address of a name, and the system's takes all.
       args: [...FLAGS, ...(director.public ? ["--disable-features=AsyncDns"] : []), `--ignore-certificate-errors-spki-list=${keys}`],
       chromiumSandbox: false,
-    });
+    };
+    stage.browser = await chromium.launch(stage.launchOptions);
     return stage;
   }
 
@@ -63,9 +64,26 @@ export class Stage {
       locale,
     });
     const person = new Person(page, this.director.url(node));
+    person.hasTouch = phone;
     this.people.push(person);
     await person.visit(hash);
     return person;
+  }
+
+  /** Another tab in a browser profile. */
+  async tab(context, node, hash) {
+    const person = new Person(await context.newPage(), this.director.url(node));
+    this.#watch(person.page);
+    this.people.push(person);
+    await person.page.goto(`${person.url}/${hash}`);
+    return person;
+  }
+
+  /** A browser whose profile is on disk, so that it can be restarted. */
+  async persistentProfile(directory) {
+    const context = await chromium.launchPersistentContext(directory, { ...this.launchOptions, locale: ENGLISH, viewport: WIDE });
+    context.setDefaultTimeout(PATIENCE_MS);
+    return context;
   }
 
   /** Ann, who owns the team, and Ben in front of nodes 1 and 2, and Cleo without a page, all in one channel. */

@@ -56,7 +56,7 @@ test("a reply that returns before its acknowledgement is shown once", () => {
   const store = storeWith([message(1)], 4);
   for (const id of ["a", "b"]) store.enqueue(LABEL, "text", id, 0, "101", [], true);
   store.take();
-  const own = frame(reply(5, { author: "ann" }));
+  const own = frame(reply(5, { author: "ann", reply_to: "101" }));
   store.receive(own);
   store.receive(own);
   assert.deepEqual(store.unsent(LABEL).map(({ request_id }) => request_id), ["b"]);

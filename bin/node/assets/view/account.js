@@ -1,9 +1,9 @@
 // One's account: password, sessions, the way out.
 
-import { h, icon, reconcile, say, show } from '../dom.js';
+import { h, icon, reconcile, show } from '../dom.js';
 import { hasFollowLevel } from '../levels.js';
 import { visible } from '../text.js';
-import { LANGUAGES, keep, language, locale, maybe, t } from '../words.js';
+import { LANGUAGES, keep, language, locale, t } from '../words.js';
 import { avatar } from './avatar.js';
 import { Calling } from './calling.js';
 import { openDeleteAccount } from './delete_account.js';
@@ -13,6 +13,7 @@ import { PasswordForm } from './password_form.js';
 import { Profile } from './profile.js';
 import { PushPanel } from './push.js';
 import { SecurityPanel } from './security.js';
+import { Tabs } from './tabs.js';
 import { TokenPanel } from './tokens.js';
 
 export class AccountView {
@@ -31,8 +32,15 @@ export class AccountView {
     this.sessions = h('ul', { class: 'cards' });
     this.security = new SecurityPanel(app, () => this.load());
     this.password = new PasswordForm(app, () => this.load());
-    this.joining = h('p', { 'data-testid': 'joining' });
-    this.settings = h('div', { class: 'panel', hidden: true }, h('h2', {}, t('account.joining')), this.joining);
+    const sections = {
+      profile: [this.profile.element, this.hiding, this.languageChoice()],
+      notifications: [this.calling.element, this.push.element],
+      security: [this.security.element, this.password.element, this.sessionList()],
+      advanced: [this.tokens.element, this.export.element, this.danger()],
+    };
+    const tabs = Object.entries(sections).map(([name, content]) => ({ name, text: t(`account.tab.${name}`), content }));
+    // The address names the section, so that a return from the single sign-on provider opens it again.
+    this.tabs = new Tabs(t('account.title'), tabs, (name) => app.entry.replace(`#/account/${name}`));
     this.element = h(
       'section',
       { class: 'page-view', 'data-testid': 'account-view', 'aria-label': t('account.title') },
@@ -42,7 +50,7 @@ export class AccountView {
         h('a', { class: 'icon-button back', href: '#/', 'data-testid': 'back', 'aria-label': t('back') }, icon('back')),
         h('div', { class: 'titles' }, h('h1', {}, t('account.title'))),
       ),
-      h('div', { class: 'scroll' }, h('div', { class: 'narrow' }, this.who, this.profile.element, this.hiding, this.calling.element, this.push.element, this.languageChoice(), this.security.element, this.password.element, this.sessionList(), this.tokens.element, this.settings, this.export.element, this.danger())),
+      h('div', { class: 'scroll' }, h('div', { class: 'narrow' }, this.who, ...this.tabs.elements)),
     );
   }
 
@@ -87,7 +95,6 @@ export class AccountView {
     this.is_shown = false;
     this.security.forget();
     this.password.clear();
-    show(this.settings, false);
     this.export.cancel();
     this.tokens.forget();
     this.push.forget();
@@ -99,6 +106,7 @@ export class AccountView {
   update() {
     const { name = '', role = '' } = this.app.store.me ?? {};
     const called = this.app.people.called(name);
+    this.tabs.select(this.app.route.section);
     show(this.profile.element, this.app.team.is_there);
     this.profile.update();
     this.calling.update();
@@ -133,17 +141,7 @@ export class AccountView {
     if (!has_unsent || (await confirm({ title: t('account.out.ask'), text: t('account.out.text'), act: t('account.out') }))) await this.app.signOut();
   }
 
-  /** For those who may see the settings. */
-  async loadSettings() {
-    const { role = 'member' } = this.app.store.me ?? {};
-    const settings = role === 'member' ? null : await this.app.get('/v1/admin/settings').catch(() => null);
-    const key = this.app.team.is_there ? `rules.${settings?.registration}.text` : `joining.${settings?.registration}`;
-    say(this.joining, maybe(key) ?? '');
-    show(this.settings, this.joining.textContent !== '');
-  }
-
   async load() {
-    this.loadSettings();
     try {
       const { items } = await this.app.get('/v1/me/sessions');
       reconcile(this.sessions, items.reverse(), (item) => item.id, (item) => this.session(item), () => {});

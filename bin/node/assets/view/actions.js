@@ -1,13 +1,15 @@
-// What one can do with a message. The buttons stand near its text while one points at it, or has come to it by
+// What one can do with a message. The buttons stand at the end of its line while one points at it, or has come to it by
 // the keyboard; there is one set of them, whatever the length of the history.
 
 import { h, iconButton } from '../dom.js';
 import { wholeTime } from '../text.js';
 import { t } from '../words.js';
+import { openActionSheet, quickReactions } from './action_sheet.js';
 import { openPicker } from './picker.js';
 import { menu } from './popover.js';
+import { isTouchScreen, onLongPress } from './touch.js';
 
-const PHONE_WIDTH_PX = 760;
+const QUICK_REACTIONS = 3;
 
 /** @typedef {{message: any, is_mine: boolean}} Row */
 
@@ -24,9 +26,19 @@ export class Actions {
     this.at = null;
     this.element = h('div', { class: 'actions', role: 'toolbar', 'aria-label': t('message.actions') });
     const move = ({ target }) => this.move(target.closest('.message'));
-    list.addEventListener('focusin', move);
-    // On a phone the toolbar belongs to the tapped message.
-    list.addEventListener('pointerover', (event) => innerWidth >= PHONE_WIDTH_PX && move(event));
+    list.addEventListener('focusin', (event) => (!isTouchScreen() || event.target.matches(':focus-visible')) && move(event));
+    list.addEventListener('pointerover', (event) => (!isTouchScreen() || event.pointerType === 'mouse') && move(event));
+    onLongPress(list, (target) => this.openSheet(target.closest('.message')));
+  }
+
+  /** @param {any} line */
+  openSheet(line) {
+    const { message, is_mine } = line?.row ?? {};
+    if (!message || message.deleted) return;
+    const { may_write, can } = this.rights();
+    const names = [may_write && 'reply', is_mine ? 'edit' : 'link'].filter(Boolean);
+    const first = names.map((name) => ({ sign: name, text: t(`message.${name}`), testid: name, act: () => this.on[name](message, is_mine) }));
+    openActionSheet(line, [...first, ...this.items(message, is_mine)], can('reactions') ? (emoji) => this.on.react(message, emoji) : null);
   }
 
   /** @param {any} line */
@@ -62,10 +74,11 @@ export class Actions {
 
   buttons(message, is_mine) {
     const button = (sign, name, act) => iconButton(sign, t(`message.${name}`), { 'data-testid': name, onclick: () => act(message, is_mine) });
-    const more = button('more', 'more', () => this.open(more, message, is_mine));
+    const more = button('more', 'more', () => menu(more, t('message.more'), this.items(message, is_mine)));
     more.setAttribute('aria-haspopup', 'menu');
     const react = this.rights().can('reactions') && button('smile', 'react', () => openPicker(react, (emoji) => this.on.react(message, emoji)));
     return [
+      ...(react ? quickReactions((emoji) => this.on.react(message, emoji)).slice(0, QUICK_REACTIONS) : []),
       this.rights().may_write && button('reply', 'reply', this.on.reply),
       react,
       is_mine ? button('edit', 'edit', this.on.edit) : button('link', 'link', this.on.link),
@@ -74,7 +87,7 @@ export class Actions {
   }
 
   /** What is done seldom. */
-  open(anchor, message, is_mine) {
+  items(message, is_mine) {
     const item = (sign, name, text, act) => ({ sign, text, testid: name, act: () => act(message, is_mine) });
     const { can, saved, is_thread, may_follow, follows } = this.rights();
     const talk = [
@@ -86,11 +99,12 @@ export class Actions {
       can('saved') && item('save', 'save', t(saved.has(message.id) ? 'message.unsave' : 'message.save'), this.on.save),
     ];
     const removal = is_mine || this.rights().may_remove ? t('message.delete') : t('message.hide');
-    menu(anchor, t('message.more'), [
+    return [
       ...talk.filter((one) => one !== false),
       ...(is_mine ? [item('link', 'link', t('message.link'), this.on.link)] : []),
+      item('send', 'forward', t('message.forward'), this.on.forward),
       item('copy', 'copy-text', t('message.copy'), this.on.copy),
       item('trash', 'delete', removal, this.on.remove),
-    ]);
+    ];
   }
 }

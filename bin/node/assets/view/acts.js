@@ -1,10 +1,12 @@
 // What is done with messages, wherever they stand: in a conversation, or in a thread beside it.
 
 import { hasFollowLevel } from '../levels.js';
-import { messagePath, threadPath } from '../route.js';
+import { messageLink } from '../message_links.js';
+import { threadPath } from '../route.js';
 import { t } from '../words.js';
 import { choose, confirm } from './dialogs.js';
 import { shown } from './files.js';
+import { openForward } from './message_preview.js';
 import { openProfile } from './profile_card.js';
 import { toClipboard } from './written.js';
 
@@ -22,15 +24,17 @@ export function acts(app, composer, lead) {
   const quote = (message) => rights(app, message.conversation).may_write && composer.startReply(message);
   return {
     lead,
-    retry: (item) => app.retry(item.request_id),
-    discard: (item) => app.discard(item.request_id),
+    retry: (item) => app.outbox.retry(item),
+    discard: (item) => app.outbox.discard(item),
+    rewrite: (item) => composer.takeBack(item),
+    forward: (message) => openForward(app, message),
     edit: (message) => composer.startEditing(message),
     reply: (message) => (hasFollowLevel(app) && composer.thread === undefined ? thread(message) : quote(message)),
     quote,
     follow: (message) => tried(app.followed.follow(message.id, !app.followed.get(message.conversation, message.thread ?? message.seq))),
     profile: ({ author }) => openProfile(app, document.activeElement, author),
     remove: (message, is_mine) => tried(remove(app, message, is_mine)),
-    link: ({ id }) => take(location.origin + location.pathname + messagePath(id), 'message.linked'),
+    link: ({ id }) => take(messageLink(app, id), 'message.linked'),
     copy: ({ text }) => take(text, 'message.copied'),
     react: (message, emoji) => app.talk.react(message, emoji),
     thread,

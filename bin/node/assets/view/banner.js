@@ -55,5 +55,6 @@ function words(state, app) {
     return cluster?.needs?.length > 0 ? t('state.waits', { how: standsHow(cluster) }) : t('state.waiting');
   }
   if (app.fault) return app.fault;
+  if (!navigator.onLine) return t('state.offline');
   return t(app.was_connected ? 'state.reconnecting' : 'state.connecting');
 }

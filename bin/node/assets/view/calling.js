@@ -8,12 +8,12 @@ export class Calling {
   /** @param {import('../app.js').App} app */
   constructor(app) {
     this.app = app;
-    const time = (id, key) => h('input', { type: 'time', 'data-testid': id, 'aria-label': t(key), onchange: () => this.save() });
-    this.from = time('quiet-from', 'calling.from');
-    this.to = time('quiet-to', 'calling.to');
+    const time = (id) => h('input', { type: 'time', 'data-testid': id, onchange: () => this.save() });
+    this.from = time('quiet-from');
+    this.to = time('quiet-to');
     this.state = h('p', { class: 'muted' });
     this.ask = h('button', { type: 'button', 'data-testid': 'calling-on', onclick: () => app.notices.ask() }, t('calling.on'));
-    this.quiet = h('div', { class: 'field' }, h('span', {}, t('calling.quiet')), h('div', { class: 'two' }, this.from, this.to), h('small', { class: 'muted' }, t('calling.quiet.text')));
+    this.quiet = h('div', { class: 'field' }, h('span', {}, t('calling.quiet')), h('div', { class: 'two' }, h('label', {}, t('calling.from'), this.from), h('label', {}, t('calling.to'), this.to)), h('small', { class: 'muted' }, t('calling.quiet.text')));
     this.element = h('div', { class: 'panel' }, h('h2', {}, t('calling.title')), this.state, this.ask, this.quiet);
   }
 

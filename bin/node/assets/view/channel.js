@@ -2,14 +2,18 @@
 
 import { deleteChannel, mayDelete, supportsDeletion } from '../deletion.js';
 import { h, iconButton, reconcile, say } from '../dom.js';
+import { hasNoticesLevel } from '../levels.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
 import { botTag } from './bot_tag.js';
 import { confirm, dialog, tellError } from './dialogs.js';
 import { isMeant, times } from './keeping.js';
+import { addPeople } from './membership.js';
+import { TITLE_CHARS_MAX } from './new_channel.js';
 import { PersonPicker } from './person_picker.js';
 import { presenceText } from './presence.js';
+import { Tabs } from './tabs.js';
 
 /**
  * @param {import('../app.js').App} app
@@ -35,17 +39,15 @@ class ChannelDialog {
     this.error = h('p', { class: 'error', role: 'alert', 'data-testid': 'members-error' });
     const invite = h('button', { type: 'submit', class: 'primary', 'data-testid': 'invite-submit' }, t('members.invite'));
     const picker = new PersonPicker(app, this.name, (name) => !this.members.some((one) => one.name === name));
-    this.element = dialog(
-      'members-dialog',
-      visible(app.placeName(label)),
-      h('form', { class: 'inline-form', onsubmit: (event) => this.invite(event) }, this.name, invite, picker.element),
-      this.error,
-      this.list,
+    const members = [h('form', { class: 'inline-form', onsubmit: (event) => this.invite(event) }, this.name, invite, picker.element), this.list];
+    const settings = [
       this.may_run && !is_group && this.settings(),
       this.may_run && this.keeping(),
       this.may_run && supportsDeletion(app) && app.team.role !== 'owner' && h('small', { class: 'muted' }, t('keeping.capped')),
       (this.may_run || mayDelete(app, label)) && h('div', { class: 'dialog-foot' }, this.may_run && this.ending(), mayDelete(app, label) && this.deleteButton()),
-    );
+    ];
+    const tabs = [{ name: 'members', text: t('talk.members'), content: members }, { name: 'settings', text: t('team.rules'), content: settings }];
+    this.element = dialog('members-dialog', visible(app.placeName(label)), this.error, ...(settings.some(Boolean) ? new Tabs(label, tabs).elements : members));
     let version = app.members_version;
     const id = app.channels.get(label)?.id;
     const is_it = ([, one]) => id !== undefined && one.id === id;
@@ -70,27 +72,28 @@ class ChannelDialog {
     const { app } = this;
     let channel = app.channels.get(this.label);
     const name = h('input', { 'data-testid': 'channel-rename', value: channel.name, required: true, maxlength: '32', autocapitalize: 'none', spellcheck: 'false' });
+    const title = h('input', { 'data-testid': 'channel-title', value: channel.title, maxlength: TITLE_CHARS_MAX, dir: 'auto' });
     const topic = h('input', { 'data-testid': 'channel-retopic', value: channel.topic, maxlength: '250' });
     const newcomers = h('input', { type: 'checkbox', 'data-testid': 'channel-newcomers', checked: channel.newcomers === true });
     const takes = !channel.private && app.team.is_mine;
     const done = h('p', { class: 'done', role: 'status' });
     const save = async (event) => {
       event.preventDefault();
-      const wanted = { name: name.value.trim().replace(/^#/, ''), topic: topic.value.trim(), newcomers: newcomers.checked };
-      const is_other = ([key, value]) => value !== (channel[key] ?? false) && (key !== 'newcomers' || takes);
+      const wanted = { name: name.value.trim().replace(/^#/, ''), title: title.value.trim(), topic: topic.value.trim(), newcomers: newcomers.checked };
+      const is_other = ([key, value]) => (value || false) !== (channel[key] || false) && (key !== 'newcomers' || takes);
       const change = Object.fromEntries(Object.entries(wanted).filter(is_other));
       say(done, '');
       await this.act(async () => {
         if (Object.keys(change).length > 0) channel = await app.team.setChannel(this.label, change);
         this.label = `#${channel.name}`;
-        say(this.element.querySelector('h2'), visible(this.label));
         say(done, t('channel.saved'));
       });
     };
     return h(
       'form',
       { class: 'channel-settings', onsubmit: save },
-      h('label', { class: 'field' }, h('span', {}, t('channel.name')), name),
+      hasNoticesLevel(app) && h('label', { class: 'field' }, h('span', {}, t('channel.title')), title),
+      h('label', { class: 'field' }, h('span', {}, t('channel.name')), name, h('small', { class: 'muted' }, t('channel.name.note'))),
       h('label', { class: 'field' }, h('span', {}, t('channel.topic')), topic),
       takes && h('label', { class: 'check' }, newcomers, h('span', {}, t('channel.newcomers'))),
       h('div', { class: 'dialog-foot' }, done, h('button', { type: 'submit', 'data-testid': 'channel-save' }, t('channel.save'))),
@@ -153,13 +156,14 @@ class ChannelDialog {
   }
 
   draw() {
+    say(this.element.querySelector('h2'), visible(this.app.placeName(this.label)));
     reconcile(this.list, this.members, (item) => item.name, (item) => this.member(item), (row, item) => this.fill(row, item));
   }
 
   invite(event) {
     event.preventDefault();
     return this.act(async () => {
-      await this.app.api.post(`${this.path}/invites`, { user: this.name.value.trim().replace(/^@/, '') });
+      if (!(await addPeople(this.app, this.label, [this.name.value.trim().replace(/^@/, '')]))) return;
       this.name.value = '';
       await this.load();
     });

@@ -2,10 +2,11 @@
 
 import { h, icon, reconcile, say, show } from '../dom.js';
 import { path } from '../route.js';
+import { channelsByTitle } from '../switcher.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
-import { openChannelDialog } from './dialogs.js';
+import { openChannelDialog } from './new_channel.js';
 
 const WAIT_MS = 150;
 
@@ -76,6 +77,11 @@ export class ChannelsView {
     try {
       const page = await this.app.get(`/v1/channels?${query}`);
       if (turn !== this.turn) return;
+      const text = this.filter.value.trim().replace(/^#/, '');
+      // No name matches a text in another script.
+      if (text !== '' && bare === '') Object.assign(page, { items: [], next: null });
+      const titled = channelsByTitle(this.app, text, 50);
+      page.items = [...(after ? [] : titled), ...page.items.filter(({ name }) => !titled.some((it) => it.name === name))];
       this.items = after ? [...this.items, ...page.items] : page.items;
       this.next = page.next;
       for (const item of page.items) this.app.channels.set(`#${item.name}`, item);
@@ -99,6 +105,7 @@ export class ChannelsView {
     const label = `#${name}`;
     const join = () => this.app.join(label).then(() => this.app.go(label), (error) => this.app.toast(error));
     const parts = {
+      title: h('bdi', {}),
       note: h('small', { class: 'muted' }),
       join: h('button', { type: 'button', class: 'primary', 'data-testid': 'channel-join', onclick: join }, t('channels.join')),
       open: h('a', { class: 'button', 'data-testid': 'channel-open', href: path(label) }, t('channels.open')),
@@ -107,7 +114,7 @@ export class ChannelsView {
       'li',
       { class: 'card', 'data-testid': 'channel-row', 'data-channel': name },
       avatar(label, { is_private: item.private }),
-      h('div', { class: 'card-text' }, h('bdi', {}, visible(name)), h('p', { dir: 'auto' }, visible(item.topic)), parts.note),
+      h('div', { class: 'card-text' }, parts.title, h('p', { dir: 'auto' }, visible(item.topic)), parts.note),
       h('div', { class: 'push' }, parts.join, parts.open),
     );
     element.parts = parts;
@@ -117,7 +124,8 @@ export class ChannelsView {
   fill(element, item) {
     const known = this.app.channels.get(`#${item.name}`) ?? item;
     const count = t('members', { n: known.members });
-    say(element.parts.note, [known.private && t('private'), known.archived && t('channels.archived'), count].filter(Boolean).join(' \u00b7 '));
+    say(element.parts.title, visible(known.title ?? known.name));
+    say(element.parts.note, [known.title && `#${known.name}`, known.private && t('private'), known.archived && t('channels.archived'), count].filter(Boolean).join(' \u00b7 '));
     show(element.parts.join, !known.member);
     show(element.parts.open, known.member);
   }

@@ -5,6 +5,7 @@ import { SlashCommands, parseInvocation } from '../slash_commands.js';
 import { visible } from '../text.js';
 import { reason, t } from '../words.js';
 import { botTag } from './bot_tag.js';
+import { BUILT_IN } from './built_in_commands.js';
 import { messageBody } from './cards.js';
 
 /** @typedef {import('../slash_commands.js').Invocation} Invocation */
@@ -45,7 +46,7 @@ export class CommandRunner {
 
   /**
    * Takes over a submitted text that has the form of a command. The text stays in the composer until the command
-   * has succeeded. If there is no such command, `sendAsText` is called.
+   * has succeeded. If there is no such command, the user can choose `sendAsText`.
    * @param {string} text
    * @param {() => void} sendAsText
    * @returns {boolean} whether the text was taken over
@@ -54,7 +55,7 @@ export class CommandRunner {
     const { draft, label } = this.composer;
     if (this.running.has(draft)) return true;
     const invocation = parseInvocation(text);
-    if (invocation === null || label === null || !this.commands.isSupported) return false;
+    if (invocation === null || label === null) return false;
     const { session } = this.app.api;
     this.running.add(draft);
     this.notes.delete(draft);
@@ -62,10 +63,10 @@ export class CommandRunner {
     this.execute(label, invocation).then((outcome) => {
       if (session !== this.app.api.session) return;
       this.running.delete(draft);
-      if (outcome?.note) this.notes.set(draft, outcome.note);
+      const note = outcome ? outcome.note : this.unknownNote(invocation.name, sendAsText);
+      if (note) this.notes.set(draft, note);
       if (outcome?.hasRun) this.clearDraft(draft, text);
       this.update();
-      if (outcome === null && this.isShown(draft, text)) sendAsText();
       this.app.tell();
     });
     return true;
@@ -78,9 +79,13 @@ export class CommandRunner {
    */
   async execute(to, invocation) {
     const { name } = invocation;
+    const { uploads } = this.composer.tray;
     let isSent = false;
     try {
-      if (!(await this.commands.exists(name))) return null;
+      if (!this.commands.isSupported || !(await this.commands.exists(name))) {
+        const run = BUILT_IN.get(name);
+        return run ? { hasRun: (await run(this.app, to, invocation.text, uploads)) !== false, note: null } : null;
+      }
       isSent = true;
       const reply = await this.commands.run(to, invocation);
       if (reply.posted) return { hasRun: true, note: null };
@@ -88,10 +93,26 @@ export class CommandRunner {
       const body = reply.text ? messageBody({ ...reply, id: this.app.ids.next() }, context) : h('p', {}, t('command.done', { name }));
       return { hasRun: true, note: this.note(name, body) };
     } catch (/** @type {any} */ error) {
+      const why = error.code === 'command_usage' ? t(`builtin.${name}`) : reason(error);
       const key = isSent && UNCERTAIN_STATUSES.includes(error.status) ? 'command.uncertain' : 'command.failed';
-      const body = h('p', { class: 'error', 'data-testid': 'command-error', 'data-code': error.code }, t(key, { name, why: reason(error) }));
+      const body = h('p', { class: 'error', 'data-testid': 'command-error', 'data-code': error.code }, t(key, { name, why }));
       return { hasRun: false, note: this.note(name, body) };
     }
+  }
+
+  /**
+   * @param {string} name
+   * @param {() => void} sendAsText
+   */
+  unknownNote(name, sendAsText) {
+    const send = h('button', { type: 'button', 'data-testid': 'send-as-text', onclick: sendAsText }, t('command.unknown.act'));
+    return this.note(name, h('p', { class: 'unknown-command' }, t('command.unknown', { name: visible(name) }), send));
+  }
+
+  /** The offer to send an unknown command applies only to the text that it was made for. */
+  textChanged() {
+    const { draft } = this.composer;
+    if (this.notes.get(draft)?.querySelector('.unknown-command')) this.notes.delete(draft);
   }
 
   /**

@@ -1,6 +1,7 @@
-// Where one writes. Enter sends, Shift+Enter begins a line, and in code Enter does, too; a draft stays with its
-// conversation.
+// Where one writes. Enter sends, Shift+Enter begins a line, and in code and on a touch screen Enter does, too; a draft
+// stays with its conversation.
 
+import { isPassing } from '../api.js';
 import { h, icon, iconButton, say, set, show } from '../dom.js';
 import { hasFollowLevel } from '../levels.js';
 import { visible } from '../text.js';
@@ -9,14 +10,15 @@ import { inLine } from '../rich.js';
 import { CommandRunner } from './command_runner.js';
 import { isInCode } from './field.js';
 import { Hints } from './hints.js';
+import { LongPaste } from './long_paste.js';
 import { showTyping } from './presence.js';
 import { Tools } from './tools.js';
+import { isTouchScreen } from './touch.js';
 import { Tray } from './tray.js';
 
 /** A message's text, in bytes of UTF-8. */
 const TEXT_BYTES_MAX = 16 << 10;
 const HEIGHT_MAX_PX = 220;
-const SHRINK_MS = 250;
 /** Does a field grow with its text by itself? To measure it takes a layout for every letter. */
 const GROWS = globalThis.CSS?.supports('field-sizing', 'content') ?? false;
 const encoder = new TextEncoder();
@@ -26,7 +28,7 @@ const saving = new Set();
 export class Composer {
   /**
    * @param {import('../app.js').App} app
-   * @param {{send: (text: string, reply_to: string | undefined, files: any[]) => void, last: () => any, up: () => boolean, root?: () => string | undefined, isThreadOnly?: () => boolean, setThreadOnly?: (is_so: boolean) => void}} on
+   * @param {{send: (message: {text: string, reply_to?: string, uploads: any[]}) => boolean, last: () => any, up: () => boolean}} on `send` returns whether it was queued
    */
   constructor(app, on) {
     this.app = app;
@@ -45,18 +47,19 @@ export class Composer {
       'data-testid': 'composer',
       rows: '1',
       dir: 'auto',
-      enterkeyhint: 'send',
+      enterkeyhint: 'enter',
       onkeydown: (event) => this.key(event),
       oninput: () => this.typed(),
-      onpaste: (event) => this.editing === null && this.tray.paste(event),
+      onpaste: (event) => this.editing === null && (this.tray.paste(event) || this.longPaste.pasted(event)),
     });
-    this.tray = new Tray(app, () => this.brought());
-    /** It goes out as soon as its files are with the nodes. */
-    this.is_waiting = false;
+    this.tray = new Tray(app, () => this.enable());
+    this.longPaste = new LongPaste(this);
     this.runner = new CommandRunner(app, this);
     this.hints = new Hints(app, this.input, () => this.label ?? '', this.runner);
     this.tools = new Tools(this.input);
     this.button = h('button', { type: 'submit', class: 'send', 'data-testid': 'send', 'aria-label': t('write.send'), title: t('write.send') }, icon('send'));
+    // The text keeps the focus, so that a phone's keyboard stays open and nothing moves.
+    for (const button of [this.button, this.tray.button]) button.addEventListener('mousedown', (event) => event.preventDefault());
     this.count = h('small', { class: 'count', role: 'status' });
     this.bar = h(
       'div',
@@ -73,10 +76,6 @@ export class Composer {
       iconButton('close', t('write.noreply'), { 'data-testid': 'cancel-reply', onclick: () => this.answer(null) }),
     );
     const box = h('div', { class: 'composer-box' }, this.tray.element, this.input, h('div', { class: 'composer-row' }, this.tray.button, this.tools.element, this.button));
-    // On a phone the box shrinks without the focus. Doing so at once would move what is being tapped.
-    const resize = () => box.classList.toggle('active', box.contains(document.activeElement));
-    box.addEventListener('focusin', resize);
-    box.addEventListener('focusout', () => setTimeout(resize, SHRINK_MS));
     this.typing = h('p', { class: 'typing', 'data-testid': 'typing' });
     this.element = h(
       'form',
@@ -86,8 +85,9 @@ export class Composer {
       this.bar,
       this.reply,
       this.hints.element,
-      box,
+      this.longPaste.element,
       this.count,
+      box,
     );
   }
 
@@ -95,7 +95,6 @@ export class Composer {
   use(label, thread) {
     const draft = thread === undefined ? label : `${label}/${thread}`;
     if (this.label !== null && this.draft === draft) return;
-    this.leave();
     this.label = label;
     this.draft = draft;
     this.thread = thread;
@@ -105,15 +104,11 @@ export class Composer {
 
   /** Shows the stored draft, with its pending reply or edit. */
   restore() {
-    const { drafts, files } = this.app;
+    const { drafts } = this.app;
     // An edit that was never saved is offered again.
     const unsaved = saving.has(this.draft) || drafts.has(`${this.draft}|edit`) ? undefined : drafts.get(`${this.draft}|saving`);
     if (unsaved) drafts.delete(`${this.draft}|saving`);
     const edit = JSON.parse(unsaved ?? drafts.get(`${this.draft}|edit`) ?? 'null');
-    // A message that still waits for its uploads is this composer's again.
-    const waiting = edit ? undefined : files.waiting.get(this.draft);
-    this.is_waiting = waiting !== undefined && files.waiting.delete(this.draft);
-    if (waiting) this.on.setThreadOnly?.(waiting.thread_only);
     this.editing = edit && { id: edit.id, has_files: edit.has_files };
     this.answering = drafts.get(`${this.draft}|reply`) ?? null;
     this.input.value = edit?.text ?? drafts.get(this.draft) ?? '';
@@ -166,20 +161,18 @@ export class Composer {
     else if (id) app.drafts.set(`${label}|id`, id);
   }
 
-  /** The conversation is no longer shown. A message that waits for its uploads is still sent. */
+  /** The conversation is no longer shown. */
   leave() {
-    this.sendInBackground();
     this.label = null;
   }
 
-  /** Hands over a message that waits for its uploads, as the composer is needed for something else. */
-  sendInBackground() {
-    const { label: to, answering } = this;
-    if (to !== null && this.is_waiting) {
-      this.app.files.waiting.set(this.draft, { to, text: this.input.value, reply_to: answering ?? this.on.root?.(), thread_only: this.on.isThreadOnly?.() ?? false });
-      this.is_waiting = false;
-      this.app.files.sendIfReady(this.draft);
-    }
+  /** Moves a failed message back into the box, after any text that is there. */
+  takeBack(item) {
+    this.stopEditing();
+    this.input.value = [this.input.value, item.text].filter(Boolean).join('\n\n');
+    this.answer(item.reply_to ? { id: item.reply_to } : null);
+    this.app.drafts.hurry();
+    this.app.outbox.discard(item, this.draft);
   }
 
   /** Clears the composer: the user has signed out. */
@@ -187,7 +180,6 @@ export class Composer {
     this.label = null;
     this.editing = null;
     this.answering = null;
-    this.is_waiting = false;
     this.tray.use('');
     this.runner.forget();
     this.input.value = '';
@@ -197,7 +189,6 @@ export class Composer {
   /** @param {any} message */
   startEditing(message) {
     this.keep();
-    this.sendInBackground();
     this.editing = { id: message.id, has_files: message.files?.length > 0 };
     this.input.value = message.text;
     this.changed();
@@ -227,30 +218,23 @@ export class Composer {
   }
 
   typed() {
-    this.is_waiting = false;
     this.hints.typed();
     if (this.label !== null && this.editing === null && this.input.value !== '') this.app.presence.typing(this.label, this.thread);
     this.changed();
-  }
-
-  /** Something became of its files. */
-  brought() {
-    if (this.label === null) return;
-    if (this.is_waiting && !this.tray.is_open) return this.submit();
-    this.enable();
   }
 
   /** There is something to send, and not too much of it. */
   enable() {
     const has_files = this.editing ? this.editing.has_files && hasFollowLevel(this.app) : this.tray.uploads.length > 0;
     const is_empty = this.input.value.trim() === '' && !has_files;
-    const is_stuck = this.editing === null && this.tray.uploads.some(({ state }) => state === 'failed');
+    const is_stuck = this.editing === null && this.tray.uploads.some(({ state, error }) => state === 'failed' && !isPassing(error));
     this.button.disabled = is_empty || is_stuck || this.count.classList.contains('error');
-    set(this.button, 'aria-busy', this.is_waiting ? 'true' : null);
   }
 
   changed() {
     this.keep();
+    this.runner.textChanged();
+    this.longPaste.update();
     show(this.bar, this.editing !== null);
     this.update();
     const bytes = encoder.encode(this.input.value).length;
@@ -267,7 +251,7 @@ export class Composer {
     // An Enter that ends a composition; Safari tells it by the code alone.
     if (event.isComposing || event.keyCode === 229) return;
     if (this.hints.key(event) || this.tools.key(event)) return;
-    if (event.key === 'Enter' && !event.shiftKey && (event.ctrlKey || !isInCode(this.input))) {
+    if (event.key === 'Enter' && !event.shiftKey && (event.ctrlKey || event.metaKey || !(isInCode(this.input) || isTouchScreen()))) {
       event.preventDefault();
       this.element.requestSubmit();
     } else if (event.key === 'Escape' && this.editing) {
@@ -294,7 +278,7 @@ export class Composer {
     const saved = () => app.drafts.delete(`${draft}|saving`);
     app.edit(editing.id, text).then(saved, (error) => app.toast(error)).then((is_saved) => {
       saving.delete(draft);
-      if (!is_saved && this.label !== null && this.draft === draft && this.editing === null && !this.is_waiting) this.restore();
+      if (!is_saved && this.label !== null && this.draft === draft && this.editing === null) this.restore();
       app.tell();
     });
   }
@@ -302,8 +286,7 @@ export class Composer {
   submit(event) {
     event?.preventDefault();
     if (this.button.disabled) return;
-    const mayBeCommand = this.editing === null && !this.is_waiting;
-    if (mayBeCommand && this.runner.intercept(this.input.value, () => this.sendText())) this.hints.close();
+    if (this.editing === null && this.runner.intercept(this.input.value, () => this.sendText())) this.hints.close();
     else this.sendText();
   }
 
@@ -311,21 +294,16 @@ export class Composer {
   sendText() {
     const text = this.input.value;
     const { editing } = this;
-    this.is_waiting = editing === null && this.tray.is_open;
-    if (this.is_waiting) {
-      say(this.count, t('file.waits'));
-      return this.enable();
-    }
-    this.input.value = '';
     if (editing) {
       this.save(editing, text);
       this.stopEditing();
-    } else {
-      const reply_to = this.answering ?? undefined;
+    } else if (this.on.send({ text, reply_to: this.answering ?? undefined, uploads: this.tray.uploads })) {
+      this.input.value = '';
       this.answering = null;
-      this.on.send(text, reply_to, this.app.files.take(this.draft));
     }
+    this.hints.close();
     this.changed();
+    this.app.drafts.hurry();
     this.app.tell();
   }
 }

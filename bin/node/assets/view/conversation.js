@@ -1,7 +1,7 @@
 // A conversation: its history, which loads as one scrolls, and where one writes. It opens where
 // reading stopped; `place` keeps that in sight.
 
-import { leavingDeletes, mayDelete } from '../deletion.js';
+import { mayDelete } from '../deletion.js';
 import { h, icon, iconButton, reconcile, say, set, show } from '../dom.js';
 import { placeOf } from '../route.js';
 import { visible } from '../text.js';
@@ -13,8 +13,8 @@ import { avatar } from './avatar.js';
 import { botTag } from './bot_tag.js';
 import { openMembers } from './channel.js';
 import { Composer } from './composer.js';
-import { confirm } from './dialogs.js';
 import { openPins } from './found.js';
+import { leaveChannel } from './membership.js';
 import { make, rows, update } from './message.js';
 import { NotNotified } from './not_notified.js';
 import { Place } from './place.js';
@@ -35,7 +35,7 @@ export class ConversationView {
     /** @type {string | null} */
     this.label = null;
     this.composer = new Composer(app, {
-      send: (text, reply_to, files) => this.send(text, reply_to, files),
+      send: (message) => this.send(message),
       last: () => this.lastOwn(),
       up: () => this.steps.enter(),
     });
@@ -183,6 +183,7 @@ export class ConversationView {
     this.reset();
     this.clear();
     this.app.histories.open(label);
+    this.app.activity.opened(label);
     this.composer.use(label);
   }
 
@@ -241,7 +242,7 @@ export class ConversationView {
     show(this.tag, this.app.people.isBot(label));
     const count = channel ? t('members', { n: channel.members }) : '';
     const topic = visible(channel?.topic ?? '');
-    say(this.under, is_channel ? [channel?.private && t('private'), count, topic].filter(Boolean).join(' \u00b7 ') : this.about(label));
+    say(this.under, is_channel ? [!is_group && called !== label.slice(1) && label, channel?.private && t('private'), count, topic].filter(Boolean).join(' \u00b7 ') : this.about(label));
     const { kept } = this.app;
     const is_kept = kept.is_there && one.is_member && one.id !== undefined;
     for (const button of [this.star, this.bell]) show(button, is_kept);
@@ -303,17 +304,18 @@ export class ConversationView {
     const is_held_up = this.app.pulse.state !== 'connected';
     const original = (id) => this.app.talk.original(label, id);
     const how = { app: this.app, me, on: this.on, people: this.app.people, target: this.target, editing: this.composer.editing?.id ?? null, is_held_up, original, isCall: (message) => this.app.store.isCall(message) };
-    const found = rows(one, this.app.store.unsent(label).filter((item) => !item.thread_only || item.state === 'failed'), { me, marker: this.marker ?? null });
+    const found = rows(one, this.app.store.unsent(label).filter((item) => !item.thread_only || item.state === 'failed'), { me, marker: this.marker ?? null, notices: one.is_loaded ? this.app.channelNotices.of(label) : [] });
     reconcile(this.list, found, (row) => row.key, make, (element, row) => update(element, row, how) && this.actions.renewed(element));
     set(this.scroller, 'data-first', one.messages[0]?.seq);
     set(this.scroller, 'data-last', one.messages[one.messages.length - 1]?.seq);
     set(this.scroller, 'data-more-before', String(!one.is_loaded || one.more_before));
     set(this.scroller, 'aria-busy', String(this.app.histories.isLoading(`open ${label}`)));
-    say(this.top, this.topText(label, one, found.length));
+    say(this.top, this.topText(label, one, found.filter(({ kind }) => kind === 'message').length));
   }
 
   topText(label, one, count) {
     if (this.app.closed.has(label)) return '';
+    if (!one.is_loaded && this.app.was_connected && !this.app.is_connected) return t('talk.offline');
     if (!one.is_loaded) return this.app.histories.isLoading(`open ${label}`) || !this.app.is_connected ? t('loading') : '';
     if (one.more_before) return t('talk.earlier');
     const name = visible(label.startsWith('#') && one.people.length === 0 ? label : this.app.called(label));
@@ -372,13 +374,13 @@ export class ConversationView {
 
   // ---- doing ---------------------------------------------------------------------------------
 
-  send(text, reply_to, files) {
+  send(message) {
     const { label } = this;
-    if (label === null) return;
+    if (label === null || !this.app.outbox.add({ ...message, to: label })) return false;
     this.marker = null;
     this.app.store.conversation(label).is_left = false;
-    this.app.send(label, text, reply_to, files);
     this.toEnd();
+    return true;
   }
 
   lastOwn() {
@@ -388,10 +390,6 @@ export class ConversationView {
   }
 
   async quit() {
-    const { label } = this;
-    if (label === null) return;
-    const title = t('leave.ask', { name: visible(this.app.called(label)) });
-    const text = t(leavingDeletes(this.app, label) ? 'leave.last' : 'leave.text');
-    if (await confirm({ title, text, act: t('leave.act') })) await this.app.quit(label).catch((error) => this.app.toast(error));
+    if (this.label !== null) await leaveChannel(this.app, this.label).catch((error) => this.app.toast(error));
   }
 }

@@ -19,10 +19,20 @@ export function dialog(testid, title, ...children) {
   element.append(h('header', {}, h('h2', { id }, title), close), ...children.filter(Boolean));
   element.addEventListener('close', () => element.remove());
   // A click beside it closes it.
-  element.addEventListener('mousedown', (event) => event.target === element && element.close());
+  element.addEventListener('mousedown', (event) => event.target === element && !element.hasAttribute('closedby') && element.close());
   document.body.append(element);
   element.showModal();
   return element;
+}
+
+/**
+ * Lets only a dialog's buttons close it, because its content is shown only once.
+ * @param {HTMLDialogElement} element
+ */
+export function keepOpen(element) {
+  element.setAttribute('closedby', 'none');
+  element.addEventListener('keydown', (event) => event.key === 'Escape' && event.preventDefault());
+  element.addEventListener('cancel', (event) => event.preventDefault());
 }
 
 export function closeAll() {
@@ -39,11 +49,11 @@ export async function confirm(question) {
 
 /**
  * Asks like `confirm`, and may offer a second choice.
- * @param {{title: string, text: string, act: string}} question
+ * @param {{title: string, text: string, act: string, is_safe?: boolean}} question
  * @param {string} [other] what is on the button for that
  * @returns {Promise<'act' | 'other' | null>}
  */
-export function choose({ title, text, act }, other = '') {
+export function choose({ title, text, act, is_safe = false }, other = '') {
   return new Promise((answer) => {
     const element = dialog(
       'confirm-dialog',
@@ -54,44 +64,12 @@ export function choose({ title, text, act }, other = '') {
         { class: 'dialog-foot' },
         h('button', { type: 'button', 'data-testid': 'cancel', onclick: () => element.close() }, t('cancel')),
         other !== '' && h('button', { type: 'button', 'data-testid': 'confirm-other', onclick: () => (answer('other'), element.close()) }, other),
-        h('button', { type: 'button', class: 'danger', 'data-testid': 'confirm', onclick: () => (answer('act'), element.close()) }, act),
+        h('button', { type: 'button', class: is_safe ? 'primary' : 'danger', 'data-testid': 'confirm', onclick: () => (answer('act'), element.close()) }, act),
       ),
     );
     element.addEventListener('close', () => answer(null));
     element.querySelector('[data-testid="confirm"]').focus();
   });
-}
-
-/** @param {import('../app.js').App} app */
-export function openChannelDialog(app) {
-  const name = h('input', { 'data-testid': 'channel-name', required: true, maxlength: '33', autocapitalize: 'none', spellcheck: 'false' });
-  const topic = h('input', { 'data-testid': 'channel-topic', maxlength: '250' });
-  const is_private = h('input', { type: 'checkbox', 'data-testid': 'channel-private' });
-  const error = h('p', { class: 'error', role: 'alert', 'data-testid': 'channel-error' });
-  const submit = async (event) => {
-    event.preventDefault();
-    try {
-      const channel = await app.createChannel(name.value.trim().replace(/^#/, ''), topic.value.trim(), is_private.checked);
-      element.close();
-      app.go(`#${channel.name}`);
-    } catch (caught) {
-      tellError(error, caught);
-    }
-  };
-  const element = dialog(
-    'channel-dialog',
-    t('channel.new'),
-    h(
-      'form',
-      { onsubmit: submit },
-      h('label', { class: 'field' }, h('span', {}, t('channel.name')), name, h('small', { class: 'muted' }, t('channel.name.note'))),
-      h('label', { class: 'field' }, h('span', {}, t('channel.topic')), topic),
-      h('label', { class: 'check' }, is_private, h('span', {}, t('channel.private'))),
-      error,
-      h('div', { class: 'dialog-foot' }, h('button', { type: 'submit', class: 'primary', 'data-testid': 'channel-submit' }, t('channel.create'))),
-    ),
-  );
-  name.focus();
 }
 
 /** @param {any} element @param {any} error */

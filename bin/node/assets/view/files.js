@@ -1,10 +1,11 @@
-// The files of a message: pictures are shown in it, everything else can be downloaded.
+// The files of a message: pictures are shown in it, some others have a preview, and all can be downloaded.
 
 import { h, icon } from '../dom.js';
-import { PICTURES } from '../picture.js';
+import { PICTURES, PREVIEW_BYTES_MAX } from '../picture.js';
 import { size, visible } from '../text.js';
 import { t } from '../words.js';
 import { fileName } from './file_name.js';
+import { filePreview } from './media.js';
 import { opensViewer } from './viewer.js';
 
 /** The room for a picture in the conversation: it is taken before the picture comes, so that nothing moves. */
@@ -37,6 +38,8 @@ function picture(file, app) {
   image.load = () => app.files.picture(file.preview ?? `/v1/files/${file.id}`).then((address) => (image.src = address), () => {});
   seen?.observe(image);
   const button = h('button', { type: 'button', class: 'photo', 'data-testid': 'picture', 'data-id': file.id, 'aria-label': t('file.open', { name: visible(file.name) }) }, image);
+  // The thumbnail of a large GIF is its first frame. The viewer plays it.
+  if (file.type === 'image/gif' && file.preview && file.bytes > PREVIEW_BYTES_MAX) button.append(h('span', { class: 'play-mark', 'data-testid': 'play-mark' }, icon('play', 16), 'GIF'));
   return opensViewer(button, file, app);
 }
 
@@ -52,5 +55,6 @@ function card(file, app) {
   );
   if (isImage) return opensViewer(button, file, app);
   button.addEventListener('click', () => app.files.save(file).catch((error) => app.toast(error)));
-  return button;
+  const preview = filePreview(file, app, (element, load) => seen?.observe(Object.assign(element, { load })));
+  return preview ? h('div', { class: 'previewed' }, preview, button) : button;
 }

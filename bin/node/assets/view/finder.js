@@ -5,6 +5,7 @@ import { h, icon, reconcile, say, set, show } from '../dom.js';
 import { invalidatedBy } from '../invalidation.js';
 import { findPeople, matchesPerson } from '../people_search.js';
 import { isSearch, searchError, seek } from '../seek.js';
+import { channelsByTitle, recentConversations } from '../switcher.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
@@ -24,15 +25,17 @@ const ALL_RESULTS = { key: 'all' };
 /**
  * @param {import('../app.js').App} app
  * @param {string} [begun] what is looked for at first: `@` for people alone
+ * @param {(label: string) => void} [onForward] takes the chosen conversation, instead of opening it
  */
-export function openFinder(app, begun = '') {
+export function openFinder(app, begun = '', onForward) {
   if (document.querySelector('dialog[open]')) return;
-  new Finder(app, begun);
+  new Finder(app, begun, onForward);
 }
 
 class Finder {
-  constructor(app, begun) {
+  constructor(app, begun, onForward) {
     this.app = app;
+    this.onForward = onForward;
     /** All that can be chosen: names, messages, and the link to the search panel. @type {any[]} */
     this.items = [];
     this.names = [];
@@ -44,7 +47,7 @@ class Finder {
     this.chosen = 0;
     /** To whom one writes at once, where these are several; null for one conversation. @type {Map<string, any> | null} */
     this.picked = null;
-    this.several = h('button', { type: 'button', 'aria-pressed': 'false', 'data-testid': 'finder-several', hidden: !app.team.is_there, onclick: () => this.pickSeveral() }, t('find.several'));
+    this.several = h('button', { type: 'button', 'aria-pressed': 'false', 'data-testid': 'finder-several', hidden: !app.team.is_there || Boolean(onForward), onclick: () => this.pickSeveral() }, t('find.several'));
     this.picks = h('div', { class: 'picks', role: 'group', 'aria-label': t('find.picked') });
     this.write = h('button', { type: 'button', class: 'primary wide', 'data-testid': 'finder-write', hidden: true, onclick: () => this.writeToPicked() });
     this.list = h('ul', { class: 'people finder-list', role: 'listbox', id: 'finder-list', 'aria-label': t('find.list') });
@@ -52,7 +55,7 @@ class Finder {
     this.input = h('input', {
       'data-testid': 'finder-input',
       type: 'search',
-      placeholder: t('find.hint'),
+      placeholder: t(onForward ? 'forward.hint' : 'find.hint'),
       role: 'combobox',
       'aria-expanded': 'true',
       'aria-controls': 'finder-list',
@@ -63,7 +66,7 @@ class Finder {
       oninput: () => this.changed(),
       onkeydown: (event) => this.key(event),
     });
-    this.element = dialog('finder', t('find.title'), this.input, this.several, this.picks, this.write, this.none, this.list);
+    this.element = dialog('finder', t(onForward ? 'message.forward' : 'find.title'), this.input, this.several, this.picks, this.write, this.none, this.list);
     this.element.classList.add('finder');
     this.element.addEventListener('close', app.onFrame((frame) => this.dropInvalidated(frame)));
     this.input.value = begun;
@@ -84,6 +87,11 @@ class Finder {
     const match = encodeURIComponent(`${bare}*`);
     const turn = (this.turn = (this.turn ?? 0) + 1);
     const query = text.replace(/^[@#]/, '');
+    const recent = text === '' && this.picked === null ? recentConversations(this.app, LIMIT) : [];
+    if (recent.length > 0) {
+      Object.assign(this, { names: recent, hits: [], chosen: 0, is_behind: false, seeking: null });
+      return this.draw();
+    }
     // Names are ASCII. Without this check, a query in another script, or of punctuation, would list everyone.
     const is_name = query === '' || (bare !== '' && bare === query.replace(/[\s\p{P}]/gu, (sign) => ('._-'.includes(sign) ? sign : '')));
     const ask = (kind) => !is_name ? { items: [] } : this.app.get(`/v1/${kind}?match=${match}&limit=${LIMIT}`).catch(() => ({ items: [] }));
@@ -93,7 +101,7 @@ class Finder {
       text.startsWith('#') || query === '' ? [] : findPeople(this.app, query, LIMIT),
     ]);
     if (turn !== this.turn) return;
-    const has_texts = this.picked === null && isSearch(text);
+    const has_texts = this.picked === null && !this.onForward && isSearch(text);
     this.is_behind = this.input.value.trim().toLowerCase() !== text;
     const me = this.app.store.me?.name;
     const found = new Map([...users.items, ...called].map((it) => [it.name, it]));
@@ -104,8 +112,11 @@ class Finder {
       is_suspended: it.suspended,
       is_bot: it.bot,
     }));
-    const rooms = channels.items.filter((it) => !it.people).map((it) => ({
+    const titled = text.startsWith('@') || this.picked ? [] : channelsByTitle(this.app, query, LIMIT);
+    const matching = new Map([...titled, ...channels.items].map((it) => [it.name, it]));
+    const rooms = [...matching.values()].filter((it) => !it.people && (it.member || !this.onForward)).map((it) => ({
       label: `#${it.name}`,
+      called: it.title,
       note: [it.private && t('private'), t('members', { n: it.members })].filter(Boolean).join(' \u00b7 '),
       is_private: it.private,
     }));
@@ -271,7 +282,8 @@ class Finder {
       return;
     }
     this.element.close();
-    this.app.go(item.label);
+    if (this.onForward) this.onForward(item.label);
+    else this.app.go(item.label);
   }
 }
 

@@ -3,7 +3,7 @@
 import { h, reconcile, say } from '../dom.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
-import { dialog, tellError } from './dialogs.js';
+import { dialog, keepOpen, tellError } from './dialogs.js';
 
 /** A value that is shown only once. @typedef {{label: string, value: string}} Secret */
 
@@ -91,6 +91,7 @@ function showSecrets(title, secrets) {
   });
   const done = h('button', { type: 'button', class: 'primary', 'data-testid': 'secret-done', onclick: () => element.close() }, t('secret.done'));
   const element = dialog('secret-dialog', title, h('p', {}, t('secret.once')), ...rows, h('div', { class: 'dialog-foot' }, done));
+  keepOpen(element);
   element.querySelector('[data-testid="copy-secret"]').focus();
 }
 

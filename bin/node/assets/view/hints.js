@@ -9,11 +9,14 @@ import { t } from '../words.js';
 import { ALL } from '../rich.js';
 import { avatar } from './avatar.js';
 import { tagIfBot } from './bot_tag.js';
+import { BUILT_IN } from './built_in_commands.js';
 import { ownEmoji, teamEmoji } from './faces.js';
 import { isInCode, put } from './field.js';
 
 const LIMIT = 8;
 const BEGUN = /(?:^|[^a-z0-9.+/@:#&=[-])([@:#])([\p{L}\p{M}\p{N}_.+-]*)$/iu;
+/** A display name of up to three words. */
+const BEGUN_NAME = /(?:^|\s)(@)([\p{L}\p{M}.-]+(?: [\p{L}\p{M}.\x27\u2019-]+){1,2})$/u;
 const COMMAND_PREFIX = /^\/([a-z0-9._-]*)$/i;
 
 /** @typedef {{text: string, sign: any, name: string, note: string, tag?: any}} Hint */
@@ -50,14 +53,14 @@ export class Hints {
     const line = value.slice(value.lastIndexOf('\n', caret - 1) + 1, caret);
     // In code everything is what it is.
     const is_code = (line.split('`').length - 1) % 2 === 1 || isInCode(this.input);
-    const [, kind, begun] = (caret === selectionEnd && !is_code && BEGUN.exec(line)) || [];
+    const [, kind, begun] = (caret === selectionEnd && !is_code && (BEGUN.exec(line) ?? BEGUN_NAME.exec(line))) || [];
     this.length = (begun ?? '').length + 1;
     this.chosen = 0;
     this.items = [];
     const { app } = this;
     if (kind === '@') this.suggest(() => this.people(begun.toLowerCase()), () => findPeople(app, begun, LIMIT));
     if (kind === ':' && /^[\w.+-]{2,}$/.test(begun)) this.suggest(() => emoji(begun), loadEmoji);
-    if (kind === '#' && /^[a-z]/i.test(begun)) this.suggest(() => this.channels(begun.toLowerCase()), () => app.channelNames.loaded);
+    if (kind === '#' && /^\p{L}/u.test(begun)) this.suggest(() => this.channels(begun.toLowerCase()), () => app.channelNames.loaded);
     if (caret === selectionEnd) this.suggestCommands(value.slice(0, caret));
     this.draw();
   }
@@ -68,9 +71,11 @@ export class Hints {
     const prefix = COMMAND_PREFIX.exec(typed)?.[1].toLowerCase();
     if (prefix === undefined || composer.editing !== null || !commands.isSupported) return;
     this.length = typed.length;
-    const make = ({ name, bot, description }) => ({ text: `/${name} `, sign: avatar(bot, { called: this.app.people.called(bot), size: 'tiny' }), name: `/${name}`, note: visible(description ?? '') });
+    const make = ({ name, bot, description }) => ({ text: `/${name} `, sign: bot && avatar(bot, { called: this.app.people.called(bot), size: 'tiny' }), name: `/${name}`, note: visible(description ?? '') });
     const load = async () => (prefix === '' || commands.known === null ? commands.load() : commands.loading);
-    this.suggest(() => commands.matching(prefix).slice(0, LIMIT).map(make), load);
+    const isOffered = (name) => name.startsWith(prefix) && !commands.known?.some((one) => one.name === name);
+    const builtIn = () => [...BUILT_IN.keys()].filter(isOffered).map((name) => ({ name, description: t(`builtin.${name}`) }));
+    this.suggest(() => [...commands.matching(prefix), ...builtIn()].slice(0, LIMIT).map(make), load);
   }
 
   /** Suggests at once, and again when more data has arrived, unless the text has changed or the list was closed. */
@@ -87,7 +92,7 @@ export class Hints {
 
   /** @returns {Hint[]} */
   channels(begun) {
-    return this.app.channelNames.matching(begun).slice(0, LIMIT).map((name) => ({ text: `#${name} `, sign: '', name: `#${name}`, note: '' }));
+    return this.app.channelNames.matching(begun).slice(0, LIMIT).map((name) => ({ text: `#${name} `, sign: '', name: `#${name}`, note: visible(this.app.channels.get(`#${name}`)?.title ?? '') }));
   }
 
   /** People to mention, the latest authors of this conversation first. @returns {Hint[]} */

@@ -5,10 +5,11 @@ import { markAllRead } from '../unread.js';
 import { t } from '../words.js';
 import { dialog } from './dialogs.js';
 import { openFinder } from './finder.js';
+import { focusNextRegion } from './regions.js';
 
 /** Keys as they are named on them, and what they do. */
 const HELP = {
-  around: [['Alt+↓', 'next'], ['Alt+↑', 'previous'], ['Esc', 'read'], ['Shift+Esc', 'read_all'], ['Ctrl+K', 'find'], ['Ctrl+Shift+F', 'search'], ['?', 'help']],
+  around: [['Alt+↓', 'next'], ['Alt+↑', 'previous'], ['Esc', 'read'], ['Shift+Esc', 'read_all'], ['Ctrl+K', 'find'], ['Ctrl+Shift+F', 'search'], ['F6', 'region'], ['?', 'help']],
   messages: [['Shift+Tab', 'messages'], ['↑ ↓', 'choose'], ['R', 'reply'], ['+', 'react'], ['E', 'edit'], ['L', 'link'], ['T', 'thread'], ['U', 'unread'], ['P', 'profile'], ['Del', 'delete'], ['Esc', 'write']],
   write: [['Enter', 'send'], ['Shift+Enter', 'line'], ['↑', 'mend'], ['Ctrl+B', 'bold'], ['Ctrl+I', 'italic'], ['Ctrl+E', 'code'], ['@', 'names'], [':', 'emoji']],
 };
@@ -22,6 +23,10 @@ const HELP = {
 export function globalKey(event, app, sidebar, conversation) {
   if (app.screen !== 'main') return;
   if (event.key === 'Escape' && isUnclaimed(event)) return event.shiftKey ? markAllRead(app) : conversation.markRead();
+  if (event.key === 'F6' && !document.querySelector('dialog[open]')) {
+    event.preventDefault();
+    return focusNextRegion(event.shiftKey ? -1 : 1);
+  }
   const is_command = (event.ctrlKey || event.metaKey) && !event.altKey;
   if (is_command && event.shiftKey && event.key.toLowerCase() === 'f') {
     event.preventDefault();

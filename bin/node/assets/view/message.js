@@ -1,7 +1,7 @@
 // One line of a conversation: a message, one that is still to be sent, a day, or the mark where
 // reading stopped.
 
-import { h, icon, set } from '../dom.js';
+import { h, icon, say, set } from '../dom.js';
 import { held } from '../store.js';
 import { bareTime, clockTime, datedTime, dayName, visible, wholeTime } from '../text.js';
 import { reason, t } from '../words.js';
@@ -11,6 +11,9 @@ import { botTag } from './bot_tag.js';
 import { messageBody } from './cards.js';
 import { ownEmoji, teamEmoji } from './faces.js';
 import { importedTag } from './imported_tag.js';
+import { uploadProgress } from './media.js';
+import { messagePreview } from './message_preview.js';
+import { noticeText } from './notice_line.js';
 import { threadSummary } from './thread_summary.js';
 
 const GROUP_MS = 5 * 60_000;
@@ -20,7 +23,8 @@ const DELETED = 'deleted user';
 /**
  * @typedef {object} Row
  * @property {string} key
- * @property {'date' | 'marker' | 'message'} kind
+ * @property {'date' | 'marker' | 'notices' | 'message'} kind
+ * @property {import('../channel_notices.js').Notice[]} [notices]
  * @property {string} [text]
  * @property {any} [message]
  * @property {any} [item] what is still to be sent
@@ -32,23 +36,38 @@ const DELETED = 'deleted user';
  * The lines of a conversation.
  * @param {any} one
  * @param {any[]} unsent
- * @param {{me: string, marker: number | null, may_group?: boolean}} how
+ * @param {{me: string, marker: number | null, may_group?: boolean, notices?: import('../channel_notices.js').Notice[]}} how
  * @returns {Row[]}
  */
-export function rows(one, unsent, { me, marker, may_group = true }) {
+export function rows(one, unsent, { me, marker, may_group = true, notices = [] }) {
   /** @type {Row[]} */
   const found = [];
   let day = '';
   let before = null;
   // The first unread one may not be loaded yet.
   let is_marked = marker === null || (one.more_before && one.messages[0]?.seq > marker + 1);
-  const put = (message, item, author, time_ms) => {
+  const putDay = (time_ms) => {
     const date = new Date(time_ms);
     if (time_ms && date.toDateString() !== day) {
       day = date.toDateString();
       found.push({ key: `d${day}`, kind: 'date', text: dayName(date) });
       before = null;
     }
+  };
+  const due = notices.filter(({ after }) => !one.more_before || after >= one.messages[0]?.seq);
+  const putNotices = ({ seq, imported }) => {
+    while (due[0]?.after < seq) {
+      const notice = due.shift();
+      // An imported message is older than the notices before it.
+      if (!imported) putDay(Date.parse(notice.time));
+      if (found.at(-1)?.kind !== 'notices') found.push({ key: `n${notice.after} ${notice.time}`, kind: 'notices', notices: [] });
+      found.at(-1).notices.push(notice);
+      before = null;
+    }
+  };
+  const put = (message, item, author, time_ms) => {
+    // An unsent message may be older than those above it.
+    if (message || time_ms > Date.parse(day || '0')) putDay(time_ms);
     if (!is_marked && message && message.seq > marker && author !== me && !message.deleted) {
       is_marked = true;
       found.push({ key: 'marker', kind: 'marker' });
@@ -61,8 +80,10 @@ export function rows(one, unsent, { me, marker, may_group = true }) {
     found.push({ key, kind: 'message', message, item, is_grouped, is_mine: author === me });
   };
   for (const message of one.messages) {
+    putNotices(message);
     put(message, null, message.author, message.time ? Date.parse(message.time) : 0);
   }
+  if (!one.more_after) putNotices({ seq: Infinity });
   if (!one.more_after) for (const item of unsent) put(null, item, me, item.time_ms);
   return found;
 }
@@ -75,6 +96,7 @@ export function make(row) {
   if (row.kind === 'marker') {
     return h('li', { class: 'marker', 'data-testid': 'unread-marker' }, h('span', {}, t('talk.new')));
   }
+  if (row.kind === 'notices') return h('li', { class: 'change', 'data-testid': 'notice' });
   return h('li', { class: 'message', 'data-testid': 'message', tabindex: '-1' });
 }
 
@@ -97,6 +119,7 @@ export function make(row) {
  * @returns {boolean} whether it was made anew
  */
 export function update(element, row, how) {
+  if (row.kind === 'notices') say(element, noticeText(row.notices, (name) => how.people.called(name)));
   if (row.kind !== 'message') return false;
   const { message, item } = row;
   element.row = row;
@@ -105,7 +128,12 @@ export function update(element, row, how) {
   const original = reply_to ? how.original(reply_to) : null;
   const has_summary = message?.replies > 0 && how.root === undefined;
   const unread_replies = has_summary ? (how.app.followed.get(message.conversation, message.seq)?.unread ?? 0) : 0;
+  const previews = how.app.previews.of(message);
+  const uploads = item?.files.length === 0 ? how.app.files.withKeys(item.uploads) : [];
   const signature = JSON.stringify([
+    previews.map(({ id, text }) => [id, text]),
+    uploads.map(({ sent }) => sent),
+    message?.mentions?.map((name) => how.people.called(name)),
     has_summary && [message.repliers, message.last_reply, unread_replies], message?.author && how.people.isSuspended(message.author),
     state, row.is_grouped, message?.seq, message?.text, message?.edited, message?.deleted, message?.author,
     message?.author && how.people.called(message.author), original && inLine(original), original && how.people.called(original.author ?? ''), how.target === message?.seq,
@@ -134,7 +162,7 @@ export function update(element, row, how) {
   element.classList.toggle('target', how.target !== null && how.target === message?.seq);
   element.classList.toggle('called', message !== null && !is_deleted && how.isCall(message));
   element.classList.toggle('editing', message !== null && how.editing === message?.id);
-  const [files, ...gone] = is_deleted ? [] : brought(message ?? item, how);
+  const [files, ...gone] = is_deleted ? [] : brought(element, message ?? item, how);
   const note = is_deleted && h('p', { class: 'text', 'data-testid': 'message-text' }, t('message.deleted'));
   const summary = has_summary && threadSummary(how.app, message, unread_replies, () => how.on.thread(message));
   if (is_deleted && author === '') {
@@ -148,6 +176,8 @@ export function update(element, row, how) {
     note || text(message, item, how, files),
     files,
     ...gone,
+    uploads.length > 0 && uploadProgress(uploads),
+    ...previews.map((linked) => messagePreview(how.app, linked)),
     summary,
     fate(item, how),
   ];
@@ -159,8 +189,13 @@ export function update(element, row, how) {
 }
 
 /** What it brings along. */
-function brought({ files = [], files_gone = 0 }, { on }) {
-  return [files.length > 0 && on.files(files), files_gone > 0 && h('p', { class: 'muted', 'data-testid': 'files-gone' }, t('file.gone', { n: files_gone }))];
+function brought(element, { files = [], files_gone = 0 }, { on }) {
+  // The elements are kept, so that a reaction does not stop a video.
+  const ids = files.map(({ id }) => id).join();
+  if (element.attachments?.ids !== ids) element.attachments = { ids, list: files.length > 0 && on.files(files) };
+  const { list } = element.attachments;
+  if (list) list.querySelector(':scope > .after')?.remove();
+  return [list, files_gone > 0 && h('p', { class: 'muted', 'data-testid': 'files-gone' }, t('file.gone', { n: files_gone }))];
 }
 
 /** What is said, and behind it in the same line what became of it: so nothing moves when that comes. */
@@ -220,20 +255,24 @@ function answered(original, { people, on }) {
 }
 
 /** What becomes of a message that is not in the log yet. */
-function fate(item, { on, is_held_up }) {
+function fate(item, { app, on, is_held_up, root }) {
   if (!item) return null;
   const discard = h('button', { type: 'button', class: 'link', 'data-testid': 'discard', onclick: () => on.discard(item) }, t('message.discard'));
   if (item.state === 'pending') {
     const why = held(item);
     if (why !== null) return h('p', { class: 'fate' }, h('span', {}, t('message.waits.why', { why: reason(why) })), discard);
+    if (item.files.length < item.uploads.length) return h('p', { class: 'fate' }, h('span', {}, t('file.waits')), discard);
     return is_held_up && h('p', { class: 'fate' }, t('message.waits'));
   }
   const told = unsaid(item.error);
+  // Editing needs the message box that it came from.
+  const may_edit = app.store.conversation(item.to).is_member && !app.channels.get(item.to)?.archived && (!item.thread_only || root !== undefined);
   return h(
     'p',
     { class: 'fate failed' },
     h('span', {}, told),
     h('button', { type: 'button', class: 'link', 'data-testid': 'retry', onclick: () => on.retry(item) }, t('message.again')),
+    may_edit && h('button', { type: 'button', class: 'link', 'data-testid': 'rewrite', onclick: () => on.rewrite(item) }, t('message.rewrite')),
     discard,
   );
 }

@@ -5,6 +5,7 @@ import { h, set, show } from '../dom.js';
 import { visible } from '../text.js';
 import { totals } from '../unread.js';
 import { AccountView } from './account.js';
+import { ActivityView } from './activity_view.js';
 import { ApproveView } from './approve.js';
 import { showBadge } from './badge.js';
 import { Banner } from './banner.js';
@@ -14,7 +15,6 @@ import { ClusterView } from './cluster.js';
 import { ConversationView } from './conversation.js';
 import { closeAll } from './dialogs.js';
 import { beginFaces } from './faces.js';
-import { activityView, threadsView } from './feeds.js';
 import { globalKey } from './keys.js';
 import { showPresence } from './presence.js';
 import { openClickedProfile } from './profile_card.js';
@@ -24,6 +24,7 @@ import { Sidebar } from './sidebar.js';
 import { SignView } from './sign.js';
 import { Start } from './start.js';
 import { TeamView } from './team.js';
+import { ThreadsView } from './threads_view.js';
 import { Toasts } from './toasts.js';
 
 const PRODUCT = 'Holdfast';
@@ -45,8 +46,8 @@ export class Page {
       account: new AccountView(app),
       channels: new ChannelsView(app),
       team: new TeamView(app),
-      threads: threadsView(app),
-      activity: activityView(app),
+      threads: new ThreadsView(app),
+      activity: new ActivityView(app),
       approve: new ApproveView(app),
     };
     this.main = h('div', { class: 'main' }, ...Object.values(this.views).map((view) => view.element));
@@ -77,7 +78,7 @@ export class Page {
     const { conversation, threads, activity } = this.views;
     threads.receive(frame);
     activity.receive(frame);
-    for (const { composer } of [conversation, conversation.thread]) {
+    for (const { composer } of [conversation, conversation.thread, threads]) {
       if (frame.type === 'renamed') composer.rename(frame.conversation, frame.label);
       if (frame.type === 'discarded') composer.discard(frame.conversation);
     }

@@ -1,5 +1,6 @@
 // The account settings' form that changes the password, or sets the first one.
 
+import { checkNewPassword } from '../common_passwords.js';
 import { h, say } from '../dom.js';
 import { t } from '../words.js';
 import { tellError } from './dialogs.js';
@@ -55,6 +56,7 @@ export class PasswordForm {
     tellError(this.error, null);
     say(this.done, '');
     try {
+      checkNewPassword(this.password.value, this.username.value);
       await api.call('PUT', '/v1/me/password', { password: this.reauthentication.password, new_password: this.password.value });
       this.reauthentication.clear();
       this.password.value = '';

@@ -44,6 +44,8 @@ export class Place {
    * goes from the first message of a group when there is one before.
    */
   anchor() {
+    // At the end none is needed, and measuring would lay the page out twice.
+    if (this.is_at_end) return null;
     const top = this.scroller.getBoundingClientRect().top;
     for (const element of this.list.children) {
       if (!element.classList.contains('message')) continue;

@@ -4,9 +4,10 @@
 // with the class `drawn` are the opposite: shown, but not typed.
 
 import { h, icon, set } from '../dom.js';
+import { ownFragment } from '../message_links.js';
 import { isOnlyEmoji, treeOf } from '../rich.js';
 import { path } from '../route.js';
-import { harmless } from '../text.js';
+import { harmless, visible } from '../text.js';
 import { t } from '../words.js';
 import { ownEmoji, teamEmoji } from './faces.js';
 import { toClipboard } from './written.js';
@@ -108,11 +109,11 @@ function render(node, context) {
     case 'markup':
       return markup(text);
     case 'mention':
-      if (value !== context.me && value !== 'all') return h('span', { class: 'name', 'data-profile': value }, text);
-      return h('mark', { class: 'mention', 'data-testid': 'mention', 'data-profile': value !== 'all' && value }, text);
-    case 'channel':
-      if (!context.app.channelNames.has(value)) return text;
-      return h('a', { href: path(`#${value}`), 'data-testid': 'channel-link' }, text);
+      return mention(text, value, context);
+    case 'channel': {
+      const name = context.app.channelNames.resolve(value);
+      return name ? h('a', { href: path(`#${name}`), 'data-testid': 'channel-link' }, text) : text;
+    }
     case 'emoji':
       return ownEmoji(text) ?? (value ? h('span', { title: text }, markup(text), drawn('', value)) : text);
     case 'link':
@@ -135,6 +136,14 @@ function render(node, context) {
   }
 }
 
+/** @param {string} text @param {string} name @param {Context} context @returns {HTMLElement} */
+function mention(text, name, { app, me }) {
+  const called = name === 'all' ? name : app.people.called(name);
+  const label = called === name ? [text] : [markup(text), h('bdi', { class: 'drawn', title: text }, `@${visible(called)}`)];
+  if (name !== me && name !== 'all') return h('span', { class: 'name', 'data-profile': name }, ...label);
+  return h('mark', { class: 'mention', 'data-testid': 'mention', 'data-profile': name !== 'all' && name }, ...label);
+}
+
 /** @param {string} [text] @returns {HTMLElement} */
 function markup(text = '') {
   return h('span', { class: /^\n+$/.test(text) ? 'mark gap' : 'mark' }, text);
@@ -150,6 +159,8 @@ function link({ text = '', value = '', children }, context) {
   const label = [harmless(text), ...renderAll(children, context)];
   const url = parseUrl(value);
   if (url === null) return h('span', {}, ...label, children ? drawn('host', `(${harmless(value)})`) : null);
+  const fragment = ownFragment(context.app, url.href);
+  if (fragment) return h('a', { href: fragment }, ...label);
   const anchor = h('a', { href: url.href, rel: 'noreferrer noopener', target: '_blank' }, ...label);
   if (!children) return anchor;
   // The browser's own reading of the URL, so that the label cannot disguise where a click leads.

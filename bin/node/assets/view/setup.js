@@ -4,6 +4,7 @@ import { h } from '../dom.js';
 import { hasFollowLevel } from '../levels.js';
 import { t } from '../words.js';
 import { dialog, tellError } from './dialogs.js';
+import { openNextSteps } from './onboarding.js';
 
 /** The preference that records that this owner has finished the set-up. */
 export const SET_UP = 'joining';
@@ -19,7 +20,7 @@ export async function openSetup(app) {
   const policies = POLICIES.map((policy) => h(
     'label',
     { class: 'check' },
-    h('input', { type: 'radio', name: 'registration', value: policy, checked: policy === settings.registration, 'data-testid': `setup-${policy}` }),
+    h('input', { type: 'radio', name: 'registration', value: policy, checked: policy === (settings.registration === 'closed' ? 'closed' : 'invite'), 'data-testid': `setup-${policy}` }),
     h('span', {}, h('b', {}, t(`rules.${policy}`)), h('small', { class: 'muted' }, t(`rules.${policy}.text`))),
   ));
   const general = h('input', { type: 'checkbox', checked: true, 'data-testid': 'setup-general' });
@@ -33,6 +34,7 @@ export async function openSetup(app) {
       await app.kept.set(SET_UP, '1');
       element.close();
       if (general.checked) app.go(`#${DEFAULT_CHANNEL}`);
+      openNextSteps(app);
     } catch (caught) {
       tellError(error, caught);
     }

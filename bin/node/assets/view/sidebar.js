@@ -1,6 +1,7 @@
 // The team's name, the conversations in three sections, and the ways to everything else. A conversation
 // keeps its place by its name. If the user groups by unread, it stands above, and stays there while it is open.
 
+import { ambiguousTitles } from '../channel_names.js';
 import { h, icon, iconButton, reconcile, say, set, show } from '../dom.js';
 import { labelOf } from '../drafts.js';
 import { hasFollowLevel } from '../levels.js';
@@ -11,9 +12,9 @@ import { markAllRead, markRead, threadCounts, urgentIn } from '../unread.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
 import { botTag } from './bot_tag.js';
-import { openChannelDialog } from './dialogs.js';
 import { openFinder } from './finder.js';
 import { openSaved } from './found.js';
+import { openChannelDialog } from './new_channel.js';
 import { menu } from './popover.js';
 import { presenceText } from './presence.js';
 import { Beginnings } from './start.js';
@@ -66,6 +67,8 @@ export class Sidebar {
     this.saved = iconButton('save', t('saved.title'), { 'data-testid': 'open-saved', onclick: () => openSaved(app) });
     this.options = iconButton('more', t('side.options'), { 'data-testid': 'sidebar-menu', 'aria-haspopup': 'menu', onclick: () => this.openOptions() });
     this.feeds = { threads: feed('threads', 'thread'), activity: feed('activity', 'at') };
+    /** It leads to a failed message, whose conversation may no longer be listed. */
+    this.failed = h('a', { class: 'row-link error', 'data-testid': 'failed-messages', hidden: true });
     /** The conversations with a draft. @type {Set<string>} */
     this.drafted = new Set();
     const { notices } = app;
@@ -87,7 +90,7 @@ export class Sidebar {
         iconButton('search', t('side.find'), { 'data-testid': 'open-finder', onclick: () => openFinder(app) }),
         this.options,
       ),
-      h('div', { class: 'sidebar-body' }, this.feeds.threads.link, this.feeds.activity.link, this.empty, ...Object.values(this.sections).map((one) => one.element), this.loading),
+      h('div', { class: 'sidebar-body' }, this.feeds.threads.link, this.feeds.activity.link, this.failed, this.empty, ...Object.values(this.sections).map((one) => one.element), this.loading),
       this.offer,
       h('footer', { class: 'sidebar-foot' }, this.me, this.look, this.cluster),
     );
@@ -105,7 +108,12 @@ export class Sidebar {
     show(this.loading, items.length === 0 && !app.listing.is_loaded);
     this.foot();
     this.showFeeds(items);
-    this.drafted = new Set([...app.drafts.labels(), ...app.files.uploads.map(({ draft }) => labelOf(draft))]);
+    this.drafted = new Set([...app.drafts.labels(), ...app.files.uploads.filter((one) => !one.is_queued).map(({ draft }) => labelOf(draft))]);
+    const failed = app.store.outbox.filter(({ state }) => state === 'failed');
+    show(this.failed, failed.length > 0);
+    say(this.failed, failed.length > 0 ? t('outbox.failed', { n: failed.length }) : '');
+    set(this.failed, 'href', failed[0] && path(failed[0].to));
+    this.ambiguous = ambiguousTitles(items.filter(isChannel).map(({ label }) => [label, app.called(label)]));
     const make = (one) => this.make(one);
     for (const [name, { element, list, more }] of Object.entries(this.sections)) {
       // The latest come first.
@@ -123,7 +131,7 @@ export class Sidebar {
   showFeeds(items) {
     const { app } = this;
     const threads = threadCounts(app);
-    const mentions = items.reduce((sum, one) => sum + one.mentions, threads.mentions);
+    const mentions = items.reduce((sum, one) => sum + one.mentions, threads.mentions + app.activity.unread.length);
     for (const [name, unread, urgent] of [['threads', threads.unread, threads.urgent], ['activity', mentions, mentions]]) {
       const { link, badge } = this.feeds[name];
       // Shown before the level is known, so that the rows below do not move.
@@ -248,7 +256,7 @@ export class Sidebar {
     }
     if (people.isBot(one.label) && !element.parts.tag) name.after((element.parts.tag = botTag(true)));
     const is_suspended = people.isSuspended(one.label);
-    say(status, is_suspended ? t('team.suspended') : visible(people.status(one.label, clock.now())));
+    say(status, this.ambiguous.has(one.label) ? one.label : is_suspended ? t('team.suspended') : visible(people.status(one.label, clock.now())));
     say(presence, one.label.startsWith('@') && !is_suspended ? presenceText(this.app, one.label.slice(1)) : '');
     show(draft, this.drafted.has(one.label) && this.app.route.label !== one.label);
     const is_quiet = kept.isQuiet(one);

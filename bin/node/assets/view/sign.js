@@ -1,6 +1,7 @@
 // Sign in, or make an account; by a link that somebody was given, come in or set a new password.
 
 import { h, say, set, show } from '../dom.js';
+import { visible } from '../text.js';
 import { maybe, t } from '../words.js';
 import { signInError } from './claim.js';
 import { CodeStep, EnrollmentStep, SsoChoice } from './sign_steps.js';
@@ -31,7 +32,8 @@ export class SignView {
     const tab = (mode, label) => h('button', { type: 'button', role: 'tab', 'data-testid': `sign-tab-${mode}`, onclick: () => this.turn(mode) }, label);
     this.tabs = [tab('in', t('sign.in')), tab('up', t('sign.up'))];
     this.tab_list = h('div', { class: 'tabs', role: 'tablist', 'aria-label': t('sign.tabs') }, ...this.tabs);
-    this.fields = h('div', {}, this.tab_list, this.name, this.display, this.password, this.invite, this.error, this.submit);
+    this.forgotten = h('details', { class: 'forgotten muted' }, h('summary', {}, t('sign.forgotten')), t('sign.forgotten.text'));
+    this.fields = h('div', {}, this.tab_list, this.name, this.display, this.password, this.invite, this.error, this.submit, this.forgotten);
     this.sso = new SsoChoice(app, () => (this.update(), this.focus()));
     this.code = new CodeStep(app);
     this.enrollment = new EnrollmentStep(app);
@@ -84,6 +86,7 @@ export class SignView {
     show(this.name, !this.has_account_link);
     show(this.claimed, this.mode === 'claim');
     this.input(this.name).required = !this.has_account_link;
+    show(this.forgotten, this.mode === 'in');
     show(this.display, this.mode === 'up');
     say(this.invite.lastElementChild, t(app.auth.setup?.has_owner === false ? 'sign.invite.ownerless' : 'sign.invite.note'));
     show(this.invite, this.mode === 'up' && app.ticket === null);
@@ -102,6 +105,8 @@ export class SignView {
     if (route.view === 'approve') return notice || t('approve.sign_in');
     if (ticket?.kind === 'reset' && this.sso.isOffered) return notice || t(this.sso.hidesPassword ? 'sso.reset' : 'sso.reset_or_password', { provider: this.app.auth.provider });
     if (ticket?.kind === 'claim' && this.sso.isOffered) return notice || t(this.sso.hidesPassword ? 'claim.sso' : 'claim.sso_or_password', { provider: this.app.auth.provider });
+    const invitation = ticket?.kind === 'invite' && this.app.auth.setup?.invitation;
+    if (invitation) return notice || t('ticket.invite.by', { name: visible(invitation.inviter), team: visible(invitation.team ?? 'Holdfast') });
     return notice || (ticket === null ? '' : t(`ticket.${ticket.kind}`));
   }
 
@@ -133,6 +138,7 @@ export class SignView {
   }
 
   fail(error) {
+    (error?.code?.startsWith('name_') ? this.name : this.invite).after(this.error);
     say(this.error, error === null ? '' : (maybe(`sign.${error.code}`) ?? signInError(this.app, error)));
     set(this.error, 'data-code', error?.code);
   }

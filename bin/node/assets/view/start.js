@@ -1,12 +1,13 @@
 // What stands beside the list when nothing is open; to whoever is new it shows how to begin.
 
-import { h, icon, say, show } from '../dom.js';
+import { h, say, show } from '../dom.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
-import { openChannelDialog } from './dialogs.js';
 import { openFinder } from './finder.js';
 import { openInvite } from './invite.js';
 import { openHelp } from './keys.js';
+import { openChannelDialog } from './new_channel.js';
+import { openNextSteps, startButton } from './onboarding.js';
 import { SET_UP, openSetup } from './setup.js';
 
 export class Start {
@@ -44,16 +45,18 @@ export class Beginnings {
   /** @param {import('../app.js').App} app */
   constructor(app) {
     this.app = app;
-    this.setup = way('setup', 'crown', () => openSetup(app));
-    this.invite = way('invite', 'people', () => openInvite(app));
+    this.setup = startButton('setup', 'crown', () => openSetup(app));
+    this.invite = startButton('invite', 'people', () => openInvite(app));
+    this.next = startButton('next', 'list', () => openNextSteps(app));
     this.element = h(
       'div',
       { class: 'beginnings' },
       this.setup,
       this.invite,
-      way('channel', 'plus', () => openChannelDialog(app)),
-      way('person', 'person', () => openFinder(app, '@')),
-      way('browse', 'hash', () => (location.hash = '#/channels')),
+      this.next,
+      startButton('channel', 'plus', () => openChannelDialog(app)),
+      startButton('person', 'person', () => openFinder(app, '@')),
+      startButton('browse', 'hash', () => (location.hash = '#/channels')),
     );
   }
 
@@ -62,14 +65,6 @@ export class Beginnings {
     const { team, kept } = this.app;
     show(this.setup, team.is_there && team.role === 'owner' && kept.is_there && !kept.items.has(SET_UP));
     show(this.invite, team.is_mine);
+    show(this.next, team.role === 'owner' && kept.items.has(SET_UP));
   }
-}
-
-function way(name, sign, act) {
-  return h(
-    'button',
-    { type: 'button', class: 'beginning', 'data-testid': `start-${name}`, onclick: act },
-    icon(sign, 22),
-    h('span', {}, h('b', {}, t(`start.${name}`)), h('small', { class: 'muted' }, t(`start.${name}.text`))),
-  );
 }

@@ -12,11 +12,15 @@ export class Steps {
     this.scroller = scroller;
     this.list = list;
     this.on = on;
+    /** After a click, letters are text for the message box and not shortcuts. */
+    this.is_clicked = false;
+    scroller.addEventListener('pointerdown', () => (this.is_clicked = true));
     scroller.addEventListener('keydown', (event) => this.key(event));
   }
 
   /** Goes to the last message in sight. @returns {boolean} whether there is one */
   enter() {
+    this.is_clicked = false;
     const { bottom } = this.scroller.getBoundingClientRect();
     const lines = [...this.list.querySelectorAll('.message')];
     const seen = lines.reverse().find((one) => one.getBoundingClientRect().top < bottom - 20);
@@ -30,6 +34,12 @@ export class Steps {
     if (event.key === 'Escape' && !event.shiftKey) {
       event.preventDefault();
       this.on.leave(null, false);
+      return;
+    }
+    if (/^(Tab|Arrow)/.test(event.key)) this.is_clicked = false;
+    if (this.is_clicked) {
+      // The browser types the character into the element that has the focus by then.
+      if (/^(\S|Dead|Process)$/u.test(event.key)) this.on.leave(null, false);
       return;
     }
     // Code scrolls by itself, and buttons are pressed.

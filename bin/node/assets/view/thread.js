@@ -21,12 +21,9 @@ export class ThreadView {
     /** @type {import('../thread.js').Thread | null} */
     this.thread = null;
     this.composer = new Composer(app, {
-      send: (text, reply_to, files) => this.send(text, reply_to, files),
+      send: (message) => this.send(message),
       last: () => this.thread?.messages.filter((one) => one.author === app.store.me?.name && !one.deleted).pop(),
       up: () => this.steps.enter(),
-      root: () => this.parent(),
-      isThreadOnly: () => this.is_thread_only,
-      setThreadOnly: (is_so) => (this.also.checked = !is_so),
     });
     this.also = h('input', { type: 'checkbox', 'data-testid': 'also-send' });
     this.also_text = h('span', {});
@@ -131,10 +128,12 @@ export class ThreadView {
   }
 
   /** What answers nothing else answers what began it. */
-  send(text, reply_to, files) {
-    if (this.thread) this.app.send(this.thread.label, text, reply_to ?? this.parent(), files, this.is_thread_only);
+  send(message) {
+    const reply = { ...message, to: this.thread?.label, reply_to: message.reply_to ?? this.parent(), thread_only: this.is_thread_only };
+    if (!this.thread || !this.app.outbox.add(reply)) return false;
     this.also.checked = false;
     this.place.toEnd();
+    return true;
   }
 
   copy(event) {

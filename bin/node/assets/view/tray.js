@@ -31,11 +31,6 @@ export class Tray {
     return this.app.files.of(this.draft);
   }
 
-  /** Some are still on their way, or did not get there. */
-  get is_open() {
-    return this.uploads.some(({ state }) => state !== 'done');
-  }
-
   chosen() {
     this.add(this.input.files);
     // Reset the input, so that a file can be chosen twice in a row.
@@ -114,5 +109,6 @@ function fill(element, upload) {
   say(text.lastChild, state === 'failed' ? reason(error) : state === 'done' ? size(bytes) : t('file.going', { n: Math.floor((100 * sent) / Math.max(1, bytes)), size: size(bytes) }));
   bar.value = sent;
   show(bar, state === 'going');
-  show(again, state === 'failed');
+  // A file that is too large or invalid stays so.
+  show(again, state === 'failed' && !['file_too_large', 'file_invalid'].includes(error.code));
 }

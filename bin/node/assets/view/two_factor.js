@@ -3,7 +3,7 @@
 import { h, s, say } from '../dom.js';
 import { t } from '../words.js';
 import { CodeField } from './code_field.js';
-import { confirm, dialog } from './dialogs.js';
+import { confirm, dialog, keepOpen } from './dialogs.js';
 import { button } from './forms.js';
 import { Reauthentication, askInDialog } from './reauthentication.js';
 
@@ -121,8 +121,7 @@ function showRecoveryCodes(app, codes) {
   const done = h('button', { type: 'button', class: 'primary', 'data-testid': 'recovery-done', onclick: () => element.close() }, t('totp.codes.saved'));
   const content = [h('p', {}, t('totp.codes.once')), list, h('div', { class: 'acts recovery-actions' }, copy, download, status), h('div', { class: 'dialog-foot' }, done)];
   const element = dialog('recovery-dialog', t('totp.codes'), ...content);
-  // The codes are shown once, so a stray click must not close the dialog.
-  element.addEventListener('mousedown', (/** @type {Event} */ event) => event.stopImmediatePropagation(), true);
+  keepOpen(element);
   copy.focus();
   return new Promise((resolve) => element.addEventListener('close', resolve));
 }

@@ -21,4 +21,10 @@ export const ATTACHMENTS = {
   'viewer.percent': '{n} %',
   'viewer.save': 'Herunterladen',
   'viewer.broken': 'Dieses Bild kann nicht angezeigt werden. Du kannst es trotzdem herunterladen.',
+  'file.play': 'Abspielen',
+  'file.unplayable': 'Dieser Browser kann die Datei nicht abspielen.',
+  'file.pdf': 'PDF öffnen',
+  'paste.long': 'Das ist ein langer Text.',
+  'paste.attach': 'Als Datei anhängen',
+  'paste.name': 'eingefügter-text.txt',
 };

@@ -2,7 +2,7 @@
 
 export const CLUSTER = {
   'state.connecting': 'Verbindung wird hergestellt …',
-  'state.reconnecting': 'Verbindung wird wiederhergestellt …',
+  'state.reconnecting': 'Verbindung wird wiederhergestellt … Deine Nachrichten werden danach gesendet.',
   'state.waiting': 'Kein Quorum: Nachrichten werden gesendet, sobald genug Knoten wieder laufen',
   'state.waits': 'Nachrichten warten auf den Versand: {how}',
   'state.clocks': 'Die Serveruhren gingen falsch: Neue Nachrichten tragen bis dahin den Zeitstempel {time}',
@@ -92,4 +92,5 @@ export const CLUSTER = {
   'remark.old': 'Die Version auf Knoten {id} ist zu alt für diesen Cluster. Aktualisiere sie.',
   'remark.empty': 'Knoten {id} hat ein leeres Datenverzeichnis. Falls sein Datenträger ausgefallen ist, führe aus:',
   'remark.joiner': 'Knoten {id} wartet auf die Aufnahme. Sein Log zeigt den genauen Befehl:',
+  'state.offline': 'Du bist offline. Deine Nachrichten werden gesendet, sobald du wieder online bist.',
 };

@@ -109,4 +109,11 @@ export const INTEGRATIONS = {
   'audit.resume_webhook': '{by} hat den ausgehenden Webhook von {user} fortgesetzt',
   'audit.set_command': '{by} hat einen Slash-Befehl für {user} eingerichtet',
   'audit.remove_command': '{by} hat einen Slash-Befehl von {user} entfernt',
+  'command.unknown': '/{name} ist kein Befehl. Es wurde nichts gesendet.',
+  'command.unknown.act': 'Als Nachricht senden',
+  'builtin.dm': 'Direktnachricht senden: /dm @name Text',
+  'builtin.invite': 'Personen hinzufügen: /invite @name',
+  'builtin.topic': 'Thema festlegen: /topic Text',
+  'builtin.status': 'Status festlegen oder löschen',
+  'builtin.leave': 'Diesen Kanal verlassen',
 };

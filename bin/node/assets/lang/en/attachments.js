@@ -21,4 +21,10 @@ export const ATTACHMENTS = {
   'viewer.percent': '{n}%',
   'viewer.save': 'Download',
   'viewer.broken': 'This image cannot be displayed. You can still download it.',
+  'file.play': 'Play',
+  'file.unplayable': 'This browser cannot play the file.',
+  'file.pdf': 'Open PDF',
+  'paste.long': 'That is a long text.',
+  'paste.attach': 'Attach as a file',
+  'paste.name': 'pasted-text.txt',
 };

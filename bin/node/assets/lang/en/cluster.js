@@ -2,7 +2,7 @@
 
 export const CLUSTER = {
   'state.connecting': 'Connecting …',
-  'state.reconnecting': 'Reconnecting …',
+  'state.reconnecting': 'Reconnecting … Your messages are sent when the connection is back.',
   'state.waiting': 'No quorum: messages will be sent when enough nodes are back',
   'state.waits': 'Messages are queued: {how}',
   'state.clocks': 'the server clocks were wrong: new messages are dated {time} until then',
@@ -92,4 +92,5 @@ export const CLUSTER = {
   'remark.old': 'Node {id} runs a version that is too old for this cluster. Upgrade it.',
   'remark.empty': 'Node {id} has an empty data directory. If its disk is lost, run:',
   'remark.joiner': 'Node {id} is waiting to join. Its log shows the exact command:',
+  'state.offline': 'You are offline. Your messages are sent when you are back online.',
 };

@@ -109,4 +109,11 @@ export const INTEGRATIONS = {
   'audit.resume_webhook': '{by} resumed the outgoing webhook of {user}',
   'audit.set_command': '{by} set a slash command for {user}',
   'audit.remove_command': '{by} removed a slash command of {user}',
+  'command.unknown': '/{name} is not a command. Nothing was sent.',
+  'command.unknown.act': 'Send as a message',
+  'builtin.dm': 'Send a direct message: /dm @name text',
+  'builtin.invite': 'Add people: /invite @name',
+  'builtin.topic': 'Set the topic: /topic text',
+  'builtin.status': 'Set or clear your status',
+  'builtin.leave': 'Leave this channel',
 };

@@ -1,0 +1,37 @@
+// Keeps an open public channel current for somebody who has not joined it. Only members get its events, so this polls.
+
+import { pause } from './api.js';
+import { address } from './histories.js';
+import { followedByEvents } from './known_index.js';
+
+const POLL_MS = 2_000;
+
+/** @param {import('./app.js').App} app */
+export async function pollUnjoinedChannel(app) {
+  for (;;) {
+    await pause(POLL_MS);
+    const label = app.route.label ?? '';
+    const isShown = app.is_connected && !document.hidden && !app.closed.has(label);
+    // A failure is retried by the next poll.
+    if (isShown && app.channels.get(label)?.member === false) await refresh(app, label).catch(() => {});
+  }
+}
+
+/**
+ * @param {import('./app.js').App} app
+ * @param {string} label
+ */
+async function refresh(app, label) {
+  const { store } = app;
+  const one = store.conversation(label);
+  const page = await app.api.get(`${address(label)}/messages?limit=50${app.api.is_rich ? '&collapsed=true' : ''}`, followedByEvents(app));
+  if (app.store.conversations.get(label) !== one || one.is_member || !one.is_loaded) return;
+  app.people.hear(page.items);
+  for (const message of page.items) store.replace(one, message);
+  const [last, hasNews] = [one.messages.at(-1)?.seq ?? 0, (page.last_seq ?? page.last) > one.last_seq];
+  // After a gap, the view loads the rest page by page.
+  if (page.more_before && page.first > last) one.more_after = true;
+  else store.history(label, page, 'after', last);
+  if (hasNews) await Promise.all([app.channelNotices.load(label), app.talk.thread?.load()]);
+  app.tell();
+}

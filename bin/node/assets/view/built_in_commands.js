@@ -1,0 +1,45 @@
+// The slash commands that every team has. A registered command with the same name takes precedence.
+
+import { ApiError } from '../api.js';
+import { address } from '../histories.js';
+import { addPeople, leaveChannel } from './membership.js';
+
+/** @typedef {import('../app.js').App} App */
+/** Resolves to false if the user cancels. @typedef {(app: App, label: string, text: string, uploads: import('../files.js').Upload[]) => Promise<unknown>} BuiltIn */
+
+/** @type {Map<string, BuiltIn>} */
+export const BUILT_IN = new Map([
+  ['dm', sendDirect],
+  ['invite', async (app, label, text) => addPeople(app, label, required(text).split(/[\s,]+/).map(username))],
+  ['topic', async (app, label, text) => app.team.setChannel(channel(label), { topic: required(text) })],
+  ['status', (app, _label, status) => app.team.introduce({ status })],
+  ['leave', async (app, label) => leaveChannel(app, channel(label))],
+]);
+
+/** @type {BuiltIn} */
+async function sendDirect(app, _label, text, uploads) {
+  const [, user, message] = /^(@\S+)\s*(.*)$/s.exec(text) ?? [];
+  const to = `@${username(required(user))}`;
+  // This fails for an unknown user, so that the text stays where it can be corrected.
+  if (!app.people.known.has(to.slice(1))) await app.get(`${address(to)}/messages?limit=1`);
+  if ((message !== '' || uploads.length > 0) && !app.outbox.add({ to, text: message, uploads })) return false;
+  app.go(to);
+  return true;
+}
+
+/** @param {string} text */
+function username(text) {
+  return text.replace(/^@/, '').toLowerCase();
+}
+
+/** @param {string | undefined} text */
+function required(text) {
+  if (!text) throw new ApiError(400, 'command_usage');
+  return text;
+}
+
+/** @param {string} label */
+function channel(label) {
+  if (!label.startsWith('#')) throw new ApiError(400, 'command_needs_channel');
+  return label;
+}

@@ -1,0 +1,46 @@
+// Adding people to a conversation and leaving it, with the questions that come first.
+
+import { leavingDeletes } from '../deletion.js';
+import { address } from '../histories.js';
+import { visible } from '../text.js';
+import { t } from '../words.js';
+import { choose, closeAll, confirm } from './dialogs.js';
+
+/** @typedef {import('../app.js').App} App */
+
+/**
+ * A new member of a group DM can read its history, so a new group is the default. Returns false if the user cancels.
+ * @param {App} app
+ * @param {string} label
+ * @param {string[]} users
+ */
+export async function addPeople(app, label, users) {
+  const isPair = label.startsWith('@');
+  /** @type {string[] | undefined} */
+  const people = isPair ? [label.slice(1)] : (await app.get(address(label))).people;
+  if (people) {
+    const name = visible(users.map((user) => app.people.called(user)).join(', '));
+    const question = { title: t('group.add', { name }), text: t(isPair ? 'group.add.pair' : 'group.add.text', { name }), act: t('group.add.act'), is_safe: true };
+    const answer = await choose(question, isPair ? '' : t('group.add.history'));
+    if (answer === null) return false;
+    if (answer === 'act') {
+      await app.openGroup([...new Set([...people, ...users])]);
+      closeAll();
+      return true;
+    }
+  }
+  for (const user of users) await app.api.post(`${address(label)}/invites`, { user });
+  return true;
+}
+
+/**
+ * Returns false if the user cancels.
+ * @param {App} app
+ * @param {string} label
+ */
+export async function leaveChannel(app, label) {
+  const question = { title: t('leave.ask', { name: visible(app.called(label)) }), text: t(leavingDeletes(app, label) ? 'leave.last' : 'leave.text'), act: t('leave.act') };
+  const isConfirmed = await confirm(question);
+  if (isConfirmed) await app.quit(label);
+  return isConfirmed;
+}

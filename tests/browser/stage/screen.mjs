@@ -1,0 +1,38 @@
+// Checks that many scenarios share.
+
+import assert from "node:assert/strict";
+
+import { violations } from "../scenarios/access.mjs";
+import { eventually } from "./wait.mjs";
+
+/** Runs axe. With `HOLDFAST_SCREENSHOTS=DIR`, it also saves pictures: light and dark, wide and narrow. */
+export async function inspect(person, name) {
+  assert.deepEqual(await violations(person, name), []);
+  const [directory, { page }] = [process.env.HOLDFAST_SCREENSHOTS, person];
+  if (!directory) return;
+  const viewport = page.viewportSize();
+  for (const size of person.hasTouch ? [viewport] : [{ width: 390, height: 800 }, viewport]) {
+    await page.setViewportSize(size);
+    for (const colorScheme of ["dark", "light"]) {
+      await page.emulateMedia({ colorScheme });
+      await page.screenshot({ path: `${directory}/${name}-${size.width}-${colorScheme}.png` });
+    }
+  }
+}
+
+export function boxHolds(person, text) {
+  return eventually(`the message box holds "${text}"`, async () => (await person.at("composer").inputValue()) === text);
+}
+
+export function navigate(person, hash) {
+  return person.page.evaluate((to) => void (location.hash = to), hash);
+}
+
+export function attach(person, name, contents) {
+  return person.at("attach-input").setInputFiles({ name, mimeType: "application/octet-stream", buffer: Buffer.from(contents) });
+}
+
+/** Waits until the page would close without a warning, because all that is unsent is on disk. */
+export function isSaved(person) {
+  return eventually("all is stored", () => person.page.evaluate(() => dispatchEvent(new Event("beforeunload", { cancelable: true }))));
+}
