@@ -81,9 +81,10 @@ fn check_policy(policy: &str, cluster: &Cluster) {
         let [only] = rule(kind)[..] else { panic!("expected exactly one {kind}: {policy}") };
         assert!(only.starts_with("'sha256-"), "{policy}");
     }
-    // Images need a token, so they are fetched and shown as `blob:` URLs. Nothing else is.
+    // Images, video and audio need a token, so they are fetched and shown as `blob:` URLs. Nothing else is.
     assert_eq!(rule("img-src"), ["'self'", "data:", "blob:"]);
-    assert_eq!(policy.matches("blob:").count(), 1, "{policy}");
+    assert_eq!(rule("media-src"), ["blob:"]);
+    assert_eq!(policy.matches("blob:").count(), 2, "{policy}");
     assert_eq!(rule("base-uri"), ["'none'"]);
     assert_eq!(rule("frame-ancestors"), ["'none'"]);
     assert_eq!(rule("require-trusted-types-for"), ["'script'"]);

@@ -407,7 +407,14 @@ async fn requests_fail_within_their_timeout_without_a_leader() {
 }
 
 async fn without_a_leader(fixture: &Fixture, route: Route) {
-    let alone = ["/healthz", "/v1/openapi.json", "/v1/cluster", "/v1/cluster/hash", "/metrics"];
+    let alone = [
+        "/healthz",
+        "/v1/openapi.json",
+        "/v1/cluster",
+        "/v1/cluster/hash",
+        "/v1/channel-name",
+        "/metrics",
+    ];
     let request = |path: &str| fixture.request(route, path).header("Holdfast-Timeout-Ms", "1500");
     if alone.contains(&route.path) {
         let response = TestResponse::of(request(&route.filled())).await;

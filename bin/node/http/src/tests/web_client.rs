@@ -89,7 +89,7 @@ async fn web_client_is_one_compressed_response() {
         let is_code = |line: &&str| line.len() > 20 && !line.trim_start().starts_with(['/', '*']);
         let last = str::from_utf8(content).unwrap().lines().rfind(is_code).unwrap();
         assert!(
-            page.contains(last.trim_start_matches("export ")),
+            page.contains(last.trim_start().trim_start_matches("export ")),
             "{name} ({kind}) is not in the bundle"
         );
     }
