@@ -33,11 +33,14 @@ const UNREACHABLE = [
 ];
 // The first visit: the page asks for a token with a cookie that is not there.
 const SIGNED_OUT = /^Failed to load resource: the server responded with a status of 401 /;
+// If a node fails and returns between two status requests, the page asks it why a socket did not open.
+const SOCKET_PROBE = /^Failed to load resource: the server responded with a status of 400 /;
 
 export class Stage {
   problems = [];
   people = [];
   #allowed = [];
+  #mayProbe = false;
 
   static async open(director) {
     const stage = new Stage();
@@ -125,6 +128,7 @@ export class Stage {
   /** Nodes are about to die: what the browser says about that is no fault of the page. */
   nodesMayDie() {
     this.#allowed.push(...UNREACHABLE);
+    this.#mayProbe = true;
   }
 
   /** A refusal is part of the scenario: the browser writes each to the console. */
@@ -155,7 +159,8 @@ export class Stage {
       if (message.type() !== "error") return;
       const text = message.text();
       const isFirstVisit = SIGNED_OUT.test(text) && message.location().url.endsWith("/v1/token");
-      if (isFirstVisit || this.#allowed.some((known) => known.test(text))) return;
+      const isProbe = this.#mayProbe && SOCKET_PROBE.test(text) && message.location().url.endsWith("/v1/events");
+      if (isFirstVisit || isProbe || this.#allowed.some((known) => known.test(text))) return;
       this.problems.push(`console: ${text} (${message.location().url})`);
     });
     page.on("pageerror", (error) => this.problems.push(`thrown: ${error.stack ?? error}`));
