@@ -89,6 +89,8 @@ async function visitsViews(ann, locale) {
     await ann.at(testid).waitFor();
     await fits(ann, view);
     assert.ok(await ann.page.locator(".scroll:visible").evaluate((it) => it.scrollWidth <= it.clientWidth), `${view} fits in ${locale}`);
+    const tooWide = (inputs) => inputs.filter((it) => it.offsetWidth > it.parentElement.offsetWidth).map((it) => it.dataset.testid);
+    assert.deepEqual(await ann.page.locator(".field > input:visible").evaluateAll(tooWide), [], `${view}: inputs fit their fields`);
   }
   await navigate(ann, "#/c/launch");
 }
