@@ -158,7 +158,7 @@ impl State {
 impl MessageScan {
     /// Scans the messages in the next `entries` log entries. Returns the readable ones that match the filter and
     /// whose body index `may_hold` accepts, newest first, or `None` when the scan is complete. `may_hold` is called
-    /// with ranges, to skip whole chunks, and with single indexes.
+    /// with ranges, to skip whole blocks and chunks, and with single indexes.
     pub fn step(
         &mut self,
         entries: u64,
@@ -183,7 +183,12 @@ impl MessageScan {
             let posts = &conversation.posts;
             let before = posts.first_after(first).map_or(last, |post| post.seq) - 1;
             self.passed += usize::try_from(last - before).unwrap_or(usize::MAX);
-            for (start, chunk) in posts.chunks(before, last) {
+            let parts = posts.parts(before, last);
+            let parts: Vec<_> =
+                parts.filter(|(.., texts)| texts.clone().is_none_or(&mut may_hold)).collect();
+            for (start, chunk) in
+                parts.iter().flat_map(|(after, upto, _)| posts.chunks(*after, *upto))
+            {
                 if !may_hold(chunk.texts()) {
                     continue;
                 }

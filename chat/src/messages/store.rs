@@ -3,7 +3,8 @@
 //! `seq` numbers messages from 1, without gaps. Ids and times increase strictly with it. A deleted message keeps
 //! only its `seq`, id, time and author.
 //!
-//! Messages are stored in independently packed chunks, so reading one message decodes one chunk.
+//! Messages are stored in independently packed chunks, so reading one message decodes one chunk. Each full block of
+//! chunks has a summary, which lets searches and unread counts skip it.
 
 use alloc::vec::Vec;
 use core::{
@@ -20,6 +21,8 @@ use crate::{
 
 /// Messages in a full chunk.
 pub(crate) const CHUNK_MESSAGES: u64 = 32;
+/// Messages in a block.
+const BLOCK_MESSAGES: u64 = 128 * CHUNK_MESSAGES;
 
 /// All messages of a conversation, in order.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -28,6 +31,8 @@ pub(crate) struct Posts {
     full: Map<u64, Chunk>,
     /// The messages after the full chunks: fewer than [`CHUNK_MESSAGES`].
     open: Chunk,
+    /// The full blocks, by the `seq` of their first message.
+    blocks: Map<u64, Block>,
     /// The number of messages.
     count: u64,
     /// The last message, cached because it is read most often.
@@ -53,6 +58,14 @@ pub(crate) struct Chunk {
     /// Bitmap of the deleted messages; see [`bit`].
     deleted: u32,
     bytes: Vec<u8>,
+}
+
+/// A summary of [`BLOCK_MESSAGES`] consecutive messages.
+#[derive(Clone, Debug, Eq, PartialEq)]
+struct Block {
+    /// A range of log indexes that contains all their bodies.
+    texts: RangeInclusive<u64>,
+    deleted: u64,
 }
 
 impl Posts {
@@ -121,6 +134,34 @@ impl Posts {
         chunks.take_while(move |(first, _)| *first <= last)
     }
 
+    /// Splits the messages after `seq` up to `last` where blocks begin. Each part has the same form, and comes with a
+    /// range that contains its bodies if its block is full.
+    pub(crate) fn parts(
+        &self,
+        seq: u64,
+        last: u64,
+    ) -> impl Iterator<Item = (u64, u64, Option<RangeInclusive<u64>>)> {
+        (seq / BLOCK_MESSAGES..last.div_ceil(BLOCK_MESSAGES)).map(move |number| {
+            let before = number * BLOCK_MESSAGES;
+            let texts = self.blocks.get(&(before + 1)).map(|block| block.texts.clone());
+            (seq.max(before), last.min(before + BLOCK_MESSAGES), texts)
+        })
+    }
+
+    /// Updates the summary of the block with this message, if that block is full.
+    fn summarize(&mut self, seq: u64) {
+        let last = seq.next_multiple_of(BLOCK_MESSAGES);
+        if last > self.count {
+            return;
+        }
+        let (mut first, mut newest, mut deleted) = (u64::MAX, 0, 0);
+        for (_, chunk) in self.chunks(last - BLOCK_MESSAGES, last) {
+            (first, newest) = (first.min(chunk.first), newest.max(chunk.newest));
+            deleted += u64::from(chunk.deleted.count_ones());
+        }
+        self.blocks.insert(last - BLOCK_MESSAGES + 1, Block { texts: first..=newest, deleted });
+    }
+
     /// Appends a message, and returns its `seq`.
     pub(crate) fn push(&mut self, entry: Entry, author: u32, parent: Option<u64>) -> u64 {
         let Entry { index, time_us, .. } = entry;
@@ -141,6 +182,7 @@ impl Posts {
             self.full.insert(first_of(self.count), self.open.clone());
             self.open.bytes.clear();
             (self.open.first, self.open.newest, self.open.deleted) = (0, 0, 0);
+            self.summarize(self.count);
         }
         self.count
     }
@@ -175,6 +217,7 @@ impl Posts {
         self.count += messages;
         if messages == CHUNK_MESSAGES {
             self.full.insert(first_of(self.count), chunk);
+            self.summarize(self.count);
         } else {
             self.open = chunk;
         }
@@ -198,13 +241,12 @@ impl Posts {
         if post.text.is_none() {
             return false;
         }
-        let chunk = self.replace(Post { text: None, parent: None, ..post });
-        chunk.deleted |= bit(post.seq);
+        self.replace(Post { text: None, parent: None, ..post });
         true
     }
 
-    /// Re-encodes a message in place, and returns its chunk.
-    fn replace(&mut self, post: Post) -> &mut Chunk {
+    /// Re-encodes a message in place.
+    fn replace(&mut self, post: Post) {
         if post.seq == self.count {
             self.last = Some(post);
         }
@@ -222,18 +264,24 @@ impl Posts {
         pack(&mut bytes, before, &post);
         drop(chunk.bytes.splice(start..end, bytes));
         chunk.newest = chunk.posts(first).filter_map(|post| post.text).max().unwrap_or(0);
-        chunk
+        chunk.deleted |= if post.text.is_none() { bit(post.seq) } else { 0 };
+        self.summarize(post.seq);
     }
 
     /// Counts the deleted messages after `seq`.
     pub(crate) fn deleted_after(&self, seq: u64) -> u64 {
-        if seq >= self.count {
-            return 0;
-        }
+        let in_part = |(after, last, _)| match self.blocks.get(&(after + 1)) {
+            Some(block) => block.deleted,
+            None => self.deleted_in_chunks(after, last),
+        };
+        if seq >= self.count { 0 } else { self.parts(seq, self.count).map(in_part).sum() }
+    }
+
+    /// Counts the deleted messages after `seq`, up to the end of the chunk with `last`.
+    fn deleted_in_chunks(&self, seq: u64, last: u64) -> u64 {
         // In the first of these chunks, messages up to `seq` do not count.
         let mut counts = !(bit(seq + 1) - 1);
-        let chunks = self.chunks(seq, u64::MAX);
-        chunks
+        self.chunks(seq, last)
             .map(|(_, chunk)| {
                 u64::from((chunk.deleted & mem::replace(&mut counts, !0)).count_ones())
             })
@@ -330,6 +378,31 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn block_summaries_follow_edits_and_deletions_and_survive_loading() {
+        let (mut posts, total) = (Posts::default(), 2 * BLOCK_MESSAGES + 40);
+        for index in 1..=total {
+            posts.push(Entry { index, time_us: index, clock_us: index }, 0, None);
+        }
+        let texts = |posts: &Posts| Vec::from_iter(posts.parts(5, total).map(|part| part.2));
+        let second = Some(BLOCK_MESSAGES + 1..=2 * BLOCK_MESSAGES);
+        posts.edit(posts.get(7).unwrap(), 99_999);
+        assert_eq!(texts(&posts), [Some(1..=99_999), second.clone(), None]);
+        let deleted = [1, 7, BLOCK_MESSAGES, BLOCK_MESSAGES + 1, 2 * BLOCK_MESSAGES + 1, total];
+        for seq in deleted {
+            posts.delete(posts.get(seq).unwrap());
+        }
+        assert_eq!(texts(&posts), [Some(1..=BLOCK_MESSAGES - 1), second, None]);
+        for (at, seq) in (0..).zip(deleted) {
+            assert_eq!((posts.deleted_after(seq - 1), posts.deleted_after(seq)), (6 - at, 5 - at));
+        }
+        let mut loaded = Posts::default();
+        for bytes in posts.packed() {
+            loaded.append(CHUNK_MESSAGES.min(total - loaded.count), bytes, |_| Some(())).unwrap();
+        }
+        assert_eq!(loaded, posts);
+    }
 
     proptest! {
         #[test]
