@@ -34,8 +34,10 @@ const SEND_EVERY: Duration = Duration::from_millis(10);
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(20);
 const LONG_TEXT_BYTES: usize = 4_000;
 const SETTLE: Duration = Duration::from_secs(3);
-/// The duration of one measurement with or without backups.
+/// The minimum duration of one measurement with or without backups.
 const BACKUP_ROUND: Duration = Duration::from_secs(15);
+/// The time allowed for one backup.
+const BACKUP_TIMEOUT: Duration = Duration::from_mins(5);
 const MIB: usize = 1 << 20;
 
 #[derive(clap::Args)]
@@ -123,11 +125,13 @@ async fn during_backups(cluster: &mut Cluster, owner: &Client) -> Result<()> {
     let plain = fs::read_to_string(&file)?;
     let scheduled = format!("{plain}\n[backup]\ndir = '../backups'\nevery = '1s'\nkeep = 1\n");
     let mut waits = [Vec::new(), Vec::new()];
+    let backups = |cluster: &Cluster| cluster.log(1).matches("scheduled backup completed").count();
     for _ in 0..rounds {
         for (config, waits) in [&plain, &scheduled].into_iter().zip(&mut waits) {
             cluster.terminate(1).await;
             fs::create_dir_all(&dir)?;
             fs::write(&file, config)?;
+            let completed = backups(cluster);
             cluster.spawn(1);
             cluster.ready(1).await;
             // The leader's log is on the path of every message.
@@ -135,13 +139,20 @@ async fn during_backups(cluster: &mut Cluster, owner: &Client) -> Result<()> {
                 cluster.leader(owner).await == 1 || owner.transfer(Some(1)).await.is_ok()
             })
             .await;
-            let messaging = send_messages(owner);
+            let (messaging, started) = (send_messages(owner), Instant::now());
             sleep(span).await;
+            // Verification comes last, and must be measured too.
+            while config == &scheduled && is_full_run() && backups(cluster) == completed {
+                ensure!(
+                    started.elapsed() < BACKUP_TIMEOUT,
+                    "no backup was completed: {}",
+                    cluster.log(1)
+                );
+                sleep(Duration::from_secs(1)).await;
+            }
             waits.extend(messaging.finish().await.latencies_ms());
         }
     }
-    let has_backups = cluster.log(1).contains("scheduled backup completed");
-    ensure!(has_backups || !is_full_run(), "no backup was completed");
     let [without, with] = waits.map(|waits| percentile(&waits, 990));
     let more = format!("{without:.1} without a backup");
     report_target("send p99 in a backup, ms", with, Threshold::AtMost(30.0), &more);
