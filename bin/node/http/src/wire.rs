@@ -77,6 +77,10 @@ pub(crate) struct InboxQuery {
     #[serde(default)]
     #[cfg_attr(test, param(inline))]
     pub(crate) format: Format,
+    /// With `summary`, `reactions` has at most three names per emoji, yours first, and `reaction_counts` the totals.
+    #[serde(default)]
+    #[cfg_attr(test, param(inline))]
+    pub(crate) reactions: ReactionFormat,
     #[serde(rename = "consistency")]
     #[cfg_attr(test, param(ignore))]
     _consistency: Option<String>,
@@ -115,6 +119,18 @@ pub(crate) enum Format {
     Plain,
     /// Also `rich`, the parsed Markdown.
     Rich,
+}
+
+/// The form of the reactions in a list of messages.
+#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum ReactionFormat {
+    /// Every name.
+    #[default]
+    All,
+    /// A count and a few names.
+    Summary,
 }
 
 /// The query of a read that returns messages without pagination.

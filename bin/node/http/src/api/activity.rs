@@ -31,9 +31,8 @@ async fn mentions(
     Params(params): Params<InboxQuery>,
 ) -> Result<Json<Page<Message>>, ApiError> {
     let (items, next) = call.mentions(caller, params.after.map(MessageId), params.limit).await?;
-    let json = |Mention { message, unread }| {
-        Message::from(message).in_format(params.format).with_unread(unread)
-    };
+    let render = Message::renderer(&call, caller, params.format, params.reactions)?;
+    let json = |Mention { message, unread }| render(message.into()).with_unread(unread);
     let items = items.into_iter().map(json).collect();
     Ok(Json(Page { items, next: next.map(|id| id.to_string()) }))
 }

@@ -17,7 +17,7 @@ use crate::{
     auth::Reader,
     error::ApiError,
     request::{Params, Segment},
-    wire::{Format, InboxQuery, Page},
+    wire::{Format, InboxQuery, Page, ReactionFormat},
 };
 
 super::table! {
@@ -64,10 +64,8 @@ async fn conversations(
     Params(params): Params<InboxQuery>,
 ) -> Result<Json<Page<Conversation>>, ApiError> {
     let (items, next) = call.conversations(caller, params.after, params.limit).await?;
-    let in_format = |item: Conversation| Conversation {
-        last: item.last.map(|last| last.in_format(params.format)),
-        ..item
-    };
+    let render = Message::renderer(&call, caller, params.format, params.reactions)?;
+    let in_format = |item: Conversation| Conversation { last: item.last.map(&render), ..item };
     let items = items.into_iter().map(Conversation::from).map(in_format).collect();
     Ok(Json(Page { items, next: next.map(|activity| activity.to_string()) }))
 }
@@ -91,7 +89,8 @@ async fn history(
     if params.thread.is_some() {
         (page.following, page.read_upto) = (Some(marker.is_some()), Some(marker.unwrap_or(0)));
     }
-    page.items = page.items.into_iter().map(|message| message.in_format(params.format)).collect();
+    let render = Message::renderer(call, caller, params.format, params.reactions)?;
+    page.items = page.items.into_iter().map(render).collect();
     Ok(Json(page))
 }
 
@@ -134,6 +133,10 @@ pub(crate) struct HistoryQuery {
     #[serde(default)]
     #[cfg_attr(test, param(inline))]
     pub(crate) format: Format,
+    /// With `summary`, `reactions` has at most three names per emoji, yours first, and `reaction_counts` the totals.
+    #[serde(default)]
+    #[cfg_attr(test, param(inline))]
+    pub(crate) reactions: ReactionFormat,
     #[serde(rename = "consistency")]
     #[cfg_attr(test, param(ignore))]
     _consistency: Option<String>,

@@ -1,5 +1,7 @@
 //! Sending, reading, editing and deleting messages, and the JSON form of a message.
 
+use std::collections::BTreeMap;
+
 use axum::{Json, http::StatusCode};
 use chat::{DELETED_USER, FileId, MessageId, MessageView, Rejection, RequestId};
 use engine::{
@@ -18,7 +20,10 @@ use crate::{
     auth::Reader,
     error::ApiError,
     request::{Body, Key, Params, Segment},
-    wire::{Format, FormatQuery, Id, Page, ReadQuery, is_false, is_zero, ordered_map, parse_id},
+    wire::{
+        Format, FormatQuery, Id, Page, ReactionFormat, ReadQuery, is_false, is_zero, ordered_map,
+        parse_id,
+    },
 };
 
 super::table! {
@@ -246,6 +251,9 @@ pub(crate) struct VisibleMessage {
     #[serde(serialize_with = "ordered_map")]
     #[cfg_attr(test, schema(value_type = BTreeMap<String, Vec<String>>))]
     reactions: Vec<(String, Vec<String>)>,
+    /// With `reactions=summary`, the number of users who reacted with each emoji; absent if there are none.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    reaction_counts: BTreeMap<String, usize>,
     /// The usernames that the message notifies: mentioned users and, for a reply, the thread's participants. `all`
     /// means everyone. Absent if empty.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -357,6 +365,27 @@ impl Message {
         self
     }
 
+    /// Returns a function that gives each message of a list the form that the client requested.
+    pub(crate) fn renderer(
+        call: &RequestContext,
+        caller: Caller,
+        format: Format,
+        reactions: ReactionFormat,
+    ) -> Result<impl Fn(Self) -> Self + use<>, ApiError> {
+        const NAMES_MAX: usize = 3;
+        let reader = (reactions == ReactionFormat::Summary).then(|| call.me(caller)).transpose()?;
+        Ok(move |mut message: Self| {
+            if let (Some(reader), Self::Visible(message)) = (&reader, &mut message) {
+                for (emoji, names) in &mut message.reactions {
+                    message.reaction_counts.insert(emoji.clone(), names.len());
+                    names.sort_by_key(|name| *name != reader.name);
+                    names.truncate(NAMES_MAX);
+                }
+            }
+            message.in_format(format)
+        })
+    }
+
     /// Marks an item of the list of mentions as read or unread.
     pub(crate) const fn with_unread(mut self, unread: bool) -> Self {
         if let Self::Visible(message) = &mut self {
@@ -421,6 +450,7 @@ impl From<MessageView> for Message {
                 edited: content.edited,
                 reply_to: content.reply_to.map(|id| id.to_string()),
                 reactions: reactions_json(details.reactions),
+                reaction_counts: BTreeMap::new(),
                 mentions: details.mentions,
                 replies: details.replies,
                 repliers: details.repliers,

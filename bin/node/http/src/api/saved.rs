@@ -64,7 +64,7 @@ async fn saved(
     Params(params): Params<InboxQuery>,
 ) -> Result<Json<Page<Message>>, ApiError> {
     let (items, next) = call.saved(caller, params.after.map(MessageId), params.limit).await?;
-    let items =
-        items.into_iter().map(|view| Message::from(view).in_format(params.format)).collect();
+    let render = Message::renderer(&call, caller, params.format, params.reactions)?;
+    let items = items.into_iter().map(Message::from).map(render).collect();
     Ok(Json(Page { items, next: next.map(|id| id.to_string()) }))
 }

@@ -235,3 +235,21 @@ async fn a_repeated_digest_has_current_values() {
     let (mut bob, _) = team.subscribe(&team.bob, json!({"after": start, "settled": start})).await;
     assert_eq!(recv(&mut bob, "reactions").await["removed"], json!({THUMB: ["user2"]}));
 }
+
+#[tokio::test]
+async fn a_reaction_summary_has_the_count_and_three_names_with_the_readers_first() {
+    let team = Team::of(8).await;
+    for token in &team.crowd {
+        team.react(token, "👍", true).await;
+    }
+    for (path, message) in
+        [("channels/all/messages", "/items/0"), ("conversations", "/items/0/last")]
+    {
+        let page = team.node.get(&format!("/v1/{path}?reactions=summary"), "user7").await.json;
+        let summary = page.pointer(message).unwrap();
+        assert_eq!(summary["reactions"], json!({"👍": ["user7", "user2", "user3"]}));
+        assert_eq!(summary["reaction_counts"], json!({"👍": 6}));
+        let page = team.node.get(&format!("/v1/{path}"), "user7").await.json;
+        assert_eq!(page.pointer(message).unwrap()["reactions"], json!({"👍": team.crowd}));
+    }
+}
