@@ -39,6 +39,7 @@ import { wellFormed } from './text.js';
 import { Clock, Ids } from './uuid7.js';
 import { reason, t } from './words.js';
 
+const FIRST_DRAW_MS = 80;
 const RESEND_MS = 400;
 const RESEND_MAX_MS = 5_000;
 
@@ -214,13 +215,14 @@ export class App {
     this.entry.entering(me.name);
     this.refuseTicket();
     this.listing.drop();
-    this.live.start();
-    if (this.store.cursor !== null) {
+    const { store } = this;
+    if (store.cursor !== null) {
       this.listing.loaded();
-      if (this.route.label) this.histories.open(this.route.label);
-      // It is asked for before anything is drawn.
-      await pause(0);
+      // A nearby node sends the messages sooner than the browser could draw an empty page and request everything else.
+      await (this.route.label ? Promise.race([this.histories.open(this.route.label), pause(FIRST_DRAW_MS)]) : pause(0));
+      if (store !== this.store) return;
     }
+    this.live.start();
     this.screen = 'main';
     this.notice = '';
     this.follow();

@@ -45,13 +45,13 @@ export class Histories {
     return this.once(`open ${label}`, async () => {
       const { app } = this;
       const one = app.store.conversation(label);
-      const known = label.startsWith('#') ? this.learnChannel(label) : this.learnPerson(label);
       // Only members get the events that keep it current.
       if (one.is_loaded && app.channels.get(label)?.member === false) one.is_stale = true;
-      const notices = app.channelNotices.open(label);
       const is_there = () => one.is_loaded && !one.is_stale;
       // Mostly its end is what is needed: nobody waits for the list to say so.
       const end = is_there() || isFar(one) ? null : this.ask(label, '');
+      const notices = app.channelNotices.open(label);
+      const known = label.startsWith('#') ? this.learnChannel(label) : this.learnPerson(label);
       // Where reading stopped stands in the list, whose beginning comes first.
       let is_over = false;
       const listing = app.listing.loaded().then(() => (is_over = true));

@@ -36,6 +36,7 @@ pub(crate) const ROUTES: &[(&str, &str)] = &[
     ("GET", "/v1/channels"),
     ("GET", "/v1/channels/{name}"),
     ("GET", "/v1/channels/{name}/messages"),
+    ("GET", "/v1/channels/{name}/notices"),
     ("GET", "/v1/cluster"),
     ("GET", "/v1/conversations"),
     ("GET", "/v1/direct/{user}/messages"),
