@@ -172,6 +172,17 @@ fn ascii_digit(c: char) -> Option<char> {
     ZEROS.iter().find_map(|zero| char::from_digit(u32::from(c).checked_sub(*zero)?, 10))
 }
 
+/// Unifies the letters that Arabic, Persian and Urdu keyboards write with different code points.
+const fn arabic_form(c: char) -> char {
+    match c {
+        '\u{6a9}' | '\u{6aa}' => '\u{643}',             // Kaf.
+        '\u{649}' | '\u{6cc}' | '\u{6d2}' => '\u{64a}', // Yeh.
+        '\u{629}' | '\u{6be}' | '\u{6c1}' | '\u{6c3}' | '\u{6d5}' => '\u{647}', // Heh.
+        '\u{671}' => '\u{627}',                         // Alef.
+        _ => c,
+    }
+}
+
 struct Normalizer<F> {
     out: String,
     /// The class of the last character written.
@@ -229,7 +240,7 @@ impl<F: FnMut(Origin)> Normalizer<F> {
             _ => {
                 decompose_canonical(c, |part| {
                     if class(part) != Class::Ignored {
-                        self.out.push(part);
+                        self.out.push(arabic_form(part));
                     }
                 });
                 return;
@@ -245,6 +256,14 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn persian_and_arabic_spellings_are_equal() {
+        for (persian, arabic) in [("کتاب", "كتاب"), ("علی", "علي"), ("خانۀ", "خانة")]
+        {
+            assert_eq!(Normalized::of(persian), Normalized::of(arabic));
+        }
+    }
 
     #[test]
     fn texts_are_normalized() {
