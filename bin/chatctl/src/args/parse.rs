@@ -63,14 +63,22 @@ pub(crate) fn whole_seconds(text: &str) -> Result<u64, String> {
     whole.and_then(|seconds| u64::try_from(seconds).ok()).ok_or_else(wrong)
 }
 
-/// Parses a size such as `500KiB`, `25MiB` or `10GiB`; a bare number is in bytes.
+/// Parses a size such as `500KiB` or `1.5 GB`; a bare number is in bytes. As in the output, a KB has 1,024 bytes.
 pub(crate) fn size(text: &str) -> Result<u64, String> {
-    const UNITS: [(&str, u32); 4] = [("KiB", 10), ("MiB", 20), ("GiB", 30), ("", 0)];
-    let wrong = || format!("{text:?} is not a size, such as 500KiB, 25MiB or 10GiB");
-    let of_unit = |(unit, shift)| Some((text.strip_suffix(unit)?, shift));
-    let (number, shift) = UNITS.into_iter().find_map(of_unit).ok_or_else(wrong)?;
-    let number: u64 = number.trim_end().parse().map_err(|_invalid| wrong())?;
-    number.checked_mul(1 << shift).ok_or_else(wrong)
+    let (number, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
+    let (whole, fraction) = number.trim().split_once('.').unwrap_or_else(|| (number.trim(), ""));
+    let parse = || {
+        let shift = match unit.to_ascii_lowercase().as_str() {
+            "" | "b" | "bytes" if fraction.is_empty() => 0,
+            "kb" | "kib" => 10,
+            "mb" | "mib" => 20,
+            "gb" | "gib" => 30,
+            _ => return None,
+        };
+        let scaled = format!("{whole}{fraction}").parse::<u64>().ok()?.checked_mul(1 << shift)?;
+        Some(scaled / 10_u64.checked_pow(u32::try_from(fraction.len()).ok()?)?)
+    };
+    parse().ok_or_else(|| format!("{text:?} is not a size, such as 500KB, 25MB or 1.5GB"))
 }
 
 /// A retention period in the API's format: seconds, `forever` or `default`.
@@ -93,6 +101,14 @@ mod tests {
     use super::*;
 
     #[test]
+    fn every_printed_size_is_accepted() {
+        for bytes in [7, 1_536, 100 << 20, 3 << 29] {
+            assert_eq!(size(&crate::output::format_size(bytes)), Ok(bytes));
+        }
+        assert_eq!((size("100MB"), size("100MiB")), (Ok(100 << 20), Ok(100 << 20)));
+    }
+
+    #[test]
     fn long_durations_are_whole_seconds() {
         let times =
             [("5s", 5), ("90m", 5400), ("1h 30m", 5400), ("7d", 604_800), ("2w", 1_209_600)];
@@ -110,7 +126,7 @@ mod tests {
         for (text, bytes) in sizes {
             assert_eq!(size(text), Ok(bytes), "{text}");
         }
-        for wrong in ["", "MiB", "-1", "1.5GiB", "10MB", "99999999999GiB"] {
+        for wrong in ["", "MiB", "-1", "1.5", "1,5MB", "1TB", "99999999999GiB"] {
             assert!(size(wrong).is_err(), "{wrong:?}");
         }
     }
