@@ -38,7 +38,9 @@ pub(crate) async fn prepared(
     cluster.kill(1);
     let Some(dir) = kept else { return Ok(cluster) };
     fs::write(cluster.dir().join(URL_FILE), cluster.url(1))?;
-    fs::rename(cluster.dir(), &dir).with_context(|| format!("creating {}", dir.display()))?;
+    fs::create_dir_all(&dir)
+        .and_then(|()| fs::rename(cluster.dir(), &dir))
+        .with_context(|| format!("creating {}", dir.display()))?;
     reopen(&dir)
 }
 
