@@ -140,6 +140,7 @@ impl State {
                 | Body::FileChunk(_)
                 | Body::FileTick(_)
                 | Body::Import(_)
+                | Body::SourcedImport(..)
                 | Body::System(_),
             ) => AffectedAccounts::Nobody,
             (

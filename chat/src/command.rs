@@ -32,10 +32,10 @@ pub use self::{
 };
 use crate::{
     accounts::registration::Register,
-    bots::cards::Card,
+    bots::cards::{Byline, Card},
     files::command::{FileAction, FileChunk, FileTick},
     id::{AccountId, SessionId},
-    import::{ImportStep, NewMessage, Step},
+    import::{ImportStep, NewMessage, Origin, Step},
     limits::{self, CHUNK_COMMAND_BYTES_MAX, COMMAND_BYTES_MAX, NAME_BYTES_MAX},
     password_resets::Reset,
     rejection::Rejection,
@@ -96,6 +96,8 @@ pub enum Body {
     VerifiedSignIn(Box<VerifiedSignIn>),
     /// Apply one step of an import.
     Import(Box<ImportStep>),
+    /// A step of an import, with its origin.
+    SourcedImport(Box<ImportStep>, Box<Origin>),
 }
 
 impl Body {
@@ -113,6 +115,7 @@ impl Body {
             | Self::DeviceSignIn(_)
             | Self::VerifiedSignIn(_)
             | Self::Import(_)
+            | Self::SourcedImport(..)
             | Self::System(_) => None,
         }
     }
@@ -120,7 +123,7 @@ impl Body {
     /// The message, if this step of an import adds one.
     #[must_use]
     pub const fn imported_message(&self) -> Option<&NewMessage> {
-        let Self::Import(import) = self else { return None };
+        let (Self::Import(import) | Self::SourcedImport(import, _)) = self else { return None };
         if let Step::Message(message) = &import.step { Some(message) } else { None }
     }
 }
@@ -184,6 +187,7 @@ impl Command {
             Body::DeviceSignIn(_) => limits::FOLLOW_LEVEL,
             Body::VerifiedSignIn(_) => limits::SIGN_IN_LEVEL,
             Body::Import(_) => limits::IMPORT_LEVEL,
+            Body::SourcedImport(..) => limits::SOURCES_LEVEL,
             Body::System(action) => action.level(),
             Body::Act { action, .. } => action.level(),
         }
@@ -247,6 +251,20 @@ impl Command {
         }
         let post = self.body().action().and_then(|(_, action)| action.bot_post());
         post.map_or(&[], |post| &post.cards)
+    }
+
+    /// The byline of the message in this command. Like its cards, it stays in the log.
+    #[must_use]
+    pub fn byline(&self) -> Byline {
+        if let Body::SourcedImport(_, origin) = self.body() {
+            Byline { sender: origin.label.clone(), command: None }
+        } else if let Some((_, Action::Bot(BotAction::PostWithByline(_, byline)))) =
+            self.body().action()
+        {
+            Byline::clone(byline)
+        } else {
+            Byline::default()
+        }
     }
 
     /// Its bytes.

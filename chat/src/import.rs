@@ -1,20 +1,22 @@
 //! Imports: history from another chat service, with its original authors and times.
 //!
-//! An import is a numbered sequence of [`Step`]s, which the importer derives from the archive alone. The fold applies
+//! An import is a numbered sequence of [`Step`]s, which the importer derives from the archive. The fold applies
 //! only the next step and ignores earlier ones, so an import resumes at any later time without request ids.
 //!
 //! Invariants:
 //! - At most one import runs, and a conversation is locked only while it does.
-//! - Only an empty conversation is locked, and only the import adds messages to it. Imported messages are therefore a
-//!   prefix of their conversation, and their times rise.
+//! - Only a conversation without other than imported messages is locked, and only the import adds messages to it.
+//!   Imported messages are therefore a prefix of their conversation, and their times rise.
 //! - Imported messages count as read, have no event, and never reach a push subscription or a webhook.
 
 mod accounts;
 pub(crate) mod checkpoint;
 pub(crate) mod claims;
 mod command;
+mod continuation;
 mod conversations;
 mod messages;
+pub(crate) mod sources;
 
 use alloc::{format, string::String, vec::Vec};
 use core::{iter, ops::Bound};
@@ -28,7 +30,9 @@ pub use self::{
         ArchiveDigest, ConversationKind, ImportAction, ImportId, ImportStep, NewAccount,
         NewConversation, NewMessage, STEP_ACCOUNTS_MAX, Step,
     },
+    continuation::SEPARATE_SUFFIX,
     conversations::IMPORTED_CONVERSATIONS_MAX,
+    sources::{Earlier, Origin, Progress, SOURCES_MAX, SourceId, SourcedStep},
 };
 use crate::{
     api_tokens::scope::Credential,
@@ -56,6 +60,7 @@ pub const UPLOAD_MARK: &str = "holdfast-import";
 pub(crate) struct Imports {
     running: Option<Import>,
     finished: Map<ImportId, ArchiveDigest>,
+    sources: sources::Sources,
 }
 
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -179,6 +184,7 @@ impl State {
         for (id, _) in import.conversations.values() {
             self.unlock(*id);
         }
+        self.advance_sources(&import.status);
         if change == ImportChange::Finished {
             self.imports.finished.insert(import.status.id, import.status.digest);
             if self.imports.finished.len() > FINISHED_IMPORTS_MAX {
@@ -200,7 +206,12 @@ impl State {
     }
 
     /// Applies a step if it is the next one. Its request id is not remembered, because its number identifies it.
-    pub(crate) fn apply_import_step(&mut self, entry: Entry, command: &ImportStep) -> Applied {
+    pub(crate) fn apply_import_step(
+        &mut self,
+        entry: Entry,
+        command: &ImportStep,
+        origin: &Origin,
+    ) -> Applied {
         let ImportStep { account, session, import, number, step } = command;
         let caller = Caller { account: *account, session: *session };
         if let Err(rejection) = self.check_importer(caller, entry.time_us) {
@@ -213,14 +224,16 @@ impl State {
             None => Applied::rejected(Rejection::NoSuchImport),
             Some(next) if *number < next => repeated,
             Some(next) if *number > next => Applied::rejected(Rejection::OutOfOrder),
-            Some(_) => Applied::fresh(self.execute_step(entry, *account, step).map(|effect| {
-                if let Some(Import { status, .. }) = &mut self.imports.running {
-                    status.next_step += 1;
-                    status.skipped_messages += effect.skipped_messages;
-                    status.skipped_other += effect.skipped_other;
-                }
-                (CommandResponse::StepApplied { has_body: effect.has_body }, effect.event)
-            })),
+            Some(_) => Applied::fresh(
+                self.execute_sourced_step(entry, *account, step, origin).map(|effect| {
+                    if let Some(Import { status, .. }) = &mut self.imports.running {
+                        status.next_step += 1;
+                        status.skipped_messages += effect.skipped_messages;
+                        status.skipped_other += effect.skipped_other;
+                    }
+                    (CommandResponse::StepApplied { has_body: effect.has_body }, effect.event)
+                }),
+            ),
         }
     }
 

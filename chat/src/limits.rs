@@ -150,6 +150,8 @@ pub const RECOVERY_LEVEL: u16 = 14;
 pub const SCALE_LEVEL: u16 = 14;
 /// The feature level that adds channel titles and notices, and keeps the order of reactions.
 pub const NOTICES_LEVEL: u16 = 14;
+/// The feature level that lets an import continue an earlier one, and adds the sender names of bot messages.
+pub const SOURCES_LEVEL: u16 = 14;
 /// The newest feature level, and so the one that a node of this build understands.
 pub const NEWEST_LEVEL: u16 = RECOVERY_LEVEL;
 

@@ -3,6 +3,7 @@
 //! Nodes and clients use this module. The fold never does, because commands already hold normalized text, so these
 //! rules can change without a feature level.
 
+pub mod marks;
 pub mod words;
 
 use alloc::{

@@ -405,4 +405,6 @@ pub(crate) const SECTIONS: &[Section] = &[
     notices::ADDITIONS,
     channels::titles::TITLES,
     reactions::ORDER,
+    import::sources::ACCOUNTS,
+    import::sources::CONVERSATIONS,
 ];

@@ -215,7 +215,9 @@ fn name_of(command: &chat::Command) -> String {
         Body::FileChunk(chunk) => (format!("FileChunk {:?}", chunk.position), 2),
         Body::DeviceSignIn(it) => (format!("DeviceSignIn {:?}", it.sign_in), 2),
         Body::VerifiedSignIn(it) => (format!("VerifiedSignIn {:?}", it.first), 2),
-        Body::Import(import) => (format!("Step {:?}", import.step), 2),
+        Body::Import(import) | Body::SourcedImport(import, _) => {
+            (format!("Step {:?}", import.step), 2)
+        }
         Body::System(action) => (format!("System {action:?}"), 2),
         body @ (Body::Register(_)
         | Body::Login(_)

@@ -2,6 +2,7 @@
 //!
 //! - `acme`: certificates are issued and renewed by Pebble, through failures of nodes and of the authority
 //! - `api_guide`: the examples in the API guide print what the guide shows
+//! - `bolt`: an app of Slack's Bolt library answers a slash command, and the manual's snippet verifies it
 //! - `bots`: the API guide's example bots reply exactly once through a failover and a restart
 //! - `containers`: the image runs under runc, and the generated manifests are valid
 //! - `export`: `slack-export-viewer` renders an export, and a new cluster imports it without loss
@@ -18,6 +19,7 @@
 
 mod acme;
 mod api_guide;
+mod bolt;
 mod bots;
 mod containers;
 mod export;

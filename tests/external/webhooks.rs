@@ -52,6 +52,7 @@ async fn real_senders_post_and_no_alert_is_lost_when_the_leader_is_killed() {
     let expected = [
         "a+b & c",
         "a form",
+        "multipart",
         "**Deploy** of [build 1](https://example.org/1) done",
         "Backup failed\nfree space < 5% on <db1>",
     ];
@@ -69,6 +70,7 @@ fn check_curl_and_python(cluster: &Cluster, hook: &Hook) {
     };
     assert_eq!(curl(&["-d", r#"{"text":"a+b & c"}"#]), "ok 200");
     assert_eq!(curl(&["--data-urlencode", r#"payload={"text":"a form"}"#]), "ok 200");
+    assert_eq!(curl(&["-F", r#"payload={"text":"multipart"}"#]), "ok 200");
     assert_eq!(curl(&["-d", "{}"]), "no_text 400");
     assert_eq!(curl(&["-d", "hello"]), "invalid_payload 400");
 

@@ -4,6 +4,7 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 #[cfg(feature = "node-parsers")]
+mod conversion;
 mod mentions;
 
 use std::{fs, path::Path, thread};

@@ -123,7 +123,15 @@ impl Output {
 
     pub(crate) fn message_text(&self, message: &Message) -> String {
         let conversation = visible_line(&message.conversation);
-        let author = self.bold(&account_name(&message.author, message.bot));
+        let mut author = self.bold(&account_name(&message.author, message.bot));
+        // One imported bot may have relayed the words of several people.
+        if let Some(sender) = message
+            .author_name
+            .as_ref()
+            .filter(|it| message.bot && message.imported && **it != message.author)
+        {
+            author = format!("{author} as {}", visible_line(sender));
+        }
         let time = self.time(&message.time);
         // The mark precedes the body, so that a body cannot spoof it.
         let imported = if message.imported { " (imported)" } else { "" };
@@ -317,6 +325,9 @@ pub(crate) fn visible(text: &str) -> String {
         tags = text.get(at..).map_or(0, flag_tags);
         let joins =
             matches!(c, '\u{200c}' | '\u{200d}') && !before.is_ascii() && !is_hidden(before);
+        if chat::normalize::marks::MARKS.contains(&c) {
+            continue;
+        }
         if joins || !is_hidden(c) {
             shown.push(c);
         } else if c.is_ascii() {

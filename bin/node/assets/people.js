@@ -17,9 +17,9 @@ export class People {
 
   /** Messages tell how their authors are called now. */
   hear(messages) {
-    for (const { author, author_name, deleted, bot } of messages) {
+    for (const { author, author_name, sender_name, deleted, bot } of messages) {
       // A deleted message has no `author_name`, even if its author has one.
-      if (author && !deleted) this.known.set(author, { ...this.known.get(author), display_name: author_name, ...(bot && author !== 'deleted user' && { bot }) });
+      if (author && !deleted) this.known.set(author, { ...this.known.get(author), ...(!sender_name && { display_name: author_name }), ...(bot && author !== 'deleted user' && { bot }) });
     }
   }
 

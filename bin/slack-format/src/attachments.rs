@@ -6,37 +6,64 @@ use crate::{
     blocks, json,
     layout::{Draft, Field, push_line},
     mrkdwn,
+    mrkdwn::Dialect,
 };
 
 /// Converts one attachment. Blocks inside it can make it several cards of the same colour.
-pub(crate) fn drafts(attachment: &Value) -> Vec<Draft> {
+pub(crate) fn drafts(attachment: &Value, dialect: Dialect) -> Vec<Draft> {
     if let Some(text) = attachment.as_str() {
-        return vec![Draft { text: mrkdwn::to_markdown(text), ..Draft::default() }];
+        return vec![Draft { text: mrkdwn::to_markdown(text, dialect), ..Draft::default() }];
     }
     let color = attachment["color"].as_str().and_then(color);
     let mut draft = Draft {
-        title: json::plain(&attachment["title"]),
+        title: json::title(&attachment["title"], dialect),
         link: json::web_url(&attachment["title_link"])
             .or_else(|| mrkdwn::first_web_url(&json::string(&attachment["title"])))
             .unwrap_or_default(),
-        fields: json::items(&attachment["fields"]).iter().filter_map(field).collect(),
+        fields: json::items(&attachment["fields"])
+            .iter()
+            .filter_map(|it| field(it, dialect))
+            .collect(),
         color,
         ..Draft::default()
     };
     let author = &attachment["author_name"];
     let linked_author = json::link(author, &attachment["author_link"]);
-    push_line(&mut draft.text, &linked_author.unwrap_or_else(|| json::plain(author)));
-    push_line(&mut draft.text, &json::markdown(&attachment["text"]));
-    push_line(&mut draft.text, &json::web_url(&attachment["image_url"]).unwrap_or_default());
-    push_line(&mut draft.footer, &blocks::elements(&attachment["actions"]));
-    push_line(&mut draft.footer, &json::markdown(&attachment["footer"]));
+    push_line(&mut draft.text, &linked_author.unwrap_or_else(|| json::title(author, dialect)));
+    push_line(&mut draft.text, &json::markdown(&attachment["text"], dialect));
+    push_line(
+        &mut draft.text,
+        &json::link(&Value::Null, &attachment["image_url"]).unwrap_or_default(),
+    );
+    for file in json::items(&attachment["files"]) {
+        let link = json::link(&file["name"], &file["permalink"]);
+        push_line(
+            &mut draft.text,
+            &link.unwrap_or_else(|| json::title(&file["name"], Dialect::Plain)),
+        );
+    }
+    push_line(&mut draft.footer, &blocks::elements(&attachment["actions"], dialect));
+    push_line(&mut draft.footer, &json::markdown(&attachment["footer"], dialect));
 
-    let mut drafts = blocks::drafts(&attachment["blocks"], draft);
-    let pretext = json::markdown(&attachment["pretext"]);
+    if attachment["is_share"] == true {
+        push_line(
+            &mut draft.footer,
+            &json::link(&Value::Null, &attachment["from_url"]).unwrap_or_default(),
+        );
+    }
+
+    // A forwarded message repeats its text as blocks.
+    let forwarded = &attachment["message_blocks"][0]["message"]["blocks"];
+    let has_content =
+        !attachment["blocks"].is_null() || !json::string(&attachment["text"]).is_empty();
+    let mut drafts =
+        blocks::drafts(if has_content { &attachment["blocks"] } else { forwarded }, draft, dialect);
+    let pretext = json::markdown(&attachment["pretext"], dialect);
     if let Some(first) = drafts.first_mut() {
         first.pretext = pretext;
     } else {
-        let fallback = Some(json::markdown(&attachment["fallback"])).filter(|it| *it != pretext);
+        let fallback =
+            Some(json::markdown(&attachment["fallback"], dialect)).filter(|it| *it != pretext);
         drafts.push(Draft {
             pretext,
             text: fallback.unwrap_or_default(),
@@ -47,9 +74,9 @@ pub(crate) fn drafts(attachment: &Value) -> Vec<Draft> {
     drafts
 }
 
-fn field(field: &Value) -> Option<Field> {
-    let value = json::markdown(if field.is_object() { &field["value"] } else { field });
-    let title = json::plain(&field["title"]);
+fn field(field: &Value, dialect: Dialect) -> Option<Field> {
+    let value = json::markdown(if field.is_object() { &field["value"] } else { field }, dialect);
+    let title = json::title(&field["title"], dialect);
     let short = matches!(&*json::string(&field["short"]), "true" | "1");
     (!title.is_empty() || !value.is_empty()).then_some(Field { title, value, short })
 }

@@ -2,15 +2,50 @@
 //!
 //! They differ from a webhook's payload in three ways: they name users and channels by id, Slack has added markup
 //! even inside code, and nothing may be truncated. A first pass resolves the ids and removes that markup. The rest is
-//! the webhook's conversion.
+//! the webhook's conversion, except that Markdown is ordinary text.
 
 use serde_json::Value;
 
+pub use crate::inline::code_block;
 use crate::{
-    Message, json,
+    Message, attachments,
+    inline::{self, Piece},
+    json,
     layout::{self, Draft},
-    mrkdwn::{self, FENCE},
+    mrkdwn::{self, Dialect},
+    text,
 };
+
+/// The types of blocks and elements that are converted completely.
+const KNOWN_TYPES: [&str; 27] = [
+    "actions",
+    "broadcast",
+    "channel",
+    "color",
+    "context",
+    "date",
+    "divider",
+    "emoji",
+    "header",
+    "image",
+    "link",
+    "markdown",
+    "mrkdwn",
+    "plain_text",
+    "raw_number",
+    "raw_text",
+    "rich_text",
+    "rich_text_list",
+    "rich_text_preformatted",
+    "rich_text_quote",
+    "rich_text_section",
+    "section",
+    "table",
+    "text",
+    "user",
+    "usergroup",
+    "video",
+];
 
 /// The workspace that a message belongs to.
 pub trait Workspace {
@@ -19,15 +54,40 @@ pub trait Workspace {
     /// The name of the channel with this id.
     fn channel(&self, id: &str) -> Option<&str>;
     /// Rewrites each converted part before the layout, which fixes the cards' offsets.
-    fn rewrite(&self, part: &str) -> String;
+    fn rewrite(&self, part: &str) -> String {
+        part.to_owned()
+    }
+}
+
+/// A workspace in which no id is known.
+impl Workspace for () {
+    fn user(&self, _id: &str) -> Option<&str> {
+        None
+    }
+
+    fn channel(&self, _id: &str) -> Option<&str> {
+        None
+    }
+}
+
+/// Calls `visit` with the type of each block or element of which at most the text and the link are kept.
+pub fn unknown_types(value: &Value, visit: &mut impl FnMut(&str)) {
+    let is_link = value["type"] == "button" && value["url"].is_string();
+    if let Some(kind) = value["type"].as_str().filter(|it| !KNOWN_TYPES.contains(it) && !is_link) {
+        return visit(kind);
+    }
+    let fields = value.as_object().into_iter().flat_map(|fields| fields.values());
+    fields
+        .chain(value.as_array().into_iter().flatten())
+        .for_each(|child| unknown_types(child, visit));
 }
 
 /// Converts an object with `text`, `blocks` and `attachments`, and appends the Markdown in `appendix`. The text may be
 /// empty, or longer than one message, in which case there are no cards.
 pub fn message(mut payload: Value, appendix: &str, workspace: &impl Workspace) -> Message {
     resolve(&mut payload, workspace);
-    let (text, mut drafts) = crate::text_and_drafts(&payload);
-    drafts.push(Draft { pretext: mrkdwn::clean(appendix), ..Draft::default() });
+    let (text, mut drafts) = crate::text_and_drafts(&payload, Dialect::Verbatim);
+    drafts.push(Draft { pretext: text::clean(appendix), ..Draft::default() });
     for Draft { pretext, title, link, text, fields, footer, color: _ } in &mut drafts {
         let fields = fields.iter_mut().flat_map(|field| [&mut field.title, &mut field.value]);
         for part in [pretext, title, link, text, footer].into_iter().chain(fields) {
@@ -39,29 +99,24 @@ pub fn message(mut payload: Value, appendix: &str, workspace: &impl Workspace) -
     layout::untruncated(workspace.rewrite(&text), drafts)
 }
 
-/// Converts a webhook's payload that names nothing by id. As in [`message`], nothing is truncated.
+/// Lays out a Mattermost post's Markdown with its attachments. As in [`message`], nothing is truncated.
 #[must_use]
-pub fn webhook(payload: &Value) -> Message {
-    let (text, drafts) = crate::text_and_drafts(payload);
-    layout::untruncated(text, drafts)
+pub fn mattermost(markdown: String, attachments: &Value) -> Message {
+    let drafts =
+        json::items(attachments).iter().flat_map(|it| attachments::drafts(it, Dialect::Mattermost));
+    layout::untruncated(markdown, drafts.collect())
 }
 
 /// Converts a topic or a title to one line of plain text.
 pub fn plain(mrkdwn: &str, workspace: &impl Workspace) -> String {
-    workspace.rewrite(&mrkdwn::to_plain(&resolve_markup(mrkdwn, workspace)))
+    let title = mrkdwn::to_title(&resolve_markup(mrkdwn, workspace), Dialect::Verbatim);
+    workspace.rewrite(&chat::normalize::marks::strip(&title))
 }
 
 /// Returns a Markdown link, or `None` if `url` is not a web URL.
 #[must_use]
 pub fn link(label: &str, url: &str) -> Option<String> {
-    Some(mrkdwn::link(&mrkdwn::to_plain(label), &mrkdwn::web_url(url)?))
-}
-
-/// Returns a Markdown code block.
-#[must_use]
-pub fn code_block(code: &str) -> String {
-    // The dialect has no escapes.
-    format!("{FENCE}\n{}\n{FENCE}", code.trim_end().replace(FENCE, "'''"))
+    Some(inline::markdown(Piece::link(&text::decode_entities(label), &text::web_url(url)?)))
 }
 
 /// Repairs raw control characters and unpaired surrogates in the strings of a JSON text.
@@ -71,7 +126,7 @@ pub fn repair_json(text: &str) -> String {
 }
 
 /// Puts names in the place of ids. The JSON parser's depth limit bounds the recursion.
-fn resolve(value: &mut Value, workspace: &impl Workspace) {
+pub(crate) fn resolve(value: &mut Value, workspace: &impl Workspace) {
     match value {
         Value::String(text) if text.contains('<') => *text = resolve_markup(text, workspace),
         Value::Array(items) => items.iter_mut().for_each(|item| resolve(item, workspace)),
@@ -79,15 +134,12 @@ fn resolve(value: &mut Value, workspace: &impl Workspace) {
             let field = |name| fields.get(name).and_then(Value::as_str).unwrap_or_default();
             let (key, resolved) = match field("type") {
                 // Literal text, without markup.
-                "text" | "plain_text" | "markdown" => return,
+                "text" | "link" | "raw_text" | "plain_text" | "markdown" => return,
                 "user" => ("user_id", workspace.user(field("user_id")).map(str::to_owned)),
                 "channel" => {
                     ("channel_id", workspace.channel(field("channel_id")).map(str::to_owned))
                 }
-                "emoji" => {
-                    let tone = fields.get("skin_tone").and_then(Value::as_u64);
-                    ("name", tone.map(|tone| format!("{}::skin-tone-{tone}", field("name"))))
-                }
+
                 _ => return fields.values_mut().for_each(|field| resolve(field, workspace)),
             };
             if let Some(resolved) = resolved {
@@ -110,7 +162,7 @@ fn resolve_markup(mrkdwn: &str, workspace: &impl Workspace) -> String {
         let (sign, after) = from_sign.split_at(1);
         rest = after;
         if sign == "`" && !is_in_code {
-            code_end = from_sign.len() - mrkdwn::code_length(from_sign);
+            code_end = from_sign.len() - text::code_length(from_sign);
         } else if sign == "<"
             && let Some((inside, after)) =
                 after.find(['<', '>', '\n']).map(|end| after.split_at(end))
@@ -137,7 +189,9 @@ fn resolve_angle(inside: &str, is_in_code: bool, workspace: &impl Workspace) -> 
         ("!", Some(("subteam", group))) => ("@", label.unwrap_or(group)),
         ("!", None) if is_in_code && matches!(id, "here" | "channel" | "everyone") => ("@", id),
         _ => {
-            let is_link = target.contains("://") || target.starts_with("mailto:");
+            let is_link = target.contains("://")
+                || target.starts_with("mailto:")
+                || target.starts_with("tel:");
             return (is_in_code && is_link).then(|| label.unwrap_or(target).to_owned());
         }
     };

@@ -4,7 +4,11 @@ use std::{borrow::Cow, slice};
 
 use serde_json::Value;
 
-use crate::mrkdwn;
+use crate::{
+    inline::{self, Piece},
+    mrkdwn::{self, Dialect},
+    text,
+};
 
 /// Parses a JSON object.
 pub(crate) fn object(text: &str) -> Option<Value> {
@@ -71,26 +75,44 @@ pub(crate) fn string(value: &Value) -> Cow<'_, str> {
     }
 }
 
-/// Returns a string or a text object as Markdown.
-pub(crate) fn markdown(value: &Value) -> String {
-    if value["type"] == "plain_text" {
-        mrkdwn::decode_entities(&mrkdwn::clean(&string(value)))
-    } else {
-        mrkdwn::to_markdown(&string(value))
+/// Like [`string`], but never shows the JSON of an object, which may hold hidden values.
+pub(crate) fn scalar(value: &Value) -> Cow<'_, str> {
+    match value {
+        Value::Object(_) => scalar(&value["text"]),
+        Value::Array(_) => "".into(),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => string(value),
     }
 }
 
-/// Returns a string or a text object as one line of plain text.
-pub(crate) fn plain(value: &Value) -> String {
-    mrkdwn::to_plain(&string(value))
+/// Returns the dialect that a text object declares, or `default` for a string.
+fn dialect(value: &Value, default: Dialect) -> Dialect {
+    match value["type"].as_str() {
+        Some("plain_text" | "raw_text") => Dialect::Plain,
+        Some("mrkdwn") if value["verbatim"] == true || default == Dialect::Verbatim => {
+            Dialect::Verbatim
+        }
+        Some("mrkdwn") => Dialect::Slack,
+        _ => default,
+    }
+}
+
+/// Returns a string or a text object as Markdown.
+pub(crate) fn markdown(value: &Value, default: Dialect) -> String {
+    mrkdwn::to_markdown(&string(value), dialect(value, default))
+}
+
+/// Returns a string or a text object as a [title](mrkdwn::to_title).
+pub(crate) fn title(value: &Value, default: Dialect) -> String {
+    mrkdwn::to_title(&string(value), dialect(value, default))
 }
 
 /// Returns a value that is an `http` or `https` URL.
 pub(crate) fn web_url(value: &Value) -> Option<String> {
-    mrkdwn::web_url(&mrkdwn::decode_entities(value.as_str()?))
+    text::web_url(&text::decode_entities(value.as_str()?))
 }
 
 /// Returns a Markdown link, or `None` if `url` is not a web URL.
 pub(crate) fn link(label: &Value, url: &Value) -> Option<String> {
-    Some(mrkdwn::link(&plain(label), &web_url(url)?))
+    let label = chat::normalize::marks::strip(&title(label, Dialect::Verbatim));
+    Some(inline::markdown(Piece::link(&label, &web_url(url)?)))
 }

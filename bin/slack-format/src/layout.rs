@@ -12,7 +12,7 @@ use chat::{
 
 use crate::{
     Message,
-    mrkdwn::{self, FENCE},
+    text::{is_safe_label, open_fence},
 };
 
 /// Ends truncated Markdown.
@@ -92,7 +92,7 @@ pub(crate) fn message(text: &str, mut drafts: Vec<Draft>) -> Option<Message> {
 /// Lays out everything, however long. The result has cards only if it is within the limits of a message.
 pub(crate) fn untruncated(text: String, mut drafts: Vec<Draft>) -> Message {
     drafts.retain(|draft| draft.has_body() || !draft.pretext.is_empty());
-    let Some(first) = drafts.first_mut() else { return Message { text, cards: Vec::new() } };
+    let Some(first) = drafts.first_mut() else { return Message { text, ..Message::default() } };
     first.pretext = format!("{text}\n{}", first.pretext);
     let mut message = Writer::write(&drafts, usize::MAX);
     let fits = message.text.len() <= TEXT_BYTES_MAX && are_valid(&message.cards, &message.text);
@@ -131,7 +131,7 @@ impl Writer {
         let mut writer = Self { text: String::new(), part_bytes_max };
         let cards = drafts.iter().map(|draft| writer.card(draft)).collect();
         writer.text.truncate(writer.text.trim_end().len());
-        Message { text: writer.text, cards }
+        Message { text: writer.text, cards, ..Message::default() }
     }
 
     fn card(&mut self, draft: &Draft) -> Card {
@@ -160,7 +160,7 @@ impl Writer {
         }
         let label = self.truncate_plain(title);
         // A mention inside a link's label would notify nobody.
-        if mrkdwn::is_safe_label(&label) && !label.contains('@') {
+        if is_safe_label(&label) && !label.contains('@') {
             (self.push("[", &label, "]"), self.push("(", link, ")"))
         } else {
             (self.bold(title, ""), self.push(" ", link, ""))
@@ -197,8 +197,8 @@ impl Writer {
         let mut kept = self.prefix(markdown).to_owned();
         let is_truncated = kept.len() < markdown.len();
         // An open code block would swallow the parts after it.
-        if kept.matches(FENCE).count() % 2 == 1 {
-            push_line(&mut kept, FENCE);
+        if let Some(fence) = open_fence(self.prefix(markdown)) {
+            push_line(&mut kept, fence);
         }
         if is_truncated {
             push_line(&mut kept, TRUNCATED);

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! body ──► json ──► attachments, blocks, rich_text ──► drafts ──► layout ──► text and cards
-//!          (form,   (strings go through `mrkdwn`)                 (limits, truncation)
+//!          (form,   (through `mrkdwn` and `inline`)               (limits, truncation)
 //!          repair)
 //! ```
 //!
@@ -14,26 +14,33 @@
 
 mod attachments;
 mod blocks;
+mod date;
+pub mod emoji;
+mod escape;
 pub mod history;
+mod inline;
 mod json;
 mod layout;
 mod mrkdwn;
 mod rich_text;
 #[cfg(test)]
 mod tests;
+mod text;
 
 use chat::bots::cards::Card;
 use serde_json::Value;
 
-use crate::layout::Draft;
+use crate::{history::Workspace, layout::Draft, mrkdwn::Dialect};
 
 /// A converted message.
-#[derive(Clone, Debug, Eq, PartialEq)]
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Message {
     /// The whole message in Markdown.
     pub text: String,
     /// The layout, as ranges of `text`. A message without attachments, headers, fields or footers has none.
     pub cards: Vec<Card>,
+    /// The name under which it was posted: a valid display name, or empty.
+    pub sender: String,
 }
 
 /// The reason why a webhook's body is not a message.
@@ -64,43 +71,60 @@ pub fn webhook(body: &[u8]) -> Result<Message, PayloadError> {
     convert(&payload.ok_or(PayloadError::Invalid)?).ok_or(PayloadError::NoText)
 }
 
-/// Converts the response to a slash command: a JSON payload, plain text, or nothing.
-#[must_use]
-pub fn command_reply(body: &[u8]) -> Reply {
+/// Converts the response to a slash command: a JSON payload, plain text, or nothing. `workspace` knows the ids that
+/// the request had.
+pub fn command_reply(body: &[u8], workspace: &impl Workspace) -> Reply {
     let body = String::from_utf8_lossy(body);
-    match json::object(&body) {
-        Some(payload) => Reply {
-            message: convert(&payload),
-            in_channel: payload["response_type"] == "in_channel",
-        },
-        None => Reply { message: layout::message(&markdown(&body), Vec::new()), in_channel: false },
-    }
+    let mut payload = json::object(&body).unwrap_or_else(|| Value::from_iter([("text", body)]));
+    history::resolve(&mut payload, workspace);
+    Reply { message: convert(&payload), in_channel: payload["response_type"] == "in_channel" }
 }
 
-/// Converts Slack's `mrkdwn` to Markdown and removes control characters. The result may be empty, and is not
-/// truncated.
+/// Returns a sender's name as a valid display name.
 #[must_use]
-pub fn markdown(mrkdwn: &str) -> String {
-    mrkdwn::to_markdown(mrkdwn)
+pub fn sender_name(name: &str) -> String {
+    let mut name = text::clean(name).split_whitespace().collect::<Vec<_>>().join(" ");
+    name.truncate(name.floor_char_boundary(chat::limits::DISPLAY_NAME_BYTES_MAX));
+    name.trim_end().to_owned()
 }
 
 fn convert(payload: &Value) -> Option<Message> {
-    let (text, drafts) = text_and_drafts(payload);
-    layout::message(&text, drafts)
-        .or_else(|| layout::message(&json::markdown(&payload["fallback"]), Vec::new()))
+    let (text, drafts) = text_and_drafts(payload, Dialect::Mixed);
+    let message = layout::message(&text, drafts).or_else(|| {
+        layout::message(&json::markdown(&payload["fallback"], Dialect::Mixed), Vec::new())
+    })?;
+    Some(Message {
+        sender: sender_name(payload["username"].as_str().unwrap_or_default()),
+        ..message
+    })
 }
 
 /// Returns a payload's top-level text and the cards below it.
-fn text_and_drafts(payload: &Value) -> (String, Vec<Draft>) {
-    let mut drafts = blocks::drafts(&payload["blocks"], Draft::default());
+fn text_and_drafts(payload: &Value, dialect: Dialect) -> (String, Vec<Draft>) {
+    let blocks = json::items(&payload["blocks"]);
+    let prefers_text = blocks.iter().all(|it| it["type"] == "rich_text")
+        && blocks.iter().any(rich_text::is_incomplete)
+        && !json::string(&payload["text"]).is_empty();
+    let mut drafts = if prefers_text {
+        Vec::new()
+    } else {
+        blocks::drafts(&payload["blocks"], Draft::default(), dialect)
+    };
+    let is_attachment = ["pretext", "title", "fields", "footer"]
+        .iter()
+        .any(|name| !json::string(&payload[name]).is_empty());
     // Next to blocks, `text` is only a fallback.
-    let mut text = if drafts.is_empty() { json::markdown(&payload["text"]) } else { String::new() };
-    if let [only] = drafts.as_mut_slice()
-        && only.is_only_text()
-    {
-        text = std::mem::take(&mut only.text);
-        drafts.clear();
-    }
-    drafts.extend(json::items(&payload["attachments"]).iter().flat_map(attachments::drafts));
+    let text = match drafts.as_slice() {
+        [] if is_attachment => {
+            drafts = attachments::drafts(payload, dialect);
+            String::new()
+        }
+        [] => json::markdown(&payload["text"], dialect),
+        [only] if only.is_only_text() => drafts.remove(0).text.trim_end().to_owned(),
+        _ => String::new(),
+    };
+    drafts.extend(
+        json::items(&payload["attachments"]).iter().flat_map(|it| attachments::drafts(it, dialect)),
+    );
     (text, drafts)
 }

@@ -1,56 +1,81 @@
-//! Converts Slack's `mrkdwn` to Markdown. Ordinary Markdown, which Mattermost's senders write, passes unchanged, except
-//! that `*this*` is bold.
-//!
-//! The target dialect has no escapes. Where markup would break, a simpler form is written instead.
+//! Parses Slack's `mrkdwn` into styled lines, and converts it to Markdown.
 
-use std::fmt::Write;
+use chat::normalize::words::{is_word, leading_names};
 
-pub(crate) const FENCE: &str = "```";
+use crate::{
+    date, emoji,
+    inline::{Line, Piece, Style, code_block},
+    text::{FENCE, clean, code_length, decode_entities, web_url},
+};
 
-/// Converts a text to Markdown.
-pub(crate) fn to_markdown(mrkdwn: &str) -> String {
-    let text = clean(mrkdwn);
-    let mut markdown = String::with_capacity(text.len());
-    // The offsets in `markdown` of the `*` and `~` that are open on this line.
-    let mut open = [None; 2];
-    let mut rest = text.as_str();
-    while let Some(at) = rest.find(['`', '<', '*', '~', '\n']) {
-        let (before, from_sign) = rest.split_at(at);
-        markdown.push_str(&decode_entities(before));
-        rest = if from_sign.starts_with('`') {
-            let (code, after) = from_sign.split_at(code_length(from_sign));
-            markdown.push_str(&decode_entities(code));
-            if code.contains('\n') {
-                open = [None; 2];
-            }
-            after
-        } else if from_sign.starts_with('<') {
-            push_angle(&mut markdown, from_sign, link)
-        } else if let Some(after) = from_sign.strip_prefix('\n') {
-            markdown.push('\n');
-            open = [None; 2];
-            after
-        } else {
-            push_delimiter(&mut markdown, from_sign, &mut open)
-        };
-    }
-    markdown.push_str(&decode_entities(rest));
-    markdown
+/// The delimiters of emphasis, in the order of a [`Style`].
+const DELIMITERS: [char; 3] = ['_', '~', '*'];
+
+/// The markup that a text can contain.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Dialect {
+    /// Only emoji names.
+    Plain,
+    /// Only Slack's own markup.
+    Verbatim,
+    /// Slack's markup, and mentions written as `@name`.
+    Slack,
+    /// Slack's markup and Markdown, because a webhook's sender may be written for Mattermost. `*this*` is bold.
+    Mixed,
+    /// Markdown, with Slack's links and mentions.
+    Mattermost,
 }
 
-/// Converts a text to one line without markup in angle brackets. A link becomes its label.
-pub(crate) fn to_plain(mrkdwn: &str) -> String {
-    let text = clean(mrkdwn);
-    let (mut plain, mut rest) = (String::new(), text.as_str());
-    while let Some(at) = rest.find('<') {
-        let (before, from_sign) = rest.split_at(at);
-        plain.push_str(&decode_entities(before));
-        rest = push_angle(&mut plain, from_sign, |label, url| {
-            if label.is_empty() { url } else { label }.to_owned()
-        });
+impl Dialect {
+    const fn has_markdown(self) -> bool {
+        matches!(self, Self::Mixed | Self::Mattermost)
     }
-    plain.push_str(&decode_entities(rest));
-    plain.split_whitespace().collect::<Vec<_>>().join(" ")
+
+    const fn prose(self, text: String) -> Piece {
+        if self.has_markdown() { Piece::Markdown(text) } else { Piece::Text(text) }
+    }
+}
+
+/// Converts a text to Markdown.
+pub(crate) fn to_markdown(mrkdwn: &str, dialect: Dialect) -> String {
+    let text = clean(mrkdwn);
+    let (mut lines, mut rest, mut quotes_all) = (Vec::new(), text.as_str(), false);
+    while !rest.is_empty() {
+        let content = after_quote_sign(rest).filter(|_| dialect != Dialect::Plain);
+        let nested = content.and_then(after_quote_sign);
+        let all = nested.and_then(after_quote_sign).filter(|_| !dialect.has_markdown());
+        let content = all.or_else(|| content.filter(|_| nested.is_none()));
+        quotes_all |= all.is_some();
+        let mut parser =
+            Parser::new(content.map_or(rest, |it| it.strip_prefix(' ').unwrap_or(it)), dialect);
+        let code = parser.parse_line();
+        rest = parser.rest();
+        let line = parser.into_line().to_markdown();
+        if code.is_none() || !line.trim().is_empty() {
+            lines.push(if quotes_all || content.is_some() { format!("> {line}") } else { line });
+        }
+        lines.extend(code);
+    }
+    lines.join("\n")
+}
+
+fn after_quote_sign(text: &str) -> Option<&str> {
+    text.strip_prefix("&gt;").or_else(|| text.strip_prefix('>'))
+}
+
+/// Converts a title to one line of Markdown whose only markup is invisible. A link becomes its label.
+pub(crate) fn to_title(mrkdwn: &str, dialect: Dialect) -> String {
+    let text = clean(mrkdwn).split_whitespace().collect::<Vec<_>>().join(" ");
+    let mut parser =
+        Parser::new(&text, if dialect.has_markdown() { Dialect::Slack } else { dialect });
+    parser.has_styles = false;
+    parser.parse_line();
+    for (piece, _) in &mut parser.pieces {
+        if let Piece::Link { label, .. } = piece {
+            *piece = Piece::Text(std::mem::take(label));
+        }
+    }
+    parser.into_line().to_markdown()
 }
 
 /// Returns the target of the first `<url|label>` in a text.
@@ -59,178 +84,238 @@ pub(crate) fn first_web_url(mrkdwn: &str) -> Option<String> {
     targets.find_map(|(target, _)| web_url(&decode_entities(target)))
 }
 
-/// Normalizes line ends, and removes terminal colours, control characters and surrounding whitespace.
-pub(crate) fn clean(text: &str) -> String {
-    let mut cleaned = String::with_capacity(text.len());
-    let mut chars = text.trim_start_matches('\u{feff}').chars().peekable();
-    while let Some(c) = chars.next() {
-        match c {
-            '\r' if chars.peek() != Some(&'\n') => cleaned.push('\n'),
-            '\x1b' if chars.next_if_eq(&'[').is_some() => {
-                while chars.next_if(|c| c.is_ascii_digit() || *c == ';').is_some() {}
-                chars.next_if(char::is_ascii_alphabetic);
-            }
-            _ if c.is_control() && c != '\n' && c != '\t' => {}
-            _ => cleaned.push(c),
+/// The parser of one line.
+struct Parser<'a> {
+    text: &'a str,
+    at: usize,
+    dialect: Dialect,
+    has_styles: bool,
+    pieces: Vec<(Piece, Style)>,
+    /// For each style, the piece with the delimiter that has opened it.
+    open: [Option<usize>; 3],
+    /// The end of the last emoji, which another may follow directly.
+    emoji_end: usize,
+    /// Whether the current word is a bare URL, which has no markup.
+    is_in_url: bool,
+}
+
+impl<'a> Parser<'a> {
+    fn new(text: &'a str, dialect: Dialect) -> Self {
+        let has_styles = dialect != Dialect::Plain;
+        Self {
+            text,
+            at: 0,
+            dialect,
+            has_styles,
+            pieces: Vec::new(),
+            open: [None; 3],
+            emoji_end: 0,
+            is_in_url: false,
         }
     }
-    cleaned.trim().to_owned()
-}
 
-/// Decodes Slack's three character references, once.
-pub(crate) fn decode_entities(text: &str) -> String {
-    text.replace("&lt;", "<").replace("&gt;", ">").replace("&amp;", "&")
-}
+    const fn rest(&self) -> &'a str {
+        self.text.split_at(self.at).1
+    }
 
-/// Returns an `http` or `https` URL in a form that is safe inside a Markdown link.
-pub(crate) fn web_url(url: &str) -> Option<String> {
-    let (scheme, rest) = url.trim().split_once("://")?;
-    let is_web = scheme.eq_ignore_ascii_case("http") || scheme.eq_ignore_ascii_case("https");
-    let has_host = rest.starts_with(|c: char| c.is_alphanumeric() || c == '[');
-    (is_web && has_host).then(|| format!("{}://{}", scheme.to_ascii_lowercase(), encode(rest)))
-}
+    const fn before(&self) -> &'a str {
+        self.text.split_at(self.at).0
+    }
 
-/// Percent-encodes the characters that would end a link.
-fn encode(url: &str) -> String {
-    let keeps_parentheses = is_balanced(url, '(', ')');
-    let mut encoded = String::with_capacity(url.len());
-    for c in url.chars() {
-        let is_parenthesis = matches!(c, '(' | ')');
-        if c.is_control()
-            || c.is_whitespace()
-            || "<>`\"|\\".contains(c)
-            || (is_parenthesis && !keeps_parentheses)
-        {
-            for byte in c.encode_utf8(&mut [0; 4]).bytes() {
-                write!(encoded, "%{byte:02X}").expect("a string accepts every write");
+    fn push(&mut self, piece: Piece, length: usize) {
+        self.pieces.push((piece, Style::default()));
+        self.at += length;
+    }
+
+    fn push_prose(&mut self, length: usize) {
+        let prose = self.rest().split_at(length).0;
+        self.is_in_url = self.rest().starts_with("://")
+            || (self.is_in_url && !prose.contains(char::is_whitespace));
+        self.push(self.dialect.prose(decode_entities(prose)), length);
+    }
+
+    fn into_line(self) -> Line {
+        let mut line = Line::default();
+        self.pieces.into_iter().for_each(|(piece, style)| line.push(piece, style));
+        line
+    }
+
+    /// Parses up to the end of the line, or of a code block, whose Markdown it returns.
+    fn parse_line(&mut self) -> Option<String> {
+        loop {
+            let signs = ['\n', '`', '<', ':', '@', '*', '_', '~'];
+            self.push_prose(self.rest().find(signs).unwrap_or_else(|| self.rest().len()));
+            let token = match self.rest().chars().next()? {
+                '\n' => {
+                    self.at += 1;
+                    return None;
+                }
+                '`' if self.has_styles => match self.code() {
+                    None => continue,
+                    block => return block,
+                },
+                sign @ ('*' | '_' | '~') if self.has_styles => {
+                    self.delimiter(sign);
+                    continue;
+                }
+                '<' if self.dialect != Dialect::Plain => angle(self.rest()),
+                ':' if !self.is_in_url => self.emoji(),
+                '@' if self.dialect == Dialect::Slack && !self.is_in_url => self.mention(),
+                _ => None,
+            };
+            match token {
+                Some((piece, length)) => self.push(piece, length),
+                None => self.push_prose(1),
             }
+        }
+    }
+
+    /// Reads inline code, or returns the Markdown of a code block.
+    fn code(&mut self) -> Option<String> {
+        let source = self.rest().split_at(code_length(self.rest())).0;
+        let ticks = source.len() - source.trim_start_matches('`').len();
+        let code = decode_entities(source.trim_matches('`'));
+        if self.dialect.has_markdown() {
+            if source.contains('\n') {
+                self.open = [None; 3];
+            }
+            self.push_prose(source.len());
+        } else if code.is_empty() || !source.ends_with(source.split_at(ticks).0) {
+            self.push_prose(ticks);
+        } else if ticks < FENCE.len() {
+            self.push(Piece::Code(code), source.len());
         } else {
-            encoded.push(c);
+            self.at += source.len();
+            self.at += usize::from(self.rest().starts_with('\n'));
+            return Some(code_block(&code));
         }
+        None
     }
-    encoded
-}
 
-/// Returns a Markdown link.
-pub(crate) fn link(label: &str, url: &str) -> String {
-    if label.is_empty() || label == url {
-        url.to_owned()
-    } else if is_safe_label(label) {
-        format!("[{label}]({url})")
-    } else {
-        format!("{label} ({url})")
-    }
-}
-
-/// Whether a text can stand between the brackets of a link.
-pub(crate) fn is_safe_label(label: &str) -> bool {
-    is_balanced(label, '[', ']')
-        && label.matches('`').count().is_multiple_of(2)
-        && !["](", "![", "\n", FENCE].iter().any(|it| label.contains(it))
-}
-
-fn is_balanced(text: &str, open: char, close: char) -> bool {
-    let step = |depth: usize, c| (depth + usize::from(c == open)).checked_sub((c == close).into());
-    text.chars().try_fold(0, step) == Some(0)
-}
-
-/// Returns the length of the code span or block that begins a text, or of its backticks if they open nothing.
-pub(crate) fn code_length(text: &str) -> usize {
-    let ticks = text.len() - text.trim_start_matches('`').len();
-    let (opener, rest) = text.split_at(ticks);
-    if ticks >= FENCE.len() {
-        return rest.find(opener).map_or(text.len(), |end| end + 2 * ticks);
-    }
-    let mut ends = rest.match_indices(['`', '\n']).map(|(at, _)| rest.split_at(at));
-    let end = ends.find(|(_, tail)| tail.starts_with(opener) || tail.starts_with('\n'));
-    end.filter(|(_, tail)| tail.starts_with('`')).map_or(ticks, |(code, _)| code.len() + 2 * ticks)
-}
-
-/// Appends the `<…>` markup that begins `text`, or only the `<` if it is not markup. Returns the remaining text.
-fn push_angle<'a>(out: &mut String, text: &'a str, link: fn(&str, &str) -> String) -> &'a str {
-    let rest = text.split_at(1).1;
-    let markup = rest.find(['<', '>', '\n']).and_then(|end| {
-        let (inside, after) = rest.split_at(end);
-        Some((after.strip_prefix('>')?, angle(inside, link)?))
-    });
-    let Some((after, converted)) = markup else {
-        out.push('<');
-        return rest;
-    };
-    // A name must not touch a word, and `![` would begin an image.
-    let is_name = converted.starts_with(['@', '#']);
-    let is_bare_url = converted.starts_with("http") && !converted.contains(' ');
-    let needs_gap = is_name || is_bare_url;
-    if (needs_gap && out.ends_with(char::is_alphanumeric))
-        || (converted.starts_with('[') && out.ends_with('!'))
-    {
-        out.push(' ');
-    }
-    out.push_str(&converted);
-    if needs_gap && after.starts_with(|c: char| c.is_alphanumeric() || c == '<') {
-        out.push(' ');
-    }
-    after
-}
-
-/// Converts the inside of `<…>`, if it is a link, a mention, a channel or a date.
-fn angle(inside: &str, link: fn(&str, &str) -> String) -> Option<String> {
-    let (target, label) = inside.split_once('|').unwrap_or((inside, ""));
-    let (target, label) = (decode_entities(target), decode_entities(label.trim()));
-    if let Some(url) = web_url(&target) {
-        return Some(link(&label, &url));
-    }
-    if let Some(address) = target.strip_prefix("mailto:") {
-        let label = if label.is_empty() { address } else { &label };
-        return Some(link(label, &format!("mailto:{}", encode(address))));
-    }
-    if let Some(command) = target.strip_prefix('!') {
-        return match command.split_once('^').map_or(command, |(name, _)| name) {
-            "channel" | "everyone" | "group" | "all" => Some("@all".to_owned()),
-            "here" => Some("@here".to_owned()),
-            "date" | "subteam" if !label.is_empty() => Some(label),
-            _ => None,
+    fn emoji(&mut self) -> Option<(Piece, usize)> {
+        let follows_word = self.before().ends_with(|c: char| c.is_ascii_alphanumeric() || c == ':');
+        (self.at == self.emoji_end || !follows_word).then_some(())?;
+        let (piece, length) = if let Some((emoji, length)) = emoji::shortcode(self.rest()) {
+            (self.dialect.prose(emoji.to_owned()), length)
+        } else {
+            let (name, after) = emoji::between_colons(self.rest())?;
+            (chat::limits::is_name(name) && !after.starts_with(is_word)).then_some(())?;
+            let custom = format!(":{name}:");
+            (
+                if self.dialect.has_markdown() {
+                    Piece::Markdown(custom)
+                } else {
+                    Piece::Name(custom)
+                },
+                name.len() + 2,
+            )
         };
+        self.emoji_end = self.at + length;
+        Some((piece, length))
     }
-    if target.is_empty() || target.contains(char::is_whitespace) {
-        return None;
-    }
-    if let Some((sign @ ("@" | "#"), id)) = target.split_at_checked(1) {
-        let name = if label.is_empty() { id } else { label.trim_start_matches(sign) };
-        return (!name.is_empty()).then(|| format!("{sign}{name}"));
-    }
-    // Other schemes are shown, but are not links.
-    let (scheme, _) = target.split_once("://")?;
-    let is_scheme = !scheme.is_empty() && scheme.chars().all(|c| c.is_ascii_alphanumeric());
-    is_scheme.then(|| if label.is_empty() { target.clone() } else { format!("{label} ({target})") })
-}
 
-/// Appends the run of `*` or `~` that begins `text`, and doubles a single pair. Returns the remaining text.
-fn push_delimiter<'a>(out: &mut String, text: &'a str, open: &mut [Option<usize>; 2]) -> &'a str {
-    let (sign, own, other) = if text.starts_with('*') { ('*', 0, 1) } else { ('~', 1, 0) };
-    let after = text.trim_start_matches(sign);
-    let run = text.split_at(text.len() - after.len()).0;
-    // These rules leave words, paths, globs and sums alone, as the Markdown parser does.
-    let may_open = !out.ends_with(|c: char| is_word(c) || "/\\.=)]".contains(c))
-        && after.starts_with(|c: char| !c.is_whitespace() && !".,;)/".contains(c));
-    let may_close = out.ends_with(|c: char| !c.is_whitespace() && !"/\\(".contains(c))
-        && !after.strip_prefix('.').unwrap_or(after).starts_with(is_word)
-        && !after.starts_with('/');
-    match open[own] {
-        Some(start) if run.len() == 1 && may_close => {
-            out.insert(start, sign);
-            out.push(sign);
-            open[own] = None;
-            open[other] = open[other].filter(|other_start| *other_start < start);
+    fn mention(&self) -> Option<(Piece, usize)> {
+        (!self.before().ends_with(|c| is_word(c) || "/=&+".contains(c))).then_some(())?;
+        let name = leading_names(self.rest().get(1..)?).last()?;
+        Some((Piece::Name(format!("@{name}")), name.len() + 1))
+    }
+
+    /// Reads a run of `*`, `_` or `~`. If it closes an earlier one, the pieces between them get its style.
+    fn delimiter(&mut self, sign: char) {
+        let (before, after) = (self.before(), self.rest().trim_start_matches(sign));
+        let length = self.rest().len() - after.len();
+        let is_delimiter = match self.dialect {
+            Dialect::Verbatim | Dialect::Slack => length == 1 || (length == 2 && sign == '*'),
+            Dialect::Mixed => length == 1 && sign != '_',
+            Dialect::Plain | Dialect::Mattermost => false,
+        };
+        // These rules leave words, paths, globs and sums alone, as the Markdown parser does.
+        let may_open = !self.is_in_url
+            && !before.ends_with(|c: char| is_word(c) || "/\\.=)]".contains(c))
+            && after.starts_with(|c: char| !c.is_whitespace() && !".,;)/".contains(c));
+        let may_close = before.ends_with(|c: char| !c.is_whitespace() && !"/\\(".contains(c))
+            && !after.strip_prefix('.').unwrap_or(after).starts_with(is_word)
+            && !after.starts_with('/');
+        let own = DELIMITERS.iter().position(|it| *it == sign).unwrap_or_default();
+        let opener = self.open[own].filter(|start| self.pieces[*start].0.visible().len() == length);
+        if let Some(start) = opener.filter(|_| may_close) {
+            self.pieces[start].0 = Piece::Text(String::new());
+            self.pieces[start..].iter_mut().for_each(|(_, style)| style[own] = true);
+            self.open = self.open.map(|other| other.filter(|other| *other < start));
+            self.at += length;
+            return;
         }
-        Some(_) | None if run.len() == 1 && may_open => open[own] = Some(out.len()),
-        Some(_) | None => {}
+        if is_delimiter && may_open {
+            self.open[own] = Some(self.pieces.len());
+        }
+        self.push_prose(length);
     }
-    out.push_str(run);
-    after
 }
 
-/// Whether a character continues a word. Scripts without spaces, such as Chinese and Thai, do not.
-fn is_word(c: char) -> bool {
-    c.is_alphanumeric() && !matches!(c, '\u{e00}'..='\u{eff}' | '\u{2e80}'..)
+/// Reads the link, mention, channel or date in angle brackets that begins `text`. Returns it with its length.
+fn angle(text: &str) -> Option<(Piece, usize)> {
+    let rest = text.get(1..)?;
+    let (inside, after) = rest.split_at(rest.find(['<', '>'])?);
+    let (target, label) = inside.split_once('|').unwrap_or((inside, ""));
+    (after.starts_with('>') && !target.contains('\n')).then_some(())?;
+    let (target, label) =
+        (decode_entities(target), decode_entities(label.trim()).replace('\n', " "));
+    let is_one_word = !target.contains(char::is_whitespace);
+    let piece = match target.split_at_checked(1)? {
+        ("!", command) => special(command, &label)?,
+        (sign @ ("@" | "#"), id) => {
+            let name = if label.is_empty() { id } else { label.trim_start_matches(sign) };
+            (is_one_word && !name.is_empty()).then(|| named(sign, name))?
+        }
+        _ => {
+            let (scheme, rest) = target.split_once(':')?;
+            let is_scheme = !scheme.is_empty()
+                && scheme.chars().all(|c| c.is_ascii_alphanumeric() || "+-".contains(c));
+            let is_link = web_url(&target).is_some()
+                || matches!(scheme, "mailto" | "tel" | "sms" | "sip")
+                || (is_one_word && is_scheme && rest.starts_with("//"));
+            is_link.then(|| styled_link(&label, &target))?
+        }
+    };
+    Some((piece, inside.len() + 2))
+}
+
+/// A link whose label may have emoji names, or be code, as a commit's id often is. Other styles of a label are dropped.
+fn styled_link(label: &str, target: &str) -> Piece {
+    let label = label.replace('&', "&amp;").replace('<', "&lt;");
+    let mut parser = Parser::new(&label, Dialect::Verbatim);
+    parser.has_styles = !label.contains(FENCE);
+    parser.parse_line();
+    parser.pieces.retain(|(piece, _)| !piece.visible().is_empty());
+    let mut link = Piece::link(
+        &parser.pieces.iter().map(|(piece, _)| piece.visible()).collect::<String>(),
+        target,
+    );
+    if let Piece::Link { is_code, .. } = &mut link {
+        *is_code = matches!(*parser.pieces, [(Piece::Code(_), _)]);
+    }
+    link
+}
+
+/// A mention or a channel. If the name is not a valid one, a part of it must not be taken for somebody else's.
+pub(crate) fn named(sign: &str, name: &str) -> Piece {
+    let text = format!("{sign}{}", clean(name).replace('\n', " "));
+    if chat::limits::name(name).is_ok() { Piece::Name(text) } else { Piece::Text(text) }
+}
+
+/// Converts `<!command|label>`.
+pub(crate) fn special(command: &str, label: &str) -> Option<Piece> {
+    let fallback = || (!label.is_empty()).then(|| label.to_owned());
+    Some(match *command.splitn(4, '^').collect::<Vec<_>>() {
+        ["channel" | "everyone" | "group" | "all"] => named("@", "all"),
+        ["here"] => named("@", "here"),
+        ["subteam", id] => {
+            named("@", if label.is_empty() { id } else { label.trim_start_matches('@') })
+        }
+        ["date", seconds, format, ref url @ ..] => Piece::link(
+            &date::format(seconds, format).or_else(fallback)?,
+            url.first().unwrap_or(&""),
+        ),
+        _ => Piece::Text(fallback()?),
+    })
 }

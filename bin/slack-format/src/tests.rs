@@ -1,5 +1,6 @@
 //! Tests of whole payloads: senders, encodings, odd fields and limits.
 
+mod content;
 mod mrkdwn;
 mod senders;
 
@@ -53,7 +54,7 @@ fn every_encoding_of_a_body_is_read() {
         (br#"{"text":"\u0000a\u001b[31mb\u001b[0m\u0085\u007f"}"#, "ab"),
     ];
     for (body, text) in bodies {
-        assert_eq!(convert(body), Message { text: text.to_owned(), cards: Vec::new() });
+        assert_eq!(convert(body), Message { text: text.to_owned(), ..Message::default() });
     }
 }
 
@@ -153,8 +154,8 @@ fn rich_text_becomes_markdown() {
         {"type": "rich_text_quote", "elements": text("c\nd")},
         {"type": "rich_text_preformatted", "elements": text("*e*")},
     ]}]}));
-    let expected = "@all **down** [see](https://e.org):fire:\n1. a\n2. b\n> c\n> d\n```\n*e*\n```";
-    assert_eq!(message, Message { text: expected.to_owned(), cards: Vec::new() });
+    let expected = "@all **down** [see](https://e.org)🔥\n1. a\n2. b\n> c\n> d\n```\n*e*\n```";
+    assert_eq!(message, Message { text: expected.to_owned(), ..Message::default() });
 }
 
 #[test]
@@ -205,7 +206,7 @@ fn command_replies_are_json_text_or_empty() {
         ("{}", None, false),
         ("", None, false),
     ] {
-        let reply = command_reply(body.as_bytes());
+        let reply = command_reply(body.as_bytes(), &());
         assert_eq!(
             (reply.message.as_ref().map(|it| &*it.text), reply.in_channel),
             (text, in_channel)

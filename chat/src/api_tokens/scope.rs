@@ -98,7 +98,9 @@ const fn needs_login(action: &Action) -> bool {
             | FileAction::SetMetadata { .. },
         )
         | Action::Image(ImageAction::SetAvatar { .. } | ImageAction::SetEmoji { .. }) => false,
-        Action::Bot(action) => !matches!(action, BotAction::Post(_)),
+        Action::Bot(action) => {
+            !matches!(action, BotAction::Post(_) | BotAction::PostWithByline(..))
+        }
         Action::Team(action) => team_action_needs_login(action),
     }
 }

@@ -97,6 +97,15 @@ pub struct BotPost {
     pub everyone: bool,
 }
 
+/// The details that are shown beside a bot's name.
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+pub struct Byline {
+    /// The name under which the message was posted: a display name, or empty.
+    pub sender: String,
+    /// For the reply to a slash command, the account that ran it and the command's name.
+    pub command: Option<(AccountId, String)>,
+}
+
 /// Whether `cards` are within the limits and point into `text`.
 #[must_use]
 pub fn are_valid(cards: &[Card], text: &str) -> bool {

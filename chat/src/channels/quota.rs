@@ -39,6 +39,10 @@ impl Quotas {
         self.creators.iter()
     }
 
+    pub(crate) fn has_creator(&self, channel: ConversationId) -> bool {
+        self.creators.contains_key(&channel)
+    }
+
     fn created_by(&self, account: AccountId) -> usize {
         self.created.get(&account).copied().unwrap_or(0)
     }

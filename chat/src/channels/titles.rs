@@ -67,7 +67,7 @@ impl State {
         Ok(changed)
     }
 
-    fn replace_title(&mut self, id: ConversationId, title: &str) {
+    pub(crate) fn replace_title(&mut self, id: ConversationId, title: &str) {
         if let Some(channel) = self.channel_known_mut(id) {
             channel.title = title.into();
         }

@@ -17,7 +17,7 @@ use crate::{
     hash,
     id::{AccountId, MessageId, SessionId, TokenHash},
     import::ImportAction,
-    limits::{BOTS_LEVEL, IMPORT_LEVEL, SIGN_IN_LEVEL, THREADS_LEVEL},
+    limits::{BOTS_LEVEL, IMPORT_LEVEL, SIGN_IN_LEVEL, SOURCES_LEVEL, THREADS_LEVEL},
     mentions::Recipients,
     messages::{Draft, Posting},
     outcome::CommandResponse,
@@ -161,6 +161,7 @@ impl Action {
             Self::Message(action) => action.level(),
             Self::File(action) => action.level(),
             Self::Image(action) => action.level(),
+            Self::Bot(BotAction::PostWithByline(..)) => SOURCES_LEVEL,
             Self::Bot(_) => BOTS_LEVEL,
             Self::Account(_) => SIGN_IN_LEVEL,
             Self::Import(_) => IMPORT_LEVEL,
@@ -184,7 +185,11 @@ impl Action {
     /// The message, if the action posts one from a webhook or slash command.
     #[must_use]
     pub const fn bot_post(&self) -> Option<&BotPost> {
-        if let Self::Bot(BotAction::Post(post)) = self { Some(post) } else { None }
+        if let Self::Bot(BotAction::Post(post) | BotAction::PostWithByline(post, _)) = self {
+            Some(post)
+        } else {
+            None
+        }
     }
 
     /// The conversation to which the action sends a message, if it names one.

@@ -1,14 +1,20 @@
 //! The actions on bots, API tokens, webhooks and slash commands: their encoding and dispatch.
 
-use alloc::{string::String, vec::Vec};
+use alloc::{boxed::Box, string::String, vec::Vec};
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
     api_tokens::NewToken,
     apply::{Entry, ExecResult},
-    bots::{cards::BotPost, incoming::NewHook, outgoing::Trigger, slash_commands::SetSlashCommand},
+    bots::{
+        cards::{BotPost, Byline},
+        incoming::NewHook,
+        outgoing::Trigger,
+        slash_commands::SetSlashCommand,
+    },
     id::{AccountId, SessionId},
+    limits,
     outcome::CommandResponse,
     rejection::Rejection,
     sealed::Sealed,
@@ -81,6 +87,8 @@ pub enum BotAction {
         /// Its name, without `/`.
         name: String,
     },
+    /// Like [`Post`](Self::Post), with a byline.
+    PostWithByline(BotPost, Box<Byline>),
 }
 
 impl BotAction {
@@ -94,6 +102,8 @@ impl BotAction {
             | Self::SetCommand(SetSlashCommand { endpoint, .. }) => {
                 *endpoint = Sealed { key: [0; 8], nonce: [0; 12], ciphertext: Vec::new() };
             }
+            // A retry may follow the upgrade that allows a byline.
+            Self::PostWithByline(post, _) => return Self::Post(post.clone()).as_retried(),
             Self::Post(post) => (post.mentions, post.everyone) = (Vec::new(), false),
             Self::Create { .. }
             | Self::Delete { .. }
@@ -126,6 +136,10 @@ impl State {
             BotAction::CreateHook(new) => self.create_hook(entry, by, new),
             BotAction::RevokeHook { hook } => self.revoke_hook(entry, by, *hook),
             BotAction::Post(post) => self.post_as_bot(entry, by, post),
+            BotAction::PostWithByline(post, byline) => {
+                limits::display_name(&byline.sender)?;
+                self.post_as_bot(entry, by, post)
+            }
             BotAction::SetWebhook { bot, trigger, endpoint } => {
                 self.set_webhook(entry, by, bot, trigger, endpoint)
             }

@@ -79,7 +79,7 @@ impl State {
     }
 
     /// Finds or creates the channel for `new`. Returns it with the channel that it reuses or replaces.
-    fn empty_channel(
+    pub(super) fn empty_channel(
         &mut self,
         entry: Entry,
         by: AccountId,
@@ -163,7 +163,7 @@ impl State {
     }
 
     /// Adds those of `accounts` who can join, and counts the others.
-    fn add_imported_members(
+    pub(super) fn add_imported_members(
         &mut self,
         entry: Entry,
         id: ConversationId,

@@ -40,6 +40,10 @@ pub struct Details {
     pub imported: bool,
     /// The cards that lay out its text. An edit removes them.
     pub cards: Vec<Card>,
+    /// The name under which a bot posted it, or empty.
+    pub sender: String,
+    /// For the reply to a slash command, the username of its caller and its name.
+    pub command: Option<(String, String)>,
     /// Whether a placeholder stands in for its text.
     pub unreadable: bool,
 }
@@ -74,6 +78,8 @@ impl State {
             bot: self.is_bot(at.author),
             imported: conversation.is_imported(at.seq),
             cards: Vec::new(),
+            sender: String::new(),
+            command: None,
             unreadable: false,
             files,
             expired_files,

@@ -4,6 +4,7 @@
 use alloc::{borrow::ToOwned, boxed::Box, collections::BTreeMap, string::String, vec::Vec};
 
 use crate::{
+    bots::cards::Byline,
     command::{Command, Target},
     id::{AccountId, ConversationId, MessageId},
     limits,
@@ -222,7 +223,10 @@ impl State {
                 reply_to: at.reply_to,
             }),
         };
-        let cards = body.filter(|_| content.is_some()).map(Command::cards).unwrap_or_default();
+        let body = body.filter(|_| content.is_some());
+        let cards = body.map(Command::cards).unwrap_or_default();
+        let Byline { sender, command } = body.map(Command::byline).unwrap_or_default();
+        let command = command.and_then(|(by, name)| Some((self.author_name(by)?, name)));
         Some(MessageView {
             id: at.id,
             conversation: self.label(reader, at.conversation)?,
@@ -231,7 +235,12 @@ impl State {
             author_name: self.display_name(at.author),
             time_us: at.time_us,
             content,
-            details: Box::new(Details { cards: cards.to_vec(), ..self.details(at) }),
+            details: Box::new(Details {
+                cards: cards.to_vec(),
+                sender,
+                command,
+                ..self.details(at)
+            }),
         })
     }
 

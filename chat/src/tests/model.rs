@@ -58,7 +58,9 @@ impl Model {
             Body::DeviceSignIn(it) => self.learn_sign_in(&it.sign_in, response, repeated),
             Body::Tick(_) | Body::FileTick(_) => panic!("the model does not support retention"),
             Body::VerifiedSignIn(_) => panic!("the model does not support second factors"),
-            Body::Import(_) => panic!("imports have their own property tests"),
+            Body::Import(_) | Body::SourcedImport(..) => {
+                panic!("imports have their own property tests")
+            }
             Body::FileChunk(_) | Body::System(_) => {}
             Body::Act { account, session, action } => {
                 if let (

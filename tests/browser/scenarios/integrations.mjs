@@ -156,6 +156,7 @@ async function slashCommands(ann, owner, receiver) {
   assert.equal(await composer.inputValue(), "/deploy broken");
   await ann.say("/deploy production");
   await ann.seesSent("Deploying");
+  assert.equal(await ann.at("ran-command").innerText(), "ann used /deploy");
   const texts = ["/etc/hosts is wrong", "/deployment is slow", "ship it"];
   for (const text of texts) {
     await ann.say(text);

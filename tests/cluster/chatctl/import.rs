@@ -170,9 +170,14 @@ fn the_ordinary_case(cli: &Profiles<'_>, host: &FileHost) {
     let expected = json!({"users": 2, "channels": 1, "messages": 2, "threads": 0, "reactions": 0, "files": 1,
         "skipped": {"file_missing": 1, "file_too_large": 1}});
     assert_eq!(counts(&output), expected);
-    for line in
-        ["bob becomes @bob-2", "merged with your account @alice", "#general-old", "left behind: 1"]
-    {
+    for line in [
+        "bob becomes @bob-2",
+        "merged with your account @alice",
+        "#general-old",
+        "left behind: 1",
+        "large in general",
+        "--each 1MB",
+    ] {
         assert!(stderr(&output).contains(line), "{line}: {}", stderr(&output));
     }
     assert!(cli.stdout("alice", &import).contains("already imported"));
@@ -322,4 +327,49 @@ async fn killing_the_importer_and_the_leader_changes_nothing() {
     let expected = outcome(&calm);
     assert_eq!(expected.len(), 601);
     assert_eq!(outcome(&Profiles { cluster: &cluster, home }), expected);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_later_export_continues_the_first_while_the_leader_is_killed() {
+    let mut cluster = Cluster::start(PROGRAMS, 3).await;
+    let (cli, host) = (set_up(&cluster), FileHost::start().await);
+    let mut messages = vec![message(1, "U2", "root")];
+    let archive = export(&cli, "one", ["alice", "ann"], &messages);
+    cli.stdout("alice", &["import", "slack", &archive, "--yes"]);
+    let mut reply = message(2, "U2", "late reply");
+    (reply["thread_ts"], reply["files"]) =
+        (messages[0]["ts"].clone(), json!([host.file("held-1")]));
+    messages.extend([
+        reply,
+        json!({"bot_id": "B1", "username": "Emil R.", "text": "# 1", "ts": "1600000003.0"}),
+    ]);
+    export(&cli, "one", ["alice", "ann"], &messages);
+    let running = host.spawn_import(&cli, &archive);
+    host.wait_for_held(1).await;
+    let (leader, home) =
+        (cli.json("alice", &["cluster", "status"])[0]["leader"].as_u64().unwrap(), cli.home);
+    cluster.kill(leader);
+    host.released.send_replace(1);
+    assert_eq!(
+        counts(&running.wait_with_output().unwrap())["skipped"],
+        json!({"already_imported": 1})
+    );
+    let cli = Profiles { cluster: &cluster, home };
+    let history = cli.json("alice", &["read", "#one"]);
+    assert_eq!(
+        (history.len(), &history[1]["author"], &history[1]["reply_to"]),
+        (3, &json!("ann"), &history[0]["id"])
+    );
+    assert!(cli.stdout("alice", &["read", "#one"]).contains("as Emil R.: # 1"));
+
+    let react = ["react", history[0]["id"].as_str().unwrap(), ":thinking_face:", "--remove"];
+    assert_eq!(cli.json("alice", &react[..3])[0]["reactions"], json!({"🤔": ["alice"]}));
+    assert!(cli.json("alice", &react)[0]["reactions"]["🤔"].is_null());
+
+    cli.stdout("alice", &["send", "#one", "written here"]);
+    messages.push(message(4, "U2", "last"));
+    export(&cli, "one", ["alice", "ann"], &messages);
+    let preview = stderr(&cli.run("alice", &["import", "slack", &archive, "--yes"]));
+    assert!(preview.contains("#one: somebody has written there"), "{preview}");
+    assert_eq!(texts(&cli.json("alice", &["read", "#one-imported"])), ["last"]);
 }

@@ -9,6 +9,7 @@ use tests::{
     cluster::{Cluster, PASSWORD, eventually},
     golden::{Api, Release, text},
     oidc_provider::OidcProvider,
+    operator_cli::chatctl_of,
 };
 
 use super::read_log;
@@ -113,4 +114,37 @@ async fn the_backup_restores_completely_and_continues() {
     let api = Api::log_in(&cluster).await;
     api.assert_all_data(RELEASE).await;
     use_credentials_and_restart(&mut cluster, &api, &provider).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_later_export_continues_an_import_of_the_release() {
+    let _lock = RELEASE.lock_address().await;
+    let mut cluster = RELEASE.unpack(PROGRAMS);
+    cluster.spawn_all().await;
+    let api = Api::log_in(&cluster).await;
+    eventually("the feature level has risen", async || {
+        api.get("ann", "/v1/cluster").await["level"] == chat::limits::NEWEST_LEVEL
+    })
+    .await;
+    let (home, root) = (tempfile::tempdir().unwrap(), "1551432600.000000");
+    let message = |ts, text| json!({"user": "U1", "ts": ts, "thread_ts": root, "text": text});
+    std::fs::create_dir(home.path().join("old1")).unwrap();
+    for (path, json) in [
+        ("users.json", json!([{"id": "U1", "name": "greta1"}])),
+        ("channels.json", json!([{"id": "C1", "name": "old1", "created": 1_551_430_800}])),
+        ("old1/2019-03-01.json", json!([message(root, "Hello"), message("1551439999.0", "later")])),
+    ] {
+        std::fs::write(home.path().join(path), json.to_string()).unwrap();
+    }
+    let [mut login, mut import] = [(); 2].map(|()| chatctl_of(home.path(), &cluster, &[1]));
+    assert!(login.args(["login", "ann"]).output().unwrap().status.success());
+    import.args(["import", "slack", "--yes"]).arg(home.path());
+    let report = String::from_utf8(import.output().unwrap().stderr).unwrap();
+    assert!(report.contains("greta1 is @greta1") && report.contains("old1 is #old1"), "{report}");
+    let history = api.get("ann", "/v1/channels/old1/messages?after=2").await;
+    let [added] = &history["items"].as_array().unwrap()[..] else { panic!("{history} {report}") };
+    assert_eq!(
+        json!([added["text"], added["author"], added["thread"]]),
+        json!(["later", "greta1", 1])
+    );
 }

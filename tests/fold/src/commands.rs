@@ -54,6 +54,7 @@ recipes!(BODIES: Body, |d|
     3 => System(d.variant(integrations::SYSTEM)),
     4 => VerifiedSignIn(d.verified(|d| d.variant(accounts::FIRST_FACTORS))),
     1 => Import(d.import_step()),
+    1 => SourcedImport(d.import_step(), d.origin()),
 );
 
 recipes!(ACTIONS: Action, |d|
@@ -123,7 +124,11 @@ impl Draw<'_> {
         } else if luck < 6 && upload.is_ok() {
             Body::FileChunk(self.chunk())
         } else if luck < 3 && state.import_status(actor).is_ok() {
-            Body::Import(self.import_step())
+            if luck == 0 {
+                Body::Import(self.import_step())
+            } else {
+                Body::SourcedImport(self.import_step(), self.origin())
+            }
         } else {
             self.variant(BODIES)
         }

@@ -11,7 +11,7 @@ use std::{
 use chat::{
     AccountId, ConversationId, FileId,
     bots::cards,
-    import::{NewMessage, STEP_ACCOUNTS_MAX, Step},
+    import::{ImportId, NewMessage, STEP_ACCOUNTS_MAX, SourcedStep, Step},
     limits,
 };
 use importer::{
@@ -203,15 +203,24 @@ fn plan<'a>(
         Format::Mattermost => mattermost::directory(&mut source, &mut skipped),
     }?;
     let mut export = Parsed { format, source, directory };
-    let mut plan =
-        Plan::new(&mut export, mapping, Options { download_files: false, now_us: NOW_US })?;
+    let mut plan = Plan::new(
+        &mut export,
+        mapping,
+        Options { download_files: false, separate: false, now_us: NOW_US },
+    )?;
 
     let mut checker = Checker::default();
-    plan.account_steps("owner").into_iter().for_each(|step| checker.check(step));
-    let conversations = plan.conversation_steps(&checker.accounts, |_| false);
+    plan.account_steps(ImportId(0), "owner").into_iter().for_each(|step| checker.check(step));
+    let conversations = plan.conversation_steps(ImportId(0), &checker.accounts, |_| false);
     conversations.into_iter().for_each(|step| checker.check(step));
     let (accounts, conversations) = (checker.accounts.clone(), checker.conversations.clone());
-    let assigned = Assigned { accounts, conversations, began_us: NOW_US };
+    let assigned = Assigned {
+        accounts,
+        conversations,
+        began_us: NOW_US,
+        import: ImportId(0),
+        earlier: Vec::new(),
+    };
     plan.history_steps(&mut export, &assigned, &mut |step| {
         checker.check(step.complete(|file| file.bytes.map(FileId)));
         ControlFlow::Continue(())
@@ -228,7 +237,8 @@ struct Checker {
 }
 
 impl Checker {
-    fn check(&mut self, step: Step) {
+    fn check(&mut self, (step, origin): SourcedStep) {
+        assert_eq!(origin.check(&step), Ok(()));
         match step {
             Step::Account(account) => {
                 assert!(limits::is_name(&account.name) && !limits::is_everyone(&account.name));

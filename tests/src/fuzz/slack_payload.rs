@@ -29,7 +29,7 @@ pub(super) const TARGET: Target = Target {
 
 fn run(bytes: &[u8]) -> bool {
     let posted = slack_format::webhook(bytes).ok();
-    posted.iter().chain(&slack_format::command_reply(bytes).message).for_each(check);
+    posted.iter().chain(&slack_format::command_reply(bytes, &()).message).for_each(check);
     // Inputs are too short to reach the limits, so a few also fill a payload that exceeds them all.
     if bytes.len() % 64 == 1 {
         slack_format::webhook(oversized(bytes).as_bytes()).iter().for_each(check);
@@ -48,7 +48,8 @@ fn oversized(bytes: &[u8]) -> String {
 }
 
 /// Checks that the fold accepts the message, and that its cards link only to the web.
-fn check(Message { text, cards }: &Message) {
+fn check(Message { text, cards, sender }: &Message) {
+    assert_eq!(chat::limits::display_name(sender), Ok(()));
     assert_eq!(chat::limits::text(text), Ok(()));
     assert!(are_valid(cards, text));
     for link in cards.iter().filter_map(|card| card.link.of(text)) {

@@ -5,8 +5,8 @@
 use chat::{
     AccountId, ConversationId, FileId,
     import::{
-        ArchiveDigest, ConversationKind, ImportId, NewAccount, NewConversation, NewMessage, Step,
-        UPLOAD_MARK,
+        ArchiveDigest, ConversationKind, Earlier, ImportId, NewAccount, NewConversation,
+        NewMessage, Origin, Progress, SourceId, SourcedStep, Step, UPLOAD_MARK,
     },
 };
 use jiff::Timestamp;
@@ -65,6 +65,34 @@ struct ImportedItem {
     name: Option<String>,
 }
 
+#[derive(Deserialize)]
+struct EarlierItem {
+    #[serde(deserialize_with = "decimal::deserialize")]
+    id: u64,
+    #[serde(default, deserialize_with = "decimal::option::deserialize")]
+    workspace: Option<u64>,
+    #[serde(default)]
+    key: String,
+    name: String,
+    private: bool,
+    created_us: u64,
+    written: bool,
+    progress: Option<Progress>,
+}
+
+impl EarlierItem {
+    fn into_earlier(self) -> Earlier {
+        let byte = |at: usize| u8::from_str_radix(self.key.get(2 * at..2 * at + 2)?, 16).ok();
+        let key = std::array::from_fn(|at| byte(at).unwrap_or(0));
+        let mut earlier = Earlier::default();
+        earlier.source = self.workspace.map(|id| SourceId { workspace: ImportId(id), key });
+        (earlier.id, earlier.name, earlier.private) = (self.id, self.name, self.private);
+        (earlier.created_us, earlier.written, earlier.progress) =
+            (self.created_us, self.written, self.progress);
+        earlier
+    }
+}
+
 impl Client {
     /// Begins an import, or resumes the running one if it has this digest. Only owners can import.
     ///
@@ -108,16 +136,41 @@ impl Client {
         first: u64,
         steps: &[Step],
     ) -> Result<(), ClientError> {
-        let steps = steps.iter().map(step_json).collect::<Result<Vec<_>, _>>()?;
-        let sizes: Vec<_> = steps.iter().map(|step| step.to_string().len()).collect();
+        let steps: Vec<_> = steps.iter().map(|step| (step.clone(), Origin::default())).collect();
+        self.import_sourced_steps(import, first, &steps).await
+    }
+
+    /// Like [`import_steps`](Self::import_steps). An origin other than the default needs feature level 14.
+    ///
+    /// # Errors
+    /// As [`import_steps`](Self::import_steps).
+    pub async fn import_sourced_steps(
+        &self,
+        import: ImportId,
+        first: u64,
+        steps: &[SourcedStep],
+    ) -> Result<(), ClientError> {
+        let has_origins = steps.iter().any(|(_, origin)| *origin != Origin::default());
+        let origins: Vec<_> =
+            steps.iter().filter(|_| has_origins).map(|it| origin_json(&it.1)).collect();
+        let steps = steps.iter().map(|it| step_json(&it.0)).collect::<Result<Vec<_>, _>>()?;
+        let size = |json: &Value| json.to_string().len();
+        let sizes: Vec<_> = steps
+            .iter()
+            .enumerate()
+            .map(|(at, step)| size(step) + origins.get(at).map_or(0, size))
+            .collect();
         let (mut sent, mut count_max, mut timeouts) = (0, IMPORT_STEPS_MAX, 0);
         while sent < steps.len() {
             let count = batch_len(&sizes[sent..], count_max);
-            let body = json!({
+            let mut body = json!({
                 "import": import.0.to_string(),
                 "first": first + sent as u64,
                 "steps": steps[sent..sent + count],
             });
+            if has_origins {
+                body["origins"] = json!(origins[sent..sent + count]);
+            }
             let path = vec!["import", "steps"];
             match self.write(Method::POST, path, Some(body), IdempotencyKey::Fresh).await {
                 Ok(_) => (sent, timeouts) = (sent + count, 0),
@@ -153,12 +206,29 @@ impl Client {
         Ok(items.map(|item| (ConversationId(item.id), item.name)).collect())
     }
 
+    /// Returns the accounts and conversations that earlier imports have brought.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn earlier_imports(&self) -> Result<Vec<Earlier>, ClientError> {
+        let items: Vec<EarlierItem> = self.import_list("earlier", None).await?;
+        Ok(items.into_iter().map(EarlierItem::into_earlier).collect())
+    }
+
     async fn imported_items(&self, kind: &str) -> Result<Vec<ImportedItem>, ClientError> {
+        self.import_list(kind, Some(PAGE_ITEMS_MAX)).await
+    }
+
+    async fn import_list<T: serde::de::DeserializeOwned>(
+        &self,
+        kind: &str,
+        limit: Option<u64>,
+    ) -> Result<Vec<T>, ClientError> {
         let mut items = Vec::new();
         loop {
-            let query =
-                vec![("skip", items.len().to_string()), ("limit", PAGE_ITEMS_MAX.to_string())];
-            let page: Page<ImportedItem> = self.get(vec!["import", kind], query).await?;
+            let mut query = vec![("skip", items.len().to_string())];
+            query.extend(limit.map(|limit| ("limit", limit.to_string())));
+            let page: Page<T> = self.get(vec!["import", kind], query).await?;
             let is_last = page.next.is_none() || page.items.is_empty();
             items.extend(page.items);
             if is_last {
@@ -192,6 +262,24 @@ fn batch_len(sizes: &[usize], count_max: usize) -> usize {
         bytes <= BATCH_BYTES_MAX
     };
     sizes.iter().take(count_max).take_while(fits).count().max(1)
+}
+
+fn origin_json(origin: &Origin) -> Value {
+    if *origin == Origin::default() {
+        return json!({});
+    }
+    let source = origin.source.map(|SourceId { workspace, key }| {
+        let key = key.map(|byte| format!("{byte:02x}")).concat();
+        json!({"workspace": workspace.0.to_string(), "key": key})
+    });
+    json!({
+        "source": source,
+        "label": origin.label,
+        "adopt": origin.adopt.map(|id| id.0.to_string()),
+        "again": origin.again,
+        "unchanged": origin.unchanged,
+        "root_us": origin.root_us,
+    })
 }
 
 fn step_json(step: &Step) -> Result<Value, ClientError> {

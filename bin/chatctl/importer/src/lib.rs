@@ -7,8 +7,8 @@
 //! ```
 //!
 //! Invariants:
-//! - The same archive, mapping and names always give the same steps, so an import can resume by step number.
-//! - Everything that is left out is counted in [`Skipped`](model::Skipped), with its reason.
+//! - The same archive, mapping, names and watermarks give the same steps, so an import can resume by step number.
+//! - Everything that is left out is counted in [`Skipped`](model::Skipped), with its reason and its place.
 //! - Nothing is extracted to disk, and nothing outside the archive is read.
 
 pub mod archive;
@@ -20,6 +20,7 @@ pub mod mentions;
 pub mod model;
 mod names;
 pub mod plan;
+mod skipped;
 pub mod slack;
 mod sort;
 pub mod source;

@@ -27,6 +27,7 @@ const HEADER: &str = r#"# The names that `chatctl import` gives to users and con
 # Under a conversation:
 #   name = "general"  sets the channel's name
 #   skip = true       leaves the conversation out
+#   again = true      imports all of it as a new channel, even if an earlier import has brought it
 #
 # `original` and `email` are only for your information.
 
@@ -56,6 +57,7 @@ pub(crate) struct UserEntry {
 pub(crate) struct ConversationEntry {
     pub(crate) name: Option<String>,
     pub(crate) skip: Option<bool>,
+    pub(crate) again: Option<bool>,
     original: Option<String>,
 }
 
@@ -67,8 +69,16 @@ impl Mapping {
     pub fn read(path: &Path) -> Result<Self, ImportError> {
         let empty = Self { path: path.to_owned(), ..Self::default() };
         let text = fs::read_to_string(path).map_err(|error| empty.error(error))?;
-        let parsed: Self = toml::from_str(text.trim_start_matches('\u{feff}'))
-            .map_err(|error| empty.error(error.to_string().trim_end()))?;
+        let parsed: Self =
+            toml::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| {
+                let typographic = text.lines().zip(1..).find_map(|(line, number)| {
+                    Some(format!(
+                        "line {number}: {}",
+                        chat::normalize::typographic_character(line)?
+                    ))
+                });
+                empty.error(typographic.unwrap_or_else(|| error.to_string().trim_end().to_owned()))
+            })?;
         Ok(Self { path: empty.path, ..parsed })
     }
 
@@ -120,7 +130,8 @@ impl Mapping {
                 let names = source.members.iter().map(|it| directory.users[*it].name.as_str());
                 (None, format!("direct messages of {}", names.collect::<Vec<_>>().join(", ")))
             };
-            let entry = ConversationEntry { name, skip: None, original: Some(original) };
+            let entry =
+                ConversationEntry { name, skip: None, again: None, original: Some(original) };
             mapping.conversations.insert(source.key.clone(), entry);
         }
         mapping

@@ -25,10 +25,12 @@ use crate::{
 /// The source is not a Mattermost export, is truncated or corrupt, or has a line above [`LINE_BYTES_MAX`].
 pub fn directory(source: &mut Source, skipped: &mut Skipped) -> Result<Directory, ImportError> {
     let mut builder = Builder::default();
-    lines::read(source, |line| {
+    lines::read(source, |line, path, number| {
+        skipped.move_to(path, number);
         builder.add(line, skipped);
         Ok(())
     })?;
+    skipped.move_to("", 0);
     skipped.add("unsafe_path", source.refused());
     Ok(builder.finish(skipped))
 }
@@ -45,9 +47,12 @@ pub fn messages(
     sink: &mut dyn FnMut(Message) -> Result<(), ImportError>,
 ) -> Result<(), ImportError> {
     let mut converter = Converter::new(source, directory, names, skipped);
-    lines::read(source, |line| match (line.kind.as_str(), &line.post) {
-        ("post", Some(post)) => converter.channel_thread(post, sink),
-        ("direct_post", Some(post)) => converter.direct_thread(post, sink),
-        _ => Ok(()),
+    lines::read(source, |line, path, number| {
+        converter.skipped.move_to(path, number);
+        match (line.kind.as_str(), &line.post) {
+            ("post", Some(post)) => converter.channel_thread(post, sink),
+            ("direct_post", Some(post)) => converter.direct_thread(post, sink),
+            _ => Ok(()),
+        }
     })
 }

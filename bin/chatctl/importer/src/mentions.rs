@@ -60,7 +60,7 @@ pub fn rewrite<'a>(
 /// Whether a name may follow this prose. The excluded characters precede a sign in addresses, paths, character
 /// references and slices. `@ann/@bob` has two names.
 fn may_precede(sign: char, prose: &str, follows_token: bool) -> bool {
-    !prose.ends_with(|c| is_word(c) || "/=&+:[".contains(c))
+    !prose.ends_with(|c| is_word(c) || c == chat::normalize::marks::ESCAPE || "/=&+:[".contains(c))
         || (follows_token && prose == "/")
         || (sign == '@' && prose.ends_with([':', '[']))
 }

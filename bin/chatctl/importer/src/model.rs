@@ -1,9 +1,9 @@
 //! The contents of an export, independent of its format.
 
-use std::collections::BTreeMap;
-
 use chat::{bots::cards::Card, import::ConversationKind};
 use serde::{Deserialize, Serialize};
+
+pub use crate::skipped::{Loss, Skipped};
 
 /// The people and conversations of an export, in an order that depends only on its contents.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -41,10 +41,14 @@ pub struct User {
 pub struct Conversation {
     /// Identifies the conversation in the mapping: Slack's id, or Mattermost's `team/name`.
     pub key: String,
+    /// Tells it apart from a conversation with the same key in another workspace. It is the same in every export.
+    pub fingerprint: String,
     /// The kind.
     pub kind: ConversationKind,
     /// The original name, which may be invalid in Holdfast. Empty for direct and group messages.
     pub name: String,
+    /// Mattermost's display name, or empty.
+    pub title: String,
     /// The original topic or purpose, of any length.
     pub topic: String,
     /// The time of creation in microseconds since 1970, or 0 if it is unknown.
@@ -73,6 +77,8 @@ pub struct Message {
     pub id: u64,
     /// The author.
     pub author: UserIndex,
+    /// The name under which a bot posted it: a valid display name, or empty.
+    pub sender: String,
     /// The original time, in microseconds since 1970.
     pub time_us: u64,
     /// Markdown without control characters other than line feeds and tabs, of any length. It may be empty.
@@ -151,39 +157,5 @@ impl std::fmt::Debug for FileContent {
             Self::Download(_) => f.write_str("Download(..)"),
             Self::Missing => f.write_str("Missing"),
         }
-    }
-}
-
-/// Counts of everything that is left out, by reason. Reasons are stable keys of the JSON output.
-#[derive(Clone, Debug, Default, Eq, PartialEq, Serialize)]
-pub struct Skipped(BTreeMap<String, u64>);
-
-impl Skipped {
-    /// Counts `count` more things that are left out for this reason.
-    pub fn add(&mut self, reason: &str, count: u64) {
-        if count == 0 {
-            return;
-        }
-        match self.0.get_mut(reason) {
-            Some(total) => *total += count,
-            None => drop(self.0.insert(reason.to_owned(), count)),
-        }
-    }
-
-    /// Counts the reactions and the pin of a message that is left out.
-    pub(crate) fn add_annotations(&mut self, reactions: u64, pinned: bool) {
-        self.add("reaction_without_message", reactions);
-        self.add("pin_without_message", pinned.into());
-    }
-
-    /// The count for one reason.
-    #[must_use]
-    pub fn get(&self, reason: &str) -> u64 {
-        self.0.get(reason).copied().unwrap_or(0)
-    }
-
-    /// Every reason with its count, in alphabetical order.
-    pub fn iter(&self) -> impl Iterator<Item = (&str, u64)> {
-        self.0.iter().map(|(reason, count)| (reason.as_str(), *count))
     }
 }

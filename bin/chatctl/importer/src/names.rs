@@ -42,6 +42,11 @@ pub(crate) fn valid(original: &str) -> Option<String> {
     Some(name.trim_end_matches(['-', '.']).to_owned()).filter(|name| !name.is_empty())
 }
 
+/// Like [`valid`], but other scripts are transliterated.
+pub(crate) fn transliterated(original: &str) -> Option<String> {
+    valid(&deunicode::deunicode(&original.nfkc().collect::<String>()).replace('\'', ""))
+}
+
 /// A name such as `user-u123` for something whose own name cannot be used.
 pub(crate) fn from_key(prefix: &str, key: &str) -> String {
     let name = valid(key).and_then(|key| valid(&format!("{prefix}-{key}")));
@@ -93,6 +98,13 @@ pub(crate) fn topic(topic: &str, original: &str, name: &str) -> String {
     }
     let note = format!(" (originally {})", one_line(original, ORIGINAL_BYTES_MAX));
     (one_line(topic, TOPIC_BYTES_MAX - note.len()) + &note).trim_start().to_owned()
+}
+
+/// A time as people read it.
+pub(crate) fn time(time_us: u64) -> String {
+    let time =
+        i64::try_from(time_us).ok().and_then(|us| jiff::Timestamp::from_microsecond(us).ok());
+    time.unwrap_or(jiff::Timestamp::MAX).strftime("%Y-%m-%d %H:%M:%S UTC").to_string()
 }
 
 /// A valid file name, with the extension of `original`.

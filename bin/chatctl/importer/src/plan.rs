@@ -4,11 +4,12 @@
 //! [accounts](Plan::account_steps), [conversations](Plan::conversation_steps), and [the rest](Plan::history_steps).
 //!
 //! Invariants:
-//! - A step's number depends only on the export, the mapping and the names that the cluster assigned. It never depends
-//!   on downloads, the team's limits or a clock.
+//! - A step's number depends only on the export, the mapping, the watermarks and the names that the cluster assigned.
+//!   It never depends on downloads, the team's limits or a clock.
 //! - The digest depends on nothing in the cluster, so it is the same when an import resumes.
 
 mod intake;
+mod matches;
 pub(crate) mod roster;
 mod sequence;
 mod split;
@@ -20,12 +21,16 @@ use std::{io, ops::ControlFlow};
 
 use chat::{
     AccountId, ConversationId,
-    import::{ArchiveDigest, NewAccount, NewConversation, STEP_ACCOUNTS_MAX, Step},
+    import::{
+        ArchiveDigest, Earlier, ImportId, NewAccount, NewConversation, Origin, STEP_ACCOUNTS_MAX,
+        SourceId, SourcedStep, Step,
+    },
 };
 use sha2::{Digest as _, Sha256};
 
 use self::{intake::Messages, sequence::Context};
 pub use self::{
+    matches::Matches,
     roster::{LeftOut, PlannedAccount, PlannedConversation, Roster},
     sequence::{PendingStep, StepSink},
     summary::{Counts, Summary},
@@ -39,13 +44,15 @@ use crate::{
 
 /// Part of the digest. Raise it whenever the same converted messages would give other steps, so that an unfinished
 /// import is not resumed with different numbers.
-const CONVERTER_VERSION: u32 = 1;
+const CONVERTER_VERSION: u32 = 2;
 
 /// The inputs of a plan besides the export and the mapping.
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
     /// Whether linked files are downloaded.
     pub download_files: bool,
+    /// Whether the export is imported as another workspace, whatever it shares with earlier ones.
+    pub separate: bool,
     /// The current time in microseconds since 1970. It affects only [`Summary::in_future`].
     pub now_us: u64,
 }
@@ -59,11 +66,16 @@ pub struct Assigned {
     pub conversations: Vec<(ConversationId, Option<String>)>,
     /// The log time at which the import began. Messages from the future get this time.
     pub began_us: u64,
+    /// The running import.
+    pub import: ImportId,
+    /// The earlier imports, as listed after the second phase.
+    pub earlier: Vec<Earlier>,
 }
 
 /// An export that is converted, sorted and counted.
 #[derive(Debug)]
 pub struct Plan {
+    matches: Matches,
     roster: Roster,
     messages: Messages,
     options: Options,
@@ -84,15 +96,50 @@ impl Plan {
         mapping.validate(export.directory())?;
         let mut roster = Roster::new(export.directory(), mapping);
         let messages = Messages::read(export, &roster, roster.names())?;
-        for (conversation, is_used) in roster.conversations.iter_mut().zip(&messages.is_used) {
-            if !is_used && !conversation.is_channel() {
+        for (conversation, period) in roster.conversations.iter_mut().zip(&messages.periods) {
+            if period.is_none() && !conversation.is_channel() {
                 conversation.left_out.get_or_insert(LeftOut::Empty);
             }
         }
         let digest = digest(&roster, &messages, options).map_err(ImportError::Sort)?;
-        let mut plan = Self { roster, messages, options, summary: Summary::default(), digest };
+        let matches = Matches::in_workspace(&roster, &[], None);
+        let mut plan =
+            Self { matches, roster, messages, options, summary: Summary::default(), digest };
         plan.summary = plan.summarize(export.directory())?;
         Ok(plan)
+    }
+
+    /// Leaves out what earlier imports have brought, for an import that `owner` runs.
+    ///
+    /// # Errors
+    /// Fails if the temporary file cannot be read.
+    pub fn continue_after(
+        &mut self,
+        earlier: &[Earlier],
+        directory: &Directory,
+        owner: &str,
+    ) -> Result<(), ImportError> {
+        if !earlier.is_empty() && !self.options.separate {
+            self.matches = Matches::find(&self.roster, &self.messages.periods, earlier, owner);
+            self.summary = self.summarize(directory)?;
+        }
+        Ok(())
+    }
+
+    /// The accounts and conversations that are continued.
+    #[must_use]
+    pub const fn matches(&self) -> &Matches {
+        &self.matches
+    }
+
+    /// Whether the conversation at this position of the roster is continued, but has no new messages.
+    #[must_use]
+    pub fn is_unchanged(&self, at: usize) -> bool {
+        let progress = self.matches.conversations[at].as_ref().and_then(|it| it.progress);
+        progress.is_some_and(|it| {
+            self.messages.periods[at]
+                .is_none_or(|(_, last_us)| it.messages > 0 && last_us <= it.watermark_us)
+        })
     }
 
     /// Identifies the converter, the converted content, the mapping and [`Options::download_files`].
@@ -115,19 +162,31 @@ impl Plan {
 
     /// The size of each file whose content is available.
     pub fn file_sizes(&self) -> impl Iterator<Item = u64> {
-        let linked = self.summary.linked_files.iter().filter(|_| self.options.download_files);
-        self.summary.archived_files.iter().chain(linked).copied()
+        self.files().map(|(bytes, _)| bytes)
+    }
+
+    /// The size and the place of each of those files.
+    pub fn files(&self) -> impl Iterator<Item = (u64, &str)> {
+        let available = self
+            .summary
+            .file_places
+            .iter()
+            .filter(|(.., is_linked)| !is_linked || self.options.download_files);
+        available.map(|(bytes, place, _)| (*bytes, place.as_str()))
     }
 
     /// The counts for a team with this file size limit, if no download fails.
     #[must_use]
     pub fn counts(&self, file_bytes_max: u64) -> Counts {
         let mut counts = self.summary.counts.clone();
-        let too_large = self.file_sizes().filter(|bytes| *bytes > file_bytes_max).count() as u64;
-        counts.files = self.file_sizes().count() as u64 - too_large;
-        counts.skipped.add("file_too_large", too_large);
-        if !self.options.download_files {
-            counts.skipped.add("file_missing", self.summary.linked_files.len() as u64);
+        for (bytes, place, is_linked) in &self.summary.file_places {
+            if *is_linked && !self.options.download_files {
+                counts.skipped.add_at("file_missing", 1, place);
+            } else if *bytes > file_bytes_max {
+                counts.skipped.add_at("file_too_large", 1, place);
+            } else {
+                counts.files += 1;
+            }
         }
         counts
     }
@@ -154,17 +213,27 @@ impl Plan {
 
     /// The first phase, for an import that `owner` began.
     #[must_use]
-    pub fn account_steps(&self, owner: &str) -> Vec<Step> {
-        let step = |account: &PlannedAccount| {
-            Step::Account(NewAccount {
-                name: account.name.clone(),
+    pub fn account_steps(&self, import: ImportId, owner: &str) -> Vec<SourcedStep> {
+        let step = |(account, earlier): (&PlannedAccount, &Option<Earlier>)| {
+            let step = Step::Account(NewAccount {
+                name: earlier
+                    .as_ref()
+                    .map_or(&*account.name, |it| it.name.trim_start_matches('@'))
+                    .to_owned(),
                 display_name: account.display_name.clone(),
-                merge: account.is_merged(owner),
+                merge: earlier.is_some() || account.is_merged(owner),
                 suspended: account.suspended,
                 is_bot: account.is_bot,
-            })
+            });
+            (step, self.origin(import, account.key))
         };
-        self.roster.accounts.iter().map(step).collect()
+        self.roster.accounts.iter().zip(&self.matches.accounts).map(step).collect()
+    }
+
+    fn origin(&self, import: ImportId, key: [u8; 32]) -> Origin {
+        let mut origin = Origin::default();
+        origin.source = Some(SourceId { workspace: self.matches.workspace.unwrap_or(import), key });
+        origin
     }
 
     /// The second phase. `replaces` selects the channels that take the place of an existing one.
@@ -174,23 +243,41 @@ impl Plan {
     #[must_use]
     pub fn conversation_steps(
         &self,
+        import: ImportId,
         accounts: &[(AccountId, String)],
         replaces: impl Fn(&PlannedConversation) -> bool,
-    ) -> Vec<Step> {
+    ) -> Vec<SourcedStep> {
         assert_eq!(accounts.len(), self.roster.accounts.len(), "every account step has a result");
-        let step = |conversation: &PlannedConversation| {
-            let members = conversation.members.iter().take(STEP_ACCOUNTS_MAX);
-            Step::Conversation(NewConversation {
+        let step = |(at, conversation): (usize, &PlannedConversation)| {
+            let mut members: Vec<_> =
+                conversation.members.iter().map(|it| accounts[*it].0).collect();
+            let mut origin = self.origin(import, conversation.key);
+            (origin.label, origin.again) = (conversation.title.clone(), conversation.again);
+            if let Some(earlier) = &self.matches.conversations[at] {
+                origin.adopt = earlier.source.is_none().then_some(ConversationId(earlier.id));
+                origin.unchanged = self.is_unchanged(at);
+                // Only new accounts join it, so they must be among those that fit the step.
+                members.sort_by_key(|account| account.0 < import.0);
+            }
+            members.truncate(STEP_ACCOUNTS_MAX);
+            let step = Step::Conversation(NewConversation {
                 kind: conversation.kind,
                 name: conversation.name.clone(),
                 topic: conversation.topic.clone(),
                 created_us: conversation.created_us,
                 archived: conversation.archived,
                 replace: replaces(conversation),
-                members: members.map(|member| accounts[*member].0).collect(),
-            })
+                members,
+            });
+            (step, origin)
         };
-        self.roster.imported().map(step).collect()
+        self.roster
+            .conversations
+            .iter()
+            .enumerate()
+            .filter(|(_, it)| it.left_out.is_none())
+            .map(step)
+            .collect()
     }
 
     /// The third phase: further members, messages with their reactions, and unlocking. Only [`Step::Finish`] follows
@@ -207,6 +294,8 @@ impl Plan {
         assigned: &Assigned,
         sink: &mut StepSink<'_>,
     ) -> Result<(), ImportError> {
+        let workspace = self.matches.workspace.unwrap_or(assigned.import);
+        self.matches = Matches::in_workspace(&self.roster, &assigned.earlier, Some(workspace));
         let (context, names) = self.resolve(assigned);
         if names != self.messages.names {
             self.messages = Messages::read(export, &self.roster, names)?;
@@ -234,18 +323,35 @@ impl Plan {
     fn walk(&mut self, context: &Context, sink: &mut StepSink<'_>) -> Result<Summary, ImportError> {
         let mut summary = Summary::default();
         summary.counts.skipped = self.messages.skipped.clone();
-        let imported = (self.roster.conversations.iter().zip(&context.conversations))
-            .filter(|(conversation, _)| conversation.left_out.is_none());
-        let mut members = imported.clone().flat_map(|(conversation, id)| {
-            conversation.members.chunks(STEP_ACCOUNTS_MAX).skip(1).map(|members| Step::Members {
-                conversation: *id,
-                accounts: members.iter().map(|member| context.accounts[*member]).collect(),
-            })
-        });
+        let earlier = &self.matches.conversations;
+        let imported = self
+            .roster
+            .conversations
+            .iter()
+            .zip(&context.conversations)
+            .zip(earlier)
+            .filter(|((it, _), _)| it.left_out.is_none());
+        let mut members = imported.clone().filter(|(_, earlier)| earlier.is_none()).flat_map(
+            |((conversation, id), _)| {
+                conversation.members.chunks(STEP_ACCOUNTS_MAX).skip(1).map(|members| {
+                    Step::Members {
+                        conversation: *id,
+                        accounts: members.iter().map(|member| context.accounts[*member]).collect(),
+                    }
+                })
+            },
+        );
         if members.try_for_each(|step| sink(step.into())).is_continue()
-            && sequence::walk(&mut self.messages, context, &mut summary, sink)?.is_continue()
+            && sequence::walk(
+                &mut self.messages,
+                (&self.roster, earlier),
+                context,
+                &mut summary,
+                sink,
+            )?
+            .is_continue()
         {
-            let mut unlocks = imported.map(|(_, id)| Step::Unlock { conversation: *id });
+            let mut unlocks = imported.map(|((_, id), _)| Step::Unlock { conversation: *id });
             let _stopped = unlocks.try_for_each(|step| sink(step.into()));
         }
         Ok(summary)
@@ -275,9 +381,15 @@ impl Plan {
             match conversation.left_out {
                 None if conversation.is_channel() => counts.channels += 1,
                 None => summary.direct_conversations += 1,
-                Some(LeftOut::ByMapping) => counts.skipped.add("conversation_skipped", 1),
-                Some(LeftOut::NoMembers) => counts.skipped.add("conversation_without_members", 1),
-                Some(LeftOut::Empty) => counts.skipped.add("empty_conversation", 1),
+                Some(LeftOut::ByMapping) => {
+                    counts.skipped.add_at("conversation_skipped", 1, &conversation.place);
+                }
+                Some(LeftOut::NoMembers) => {
+                    counts.skipped.add_at("conversation_without_members", 1, &conversation.place);
+                }
+                Some(LeftOut::Empty) => {
+                    counts.skipped.add_at("empty_conversation", 1, &conversation.place);
+                }
             }
         }
         self.roster.count_losses(directory, &mut counts.skipped);
@@ -288,7 +400,7 @@ impl Plan {
 }
 
 fn digest(roster: &Roster, messages: &Messages, options: Options) -> io::Result<ArchiveDigest> {
-    let header = (CONVERTER_VERSION, options.download_files, roster);
+    let header = (CONVERTER_VERSION, options.download_files, options.separate, roster);
     let mut hash = Sha256::new();
     hash.update(postcard::to_allocvec(&header).map_err(io::Error::other)?);
     let mut merge = messages.sorted.merge()?;

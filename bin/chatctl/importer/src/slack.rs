@@ -5,6 +5,7 @@
 //! channels.json, groups.json, mpims.json, dms.json    the conversations of each kind
 //! NAME or ID/2024-01-31.json                          the messages of one conversation and day
 //! __uploads/ID/NAME                                   file contents, which Slack itself does not export
+//! attachments/ID-NAME, also in each directory         the same, in another layout of slackdump
 //! ```
 //!
 //! [`directory`] reads every file that [`messages`] reads, so a corrupt export fails before anything is written.
@@ -58,7 +59,7 @@ pub fn directory(source: &mut Source, skipped: &mut Skipped) -> Result<Directory
         let is_direct = conversation.kind == ConversationKind::Direct;
         let mut own = BTreeSet::new();
         for path in &conversation.days {
-            array::for_each(source, path, |record: Option<Record<IgnoredAny>>| {
+            array::for_each(source, path, |record: Option<Record<IgnoredAny>>, _line| {
                 if let Some(record) = record.filter(|record| record.classify().is_ok()) {
                     let author = users.add_author(&record, path)?;
                     own.extend(is_direct.then_some(author));
@@ -74,13 +75,22 @@ pub fn directory(source: &mut Source, skipped: &mut Skipped) -> Result<Directory
         for id in &listed.members {
             let member =
                 if listed.is_channel() { users.find(id) } else { Some(users.add_member(id)?) };
-            skipped.add("unknown_member", member.is_none().into());
+            if member.is_none() {
+                skipped.add_at("unknown_member", 1, &format!("{id} in {}", listed.name));
+            }
             members.extend(member);
         }
         // An app can post into the direct messages of two people.
         let is_group = listed.kind == ConversationKind::Direct && members.len() > 2;
         conversations.push(Conversation {
             key: listed.id.clone(),
+            // Tools other than Slack number their ids.
+            fingerprint: if listed.created_us > 0 {
+                listed.created_us.to_string()
+            } else {
+                listed.name.clone()
+            },
+            title: String::new(),
             kind: if is_group { ConversationKind::Group } else { listed.kind },
             name: if listed.is_channel() { listed.name.clone() } else { String::new() },
             topic: listed.topic.clone(),
@@ -112,7 +122,8 @@ pub fn messages(
     let converter = Converter { lookup, uploads: files::Uploads::of(source) };
     for conversation in &listed {
         for path in &conversation.days {
-            array::for_each(source, path, |record| {
+            array::for_each(source, path, |record, line| {
+                skipped.move_to(path, line);
                 skipped.add(record::INVALID, record.is_none().into());
                 let message = record.and_then(|it| converter.message(it, conversation, skipped));
                 message.map_or(Ok(()), &mut *emit)

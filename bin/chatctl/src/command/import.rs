@@ -16,7 +16,7 @@ use std::{
     time::Duration,
 };
 
-use chat::limits::FILE_BYTES_DEFAULT;
+use chat::limits::{FILE_BYTES_DEFAULT, SOURCES_LEVEL};
 use clap::{Args, Subcommand};
 use importer::{
     archive::{Archive, Export as _, Format},
@@ -33,7 +33,10 @@ use self::{
     survey::Survey,
 };
 use crate::{
-    ClientError, Finding, ImportState, app::App, confirm::confirm_yes, output::visible_line,
+    ClientError, Finding, ImportState, PAGE_ITEMS_MAX,
+    app::{App, all_pages},
+    confirm::confirm_yes,
+    output::visible_line,
 };
 
 pub(super) const HELP: &str = "\
@@ -42,7 +45,7 @@ Example:
   chatctl import slack export.zip --download-files
   chatctl import mattermost export.zip
 
-If an import is interrupted, the same command resumes it.";
+If an import is interrupted, the same command resumes it. A later export continues an earlier one.";
 
 const RESUME_HINT: &str =
     "run the same command again to resume the import, or `chatctl import abandon` to end it";
@@ -84,6 +87,12 @@ pub(crate) struct ArchiveArgs {
     /// Leave out a file that cannot be read or downloaded, instead of stopping
     #[arg(long)]
     skip_failed_files: bool,
+    /// Import it as another workspace, instead of continuing an earlier import
+    #[arg(long)]
+    separate: bool,
+    /// List every entry of the report, not only the first ones
+    #[arg(long)]
+    list_all: bool,
     /// Do not ask for confirmation
     #[arg(long)]
     yes: bool,
@@ -127,7 +136,7 @@ async fn dry_run(app: &App, format: Format, args: &ArchiveArgs) -> Result<(), Cl
     let exists = path.exists();
     let (archive, plan) = read(app, format, args, exists.then(|| path.clone())).await?;
     let counts = plan.counts(FILE_BYTES_DEFAULT);
-    app.output.item(&counts, &report::dry_run(&plan, &counts, args.download_files))?;
+    app.output.item(&counts, &report::dry_run(&plan, &counts, args))?;
     if exists {
         return Ok(());
     }
@@ -159,7 +168,14 @@ async fn import(app: &App, format: Format, args: &ArchiveArgs) -> Result<(), Cli
     let path = Some(mapping_path(args)).filter(|path| args.map.is_some() || path.exists());
     let (archive, mut plan) = read(app, format, args, path).await?;
     let owner = running.as_ref().map_or_else(|| app.user(), |state| Ok(&state.by))?;
-    let survey = Survey::take(client, plan.roster(), owner).await?;
+    let has_sources = client.cluster().await?.level >= Some(SOURCES_LEVEL);
+    if has_sources {
+        plan.continue_after(&client.earlier_imports().await?, archive.directory(), owner)
+            .map_err(archive_error)?;
+    } else if running.is_none() && !args.separate {
+        check_first_import(app).await?;
+    }
+    let survey = Survey::take(client, &plan, owner, has_sources).await?;
     let preview = match &running {
         Some(state) => check_resumable(app, state, &plan)?,
         None => review(args, &mut plan, &survey)?,
@@ -189,6 +205,20 @@ async fn import(app: &App, format: Format, args: &ArchiveArgs) -> Result<(), Cli
     app.output.done(&counts, &report::finished(&counts))
 }
 
+/// Refuses to duplicate an earlier import in a cluster that cannot continue it yet.
+async fn check_first_import(app: &App) -> Result<(), ClientError> {
+    let client = app.client()?;
+    let log = all_pages(async |before| client.audit_log(before, PAGE_ITEMS_MAX).await).await?;
+    if log.iter().any(|entry| entry.act.starts_with("import_")) {
+        return Err(ClientError::usage_hint(
+            "the team has an earlier import, which its nodes are too old to continue",
+            "upgrade all nodes first, or add --separate for an export of another workspace",
+        ));
+    }
+    app.output.note("note: until all nodes are upgraded, channel titles and the sender names of bots are not imported");
+    Ok(())
+}
+
 /// Checks that the unfinished import is this one, and returns the note to print when it resumes.
 fn check_resumable(
     app: &App,
@@ -204,8 +234,8 @@ fn check_resumable(
         code: chat::Rejection::ImportRunning.code().to_owned(),
         message: format!("{import} is unfinished, and it is not this one"),
         hint: Some(
-            "resume it with the same archive, mapping, --download-files and version of chatctl, or end it with \
-             `chatctl import abandon`"
+            "resume it with the same archive, mapping, flags and version of chatctl. Or end it with \
+             `chatctl import abandon` and run this command again, which continues from what was imported"
                 .to_owned(),
         ),
     })
@@ -219,7 +249,7 @@ fn review(
     survey: &Survey,
 ) -> Result<Option<String>, ClientError> {
     survey.check(plan)?;
-    let preview = report::preview(plan, survey, args.download_files);
+    let preview = report::preview(plan, survey, args);
     let warning = report::retention_warning(survey.expiring_messages(plan, now_us())?);
     if args.yes {
         return Ok(Some(preview + &warning.map_or_else(String::new, |it| format!("\n{it}"))));
@@ -262,7 +292,8 @@ async fn read(
     };
     spinner.set_message(format!("reading {}", shown(&args.archive)));
     spinner.enable_steady_tick(Duration::from_millis(100));
-    let options = Options { download_files: args.download_files, now_us: now_us() };
+    let options =
+        Options { download_files: args.download_files, separate: args.separate, now_us: now_us() };
     let path = args.archive.clone();
     let read = blocking(move || {
         let mut archive = Archive::open(format, &path)?;

@@ -8,7 +8,7 @@ use crate::{ClientError, app::App, command::messages::with_message_id};
 pub(crate) struct ReactArgs {
     /// Message id
     id: u64,
-    /// An emoji, or :name: for a custom emoji
+    /// An emoji, or its :name:
     emoji: String,
     /// Remove your reaction
     #[arg(long)]
@@ -17,10 +17,18 @@ pub(crate) struct ReactArgs {
 
 pub(super) async fn react(app: &App, args: ReactArgs) -> Result<(), ClientError> {
     let ReactArgs { id, emoji, remove } = args;
-    let message = app
-        .client()?
-        .react(id, &emoji, !remove)
-        .await
-        .map_err(|error| with_message_id(id, error))?;
+    let client = app.client()?;
+    let mut result = client.react(id, &emoji, !remove).await;
+    // The team's custom emoji of that name comes first, as in messages.
+    let is_not_custom = result
+        .as_ref()
+        .map_or_else(|error| matches!(error.code(), "no_such_emoji" | "emoji_invalid"), |_| remove);
+    if is_not_custom
+        && emoji.starts_with(':')
+        && let Some(standard) = importer::emoji::reaction(&emoji).filter(|it| !it.starts_with(':'))
+    {
+        result = client.react(id, &standard, !remove).await;
+    }
+    let message = result.map_err(|error| with_message_id(id, error))?;
     if app.output.confirms() { app.output.message(&message) } else { Ok(()) }
 }

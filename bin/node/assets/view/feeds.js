@@ -135,7 +135,7 @@ export class Feed {
  */
 export function feedMessage(app, message, body) {
   if (message.deleted) return h('p', { class: 'muted' }, t('message.deleted'));
-  const called = app.people.called(message.author);
+  const called = message.sender_name ?? app.people.called(message.author);
   const head = h('span', { class: 'head' }, h('b', { 'data-profile': message.author }, visible(called)), message.bot && botTag(true), h('time', { class: 'stamp', datetime: message.time }, shortTime(message.time)), tagIfImported(message));
   const text = body ?? h('span', { class: 'gist', dir: 'auto' }, visible(inLine(message, (name) => app.people.called(name))));
   return h('div', { class: 'feed-message' }, h('span', { 'data-profile': message.author }, avatar(message.author, { called })), h('div', { class: 'card-text' }, head, text));

@@ -38,7 +38,7 @@ async function open(app, testid, title, none, asked) {
 function row(app, message, onTake) {
   const { conversation, author, time } = message;
   const when = new Date(time);
-  const called = app.people.called(author);
+  const called = message.sender_name ?? app.people.called(author);
   const place = visible(app.placeName(conversation));
   return h(
     'li',

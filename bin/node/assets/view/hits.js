@@ -18,7 +18,7 @@ export function hitPath({ id, conversation, seq, thread_only }) {
 export function hitContent(app, message, hasProfile = false) {
   const { author, time, excerpt, files = [] } = message;
   const when = new Date(time);
-  const called = app.people.called(author);
+  const called = message.sender_name ?? app.people.called(author);
   const place = [visible(app.placeName(message.conversation)), message.thread_only && t('search.thread')].filter(Boolean).join(' ');
   // Every second part was looked for.
   const parts = excerpt.map((part) => part.replace(/\s+/g, ' ')).map((part, at) => (at % 2 === 1 ? h('mark', {}, visible(part)) : visible(part)));

@@ -74,8 +74,8 @@ export function rows(one, unsent, { me, marker, may_group = true, notices = [] }
       before = null;
     }
     const is_imported = message?.imported === true;
-    const is_grouped = may_group && before !== null && before.author === author && before.is_imported === is_imported && time_ms - before.time_ms < GROUP_MS && !one.begun?.has(message?.seq);
-    before = author === undefined ? null : { author, time_ms, is_imported };
+    const is_grouped = may_group && before !== null && before.author === author && before.sender === message?.sender_name && !message?.command && before.is_imported === is_imported && time_ms - before.time_ms < GROUP_MS && !one.begun?.has(message?.seq);
+    before = author === undefined ? null : { author, sender: message?.sender_name, time_ms, is_imported };
     const key = item?.request_id ?? message.request_id ?? `s${message.seq}`;
     found.push({ key, kind: 'message', message, item, is_grouped, is_mine: author === me });
   };
@@ -219,12 +219,13 @@ function reaction(message, emoji, users, { me, people, on }) {
   return h('button', { type: 'button', class: kind ? `reaction ${kind}` : 'reaction', 'data-testid': 'reaction', 'data-emoji': emoji, 'data-count': users.length, ...about, onclick: () => on.react(message, emoji) }, own);
 }
 
-function head(author, time, is_mine, people, { bot, imported }) {
+function head(author, time, is_mine, people, { bot, imported, sender_name, command, command_by }) {
   return h(
     'p',
     { class: 'head' },
-    h('bdi', { class: is_mine ? 'author mine' : 'author', 'data-testid': 'message-author', 'data-profile': author !== DELETED && author }, visible(author === DELETED ? t('message.by.deleted') : people.called(author))),
-    bot && botTag(true),
+    h('bdi', { class: is_mine ? 'author mine' : 'author', 'data-testid': 'message-author', 'data-profile': author !== DELETED && author }, visible(sender_name ?? (author === DELETED ? t('message.by.deleted') : people.called(author)))),
+    Boolean(bot || sender_name) && botTag(true),
+    command && h('small', { class: 'muted', 'data-testid': 'ran-command' }, t('command.ran_by', { name: visible(command_by === DELETED ? t('message.by.deleted') : people.called(command_by)), command })),
     people.isSuspended(author) && h('small', { class: 'badge suspended', 'data-testid': 'suspended' }, t('team.suspended')),
     // Imported history may be years old, and its date separator may be out of view.
     stamp(time, imported ? datedTime : clockTime),

@@ -19,6 +19,8 @@ import { toClipboard } from './written.js';
 /** @type {Record<string, string>} */
 const TAGS = { bold: 'strong', italic: 'em', strike: 's', code: 'code', quote: 'blockquote' };
 const PROTOCOLS = ['http:', 'https:', 'mailto:'];
+/** The invisible escapes of converted messages. Copied into a shell, they would break a command. */
+const MARKS = /[\u206e\u206f]/g;
 const COPIED_MS = 1_500;
 /** A message with more lines is folded. Long lines count once for each `LINE_CHARS` characters. */
 const LINES_MAX = 24;
@@ -146,7 +148,7 @@ function mention(text, name, { app, me }) {
 
 /** @param {string} [text] @returns {HTMLElement} */
 function markup(text = '') {
-  return h('span', { class: /^\n+$/.test(text) ? 'mark gap' : 'mark' }, text);
+  return h('span', { class: /^\n+$/.test(text) ? 'mark gap' : 'mark' }, text.replace(MARKS, ''));
 }
 
 /** @param {string} name a further class @param {string} text @returns {HTMLElement} */

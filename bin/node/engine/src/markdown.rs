@@ -24,7 +24,10 @@ mod tests;
 mod tokens;
 mod tree;
 
-use chat::normalize::words::{is_unspaced, is_word};
+use chat::normalize::{
+    marks::MARKS,
+    words::{is_unspaced, is_word},
+};
 use serde::Serialize;
 
 pub use self::highlight::Token;
@@ -151,6 +154,7 @@ fn may_have_markup(text: &str) -> bool {
     let may_be_item =
         |line: &str| line.trim_start().starts_with(|c: char| c == '-' || c.is_ascii_digit());
     text.contains(['*', '_', '~', '`', '>', '#', '|', '@', ':'])
+        || text.contains(MARKS)
         || text.contains("w.")
         || text.contains("W.")
         || text.lines().any(may_be_item)

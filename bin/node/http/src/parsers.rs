@@ -99,7 +99,7 @@ pub const PARSERS: &[Parser] = &[
         no_action(request::parse::<api::import::BeginImport>(bytes)?.digest())
     }),
     parser(RequestPart::Body, "ImportSteps", |bytes| {
-        let (_, first, steps) = request::parse::<api::import::ImportSteps>(bytes)?.split();
+        let (_, first, steps) = request::parse::<api::import::ImportSteps>(bytes)?.split()?;
         no_action(engine::service::import::check_steps(first, &steps))
     }),
     parser(RequestPart::Body, "NewPushDevice", |bytes| {

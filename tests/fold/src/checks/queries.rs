@@ -128,6 +128,7 @@ fn lists(state: &State, reader: AccountId) {
     black_box((state.bots(reader).ok(), state.hooks(reader, SessionId(0), LIMIT).ok()));
     black_box((state.api_tokens(reader, SessionId(0), LIMIT, 0), state.emoji()));
     black_box(state.claimable_accounts(reader, AccountId(0), LIMIT).ok());
+    black_box(state.earlier_imports(reader, 0, usize::MAX).ok());
     black_box(state.imported_accounts(reader, 0, LIMIT).ok());
     black_box(state.imported_conversations(reader, 0, LIMIT).ok());
 }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use chat::{
     AccountId, Action, Body, BotAction, CommandResponse, ConversationId, DeviceSignIn, FirstFactor,
     SignIn, State, Target, TeamAction, TokenHash,
-    import::{ConversationKind, Step},
+    import::{ConversationKind, ImportStep, NewConversation, Origin, SourceId, Step},
 };
 
 #[derive(Debug, Default)]
@@ -15,6 +15,8 @@ pub(crate) struct Readers {
     members: BTreeSet<(AccountId, ConversationId)>,
     /// The creator and the channels of each invite.
     invites: BTreeMap<TokenHash, (AccountId, Vec<ConversationId>)>,
+    /// The conversation that continues each imported one.
+    sources: BTreeMap<SourceId, ConversationId>,
 }
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "no other command may grant access")]
@@ -37,7 +39,12 @@ impl Readers {
                     self.accept(new_account, login.link);
                 }
             }
-            Body::Import(import) => match &import.step {
+            Body::SourcedImport(import, origin)
+                if let (Step::Conversation(new), Some(source)) = (&import.step, origin.source) =>
+            {
+                self.continue_import(state, import, new, (source, origin))
+            }
+            Body::Import(import) | Body::SourcedImport(import, _) => match &import.step {
                 Step::Conversation(new) => {
                     self.create(state, new.kind == ConversationKind::Public, new.members.clone());
                 }
@@ -92,6 +99,34 @@ impl Readers {
             }
             _ => {}
         }
+    }
+
+    /// A continued conversation keeps its readers, and gains only accounts that this import has created.
+    fn continue_import(
+        &mut self,
+        state: &State,
+        import: &ImportStep,
+        new: &NewConversation,
+        (source, origin): (SourceId, &Origin),
+    ) {
+        let is_public = new.kind == ConversationKind::Public;
+        if let Some(old) =
+            self.sources.get(&source).copied().or(origin.adopt).filter(|_| !origin.again)
+        {
+            self.members.extend(
+                new.members.iter().filter(|it| it.0 > import.import.0).map(|it| (*it, old)),
+            );
+            let readers: Vec<_> = state
+                .member_ids(old)
+                .filter(|it| !self.public.contains(&old) || new.members.contains(it))
+                .collect();
+            self.create(state, is_public && self.public.contains(&old), readers);
+        } else {
+            self.create(state, is_public, new.members.clone());
+        }
+        let results = (0..)
+            .map_while(|skip| state.imported_conversations(import.account, skip, 1).ok()?.pop());
+        self.sources.extend(results.last().map(|(id, _)| (source, id)));
     }
 
     /// Records the conversation that the last entry has created, if any.

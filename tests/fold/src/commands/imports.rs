@@ -5,7 +5,7 @@ use chat::{
     bots::cards::CARDS_MAX,
     import::{
         CLAIM_LINKS_PER_COMMAND_MAX, ConversationKind, ImportAction, ImportId, ImportStep,
-        NewAccount, NewConversation, NewMessage, STEP_ACCOUNTS_MAX, Step,
+        NewAccount, NewConversation, NewMessage, Origin, STEP_ACCOUNTS_MAX, SourceId, Step,
     },
     limits::{DISPLAY_NAME_BYTES_MAX, MENTIONS_MAX, TEXT_BYTES_MAX, TOPIC_BYTES_MAX},
 };
@@ -68,6 +68,19 @@ impl Draw<'_> {
         let (import, next) = status.map_or((ImportId(0), 0), |it| (it.id, it.next_step));
         let (session, number) = (self.session(), self.about(next));
         Box::new(ImportStep { account, session, import, number, step: self.variant(STEPS) })
+    }
+
+    pub(super) fn origin(&mut self) -> Box<Origin> {
+        let mut origin = Origin::default();
+        origin.source = Some(SourceId {
+            workspace: ImportId(self.about(1)),
+            key: [self.one_of([0, 1, 2, 3]); 32],
+        });
+        origin.label = self.text(DISPLAY_NAME_BYTES_MAX);
+        origin.adopt = self.one_in(4).then_some(self.focus.conversation);
+        (origin.again, origin.unchanged) = (self.one_in(8), self.one_in(6));
+        origin.root_us = self.maybe(|d| d.about(1));
+        Box::new(origin)
     }
 
     /// Usually a conversation that is being imported.

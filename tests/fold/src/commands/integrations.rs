@@ -5,7 +5,7 @@ use chat::{
     acme::{AcmeCertificate, AcmeRecord, CHAIN_CERTIFICATES_MAX, ITEM_BYTES_MAX},
     api_tokens::{LABEL_BYTES_MAX, NewToken},
     bots::{
-        cards::{BotPost, CARDS_MAX, Card, Span},
+        cards::{BotPost, Byline, CARDS_MAX, Card, Span},
         incoming::NewHook,
         outgoing::{Attempt, ENDPOINT_BYTES_MAX, TRIGGER_WORD_BYTES_MAX, Trigger, WEBHOOKS_MAX},
         slash_commands::{DESCRIPTION_BYTES_MAX, SetSlashCommand},
@@ -36,13 +36,11 @@ recipes!(BOTS: BotAction, |d|
         token_hash: d.new_token(),
     }),
     1 => RevokeHook { hook: d.any(d.state.hooks(d.focus.actor, SessionId(0), 4).iter().flatten().map(|it| it.id)) },
-    6 => Post(BotPost {
-        conversation: d.focus.conversation,
-        text: d.text(TEXT_BYTES_MAX),
-        cards: d.list(CARDS_MAX, Draw::card),
-        mentions: d.list(MENTIONS_MAX, Draw::account),
-        everyone: d.one_in(8),
-    }),
+    6 => Post(bot_post(d)),
+    6 => PostWithByline(
+        bot_post(d),
+        Box::new(Byline { sender: d.name(), command: d.maybe(|d| (d.account(), d.name())) })
+    ),
     4 => SetWebhook {
         bot: d.bot(),
         trigger: {
@@ -102,5 +100,15 @@ impl Draw<'_> {
             renew_s: self.about(1),
             expires_s: self.about(2),
         }
+    }
+}
+
+fn bot_post(d: &mut Draw<'_>) -> BotPost {
+    BotPost {
+        conversation: d.focus.conversation,
+        text: d.text(TEXT_BYTES_MAX),
+        cards: d.list(CARDS_MAX, Draw::card),
+        mentions: d.list(MENTIONS_MAX, Draw::account),
+        everyone: d.one_in(8),
     }
 }

@@ -65,7 +65,7 @@ fn usernames<'a>(names: impl IntoIterator<Item = &'a String>) -> Option<BTreeSet
 impl Builder {
     /// Adds a line, and counts it if it is left out. Posts are counted when they are converted.
     pub(super) fn add(&mut self, line: Line, skipped: &mut Skipped) {
-        let Line { kind, channel, user, direct_channel, post, .. } = line;
+        let Line { kind, channel, user, direct_channel, post, lost_posts, .. } = line;
         let added = match kind.as_str() {
             "version" | "team" => Some(()),
             "channel" => channel.and_then(|channel| self.add_channel(channel)),
@@ -78,7 +78,7 @@ impl Builder {
             "" => None,
             _ => return skipped.add("unknown_record", 1),
         };
-        skipped.add("invalid_record", added.is_none().into());
+        skipped.add_costing("invalid_record", added.is_none().into(), lost_posts);
     }
 
     fn add_channel(&mut self, channel: Channel) -> Option<()> {
@@ -197,7 +197,11 @@ impl Builder {
         skipped.add("channel_missing", (named - self.channels.len()) as u64);
         let teams: BTreeSet<&String> = self.channels.keys().map(|(team, _)| team).collect();
         let channels = self.channels.iter().map(|((team, name), draft)| Conversation {
-            name: if teams.len() > 1 { format!("{team}-{name}") } else { name.clone() },
+            name: if teams.len() > 1 {
+                format!("{team}-{}", draft.readable(name))
+            } else {
+                draft.readable(name).to_owned()
+            },
             ..draft.channel(channel_key(team, name), &indexes)
         });
         let direct = self.direct.iter().map(|(key, draft)| draft.direct(key.clone(), &indexes));
@@ -207,6 +211,17 @@ impl Builder {
 }
 
 impl Draft {
+    /// Mattermost gives a random id as the name to a channel whose display name has no Latin letters.
+    fn readable<'a>(&'a self, name: &'a str) -> &'a str {
+        let is_id =
+            matches!(name.len(), 26 | 32) && name.bytes().all(|it| it.is_ascii_alphanumeric());
+        self.declared
+            .as_ref()
+            .map(|it| &*it.display_name)
+            .filter(|it| is_id && !it.is_ascii())
+            .unwrap_or(name)
+    }
+
     fn record_post(&mut self, post: &Post) {
         self.first_post_us = self.first_post_us.into_iter().chain(post.time_us()).min();
         if self.declared.is_none() && !self.authors.contains(&post.user) {
@@ -225,6 +240,7 @@ impl Draft {
         Conversation {
             kind: if is_public { ConversationKind::Public } else { ConversationKind::Private },
             topic: topic(channel),
+            title: channel.display_name.clone(),
             archived: channel.deleted_at > 0,
             ..self.direct(key, indexes)
         }
@@ -236,6 +252,8 @@ impl Draft {
             key,
             kind: if is_group { ConversationKind::Group } else { ConversationKind::Direct },
             name: String::new(),
+            fingerprint: String::new(),
+            title: String::new(),
             topic: text::clean(&self.header),
             created_us: self.first_post_us.unwrap_or(0),
             archived: false,
@@ -252,12 +270,9 @@ fn positions<'a>(
     found.collect::<BTreeSet<_>>().into_iter().collect()
 }
 
-/// Joins a channel's display name, header and purpose. The display name is left out if the name spells the same.
+/// Joins a channel's header and purpose.
 fn topic(channel: &Channel) -> String {
-    let letters = |name: &str| name.to_lowercase().replace(|c: char| !c.is_alphanumeric(), "");
-    let is_same = letters(&channel.display_name) == letters(&channel.name);
-    let display_name = if is_same { "" } else { &channel.display_name };
-    let mut parts = [display_name, &channel.header, &channel.purpose].map(text::clean).to_vec();
+    let mut parts = [&channel.header, &channel.purpose].map(|it| text::clean(it)).to_vec();
     parts.retain(|part| !part.is_empty());
     parts.dedup();
     parts.join(" · ")

@@ -12,10 +12,10 @@ pub const LINE_BYTES_MAX: usize = 16 << 20;
 
 const CREATE_EXPORT: &str = "Create one with `mmctl export create`";
 
-/// Passes every line to `visit`. A line that is JSON of an unexpected shape is passed as one without a type.
+/// Passes every line to `visit`, with its file and number. JSON of an unexpected shape is a line without a type.
 pub(super) fn read(
     source: &mut Source,
-    mut visit: impl FnMut(Line) -> Result<(), ImportError>,
+    mut visit: impl FnMut(Line, &str, u64) -> Result<(), ImportError>,
 ) -> Result<(), ImportError> {
     let (path, name) = (find(source)?, source.name().to_owned());
     let mut reader = BufReader::new(source.read(&path)?);
@@ -42,11 +42,11 @@ pub(super) fn read(
             check_version(&name, line.as_ref().ok())?;
             has_version = true;
         }
-        visit(line.map_err(|cause| ImportError::Invalid {
-            path: path.clone(),
-            line: number,
-            cause,
-        })?)?;
+        visit(
+            line.map_err(|cause| ImportError::Invalid { path: path.clone(), line: number, cause })?,
+            &path,
+            number,
+        )?;
     }
     if has_version { Ok(()) } else { check_version(&name, None) }
 }
@@ -78,7 +78,13 @@ fn parse(text: &str) -> Result<Line, String> {
         return Ok(line);
     }
     match serde_json::from_str(text) {
-        Ok(IgnoredAny) => Ok(Line::default()),
+        Ok(IgnoredAny) => {
+            let json: serde_json::Value = serde_json::from_str(text).unwrap_or_default();
+            let post = json.get("post").or_else(|| json.get("direct_post"));
+            let lost_posts =
+                post.map_or(0, |post| 1 + post["replies"].as_array().map_or(0, Vec::len) as u64);
+            Ok(Line { lost_posts, ..Line::default() })
+        }
         Err(error) if error.is_eof() => Err("the line is truncated".to_owned()),
         Err(error) => Err(format!("invalid JSON in column {}", error.column())),
     }

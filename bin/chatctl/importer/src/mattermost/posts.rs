@@ -29,7 +29,7 @@ pub(super) struct Converter<'a> {
     names: &'a Names,
     /// The size of each file. The source itself is busy with the JSONL file.
     sizes: HashMap<String, u64>,
-    skipped: &'a mut Skipped,
+    pub(super) skipped: &'a mut Skipped,
     /// Posts have no ids in an export, so they are numbered.
     last_id: u64,
 }
@@ -125,6 +125,11 @@ impl<'a> Converter<'a> {
             conversation,
             id: self.last_id,
             author,
+            sender: post
+                .webhook_name()
+                .filter(|_| bot.is_none())
+                .map(slack_format::sender_name)
+                .unwrap_or_default(),
             time_us: post.time_us()?,
             text,
             cards,
@@ -143,7 +148,9 @@ impl<'a> Converter<'a> {
             let index = (sign == '~').then(|| self.linked_channel(name, team))??;
             self.names.conversations.get(index)?.as_deref()
         };
-        emoji::replace_shortcodes(&mentions::rewrite(markdown, user, channel))
+        text::convert_escapes(&emoji::replace_shortcodes(&mentions::rewrite(
+            markdown, user, channel,
+        )))
     }
 
     /// Finds a channel of the post's team. In a direct conversation, the name must be unique among all teams.

@@ -17,6 +17,9 @@ pub(super) struct Line {
     pub(super) direct_channel: Option<DirectChannel>,
     #[serde(alias = "direct_post")]
     pub(super) post: Option<Post>,
+    /// The posts in a line of an unexpected shape.
+    #[serde(skip)]
+    pub(super) lost_posts: u64,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -35,7 +38,7 @@ pub(super) struct Channel {
     pub(super) header: String,
     #[serde(deserialize_with = "nullable")]
     pub(super) purpose: String,
-    #[serde(deserialize_with = "nullable")]
+    #[serde(deserialize_with = "time_ms")]
     pub(super) deleted_at: i64,
 }
 
@@ -57,7 +60,7 @@ pub(super) struct User {
     /// Separated by spaces.
     #[serde(deserialize_with = "nullable")]
     pub(super) roles: String,
-    #[serde(deserialize_with = "nullable")]
+    #[serde(deserialize_with = "time_ms")]
     pub(super) delete_at: i64,
     #[serde(deserialize_with = "nullable")]
     pub(super) teams: Vec<Membership>,
@@ -103,9 +106,9 @@ pub(super) struct Post {
     pub(super) message: String,
     /// Set by integrations, so any field may have any type.
     pub(super) props: Value,
-    #[serde(deserialize_with = "nullable")]
+    #[serde(deserialize_with = "time_ms")]
     pub(super) create_at: i64,
-    #[serde(deserialize_with = "nullable")]
+    #[serde(deserialize_with = "time_ms")]
     pub(super) edit_at: i64,
     #[serde(deserialize_with = "nullable")]
     pub(super) is_pinned: bool,
@@ -182,4 +185,14 @@ fn nullable<'de, D: Deserializer<'de>, T: Default + Deserialize<'de>>(
 /// Reads the name of a user, team or channel. Mattermost ignores their case.
 fn name<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
     nullable(deserializer).map(|name: String| name.to_lowercase())
+}
+
+/// Reads a time in milliseconds. Conversion scripts also write fractions, strings and seconds.
+fn time_ms<'de, D: Deserializer<'de>>(deserializer: D) -> Result<i64, D::Error> {
+    /// The years 2001 to 2286 in seconds, or early 1970 in milliseconds.
+    const SECONDS: std::ops::Range<i64> = 1_000_000_000..10_000_000_000;
+    let value = Value::deserialize(deserializer)?;
+    let whole = || value.to_string().trim_matches('"').split('.').next()?.parse().ok();
+    let time = value.as_i64().or_else(whole).unwrap_or(0);
+    Ok(if SECONDS.contains(&time) { time * 1_000 } else { time })
 }

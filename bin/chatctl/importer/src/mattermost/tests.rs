@@ -5,10 +5,7 @@ use std::fs;
 use chat::{bots::cards::are_valid, import::ConversationKind};
 use serde_json::{Value, json};
 
-use super::{
-    LINE_BYTES_MAX, directory, directory::WEBHOOK_BOTS_MAX, messages,
-    text::TEXT_WITH_CARDS_BYTES_MAX,
-};
+use super::{LINE_BYTES_MAX, directory, directory::WEBHOOK_BOTS_MAX, messages};
 use crate::{
     error::ImportError,
     model::{Conversation, Directory, FileContent, Message, Names, Skipped, User},
@@ -156,7 +153,7 @@ fn channels_keep_their_privacy_members_and_topic() {
     assert_eq!((&*public.topic, public.created_us, public.archived), ("", 7_000, false));
     assert_eq!(parsed.members("acme/town-square"), ["ann", "bob"]);
     assert_eq!((private.kind, private.archived), (ConversationKind::Private, true));
-    assert_eq!(private.topic, "開発 · H · P");
+    assert_eq!([&private.title, &private.topic], ["開発", "H · P"]);
 }
 
 #[test]
@@ -269,10 +266,10 @@ fn webhook_posts_become_cards_of_a_bot() {
         "color": "#ff0000", "title": "Build 7", "text": "failed :tada:", "actions": [action],
         "fields": [{"title": "Owner", "value": "@bob", "short": true}]
     }]});
-    let long = "a".repeat(TEXT_WITH_CARDS_BYTES_MAX + 1);
+    let long = "a".repeat(chat::limits::TEXT_BYTES_MAX);
     let parsed = parse(&[
         post(json!({"type": "slack_attachment", "message": "", "props": props})),
-        post(json!({"message": long.get(1..), "props": props})),
+        post(json!({"message": long.get(100..), "props": props})),
         post(json!({"message": long, "props": props})),
         direct_post(json!(["ann", "bob"]), json!({"props": props})),
         post(json!({"props": {"attachments": "odd", "override_username": "Boss"}})),
@@ -405,4 +402,26 @@ fn public_exports_give_their_expected_counts() {
         }
         assert_eq!(skipped, Skipped::default(), "{name}");
     }
+}
+
+#[test]
+fn markdown_keeps_its_meaning() {
+    let parsed = parse(&[
+        post(json!({"message": "*it* ~x~", "props": {"attachments": [{"text": "*a*"}]}})),
+        post(json!({"message": r"¯\\\_(ツ)\_/¯ `\_` C:\dir"})),
+    ]);
+    assert_eq!(parsed.texts(), ["*it* ~x~\n*a*", "¯\\\u{206e}_(ツ)\u{206e}_/¯ `\\_` C:\\dir"]);
+}
+
+#[test]
+fn odd_times_are_read_and_a_lost_thread_is_named() {
+    let reply = json!({"user": "bob", "message": "b", "create_at": 1_700_000_000_002.0});
+    let parsed = parse(&[
+        post(json!({"create_at": 1_700_000_000, "replies": [reply]})),
+        post(json!({"reactions": 1, "replies": [reply, reply]})),
+    ]);
+    let times: Vec<_> = parsed.messages.iter().map(|it| it.time_us).collect();
+    assert_eq!(times, [1_700_000_000_000_000, 1_700_000_000_002_000]);
+    let loss = &parsed.skipped.losses("invalid_record")[0];
+    assert_eq!((&*loss.place, loss.messages), ("import.jsonl, line 7", 3));
 }

@@ -1,15 +1,10 @@
-//! Converts the text of a post. Mattermost's Markdown needs no translation, apart from names and emoji.
+//! Converts the text of a post. Mattermost's Markdown needs no translation, apart from names, emoji and escapes.
 
-use chat::{
-    bots::cards::Card,
-    limits::{TEXT_BYTES_MAX, is_forbidden_control},
-};
-use serde_json::{Value, json};
+use chat::{bots::cards::Card, limits::is_forbidden_control, normalize::marks::ESCAPE};
+use serde_json::Value;
 
 use super::record::Post;
-
-/// The longest text that is laid out together with cards. A longer one is not converted a second time.
-pub(super) const TEXT_WITH_CARDS_BYTES_MAX: usize = TEXT_BYTES_MAX / 4;
+use crate::mentions::verbatim_length;
 
 /// Returns the Markdown of a post, and the cards for a webhook's `props.attachments`. `rewrite` converts the names and
 /// emoji in a piece of Markdown.
@@ -20,14 +15,33 @@ pub(super) fn convert(post: &Post, rewrite: &dyn Fn(&str) -> String) -> (String,
         return (text, Vec::new());
     }
     rewrite_fields(&mut attachments, rewrite);
-    let is_long = text.len() > TEXT_WITH_CARDS_BYTES_MAX;
-    let payload = json!({"text": if is_long { "" } else { &text }, "attachments": attachments});
-    let message = slack_format::history::webhook(&payload);
-    if is_long {
-        (format!("{text}\n\n{}", message.text), Vec::new())
-    } else {
-        (message.text, message.cards)
+    let message = slack_format::history::mattermost(text, &attachments);
+    (message.text, message.cards)
+}
+
+/// Converts backslash escapes outside code and links. In Holdfast, a backslash is an ordinary character.
+pub(super) fn convert_escapes(markdown: &str) -> String {
+    if !markdown.contains('\\') {
+        return markdown.to_owned();
     }
+    let (mut converted, mut rest) = (String::new(), markdown);
+    while let Some(c) = rest.chars().next() {
+        let length = if let Some(after) = rest.strip_prefix('\\')
+            && after.starts_with(|c: char| c.is_ascii_punctuation())
+        {
+            converted.extend((!after.starts_with('\\')).then_some(ESCAPE));
+            rest = after;
+            1
+        } else {
+            let run =
+                if c == '`' { rest.len() - rest.trim_start_matches(c).len() } else { c.len_utf8() };
+            verbatim_length(&converted, rest).unwrap_or(run)
+        };
+        let (head, tail) = rest.split_at(length);
+        converted.push_str(head);
+        rest = tail;
+    }
+    converted
 }
 
 /// Rewrites the fields of attachments that hold Markdown.

@@ -9,7 +9,7 @@ use crate::{
     error::ImportError,
     model::{FileContent, Message, Names, Skipped},
     names,
-    plan::{LeftOut, Roster},
+    plan::{LeftOut, Roster, sequence::Placed},
     sort::{Key, RUN_BYTES_MAX, Sorted, Sorter},
 };
 
@@ -18,11 +18,11 @@ use crate::{
 pub(super) struct Messages {
     /// Encoded [`Message`]s.
     pub(super) sorted: Sorted,
-    /// For each conversation, the ids of the messages that have a reply, with the `seq` that each is given. This is
+    /// For each conversation, the ids of the messages that have a reply, with what each has become. This is
     /// the only state that grows with the number of messages.
-    pub(super) roots: Vec<BTreeMap<u64, u64>>,
-    /// For each conversation, whether it has a message.
-    pub(super) is_used: Vec<bool>,
+    pub(super) roots: Vec<BTreeMap<u64, Option<Placed>>>,
+    /// For each conversation with a message, the times of the first and the last one.
+    pub(super) periods: Vec<Option<(u64, u64)>>,
     /// The names that mentions and channel links were converted to.
     pub(super) names: Names,
     pub(super) skipped: Skipped,
@@ -36,25 +36,38 @@ impl Messages {
     ) -> Result<Self, ImportError> {
         let mut sorter = Sorter::new(RUN_BYTES_MAX).map_err(ImportError::Sort)?;
         let mut roots = vec![BTreeMap::new(); roster.conversations.len()];
-        let mut is_used = vec![false; roster.conversations.len()];
+        let mut periods = vec![None::<(u64, u64)>; roster.conversations.len()];
         let mut own = Skipped::default();
         let mut skipped = export.messages(&names, &mut |mut message| {
             repair(&mut message, &mut own);
             if let Some(reason) = reason_to_skip(&message, roster) {
-                own.add(reason, 1);
+                let conversation = &roster.conversations[message.conversation];
+                let place = if conversation.left_out.is_some() {
+                    conversation.place.clone()
+                } else {
+                    conversation.place_of(message.time_us)
+                };
+                own.add_at(reason, 1, &place);
                 own.add_annotations(message.reaction_count(), message.pinned);
                 return Ok(());
             }
             if let Some(root) = message.root {
-                roots[message.conversation].insert(root.id, 0);
+                roots[message.conversation].insert(root.id, None);
             }
-            is_used[message.conversation] |= !message.deleted;
+            if !message.deleted {
+                let (period, time_us) = (&mut periods[message.conversation], key(&message)[0]);
+                let (first, last) = period.unwrap_or((u64::MAX, 0));
+                *period = Some((
+                    first.min(message.root.map_or(time_us, |root| root.time_us)),
+                    last.max(time_us),
+                ));
+            }
             let record = postcard::to_allocvec(&message).map_err(io::Error::other);
             record.and_then(|it| sorter.push(key(&message), &it)).map_err(ImportError::Sort)
         })?;
-        own.iter().for_each(|(reason, count)| skipped.add(reason, count));
+        skipped.merge(own);
         let sorted = sorter.finish().map_err(ImportError::Sort)?;
-        Ok(Self { sorted, roots, is_used, names, skipped })
+        Ok(Self { sorted, roots, periods, names, skipped })
     }
 }
 

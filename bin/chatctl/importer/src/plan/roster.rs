@@ -1,7 +1,10 @@
 //! The accounts and conversations of an import, with valid and distinct names.
 
-use chat::{import::ConversationKind, limits::DISPLAY_NAME_BYTES_MAX};
+use chat::{
+    channels::titles::TITLE_BYTES_MAX, import::ConversationKind, limits::DISPLAY_NAME_BYTES_MAX,
+};
 use serde::Serialize;
+use sha2::{Digest as _, Sha256};
 
 use crate::{
     mapping::Mapping,
@@ -21,6 +24,8 @@ pub struct Roster {
 /// An account to create or to merge.
 #[derive(Clone, Debug, Serialize)]
 pub struct PlannedAccount {
+    /// The hash of its id at the source.
+    pub(crate) key: [u8; 32],
     /// The username in the archive.
     pub original: String,
     /// The username. The cluster adds a suffix if it is taken.
@@ -35,6 +40,13 @@ pub struct PlannedAccount {
 /// A conversation to create.
 #[derive(Clone, Debug, Serialize)]
 pub struct PlannedConversation {
+    /// The hash of its id at the source.
+    pub(crate) key: [u8; 32],
+    /// Whether the mapping imports it as a new one.
+    pub(crate) again: bool,
+    /// Its name or key in the archive, which is also the name of Slack's directory.
+    pub place: String,
+    pub(crate) title: String,
     /// The kind.
     pub kind: ConversationKind,
     /// The name in the archive.
@@ -71,6 +83,11 @@ impl PlannedAccount {
 }
 
 impl PlannedConversation {
+    /// Names one of its messages.
+    pub(crate) fn place_of(&self, time_us: u64) -> String {
+        format!("{}, {}", self.place, names::time(time_us))
+    }
+
     /// Whether it is a public or private channel.
     #[must_use]
     pub const fn is_channel(&self) -> bool {
@@ -105,14 +122,22 @@ impl Roster {
             |kept: &str, original: &str| !kept.starts_with(&names::one_line(original, usize::MAX));
         for (account, user) in self.accounts.iter().zip(&directory.users) {
             let is_shortened = is_shortened(&account.display_name, &user.display_name);
-            skipped.add("display_name_end", is_shortened.into());
+            skipped.add_at("display_name_end", is_shortened.into(), &user.name);
         }
         let conversations = self.conversations.iter().zip(&directory.conversations);
         for (planned, source) in conversations.filter(|(it, _)| it.left_out.is_none()) {
             if planned.kind == ConversationKind::Direct {
-                skipped.add("direct_topic", is_shortened("", &source.topic).into());
+                skipped.add_at(
+                    "direct_topic",
+                    is_shortened("", &source.topic).into(),
+                    &planned.place,
+                );
             } else {
-                skipped.add("topic_end", is_shortened(&planned.topic, &source.topic).into());
+                skipped.add_at(
+                    "topic_end",
+                    is_shortened(&planned.topic, &source.topic).into(),
+                    &planned.place,
+                );
             }
         }
     }
@@ -140,14 +165,19 @@ struct Candidate<'a> {
 
 /// Gives each candidate a distinct name. Mapped names go first, then names that need no conversion, and suffixes last,
 /// so that a suffix never takes somebody's real name.
-fn assign(candidates: &[Candidate<'_>], mut taken: Namespace, prefix: &str) -> Vec<String> {
+fn assign(
+    candidates: &[Candidate<'_>],
+    mut taken: Namespace,
+    prefix: &str,
+    convert: fn(&str) -> Option<String>,
+) -> Vec<String> {
     let mut order: Vec<_> = candidates.iter().enumerate().collect();
     order
         .sort_by_key(|(_, it)| (it.mapped.is_none(), it.rank, !chat::limits::is_name(it.original)));
     let mut assigned = vec![String::new(); candidates.len()];
     let mut colliding = Vec::new();
     for (at, candidate) in order {
-        let name = candidate.mapped.map(str::to_owned).or_else(|| names::valid(candidate.original));
+        let name = candidate.mapped.map(str::to_owned).or_else(|| convert(candidate.original));
         assigned[at] = name.unwrap_or_else(|| names::from_key(prefix, candidate.key));
         if !taken.take(&assigned[at]) {
             colliding.push(at);
@@ -166,7 +196,7 @@ fn usernames(users: &[User], mapping: &Mapping) -> Vec<String> {
         mapped: mapping.users.get(&user.key).and_then(|entry| entry.name.as_deref()),
         rank: 2 * u8::from(user.is_bot) + u8::from(user.suspended),
     });
-    assign(&candidates.collect::<Vec<_>>(), Namespace::of_users(), "user")
+    assign(&candidates.collect::<Vec<_>>(), Namespace::of_users(), "user", names::valid)
 }
 
 fn is_skipped(conversation: &Conversation, mapping: &Mapping) -> bool {
@@ -182,8 +212,13 @@ fn channel_names(conversations: &[Conversation], mapping: &Mapping) -> Vec<Optio
         mapped: mapping.conversations.get(&channel.key).and_then(|entry| entry.name.as_deref()),
         rank: u8::from(channel.archived),
     });
-    let mut assigned =
-        assign(&candidates.collect::<Vec<_>>(), Namespace::default(), "channel").into_iter();
+    let mut assigned = assign(
+        &candidates.collect::<Vec<_>>(),
+        Namespace::default(),
+        "channel",
+        names::transliterated,
+    )
+    .into_iter();
     conversations.iter().map(|it| if is_named(it) { assigned.next() } else { None }).collect()
 }
 
@@ -193,6 +228,7 @@ fn account(user: &User, name: String, mapping: &Mapping) -> PlannedAccount {
         display_name = names::one_line(&user.name, DISPLAY_NAME_BYTES_MAX);
     }
     PlannedAccount {
+        key: Sha256::digest(&user.key).into(),
         original: user.name.clone(),
         name,
         display_name,
@@ -226,10 +262,21 @@ fn conversation(
     } else {
         (kind != ConversationKind::Public && !has_person).then_some(LeftOut::NoMembers)
     };
+    let needs_title = source.title.is_empty() && chat::limits::name(&source.name).is_err();
+    let title =
+        names::one_line(if needs_title { &source.name } else { &source.title }, TITLE_BYTES_MAX);
     PlannedConversation {
+        key: Sha256::digest(format!("{} {}", source.key, source.fingerprint)).into(),
+        again: mapping.conversations.get(&source.key).is_some_and(|it| it.again == Some(true)),
         kind,
-        topic: names::topic(&source.topic, &source.name, &name),
+        topic: names::topic(
+            &source.topic,
+            if title == source.name && title != name { "" } else { &source.name },
+            &name,
+        ),
+        title: if title == name { String::new() } else { title },
         original: source.name.clone(),
+        place: if source.name.is_empty() { &source.key } else { &source.name }.clone(),
         name,
         archived: source.archived,
         left_out,

@@ -28,10 +28,11 @@ pub struct Counts {
 pub struct Summary {
     /// Without the files that have content: see [`Plan::counts`](crate::plan::Plan::counts).
     pub(super) counts: Counts,
-    /// The size of each file in the archive.
-    pub(super) archived_files: Vec<u64>,
+
     /// The stated size of each file to which the archive has a link, or 0.
     pub linked_files: Vec<u64>,
+    /// The size and the place of each file with content, and whether it is linked.
+    pub(super) file_places: Vec<(u64, String, bool)>,
     /// Direct and group conversations.
     pub direct_conversations: u64,
     /// Messages that become several.

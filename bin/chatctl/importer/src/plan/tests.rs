@@ -1,5 +1,6 @@
 //! Tests of the planner. Its steps are applied to a real state machine, which rejects any that is invalid.
 
+mod continuation;
 mod team;
 
 use std::fs;
@@ -18,7 +19,7 @@ use crate::model::{
     Conversation, Directory, File, FileContent, Message, Reaction, Root, Skipped, User,
 };
 
-const OPTIONS: Options = Options { download_files: false, now_us: NOW_US };
+const OPTIONS: Options = Options { download_files: false, separate: false, now_us: NOW_US };
 
 /// An export in memory. In a text, `@0` mentions the first user.
 #[derive(Clone)]
@@ -53,7 +54,17 @@ fn user(key: &str, name: &str) -> User {
 
 fn conversation(key: &str, kind: ConversationKind, name: &str, members: &[usize]) -> Conversation {
     let (key, name, members) = (key.to_owned(), name.to_owned(), members.to_vec());
-    Conversation { key, kind, name, topic: String::new(), created_us: 0, archived: false, members }
+    Conversation {
+        key,
+        fingerprint: String::new(),
+        kind,
+        name,
+        title: String::new(),
+        topic: String::new(),
+        created_us: 0,
+        archived: false,
+        members,
+    }
 }
 
 /// Alice and Bob, with `#general` and `#random`.
@@ -286,10 +297,7 @@ fn real_names_win_over_converted_ones() {
     let names: Vec<_> = accounts.iter().map(|it| it.name.as_str()).collect();
     assert_eq!(names, ["zoe-4", "zoe-3", "zoe", "zoe-2", "user-u4", "here-2"]);
     assert_eq!(accounts[4].display_name, "田中");
-    assert_eq!(
-        [&conversations[0].name, &conversations[0].topic],
-        ["channel-c1", "(originally 日本語)"]
-    );
+    assert_eq!([&conversations[0].name, &conversations[0].topic], ["ri-ben-yu", ""]);
 }
 
 #[test]
@@ -367,4 +375,18 @@ fn public_exports_give_their_expected_counts() {
         let counts = [users, channels, messages, threads, reactions, skipped.get("file_missing")];
         assert_eq!((counts, files), (expected, 0), "{path}: {skipped:?}");
     }
+}
+
+#[test]
+fn a_channel_in_another_script_is_transliterated_and_keeps_its_name_as_its_title() {
+    let (mut export, mut team) = (sample(Vec::new()), Team::new("owner"));
+    export.directory.conversations[0].name = "продажи".into();
+    team.import(&mut Plan::new(&mut export, &Mapping::default(), OPTIONS).unwrap(), &mut export);
+    assert_eq!(team.state.channel(team.account, "prodazhi").unwrap().title, "продажи");
+}
+
+#[test]
+fn a_typographic_quote_in_the_mapping_is_named() {
+    let error = mapping("[users.U1]\nname = “anna”").unwrap_err().to_string();
+    assert!(error.contains("line 2: character 8 is “"), "{error}");
 }

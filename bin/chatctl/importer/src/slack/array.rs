@@ -22,25 +22,25 @@ pub(super) fn check_size(source: &Source, path: &str) -> Result<(), ImportError>
     Ok(())
 }
 
-/// Calls `visit` with each item, or with `None` for one that is valid JSON but not a `T`.
+/// Calls `visit` with each item, or with `None` for one that is valid JSON but not a `T`, and with its line.
 pub(super) fn for_each<T: DeserializeOwned>(
     source: &mut Source,
     path: &str,
-    mut visit: impl FnMut(Option<T>) -> Result<(), ImportError>,
+    mut visit: impl FnMut(Option<T>, u64) -> Result<(), ImportError>,
 ) -> Result<(), ImportError> {
     check_size(source, path)?;
     let reader = source.read(path)?;
     let mut window =
-        Window { path, reader, bytes: Vec::new(), at: 0, lines: 0, is_complete: false };
+        Window { path, reader, bytes: Vec::new(), at: 0, counted: 0, lines: 0, is_complete: false };
     window.extend()?;
     window.skip(b"\xef\xbb\xbf")?;
     // Go programs write an empty list as `null`.
     if !window.skip(b"null")? {
         window.expect(b"[", "expected a JSON array in UTF-8")?;
         if !window.skip(b"]")? {
-            visit(window.item()?)?;
+            visit(window.item()?, window.lines as u64 + 1)?;
             while window.skip(b",")? {
-                visit(window.item()?)?;
+                visit(window.item()?, window.lines as u64 + 1)?;
             }
             window.expect(b"]", "expected `,` or `]`")?;
         }
@@ -55,7 +55,9 @@ struct Window<'a, R> {
     bytes: Vec<u8>,
     /// The offset in `bytes` of the first byte that is not parsed yet.
     at: usize,
-    /// The number of line feeds before `bytes`.
+    /// The offset in `bytes` of the current item.
+    counted: usize,
+    /// The number of line feeds before `counted`.
     lines: usize,
     /// Whether `bytes` reaches the end of the file.
     is_complete: bool,
@@ -70,7 +72,7 @@ impl<R: Read> Window<'_, R> {
     fn extend(&mut self) -> Result<(), ImportError> {
         self.lines = self.line() - 1;
         self.bytes.drain(..self.at);
-        self.at = 0;
+        (self.at, self.counted) = (0, 0);
         let count = (&mut self.reader).take(CHUNK_BYTES).read_to_end(&mut self.bytes);
         let count = count.map_err(|cause| ImportError::reading(self.path, cause))?;
         self.is_complete = (count as u64) < CHUNK_BYTES;
@@ -104,6 +106,7 @@ impl<R: Read> Window<'_, R> {
 
     fn item<T: DeserializeOwned>(&mut self) -> Result<Option<T>, ImportError> {
         self.skip_whitespace()?;
+        (self.lines, self.counted) = (self.line() - 1, self.at);
         loop {
             let parsed = first::<T>(self.rest()).map(|(item, length)| (Some(item), length));
             let parsed = parsed.or_else(|_| {
@@ -142,7 +145,9 @@ impl<R: Read> Window<'_, R> {
 
     /// The line of the first byte that is not parsed yet.
     fn line(&self) -> usize {
-        self.lines + self.bytes[..self.at].iter().filter(|byte| **byte == b'\n').count() + 1
+        self.lines
+            + self.bytes[self.counted..self.at].iter().filter(|byte| **byte == b'\n').count()
+            + 1
     }
 
     /// Describes a syntax error at this line of the unparsed bytes.

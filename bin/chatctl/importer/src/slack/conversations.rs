@@ -3,16 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use chat::{import::ConversationKind, limits::SECOND_US};
-use serde::Deserialize;
+use serde::{Deserialize, de::IgnoredAny};
 use serde_json::Value;
 
 use super::{
     CONVERSATIONS_MAX, array, files,
-    record::{INVALID, Text, first_of, timestamp},
+    record::{INVALID, Record, Text, first_of, timestamp},
 };
 use crate::{
     error::ImportError,
-    model::Skipped,
+    model::{Loss, Skipped},
     source::{Source, normalize},
 };
 
@@ -108,9 +108,10 @@ pub(super) fn read(source: &mut Source, skipped: &mut Skipped) -> Result<Vec<Lis
         if source.size(path).is_none() {
             continue;
         }
-        array::for_each(source, path, |record: Option<ConversationRecord>| {
+        array::for_each(source, path, |record: Option<ConversationRecord>, line| {
+            skipped.move_to(path, line);
             let Some(record) = record.filter(|record| !record.id.0.is_empty()) else {
-                skipped.add(INVALID, 1);
+                skipped.add_costing(INVALID, 1, 0);
                 return Ok(());
             };
             let conversation = Listed::new(record, kind, skipped);
@@ -132,13 +133,14 @@ pub(super) fn read(source: &mut Source, skipped: &mut Skipped) -> Result<Vec<Lis
     Ok(listed)
 }
 
-fn assign_days(source: &Source, listed: &mut [Listed], skipped: &mut Skipped) {
-    let mut directories = BTreeMap::<&str, Vec<String>>::new();
-    for path in source.paths().filter(|it| it.ends_with(".json") && !it.starts_with(files::UPLOADS))
-    {
+fn assign_days(source: &mut Source, listed: &mut [Listed], skipped: &mut Skipped) {
+    let mut directories = BTreeMap::<String, Vec<String>>::new();
+    for path in source.paths().filter(|it| it.ends_with(".json") && files::id_in(it).is_none()) {
         match path.rsplit_once('/') {
-            Some((_, "canvas_in_the_conversation.json")) => skipped.add("canvas", 1),
-            Some((directory, _)) => directories.entry(directory).or_default().push(path.to_owned()),
+            Some((_, "canvas_in_the_conversation.json")) => skipped.add_at("canvas", 1, path),
+            Some((directory, _)) => {
+                directories.entry(directory.to_owned()).or_default().push(path.to_owned());
+            }
             None => {}
         }
     }
@@ -151,7 +153,21 @@ fn assign_days(source: &Source, listed: &mut [Listed], skipped: &mut Skipped) {
         conversation.days =
             names.find_map(|it| directories.remove(it.as_str())).unwrap_or_default();
     }
-    skipped.add("unlisted_directory", directories.len() as u64);
+    for (directory, days) in directories {
+        let mut messages = 0;
+        for path in days {
+            // The directory is left out anyway, so a file that is not a list of messages does no harm.
+            drop(array::for_each(source, &path, |record: Option<Record<IgnoredAny>>, _line| {
+                messages += u64::from(record.is_some_and(|it| it.classify().is_ok()));
+                Ok(())
+            }));
+        }
+        skipped.add_loss(
+            "unlisted_directory",
+            1,
+            Loss { place: format!("{directory}/"), messages },
+        );
+    }
 }
 
 /// Returns a name as Windows unpacks it: Slack omits the UTF-8 flag, so its bytes are read as code page 437.

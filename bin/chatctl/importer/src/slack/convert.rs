@@ -16,7 +16,7 @@ use slack_format::history;
 use super::{
     conversations::Listed,
     files::Uploads,
-    record::{INVALID, Record, timestamp},
+    record::{INVALID, MESSAGES, Record, timestamp},
     tokens,
     workspace::Lookup,
 };
@@ -53,7 +53,7 @@ impl Converter<'_> {
     /// Returns the message without its pin, or the reason for skipping the record.
     fn convert(
         &self,
-        record: Record<Value>,
+        mut record: Record<Value>,
         conversation: &Listed,
         skipped: &mut Skipped,
     ) -> Result<Message, &'static str> {
@@ -75,7 +75,13 @@ impl Converter<'_> {
             return Ok(message);
         }
         message.edited = record.edited.is_some();
-        message.reactions = self.reactions(&record.reactions, skipped);
+        if !MESSAGES.contains(&subtype) {
+            skipped.add_unknown(subtype);
+        }
+        message.sender = self.lookup.sender(message.author, &record.username.0);
+        // Before 2018, people reacted to the file itself.
+        let on_file = if subtype == "file_share" { items(&record.file["reactions"]) } else { &[] };
+        message.reactions = self.reactions(items(&record.reactions).iter().chain(on_file), skipped);
         // Some exports have both fields. A comment repeats the file that it is about.
         let files = match items(&record.files) {
             _ if subtype == "file_comment" => &[],
@@ -83,7 +89,12 @@ impl Converter<'_> {
             files => files,
         };
         let mut substitutes = Vec::new();
-        for file in files.iter().filter(|file| file.is_object()) {
+        let attachments = record.attachments.as_array_mut().into_iter().flatten();
+        let forwarded: Vec<_> =
+            attachments.filter_map(|it| it.get_mut("files").map(Value::take)).collect();
+        for file in
+            files.iter().chain(forwarded.iter().flat_map(items)).filter(|file| file.is_object())
+        {
             let (file, substitute) = self.uploads.convert(file);
             message.files.push(file);
             substitutes.extend(substitute);
@@ -119,11 +130,8 @@ impl Converter<'_> {
             attachments.retain(|attachment| !is_link_preview(attachment, text));
             skipped.add("link_preview", (count - attachments.len()) as u64);
         }
-        // Blocks name a user group only by its id, and the export has no list of groups.
-        if text.contains("<!subteam^")
-            && items(&record.blocks).iter().all(|it| it["type"] == "rich_text")
-        {
-            record.blocks = Value::Null;
+        for part in [&record.blocks, &record.attachments] {
+            history::unknown_types(part, &mut |kind| skipped.add_unknown(kind));
         }
         if text.is_empty()
             && let Some(comment) = &mut record.comment
@@ -133,8 +141,11 @@ impl Converter<'_> {
         let Record { text, blocks, attachments, .. } = record;
         let payload =
             Value::from_iter([("text", text), ("blocks", blocks), ("attachments", attachments)]);
-        let slack_format::Message { text, cards } =
+        let slack_format::Message { text, cards, .. } =
             history::message(payload, appendix, &self.lookup);
+        if text.is_empty() && record.subtype.0 == "huddle_thread" {
+            return ("_Started a call_".to_owned(), cards);
+        }
         let is_action = record.subtype.0 == "me_message"
             && cards.is_empty()
             && !text.is_empty()
@@ -142,9 +153,13 @@ impl Converter<'_> {
         (if is_action { format!("*{text}*") } else { text }, cards)
     }
 
-    fn reactions(&self, records: &Value, skipped: &mut Skipped) -> Vec<Reaction> {
+    fn reactions<'a>(
+        &self,
+        records: impl Iterator<Item = &'a Value>,
+        skipped: &mut Skipped,
+    ) -> Vec<Reaction> {
         let mut reactions = Vec::new();
-        for record in items(records) {
+        for record in records {
             let ids = items(&record["users"]);
             let count = reaction_count(record);
             let Some(emoji) = record["name"].as_str().and_then(emoji::reaction) else {

@@ -11,28 +11,35 @@ use crate::{
     source::{Source, normalize},
 };
 
-/// The directory with file contents.
-pub(super) const UPLOADS: &str = "__uploads/";
+/// The path and the size of the contents in the archive, by file id.
+pub(super) struct Uploads(BTreeMap<String, Vec<(String, u64)>>);
 
-/// The size of each file in [`UPLOADS`], by path.
-pub(super) struct Uploads(BTreeMap<String, u64>);
+/// Returns the file id in `__uploads/ID/NAME`, or in `attachments/ID-NAME` at any depth.
+pub(super) fn id_in(path: &str) -> Option<&str> {
+    if let Some(rest) = path.strip_prefix("__uploads/") {
+        return rest.split('/').next();
+    }
+    let mut parts = path.rsplit('/');
+    let (id, _) = parts.next()?.split_once('-')?;
+    (parts.next()? == "attachments" && id.starts_with('F')).then_some(id)
+}
 
 impl Uploads {
     pub(super) fn of(source: &Source) -> Self {
-        let paths = source.paths_under(UPLOADS);
-        Self(paths.filter_map(|path| Some((path.to_owned(), source.size(path)?))).collect())
+        let mut files = BTreeMap::<_, Vec<_>>::new();
+        for (id, path) in source.paths().filter_map(|path| Some((id_in(path)?, path))) {
+            files
+                .entry(id.to_owned())
+                .or_default()
+                .extend(source.size(path).map(|size| (path.to_owned(), size)));
+        }
+        Self(files)
     }
 
-    /// Finds `__uploads/ID/NAME`, or else the first file for the id, because exporters sanitize names.
-    fn find(&self, id: &str, name: &str) -> Option<(&String, &u64)> {
-        if matches!(id, "" | ".") || id.contains(['/', '\\']) {
-            return None;
-        }
-        let directory = format!("{UPLOADS}{id}/");
-        let exact =
-            normalize(&format!("{directory}{name}")).and_then(|it| self.0.get_key_value(&it));
-        let first = || self.0.range(directory.clone()..).next();
-        exact.or_else(first).filter(|(path, _)| path.starts_with(&directory))
+    /// Finds the file of this name, or else the first one for the id, because exporters sanitize names.
+    fn find(&self, id: &str, name: &str) -> Option<&(String, u64)> {
+        let (files, exact) = (self.0.get(id)?, normalize(&format!("__uploads/{id}/{name}")));
+        files.iter().find(|(path, _)| Some(path) == exact.as_ref()).or_else(|| files.first())
     }
 
     /// Converts a file. If the export lacks its content, also returns Markdown that stands in for it: the link to an

@@ -6,13 +6,24 @@ use serde::{Deserialize, Deserializer, de::IgnoredAny};
 /// The reason for skipping a record that lacks a required field, or has one of the wrong type.
 pub(super) const INVALID: &str = "invalid_record";
 
+/// Subtypes that are converted completely. Of an unknown one, the text is kept.
+pub(super) const MESSAGES: [&str; 8] = [
+    "",
+    "bot_message",
+    "file_share",
+    "file_comment",
+    "huddle_thread",
+    "me_message",
+    "thread_broadcast",
+    "tombstone",
+];
+
 /// Subtypes that Slack writes itself, besides those that begin with `channel_`, `group_`, `bot_` or `sh_room_`.
-const NOTICES: [&str; 13] = [
+const NOTICES: [&str; 12] = [
     "app_conversation_join",
     "app_conversation_leave",
     "ekm_access_denied",
     "file_mention",
-    "huddle_thread",
     "joiner_notification",
     "joiner_notification_for_inviter",
     "pinned_item",
@@ -36,6 +47,7 @@ pub(super) struct Record<Content> {
     pub(super) username: Text,
     pub(super) comment: Option<Comment>,
     pub(super) edited: Option<IgnoredAny>,
+    reply_count: Option<f64>,
     pub(super) thread_ts: Content,
     pub(super) root: Content,
     pub(super) text: Content,
@@ -85,12 +97,13 @@ impl<Content> Record<Content> {
             let prefixes = ["channel_", "group_", "bot_", "sh_room_"];
             prefixes.iter().any(|it| subtype.starts_with(it)) || NOTICES.contains(&subtype)
         };
+        let is_root = self.reply_count.is_some_and(|count| count > 0.0);
         match self.subtype.0.as_str() {
-            "" | "bot_message" | "file_share" | "file_comment" | "me_message"
-            | "thread_broadcast" | "tombstone" => timestamp(&self.ts.0).ok_or(INVALID),
             "message_changed" | "message_deleted" | "message_replied" => Err("edit_history"),
-            subtype if is_notice(subtype) => Err("notice"),
-            _ => Err("unknown_subtype"),
+            subtype if !MESSAGES.contains(&subtype) && is_notice(subtype) && !is_root => {
+                Err("notice")
+            }
+            _ => timestamp(&self.ts.0).ok_or(INVALID),
         }
     }
 

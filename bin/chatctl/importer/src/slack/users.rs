@@ -48,9 +48,10 @@ impl Users {
         skipped: &mut Skipped,
     ) -> Result<Self, ImportError> {
         let mut users = Self::default();
-        array::for_each(source, path, |record: Option<UserRecord>| {
+        array::for_each(source, path, |record: Option<UserRecord>, line| {
+            skipped.move_to(path, line);
             match record.filter(|record| !record.id.0.is_empty()) {
-                None => skipped.add(INVALID, 1),
+                None => skipped.add_costing(INVALID, 1, 0),
                 Some(record) if users.find(&record.id.0).is_some() => {
                     skipped.add("duplicate_record", 1);
                 }

@@ -6,13 +6,14 @@ use slack_format::history::Workspace;
 
 use super::tokens;
 use crate::{
-    emoji, mentions,
+    mentions,
     model::{ConversationIndex, Directory, Names, UserIndex},
 };
 
 /// An index of a [`Directory`].
 pub(super) struct Lookup<'a> {
     names: &'a Names,
+    directory: &'a Directory,
     users: HashMap<&'a str, UserIndex>,
     conversations: HashMap<&'a str, ConversationIndex>,
     /// The new names, by the original ones.
@@ -26,6 +27,7 @@ impl<'a> Lookup<'a> {
         let channels = conversations.iter().zip(&names.conversations);
         Self {
             names,
+            directory,
             users: users.iter().map(|it| it.key.as_str()).zip(0..).collect(),
             conversations: conversations.iter().map(|it| it.key.as_str()).zip(0..).collect(),
             renamed_users: users
@@ -49,6 +51,15 @@ impl<'a> Lookup<'a> {
 
     pub(super) fn user_index(&self, key: &str) -> Option<UserIndex> {
         self.users.get(key).copied()
+    }
+
+    /// Returns the name under which a bot posted, or nothing for a person.
+    pub(super) fn sender(&self, author: UserIndex, username: &str) -> String {
+        if self.directory.users[author].is_bot {
+            slack_format::sender_name(username)
+        } else {
+            String::new()
+        }
     }
 
     pub(super) fn conversation_index(&self, id: &str) -> Option<ConversationIndex> {
@@ -75,6 +86,6 @@ impl Workspace for Lookup<'_> {
     }
 
     fn rewrite(&self, part: &str) -> String {
-        emoji::replace_shortcodes(&tokens::remove(part))
+        tokens::remove(part).into_owned()
     }
 }

@@ -1,18 +1,27 @@
 //! The texts of the dry run, the confirmation and the result. Everything from the archive is escaped here.
 
-use chat::limits::FILE_BYTES_DEFAULT;
+use chat::{
+    import::{ConversationKind, SEPARATE_SUFFIX},
+    limits::{FILE_BYTES_DEFAULT, FILE_BYTES_MAX},
+};
 use importer::plan::{Counts, LeftOut, Plan, Roster};
 
-use super::survey::{ExpectedNames, REPLACED_MESSAGES_MAX, Survey};
+use super::{
+    ArchiveArgs,
+    survey::{ExpectedNames, REPLACED_MESSAGES_MAX, Survey},
+};
 use crate::output::{format_size, visible_line};
 
 /// Entries of one list that are printed. The mapping has all names.
 const LISTED_MAX: usize = 30;
+/// Places that are printed for one reason.
+const PLACES_MAX: usize = 3;
 
 /// Descriptions of the keys of `skipped`. A key that is not listed is printed alone.
 const REASONS: &[(&str, &str)] = &[
+    ("already_imported", "messages that an earlier import has brought"),
     ("canvas", "canvases"),
-    ("channel_deleted", "messages whose channel was deleted during the import"),
+    ("channel_deleted", "messages whose channel was deleted here"),
     ("channel_missing", "channels that only a membership names"),
     ("channel_purpose", "purposes of channels that also have a topic"),
     ("conversation_skipped", "conversations that the mapping skips"),
@@ -34,6 +43,10 @@ const REASONS: &[(&str, &str)] = &[
     ("link_preview", "previews of links; the links are imported"),
     ("no_members", "messages of private conversations without members"),
     ("notice", "notices such as joins and topic changes"),
+    (
+        "older_than_last_import",
+        "messages that an earlier import lacks, and that are too old to be appended",
+    ),
     ("over_limit", "reactions, pins and memberships that the team's limits do not allow"),
     ("pin_without_message", "pins of messages that are left out"),
     ("pinned_file", "pins of files"),
@@ -42,6 +55,7 @@ const REASONS: &[(&str, &str)] = &[
     ("role", "roles and permission schemes"),
     ("skipped_by_mapping", "messages of conversations that the mapping skips"),
     ("topic_end", "ends of topics that are longer than 1 KiB"),
+    ("unknown_element", "elements of which at most the text and the link are kept"),
     ("unknown_member", "channel members who are not in the list of users"),
     ("unknown_record", "records of an unknown type"),
     ("unknown_subtype", "messages of an unknown type"),
@@ -51,20 +65,112 @@ const REASONS: &[(&str, &str)] = &[
 
 /// Lines of text, in sections.
 #[derive(Default)]
-struct Report(Vec<String>);
+struct Report {
+    lines: Vec<String>,
+    lists_all: bool,
+}
 
 impl Report {
-    /// Adds a section, unless it has no entries.
+    const fn new(args: &ArchiveArgs) -> Self {
+        Self { lines: Vec::new(), lists_all: args.list_all }
+    }
+
+    /// Adds a section with its first entries.
     fn section(&mut self, title: &str, entries: impl IntoIterator<Item = String>) {
-        let entries: Vec<_> = entries.into_iter().collect();
-        if entries.is_empty() {
-            return;
+        self.whole_section(title, self.shortened(entries.into_iter().collect(), LISTED_MAX));
+    }
+
+    fn shortened(&self, mut entries: Vec<String>, count: usize) -> Vec<String> {
+        if entries.len() > count && !self.lists_all {
+            let more = entries.split_off(count).len();
+            entries.push(format!("and {more} more"));
         }
-        self.0.push(format!("{title}:"));
-        self.0.extend(entries.iter().take(LISTED_MAX).map(|it| format!("  {}", visible_line(it))));
-        if entries.len() > LISTED_MAX {
-            self.0.push(format!("  and {} more", entries.len() - LISTED_MAX));
+        entries
+    }
+
+    /// Names the places of the losses, and the messages that each costs.
+    fn places(&mut self, counts: &Counts) {
+        let mut entries = Vec::new();
+        for (reason, _) in counts.skipped.iter().filter(|(reason, _)| *reason != "file_too_large") {
+            let places = counts.skipped.losses(reason).iter().map(|loss| match loss.messages {
+                0 => loss.place.clone(),
+                1 => format!("{} (1 message)", loss.place),
+                messages => format!("{} ({messages} messages)", loss.place),
+            });
+            let places = self.shortened(places.collect(), PLACES_MAX);
+            entries.extend(places.iter().map(|place| format!("{reason}: {place}")));
         }
+        self.whole_section("Places in the archive (--list-all shows every one)", entries);
+    }
+
+    /// Lists the files above the limit, with the command that raises it.
+    fn oversized(&mut self, plan: &Plan, limit: u64) {
+        let files = || plan.files().filter(|(bytes, _)| *bytes > limit);
+        let entries = files().map(|(bytes, place)| {
+            let note = if bytes > FILE_BYTES_MAX { " (above the highest limit)" } else { "" };
+            format!("{:>9}  {place}{note}", format_size(bytes))
+        });
+        self.section(
+            &format!(
+                "Files above the limit of {}, which cannot be added later",
+                format_size(limit)
+            ),
+            entries,
+        );
+        if let Some(bytes) =
+            files().map(|(bytes, _)| bytes).filter(|it| *it <= FILE_BYTES_MAX).max()
+        {
+            self.lines.push(format!(
+                "  To import them, first run: chatctl admin files --each {}MB",
+                bytes.div_ceil(1 << 20)
+            ));
+        }
+    }
+
+    /// Describes how earlier imports are continued.
+    fn continued(&mut self, plan: &Plan) {
+        let (roster, matches) = (plan.roster(), plan.matches());
+        let accounts = roster.accounts.iter().map(|it| &it.original).zip(&matches.accounts);
+        let conversations =
+            roster.conversations.iter().map(|it| &it.place).zip(&matches.conversations);
+        let guessed = accounts.chain(conversations).filter_map(|(original, earlier)| {
+            earlier
+                .as_ref()
+                .filter(|it| it.source.is_none())
+                .map(|it| format!("{original} is {}", it.name))
+        });
+        self.whole_section(
+            "Matched with an earlier import by names and times; check these, or add --separate",
+            guessed.collect(),
+        );
+        let counts = [(&matches.accounts, "accounts"), (&matches.conversations, "conversations")]
+            .map(|(list, what)| (list.iter().flatten().count() as u64, what));
+        self.section(
+            "Continued from an earlier import",
+            counts.iter().filter(|it| it.0 > 0).map(|(count, what)| row(*count, what)),
+        );
+        let separate = roster.conversations.iter().enumerate().filter_map(|(at, new)| {
+            let old = matches.conversations[at]
+                .as_ref()
+                .filter(|it| !it.name.is_empty() && !plan.is_unchanged(at))?;
+            let reason = if !old.private && new.kind != ConversationKind::Public {
+                "it has become private at the source"
+            } else if old.written {
+                "somebody has written there"
+            } else if old.name.starts_with('@') && new.kind != ConversationKind::Direct {
+                "a third account has posted"
+            } else {
+                return None;
+            };
+            Some(format!("{}: {reason}", old.name))
+        });
+        self.section(&format!("New messages go to a separate channel with the same readers, #NAME{SEPARATE_SUFFIX}"), separate);
+    }
+
+    /// Adds a section, unless it has no entries.
+    fn whole_section(&mut self, title: &str, entries: Vec<String>) {
+        self.lines.extend((!entries.is_empty()).then(|| format!("{title}:")));
+        self.lines.extend(entries.into_iter().map(|it| format!("  {}", visible_line(&it))));
     }
 
     fn counts(&mut self, title: &str, counts: &Counts, direct_conversations: Option<u64>) {
@@ -79,18 +185,23 @@ impl Report {
         ];
         self.section(title, rows.into_iter().filter_map(|(count, what)| Some(row(count?, what))));
         let skipped = counts.skipped.iter().map(|(reason, count)| {
-            match REASONS.iter().find(|(known, _)| *known == reason) {
+            match REASONS.iter().find(|(known, _)| reason.split(':').next() == Some(known)) {
                 Some((_, description)) => row(count, &format!("{reason}: {description}")),
                 None => row(count, reason),
             }
         });
-        self.section("Left out", skipped);
+        self.whole_section("Left out", skipped.collect());
     }
 
     /// Adds everything that depends only on the archive and the mapping.
     fn contents(&mut self, plan: &Plan, counts: &Counts) {
         let summary = plan.summary();
         self.counts("To import", counts, Some(summary.direct_conversations));
+        self.places(counts);
+        if counts.skipped.get("older_than_last_import") + counts.skipped.get("channel_deleted") > 0
+        {
+            self.lines.push("To import all of such a conversation as a new channel, set `again = true` in the mapping.".to_owned());
+        }
         let unreadable = (plan.roster().conversations.iter())
             .filter(|it| it.left_out == Some(LeftOut::NoMembers) && it.is_channel());
         self.section(
@@ -134,7 +245,7 @@ impl Report {
     }
 
     fn text(self) -> String {
-        self.0.join("\n")
+        self.lines.join("\n")
     }
 }
 
@@ -154,8 +265,8 @@ fn left_behind(plan: &Plan, download_files: bool) -> Option<String> {
 }
 
 /// The report of a dry run, which knows nothing about the team.
-pub(super) fn dry_run(plan: &Plan, counts: &Counts, download_files: bool) -> String {
-    let (mut report, roster) = (Report::default(), plan.roster());
+pub(super) fn dry_run(plan: &Plan, counts: &Counts, args: &ArchiveArgs) -> String {
+    let (mut report, roster) = (Report::new(args), plan.roster());
     report.contents(plan, counts);
     let names = ExpectedNames {
         accounts: roster.accounts.iter().map(|account| account.name.clone()).collect(),
@@ -166,6 +277,7 @@ pub(super) fn dry_run(plan: &Plan, counts: &Counts, download_files: bool) -> Str
     };
     report.renamed(roster, &names);
     report.merged(roster, None);
+    report.oversized(plan, FILE_BYTES_DEFAULT);
     let space = (plan.file_sizes().next().is_some()).then(|| {
         format!(
             "{} needed, with the default limit of {} for one file",
@@ -173,8 +285,8 @@ pub(super) fn dry_run(plan: &Plan, counts: &Counts, download_files: bool) -> Str
             format_size(FILE_BYTES_DEFAULT)
         )
     });
-    report.section("Files", space.into_iter().chain(left_behind(plan, download_files)));
-    let rules = [
+    report.section("Files", space.into_iter().chain(left_behind(plan, args.download_files)));
+    let rules = [ "An earlier import of this workspace is continued with the new messages.".to_owned(),
         "The owner who imports is merged with the user of the same name, unless the mapping turns that off.".to_owned(),
         format!(
             "An existing public channel with at most {REPLACED_MESSAGES_MAX} messages, such as #general, is replaced \
@@ -188,10 +300,10 @@ pub(super) fn dry_run(plan: &Plan, counts: &Counts, download_files: bool) -> Str
 }
 
 /// The text of the confirmation.
-pub(super) fn preview(plan: &Plan, survey: &Survey, download_files: bool) -> String {
-    let (mut report, roster) = (Report::default(), plan.roster());
+pub(super) fn preview(plan: &Plan, survey: &Survey, args: &ArchiveArgs) -> String {
+    let (mut report, roster) = (Report::new(args), plan.roster());
     report.contents(plan, &plan.counts(survey.quota.file_bytes));
-    report.renamed(roster, &survey.expected_names(roster));
+    report.renamed(roster, &survey.expected_names(plan));
     report.merged(roster, Some(&survey.owner));
     let replaced = survey.replaced.iter().map(|(name, channel)| match channel.messages {
         0 => format!("#{name} is empty, and receives the imported messages"),
@@ -200,6 +312,8 @@ pub(super) fn preview(plan: &Plan, survey: &Survey, download_files: bool) -> Str
         ),
     });
     report.section("Replaced channels", replaced);
+    report.continued(plan);
+    report.oversized(plan, survey.quota.file_bytes);
     let space = (plan.file_sizes().next().is_some()).then(|| {
         format!(
             "{} needed, {} of {} free; the limit for one file is {}",
@@ -209,7 +323,7 @@ pub(super) fn preview(plan: &Plan, survey: &Survey, download_files: bool) -> Str
             format_size(survey.quota.file_bytes)
         )
     });
-    report.section("Files", space.into_iter().chain(left_behind(plan, download_files)));
+    report.section("Files", space.into_iter().chain(left_behind(plan, args.download_files)));
     report.text()
 }
 
@@ -225,7 +339,7 @@ pub(super) fn retention_warning(expiring_messages: u64) -> Option<String> {
 pub(super) fn finished(counts: &Counts) -> String {
     let mut report = Report::default();
     report.counts("Imported", counts, None);
-    report.0.push(
+    report.lines.push(
         "Next, `chatctl admin claim-links` creates a sign-in link for each person.".to_owned(),
     );
     report.text()

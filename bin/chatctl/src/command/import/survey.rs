@@ -6,7 +6,7 @@ use chat::{
     import::{ConversationKind, free_name},
     limits::{FILES_MAX, SECOND_US},
 };
-use importer::plan::{Plan, PlannedConversation, Roster};
+use importer::plan::{Plan, PlannedConversation};
 use serde_json::Value;
 
 use super::archive_error;
@@ -23,6 +23,8 @@ pub(super) const REPLACED_MESSAGES_MAX: u64 = 100;
 pub(super) struct Survey {
     /// The owner who begins or began the import.
     pub(super) owner: String,
+    /// Whether the cluster has the feature level for source ids.
+    pub(super) has_sources: bool,
     pub(super) quota: FileQuota,
     /// The channels that an imported one replaces, by name.
     pub(super) replaced: BTreeMap<String, Replaced>,
@@ -44,26 +46,28 @@ pub(super) struct Replaced {
 #[derive(Debug)]
 pub(super) struct ExpectedNames {
     pub(super) accounts: Vec<String>,
-    /// Only channels have one.
+    /// Only new channels have one.
     pub(super) conversations: Vec<Option<String>>,
 }
 
 impl Survey {
     pub(super) async fn take(
         client: &Client,
-        roster: &Roster,
+        plan: &Plan,
         owner: &str,
+        has_sources: bool,
     ) -> Result<Self, ClientError> {
         let limit = Some(PAGE_ITEMS_MAX);
         let users = all_pages(async |after| client.users(None, after, limit).await).await?;
         let channels = all_pages(async |after| client.channels(None, after, limit).await).await?;
         let replacing: BTreeSet<_> =
-            roster.imported().filter(|it| may_replace(it)).map(|it| &it.name).collect();
+            created(plan).filter(|it| may_replace(it)).map(|it| &it.name).collect();
         let replaced = (channels.iter().filter(|channel| replacing.contains(&channel.name)))
             .filter_map(|channel| Some((channel.name.clone(), replaceable(channel)?)))
             .collect();
         Ok(Self {
             owner: owner.to_owned(),
+            has_sources,
             quota: client.file_quota().await?,
             replaced,
             usernames: users.into_iter().map(|user| user.name).collect(),
@@ -79,20 +83,32 @@ impl Survey {
     }
 
     /// Applies the cluster's rule for taken names. A name that the owner cannot see may still cause a suffix.
-    pub(super) fn expected_names(&self, roster: &Roster) -> ExpectedNames {
+    pub(super) fn expected_names(&self, plan: &Plan) -> ExpectedNames {
+        let (roster, matches) = (plan.roster(), plan.matches());
         let take = |taken: &mut BTreeSet<String>, name: &str| {
             let name = free_name(name, |it| !taken.contains(it)).unwrap_or_else(|| name.to_owned());
             taken.insert(name.clone());
             name
         };
         let (mut usernames, mut channels) = (self.usernames.clone(), self.channels.clone());
-        let accounts = roster.accounts.iter().map(|it| {
-            if it.is_merged(&self.owner) { it.name.clone() } else { take(&mut usernames, &it.name) }
+        let accounts = roster.accounts.iter().zip(&matches.accounts).map(|(it, earlier)| {
+            if let Some(earlier) = earlier {
+                earlier.name.trim_start_matches('@').to_owned()
+            } else if it.is_merged(&self.owner) {
+                it.name.clone()
+            } else {
+                take(&mut usernames, &it.name)
+            }
         });
-        let conversations = roster.imported().map(|it| {
+        let imported = roster
+            .conversations
+            .iter()
+            .zip(&matches.conversations)
+            .filter(|(it, _)| it.left_out.is_none());
+        let conversations = imported.map(|(it, earlier)| {
             let name =
                 || if self.replaces(it) { it.name.clone() } else { take(&mut channels, &it.name) };
-            it.is_channel().then(name)
+            (it.is_channel() && earlier.is_none()).then(name)
         });
         ExpectedNames { accounts: accounts.collect(), conversations: conversations.collect() }
     }
@@ -108,17 +124,18 @@ impl Survey {
 
     /// Fails if the import is certain to stop halfway.
     pub(super) fn check(&self, plan: &Plan) -> Result<(), ClientError> {
-        let roster = plan.roster();
-        let (merged, created): (Vec<_>, Vec<_>) =
-            roster.accounts.iter().partition(|account| account.is_merged(&self.owner));
+        let accounts = plan.roster().accounts.iter().zip(&plan.matches().accounts);
+        let accounts = accounts.filter(|(_, earlier)| earlier.is_none()).map(|(it, _)| it);
+        let (merged, new): (Vec<_>, Vec<_>) =
+            accounts.partition(|account| account.is_merged(&self.owner));
         if let Some(account) = merged.iter().find(|it| !self.usernames.contains(&it.name)) {
             return Err(ClientError::usage_hint(
                 format!("the mapping merges a user with @{}, which does not exist", account.name),
                 "set `name` to an existing username, or remove `merge = true`",
             ));
         }
-        let channels = roster.imported().filter(|it| it.kind != ConversationKind::Direct).count();
-        for (what, needed) in [("accounts", created.len()), ("channels", channels)] {
+        let channels = created(plan).filter(|it| it.kind != ConversationKind::Direct).count();
+        for (what, needed) in [("accounts", new.len()), ("channels", channels)] {
             let usage = self.usage.iter().find(|usage| usage.what == what);
             check_count(what, needed as u64, usage.map(|it| it.limit.saturating_sub(it.used)))?;
         }
@@ -157,6 +174,12 @@ impl Survey {
         };
         plan.count_older(cutoff_us).map_err(archive_error)
     }
+}
+
+/// The imported conversations that continue no earlier one.
+fn created(plan: &Plan) -> impl Iterator<Item = &PlannedConversation> {
+    let all = plan.roster().conversations.iter().zip(&plan.matches().conversations);
+    all.filter(|(it, earlier)| it.left_out.is_none() && earlier.is_none()).map(|(it, _)| it)
 }
 
 /// An archived channel never replaces one, because the team could no longer write there.

@@ -6,13 +6,13 @@
 use std::{mem, ops::ControlFlow, path::PathBuf, time::Duration};
 
 use chat::{
-    import::{ImportId, Step},
+    import::{ImportId, Origin, SourcedStep, Step},
     limits::{FILES_PER_MESSAGE_MAX, UPLOADS_MAX},
 };
 use importer::{
     archive::Archive,
     error::ImportError,
-    plan::{Assigned, Counts, PendingStep, Plan, Roster},
+    plan::{Assigned, Counts, PendingStep, Plan},
 };
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use jiff::Timestamp;
@@ -49,11 +49,16 @@ pub(super) async fn run(app: &App, job: Job, state: &ImportState) -> Result<Coun
     let Job { mut archive, path, mut plan, survey, downloader, skip_failed_files } = job;
     let client = app.client()?;
     let progress = progress(app, plan.summary().steps, state.next_step);
-    let mut sender =
-        Sender { client, import: state.id, next: state.next_step, progress: &progress };
+    let mut sender = Sender {
+        client,
+        import: state.id,
+        next: state.next_step,
+        has_sources: survey.has_sources,
+        progress: &progress,
+    };
     let assigned = create(&mut sender, &plan, &survey, state).await?;
     if state.next_step == 0 {
-        progress.suspend(|| note_unexpected_names(app, plan.roster(), &survey, &assigned));
+        progress.suspend(|| note_unexpected_names(app, &plan, &survey, &assigned));
     }
     let mut counts = plan.counts(survey.quota.file_bytes);
     let first = (assigned.accounts.len() + assigned.conversations.len()) as u64;
@@ -81,7 +86,7 @@ pub(super) async fn run(app: &App, job: Job, state: &ImportState) -> Result<Coun
         counts.skipped.add("channel_deleted", last.skipped_messages);
         counts.skipped.add("over_limit", last.skipped_other);
     }
-    sender.send(&[Step::Finish]).await?;
+    sender.send(&[(Step::Finish, Origin::default())]).await?;
     Ok(counts)
 }
 
@@ -97,13 +102,13 @@ async fn create(
         endpoint: client.preferred().to_string(),
         detail: detail.to_owned(),
     };
-    let steps = plan.account_steps(&survey.owner);
+    let steps = plan.account_steps(state.id, &survey.owner);
     sender.send_phase(0, &steps).await?;
     let accounts = retry(async || client.imported_accounts().await).await?;
     if accounts.len() != steps.len() {
         return Err(invalid("the import has other accounts than the archive"));
     }
-    let steps = plan.conversation_steps(&accounts, |it| survey.replaces(it));
+    let steps = plan.conversation_steps(state.id, &accounts, |it| survey.replaces(it));
     sender.send_phase(accounts.len() as u64, &steps).await?;
     let conversations = retry(async || client.imported_conversations().await).await?;
     if conversations.len() != steps.len() {
@@ -112,12 +117,17 @@ async fn create(
     let began = state.began.parse::<Timestamp>().ok();
     let began_us = began.and_then(|time| u64::try_from(time.as_microsecond()).ok());
     let began_us = began_us.ok_or_else(|| invalid("the import's start is not a valid time"))?;
-    Ok(Assigned { accounts, conversations, began_us })
+    let earlier = if survey.has_sources {
+        retry(async || client.earlier_imports().await).await?
+    } else {
+        Vec::new()
+    };
+    Ok(Assigned { accounts, conversations, began_us, import: state.id, earlier })
 }
 
 /// Reports the names that differ from those in the confirmation, such as one that a private channel has.
-fn note_unexpected_names(app: &App, roster: &Roster, survey: &Survey, assigned: &Assigned) {
-    let expected = survey.expected_names(roster);
+fn note_unexpected_names(app: &App, plan: &Plan, survey: &Survey, assigned: &Assigned) {
+    let expected = survey.expected_names(plan);
     let accounts = expected.accounts.iter().zip(&assigned.accounts);
     let accounts = accounts.map(|(expected, (_, name))| ('@', expected, name));
     let channels = (expected.conversations.iter().zip(&assigned.conversations))
@@ -165,12 +175,14 @@ struct Sender<'a> {
     import: ImportId,
     /// The number of the first step that is not applied.
     next: u64,
+    /// Whether the cluster takes the origins of steps.
+    has_sources: bool,
     progress: &'a ProgressBar,
 }
 
 impl Sender<'_> {
     /// Sends those of `steps` that are not applied. `first` is the number of the first one.
-    async fn send_phase(&mut self, first: u64, steps: &[Step]) -> Result<(), ClientError> {
+    async fn send_phase(&mut self, first: u64, steps: &[SourcedStep]) -> Result<(), ClientError> {
         let done = usize::try_from(self.next - first).unwrap_or(usize::MAX);
         for batch in steps.get(done..).unwrap_or_default().chunks(IMPORT_STEPS_MAX) {
             self.send(batch).await?;
@@ -178,8 +190,14 @@ impl Sender<'_> {
         Ok(())
     }
 
-    async fn send(&mut self, steps: &[Step]) -> Result<(), ClientError> {
-        retry(async || self.client.import_steps(self.import, self.next, steps).await).await?;
+    async fn send(&mut self, steps: &[SourcedStep]) -> Result<(), ClientError> {
+        if self.has_sources {
+            retry(async || self.client.import_sourced_steps(self.import, self.next, steps).await)
+                .await?;
+        } else {
+            let steps: Vec<_> = steps.iter().map(|(step, _)| step.clone()).collect();
+            retry(async || self.client.import_steps(self.import, self.next, &steps).await).await?;
+        }
         self.next += steps.len() as u64;
         self.progress.set_position(self.next);
         Ok(())

@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, io::Read as _, path::PathBuf};
 
-use chat::{FileId, Rejection, import::Step, limits::FILES_PER_MESSAGE_MAX};
+use chat::{FileId, Rejection, import::SourcedStep, limits::FILES_PER_MESSAGE_MAX};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use importer::{
     error::ImportError,
@@ -76,7 +76,10 @@ impl<'a> Uploader<'a> {
     }
 
     /// Uploads the files of a batch, and returns its steps.
-    pub(super) async fn complete(&self, batch: Vec<PendingStep>) -> Result<Vec<Step>, ClientError> {
+    pub(super) async fn complete(
+        &self,
+        batch: Vec<PendingStep>,
+    ) -> Result<Vec<SourcedStep>, ClientError> {
         let files = || batch.iter().flat_map(PendingStep::files);
         let is_large = |file: &File| file.bytes.is_some_and(|it| it > PARALLEL_FILE_BYTES_MAX);
         let parallel = if files().any(is_large) { 1 } else { PARALLEL_FILES_MAX };

@@ -116,4 +116,5 @@ export const INTEGRATIONS = {
   'builtin.topic': 'Thema festlegen: /topic Text',
   'builtin.status': 'Status festlegen oder löschen',
   'builtin.leave': 'Diesen Kanal verlassen',
+  'command.ran_by': '{name} hat /{command} verwendet',
 };

@@ -116,4 +116,5 @@ export const INTEGRATIONS = {
   'builtin.topic': 'Set the topic: /topic text',
   'builtin.status': 'Set or clear your status',
   'builtin.leave': 'Leave this channel',
+  'command.ran_by': '{name} used /{command}',
 };

@@ -3,6 +3,8 @@
 //! In `CommonMark`, a plain line continues the quote, list or table above it, and a fence needs a line of its own.
 //! People do not expect either in chat, so each group is parsed separately.
 
+use chat::normalize::marks::ESCAPE;
+
 use super::{Kind, Node, append, highlight::is_language, tree};
 
 /// Minimum length of a code fence.
@@ -41,7 +43,7 @@ fn next_code_block(text: &str) -> Option<(&str, Node, &str)> {
         let sign = if from_run.starts_with('`') { '`' } else { '~' };
         let (run, body) = from_run.split_at(run_length(from_run, sign));
         at += run.len();
-        if sign == '~' && run.len() < FENCE_MIN {
+        if before.ends_with(ESCAPE) || (sign == '~' && run.len() < FENCE_MIN) {
             continue;
         }
         let first_line = body.split('\n').next()?;
@@ -187,7 +189,7 @@ pub(super) fn is_table_rule(line: &str) -> bool {
 
 /// Returns the number of table cells in a line, or 0 if it is no table row.
 fn cells(line: &str) -> usize {
-    let line = line.replace("\\|", "");
+    let line = line.replace("\\|", "").replace(&format!("{ESCAPE}|"), ",");
     // Indentation is text, so before a `|` it is a cell.
     let row = line.trim_end();
     let inner = row.strip_prefix('|').unwrap_or(row);

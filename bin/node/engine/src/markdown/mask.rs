@@ -5,6 +5,8 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
+use chat::normalize::marks::{BOUNDARY, ESCAPE, MARKS};
+
 use super::{
     blocks::{Group, heading_marker, is_table_rule, item_marker, quote_marker, run_length},
     is_word, links,
@@ -57,6 +59,9 @@ fn mask_content(line: &str) -> Vec<u8> {
         ) {
             copy[at] = HIDDEN;
         }
+        if MARKS.contains(&c) || (previous == ESCAPE && c.is_ascii_punctuation()) {
+            copy[at..at + c.len_utf8()].fill(HIDDEN);
+        }
         previous = c;
     }
     // Indentation is text, and nothing after the markers starts another block.
@@ -83,6 +88,8 @@ fn mask_content(line: &str) -> Vec<u8> {
 fn mask_delimiters(line: &str, copy: &mut [u8]) {
     // For each delimiter, how many of its characters have opened emphasis on this line that is not closed yet.
     let (mut end, mut unclosed) = (0, BTreeMap::<char, usize>::new());
+    // A converter has balanced the delimiters of such a line.
+    let is_exact = line.contains(BOUNDARY);
     while let Some(found) = line.get(end..).and_then(|rest| rest.find(DELIMITERS)) {
         let start = end + found;
         let sign = char::from(line.as_bytes()[start]);
@@ -90,9 +97,11 @@ fn mask_delimiters(line: &str, copy: &mut [u8]) {
         let (run, after) = from_run.split_at(run_length(from_run, sign));
         end = start + run.len();
         // `__init__` is a name, and `~/a` is a path.
-        let is_delimiter = matches!(run, "*" | "**" | "***" | "_" | "~~");
+        let is_delimiter =
+            matches!(run, "*" | "**" | "***" | "_" | "~~") && !before.ends_with(ESCAPE);
         let unclosed = unclosed.entry(sign).or_default();
-        let (opens, closes) = (may_open(before, after), *unclosed > 0 && may_close(before, after));
+        let (opens, closes) =
+            (may_open(before, after), (is_exact || *unclosed > 0) && may_close(before, after));
         if !is_delimiter || !(opens || closes) {
             copy[start..end].fill(HIDDEN);
             continue;
@@ -100,7 +109,8 @@ fn mask_delimiters(line: &str, copy: &mut [u8]) {
         *unclosed = if closes { unclosed.saturating_sub(run.len()) } else { *unclosed + run.len() };
         // `CommonMark` ignores a delimiter between punctuation and a letter, as in `**重点。**内容`. Turn the
         // punctuation into letters.
-        let is_punctuation = |c: &char| !c.is_alphanumeric() && !"*_~`[]()|".contains(*c);
+        let is_punctuation =
+            |c: &char| !c.is_alphanumeric() && !"*_~`[]()|".contains(*c) && !MARKS.contains(c);
         let (previous, next) = (before.chars().next_back(), after.chars().next());
         if closes && next.is_some_and(char::is_alphanumeric) {
             let length = previous.filter(is_punctuation).map_or(0, char::len_utf8);

@@ -2,8 +2,12 @@
 
 use chat::{
     limits::{self, NAME_BYTES_MAX},
-    normalize::words::leading_names,
+    normalize::{
+        marks::{ESCAPE, MARKS},
+        words::leading_names,
+    },
 };
+use slack_format::emoji;
 
 use super::{EVERYONE, Kind, Node, append, is_word, links};
 
@@ -18,13 +22,37 @@ pub(super) fn expand(nodes: Vec<Node>, is_mentioned: IsMentioned<'_>) -> Vec<Nod
     for node in nodes {
         if node.kind == Kind::Text {
             split_links(&node.text, is_mentioned, &mut expanded);
-        } else if matches!(node.kind, Kind::Code | Kind::CodeBlock | Kind::Link) {
+        } else if node.kind == Kind::CodeBlock {
             expanded.push(node);
+        } else if matches!(node.kind, Kind::Code | Kind::Link) {
+            expanded.push(hide_marks(node));
         } else {
             expanded.push(Node { children: expand(node.children, is_mentioned), ..node });
         }
     }
     expanded
+}
+
+/// Turns the marks in a node's descendants into markup.
+fn hide_marks(node: Node) -> Node {
+    let mut children = Vec::with_capacity(node.children.len());
+    for child in node.children {
+        if child.kind == Kind::Text {
+            append_text(&mut children, &child.text);
+        } else {
+            children.push(hide_marks(child));
+        }
+    }
+    Node { children, ..node }
+}
+
+/// Appends text, with its marks as markup.
+fn append_text(nodes: &mut Vec<Node>, text: &str) {
+    for part in text.split_inclusive(MARKS) {
+        let (text, mark) = part.split_at(part.trim_end_matches(MARKS).len());
+        append(nodes, Kind::Text, text);
+        append(nodes, Kind::Markup, mark);
+    }
 }
 
 fn split_links(text: &str, is_mentioned: IsMentioned<'_>, nodes: &mut Vec<Node>) {
@@ -41,7 +69,9 @@ fn split_links(text: &str, is_mentioned: IsMentioned<'_>, nodes: &mut Vec<Node>)
 fn split_names(text: &str, is_mentioned: IsMentioned<'_>, nodes: &mut Vec<Node>) {
     let mut end = 0;
     for (start, sign) in text.match_indices(['@', '#', ':']) {
-        let Some(before) = text.get(end..start) else { continue };
+        let Some(before) = text.get(end..start).filter(|it| !it.ends_with(ESCAPE)) else {
+            continue;
+        };
         // These precede the sign in addresses, paths, character references and slices. `@ann/@bob` has two names.
         let is_pair = end > 0 && before == "/";
         if before.ends_with(|c| is_word(c) || "/=&+:[".contains(c)) && !is_pair {
@@ -60,12 +90,12 @@ fn split_names(text: &str, is_mentioned: IsMentioned<'_>, nodes: &mut Vec<Node>)
             _ => shortcode(rest),
         };
         if let Some(token) = token {
-            append(nodes, Kind::Text, before);
+            append_text(nodes, before);
             end = start + token.text.len();
             nodes.push(token);
         }
     }
-    append(nodes, Kind::Text, text.split_at(end).1);
+    append_text(nodes, text.split_at(end).1);
 }
 
 fn mention(text: &str, is_mentioned: IsMentioned<'_>) -> Option<Node> {
@@ -90,11 +120,9 @@ fn shortcode(text: &str) -> Option<Node> {
     let length = text.bytes().skip(1).take(SHORTCODE_BYTES_MAX).take_while(is_of_name).count();
     let (name, after) = text.get(1..)?.split_at(length);
     let is_closed = after.strip_prefix(':').is_some_and(|after| !after.starts_with(is_word));
-    let emoji = emojis::get_by_shortcode(&name.to_ascii_lowercase());
-    let may_exist = emoji.is_some() || name.starts_with(|c: char| c.is_ascii_alphanumeric());
+    let known = emoji::typed_shortcode(text);
+    let may_exist = known.is_some() || name.starts_with(|c: char| c.is_ascii_alphanumeric());
     (is_closed && may_exist).then_some(())?;
-    Some(
-        Node::leaf(Kind::Emoji, text.get(..length + 2)?)
-            .with_value(emoji.map(emojis::Emoji::as_str)),
-    )
+    let (value, length) = known.map_or((None, length + 2), |(emoji, length)| (Some(emoji), length));
+    Some(Node::leaf(Kind::Emoji, text.get(..length)?).with_value(value))
 }

@@ -1,6 +1,9 @@
 //! The JSON form of a message's cards.
 
-use chat::bots::cards::{self, Span};
+use chat::{
+    bots::cards::{self, Span},
+    normalize::marks,
+};
 use engine::markdown::{self, Node};
 use serde::Serialize;
 
@@ -56,7 +59,7 @@ impl Card {
     pub(crate) fn all(cards: &[cards::Card], text: &str) -> Vec<Self> {
         let part = |span: Span| span.of(text).filter(|part| !part.is_empty()).map(str::to_owned);
         let field = |field: &cards::CardField| CardField {
-            title: part(field.title).unwrap_or_default(),
+            title: marks::strip(field.title.of(text).unwrap_or_default()),
             value: part(field.value).unwrap_or_default(),
             value_rich: None,
             short: field.short,
@@ -64,7 +67,7 @@ impl Card {
         let card = |card: &cards::Card| Self {
             pretext: part(card.pretext),
             pretext_rich: None,
-            title: part(card.title),
+            title: part(card.title).map(|title| marks::strip(&title)),
             link: part(card.link),
             text: part(card.text),
             text_rich: None,

@@ -1,5 +1,7 @@
 //! Incoming webhooks: their management, and the Slack-compatible route that posts.
 
+mod body;
+
 use axum::{
     Json,
     body::HttpBody as _,
@@ -102,8 +104,17 @@ async fn post_to_hook(
     let key = Key::of(request.headers(), &api.service).map(|key| key.id);
     let id = key.or_else(|_foreign| api.service.request_id()).map_err(slack_error)?;
     let hook = call.admit_hook(token_hash(&secret), from, bytes).await.map_err(slack_error)?;
+    let kind = request
+        .headers()
+        .get(header::CONTENT_TYPE)
+        .and_then(|it| it.to_str().ok())
+        .unwrap_or_default()
+        .to_owned();
     let body = request::read_body(request, &api, HOOK_BODY_BYTES_MAX as u64).await;
     let body = body.map_err(|error| plain(error.into_response().status(), "invalid_payload"))?;
+    let body = body::decode(&kind, body)
+        .await
+        .ok_or_else(|| plain(StatusCode::BAD_REQUEST, "invalid_payload"))?;
     call.post_to_hook(hook, id, body).await.map_err(slack_error)?;
     Ok(plain(StatusCode::OK, "ok"))
 }

@@ -1,19 +1,23 @@
 //! Imports of history from another chat service. Every route needs an owner's login session.
 
+mod sources;
 mod steps;
 
 use axum::{Json, http::StatusCode};
-use chat::import::{ArchiveDigest, ImportId, Step};
+use chat::import::{ArchiveDigest, ImportId, SourcedStep};
 use engine::{
     clock::utc::rfc3339,
     service::{
         Caller, RequestContext,
-        import::{ImportedPage, RunningImport},
+        import::{ImportedPage, RunningImport, STEPS_PER_REQUEST_MAX},
     },
 };
 use serde::{Deserialize, Serialize};
 
-use self::steps::ImportStep;
+use self::{
+    sources::{EarlierImport, StepOrigin},
+    steps::ImportStep,
+};
 #[cfg(test)]
 use crate::schema;
 use crate::{
@@ -30,6 +34,7 @@ super::table! {
     post "/v1/import/steps" => import_steps,
     get "/v1/import/accounts" => imported_accounts,
     get "/v1/import/conversations" => imported_conversations,
+    get "/v1/import/earlier" => earlier_imports,
 }
 
 /// Begin an import, or resume the running one if it has this digest.
@@ -90,7 +95,7 @@ async fn import_steps(
     _key: Key,
     Body(params): Body<ImportSteps>,
 ) -> Result<StatusCode, ApiError> {
-    let (import, first, steps) = params.split();
+    let (import, first, steps) = params.split()?;
     call.import_steps(caller, import, first, steps).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -129,7 +134,23 @@ async fn imported_conversations(
     Ok(Json(page_of(page, |(id, name)| ImportedItem { id: id.0.to_string(), name })))
 }
 
-fn page_of<T>(page: ImportedPage<T>, item: fn(T) -> ImportedItem) -> Page<ImportedItem> {
+/// List the accounts and conversations that earlier imports have brought, 2,000 at a time by default.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/import/earlier", tag = "admin", params(ImportedQuery),
+    responses((status = 200, description = "A page of accounts and conversations", body = Page<EarlierImport>)),
+))]
+async fn earlier_imports(
+    call: RequestContext,
+    caller: Caller,
+    Params(params): Params<ImportedQuery>,
+) -> Result<Json<Page<EarlierImport>>, ApiError> {
+    Ok(Json(page_of(
+        call.earlier_imports(caller, params.skip, params.limit).await?,
+        EarlierImport::from,
+    )))
+}
+
+fn page_of<T, Item>(page: ImportedPage<T>, item: fn(T) -> Item) -> Page<Item> {
     let items = page.items.into_iter().map(item).collect();
     Page { items, next: page.next.map(|skip| skip.to_string()) }
 }
@@ -162,13 +183,25 @@ pub(crate) struct ImportSteps {
     first: u64,
     #[cfg_attr(test, schema(value_type = Vec<ImportStep>, max_items = 256))]
     steps: Vec<Object<ImportStep>>,
+    /// The origins of the steps, by position. They need feature level 14.
+    #[serde(default)]
+    #[cfg_attr(test, schema(value_type = Vec<StepOrigin>, max_items = 256))]
+    origins: Vec<Object<StepOrigin>>,
 }
 
 impl ImportSteps {
     /// Returns the import, the number of the first step, and the steps.
-    pub(crate) fn split(self) -> (ImportId, u64, Vec<Step>) {
-        let steps = self.steps.into_iter().map(|Object(step)| step.into()).collect();
-        (ImportId(self.import.0), self.first, steps)
+    pub(crate) fn split(self) -> Result<(ImportId, u64, Vec<SourcedStep>), ApiError> {
+        if self.origins.len() > STEPS_PER_REQUEST_MAX {
+            return Err(ApiError::malformed("a request cannot have that many `origins`"));
+        }
+        let mut origins = self.origins.into_iter().map(|Object(origin)| origin.into());
+        let steps = self
+            .steps
+            .into_iter()
+            .map(|Object(step)| (step.into(), origins.next().unwrap_or_default()))
+            .collect();
+        Ok((ImportId(self.import.0), self.first, steps))
     }
 }
 

@@ -225,10 +225,19 @@ pub(crate) struct VisibleMessage {
     #[cfg_attr(test, schema(value_type = schema::Seq))]
     seq: u64,
     author: String,
-    /// The author's display name; absent if the author has none.
+    /// `sender_name`, or else the author's display name; absent if there is neither.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::DisplayName>))]
     author_name: Option<String>,
+    /// The name under which a bot posted it, which the bot chose freely; absent if it gave none.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    sender_name: String,
+    /// For the reply to a slash command, the command's name without `/`; otherwise absent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    command: Option<String>,
+    /// The username of the person who ran `command`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    command_by: Option<String>,
     /// True if the author is a bot; otherwise absent.
     #[serde(skip_serializing_if = "is_false")]
     bot: bool,
@@ -440,7 +449,12 @@ impl From<MessageView> for Message {
                 conversation,
                 seq,
                 author,
-                author_name,
+                author_name: Some(details.sender.clone())
+                    .filter(|it| !it.is_empty())
+                    .or(author_name),
+                sender_name: details.sender,
+                command_by: details.command.as_ref().map(|(by, _)| by.clone()),
+                command: details.command.map(|(_, name)| name),
                 time,
                 bot: details.bot,
                 imported: details.imported,

@@ -219,7 +219,7 @@ fn body_of(schema: &Value) -> Value {
         "min_copies" => json!(1),
         "file_bytes" | "all_bytes" => json!(1 << 20),
         "uses" | "expires_in" | "status" | "status_until" | "role" => json!(null),
-        "channels" | "files" | "steps" => json!([]),
+        "channels" | "files" | "steps" | "origins" => json!([]),
         "import" => json!("1"),
         "first" => json!(0),
         "after" | "as_of" => json!(null),
@@ -296,7 +296,12 @@ async fn headers_and_queries_are_parsed_strictly() {
             }
             let most = TestResponse::of(request(&with(&path, "limit=200"))).await;
             // No import is running here.
-            let expected = if route.path.starts_with("/v1/import/") { 404 } else { 200 };
+            let expected =
+                if route.path.starts_with("/v1/import/") && !route.path.ends_with("earlier") {
+                    404
+                } else {
+                    200
+                };
             assert_eq!(most.status.as_u16(), expected, "{}", route.name());
         }
     }

@@ -185,7 +185,7 @@ fn request_objects_are_not_nested() {
             assert!(!text.contains("\"properties\""), "{name}.{field}");
             for referred in text.split("#/components/schemas/").skip(1) {
                 let referred = referred.split('"').next().unwrap();
-                let is_wrapped = matches!(referred, "PushKeys" | "ImportStep");
+                let is_wrapped = matches!(referred, "PushKeys" | "ImportStep" | "StepOrigin");
                 assert!(
                     is_wrapped || schemas[referred]["properties"].is_null(),
                     "{name}.{field}: {referred}"

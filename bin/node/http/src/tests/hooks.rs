@@ -130,3 +130,27 @@ async fn overload_is_503_and_never_429() {
         "one hook blocks no other"
     );
 }
+
+#[tokio::test]
+async fn a_sender_name_goes_with_its_message_and_plain_text_notifies_nobody() {
+    let (node, olga) = team().await;
+    let (_, secret) = create(&node, &olga).await;
+    let header = json!({"type": "header", "text": {"type": "plain_text", "text": "@channel *1*"}});
+    post(&node, &secret, "", &json!({"username": "Emil", "blocks": [header]}).to_string()).await;
+    node.send(&olga, "#ops", ":flag-de::wave::skin-tone-6:").await;
+    let [alert, typed] = &history(&node, &olga).await[..] else { panic!("not two messages") };
+    assert_eq!(
+        [&alert["author"], &alert["sender_name"], &alert["cards"][0]["title"]],
+        ["alerts", "Emil", "@channel *1*"]
+    );
+    assert!(alert["mentions"].is_null());
+    assert_eq!([0, 1].map(|at| &typed["rich"][0]["children"][at]["value"]), ["🇩🇪", "👋🏿"]);
+
+    node.write(
+        &olga,
+        &format!("POST /v1/messages/{}/remove", alert["id"].as_str().unwrap()),
+        Value::Null,
+    )
+    .await;
+    assert!(!json!(history(&node, &olga).await).to_string().contains("Emil"));
+}

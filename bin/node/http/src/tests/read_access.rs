@@ -86,6 +86,7 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/import", "", Needs::Admin),
     ("/v1/import/accounts", "", Needs::Admin),
     ("/v1/import/conversations", "", Needs::Admin),
+    ("/v1/import/earlier", "", Needs::Admin),
     ("/v1/me", "", Needs::Session),
     ("/v1/me/additions", "", Needs::Session),
     ("/v1/me/export", "", Needs::Session),

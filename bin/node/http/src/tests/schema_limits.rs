@@ -29,6 +29,7 @@ const FIELDS: &[(&str, &str, &str)] = &[
     ("patch /v1/admin/settings", "retention", "{}"),
     ("post /v1/admin/claim-links", "users", "{}"),
     ("post /v1/import/steps", "steps", r#"{"import":"1","first":0}"#),
+    ("post /v1/import/steps", "origins", r#"{"import":"1","first":0,"steps":[]}"#),
     ("post /v1/channels", "name", "{}"),
     ("patch /v1/channels/{name}", "retention", "{}"),
     ("patch /v1/channels/{name}", "topic", "{}"),
@@ -100,7 +101,9 @@ impl Probe {
             return size.into();
         }
         let count = usize::try_from(size).unwrap();
-        if field == "steps" {
+        if field == "origins" {
+            return vec![json!({}); count].into();
+        } else if field == "steps" {
             return vec![json!({"type": "finish"}); count].into();
         } else if schema["maxItems"] == chat::import::CLAIM_LINKS_PER_COMMAND_MAX {
             return vec!["ann"; count].into();

@@ -74,6 +74,7 @@ pub(in crate::sim) const fn done(body: &Body) -> Option<&'static str> {
         | Body::DeviceSignIn(_)
         | Body::VerifiedSignIn(_)
         | Body::Import(_)
+        | Body::SourcedImport(..)
         | Body::System(_)
         | Body::Reset(_)
         | Body::Tick(_)

@@ -1,11 +1,13 @@
 //! A state machine with an owner who imports.
 
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 
 use chat::{
     AccountId, Action, Body, Command, CommandResponse, Genesis, Register, Registration, RequestId,
     SessionId, State,
-    import::{ImportAction, ImportStep, NewMessage, Step},
+    import::{
+        Earlier, ImportAction, ImportStatus, ImportStep, NewMessage, Origin, SourcedStep, Step,
+    },
     limits::{NEWEST_LEVEL, PAGE_MAX},
 };
 
@@ -18,9 +20,11 @@ use crate::{
 pub(super) const NOW_US: u64 = 1_893_456_000_000_000;
 
 pub(super) struct Team {
-    state: State,
+    pub(super) state: State,
+    /// False to import as version 0.3.0 did.
+    pub(super) has_sources: bool,
     owner: &'static str,
-    account: AccountId,
+    pub(super) account: AccountId,
     session: SessionId,
 }
 
@@ -36,46 +40,87 @@ impl Team {
         let CommandResponse::Registered { account, session, .. } = response else {
             panic!("{response:?}")
         };
-        Self { state, owner, account, session }
+        Self { state, has_sources: true, owner, account, session }
     }
 
     /// Applies all steps without uploading any file, and returns the messages among them.
     pub(super) fn import(&mut self, plan: &mut Plan, export: &mut dyn Export) -> Vec<NewMessage> {
-        let (account, session) = (self.account, self.session);
-        let action = Action::Import(ImportAction::Begin { digest: plan.digest() });
-        apply(&mut self.state, Body::Act { account, session, action });
-        plan.account_steps(self.owner).into_iter().for_each(|step| self.step(step));
+        self.import_until(plan, export, u64::MAX)
+    }
+
+    /// Begins or resumes an import, and stops before the step with the number `end`.
+    pub(super) fn import_until(
+        &mut self,
+        plan: &mut Plan,
+        export: &mut dyn Export,
+        end: u64,
+    ) -> Vec<NewMessage> {
+        let account = self.account;
+        plan.continue_after(&self.earlier(), export.directory(), self.owner).unwrap();
+        self.act(Action::Import(ImportAction::Begin { digest: plan.digest() }));
+        let ImportStatus { id: import, began_us, .. } = self.state.import_status(account).unwrap();
+        let (mut numbers, mut messages) = (0..end, Vec::new());
+        if !plan.account_steps(import, self.owner).into_iter().all(|it| self.step(&mut numbers, it))
+        {
+            return messages;
+        }
         let accounts = all(|skip| self.state.imported_accounts(account, skip, PAGE_MAX).unwrap());
-        plan.conversation_steps(&accounts, |_| true).into_iter().for_each(|step| self.step(step));
+        if !plan
+            .conversation_steps(import, &accounts, |_| true)
+            .into_iter()
+            .all(|it| self.step(&mut numbers, it))
+        {
+            return messages;
+        }
         let conversations =
             all(|skip| self.state.imported_conversations(account, skip, PAGE_MAX).unwrap());
-        let began_us = self.state.import_status(account).unwrap().began_us;
-        let mut messages = Vec::new();
-        plan.history_steps(
-            export,
-            &Assigned { accounts, conversations, began_us },
-            &mut |pending| {
-                let step = pending.complete(|_file| None);
-                if let Step::Message(message) = &step {
-                    messages.push(message.clone());
-                }
-                self.step(step);
+        let assigned =
+            Assigned { accounts, conversations, began_us, import, earlier: self.earlier() };
+        plan.history_steps(export, &assigned, &mut |pending| {
+            let step = pending.complete(|_file| None);
+            if let Step::Message(message) = &step.0 {
+                messages.push(message.clone());
+            }
+            if self.step(&mut numbers, step) {
                 ControlFlow::Continue(())
-            },
-        )
+            } else {
+                ControlFlow::Break(())
+            }
+        })
         .unwrap();
         let status = self.state.import_status(account).unwrap();
-        assert_eq!((status.next_step + 1, status.skipped_messages), (plan.summary().steps, 0));
-        self.step(Step::Finish);
+
+        if self.step(&mut numbers, (Step::Finish, Origin::default()))
+            && plan.matches().conversations.iter().all(Option::is_none)
+        {
+            assert_eq!((status.next_step + 1, status.skipped_messages), (plan.summary().steps, 0));
+        }
         messages
     }
 
-    fn step(&mut self, step: Step) {
+    fn earlier(&self) -> Vec<Earlier> {
+        self.state.earlier_imports(self.account, 0, usize::MAX).unwrap()
+    }
+
+    pub(super) fn act(&mut self, action: Action) {
+        apply(&mut self.state, Body::Act { account: self.account, session: self.session, action });
+    }
+
+    /// Applies a step with the next of `numbers`. Returns false if there is none.
+    fn step(&mut self, numbers: &mut Range<u64>, (step, origin): SourcedStep) -> bool {
         let (account, session) = (self.account, self.session);
-        let status = self.state.import_status(account).unwrap();
-        let step =
-            ImportStep { account, session, import: status.id, number: status.next_step, step };
-        apply(&mut self.state, Body::Import(Box::new(step)));
+        let Some(number) = numbers.next() else { return false };
+        let import = self.state.import_status(account).unwrap().id;
+        let step = Box::new(ImportStep { account, session, import, number, step });
+        apply(
+            &mut self.state,
+            if self.has_sources {
+                Body::SourcedImport(step, Box::new(origin))
+            } else {
+                Body::Import(step)
+            },
+        );
+        true
     }
 }
 

@@ -158,7 +158,7 @@ fn items_may_span_chunks() {
         let padding = " ".repeat(usize::try_from(array::CHUNK_BYTES).unwrap() - shift);
         let mut source = Source::from_entries([("a", format!("[{padding}{items}"))]).unwrap();
         let mut found = Vec::<Value>::new();
-        array::for_each(&mut source, "a", |item| {
+        array::for_each(&mut source, "a", |item, _line| {
             found.extend(item);
             Ok(())
         })
@@ -237,4 +237,32 @@ fn public_exports_give_their_expected_counts() {
     let facts: Vec<_> =
         thread.messages.iter().map(|it| (it.root.is_some(), it.thread_only)).collect();
     assert_eq!(facts, [(false, false), (true, true), (true, false)]);
+}
+
+#[test]
+fn files_are_found_in_the_layouts_of_slackdump() {
+    for path in ["general/attachments/F5-a.json", "attachments/F5-a.json", "__uploads/F5/a.json"] {
+        let day = json!([{"user": "U1", "ts": "1.0", "files": [{"id": "F5", "name": "a.json"}]}]);
+        let parsed =
+            parse_files(export(&[("general/2020-01-01.json", day), (path, json!(1))])).unwrap();
+        assert_eq!(
+            parsed.messages[0].files[0].content,
+            crate::model::FileContent::Archive(path.into())
+        );
+        assert_eq!(parsed.skipped(), []);
+    }
+}
+
+#[test]
+fn a_loss_names_its_place_and_its_messages() {
+    let mut files = export(&[("ﾋﾞｭｰｱ/2020-01-01.json", json!([{"ts": "1.0"}, {"ts": "2.0"}]))]);
+    files
+        .push(("general/2020-01-01.json".into(), b"[\n{\"ts\":\n\"1.0\"},\n{\"ts\":\n[]}]".into()));
+    let skipped = parse_files(files).unwrap().skipped;
+    for (reason, place, messages) in [
+        ("unlisted_directory", "ﾋﾞｭｰｱ/", 2),
+        ("invalid_record", "general/2020-01-01.json, line 4", 1),
+    ] {
+        assert_eq!(skipped.losses(reason), [crate::model::Loss { place: place.into(), messages }]);
+    }
 }

@@ -27,15 +27,19 @@ fn subtypes_are_kept_or_counted() {
         {"text": "waves", "subtype": "me_message"},
         {"subtype": "file_comment", "user": null, "file": {"id": "F1"}, "comment": {"user": "U2", "comment": "nice"}},
         {"subtype": "channel_join", "user": "U9"}, {"subtype": "bot_add"}, {"subtype": "pinned_item"},
-        {"subtype": "message_changed"}, {"subtype": "hologram"},
+        {"subtype": "message_changed"}, {"subtype": "hologram", "text": "new"},
         {"ts": 1.5}, {"ts": null}, {"user": 7},
     ]));
-    assert_eq!(parsed.texts(), ["plain", "*waves*", "nice"]);
+    assert_eq!(parsed.texts(), ["plain", "*waves*", "nice", "new"]);
     let facts: Vec<_> =
         parsed.messages.iter().map(|it| (it.author, it.edited, it.files.len())).collect();
-    assert_eq!(facts, [(0, true, 0), (0, false, 0), (1, false, 0)]);
-    let expected =
-        [("edit_history", 1), ("invalid_record", 3), ("notice", 3), ("unknown_subtype", 1)];
+    assert_eq!(facts, [(0, true, 0), (0, false, 0), (1, false, 0), (0, false, 0)]);
+    let expected = [
+        ("edit_history", 1),
+        ("invalid_record", 3),
+        ("notice", 3),
+        ("unknown_element:hologram", 1),
+    ];
     assert_eq!((parsed.skipped(), parsed.directory.users.len()), (expected.to_vec(), 2));
 }
 
@@ -68,12 +72,12 @@ fn markup_is_converted_with_the_new_names() {
         ("<!here|@here> <!channel> <!subteam^S1|@ops> <!subteam^S2>", "@here @all @ops @S2"),
         (
             "*bold* ~gone~ <https://a.example/?a&amp;b|a> &lt;@U1&gt;",
-            "**bold** ~~gone~~ [a](https://a.example/?a&b) <@U1>",
+            "**bold** ~~gone~~ [a](https://a.example/?a&b) <\u{206e}@U1>",
         ),
         ("`<http://a.example|a.example> <@U1> :x:` <@U1> :x:", "`a.example @ann-2 :x:` @ann-2 ❌"),
-        ("```curl <https://a.example>\n&lt;b&gt;```", "```curl https://a.example\n<b>```"),
+        ("```curl <https://a.example>\n&lt;b&gt;```", "```\ncurl https://a.example\n<b>\n```"),
         ("a\0b\u{7}\r\nc :+1::skin-tone-2:", "ab\nc 👍🏻"),
-        ("type ``` to start", "type ``` to start"),
+        ("type ``` to start", "type \u{206e}`\u{206e}`\u{206e}` to start"),
     ];
     let parsed = parse_records(cases.iter().map(|(text, _)| json!({"text": text})).collect());
     assert_eq!(parsed.texts(), cases.map(|(_, markdown)| markdown));
@@ -90,7 +94,7 @@ fn rich_text_is_preferred_to_its_fallback() {
         ]))},
         {"text": "<!subteam^S1|@ops>", "blocks": blocks(json!([{"type": "usergroup", "usergroup_id": "S1"}]))},
     ]));
-    assert_eq!(parsed.texts(), ["@bob-2 <@U1> #general-2 👋🏿", "@ops"]);
+    assert_eq!(parsed.texts(), ["@bob-2 <\u{206e}@U1> #general-2 👋🏿", "@ops"]);
 }
 
 #[test]
@@ -234,4 +238,34 @@ fn reactions_and_pins_on_notices_and_deleted_messages_are_counted() {
     ]));
     let expected = [("notice", 1), ("pin_without_message", 1), ("reaction_without_message", 6)];
     assert_eq!(parsed.skipped(), expected);
+}
+
+#[test]
+fn forwarded_files_file_reactions_calls_and_sender_names_are_kept() {
+    let bot = |name| json!({"subtype": "bot_message", "user": null, "bot_id": "B1", "username": name, "text": "a"});
+    let parsed = parse_records(json!([
+        {"attachments": [{"is_share": true, "text": "forwarded", "files": [{"id": "F7", "name": "plan.pdf"}]}]},
+        {"subtype": "file_share", "file": {"id": "F1", "reactions": [{"name": "tada", "users": ["U1"], "count": 1}]}},
+        {"subtype": "huddle_thread", "text": ""},
+        {"subtype": "channel_topic", "text": "set the topic", "reply_count": 1},
+        bot("dora"),
+        bot("emil"),
+        {"text": "# @channel", "blocks": [{"type": "call", "call_id": "R1"}]},
+    ]));
+    let messages = &parsed.messages;
+    assert_eq!((&*messages[0].files[0].name, &*messages[1].reactions[0].emoji), ("plan.pdf", "🎉"));
+    assert_eq!(
+        parsed.texts(),
+        [
+            "forwarded",
+            "",
+            "_Started a call_",
+            "set the topic",
+            "a",
+            "a",
+            "\u{206e}# \u{206e}@channel"
+        ]
+    );
+    assert_eq!([&messages[4].sender, &messages[5].sender], ["dora", "emil"]);
+    assert_eq!(parsed.skipped.get("unknown_element:call"), 1);
 }

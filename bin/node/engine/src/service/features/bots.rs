@@ -1,8 +1,12 @@
 //! Bots: their management, and the messages that they post from webhooks and slash commands.
 
 use chat::{
-    Accepted, Action, BotAction, ConversationId, Rejection, RequestId,
-    bots::{BotView, cards::BotPost},
+    Accepted, AccountId, Action, BotAction, ConversationId, Rejection, RequestId,
+    bots::{
+        BotView,
+        cards::{BotPost, Byline},
+    },
+    limits::SOURCES_LEVEL,
 };
 
 use super::{
@@ -91,12 +95,21 @@ impl RequestContext {
         caller: Caller,
         request: RequestId,
         conversation: ConversationId,
-        slack_format::Message { text, cards }: slack_format::Message,
+        slack_format::Message { text, cards, sender }: slack_format::Message,
+        command: Option<(AccountId, String)>,
     ) -> Result<Accepted, ServiceError> {
         let find = |name: &str| self.read_untracked(|state| state.undeleted_account(name));
         let Mentioned { accounts: mentions, everyone } = mentions::resolve(&text, find);
         let post = BotPost { conversation, text, cards, mentions, everyone };
-        self.execute_bot_action(caller, request, BotAction::Post(post)).await
+        let byline = Byline { sender, command };
+        let action = if byline == Byline::default()
+            || self.service.inner.core.borrow().level < SOURCES_LEVEL
+        {
+            BotAction::Post(post)
+        } else {
+            BotAction::PostWithByline(post, Box::new(byline))
+        };
+        self.execute_bot_action(caller, request, action).await
     }
 }
 

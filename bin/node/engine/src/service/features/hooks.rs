@@ -217,7 +217,8 @@ impl RequestContext {
             spawn_blocking(move || slack_format::webhook(&body)).await.map_err(|_panic| busy())?
         };
         let message = message.map_err(payload_error)?;
-        let post = |request, message| self.post_as_bot(hook.caller, request, hook.channel, message);
+        let post =
+            |request, message| self.post_as_bot(hook.caller, request, hook.channel, message, None);
         match post(request_of_hook(request, hook.caller.session)?, message.clone()).await {
             // A possible duplicate is better than a lost alert.
             Err(error) if UNUSABLE_ID.iter().any(|it| it.code() == error.code) => {

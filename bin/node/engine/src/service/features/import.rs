@@ -8,10 +8,12 @@ use chat::{
     AccountId, Action, Body, Command, ConversationId, Rejection, RequestId, State,
     bots::cards,
     import::{
-        ArchiveDigest, ImportAction, ImportId, ImportStatus, ImportStep, STEP_ACCOUNTS_MAX, Step,
+        ArchiveDigest, Earlier, ImportAction, ImportId, ImportStatus, ImportStep, Origin,
+        STEP_ACCOUNTS_MAX, SourcedStep, Step,
     },
     limits,
 };
+use tokio::task::spawn_blocking;
 
 use super::{mentions, mentions::Mentioned};
 use crate::{
@@ -21,6 +23,8 @@ use crate::{
 
 /// Steps in one request.
 pub const STEPS_PER_REQUEST_MAX: usize = 256;
+/// Items in a page of earlier imports. Each page visits all conversations, so it is large.
+const EARLIER_PAGE_ITEMS: usize = 2_000;
 
 /// The running import.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -108,6 +112,27 @@ impl RequestContext {
         self.imported_page(caller, skip, limit, State::imported_conversations).await
     }
 
+    /// Lists the accounts and conversations of earlier imports, after the first `skip`.
+    ///
+    /// # Errors
+    /// The caller is not an owner, or `limit` is too large.
+    pub async fn earlier_imports(
+        &self,
+        caller: Caller,
+        skip: u64,
+        limit: Option<usize>,
+    ) -> Result<ImportedPage<Earlier>, ServiceError> {
+        let limit = if limit.is_some() { page_size(limit)? } else { EARLIER_PAGE_ITEMS };
+        self.require_importer(caller).await?;
+        let (state, first) =
+            (self.read_state(State::clone), usize::try_from(skip).unwrap_or(usize::MAX));
+        let items =
+            spawn_blocking(move || state.earlier_imports(caller.account, first, limit)).await;
+        let items = items
+            .map_err(|_stopped| ServiceError::unavailable("busy", "the node is stopping"))??;
+        Ok(ImportedPage { next: (items.len() == limit).then(|| skip + limit as u64), items })
+    }
+
     async fn imported_page<T>(
         &self,
         caller: Caller,
@@ -133,7 +158,7 @@ impl RequestContext {
         caller: Caller,
         import: ImportId,
         first: u64,
-        steps: Vec<Step>,
+        steps: Vec<SourcedStep>,
     ) -> Result<(), ServiceError> {
         check_steps(first, &steps)?;
         self.require_importer(caller).await?;
@@ -148,11 +173,17 @@ impl RequestContext {
             return Err(ServiceError { hint, ..at_step(first, Rejection::OutOfOrder.into()) });
         }
         let mut commands = Vec::new();
-        for (number, mut step) in (first..).zip(steps).filter(|(number, _)| *number >= next) {
+        for (number, (mut step, origin)) in
+            (first..).zip(steps).filter(|(number, _)| *number >= next)
+        {
             self.find_mentions(&mut step);
             let Caller { account, session, .. } = caller;
-            let body =
-                Body::Import(Box::new(ImportStep { account, session, import, number, step }));
+            let step = Box::new(ImportStep { account, session, import, number, step });
+            let body = if origin == Origin::default() {
+                Body::Import(step)
+            } else {
+                Body::SourcedImport(step, Box::new(origin))
+            };
             commands.push(Command::new(self.service.request_id()?, body));
         }
         self.submit_steps(next, &commands).await
@@ -234,7 +265,7 @@ fn at_step(number: u64, error: ServiceError) -> ServiceError {
 ///
 /// # Errors
 /// There are too many steps, or a field is invalid.
-pub fn check_steps(first: u64, steps: &[Step]) -> Result<(), ServiceError> {
+pub fn check_steps(first: u64, steps: &[SourcedStep]) -> Result<(), ServiceError> {
     if steps.len() > STEPS_PER_REQUEST_MAX {
         let message = format!("a request can have at most {STEPS_PER_REQUEST_MAX} steps");
         return Err(ServiceError::new(Kind::TooLarge, "too_large", message, "send less at a time"));
@@ -242,7 +273,11 @@ pub fn check_steps(first: u64, steps: &[Step]) -> Result<(), ServiceError> {
     if first.checked_add(steps.len() as u64 + 1).is_none() {
         return Err(ServiceError::malformed("the number of the first step is too large"));
     }
-    let check = |(number, step)| check_step(step).map_err(|error| at_step(number, error));
+    let check = |(number, (step, origin)): (u64, &SourcedStep)| {
+        check_step(step)
+            .and_then(|()| Ok(origin.check(step)?))
+            .map_err(|error| at_step(number, error))
+    };
     (first..).zip(steps).try_for_each(check)
 }
 
@@ -388,7 +423,8 @@ mod tests {
             (reactions("👍", STEP_ACCOUNTS_MAX + 1), Rejection::ImportStepInvalid),
             (Step::Members { conversation, accounts }, Rejection::ImportStepInvalid),
         ] {
-            let error = check_steps(7, &[Step::Finish, step]).unwrap_err();
+            let error = check_steps(7, &[Step::Finish, step].map(|it| (it, Origin::default())))
+                .unwrap_err();
             assert_eq!(error.code, rejection.code());
             assert!(error.message.starts_with("step 8: "), "{}", error.message);
         }
@@ -396,7 +432,7 @@ mod tests {
 
     #[test]
     fn the_count_and_the_numbers_of_steps_are_limited() {
-        let steps = vec![Step::Finish; STEPS_PER_REQUEST_MAX + 1];
+        let steps = vec![(Step::Finish, Origin::default()); STEPS_PER_REQUEST_MAX + 1];
         check_steps(0, &steps[1..]).unwrap();
         assert_eq!(check_steps(0, &steps).unwrap_err().code, "too_large");
         assert_eq!(check_steps(u64::MAX, &[]).unwrap_err().code, "malformed");

@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use chat::{
     AccountId, Action, BotAction, ConversationId, Rejection, RequestId, State, Target, TokenHash,
     api_tokens::TokenScope,
@@ -15,7 +16,7 @@ use chat::{
     },
     limits, normalize,
 };
-use slack_format::{Message, Reply};
+use slack_format::{Message, Reply, history::Workspace};
 use tokio::{
     sync::OwnedSemaphorePermit,
     time::{Instant, timeout_at},
@@ -144,6 +145,22 @@ impl Origin {
     }
 }
 
+/// The ids and names that a command's request had, by which its reply can refer to the caller and the channel.
+struct RequestNames<'a> {
+    user: (String, &'a str),
+    channel: (String, &'a str),
+}
+
+impl Workspace for RequestNames<'_> {
+    fn user(&self, id: &str) -> Option<&str> {
+        (id == self.user.0).then_some(self.user.1)
+    }
+
+    fn channel(&self, id: &str) -> Option<&str> {
+        (id == self.channel.0).then_some(self.channel.1)
+    }
+}
+
 impl RequestContext {
     /// Lists the commands that can be run, by name.
     #[must_use]
@@ -231,35 +248,41 @@ impl RequestContext {
         let _permits = service.shared.command_limits.take(caller.account, command.id.0)?;
         let endpoint =
             service.open_endpoint(Purpose::SlashCommand(command.bot), &command.endpoint)?;
+        let channel_name = if let Target::Channel(name) = &to { name } else { &origin.name };
+        let names = RequestNames {
+            user: (caller.account.0.to_string(), &user_name),
+            channel: (origin.id.map(|id| id.0.to_string()).unwrap_or_default(), channel_name),
+        };
         let form = form_urlencoded::Serializer::new(String::new())
             .append_pair("token", &endpoint.token())
             .append_pair("team_id", &service.inner.cluster_name)
             .append_pair("team_domain", &service.inner.cluster_name)
-            .append_pair("channel_id", &origin.id.map(|id| id.0.to_string()).unwrap_or_default())
+            .append_pair("channel_id", &names.channel.0)
             .append_pair("channel_name", &origin.name)
-            .append_pair("user_id", &caller.account.0.to_string())
+            .append_pair("user_id", &names.user.0)
             .append_pair("user_name", &user_name)
             .append_pair("command", &format!("/{name}"))
             .append_pair("text", &text)
             .finish();
         let id = format!("cmd_{}_{request}", caller.account.0);
         let request = endpoint.request(Traffic::Command, id, service.clock_us(), form);
-        let Reply { message, in_channel } = self.call_receiver(&name, request).await?;
+        let Reply { message, in_channel } =
+            slack_format::command_reply(&self.call_receiver(&name, request).await?, &names);
         // The command has run, so a reply that cannot be posted goes to the caller.
         if let Some(message) = message.as_ref().filter(|_| in_channel)
-            && self.post_reply(caller, &command, origin, message).await.is_ok()
+            && self.post_reply(caller, (name, &command), origin, message).await.is_ok()
         {
             return Ok(CommandReply::Posted);
         }
         Ok(CommandReply::Ephemeral(message))
     }
 
-    async fn call_receiver(&self, name: &str, request: HttpRequest) -> Result<Reply, ServiceError> {
+    async fn call_receiver(&self, name: &str, request: HttpRequest) -> Result<Bytes, ServiceError> {
         let deadline = self.deadline.min(Instant::now() + COMMAND_TIMEOUT);
         let pending = self.service.http_client()?.post(request);
         let attempt = match timeout_at(deadline, pending).await {
             Ok(Ok(HttpResponse { status: 200..300, body: Some(body) })) => {
-                return Ok(slack_format::command_reply(&body));
+                return Ok(body);
             }
             Ok(Ok(response)) => Attempt::Status(response.status),
             Ok(Err(failure)) => {
@@ -276,7 +299,7 @@ impl RequestContext {
     async fn post_reply(
         &self,
         caller: Caller,
-        command: &SlashCommand,
+        (name, command): (String, &SlashCommand),
         origin: Origin,
         message: &Message,
     ) -> Result<(), ServiceError> {
@@ -291,7 +314,9 @@ impl RequestContext {
         let scope = Some(TokenScope::Post(conversation));
         let bot = Caller { account: command.bot, session: command.id, scope };
         let request = self.service.request_id()?;
-        self.post_as_bot(bot, request, conversation, message.clone()).await.map(drop)
+        self.post_as_bot(bot, request, conversation, message.clone(), Some((caller.account, name)))
+            .await
+            .map(drop)
     }
 }
 

@@ -61,6 +61,8 @@ pub(super) struct Id(char, u64);
 /// The body of a message.
 #[derive(Debug)]
 pub(super) struct MessageBody {
+    /// The name under which a bot posted it, or empty.
+    pub(super) sender: String,
     pub(super) text: String,
     pub(super) cards: Vec<Card>,
     pub(super) edited: bool,
@@ -168,7 +170,7 @@ pub(super) fn message(
     let (user, time_us) = (user_id(message.author), message.meta.time_us);
     let mut json = json!({"type": "message", "user": user, "ts": ts(time_us)});
     add_thread(&mut json, message);
-    let Some(MessageBody { text, cards, edited }) = body else {
+    let Some(MessageBody { text, cards, sender, edited }) = body else {
         json["subtype"] = json!("tombstone");
         json["text"] = json!("This message was deleted.");
         json["hidden"] = json!(true);
@@ -176,7 +178,7 @@ pub(super) fn message(
     };
     let users = message.mentions.iter().map(|(id, name)| (name.as_str(), user_id(*id))).collect();
     let references = References { users, everyone: message.everyone, channels };
-    json["text"] = json!(mrkdwn::from_markdown(text, &references));
+    json["text"] = json!(chat::normalize::marks::strip(&mrkdwn::from_markdown(text, &references)));
     // The conversion loses detail, so Holdfast's importer reads this instead.
     json["holdfast"] = json!({"text": text, "cards": cards});
     if *edited {
@@ -185,6 +187,9 @@ pub(super) fn message(
     }
     if message.by_bot {
         json["bot_id"] = json!(Id('B', message.author.0));
+    }
+    if !sender.is_empty() {
+        json["username"] = json!(sender);
     }
     if message.pinned {
         json["pinned_to"] = json!([conversation]);

@@ -146,6 +146,7 @@ impl Writer<'_> {
                         MessageBody {
                             text: UNREADABLE_TEXT.into(),
                             cards: Vec::new(),
+                            sender: String::new(),
                             edited: false,
                         }
                     })
@@ -240,7 +241,12 @@ fn body(
     let text = state.body_text(meta, command)?.to_owned();
     let edited = meta.body != Some(meta.id.0)
         || command.body().imported_message().is_some_and(|imported| imported.edited);
-    Some(MessageBody { text, cards: command.cards().to_vec(), edited })
+    Some(MessageBody {
+        text,
+        cards: command.cards().to_vec(),
+        sender: command.byline().sender,
+        edited,
+    })
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! A bot's URL with its signing key, and signatures by the Standard Webhooks specification.
+//! A bot's URL with its signing key, and signatures by the Standard Webhooks specification and by Slack's.
 
 use base64::{
     Engine as _,
@@ -48,12 +48,20 @@ impl Endpoint {
         };
         let timestamp = now_us / SECOND_US;
         let signature = STANDARD.encode(self.mac(format!("{id}.{timestamp}.{body}").as_bytes()));
-        let headers = vec![
+        let mut headers = vec![
             ("content-type", content_type.to_owned()),
             ("webhook-id", id),
             ("webhook-timestamp", timestamp.to_string()),
             ("webhook-signature", format!("v1,{signature}")),
         ];
+        if traffic == Traffic::Command {
+            // Slack's libraries take the secret's text as the key.
+            let key = hmac::Key::new(hmac::HMAC_SHA256, self.secret().as_bytes());
+            let tag = hmac::sign(&key, format!("v0:{timestamp}:{body}").as_bytes());
+            let hex: String = tag.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
+            headers.push(("x-slack-request-timestamp", timestamp.to_string()));
+            headers.push(("x-slack-signature", format!("v0={hex}")));
+        }
         HttpRequest { traffic, url: self.url.clone(), headers, body: body.into() }
     }
 
