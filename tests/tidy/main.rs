@@ -111,7 +111,14 @@ fn scripts() -> Vec<(String, String)> {
 
 /// Returns the path and text of the manual's pages.
 fn manual() -> Vec<(String, String)> {
-    let top = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md", "wal/FORMAT.md"];
+    let top = [
+        "README.md",
+        "ARCHITECTURE.md",
+        "CONTRIBUTING.md",
+        "CHANGELOG.md",
+        "wal/FORMAT.md",
+        "wal/README.md",
+    ];
     let top = top.map(|name| (name.to_owned(), fs::read_to_string(root().join(name)).unwrap()));
     top.into_iter().chain(files("docs", &["md"])).collect()
 }
@@ -226,6 +233,7 @@ fn cores_read_no_clock_and_no_hash_order() {
         let shell = path.starts_with("replication/src/quic")
             || path.starts_with("wal/src/writer")
             || path.starts_with("wal/src/disk")
+            || path == "wal/src/journal.rs"
             || path.contains("/tests");
         if shell {
             continue;

@@ -4,3 +4,4 @@ pub(crate) mod aligned;
 pub(crate) mod io;
 pub(crate) mod layer;
 pub(crate) mod overlay;
+pub(crate) mod platform;

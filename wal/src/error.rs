@@ -7,7 +7,7 @@ use std::{
 
 use rustix::io::Errno;
 
-use crate::FaultyRange;
+use crate::{FaultyRange, disk::platform::MEDIA_ERRORS};
 
 /// An error of the log or the archive.
 #[derive(Debug, thiserror::Error)]
@@ -160,17 +160,7 @@ fn advice(source: &io::Error) -> &'static str {
 /// Whether this is a media error or an unexpected end of file.
 pub(crate) fn is_media_error(error: &io::Error) -> bool {
     match Errno::from_io_error(error) {
-        // Linux has several codes for failures of the medium or its transport.
-        Some(
-            Errno::IO
-            | Errno::NODATA
-            | Errno::ILSEQ
-            | Errno::BADMSG
-            | Errno::UCLEAN
-            | Errno::REMOTEIO
-            | Errno::TIMEDOUT,
-        ) => true,
-        Some(_) => false,
+        Some(code) => MEDIA_ERRORS.contains(&code),
         None => error.kind() == io::ErrorKind::UnexpectedEof,
     }
 }

@@ -1,15 +1,6 @@
-//! A write-ahead log (WAL): append-only, checksummed and group-committed, on one disk.
+//! A write-ahead log (WAL) on one disk. Start with [`Journal`].
 //!
-//! Each operation has a ticket (a sequence number). Once a ticket is reported durable, it and all earlier ones are
-//! on disk, and every later recovery either finds them in order or reports the corruption. Of the later operations,
-//! recovery may find a prefix, but never a gap or a byte that was not written.
-//!
-//! ```text
-//! stage -> queue --write--> active segment --sync--> durable       readers: memory, else segments
-//!                           | header | batch | batch | zeros ... |
-//! ```
-//!
-//! `FORMAT.md` specifies the on-disk format and the recovery rules.
+#![doc = include_str!("../README.md")]
 
 mod entry;
 mod error;
@@ -17,6 +8,7 @@ mod faulty;
 mod op;
 mod options;
 
+mod journal;
 mod log;
 mod reader;
 mod recovery;
@@ -52,6 +44,7 @@ pub use format::{footer_check::FooterState, segment::FORMAT_MAJOR as FORMAT_VERS
 pub use inspect::{
     ArchiveView, Inspection, SegmentState, SegmentView, SlotFile, SlotState, inspect, verify,
 };
+pub use journal::{Journal, JournalError};
 pub use log::{BINDINGS_MAX, Log};
 pub use op::{HardState, Identity, Op, Vote};
 pub use options::{Options, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN};

@@ -11,7 +11,7 @@ use std::{
     io,
     num::NonZeroU64,
     ops::Range,
-    os::unix::fs::{FileExt, OpenOptionsExt},
+    os::unix::fs::FileExt,
     path::{Path, PathBuf},
     sync::{
         Arc, Mutex, MutexGuard, OnceLock, PoisonError,
@@ -21,10 +21,12 @@ use std::{
 
 use bytes::Bytes;
 use memmap2::Mmap;
-use rustix::fs::{Advice, AtFlags, OFlags, StatxFlags, fadvise, statx};
 
 use crate::{
-    disk::aligned::{ALIGN, Aligned},
+    disk::{
+        aligned::{ALIGN, Aligned},
+        platform::{self, alignment, open_direct},
+    },
     format::{
         batch::SECTOR_BYTES,
         cursor::{len_u64, to_usize},
@@ -319,19 +321,6 @@ impl Direct {
     }
 }
 
-fn open_direct(path: &Path, options: &mut OpenOptions) -> Option<fs::File> {
-    let flags = i32::try_from(OFlags::DIRECT.bits()).ok()?;
-    options.custom_flags(flags).open(path).ok()
-}
-
-/// The required memory and sector alignment, if the file system reports them.
-fn alignment(file: &fs::File) -> Option<(usize, usize)> {
-    let found = statx(file, c"", AtFlags::EMPTY_PATH, StatxFlags::DIOALIGN).ok()?;
-    let memory = usize::try_from(found.stx_dio_mem_align).ok()?;
-    let sector = usize::try_from(found.stx_dio_offset_align).ok()?;
-    (memory > 0 && sector > 0).then_some((memory, sector))
-}
-
 impl File for RealFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         self.file.read_exact_at(buffer, offset)
@@ -388,7 +377,7 @@ impl File for RealFile {
         let end = range.end.checked_next_multiple_of(CACHED_BYTES);
         // Without a length, the advice applies up to the end of the file.
         let len = end.and_then(|end| NonZeroU64::new(end.saturating_sub(start)));
-        Ok(fadvise(&self.file, start, len, Advice::DontNeed)?)
+        platform::drop_cache(&self.file, start, len)
     }
 
     fn map(&self, range: Range<u64>) -> io::Result<Bytes> {
@@ -411,7 +400,7 @@ impl File for RealFile {
                 }
                 // Prefaulting turns a later SIGBUS into an error here. Linux before 5.14 rejects the call, so maps
                 // are not used there.
-                map.advise_range(memmap2::Advice::PopulateRead, start, len)?;
+                platform::prefault(map, start, len)?;
                 readable[chunk / 64].fetch_or(bit(chunk), Ordering::Relaxed);
             }
         }

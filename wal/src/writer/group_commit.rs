@@ -22,10 +22,9 @@ use std::{
     thread,
 };
 
-use rustix::{io::Errno, thread::futex};
-
 use crate::{
     Error, Log, OnDurable,
+    disk::platform,
     log::maintenance::{Done, Job},
     shared_view::{Shared, View},
 };
@@ -290,19 +289,14 @@ impl Waiters {
             if self.failed.load(Ordering::Acquire) {
                 return false;
             }
-            match futex::wait(end, futex::Flags::PRIVATE, seen, None) {
-                // The wait was woken or interrupted, or the counter had already changed: check again.
-                Ok(()) | Err(Errno::AGAIN | Errno::INTR) => {}
-                Err(error) => panic!("futex wait failed: {error}"),
-            }
+            platform::wait(end, seen);
         }
     }
 
     fn open(&self, round: u32) {
         let end = self.end_of(round);
         end.fetch_add(1, Ordering::Release);
-        let woken = futex::wake(end, futex::Flags::PRIVATE, u32::MAX >> 1);
-        assert_eq!(woken.err(), None, "futex wake failed");
+        platform::wake_all(end);
     }
 
     fn fail(&self) {
