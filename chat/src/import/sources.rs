@@ -195,18 +195,21 @@ impl State {
         }
         let is_in_span = |id: u64| spans.range(..id).next_back().is_some_and(|(_, end)| id < *end);
 
-        for (id, conversation) in candidates() {
-            let was_empty =
-                is_in_span(id.0) && self.channel_at(*id).is_some() && !self.quotas.has_creator(*id);
-            if conversation.is_imported(1) || was_empty {
-                found.push((id.0, Some(Progress::default().advanced(conversation, u64::MAX))));
-            }
-        }
         // An abandoned import leaves no id, so only accounts without a password are known to be its own.
         let is_imported = |id: AccountId| {
             self.imports.finished.before(&ImportId(id.0)).next().is_some()
                 || self.check_has_password(id).is_err()
         };
+        for (id, conversation) in candidates() {
+            let was_empty = is_in_span(id.0)
+                && self.channel_at(*id).is_some()
+                && !self.quotas.has_creator(*id)
+                && (!conversation.is_private_channel()
+                    || conversation.members.keys().any(|it| is_imported(*it)));
+            if conversation.is_imported(1) || was_empty {
+                found.push((id.0, Some(Progress::default().advanced(conversation, u64::MAX))));
+            }
+        }
         let accounts = self.accounts.iter().filter(|(id, _)| is_in_span(id.0) && is_imported(*id));
         found.extend(accounts.map(|(id, _)| (id.0, None)));
         found
