@@ -118,6 +118,7 @@ fn manual() -> Vec<(String, String)> {
         "CHANGELOG.md",
         "wal/FORMAT.md",
         "wal/README.md",
+        "SECURITY.md",
     ];
     let top = top.map(|name| (name.to_owned(), fs::read_to_string(root().join(name)).unwrap()));
     top.into_iter().chain(files("docs", &["md"])).collect()
