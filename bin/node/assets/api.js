@@ -145,7 +145,7 @@ export class Api {
     if (!open && this.token) headers.Authorization = `Bearer ${this.token}`;
     const written = is_json ? JSON.stringify(body) : body;
     const after = (/** @type {number} */ ms) => (signal ? AbortSignal.any([signal, AbortSignal.timeout(ms)]) : AbortSignal.timeout(ms));
-    const socket = open || how.is_file || body instanceof Blob ? null : this.socketTo(node);
+    const socket = open || how.is_file || body instanceof Blob ? null : this.socketTo(node, how.by_socket);
     const started = performance.now();
     let answer, json;
     try {

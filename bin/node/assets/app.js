@@ -84,7 +84,7 @@ export class App {
       onUnopened: (node) => node === this.nodes.own && this.between.unopened(),
       onRefused: (error) => this.refused(error),
     });
-    this.api.socketTo = (node) => this.live.requestsTo(node);
+    this.api.socketTo = (node, is_wanted) => this.live.requestsTo(node, is_wanted);
     this.pulse = new Pulse(this.nodes, this.live, {
       ask: (node, timeout_ms) => this.askCluster(node, timeout_ms),
       onPicture: () => this.pictured(),

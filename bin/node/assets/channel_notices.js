@@ -38,7 +38,9 @@ export class ChannelNotices {
     this.cache.set(label, entry);
     if (this.cache.size > CACHED_CHANNELS_MAX) this.cache.delete(this.cache.keys().next().value ?? '');
     try {
-      entry.items = (await this.app.api.get(`/v1/channels/${encodeURIComponent(label.slice(1))}/notices`, followedByEvents(this.app))).items;
+      // Each HTTP request makes opening a channel a tenth slower.
+      const how = { ...followedByEvents(this.app), by_socket: true };
+      entry.items = (await this.app.api.get(`/v1/channels/${encodeURIComponent(label.slice(1))}/notices`, how)).items;
       if (this.app.store.conversations.get(label)?.is_loaded) this.app.tell();
     } catch {
       // Older nodes lack the route, and the conversation works without notices.

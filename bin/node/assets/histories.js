@@ -12,6 +12,9 @@ const AGAIN_MS = 1_000;
 const LISTED_MS = 10;
 const CHANNEL_TRIES = 3;
 
+/** The longest time for which messages wait for the notices between them. */
+const NOTICES_MS = 500;
+
 export class Histories {
   /** @param {import('./app.js').App} app */
   constructor(app) {
@@ -57,7 +60,7 @@ export class Histories {
       const listing = app.listing.loaded().then(() => (is_over = true));
       while (!is_over && !one.is_member) await Promise.race([listing, pause(LISTED_MS)]);
       // They would move the messages if they came later.
-      await notices;
+      await Promise.race([notices, Promise.allSettled([end]).then(() => pause(NOTICES_MS))]);
       if (!is_there()) await this.load(label, isFar(one) ? unread(one) : '', 'fresh', isFar(one) ? null : end);
       await known;
     });
@@ -97,7 +100,7 @@ export class Histories {
   async learnChannel(label, tries = CHANNEL_TRIES) {
     try {
       const cached = this.app.channels.get(label);
-      const how = this.app.store.conversations.get(label)?.is_member ? followedByEvents(this.app) : {};
+      const how = this.app.store.conversations.get(label)?.is_member ? { ...followedByEvents(this.app), ...(!cached && { by_socket: true }) } : {};
       const channel = await this.app.api.get(`/v1/channels/${label.slice(1)}`, how);
       // An event that arrived during the request may be newer than the response.
       if (this.app.channels.get(label) !== cached) {

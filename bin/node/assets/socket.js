@@ -47,11 +47,12 @@ export class Live {
   }
 
   /**
-   * The socket's requests, if `node` is crowded and takes them. Every node that coalesces does.
+   * The socket's requests, if `node` takes them. Every node that coalesces does.
    * @param {string} node
+   * @param {boolean} [is_wanted] by default, only a crowded node gets them
    */
-  requestsTo(node) {
-    return this.nodes.is_crowded && this.node === node && this.settled !== null ? this.requests : null;
+  requestsTo(node, is_wanted = this.nodes.is_crowded) {
+    return is_wanted && this.node === node && this.settled !== null ? this.requests : null;
   }
 
   /** The node that it is connected to. @returns {string | null} */
