@@ -11,6 +11,9 @@ use crate::text::is_safe_label;
 
 /// Escapes one line of text. It may be written next to anything.
 pub(crate) fn inline(text: &str) -> String {
+    if text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b" .,'!?-".contains(&byte)) {
+        return text.to_owned();
+    }
     let text = text.replace(MARKS, "");
     // Emphasis leaves the outer whitespace outside its markers, so that whitespace protects nothing.
     let (indent, rest) = text.split_at(text.len() - text.trim_start().len());

@@ -11,6 +11,9 @@ pub(crate) fn clean(text: &str) -> String {
 
 /// Like [`clean`], but keeps the surrounding whitespace.
 pub(crate) fn without_controls(text: &str) -> String {
+    if text.bytes().all(|byte| matches!(byte, b' '..=b'~' | b'\n')) {
+        return text.to_owned();
+    }
     let mut cleaned = String::with_capacity(text.len());
     let mut chars = text.trim_start_matches('\u{feff}').chars().peekable();
     while let Some(c) = chars.next() {
@@ -29,6 +32,9 @@ pub(crate) fn without_controls(text: &str) -> String {
 
 /// Decodes Slack's three character references, once.
 pub(crate) fn decode_entities(text: &str) -> String {
+    if !text.contains('&') {
+        return text.to_owned();
+    }
     text.replace("&lt;", "<").replace("&gt;", ">").replace("&amp;", "&")
 }
 

@@ -335,21 +335,29 @@ fn conversation_json(conversation: &NewConversation) -> Result<Value, ClientErro
 }
 
 fn message_json(message: &NewMessage) -> Result<Value, ClientError> {
-    let files: Vec<_> = message.files.iter().map(|file| file.0.to_string()).collect();
-    Ok(json!({
+    let mut json = json!({
         "type": "message",
         "conversation": message.conversation.0.to_string(),
         "seq": message.seq,
         "author": message.author.0.to_string(),
         "time": rfc3339(message.time_us)?,
         "text": message.text,
-        "cards": message.cards,
-        "reply_to_seq": message.reply_to,
-        "thread_only": message.thread_only,
-        "edited": message.edited,
-        "pinned": message.pinned,
-        "files": files,
-    }))
+    });
+    let optional = [
+        ("cards", json!(message.cards)),
+        ("reply_to_seq", json!(message.reply_to)),
+        ("thread_only", json!(message.thread_only)),
+        ("edited", json!(message.edited)),
+        ("pinned", json!(message.pinned)),
+        ("files", message.files.iter().map(|file| file.0.to_string()).collect()),
+    ];
+    // Most messages have none of these, and an import sends millions.
+    for (key, value) in optional {
+        if !(value.is_null() || value == false || value == json!([])) {
+            json[key] = value;
+        }
+    }
+    Ok(json)
 }
 
 fn account_ids(accounts: &[AccountId]) -> Vec<String> {

@@ -21,7 +21,7 @@ mod tokens;
 mod users;
 mod workspace;
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::mpsc, thread};
 
 use chat::import::ConversationKind;
 use serde::de::IgnoredAny;
@@ -41,6 +41,8 @@ pub const RECORD_BYTES_MAX: usize = 4 << 20;
 pub const USERS_MAX: usize = 200_000;
 /// Conversations. It bounds the memory of the [`Directory`].
 pub const CONVERSATIONS_MAX: usize = 200_000;
+/// Records that are handed to the converter at a time. Three such batches can be in memory.
+const BATCH_RECORDS: usize = 32;
 
 /// Reads the users and conversations, and scans the messages for bots and other authors that `users.json` lacks.
 ///
@@ -120,17 +122,38 @@ pub fn messages(
     let listed = conversations::read(source, &mut Skipped::default())?;
     let lookup = Lookup::new(directory, names).with_bots(users.bots());
     let converter = Converter { lookup, uploads: files::Uploads::of(source) };
-    for conversation in &listed {
-        for path in &conversation.days {
-            array::for_each(source, path, |record, line| {
+    // Unpacking and parsing take about as long as the rest, so they get a thread of their own.
+    thread::scope(|scope| {
+        let (batches, received) = mpsc::sync_channel(1);
+        let listed = &listed;
+        scope.spawn(move || {
+            let mut batch = Vec::new();
+            let mut days = listed.iter().flat_map(|it| it.days.iter().map(move |path| (it, path)));
+            let read = days.try_for_each(|(conversation, path)| {
+                array::for_each(source, path, |record, line| {
+                    batch.push((conversation, path, line, record));
+                    if batch.len() == BATCH_RECORDS {
+                        // The receiver is gone only after an error of its own, which is the one that is reported.
+                        batches.send(Ok(std::mem::take(&mut batch))).map_err(|_gone| {
+                            ImportError::Sort(std::io::ErrorKind::BrokenPipe.into())
+                        })?;
+                    }
+                    Ok(())
+                })
+            });
+            drop(batches.send(read.map(|()| batch)));
+        });
+        for batch in received {
+            for (conversation, path, line, record) in batch? {
                 skipped.move_to(path, line);
-                skipped.add(record::INVALID, record.is_none().into());
-                let message = record.and_then(|it| converter.message(it, conversation, skipped));
-                message.map_or(Ok(()), &mut *emit)
-            })?;
+                skipped.add(record::INVALID, Option::is_none(&record).into());
+                record
+                    .and_then(|it| converter.message(it, conversation, skipped))
+                    .map_or(Ok(()), &mut *emit)?;
+            }
         }
-    }
-    Ok(())
+        Ok(())
+    })
 }
 
 /// Converts the topics to plain text. The final names are not known yet, so mentions keep the original ones.
