@@ -42,7 +42,7 @@ impl Readers {
             Body::SourcedImport(import, origin)
                 if let (Step::Conversation(new), Some(source)) = (&import.step, origin.source) =>
             {
-                self.continue_import(state, import, new, (source, origin))
+                self.continue_import(state, import, new, (source, origin));
             }
             Body::Import(import) | Body::SourcedImport(import, _) => match &import.step {
                 Step::Conversation(new) => {
