@@ -88,7 +88,7 @@ pub struct ImportStatus {
     pub next_step: u64,
     /// Messages that were left out because their channel, or everybody in their conversation, was deleted.
     pub skipped_messages: u64,
-    /// Reactions, pins and memberships that were left out because of a limit, or a deleted message or account.
+    /// Reactions, pins, memberships and thread links that were left out because of a limit or a deletion.
     pub skipped_other: u64,
 }
 
@@ -111,12 +111,14 @@ struct Effect {
     event: Option<Event>,
 }
 
+/// Appends a suffix to a name, which is shortened to make it fit.
+fn with_suffix(name: &str, suffix: &str) -> String {
+    name.chars().take(NAME_BYTES_MAX - suffix.len()).chain(suffix.chars()).collect()
+}
+
 /// Returns `name`, or else the first of `name-2`, `name-3` and so on that is free. `name` must be valid.
 pub fn free_name(name: &str, is_free: impl Fn(&str) -> bool) -> Option<String> {
-    let numbered = (2..=NAME_SUFFIX_MAX).map(|number| {
-        let suffix = format!("-{number}");
-        name.chars().take(NAME_BYTES_MAX - suffix.len()).chain(suffix.chars()).collect()
-    });
+    let numbered = (2..=NAME_SUFFIX_MAX).map(|number| with_suffix(name, &format!("-{number}")));
     iter::once(String::from(name)).chain(numbered).find(|name: &String| is_free(name))
 }
 

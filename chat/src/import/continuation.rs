@@ -1,6 +1,6 @@
 //! Steps with an [`Origin`], which continue the accounts, conversations and threads of earlier imports.
 
-use alloc::{format, string::String, vec::Vec};
+use alloc::{collections::BTreeSet, vec::Vec};
 
 use crate::{
     apply::Entry,
@@ -8,10 +8,10 @@ use crate::{
     conversations::{Kind, pair},
     id::{AccountId, ConversationId},
     import::{
-        ConversationKind, Effect, IMPORTED_CONVERSATIONS_MAX, NewAccount, NewConversation,
-        NewMessage, Origin, Progress, SOURCES_MAX, SourceId, Step, append, sources::Link,
+        ConversationKind, Effect, NewAccount, NewConversation, NewMessage, Origin, Progress,
+        SOURCES_MAX, SourceId, Step, append, sources::Link, with_suffix,
     },
-    limits::{self, NAME_BYTES_MAX},
+    limits,
     name::Name,
     rejection::Rejection,
     retention::{ChannelRetention, RetentionPolicy},
@@ -55,7 +55,13 @@ impl State {
                 // Without its root, the reply is still worth having.
                 let reply_to = root.filter(|it| it.time_us == root_us).map(|it| it.seq);
                 let thread_only = new.thread_only && reply_to.is_some();
-                self.import_message(entry, by, &NewMessage { reply_to, thread_only, ..new.clone() })
+                let mut effect = self.import_message(
+                    entry,
+                    by,
+                    &NewMessage { reply_to, thread_only, ..new.clone() },
+                )?;
+                effect.skipped_other += u64::from(effect.has_body && reply_to.is_none());
+                Ok(effect)
             }
             _ => self.execute_step(entry, by, step),
         }
@@ -151,14 +157,8 @@ impl State {
         new: &NewConversation,
         (mut link, origin): (Link, &Origin),
     ) -> Result<(Link, Effect), Rejection> {
-        self.check_step_accounts(&new.members)?;
-        if !limits::is_name(&new.name) {
-            return Err(Rejection::NameInvalid);
-        }
+        self.check_new_conversation(new)?;
         let import = self.running_import();
-        if import.conversations.len() >= IMPORTED_CONVERSATIONS_MAX {
-            return Err(Rejection::TooManyChannels);
-        }
         let newcomers: Vec<_> =
             new.members.iter().copied().filter(|it| it.0 > import.status.id.0).collect();
         let (previous, mut effect) = (link.conversation, Effect::default());
@@ -190,7 +190,7 @@ impl State {
             }
             // What members have written here in private is not for people whom only the export names.
             if takes_newcomers && (is_public || is_untouched) {
-                for id in [previous, link.conversation] {
+                for id in BTreeSet::from([previous, link.conversation]) {
                     effect.skipped_other +=
                         self.add_imported_members(entry, id, &newcomers).skipped_other;
                 }
@@ -219,7 +219,7 @@ impl State {
         let is_public = was_public && new.kind == ConversationKind::Public;
         let name = channel.map_or(&new.name, |it| &it.name);
         let stem = name.strip_suffix(SEPARATE_SUFFIX).unwrap_or(name);
-        let stem: String = stem.chars().take(NAME_BYTES_MAX - SEPARATE_SUFFIX.len()).collect();
+
         let members = self.conversation_known(previous).members.keys().copied();
         let separate = NewConversation {
             kind: match channel {
@@ -227,7 +227,7 @@ impl State {
                 Some(it) if it.is_group => ConversationKind::Group,
                 Some(_) | None => ConversationKind::Private,
             },
-            name: format!("{stem}{SEPARATE_SUFFIX}"),
+            name: with_suffix(stem, SEPARATE_SUFFIX),
             topic: channel.map(|it| it.topic.clone()).unwrap_or_default(),
             created_us: new.created_us,
             archived: false,

@@ -1,6 +1,6 @@
 //! Imported conversations: creating them, adding their members, and unlocking them.
 
-use alloc::{format, string::String, sync::Arc, vec::Vec};
+use alloc::{string::String, sync::Arc, vec::Vec};
 
 use crate::{
     apply::Entry,
@@ -8,7 +8,10 @@ use crate::{
     channels::{CHANNELS_MAX, Channel, GROUP_MAX, MEMBERS_MAX},
     conversations::{Conversation, Kind, Member, pair},
     id::{AccountId, ConversationId},
-    import::{ConversationKind, Effect, NewConversation, STEP_ACCOUNTS_MAX, append, free_name},
+    import::{
+        ConversationKind, Effect, NewConversation, STEP_ACCOUNTS_MAX, append, free_name,
+        with_suffix,
+    },
     limits::{self, NAME_BYTES_MAX, shrinkable},
     name::Name,
     outcome::Event,
@@ -29,17 +32,7 @@ impl State {
         by: AccountId,
         new: &NewConversation,
     ) -> Result<Effect, Rejection> {
-        if !limits::is_name(&new.name) {
-            return Err(Rejection::NameInvalid);
-        }
-        limits::topic(&new.topic)?;
-        self.check_step_accounts(&new.members)?;
-        if new.kind == ConversationKind::Direct && !(1..=2).contains(&new.members.len()) {
-            return Err(Rejection::ImportStepInvalid);
-        }
-        if self.running_import().conversations.len() >= IMPORTED_CONVERSATIONS_MAX {
-            return Err(Rejection::TooManyChannels);
-        }
+        self.check_new_conversation(new)?;
         let mut effect = Effect::default();
         let id = if let Some(id) = self.empty_direct(entry, new) {
             id
@@ -60,6 +53,24 @@ impl State {
         }
         append(&mut self.running_import().conversations, (id, name));
         Ok(effect)
+    }
+
+    pub(super) fn check_new_conversation(
+        &mut self,
+        new: &NewConversation,
+    ) -> Result<(), Rejection> {
+        if !limits::is_name(&new.name) {
+            return Err(Rejection::NameInvalid);
+        }
+        limits::topic(&new.topic)?;
+        self.check_step_accounts(&new.members)?;
+        if new.kind == ConversationKind::Direct && !(1..=2).contains(&new.members.len()) {
+            return Err(Rejection::ImportStepInvalid);
+        }
+        if self.running_import().conversations.len() >= IMPORTED_CONVERSATIONS_MAX {
+            return Err(Rejection::TooManyChannels);
+        }
+        Ok(())
     }
 
     /// Finds or creates the direct conversation for `new`, unless it must become a channel.
@@ -131,8 +142,7 @@ impl State {
         id: ConversationId,
         name: &str,
     ) -> Result<(), Rejection> {
-        let stem: String = name.chars().take(NAME_BYTES_MAX - REPLACED_SUFFIX.len()).collect();
-        let renamed = self.free_channel_name(&format!("{stem}{REPLACED_SUFFIX}"))?;
+        let renamed = self.free_channel_name(&with_suffix(name, REPLACED_SUFFIX))?;
         self.channels.remove(name.as_bytes());
         self.channels.insert(Name::new(&renamed), id);
         if let Some(channel) = self.channel_known_mut(id) {

@@ -99,7 +99,7 @@ impl Client {
     /// # Errors
     /// See [`ClientError`]. The code is `import_running` or `already_imported` if the digest is refused.
     pub async fn begin_import(&self, digest: ArchiveDigest) -> Result<ImportState, ClientError> {
-        let digest = digest.map(|byte| format!("{byte:02x}")).concat();
+        let digest = hex::encode(digest);
         let body = Some(json!({"digest": digest}));
         self.write(Method::POST, vec!["import"], body, IdempotencyKey::Fresh).await?.json()
     }
@@ -269,7 +269,7 @@ fn origin_json(origin: &Origin) -> Value {
         return json!({});
     }
     let source = origin.source.map(|SourceId { workspace, key }| {
-        let key = key.map(|byte| format!("{byte:02x}")).concat();
+        let key = hex::encode(key);
         json!({"workspace": workspace.0.to_string(), "key": key})
     });
     json!({

@@ -34,7 +34,7 @@ pub struct BrowserLogin {
 impl BrowserLogin {
     fn new(origin: &Endpoint, token: String) -> Self {
         let hash = Sha256::digest(&token);
-        let hex: String = hash.iter().map(|byte| format!("{byte:02x}")).collect();
+        let hex = hex::encode(hash);
         let check_code = format!("{:02X}{:02X}-{:02X}{:02X}", hash[0], hash[1], hash[2], hash[3]);
         Self { url: format!("{origin}/#/approve/{hex}"), check_code, token }
     }

@@ -55,7 +55,7 @@ pub(crate) fn from_key(prefix: &str, key: &str) -> String {
 
 /// A name such as `group-1f0c9a2e77b3` that reveals nothing about `key`.
 pub(crate) fn from_hash(prefix: &str, key: &str) -> String {
-    let hash: String = Sha256::digest(key).iter().take(6).map(|it| format!("{it:02x}")).collect();
+    let hash = hex::encode(&Sha256::digest(key)[..6]);
     format!("{prefix}-{hash}")
 }
 

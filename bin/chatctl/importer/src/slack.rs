@@ -128,15 +128,17 @@ pub fn messages(
         let listed = &listed;
         scope.spawn(move || {
             let mut batch = Vec::new();
+            // The receiver is gone only after an error of its own, which is the one that is reported.
+            let mut is_wanted = true;
             let mut days = listed.iter().flat_map(|it| it.days.iter().map(move |path| (it, path)));
             let read = days.try_for_each(|(conversation, path)| {
+                if !is_wanted {
+                    return Ok(());
+                }
                 array::for_each(source, path, |record, line| {
                     batch.push((conversation, path, line, record));
                     if batch.len() == BATCH_RECORDS {
-                        // The receiver is gone only after an error of its own, which is the one that is reported.
-                        batches.send(Ok(std::mem::take(&mut batch))).map_err(|_gone| {
-                            ImportError::Sort(std::io::ErrorKind::BrokenPipe.into())
-                        })?;
+                        is_wanted = batches.send(Ok(std::mem::take(&mut batch))).is_ok();
                     }
                     Ok(())
                 })

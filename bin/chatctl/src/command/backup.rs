@@ -92,7 +92,7 @@ fn report(app: &App, path: &Path, summary: &BackupSummary) -> Result<(), ClientE
     let BackupSummary { index, time_us, entries, bytes, digest } = *summary;
     let time = i64::try_from(time_us).ok().and_then(|us| Timestamp::from_microsecond(us).ok());
     let time = time.unwrap_or_default().to_string();
-    let digest: String = digest.iter().map(|byte| format!("{byte:02x}")).collect();
+    let digest = hex::encode(digest);
     let shown = path.display().to_string();
     let object = json!({
         "file": &shown, "index": index.to_string(), "time": &time, "texts": entries, "bytes": bytes,

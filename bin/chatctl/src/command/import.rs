@@ -226,7 +226,7 @@ fn check_resumable(
     plan: &Plan,
 ) -> Result<Option<String>, ClientError> {
     let import = describe(app, state);
-    if state.digest == plan.digest().map(|byte| format!("{byte:02x}")).concat() {
+    if state.digest == hex::encode(plan.digest()) {
         return Ok(Some(format!("resuming {import}, at step {}", state.next_step)));
     }
     Err(ClientError::Refused {

@@ -47,7 +47,7 @@ const REASONS: &[(&str, &str)] = &[
         "older_than_last_import",
         "messages that an earlier import lacks, and that are too old to be appended",
     ),
-    ("over_limit", "reactions, pins and memberships that the team's limits do not allow"),
+    ("over_limit", "reactions, pins, memberships and thread links lost to a limit or a deletion"),
     ("pin_without_message", "pins of messages that are left out"),
     ("pinned_file", "pins of files"),
     ("reaction_without_message", "reactions to messages that are left out"),

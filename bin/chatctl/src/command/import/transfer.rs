@@ -191,13 +191,15 @@ impl Sender<'_> {
     }
 
     async fn send(&mut self, steps: &[SourcedStep]) -> Result<(), ClientError> {
-        if self.has_sources {
-            retry(async || self.client.import_sourced_steps(self.import, self.next, steps).await)
-                .await?;
+        let plain: Vec<_>;
+        let steps = if self.has_sources {
+            steps
         } else {
-            let steps: Vec<_> = steps.iter().map(|(step, _)| step.clone()).collect();
-            retry(async || self.client.import_steps(self.import, self.next, &steps).await).await?;
-        }
+            plain = steps.iter().map(|(step, _)| (step.clone(), Origin::default())).collect();
+            &plain
+        };
+        retry(async || self.client.import_sourced_steps(self.import, self.next, steps).await)
+            .await?;
         self.next += steps.len() as u64;
         self.progress.set_position(self.next);
         Ok(())

@@ -189,6 +189,9 @@ pub(super) fn is_table_rule(line: &str) -> bool {
 
 /// Returns the number of table cells in a line, or 0 if it is no table row.
 fn cells(line: &str) -> usize {
+    if !line.contains('|') {
+        return 0;
+    }
     let line = line.replace("\\|", "").replace(&format!("{ESCAPE}|"), ",");
     // Indentation is text, so before a `|` it is a cell.
     let row = line.trim_end();

@@ -136,7 +136,6 @@ pub(crate) struct BodyDigest {
 
 impl From<verify::BodyDigest> for BodyDigest {
     fn from(verify::BodyDigest { upto, indexes, contents, corrupt }: verify::BodyDigest) -> Self {
-        let hex = |bytes: [u8; 32]| bytes.map(|byte| format!("{byte:02x}")).concat();
-        Self { upto, indexes: hex(indexes), contents: hex(contents), corrupt }
+        Self { upto, indexes: hex::encode(indexes), contents: hex::encode(contents), corrupt }
     }
 }

@@ -246,7 +246,7 @@ pub(crate) struct ImportState {
     next_step: u64,
     /// Messages that were left out because their channel was deleted during the import.
     skipped_messages: u64,
-    /// Reactions, pins and memberships that were left out because of a limit, or a deleted message or account.
+    /// Reactions, pins, memberships and thread links that were left out because of a limit or a deletion.
     skipped_other: u64,
 }
 
@@ -254,7 +254,7 @@ impl From<RunningImport> for ImportState {
     fn from(RunningImport { status, by }: RunningImport) -> Self {
         Self {
             id: status.id.0.to_string(),
-            digest: status.digest.map(|byte| format!("{byte:02x}")).concat(),
+            digest: hex::encode(status.digest),
             by,
             began: rfc3339(status.began_us),
             next_step: status.next_step,

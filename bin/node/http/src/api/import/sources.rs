@@ -102,7 +102,7 @@ impl From<Earlier> for EarlierImport {
         Earlier { id, source, name, private, created_us, written, progress, .. }: Earlier,
     ) -> Self {
         let workspace = source.map(|it| it.workspace.0.to_string());
-        let key = source.map(|it| it.key.map(|byte| format!("{byte:02x}")).concat());
+        let key = source.map(|it| hex::encode(it.key));
         Self { id: id.to_string(), workspace, key, name, private, created_us, written, progress }
     }
 }

@@ -58,7 +58,7 @@ impl Endpoint {
             // Slack's libraries take the secret's text as the key.
             let key = hmac::Key::new(hmac::HMAC_SHA256, self.secret().as_bytes());
             let tag = hmac::sign(&key, format!("v0:{timestamp}:{body}").as_bytes());
-            let hex: String = tag.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
+            let hex = hex::encode(tag);
             headers.push(("x-slack-request-timestamp", timestamp.to_string()));
             headers.push(("x-slack-signature", format!("v0={hex}")));
         }
