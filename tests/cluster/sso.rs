@@ -456,3 +456,33 @@ async fn without_force_login_a_confirmation_needs_no_auth_time() {
     assert_eq!(team.confirm(&ann, claims).await, json!({}));
     assert_eq!(code(&team.call("DELETE /v1/me", &ann, json!({})).await), "ok");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn doctor_reports_the_provider_and_the_required_group_is_checked_every_time() {
+    let team = Team::start_with(1, "required_group = 'staff'\n").await;
+    let doctor = async || {
+        let mut command = tokio::process::Command::new(PROGRAMS.chatctl());
+        command.env_clear().env("HOME", team.cluster.dir()).current_dir(team.cluster.dir());
+        let output = command.args(["--config", "chatctl.toml", "doctor"]).output().await.unwrap();
+        (output.status.success(), String::from_utf8(output.stdout).unwrap())
+    };
+    team.set(json!({"sso_signup": true})).await;
+    team.provider.set_health(Health::Down);
+    let (passes, report) = doctor().await;
+    assert!(!passes && report.contains("FAIL  sso"), "{report}");
+    team.provider.set_health(Health::Up);
+    eventually("doctor passes", async || doctor().await.1.contains("PASS  sso")).await;
+
+    let sign_in = async |groups: Vec<String>| {
+        team.flow("", json!({}), json!({"sub": "7", "preferred_username": "ann", "groups": groups}))
+            .await
+    };
+    let many = (0..2_000).map(|number| format!("{number:064}")).chain(["staff".to_owned()]);
+    assert_eq!(username(&sign_in(many.collect()).await), "ann");
+    assert_eq!(code(&sign_in(Vec::new()).await), "sso_failed");
+    eventually("a missing claim is logged", async || {
+        assert_eq!(code(&team.sign_in("ben").await), "sso_failed");
+        team.cluster.log(1).contains("no groups claim")
+    })
+    .await;
+}

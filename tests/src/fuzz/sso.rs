@@ -74,7 +74,13 @@ fn sign_in(part: &'static str, body: &[u8]) -> Result<Person, OidcError> {
     let stand_in = Arc::new(Mutex::new(StandIn::new(ISSUER)));
     let [issuer, client_id, groups_claim] = [ISSUER, CLIENT_ID, "groups"].map(str::to_owned);
     let provider = Provider::new(
-        Settings { issuer, client_id, scopes: Vec::new(), groups_claim },
+        Settings {
+            issuer,
+            client_id,
+            scopes: Vec::new(),
+            groups_claim,
+            trusted_audiences: Vec::new(),
+        },
         CLIENT_SECRET.to_owned(),
         Box::new(Replacing { stand_in: Arc::clone(&stand_in), part, body: body.to_vec() }),
         Box::new(|| NOW_S * limits::SECOND_US),

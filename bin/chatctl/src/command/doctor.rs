@@ -10,6 +10,7 @@ mod forks;
 mod frozen_timestamps;
 mod links;
 mod seal_keys;
+mod sso;
 mod upkeep;
 mod views;
 
@@ -94,6 +95,12 @@ pub(super) async fn doctor(app: &App) -> Result<(), ClientError> {
         let detail = fault.map_or_else(|| none.clone(), |fault| format!("{none}: {fault}"));
         return Err(ClientError::Unavailable { detail });
     }
+    let is_ready = |probe: &Probe| matches!(&probe.answer, Some(Ok(answer)) if answer.is_ready);
+    let ready = endpoints
+        .iter()
+        .zip(&probes)
+        .filter_map(|(endpoint, probe)| is_ready(probe).then_some(endpoint));
+    sso::check(client, ready.collect()).await.iter().try_for_each(|line| report.add(line))?;
     cluster_checks(&mut report).await?;
     report.conclude()
 }

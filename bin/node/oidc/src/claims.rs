@@ -16,7 +16,7 @@ use openidconnect::{
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{Attempt, SECOND_US};
+use crate::{Attempt, SECOND_US, Settings};
 
 /// The allowed difference between this cluster's clock and the provider's.
 pub const CLOCK_SKEW_US: u64 = 60 * SECOND_US;
@@ -55,8 +55,8 @@ pub struct Person {
     pub email: Option<String>,
     /// The `name` claim.
     pub name: Option<String>,
-    /// The values of the groups claim.
-    pub groups: Vec<String>,
+    /// The values of the groups claim, if the provider sent it.
+    pub groups: Option<Vec<String>>,
 }
 
 impl Person {
@@ -67,17 +67,15 @@ impl Person {
         let name = token.name().or_else(|| info?.name()).and_then(|name| name.get(None));
         let groups = token.additional_claims().by_name.get(groups_claim);
         let groups = groups.or_else(|| info?.additional_claims().by_name.get(groups_claim));
-        let groups = match groups {
-            Some(Value::Array(groups)) => groups.as_slice(),
-            Some(single) => std::slice::from_ref(single),
-            None => &[],
-        };
+        let groups =
+            groups.map(|it| it.as_array().map_or_else(|| std::slice::from_ref(it), Vec::as_slice));
         Self {
             subject: token.subject().to_string(),
             preferred_username: username.map(|username| username.to_string()),
             email: email.map(|email| email.to_string()),
             name: name.map(|name| name.to_string()),
-            groups: groups.iter().filter_map(Value::as_str).map(str::to_owned).collect(),
+            groups: groups
+                .map(|it| it.iter().filter_map(Value::as_str).map(str::to_owned).collect()),
         }
     }
 }
@@ -86,15 +84,17 @@ impl Person {
 pub(crate) fn verify<'t>(
     token: &'t Token,
     provider: &CoreProviderMetadata,
-    client_id: &ClientId,
+    settings: &Settings,
     attempt: &Attempt,
     now_us: u64,
 ) -> Result<&'t TokenClaims, ClaimsVerificationError> {
+    let client_id = &ClientId::new(settings.client_id.clone());
     let earliest = UNIX_EPOCH + Duration::from_micros(now_us.saturating_sub(CLOCK_SKEW_US));
     // Without the client secret, the verifier cannot accept a symmetric signature.
     let (issuer, keys) = (provider.issuer().clone(), provider.jwks().clone());
     let verifier = CoreIdTokenVerifier::new_public_client(client_id.clone(), issuer, keys)
         .set_allowed_algs(ALGORITHMS)
+        .set_other_audience_verifier_fn(|other| settings.trusted_audiences.contains(other))
         .set_time_fn(move || earliest.into());
     let claims = token.claims(&verifier, &Nonce::new(attempt.nonce.clone()))?;
 
@@ -106,8 +106,10 @@ pub(crate) fn verify<'t>(
     if claims.subject().is_empty() {
         return invalid("`sub` is empty");
     }
-    if claims.authorized_party().is_some_and(|party| party != client_id) {
-        return invalid("`azp` names another client");
+    // With several audiences, only `azp` shows which client the token was issued to.
+    let has_other_audience = claims.audiences().iter().any(|it| **it != settings.client_id);
+    if claims.authorized_party().map_or(has_other_audience, |party| party != client_id) {
+        return invalid("`azp` does not name this client");
     }
     if !(now_us.saturating_sub(TOKEN_AGE_US_MAX)..=now_us + CLOCK_SKEW_US).contains(&issued_us) {
         return invalid("`iat` is too old or in the future: check the clocks");

@@ -94,6 +94,8 @@ pub struct Settings {
     pub scopes: Vec<String>,
     /// The claim that lists a person's groups.
     pub groups_claim: String,
+    /// The audiences that an ID token may have in addition to the client id.
+    pub trusted_audiences: Vec<String>,
 }
 
 /// One sign-in, from the redirect to the callback. Its random values must be unguessable.
@@ -179,12 +181,15 @@ impl Provider {
             .set_pkce_challenge(PkceCodeChallenge::from_code_verifier_sha256(&verifier))
             .set_redirect_uri(redirect_uri(attempt)?);
         if attempt.is_fresh_login {
-            request = request.add_prompt(CoreAuthPrompt::Login).set_max_age(Duration::ZERO);
+            // Authentik ignores a `max_age` of zero.
+            request = request
+                .add_prompt(CoreAuthPrompt::Login)
+                .set_max_age(Duration::from_micros(CLOCK_SKEW_US));
         }
         Ok(request.url().0.into())
     }
 
-    /// Exchanges the code, verifies the ID token and fetches the person's claims. The caller must have compared the
+    /// Exchanges the code, verifies the ID token and fetches the claims that it lacks. The caller must have compared the
     /// callback's `state`. A code works once, so do not retry after an error.
     ///
     /// # Errors
@@ -195,7 +200,7 @@ impl Provider {
         let id_token =
             tokens.id_token().ok_or_else(|| OidcError::refused("the provider sent no ID token"))?;
         let verify = |metadata: &CoreProviderMetadata| {
-            claims::verify(id_token, metadata, &self.client_id(), attempt, (self.clock)())
+            claims::verify(id_token, metadata, &self.settings, attempt, (self.clock)())
         };
         let mut verified = verify(&metadata);
         if verified.as_ref().is_err_and(claims::is_unknown_key) {
@@ -205,9 +210,17 @@ impl Provider {
         let claims = verified.map_err(|error| {
             OidcError::refused(format!("the ID token is not valid: {}", with_cause(&error)))
         })?;
-        let client = self.client(&metadata);
-        let info = self.user_info(&client, tokens.access_token(), claims.subject()).await?;
-        Ok(Person::new(claims, info.as_ref(), &self.settings.groups_claim))
+        let person = Person::new(claims, None, &self.settings.groups_claim);
+        let suffices = person.groups.is_some()
+            && (person.preferred_username.is_some() || person.email.is_some());
+        if suffices && person.preferred_username.is_some() && person.name.is_some() {
+            return Ok(person);
+        }
+        match self.user_info(&self.client(&metadata), tokens.access_token(), claims.subject()).await
+        {
+            Err(OidcError::Unavailable(_)) if suffices => Ok(person),
+            info => Ok(Person::new(claims, info?.as_ref(), &self.settings.groups_claim)),
+        }
     }
 
     async fn request_tokens(
@@ -262,10 +275,6 @@ impl Provider {
         }
     }
 
-    fn client_id(&self) -> ClientId {
-        ClientId::new(self.settings.client_id.clone())
-    }
-
     /// Authenticates with HTTP Basic, the standard's default, unless the provider offers only the form.
     fn client(&self, metadata: &CoreProviderMetadata) -> Client {
         let is_form_only =
@@ -274,8 +283,16 @@ impl Provider {
                     && !methods.contains(&CoreClientAuthMethod::ClientSecretBasic)
             });
         let secret = Some(self.client_secret.clone());
-        Client::from_provider_metadata(metadata.clone(), self.client_id(), secret)
-            .set_auth_type(if is_form_only { AuthType::RequestBody } else { AuthType::BasicAuth })
+        Client::from_provider_metadata(
+            metadata.clone(),
+            ClientId::new(self.settings.client_id.clone()),
+            secret,
+        )
+        .set_auth_type(if is_form_only {
+            AuthType::RequestBody
+        } else {
+            AuthType::BasicAuth
+        })
     }
 }
 

@@ -67,7 +67,13 @@ impl Fixture {
             last_token_request: String::new(),
         })));
         let [issuer, client_id, groups_claim] = [ISSUER, CLIENT_ID, "teams"].map(str::to_owned);
-        let settings = Settings { issuer, client_id, scopes: vec!["email".into()], groups_claim };
+        let settings = Settings {
+            issuer,
+            client_id,
+            scopes: vec!["email".into()],
+            groups_claim,
+            trusted_audiences: vec!["project".into()],
+        };
         let world = Arc::clone(&network.0);
         let clock = Box::new(move || world.lock().unwrap().now_us);
         let provider =
@@ -161,14 +167,15 @@ fn claims_come_from_the_id_token_and_then_from_user_info() {
         preferred_username: Some("ann".into()),
         email: Some("ann@example.org".into()),
         name: Some("Ann".into()),
-        groups: vec!["a".into(), "b".into()],
+        groups: Some(vec!["a".into(), "b".into()]),
     };
     assert_eq!(fixture.sign_in(&info).unwrap(), expected);
 
     let payload = patched(payload(), &json!({"name": "Ann Lee", "teams": "c"})).to_string();
     let token = fixture.world().stand_in.sign(payload.as_bytes());
     fixture.patch("/token", json!({"id_token": token}));
-    let expected = Person { name: Some("Ann Lee".into()), groups: vec!["c".into()], ..expected };
+    let expected =
+        Person { name: Some("Ann Lee".into()), groups: Some(vec!["c".into()]), ..expected };
     assert_eq!(fixture.sign_in(&info).unwrap(), expected);
 }
 
@@ -241,7 +248,7 @@ fn fresh_login_is_requested_and_must_be_proven() {
 
     fixture.attempt.is_fresh_login = true;
     let url = fixture.url().unwrap();
-    assert!(url.contains("&prompt=login") && url.contains("&max_age=0"), "{url}");
+    assert!(url.contains("&prompt=login") && url.contains("&max_age=60"), "{url}");
     fixture.sign_in(&json!({"iat": START_S - 300, "auth_time": START_S - 300})).unwrap();
     // The person takes two minutes.
     fixture.world().now_us += 120 * SECOND_US;
@@ -402,4 +409,29 @@ fn errors_are_bounded_and_hold_no_secrets() {
     assert!(text.len() == ERROR_CHARS_MAX && text.contains("??x"), "{text}");
     let debug = format!("{:?} {:?}", fixture.provider, fixture.attempt);
     assert!(!debug.contains(CLIENT_SECRET) && !debug.contains(&fixture.attempt.verifier));
+}
+
+#[test]
+fn a_trusted_audience_is_accepted_beside_the_client() {
+    Fixture::new().sign_in(&json!({"aud": [CLIENT_ID, "project"]})).unwrap();
+    assert_refused(Fixture::new().sign_in(&json!({"aud": ["project"]})), "Invalid audiences");
+    assert_refused(
+        Fixture::new().sign_in(&json!({"aud": [CLIENT_ID, "project"], "azp": null})),
+        "`azp`",
+    );
+}
+
+#[test]
+fn user_info_is_needed_only_for_missing_claims() {
+    let fixture = Fixture::new();
+    let sign_in = |claims| {
+        let token =
+            fixture.world().stand_in.sign(patched(payload(), &claims).to_string().as_bytes());
+        fixture.patch("/token", json!({"id_token": token, "access_token": "refused"}));
+        fixture.sign_in(&json!({}))
+    };
+    sign_in(json!({"preferred_username": "ann", "name": "Ann", "teams": []})).unwrap();
+    assert_eq!(fixture.requests("/userinfo"), 0);
+    assert_eq!(sign_in(json!({"preferred_username": "ann", "teams": []})).unwrap().name, None);
+    assert_unavailable(sign_in(json!({"preferred_username": "ann"})), "UserInfo");
 }

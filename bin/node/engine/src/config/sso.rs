@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 use toml::Spanned;
 
-use super::{ConfigError, check::path, error::Source};
+use super::{ConfigError, check::path, error::Source, network::list};
 
-/// The longest `sso.issuer`, `sso.client_id`, `sso.scopes` and `sso.groups_claim`.
+/// The longest value in `[sso]`, except the label.
 const TEXT_BYTES_MAX: usize = 256;
 /// The longest `sso.label`.
 const LABEL_BYTES_MAX: usize = 64;
@@ -23,6 +23,8 @@ pub struct Sso {
     pub label: String,
     /// Whether a confirmation requires proof that the provider authenticated the person again.
     pub force_login: bool,
+    /// The group that a person needs at every sign-in.
+    pub required_group: Option<String>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -35,6 +37,8 @@ pub(super) struct RawSso {
     scopes: Option<Spanned<Vec<String>>>,
     groups_claim: Option<Spanned<String>>,
     force_login: Option<bool>,
+    trusted_audiences: Option<Spanned<Vec<String>>>,
+    required_group: Option<Spanned<String>>,
 }
 
 pub(super) fn check(
@@ -57,12 +61,21 @@ pub(super) fn check(
     let groups_claim = raw.groups_claim.as_ref();
     let groups_claim = groups_claim.map(|claim| text("sso.groups_claim", claim, is_word, &word));
     let label = raw.label.as_ref().map(|label| text("sso.label", label, is_label, &line));
+    let name = format!("a name of 1 to {TEXT_BYTES_MAX} bytes");
+    let is_group = |text: &str| (1..=TEXT_BYTES_MAX).contains(&text.len());
+    let group =
+        raw.required_group.as_ref().map(|it| text("sso.required_group", it, is_group, &name));
+    let trusted_audiences =
+        list(source, "sso.trusted_audiences", raw.trusted_audiences.as_ref(), &word, |it| {
+            is_word(it).then(|| it.to_owned()).ok_or("is not valid")
+        })?;
     Ok(Sso {
         client: oidc::Settings {
             issuer: text("sso.issuer", &raw.issuer, is_issuer, &url)?,
             client_id: text("sso.client_id", &raw.client_id, is_word, &word)?,
             scopes: scopes(source, raw.scopes.as_ref())?,
             groups_claim: groups_claim.transpose()?.unwrap_or_else(|| "groups".to_owned()),
+            trusted_audiences,
         },
         client_secret_file: path(
             source,
@@ -72,6 +85,7 @@ pub(super) fn check(
         )?,
         label: label.transpose()?.unwrap_or_else(|| "SSO".to_owned()),
         force_login: raw.force_login.unwrap_or(true),
+        required_group: group.transpose()?,
     })
 }
 

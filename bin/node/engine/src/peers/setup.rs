@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Report, Reports};
 use crate::{
-    config::Config,
+    config::{Config, Sso},
     datadir::level_hold::{Hold, HoldFile},
     feature_level,
 };
@@ -93,8 +93,12 @@ impl Reports {
 
 /// Leaves out the order of lists, and the paths and proxy addresses, which may differ between hosts.
 fn checksums(Config { sso, outbound, push, .. }: &Config) -> [u32; 3] {
-    let sso = sso.iter().map(|sso| &sso.client).flat_map(|client| {
-        [&client.issuer, &client.client_id, &client.groups_claim].into_iter().chain(&client.scopes)
+    let sso = sso.iter().flat_map(|Sso { client, required_group, .. }| {
+        [&client.issuer, &client.client_id, &client.groups_claim]
+            .into_iter()
+            .chain(&client.scopes)
+            .chain(&client.trusted_audiences)
+            .chain(required_group)
     });
     let networks = outbound.allowed_networks.iter().map(ToString::to_string);
     let options = format!("{} {}", outbound.proxy.is_some(), outbound.ca_file.is_some());

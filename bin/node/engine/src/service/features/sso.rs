@@ -23,7 +23,7 @@ use chat::{
 };
 use futures_util::{FutureExt as _, future::BoxFuture};
 pub use oidc::HttpClient;
-use oidc::{OidcError, Provider};
+use oidc::{OidcError, Person, Provider};
 use tokio::time::timeout_at;
 
 use self::{
@@ -56,9 +56,34 @@ pub(crate) struct SingleSignOn {
     provider: Arc<Provider>,
     label: String,
     force_login: bool,
+    required_group: Option<String>,
     admission: Admission,
     /// Keeps anonymous requests from flooding the log.
     warnings: FixedWindows<()>,
+}
+
+impl SingleSignOn {
+    fn is_in_group(&self, person: &Person, group: &String) -> bool {
+        if person.groups.is_none() && self.warnings.take((), std::time::Instant::now()).is_ok() {
+            tracing::warn!(
+                "the provider sent no groups claim: check sso.groups_claim and sso.scopes"
+            );
+        }
+        person.groups.as_ref().is_some_and(|groups| groups.contains(group))
+    }
+
+    fn require_group(&self, person: &Person, group: Option<&String>) -> Result<(), ServiceError> {
+        if group.is_none_or(|group| self.is_in_group(person, group)) {
+            return Ok(());
+        }
+        let message = "this identity is not in the team's group at the provider";
+        Err(ServiceError::new(
+            Kind::Forbidden,
+            "sso_failed",
+            message,
+            "ask an admin to add you to the group",
+        ))
+    }
 }
 
 /// The reason for a sign-in at the provider.
@@ -108,6 +133,7 @@ impl Service {
             provider: Arc::new(provider),
             label: config.label.clone(),
             force_login: config.force_login,
+            required_group: config.required_group.clone(),
             admission: Admission::new(&self.inner.limits, self.inner.metrics.clients.clone()),
             warnings: FixedWindows::per_second(1),
         });

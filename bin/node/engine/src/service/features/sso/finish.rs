@@ -160,14 +160,16 @@ impl RequestContext {
         person: &Person,
         token: String,
     ) -> Result<Finished, ServiceError> {
-        let identity = names::identity(self.service.sso()?.provider.issuer(), &person.subject);
+        let sso = self.service.sso()?;
+        sso.require_group(person, sso.required_group.as_ref())?;
+        let identity = names::identity(sso.provider.issuer(), &person.subject);
         let (account, session, action) = match goal {
             Goal::Login { link } => {
                 let login = SsoLogin {
                     identity,
                     name: names::username(person),
                     display_name: names::display_name(person),
-                    group: self.signup_group().filter(|group| person.groups.contains(group)),
+                    group: self.signup_group().filter(|group| sso.is_in_group(person, group)),
                     link,
                     token_hash: token_hash(&token),
                 };
@@ -175,11 +177,8 @@ impl RequestContext {
             }
             Goal::Link { account, session, password_generation } => {
                 // At a public provider, a private identity would outlast the one that the team can disable.
-                let is_owner = self.account(account)?.role == Role::Owner;
-                if !is_owner && self.signup_group().is_some_and(|it| !person.groups.contains(&it)) {
-                    return Err(sso_failed(
-                        "this identity is not in the team's group at the provider",
-                    ));
+                if self.account(account)?.role != Role::Owner {
+                    sso.require_group(person, self.signup_group().as_ref())?;
                 }
                 (account, session, AccountAction::LinkIdentity { password_generation, identity })
             }
