@@ -6,6 +6,7 @@ mod relay;
 
 use std::{fs, net::SocketAddr, path::Path, process::Command, time::Duration};
 
+use axum::{http::StatusCode, response::IntoResponse as _};
 use chatctl::Client;
 use engine::backup::contents::Contents;
 use serde_json::Value;
@@ -254,5 +255,30 @@ async fn doctor_explains_a_failed_validation_and_a_restart_keeps_the_back_off() 
         ["could not validate chat.test", "DNS record", failed["next_attempt"].as_str().unwrap()]
     {
         assert!(report.contains(part), "{part}: {report}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn retry_after_delays_the_next_attempt_by_up_to_a_week() {
+    for (asked_s, expected_s) in [(DAY_S, DAY_S), (u64::MAX, 7 * DAY_S)] {
+        let pebble = Pebble::prepare().await;
+        let mut relay = Relay::start(&pebble).await;
+        let mut cluster = create(&pebble, relay.address, &["init"], 1, 1);
+        cluster.spawn_all().await;
+        let earliest =
+            engine::clock::utc::rfc3339(engine::clock::host_us() + (expected_s - 60) * 1_000_000);
+        let refusal = (StatusCode::TOO_MANY_REQUESTS, [("retry-after", asked_s.to_string())]);
+        timeout(WAIT_TIMEOUT, relay.requests.recv())
+            .await
+            .unwrap()
+            .unwrap()
+            .respond(refusal.into_response());
+        let status = status_where(&cluster, &cluster.owner().await, has_error("429")).await;
+        let latest =
+            engine::clock::utc::rfc3339(engine::clock::host_us() + (expected_s + 60) * 1_000_000);
+        assert!(
+            (&*earliest..&*latest).contains(&status["next_attempt"].as_str().unwrap()),
+            "{status}"
+        );
     }
 }

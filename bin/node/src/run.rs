@@ -11,7 +11,7 @@ mod fsync_check;
 mod http_options;
 mod join;
 mod nofile_limit;
-mod outbound_clients;
+pub(crate) mod outbound_clients;
 mod port;
 mod push_client;
 mod reload;
@@ -257,7 +257,7 @@ impl Node {
         restore_clock::restore_clock(&clock, &boot);
         let listener = http_api::bind(&http_options::build(config)?)?;
         let others = gateways(config)?;
-        let outbound_client = outbound_clients::build(config)?;
+        let outbound_client = outbound_clients::build(config, None)?;
         let (events_in, events) = mpsc::channel(PEER_EVENTS_MAX);
         let options = boot.transport_options(config.listen.peer, events_in);
         // QUIC and the driver have a thread of their own. Tokio has no priorities, so heartbeats would otherwise wait

@@ -4,7 +4,7 @@ use std::{error::Error as StdError, io, iter, path::PathBuf};
 
 use rustls::CertificateError;
 
-use crate::{CONNECT_TIMEOUT, REQUEST_TIMEOUT, RESPONSE_BYTES_MAX};
+use crate::{CONNECT_TIMEOUT, REQUEST_TIMEOUT};
 
 /// The reason why the address policy refuses a URL.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
@@ -88,12 +88,14 @@ pub enum OutboundError {
         host: String,
     },
     /// The response body exceeds the limit.
-    #[error("the response from {host} is larger than {} KiB", RESPONSE_BYTES_MAX / 1024)]
+    #[error("the response from {host} is larger than {} KiB", bytes_max / 1024)]
     ResponseTooLarge {
         /// The URL's host.
         host: String,
         /// The response's status code.
         status: u16,
+        /// The limit.
+        bytes_max: usize,
     },
     /// The concurrency limit was reached for the whole timeout. Nothing was sent.
     #[error("the request to {host} was not sent, because {limit} others are in progress")]

@@ -38,6 +38,8 @@ pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum size of a response body.
 pub const RESPONSE_BYTES_MAX: usize = 64 * 1024;
+/// The same for the operator's URLs. A single sign-on provider may list thousands of groups.
+pub const OPERATOR_RESPONSE_BYTES_MAX: usize = 1024 * 1024;
 /// Default limit on concurrent requests. The operator's requests are counted separately, so that slow webhooks
 /// cannot delay a certificate renewal.
 pub const REQUESTS_MAX: usize = 32;
@@ -49,14 +51,19 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 const USER_AGENT: &str = concat!("holdfast/", env!("CARGO_PKG_VERSION"));
 
 /// The operator's settings for outbound requests.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
+#[expect(missing_debug_implementations, reason = "it holds a password")]
 pub struct Options {
     /// Networks that users' URLs may point to, even if they are private or the URL is plain HTTP.
     pub allowed_networks: Vec<IpNet>,
     /// Host names with the same exemption, whatever they resolve to.
     pub allowed_hosts: Vec<String>,
-    /// The URL of an HTTP proxy for all requests. The proxy resolves names, so their addresses are not checked.
+    /// The URL of an HTTP proxy. The proxy resolves names, so their addresses are not checked.
     pub proxy: Option<String>,
+    /// Host names, `*.DOMAIN` and networks that bypass the proxy. A network matches only IP literals.
+    pub no_proxy: Vec<String>,
+    /// The proxy's user name and password.
+    pub proxy_credentials: Option<(String, String)>,
     /// PEM files with root certificates to trust in addition to the host's.
     pub ca_files: Vec<PathBuf>,
 }
@@ -85,12 +92,29 @@ pub struct Client {
 
 #[derive(Debug)]
 struct Inner {
+    direct: Route,
+    proxied: Option<Route>,
+    no_proxy: Vec<String>,
+    operator_permits: Semaphore,
+}
+
+/// The policy and the connections for requests with a proxy, or for those without.
+#[derive(Debug)]
+struct Route {
     policy: Arc<Policy>,
     /// One connection pool for each [`Scope`].
     any: reqwest::Client,
     public: reqwest::Client,
     listed: reqwest::Client,
-    operator_permits: Semaphore,
+}
+
+impl Inner {
+    fn route(&self, url: &Url) -> &Route {
+        self.proxied
+            .as_ref()
+            .filter(|_| !policy::is_listed(url, &self.no_proxy))
+            .unwrap_or(&self.direct)
+    }
 }
 
 impl Client {
@@ -107,32 +131,43 @@ impl Client {
     /// # Errors
     /// A CA file or the proxy URL is unusable.
     pub fn with_resolver(options: &Options, resolver: Arc<dyn Resolver>) -> Result<Self, Error> {
-        let policy = Arc::new(Policy::new(options));
         let tls = tls::client_config(&options.ca_files)?;
-        let proxy = options.proxy.as_deref().map(parse_proxy).transpose()?;
-        let pool = |scope| {
-            // With a proxy, the only name that is resolved here is the proxy's, which the operator chose.
-            let scope = if proxy.is_some() { Scope::Any } else { scope };
-            let (resolver, policy) = (Arc::clone(&resolver), Arc::clone(&policy));
-            let mut builder = reqwest::Client::builder()
-                .tls_backend_preconfigured(tls.clone())
-                .dns_resolver(CheckedResolver { resolver, policy, scope })
-                .redirect(reqwest::redirect::Policy::none())
-                .no_proxy()
-                .user_agent(USER_AGENT)
-                .connect_timeout(CONNECT_TIMEOUT)
-                .pool_idle_timeout(IDLE_TIMEOUT)
-                .pool_max_idle_per_host(IDLE_CONNECTIONS_PER_HOST_MAX);
-            if let Some(proxy) = &proxy {
-                builder = builder.proxy(proxy.clone());
-            }
-            builder.build().map_err(|error| Error::Setup { problem: error.to_string() })
+        let route = |options: &Options| {
+            let policy = Arc::new(Policy::new(options));
+            let proxy = options
+                .proxy
+                .as_deref()
+                .map(|url| parse_proxy(url, options.proxy_credentials.as_ref()))
+                .transpose()?;
+            let pool = |scope| {
+                // With a proxy, the only name that is resolved here is the proxy's, which the operator chose.
+                let scope = if proxy.is_some() { Scope::Any } else { scope };
+                let (resolver, policy) = (Arc::clone(&resolver), Arc::clone(&policy));
+                let mut builder = reqwest::Client::builder()
+                    .tls_backend_preconfigured(tls.clone())
+                    .dns_resolver(CheckedResolver { resolver, policy, scope })
+                    .redirect(reqwest::redirect::Policy::none())
+                    .no_proxy()
+                    .user_agent(USER_AGENT)
+                    .connect_timeout(CONNECT_TIMEOUT)
+                    .pool_idle_timeout(IDLE_TIMEOUT)
+                    .pool_max_idle_per_host(IDLE_CONNECTIONS_PER_HOST_MAX);
+                if let Some(proxy) = &proxy {
+                    builder = builder.proxy(proxy.clone());
+                }
+                builder.build().map_err(|error| Error::Setup { problem: error.to_string() })
+            };
+            Ok::<_, Error>(Route {
+                any: pool(Scope::Any)?,
+                public: pool(Scope::Public)?,
+                listed: pool(Scope::Listed)?,
+                policy,
+            })
         };
         let inner = Inner {
-            any: pool(Scope::Any)?,
-            public: pool(Scope::Public)?,
-            listed: pool(Scope::Listed)?,
-            policy,
+            direct: route(&Options { proxy: None, ..options.clone() })?,
+            proxied: options.proxy.as_ref().map(|_| route(options)).transpose()?,
+            no_proxy: options.no_proxy.clone(),
             operator_permits: Semaphore::new(REQUESTS_MAX),
         };
         let user_permits = Arc::new(Semaphore::new(REQUESTS_MAX));
@@ -151,7 +186,8 @@ impl Client {
     /// # Errors
     /// The URL is invalid, or the policy refuses it.
     pub fn check(&self, source: &Source, url: &str) -> Result<(), Error> {
-        self.inner.policy.check(source, &policy::parse(url)?).map(drop)
+        let url = policy::parse(url)?;
+        self.inner.route(&url).policy.check(source, &url).map(drop)
     }
 
     /// Sends a request and reads the whole response. A response with any status code is a success.
@@ -167,37 +203,45 @@ impl Client {
         let deadline = Instant::now() + REQUEST_TIMEOUT;
         let (parts, body) = request.into_parts();
         let url = policy::parse(&parts.uri.to_string())?;
-        let pool = match inner.policy.check(source, &url)? {
-            Scope::Any => &inner.any,
-            Scope::Public => &inner.public,
-            Scope::Listed => &inner.listed,
+        let route = inner.route(&url);
+        let pool = match route.policy.check(source, &url)? {
+            Scope::Any => &route.any,
+            Scope::Public => &route.public,
+            Scope::Listed => &route.listed,
         };
-        let (permits, limit) = match source {
-            Source::Operator => (&inner.operator_permits, REQUESTS_MAX),
-            Source::Admin | Source::Member { .. } => (&*self.user_permits, self.user_requests_max),
+        let (permits, limit, bytes_max) = match source {
+            Source::Operator => {
+                (&inner.operator_permits, REQUESTS_MAX, OPERATOR_RESPONSE_BYTES_MAX)
+            }
+            Source::Admin | Source::Member { .. } => {
+                (&*self.user_permits, self.user_requests_max, RESPONSE_BYTES_MAX)
+            }
         };
         let host = policy::host_of(&url).to_owned();
         let Ok(Ok(_permit)) = timeout_at(deadline, permits.acquire()).await else {
             return Err(Error::Busy { host, limit });
         };
         let request = pool.request(parts.method, url).headers(parts.headers).body(body);
-        match timeout_at(deadline, exchange(request)).await {
+        match timeout_at(deadline, exchange(request, bytes_max)).await {
             Ok(Ok(Ok(response))) => Ok(response),
-            Ok(Ok(Err(status))) => Err(Error::ResponseTooLarge { host, status: status.as_u16() }),
-            Ok(Err(error)) => Err(Error::from_transport(host, inner.policy.has_proxy, error)),
+            Ok(Ok(Err(status))) => {
+                Err(Error::ResponseTooLarge { host, status: status.as_u16(), bytes_max })
+            }
+            Ok(Err(error)) => Err(Error::from_transport(host, route.policy.has_proxy, error)),
             Err(_elapsed) => Err(Error::Timeout { host }),
         }
     }
 }
 
-/// Performs a request. Returns only the status if the response body exceeds [`RESPONSE_BYTES_MAX`].
+/// Performs a request. Returns only the status if the response body exceeds `bytes_max`.
 async fn exchange(
     request: reqwest::RequestBuilder,
+    bytes_max: usize,
 ) -> Result<Result<http::Response<Bytes>, http::StatusCode>, reqwest::Error> {
     let mut incoming = request.send().await?;
     let mut body = BytesMut::new();
     while let Some(chunk) = incoming.chunk().await? {
-        if body.len() + chunk.len() > RESPONSE_BYTES_MAX {
+        if body.len() + chunk.len() > bytes_max {
             return Ok(Err(incoming.status()));
         }
         body.extend_from_slice(&chunk);
@@ -208,7 +252,17 @@ async fn exchange(
     Ok(Ok(response))
 }
 
-fn parse_proxy(text: &str) -> Result<reqwest::Proxy, Error> {
+fn parse_proxy(
+    text: &str,
+    credentials: Option<&(String, String)>,
+) -> Result<reqwest::Proxy, Error> {
     let url = Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
-    url.and_then(|url| reqwest::Proxy::all(url).ok()).ok_or(Error::InvalidProxy)
+    let proxy = url.and_then(|url| reqwest::Proxy::all(url).ok()).ok_or(Error::InvalidProxy)?;
+    Ok(match credentials {
+        // The library stores them in the URL, and decodes them later.
+        Some((user, password)) => {
+            proxy.basic_auth(&user.replace('%', "%25"), &password.replace('%', "%25"))
+        }
+        None => proxy,
+    })
 }

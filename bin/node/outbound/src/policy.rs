@@ -74,6 +74,15 @@ fn matches_pattern(host: &str, pattern: &str) -> bool {
     pattern.strip_prefix("*.").map_or(host == pattern, |domain| is_subdomain(host, domain))
 }
 
+/// Whether a URL's host matches a host pattern, or is an IP literal in a network.
+pub(crate) fn is_listed(url: &Url, entries: &[String]) -> bool {
+    let host = host_of(url);
+    entries.iter().any(|entry| match (entry.parse::<IpNet>(), host.parse::<IpAddr>()) {
+        (Ok(network), Ok(address)) => network.contains(&address.to_canonical()),
+        _ => matches_pattern(host, entry),
+    })
+}
+
 impl Policy {
     pub(crate) fn new(options: &Options) -> Self {
         let hosts = options.allowed_hosts.iter().map(|host| bare(host).to_ascii_lowercase());

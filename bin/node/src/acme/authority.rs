@@ -1,21 +1,36 @@
 //! The connection to the certificate authority, and the classification of its errors.
 
-use std::{future::Future, pin::Pin};
+use std::{
+    future::Future,
+    pin::Pin,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+};
 
 use bytes::Bytes;
-use engine::config::{ClientUrl, Config};
+use chat::limits::SECOND_US;
+use engine::{
+    clock::{host_us, utc::parse_retry_after},
+    config::Config,
+};
 use http_body_util::{BodyExt as _, Full};
 use instant_acme::{Account, AccountBuilder, BodyWrapper, BytesResponse, HttpClient, Problem};
 
-use crate::NodeError;
+use crate::{NodeError, run::outbound_clients};
 
 /// Maximum size of the reason for a failure, which is stored in the log.
 const REASON_BYTES_MAX: usize = 600;
+/// The longest `Retry-After` that is honored. The longest rate limit of Let's Encrypt is a week.
+const RETRY_AFTER_S_MAX: u64 = 7 * 86_400;
 
 /// An HTTP client for the authority.
 #[derive(Clone, Debug)]
 pub(super) struct Authority {
     client: outbound::Client,
+    /// The `Retry-After` of the last error response. The library's errors omit it.
+    retry_after_s: Arc<AtomicU64>,
     /// The account's contact, as a `mailto:` URL.
     pub(super) contact: Option<String>,
 }
@@ -38,18 +53,14 @@ pub(super) enum Lost {
 
 impl Authority {
     pub(super) fn new(config: &Config) -> Result<Self, NodeError> {
-        let ca_files = config.outbound.ca_file.iter().chain(&config.acme.ca_file);
-        let options = outbound::Options {
-            proxy: config.outbound.proxy.as_ref().map(ClientUrl::to_string),
-            ca_files: ca_files.cloned().collect(),
-            ..outbound::Options::default()
-        };
-        let client = outbound::Client::new(&options).map_err(|error| {
-            let file = config.file.display();
-            NodeError::Usage(format!("{file}: check acme.ca_file and [outbound]: {error}"))
-        })?;
+        let client = outbound_clients::build(config, config.acme.ca_file.as_ref())?;
         let contact = config.acme.contact.as_ref().map(|address| format!("mailto:{address}"));
-        Ok(Self { client, contact })
+        Ok(Self { client, retry_after_s: Arc::default(), contact })
+    }
+
+    /// Returns the delay that the authority has asked for since the last call.
+    pub(super) fn take_retry_after_s(&self) -> u64 {
+        self.retry_after_s.swap(0, Ordering::Relaxed).min(RETRY_AFTER_S_MAX)
     }
 
     pub(super) fn account(&self) -> AccountBuilder {
@@ -62,15 +73,20 @@ impl HttpClient for Authority {
         &self,
         request: http::Request<BodyWrapper<Bytes>>,
     ) -> Pin<Box<dyn Future<Output = Result<BytesResponse, instant_acme::Error>> + Send>> {
-        let client = self.client.clone();
+        let Self { client, retry_after_s, .. } = self.clone();
         Box::pin(async move {
             let (head, body) = request.into_parts();
             let Ok(body) = body.collect().await;
             let request = http::Request::from_parts(head, body.to_bytes());
             let response = client.send(&outbound::Source::Operator, request).await;
             let response = response.map_err(|error| instant_acme::Error::Other(error.into()))?;
-            // The library would report an HTML error page as invalid JSON.
             let status = response.status();
+            let header =
+                response.headers().get(http::header::RETRY_AFTER).filter(|_| !status.is_success());
+            let seconds =
+                header.and_then(|it| parse_retry_after(it.to_str().ok()?, host_us() / SECOND_US));
+            retry_after_s.store(seconds.unwrap_or(0), Ordering::Relaxed);
+            // The library would report an HTML error page as invalid JSON.
             if !status.is_success() && !response.body().starts_with(b"{") {
                 let reason = format!("the authority responded with {status}: check acme.directory");
                 return Err(instant_acme::Error::Other(reason.into()));

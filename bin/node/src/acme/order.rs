@@ -69,6 +69,7 @@ impl<'a> Attempt<'a> {
         let Err(Failure { reason, lost }) = result else {
             return tracing::info!(name = self.wanted.name, "ACME certificate issued");
         };
+        let delay_s = delay_s.max(self.authority.take_retry_after_s());
         tracing::warn!(reason, retry_in_s = delay_s, "cannot order the ACME certificate");
         self.record.order.take_if(|_| lost != Lost::Nothing);
         self.record.account.take_if(|_| lost == Lost::AccountAndOrder);

@@ -6,8 +6,9 @@ use chat::{
 };
 
 /// The delays after consecutive failures, as multiples of `acme.retry_s`. With its default they allow four attempts
-/// in the first hour and two in each later one. Let's Encrypt allows five failures per hour.
-const BACK_OFF: [u64; 3] = [1, 4, 15];
+/// in the first hour, and finally four a day. Let's Encrypt allows five failures per hour, and pauses a name after
+/// 1,152 in a row.
+const BACK_OFF: [u64; 7] = [1, 4, 15, 15, 30, 60, 180];
 
 /// The certificate that this node's configuration asks for.
 #[derive(Debug)]
@@ -115,6 +116,6 @@ mod tests {
     #[test]
     fn the_default_back_off_stays_within_five_failures_per_hour() {
         let delays = [1, 2, 3, 4, u32::MAX].map(|failures| wanted().delay_s(failures));
-        assert_eq!(delays, [120, 480, 1_800, 1_800, 1_800]);
+        assert_eq!(delays, [120, 480, 1_800, 1_800, 21_600]);
     }
 }

@@ -123,6 +123,7 @@ fn files(old: &Config, new: &Config, etc: &Path) -> Result<Vec<(PathBuf, PathBuf
         }
         paths.extend([config.metrics.token_file.clone(), key_path(config)]);
         paths.extend(config.acme.ca_file.iter().chain(&config.outbound.ca_file).cloned());
+        paths.extend(config.outbound.proxy_credentials_file.clone());
         paths.extend(config.sso.iter().map(|sso| sso.client_secret_file.clone()));
         paths
     };

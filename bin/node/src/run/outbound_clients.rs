@@ -1,6 +1,10 @@
 //! Gives the service its HTTP clients. They share the settings of `[outbound]`, and each has its own request limit.
 
-use std::sync::Arc;
+use std::{
+    io,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 use engine::{
     config::{ClientUrl, Config},
@@ -11,21 +15,38 @@ use outbound::Client;
 use super::{bot_client::BotClient, push_client::PushServices, sso_client};
 use crate::error::NodeError;
 
-/// Validates `[outbound]` and creates the shared client.
-pub(super) fn build(config: &Config) -> Result<Client, NodeError> {
+/// Validates `[outbound]` and creates a client, which also trusts the roots in `acme_ca`.
+pub(crate) fn build(config: &Config, acme_ca: Option<&PathBuf>) -> Result<Client, NodeError> {
+    let invalid = |keys: &str, problem: String| {
+        NodeError::Usage(format!("{}: check {keys}: {problem}", config.file.display()))
+    };
+    let credentials = config.outbound.proxy_credentials_file.as_ref().map(|file| {
+        read_credentials(file).map_err(|error| {
+            invalid("outbound.proxy_credentials_file", format!("{}: {error}", file.display()))
+        })
+    });
     let options = outbound::Options {
         allowed_networks: config.outbound.allowed_networks.clone(),
         allowed_hosts: config.outbound.allowed_hosts.clone(),
         proxy: config.outbound.proxy.as_ref().map(ClientUrl::to_string),
-        ca_files: config.outbound.ca_file.iter().cloned().collect(),
+        no_proxy: config.outbound.no_proxy.clone(),
+        proxy_credentials: credentials.transpose()?,
+        ca_files: config.outbound.ca_file.iter().chain(acme_ca).cloned().collect(),
     };
-    Client::new(&options).map_err(|error| {
-        NodeError::Usage(format!("{}: check [outbound]: {error}", config.file.display()))
-    })
+    let keys = if acme_ca.is_some() { "acme.ca_file and [outbound]" } else { "[outbound]" };
+    Client::new(&options).map_err(|error| invalid(keys, error.to_string()))
+}
+
+fn read_credentials(file: &Path) -> io::Result<(String, String)> {
+    let line = sso_client::read_secret(file)?;
+    let (user, password) = line
+        .split_once(':')
+        .ok_or_else(|| io::Error::other("the file must contain USER:PASSWORD"))?;
+    Ok((user.to_owned(), password.to_owned()))
 }
 
 pub(super) fn install(client: Client, config: &Config, service: &Service) -> Result<(), NodeError> {
     service.set_http_client(Arc::new(BotClient::new(&client)));
-    service.set_push_client(Arc::new(PushServices::new(&client, &config.push.hosts)));
+    service.set_push_client(Arc::new(PushServices::new(&client, &config.push)));
     sso_client::configure(client, config, service)
 }

@@ -3,7 +3,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use engine::service::push::{PushClient, PushResponse, REQUESTS_MAX};
+use engine::{
+    config::Push,
+    service::push::{PushClient, PushResponse, REQUESTS_MAX},
+};
 use futures_util::future::BoxFuture;
 use outbound::{Client, Error, Source};
 
@@ -13,13 +16,15 @@ use outbound::{Client, Error, Source};
 pub(super) struct PushServices {
     client: Client,
     source: Source,
+    contact: Option<String>,
 }
 
 impl PushServices {
-    pub(super) fn new(client: &Client, hosts: &[String]) -> Self {
+    pub(super) fn new(client: &Client, config: &Push) -> Self {
         Self {
             client: client.with_own_limit(REQUESTS_MAX),
-            source: Source::Member { hosts: Arc::from(hosts) },
+            source: Source::Member { hosts: Arc::from(config.hosts.as_slice()) },
+            contact: config.contact.clone(),
         }
     }
 }
@@ -29,21 +34,29 @@ impl PushClient for PushServices {
         self.client.check(&self.source, endpoint).map_err(|error| error.to_string())
     }
 
+    fn contact(&self) -> Option<String> {
+        self.contact.clone()
+    }
+
     fn send(
         &self,
         request: http::Request<Bytes>,
     ) -> BoxFuture<'static, Result<PushResponse, String>> {
-        let Self { client, source } = self.clone();
+        let Self { client, source, .. } = self.clone();
         Box::pin(async move {
             match client.send(&source, request).await {
                 Ok(response) => {
                     let retry_after = response.headers().get(http::header::RETRY_AFTER);
                     let retry_after =
                         retry_after.and_then(|it| it.to_str().ok()).map(str::to_owned);
-                    Ok(PushResponse { status: response.status().as_u16(), retry_after })
+                    Ok(PushResponse {
+                        status: response.status().as_u16(),
+                        retry_after,
+                        body: response.into_body(),
+                    })
                 }
                 Err(Error::ResponseTooLarge { status, .. }) => {
-                    Ok(PushResponse { status, retry_after: None })
+                    Ok(PushResponse { status, retry_after: None, body: Bytes::new() })
                 }
                 Err(error) => Err(error.to_string()),
             }
@@ -64,12 +77,11 @@ mod tests {
     fn only_the_push_services_of_browsers_are_allowed_by_default() {
         let config =
             Config::parse(Path::new("node.toml"), include_str!("../../node.example.toml")).unwrap();
-        let services = PushServices::new(
-            &Client::new(&outbound::Options::default()).unwrap(),
-            &config.push.hosts,
-        );
+        let services =
+            PushServices::new(&Client::new(&outbound::Options::default()).unwrap(), &config.push);
         for (origin, is_allowed) in [
             ("https://fcm.googleapis.com", true),
+            ("https://jmt17.google.com", true),
             ("https://web.push.apple.com", true),
             ("https://updates.push.services.mozilla.com", true),
             ("https://wns2-par02p.notify.windows.com", true),

@@ -37,7 +37,7 @@ pub(super) fn configure(
         .map_err(|error| invalid("[sso]", error.to_string()))
 }
 
-fn read_secret(file: &Path) -> io::Result<String> {
+pub(super) fn read_secret(file: &Path) -> io::Result<String> {
     let mut text = String::new();
     File::open(file)?.take(SECRET_BYTES_MAX as u64 + 1).read_to_string(&mut text)?;
     let secret = chat::normalize::word(&text);

@@ -61,6 +61,15 @@ pub fn http_date(time_us: u64) -> Option<String> {
     rfc2822::DateTimePrinter::new().timestamp_to_rfc9110_string(&time).ok()
 }
 
+/// Parses a `Retry-After` header, which is a number of seconds or an HTTP date, into seconds from now.
+#[must_use]
+pub fn parse_retry_after(value: &str, now_s: u64) -> Option<u64> {
+    value.parse().ok().or_else(|| {
+        let until = DateTimeParser::new().parse_timestamp(value).ok()?;
+        u64::try_from(until.as_second()).ok()?.checked_sub(now_s)
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;

@@ -9,9 +9,9 @@ use ipnet::{IpNet, Ipv4Net};
 use serde::Deserialize;
 use toml::Spanned;
 
-use super::{ClientUrl, ConfigError, HostPort, check::path, error::Source};
+use super::{ClientUrl, ConfigError, HostPort, check::path, error::Source, push::parse_host};
 
-/// Maximum number of entries in `listen.trusted_proxies`, `outbound.allow` and `push.hosts`.
+/// Maximum number of entries in a list of hosts, networks or audiences.
 pub const NETWORKS_MAX: usize = 64;
 
 /// `[outbound]`
@@ -21,8 +21,12 @@ pub struct Outbound {
     pub allowed_networks: Vec<IpNet>,
     /// The host names in `allow`, in lowercase.
     pub allowed_hosts: Vec<String>,
-    /// The HTTP proxy for all outbound requests.
+    /// The HTTP proxy.
     pub proxy: Option<ClientUrl>,
+    /// The hosts and networks that bypass it.
+    pub no_proxy: Vec<String>,
+    /// The file with the proxy's `USER:PASSWORD`.
+    pub proxy_credentials_file: Option<PathBuf>,
     /// Additional root certificates, in PEM.
     pub ca_file: Option<PathBuf>,
 }
@@ -32,6 +36,8 @@ pub struct Outbound {
 pub(super) struct RawOutbound {
     allow: Option<Spanned<Vec<String>>>,
     proxy: Option<Spanned<String>>,
+    no_proxy: Option<Spanned<Vec<String>>>,
+    proxy_credentials_file: Option<Spanned<String>>,
     pub(super) ca_file: Option<Spanned<String>>,
 }
 
@@ -77,9 +83,18 @@ pub(super) fn outbound(
         outbound.allowed_hosts.push(name.ok_or("is not a host name, IP address or network")?.host);
         Ok(())
     })?;
+    outbound.no_proxy =
+        list(source, "outbound.no_proxy", raw.no_proxy.as_ref(), allowed, |text| {
+            let network = parse_network(text).map(|it| it.to_string());
+            network.or_else(|| parse_host(text)).ok_or("is not a host name, IP address or network")
+        })?;
+    if let Some(file) = &raw.proxy_credentials_file {
+        outbound.proxy_credentials_file =
+            Some(path(source, "outbound.proxy_credentials_file", file, base_dir)?);
+    }
     let proxy = raw.proxy.as_ref().map(|proxy| {
         // The value is not repeated in the error, because it may contain a password.
-        let allowed = "http://HOST:PORT or https://HOST:PORT, without credentials";
+        let allowed = "http://HOST:PORT or https://HOST:PORT, without credentials: see proxy_credentials_file";
         let invalid = |()| source.at(proxy, "outbound.proxy", "is not a valid URL", allowed);
         proxy.get_ref().parse().map_err(invalid)
     });
@@ -138,12 +153,15 @@ key = "node.key"
         let proxies = parse_key("listen.trusted_proxies", list).unwrap().listen.trusted_proxies;
         assert_eq!(format!("{proxies:?}"), "[10.0.0.1/32, fd00::/8, 10.0.0.2/32, 10.1.0.0/16]");
 
-        let lines = "[outbound]\nallow = ['CI.test', '::1']\nproxy = 'http://proxy.test:3128'\nca_file = 'o.pem'";
+        let lines = "[outbound]\nallow = ['CI.test', '::1']\nproxy = 'http://proxy.test:3128'\nca_file = 'o.pem'\n\
+                     no_proxy = ['*.Team.test', '10.0.0.1']\nproxy_credentials_file = 'p'";
         let expected = Outbound {
             allowed_networks: vec!["::1/128".parse().unwrap()],
             allowed_hosts: vec!["ci.test".to_owned()],
             proxy: Some("http://proxy.test:3128".parse().unwrap()),
             ca_file: Some("/etc/holdfast/o.pem".into()),
+            no_proxy: vec!["*.team.test".into(), "10.0.0.1/32".into()],
+            proxy_credentials_file: Some("/etc/holdfast/p".into()),
         };
         assert_eq!(parse(lines).unwrap().outbound, expected);
     }
@@ -170,7 +188,7 @@ key = "node.key"
     #[test]
     fn list_lengths_are_limited() {
         let list = |count| format!("{:?}", vec!["10.0.0.1"; count]);
-        for key in ["listen.trusted_proxies", "outbound.allow"] {
+        for key in ["listen.trusted_proxies", "outbound.allow", "outbound.no_proxy"] {
             parse_key(key, &list(NETWORKS_MAX)).unwrap();
             let message = parse_key(key, &list(NETWORKS_MAX + 1)).unwrap_err();
             assert!(message.contains(key) && message.contains("0 to 64"), "{message}");

@@ -8,13 +8,15 @@ use toml::Spanned;
 
 use super::{ConfigError, HostPort, error::Source, network::list};
 
-/// The push services of Chrome, Safari, Firefox and Edge.
-const BROWSER_HOSTS: [&str; 4] = [
+/// The push services of Chrome, its non-stable channels, Safari, Firefox and Edge.
+const BROWSER_HOSTS: [&str; 5] = [
     "fcm.googleapis.com",
+    "jmt17.google.com",
     "*.push.apple.com",
     "*.push.services.mozilla.com",
     "*.notify.windows.com",
 ];
+const CONTACT_BYTES_MAX: usize = 256;
 const DELAY_DEFAULT: Duration = Duration::from_secs(20);
 const DELAY: RangeInclusive<Duration> = Duration::from_millis(100)..=Duration::from_mins(5);
 
@@ -25,6 +27,8 @@ pub struct Push {
     pub hosts: Vec<String>,
     /// The time for which a message must stay unread, and the minimum interval between a conversation's pushes.
     pub delay: Duration,
+    /// The operator's `mailto:` or `https:` URL.
+    pub contact: Option<String>,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -32,6 +36,7 @@ pub struct Push {
 pub(super) struct RawPush {
     hosts: Option<Spanned<Vec<String>>>,
     delay: Option<Spanned<String>>,
+    contact: Option<Spanned<String>>,
 }
 
 pub(super) fn check(source: &Source<'_>, raw: &RawPush) -> Result<Push, ConfigError> {
@@ -45,13 +50,35 @@ pub(super) fn check(source: &Source<'_>, raw: &RawPush) -> Result<Push, ConfigEr
             source.at(delay, "push.delay", problem, "\"100ms\" to \"5m\", such as \"20s\"")
         })
     });
+    let contact = raw.contact.as_ref().map(|contact| {
+        parse_contact(contact.get_ref()).ok_or_else(|| {
+            source.at(
+                contact,
+                "push.contact",
+                "is not valid",
+                "an email address or an https:// URL",
+            )
+        })
+    });
     Ok(Push {
+        contact: contact.transpose()?,
         hosts: BROWSER_HOSTS.map(str::to_owned).into_iter().chain(added).collect(),
         delay: delay.transpose()?.unwrap_or(DELAY_DEFAULT),
     })
 }
 
-fn parse_host(text: &str) -> Option<String> {
+fn parse_contact(text: &str) -> Option<String> {
+    if text.len() > CONTACT_BYTES_MAX || !text.bytes().all(|byte| byte.is_ascii_graphic()) {
+        return None;
+    }
+    if let Some(host) = text.strip_prefix("https://") {
+        return host.contains('.').then(|| text.to_owned());
+    }
+    let (user, domain) = text.trim_start_matches("mailto:").split_once('@')?;
+    (!user.is_empty() && domain.contains('.')).then(|| format!("mailto:{user}@{domain}"))
+}
+
+pub(super) fn parse_host(text: &str) -> Option<String> {
     if let Ok(address) = text.parse::<IpAddr>() {
         return Some(address.to_string());
     }
@@ -94,7 +121,12 @@ mod tests {
         assert_eq!(parse("").unwrap().delay, DELAY_DEFAULT);
         assert_eq!(parse("delay = '100ms'").unwrap().delay, *DELAY.start());
         assert_eq!(parse("delay = '5m'").unwrap().delay, *DELAY.end());
+        let contact = |bytes| format!("contact = '{:a>bytes$}'", "@b.test");
+        assert_eq!(parse(&contact(8)).unwrap().contact.unwrap(), "mailto:a@b.test");
+        parse(&contact(CONTACT_BYTES_MAX)).unwrap();
         for line in [
+            &contact(CONTACT_BYTES_MAX + 1),
+            "contact = 'ops@localhost'",
             &hosts(NETWORKS_MAX + 1),
             "hosts = ['*']",
             "hosts = ['https://push.test']",

@@ -111,7 +111,8 @@ async fn test_push_device(
         return Ok(StatusCode::NO_CONTENT);
     };
     let message = format!("the notification was not sent: {reason}");
-    let hint = "turn notifications off and on again on that device, or ask the operator";
+    let hint =
+        "give this message to the operator; after status 404 or 410, turn notifications on again";
     Err(ApiError::new(StatusCode::BAD_GATEWAY, "push_failed", message, hint))
 }
 

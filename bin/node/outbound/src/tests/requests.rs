@@ -16,8 +16,8 @@ use tokio::{
 
 use super::allowing;
 use crate::{
-    Client, Error, Lookup, Options, REQUEST_TIMEOUT, REQUESTS_MAX, RESPONSE_BYTES_MAX, Resolver,
-    Source,
+    Client, Error, Lookup, OPERATOR_RESPONSE_BYTES_MAX, Options, REQUEST_TIMEOUT, REQUESTS_MAX,
+    RESPONSE_BYTES_MAX, Resolver, Source,
 };
 
 const OK: &str = "HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok";
@@ -213,16 +213,23 @@ async fn connection_errors_name_the_root_cause() {
 #[tokio::test]
 async fn the_response_size_is_limited() {
     let (listener, port) = listen().await;
-    let client = client(&allowing(&[]));
+    let client = client(&allowing(&["ca.test"]));
     let origin = format!("http://ca.test:{port}");
     let response =
         |bytes| format!("HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n{}", "a".repeat(bytes));
-    let pending = post(&client, Source::Operator, &origin);
-    respond(&listener, &response(RESPONSE_BYTES_MAX)).await;
-    assert_eq!(pending.await.unwrap().unwrap().body().len(), RESPONSE_BYTES_MAX);
-    let pending = post(&client, Source::Operator, &origin);
-    respond(&listener, &response(RESPONSE_BYTES_MAX + 1)).await;
-    assert_eq!(failure(pending).await, "the response from ca.test is larger than 64 KiB");
+    for (source, limit) in
+        [(Source::Admin, RESPONSE_BYTES_MAX), (Source::Operator, OPERATOR_RESPONSE_BYTES_MAX)]
+    {
+        let pending = post(&client, source.clone(), &origin);
+        respond(&listener, &response(limit)).await;
+        assert_eq!(pending.await.unwrap().unwrap().body().len(), limit);
+        let pending = post(&client, source, &origin);
+        respond(&listener, &response(limit + 1)).await;
+        assert_eq!(
+            failure(pending).await,
+            format!("the response from ca.test is larger than {} KiB", limit / 1024)
+        );
+    }
 }
 
 #[tokio::test]
@@ -256,4 +263,25 @@ async fn stalled_user_requests_time_out_and_do_not_block_the_operator() {
         "the request to hooks.test was not sent, because 32 others are in progress"
     );
     assert_no_connection(listener);
+}
+
+#[tokio::test]
+async fn listed_hosts_bypass_the_proxy_and_its_credentials_but_not_the_policy() {
+    let ((proxy, proxy_port), (listener, port)) = (listen().await, listen().await);
+    let client = client(&Options {
+        proxy: Some(format!("http://proxy.test:{proxy_port}")),
+        no_proxy: vec!["*.team.test".into(), "127.0.0.0/8".into()],
+        proxy_credentials: Some(("ann".into(), "p@s:s%41".into())),
+        ..allowing(&[])
+    });
+    for host in ["id.team.test", "127.0.0.1"] {
+        let pending = post(&client, Source::Operator, &format!("http://{host}:{port}"));
+        assert!(!respond(&listener, OK).await.1.contains("authorization"));
+        pending.await.unwrap().unwrap();
+        let refused = post(&client, Source::Admin, &format!("https://{host}:{port}"));
+        assert!(failure(refused).await.contains("not public"));
+    }
+    let _pending = post(&client, Source::Admin, "https://hooks.test");
+    let (_, request) = accept(&proxy).await;
+    assert!(request.contains("Basic YW5uOnBAczpzJTQx\r\n"), "{request}");
 }

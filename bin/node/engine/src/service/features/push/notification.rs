@@ -94,7 +94,7 @@ pub(crate) fn test(address: &str, language: Language) -> Notification {
 
 /// Collapses whitespace and truncates. Removes control characters and bidirectional overrides, because a sender could
 /// use them to spoof the notification.
-fn one_line(text: &str, chars_max: usize) -> String {
+pub(super) fn one_line(text: &str, chars_max: usize) -> String {
     let is_hidden =
         |c: char| c.is_control() || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     let words = text.split_whitespace().flat_map(|word| " ".chars().chain(word.chars()));

@@ -12,13 +12,17 @@ use futures_util::future::BoxFuture;
 use push_schedule::Outcome;
 use web_push::{KeyPair, Notification, Signer, Subscription};
 
+use super::notification::one_line;
 use crate::{
+    clock::utc::parse_retry_after,
     seal::{Purpose, SealError},
     service::{Service, ServiceError, features::settings::is_loopback},
 };
 
-/// The VAPID subject of a cluster without an HTTPS address that others can reach.
-const NO_CONTACT: &str = "mailto:operator@holdfast.invalid";
+/// The VAPID subject without `push.contact` and a public HTTPS address. Apple refuses the domain `.invalid`.
+const NO_CONTACT: &str = "mailto:operator@example.com";
+/// Maximum length of a push service's reason for a refusal.
+const REASON_CHARS_MAX: usize = 200;
 
 /// An HTTP client that enforces the address policy for URLs from members. Its errors name at most the URL's host.
 pub trait PushClient: Debug + Send + Sync {
@@ -27,6 +31,9 @@ pub trait PushClient: Debug + Send + Sync {
     /// # Errors
     /// The reason for the refusal.
     fn check(&self, endpoint: &str) -> Result<(), String>;
+
+    /// The value of `push.contact`.
+    fn contact(&self) -> Option<String>;
 
     /// Sends a request once, within a time limit.
     fn send(
@@ -42,6 +49,8 @@ pub struct PushResponse {
     pub status: u16,
     /// Its `Retry-After` header.
     pub retry_after: Option<String>,
+    /// Its body.
+    pub body: Bytes,
 }
 
 /// The result of one request.
@@ -59,11 +68,34 @@ impl Attempt {
 }
 
 impl PushResponse {
+    /// Describes a refusal. `target` is the endpoint, whose path is a secret that the body may repeat.
+    fn problem(&self, target: &http::Uri) -> String {
+        let secrets = target.path_and_query().map_or("", |it| it.as_str()).split(['/', '?', '=']);
+        let body = String::from_utf8_lossy(&self.body).into_owned();
+        let body = secrets
+            .filter(|part| part.len() >= 8)
+            .fold(body, |body, secret| body.replace(secret, "…"));
+        let reason = one_line(&body, REASON_CHARS_MAX);
+        let separator = if reason.is_empty() { "" } else { ": " };
+        let fix = if reason.contains("BadJwtToken") {
+            "; the operator should set push.contact"
+        } else {
+            ""
+        };
+        format!(
+            "{} responded with status {}{separator}{reason}{fix}",
+            target.host().unwrap_or_default(),
+            self.status
+        )
+    }
+
     fn outcome(&self, now_s: u64) -> Outcome {
         match self.status {
             200..=299 => Outcome::Sent,
             404 | 410 => Outcome::Gone,
-            408 | 429 | 500.. => {
+
+            // Windows uses 406 for throttling.
+            406 | 408 | 429 | 500.. => {
                 let seconds =
                     self.retry_after.as_deref().and_then(|it| parse_retry_after(it, now_s));
                 Outcome::Failed { retry_after: Duration::from_secs(seconds.unwrap_or(0)) }
@@ -71,14 +103,6 @@ impl PushResponse {
             _ => Outcome::Refused,
         }
     }
-}
-
-/// Parses a number of seconds or an HTTP date.
-fn parse_retry_after(value: &str, now_s: u64) -> Option<u64> {
-    value.parse().ok().or_else(|| {
-        let until = jiff::fmt::rfc2822::DateTimeParser::new().parse_timestamp(value).ok()?;
-        u64::try_from(until.as_second()).ok()?.checked_sub(now_s)
-    })
 }
 
 /// Apple refuses a subject on `localhost`.
@@ -117,10 +141,11 @@ impl Service {
                 return Ok(Attempt { outcome: Outcome::Refused, problem: Some(error.to_string()) });
             }
         };
+        let target = request.uri().clone();
         Ok(match self.push_client()?.send(request).await {
             Ok(response) => {
                 let outcome = response.outcome(now_s);
-                let problem = || format!("{} responded with status {}", to.host(), response.status);
+                let problem = || response.problem(&target);
                 Attempt { outcome, problem: (outcome != Outcome::Sent).then(problem) }
             }
             Err(reason) => Attempt::failed(Some(reason)),
@@ -136,7 +161,8 @@ impl Service {
         let private = self.unseal(Purpose::VapidKey, &key.private)?.try_into().ok();
         let pair =
             private.as_ref().and_then(KeyPair::from_private).ok_or(SealError::NotAuthentic)?;
-        let signer = Arc::new(Signer::new(pair, subject(self.address())));
+        let contact = self.push_client()?.contact().unwrap_or_else(|| subject(self.address()));
+        let signer = Arc::new(Signer::new(pair, contact));
         *cached = Some((key.public, Arc::clone(&signer)));
         Ok(signer)
     }
@@ -149,15 +175,30 @@ mod tests {
     #[test]
     fn the_status_decides_the_outcome() {
         let outcome = |status, retry_after: Option<&str>| {
-            PushResponse { status, retry_after: retry_after.map(str::to_owned) }.outcome(30)
+            PushResponse { status, retry_after: retry_after.map(str::to_owned), body: Bytes::new() }
+                .outcome(30)
         };
         let failed = |seconds| Outcome::Failed { retry_after: Duration::from_secs(seconds) };
         assert_eq!(outcome(201, None), Outcome::Sent);
         assert_eq!([404, 410].map(|status| outcome(status, None)), [Outcome::Gone; 2]);
         assert_eq!([301, 400, 403, 413].map(|status| outcome(status, None)), [Outcome::Refused; 4]);
+        assert_eq!(outcome(406, None), failed(0));
         assert_eq!(outcome(429, Some("7")), failed(7));
         assert_eq!(outcome(503, Some("Thu, 01 Jan 1970 00:02:00 GMT")), failed(90));
         assert_eq!(outcome(500, Some("-1")), failed(0));
+    }
+
+    #[test]
+    fn a_refusal_has_the_reason_but_not_the_endpoint() {
+        let body =
+            format!("BadJwtToken\nfor /v1/device-secret {}", "x".repeat(REASON_CHARS_MAX)).into();
+        let response = PushResponse { status: 403, retry_after: None, body };
+        let problem = response.problem(&"https://push.test/v1/device-secret".parse().unwrap());
+        assert!(
+            problem.starts_with("push.test responded with status 403: BadJwtToken for /v1/… x"),
+            "{problem}"
+        );
+        assert!(problem.ends_with("x…; the operator should set push.contact"), "{problem}");
     }
 
     #[test]
