@@ -1,5 +1,4 @@
 # Prometheus alert rules for the metrics at `GET /metrics` of every node. Load this file with `rule_files`.
-# Use the job's `up` metric to alert on nodes that do not respond at all.
 groups:
   - name: holdfast
     rules:
@@ -10,7 +9,8 @@ groups:
         annotations:
           summary: the cluster has no leader; writes and linearizable reads are unavailable
       - alert: HoldfastDown
-        expr: max(holdfast_serves) == 0
+        # When no node responds, there are no metrics at all.
+        expr: max(holdfast_serves) == 0 or absent(holdfast_serves)
         for: 5s
         labels: {severity: critical}
         annotations:

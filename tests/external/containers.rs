@@ -171,7 +171,7 @@ fn the_kubernetes_manifests_are_valid_and_mount_each_nodes_files() {
     let public = "--public https://chat.example.org";
     let roots = dir.path().join("0/ca/ca.pem");
     let variants = [
-        String::new(),
+        " --namespace chat".to_owned(),
         format!(" {public} --proxy 10.0.0.0/8"),
         format!(
             " {public} --acme --acme-directory https://127.0.0.1:1 --acme-ca {}",
@@ -186,6 +186,21 @@ fn the_kubernetes_manifests_are_valid_and_mount_each_nodes_files() {
         files.push(team.join("kubernetes.yaml"));
     }
     succeed(Command::new("kubernetes-validate").arg("--strict").args(&files));
+    assert_eq!(yaml(&dir.path().join("0/kustomization.yaml"))[0]["namespace"], "chat");
+    for (team, name) in
+        [("0", "holdfast"), ("0", "holdfast.chat.svc"), ("1", "holdfast.default.svc")]
+    {
+        let node = dir.path().join(team).join("node-2");
+        assert!(fs::read_to_string(node.join("node.toml")).unwrap().contains(&format!("{name:?}")));
+        let (_, text) = output(Command::new("openssl").current_dir(node).args([
+            "x509",
+            "-in",
+            "node.pem",
+            "-checkhost",
+            name,
+        ]));
+        assert!(text.contains("does match"), "{text}");
+    }
     let misspelt = fs::read_to_string(&files[0]).unwrap().replace("podManagement", "podManagment");
     fs::write(&files[0], misspelt).unwrap();
     let (code, text) = output(Command::new("kubernetes-validate").arg("--strict").arg(&files[0]));
@@ -203,6 +218,7 @@ fn assert_mounts_resolve(team: &Path) {
     };
     let set = find(&yaml(&team.join("kubernetes.yaml")).into(), "/kind", "StatefulSet");
     let secrets = &yaml(&team.join("kustomization.yaml"))[0]["secretGenerator"];
+    assert!(set["spec"]["minReadySeconds"].as_u64() > Some(30), "a rollout outlasts DNS caches");
     let pod_spec = &set["spec"]["template"]["spec"];
     let sources = &find(&pod_spec["volumes"], "/name", "nodes")["projected"]["sources"];
     for pod in 0..set["spec"]["replicas"].as_u64().unwrap() {

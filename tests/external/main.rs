@@ -7,9 +7,11 @@
 //! - `containers`: the image runs under runc, and the generated manifests are valid
 //! - `export`: `slack-export-viewer` renders an export, and a new cluster imports it without loss
 //! - `firefox`: the web client works in Firefox, and receives push notifications there
+//! - `monitoring`: Prometheus scrapes the nodes as the manual says, and its alerts fire
 //! - `outgoing`: outgoing webhooks and slash commands work through a failover and a restore, with valid signatures
 //! - `proxies`: the manual's nginx and Caddy configurations work in front of three nodes
 //! - `push`: notifications arrive through a failover and a restore, and `http_ece` decrypts them
+//! - `schemas`: `jsonschema` refuses request bodies that the node refuses
 //! - `totp`: two-factor authentication works with `oathtool`, through a failover and a restore
 //! - `uploads`: uploads and downloads with curl and `tus-js-client`, and through nginx
 //! - `webhooks`: Alertmanager, Apprise, `slack_sdk` and curl post to a hook, and no alert is lost in a failover
@@ -24,9 +26,11 @@ mod bots;
 mod containers;
 mod export;
 mod firefox;
+mod monitoring;
 mod outgoing;
 mod proxies;
 mod push;
+mod schemas;
 mod totp;
 mod uploads;
 mod webhooks;

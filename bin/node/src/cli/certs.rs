@@ -89,7 +89,13 @@ fn issue(dir: &Path, node: NodeId, at: &HostPort) -> Result<String, NodeError> {
     let authority = Authority::load(&layout.ca_cert(), &layout.ca_key())?;
     let trial = authority.issue(cluster, config.node.id, &[])?;
     trusted_chain(&layout, &config, &trial.cert_pem)?;
-    let signer = init::Signer { cluster, authority: &authority, seal_key: seal_key.as_ref() };
+    let token = init::metrics_token(&config)?;
+    let signer = init::Signer {
+        cluster,
+        authority: &authority,
+        seal_key: seal_key.as_ref(),
+        metrics_token: token.as_deref(),
+    };
     init::write_node(&layout, &planned, &config.cluster.name, &nodes, signer)?;
     let start = if planned.container.is_some() {
         Owner::of(&config.tls.key)?.apply(&node_dir)?;

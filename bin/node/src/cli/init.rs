@@ -3,7 +3,7 @@
 //! ```text
 //! DIR/ca/ca.pem ca.key       the key can issue node certificates: keep it off the nodes
 //! DIR/node-N/                one per node: copy it to its host
-//!     node.toml node.pem node.key seal.key ca.pem data/genesis
+//!     node.toml node.pem node.key seal.key metrics.token ca.pem data/genesis
 //! DIR/chatctl.toml           endpoints and CA, for chatctl
 //! DIR/owner-token            one-time sign-up token; written last, so it marks a complete directory
 //! ```
@@ -21,7 +21,7 @@ use std::{
 use chat::Registration;
 use election::{Micros, NodeId};
 use engine::{
-    config::{ClientUrl, ClusterNode, HostPort},
+    config::{ClientUrl, ClusterNode, Config, HostPort, METRICS_TOKEN_FILE},
     durable_fs,
     durable_fs::Access,
     genesis::{ClusterId, Genesis, GenesisNode, VOTERS_MAX, random_u128, token_hash},
@@ -73,13 +73,15 @@ pub(crate) struct PlannedNode {
     pub(crate) container: Option<Container>,
 }
 
-/// A cluster, the CA that issues its node certificates, and its seal key.
+/// A cluster, the CA that issues its node certificates, and the secrets that its nodes share.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Signer<'a> {
     pub(crate) cluster: ClusterId,
     pub(crate) authority: &'a Authority,
     /// `None` for a cluster that was created without one.
     pub(crate) seal_key: Option<&'a SealKey>,
+    /// The content of `metrics.token`, if the cluster has one.
+    pub(crate) metrics_token: Option<&'a [u8]>,
 }
 
 /// The paths within a cluster directory.
@@ -178,7 +180,13 @@ fn create_cluster(
 ) -> Result<(), NodeError> {
     let cluster = ClusterId(random_u128());
     let authority = create_authority(layout, cluster, &plan.name)?;
-    let signer = Signer { cluster, authority: &authority, seal_key: Some(&plan.seal_key) };
+    let metrics_token = format!("{:032x}\n", random_u128());
+    let signer = Signer {
+        cluster,
+        authority: &authority,
+        seal_key: Some(&plan.seal_key),
+        metrics_token: Some(metrics_token.as_bytes()),
+    };
     let listed: Vec<ClusterNode> = plan.nodes.iter().map(PlannedNode::listed).collect();
     let genesis = genesis(cluster, plan, owner_token, restored);
     for node in &plan.nodes {
@@ -230,7 +238,10 @@ pub(crate) fn write_node(
     let toml = node_toml(node, cluster_name, listed);
     let mut hosts = vec![node.peer.host.clone()];
     hosts.extend(node.public.as_ref().map(|public| public.url.at.host.clone()));
-    hosts.extend(node.container.as_ref().map(|_| "localhost".to_owned()));
+    if let Some(Container { names, .. }) = &node.container {
+        hosts.push("localhost".to_owned());
+        hosts.extend(names.iter().filter(|name| **name != node.peer.host).cloned());
+    }
     write_node_dir(layout, node.id, &hosts, &toml, signer)?;
     if let Some(file) = node.public.as_ref().and_then(Public::acme_ca) {
         let roots = fs::read(file).map_err(NodeError::io("read", file))?;
@@ -263,10 +274,19 @@ pub(crate) fn write_node_dir(
         issued.key_pem.as_bytes(),
         Access::Private,
     )?;
+    if let Some(token) = signer.metrics_token {
+        durable_fs::create_file(&node_dir.join(METRICS_TOKEN_FILE), token, Access::Private)?;
+    }
     if let Some(key) = signer.seal_key {
         key.create(&node_dir.join(SEAL_KEY_FILE))?;
     }
     Ok(durable_fs::create_file(&node_dir.join("node.toml"), toml.as_bytes(), Access::Public)?)
+}
+
+/// Reads a node's metrics token, which a new node shares so that one Prometheus job scrapes both.
+pub(crate) fn metrics_token(config: &Config) -> Result<Option<Vec<u8>>, NodeError> {
+    let file = &config.metrics.token_file;
+    file.is_file().then(|| fs::read(file).map_err(NodeError::io("read", file))).transpose()
 }
 
 /// Writes `chatctl.toml`.

@@ -38,6 +38,9 @@ pub(crate) struct PlatformArgs {
     /// The container image (default: holdfast:VERSION).
     #[arg(long, value_name = "NAME", requires = "platform", value_parser = parse_image)]
     pub(crate) image: Option<String>,
+    /// The Kubernetes namespace. Clients in other namespaces need it to reach the Service by name.
+    #[arg(long, value_name = "NAME", requires = "platform", value_parser = kubernetes::parse_namespace)]
+    pub(crate) namespace: Option<String>,
 }
 
 /// A container platform.
@@ -77,8 +80,13 @@ impl PlatformArgs {
         }
         let public = public.map(|public| Public { is_forwarded: true, ..public });
         match platform {
+            Platform::Compose if self.namespace.is_some() => {
+                Err(NodeError::Usage("--namespace needs --for kubernetes".to_owned()))
+            }
             Platform::Compose => compose::nodes(peers, public.as_ref()),
-            Platform::Kubernetes => kubernetes::nodes(name, peers, public.as_ref()),
+            Platform::Kubernetes => {
+                kubernetes::nodes(name, self.namespace.as_deref(), peers, public.as_ref())
+            }
         }
     }
 
@@ -89,7 +97,9 @@ impl PlatformArgs {
         let image = self.image.as_deref().unwrap_or(default);
         let steps = match platform {
             Platform::Compose => compose::write(layout, plan, image)?,
-            Platform::Kubernetes => kubernetes::write(layout, plan, image)?,
+            Platform::Kubernetes => {
+                kubernetes::write(layout, plan, image, self.namespace.as_deref())?
+            }
         };
         Ok(Some(format!("{}{steps}", plan.public().map(Public::instructions).unwrap_or_default())))
     }

@@ -24,7 +24,7 @@ use std::{
 
 use engine::{
     backup::contents::Contents,
-    config::{Config, TlsClient},
+    config::{Config, METRICS_TOKEN_FILE, TlsClient},
     durable_fs,
     durable_fs::Access,
     genesis::{ClusterId, Genesis, GenesisNode, random_u128, token_hash},
@@ -131,7 +131,12 @@ fn create_cluster(
         id,
         &hosts,
         &toml,
-        init::Signer { cluster, authority: &authority, seal_key: seal_key.as_ref() },
+        init::Signer {
+            cluster,
+            authority: &authority,
+            seal_key: seal_key.as_ref(),
+            metrics_token: init::metrics_token(config)?.as_deref(),
+        },
     )?;
     let backup = layout.data(id).join(BACKUP_FILE);
     survey.write_backup(&backup, name)?;
@@ -192,6 +197,7 @@ fn node_toml(config: &Config) -> Result<String, NodeError> {
     for (section, key, file) in [
         ("acme", "ca_file", &config.acme.ca_file),
         ("outbound", "ca_file", &config.outbound.ca_file),
+        ("outbound", "proxy_credentials_file", &config.outbound.proxy_credentials_file),
         ("backup", "dir", &config.backup.dir),
     ] {
         if let Some(file) = file {
@@ -202,7 +208,7 @@ fn node_toml(config: &Config) -> Result<String, NodeError> {
         set("sso", "client_secret_file", path(&sso.client_secret_file)?);
     }
     if config.metrics.token_file.is_file() {
-        set("metrics", "token_file", path(&config.metrics.token_file)?);
+        set("metrics", "token_file", text(METRICS_TOKEN_FILE));
     }
     Ok(format!(
         "# Node {} of cluster {}, recovered with the settings of {}.\n\n{table}",

@@ -92,6 +92,7 @@ pub(crate) struct SetWebhook {
     /// The receiver's URL, of at most 2,048 bytes. It is never shown again.
     url: String,
     /// The trigger: `all`, `mention`, or `word:` followed by the first word of the messages to deliver.
+    #[cfg_attr(test, schema(value_type = schema::Trigger))]
     on: String,
 }
 

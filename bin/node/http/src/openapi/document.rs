@@ -58,6 +58,8 @@ pub(crate) fn document() -> Value {
     components["headers"] = headers();
     components["parameters"] = parameters();
     components["responses"] = error::STATUSES.iter().map(error_response).collect();
+    // At least one setting must have a value.
+    components["schemas"]["SetCluster"]["not"] = json!({"additionalProperties": {"type": "null"}});
     let code = &mut components["schemas"]["ErrorObject"]["properties"]["code"];
     code["enum"] = error::CODES.iter().copied().collect();
     code["x-statuses"] =

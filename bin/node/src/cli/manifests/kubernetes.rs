@@ -4,7 +4,7 @@
 //! certificate restarts the pods one by one. Pod N runs node N + 1.
 
 use engine::{
-    config::{HostPort, PEER_PORT_DEFAULT},
+    config::{HostPort, METRICS_TOKEN_FILE, PEER_PORT_DEFAULT},
     seal::SEAL_KEY_FILE,
 };
 
@@ -20,8 +20,23 @@ use crate::{
 /// The resources, with `@NAME@` placeholders. No value can contain a placeholder, except the image, which is last.
 const TEMPLATE: &str = include_str!("kubernetes.yaml.in");
 
+/// The longest DNS label.
+const NAMESPACE_BYTES_MAX: usize = 63;
+
+pub(super) fn parse_namespace(text: &str) -> Result<String, String> {
+    let is_valid = (1..=NAMESPACE_BYTES_MAX).contains(&text.len())
+        && text.trim_matches('-') == text
+        && text.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
+    is_valid.then(|| text.to_owned()).ok_or_else(|| {
+        format!(
+            "expected at most {NAMESPACE_BYTES_MAX} of a-z, 0-9 and '-', without '-' at either end"
+        )
+    })
+}
+
 pub(super) fn nodes(
     name: &str,
+    namespace: Option<&str>,
     peers: &[HostPort],
     public: Option<&Public>,
 ) -> Result<Vec<PlannedNode>, NodeError> {
@@ -35,27 +50,40 @@ pub(super) fn nodes(
     let pod =
         |pod| HostPort { host: format!("{name}-{pod}.{name}-peers"), port: PEER_PORT_DEFAULT };
     let nodes = PlannedNode::all(&(0..count).map(pod).collect::<Vec<_>>(), public);
-    let container = Container { published_port: None, names: vec![name.to_owned()] };
+    let namespace = namespace.unwrap_or("default");
+    let mut names = vec![name.to_owned()];
+    names
+        .extend(["", ".svc", ".svc.cluster.local"].map(|zone| format!("{name}.{namespace}{zone}")));
+    let container = Container { published_port: None, names };
     let in_container = |node| PlannedNode { container: Some(container.clone()), ..node };
     Ok(nodes.into_iter().map(in_container).collect())
 }
 
 /// Writes the files and returns the instructions for starting the cluster.
-pub(super) fn write(layout: &Layout, plan: &Plan, image: &str) -> Result<String, NodeError> {
-    let mut files = vec!["node.toml", "ca.pem", "node.pem", "node.key", SEAL_KEY_FILE];
+pub(super) fn write(
+    layout: &Layout,
+    plan: &Plan,
+    image: &str,
+    namespace: Option<&str>,
+) -> Result<String, NodeError> {
+    let mut files =
+        vec!["node.toml", "ca.pem", "node.pem", "node.key", SEAL_KEY_FILE, METRICS_TOKEN_FILE];
     match plan.public().map(|public| &public.tls) {
         Some(PublicTls::Files) => files.extend([PUBLIC_CERT, PUBLIC_KEY]),
         Some(PublicTls::Acme { ca_file, .. }) => files.extend(ca_file.as_ref().map(|_| ACME_CA)),
         Some(PublicTls::Proxy(_)) | None => {}
     }
     create(layout, "kubernetes.yaml", &resources(plan, image, &files))?;
-    create(layout, "kustomization.yaml", &kustomization(plan, &files))?;
+    let mut text = kustomization(plan, &files);
+    text.extend(namespace.map(|name| format!("namespace: \"{name}\"\n")));
+    create(layout, "kustomization.yaml", &text)?;
     let mut steps =
         format!("Start the cluster:              kubectl apply -k {}\n", layout.dir().display());
     if plan.public().is_none() {
         steps.push_str(&format!(
-            "Reach it from this machine:     kubectl port-forward service/{} {CLIENT_PORT}\n",
-            plan.name
+            "Reach it from this machine:     kubectl port-forward service/{} {CLIENT_PORT}{}\n",
+            plan.name,
+            namespace.map(|name| format!(" -n {name}")).unwrap_or_default()
         ));
     }
     Ok(steps)

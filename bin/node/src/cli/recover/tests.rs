@@ -172,7 +172,7 @@ fn the_new_node_keeps_addresses_and_settings_and_is_alone() {
     assert_eq!((&new.listen, new.storage, new.timing), (&old.listen, old.storage, old.timing));
     assert_eq!(new.node.data_dir, moved.with_file_name("data"));
     assert_eq!(new.tls.key, moved.with_file_name("node.key"));
-    assert_eq!(new.metrics.token_file, token);
+    assert_eq!(new.metrics.token_file, moved.with_file_name("metrics.token"));
 
     let text = fs::read_to_string(&old.file).unwrap();
     let files = "client = { cert = \"web.pem\", key = \"/etc/web.key\" }";
