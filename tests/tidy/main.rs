@@ -10,6 +10,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+mod commands;
 mod layers;
 mod links;
 mod tiers;

@@ -19,3 +19,10 @@ mod session;
 
 pub use holdfast_client::*;
 pub use run::main;
+
+/// The argument parser, with which a test checks the manual.
+#[doc(hidden)]
+#[must_use]
+pub fn parser() -> clap::Command {
+    <args::Cli as clap::CommandFactory>::command()
+}

@@ -17,3 +17,10 @@ pub use self::{
     error::NodeError,
     program::{main, main_at, main_with},
 };
+
+/// The argument parser, with which a test checks the manual.
+#[doc(hidden)]
+#[must_use]
+pub fn parser() -> clap::Command {
+    <cli::args::Cli as clap::CommandFactory>::command()
+}

@@ -10,11 +10,12 @@ const CARGO_NAME: &str = "node";
 /// The name in packages.
 const PACKAGE_NAME: &str = "holdfast";
 /// Words that mark a preceding `node` as a command.
-const COMMAND_WORDS: [&str; 14] = [
+const COMMAND_WORDS: [&str; 16] = [
     "--config",
     "--help",
     "--version",
     "certs",
+    "clear-fork",
     "completions",
     "container",
     "dev",
@@ -24,6 +25,7 @@ const COMMAND_WORDS: [&str; 14] = [
     "man",
     "recover",
     "restore",
+    "salvage",
     "wal",
 ];
 
@@ -72,6 +74,7 @@ mod tests {
                 "Examples:\n  node --config node-1/node.toml\n",
                 "Examples:\n  holdfast --config node-1/node.toml\n",
             ),
+            ("`node salvage`, `node clear-fork`", "`holdfast salvage`, `holdfast clear-fork`"),
             ("node dev --nodes 3", "holdfast dev --nodes 3"),
             ("node 3 waits; the node is down", "node 3 waits; the node is down"),
             ("/srv/node init", "/srv/node init"),
