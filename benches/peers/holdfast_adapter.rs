@@ -1,5 +1,6 @@
 //! Adapter for Holdfast's WAL.
 
+use wal::{Entry, EntryKind, Op};
 use std::path::Path;
 
 use anyhow::{Context, Result};
@@ -64,7 +65,11 @@ impl Stored for Opened {
         read_through(&self.reader, fill)
     }
 
-    fn read_one(&self, index: u64) -> Result<usize> {
+    fn append_one(&mut self) -> Result<()> {
+let entry = Entry::new(self.reader.bounds().1 + 1, 1, EntryKind::Command, "last".into());
+self.log.stage(1, Op::Append(vec![entry])); self.log.write()?; self.log.sync()?; Ok(()) }
+
+fn read_one(&self, index: u64) -> Result<usize> {
         Ok(self.reader.entry(index)?.context("the entry is missing")?.payload.len())
     }
 

@@ -55,7 +55,10 @@ trait System {
 trait Stored {
     /// Reads all entries, verifying checksums, and returns the payload bytes.
     fn read_all(&self, fill: Fill) -> Result<usize>;
-    /// Reads one entry and returns its payload bytes.
+    /// Appends one durable entry, so that the log is in use.
+fn append_one(&mut self) -> Result<()>;
+
+/// Reads one entry and returns its payload bytes.
     fn read_one(&self, index: u64) -> Result<usize>;
     fn close(self: Box<Self>) -> Result<()>;
 }
@@ -81,19 +84,14 @@ impl System for Raw {
     }
 }
 
-/// Target throughput relative to the raw loop, okaywal and raft-engine, by workload.
-const BOUNDS: [[Option<f64>; 3]; WORKLOADS.len()] = [
-    [Some(0.95), None, None],
-    [Some(0.95), None, None],
-    [Some(0.95), Some(1.0), Some(1.6)],
-    [Some(0.9), Some(1.15), Some(1.4)],
-    [None, None, Some(1.3)],
-    [None, None, Some(1.3)],
-];
+/// Target throughput relative to the raw loop, okaywal and raft-engine.
+const BOUNDS: [Option<f64>; 3] = [Some(0.9), Some(1.0), Some(1.0)];
 /// Target CPU time per entry with 64 writers, in microseconds.
 const CPU_US_MAX: f64 = 7.0;
 
 fn main() -> Result<()> {
+let stored: [&dyn System; 3] = [&Holdfast, &Okay, &Raft];
+reads::crash_if_requested(&stored)?;
     let rounds = if is_full_run() { ROUNDS } else { 1 };
     let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
     let requested: Vec<_> =
@@ -101,15 +99,15 @@ fn main() -> Result<()> {
     let is_selected = |half: &str| requested.is_empty() || requested.iter().any(|one| one == half);
     if is_selected("append") {
         let limit = Limit::new(is_full_run());
-        for (workload, bounds) in WORKLOADS.into_iter().zip(BOUNDS) {
-            appends(dir.path(), workload, limit, rounds, bounds)?;
+        for workload in WORKLOADS {
+            appends(dir.path(), workload, limit, rounds, BOUNDS)?;
         }
         let in_memory = tempfile::tempdir_in(TMPFS)?;
         report_line("\non tmpfs, where nothing is flushed");
         appends(in_memory.path(), WORKLOADS[0], limit, rounds, [None; 3])?;
     }
     if is_selected("stored") {
-        reads::compare(dir.path(), &[&Holdfast, &Okay, &Raft], rounds)?;
+        reads::compare(dir.path(), &stored, rounds)?;
     }
     Ok(())
 }

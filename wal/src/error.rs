@@ -26,8 +26,7 @@ pub enum Error {
     /// Acknowledged data is corrupt. Nothing was changed.
     #[error(
         "{path} is damaged at byte {offset}: {damage}; nothing was changed. Keep a copy of the \
-         directory. In a cluster, replace this node's disk (`chatctl cluster replace N`) and let it \
-         catch up from the others; a single server has only its backup"
+         directory, and restore it from a replica or a backup"
     )]
     Damaged {
         /// The file.

@@ -267,7 +267,8 @@ impl Log {
     ///
     /// # Panics
     /// If the operation is invalid: a ticket out of order, an index gap, a decreasing term, a second vote in a
-    /// term, an entry that is too large or fails its checksum, or a repair that [`Log::can_repair`] rejects.
+    /// term, an entry that is too large, or a repair that [`Log::can_repair`] rejects. Debug builds also check each
+    /// entry's checksum.
     pub fn stage(&mut self, ticket: u64, op: Op) {
         self.shared.lock().stage(ticket, op);
     }

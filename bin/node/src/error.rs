@@ -11,6 +11,9 @@ use engine::{
 use http_api::HttpError;
 use replication::quic;
 
+const REPLACE_HINT: &str =
+    " (in a cluster, replace this node's disk with `chatctl cluster replace N`)";
+
 /// A fatal error.
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
@@ -69,7 +72,7 @@ pub enum NodeError {
     )]
     NoGenesis(PathBuf),
     /// The log cannot be opened, read or written.
-    #[error("write-ahead log")]
+    #[error("write-ahead log{}", if matches!(.0, wal::Error::Damaged { .. }) { REPLACE_HINT } else { "" })]
     Log(#[from] wal::Error),
     /// The transport between nodes does not start.
     #[error("peer transport")]
