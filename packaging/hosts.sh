@@ -3,6 +3,7 @@
 # authority. Each host has its own systemd and network namespace. The network is private, and has no route to any other.
 #
 # The script's arguments become `package` and `file`. The working directory of host N is ./hostN.
+set -euo pipefail
 here="$(dirname "$(realpath "$0")")"
 
 fail() {
