@@ -1,6 +1,5 @@
 //! Adapter for Holdfast's WAL.
 
-use wal::{Entry, EntryKind, Op};
 use std::path::Path;
 
 use anyhow::{Context, Result};
@@ -8,7 +7,7 @@ use benches::{
     filled_log::{Fill, fill_log, open, read_through},
     wal::{Figures, Limit, Shape, Workload, run_log},
 };
-use wal::{Log, Reader};
+use wal::{Entry, EntryKind, Log, Op, Reader};
 
 use crate::{Stored, System};
 
@@ -66,10 +65,14 @@ impl Stored for Opened {
     }
 
     fn append_one(&mut self) -> Result<()> {
-let entry = Entry::new(self.reader.bounds().1 + 1, 1, EntryKind::Command, "last".into());
-self.log.stage(1, Op::Append(vec![entry])); self.log.write()?; self.log.sync()?; Ok(()) }
+        let entry = Entry::new(self.reader.bounds().1 + 1, 1, EntryKind::Command, "last".into());
+        self.log.stage(1, Op::Append(vec![entry]));
+        self.log.write()?;
+        self.log.sync()?;
+        Ok(())
+    }
 
-fn read_one(&self, index: u64) -> Result<usize> {
+    fn read_one(&self, index: u64) -> Result<usize> {
         Ok(self.reader.entry(index)?.context("the entry is missing")?.payload.len())
     }
 

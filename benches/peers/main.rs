@@ -4,7 +4,8 @@
 //! differ, so that compression gains nothing. `writers` are blocking threads. `tasks` are as many concurrent
 //! appends from one thread, which only this WAL supports.
 //!
-//! `cargo bench --manifest-path benches/peers/Cargo.toml`, with `-- append` or `-- stored` for one half.
+//! `cargo bench --manifest-path benches/peers/Cargo.toml`, with `-- append` or `-- stored` for one half, or
+//! with a part of a workload's name.
 
 mod holdfast_adapter;
 mod okaywal_adapter;
@@ -23,7 +24,7 @@ use benches::{
     Threshold,
     filled_log::Fill,
     is_full_run, median, report_line, report_target,
-    wal::{Figures, Limit, WORKLOADS, Workload, run_raw},
+    wal::{Figures, Limit, WORKLOADS, Workload, run_raw, run_raw_direct},
 };
 
 use crate::{
@@ -56,14 +57,14 @@ trait Stored {
     /// Reads all entries, verifying checksums, and returns the payload bytes.
     fn read_all(&self, fill: Fill) -> Result<usize>;
     /// Appends one durable entry, so that the log is in use.
-fn append_one(&mut self) -> Result<()>;
+    fn append_one(&mut self) -> Result<()>;
 
-/// Reads one entry and returns its payload bytes.
+    /// Reads one entry and returns its payload bytes.
     fn read_one(&self, index: u64) -> Result<usize>;
     fn close(self: Box<Self>) -> Result<()>;
 }
 
-/// The baseline: a raw loop of `pwrite` and `fdatasync`.
+/// The baseline: a raw loop of `pwrite` and `fdatasync`, with direct I/O where the file system has it.
 struct Raw;
 
 impl System for Raw {
@@ -72,7 +73,9 @@ impl System for Raw {
     }
 
     fn run(&self, dir: &Path, workload: Workload, limit: Limit) -> Result<Figures> {
-        run_raw(dir, workload, limit, workload.append_bytes())
+        let bytes = workload.append_bytes();
+        run_raw_direct(dir, workload, limit, bytes)?
+            .map_or_else(|| run_raw(dir, workload, limit, bytes), Ok)
     }
 
     fn fill(&self, _dir: &Path, _fill: Fill) -> Result<()> {
@@ -90,18 +93,20 @@ const BOUNDS: [Option<f64>; 3] = [Some(0.9), Some(1.0), Some(1.0)];
 const CPU_US_MAX: f64 = 7.0;
 
 fn main() -> Result<()> {
-let stored: [&dyn System; 3] = [&Holdfast, &Okay, &Raft];
-reads::crash_if_requested(&stored)?;
+    let stored: [&dyn System; 3] = [&Holdfast, &Okay, &Raft];
+    reads::crash_if_requested(&stored)?;
     let rounds = if is_full_run() { ROUNDS } else { 1 };
     let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
     let requested: Vec<_> =
         env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
-    let is_selected = |half: &str| requested.is_empty() || requested.iter().any(|one| one == half);
+    let is_selected =
+        |name: &str| requested.is_empty() || requested.iter().any(|one| name.contains(one));
+    let limit = Limit::new(is_full_run());
+    for workload in WORKLOADS.into_iter().filter(|it| is_selected("append") || is_selected(it.name))
+    {
+        appends(dir.path(), workload, limit, rounds, BOUNDS)?;
+    }
     if is_selected("append") {
-        let limit = Limit::new(is_full_run());
-        for workload in WORKLOADS {
-            appends(dir.path(), workload, limit, rounds, BOUNDS)?;
-        }
         let in_memory = tempfile::tempdir_in(TMPFS)?;
         report_line("\non tmpfs, where nothing is flushed");
         appends(in_memory.path(), WORKLOADS[0], limit, rounds, [None; 3])?;

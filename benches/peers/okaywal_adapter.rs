@@ -123,9 +123,11 @@ impl Stored for Opened {
         anyhow::bail!("only its opening reads all")
     }
 
-    fn append_one(&mut self) -> Result<()> { Appender(self.log.clone()).append(0, &["last".into()]) }
+    fn append_one(&mut self) -> Result<()> {
+        Appender(self.log.clone()).append(0, &["last".into()])
+    }
 
-fn read_one(&self, index: u64) -> Result<usize> {
+    fn read_one(&self, index: u64) -> Result<usize> {
         let positions = self.positions.lock().unwrap_or_else(PoisonError::into_inner);
         let position = positions.get(usize::try_from(index - 1)?).context("it is there")?;
         let mut chunk = self.log.read_at(*position)?;

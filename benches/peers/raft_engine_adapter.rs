@@ -115,9 +115,14 @@ impl Stored for Opened {
         Ok(bytes)
     }
 
-    fn append_one(&mut self) -> Result<()> { let mut batch = LogBatch::default(); batch.put(GROUP, "last".into(), Vec::new())?; self.0.write(&mut batch, true)?; Ok(()) }
+    fn append_one(&mut self) -> Result<()> {
+        let mut batch = LogBatch::default();
+        batch.put(GROUP, "last".into(), Vec::new())?;
+        self.0.write(&mut batch, true)?;
+        Ok(())
+    }
 
-fn read_one(&self, index: u64) -> Result<usize> {
+    fn read_one(&self, index: u64) -> Result<usize> {
         let entry = self.0.get_entry::<Entries>(GROUP, index)?.context("the entry is missing")?;
         Ok(entry.data.len())
     }

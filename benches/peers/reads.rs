@@ -1,7 +1,11 @@
 //! Read-side comparison: reopening, sequential reads, point reads and disk usage.
 
-use std::{env, process::{self, Command}};
-use std::{fs, path::Path, time::Instant};
+use std::{
+    env, fs,
+    path::Path,
+    process::{self, Command},
+    time::Instant,
+};
 
 use anyhow::{Result, ensure};
 use benches::{
@@ -21,7 +25,8 @@ const POINTS_SMOKE: usize = 50;
 #[derive(Default)]
 struct Samples {
     reopen_warm_ms: Vec<f64>,
-    reopen_cold_ms: Vec<f64>, recover_ms: Vec<f64>,
+    reopen_cold_ms: Vec<f64>,
+    recover_ms: Vec<f64>,
     read_warm: Vec<f64>,
     read_cold: Vec<f64>,
     point_us: Vec<f64>,
@@ -63,8 +68,10 @@ pub fn compare(dir: &Path, systems: &[&dyn System], rounds: usize) -> Result<()>
             system.name()
         ));
     }
-report_line("\nreopen after a crash, cold cache, ms");
-for (system, of) in systems.iter().zip(&samples) { report_line(&format!("{:<22} {:>9.1}", system.name(), median(&of.recover_ms))); }
+    report_line("\nreopen after a crash, cold cache, ms");
+    for (system, of) in systems.iter().zip(&samples) {
+        report_line(&format!("{:<22} {:>9.1}", system.name(), median(&of.recover_ms)));
+    }
     Ok(())
 }
 
@@ -87,13 +94,14 @@ fn round(system: &dyn System, dir: &Path, fill: Fill, samples: &mut Samples) -> 
         }
         stored.close()?;
     }
-    let child = Command::new(env::current_exe()?).args(["crash", system.name()]).arg(dir).status()?;
-ensure!(child.success(), "the appending process failed");
-set_cache(dir, Cache::Cold)?;
-let (span, stored) = time(|| system.open(dir));
-samples.recover_ms.push(millis(span));
-stored?.close()?;
-set_cache(dir, Cache::Warm)?;
+    let child =
+        Command::new(env::current_exe()?).args(["crash", system.name()]).arg(dir).status()?;
+    ensure!(child.success(), "the appending process failed");
+    set_cache(dir, Cache::Cold)?;
+    let (span, stored) = time(|| system.open(dir));
+    samples.recover_ms.push(millis(span));
+    stored?.close()?;
+    set_cache(dir, Cache::Warm)?;
     let stored = system.open(dir)?;
     let mut random = Random::default();
     let mut points = Vec::new();
@@ -120,8 +128,13 @@ fn used_in(dir: &Path) -> Result<u64> {
 
 /// In the child process `crash NAME DIR`, appends to a log and exits without closing it.
 pub fn crash_if_requested(systems: &[&dyn System]) -> Result<()> {
-if let [_, command, name, dir] = &env::args().collect::<Vec<_>>()[..] && command == "crash" && let Some(system) = systems.iter().find(|it| it.name() == name) {
-let mut stored = system.open(Path::new(dir))?; stored.append_one()?; process::exit(0);
-}
-Ok(())
+    if let [_, command, name, dir] = &env::args().collect::<Vec<_>>()[..]
+        && command == "crash"
+        && let Some(system) = systems.iter().find(|it| it.name() == name)
+    {
+        let mut stored = system.open(Path::new(dir))?;
+        stored.append_one()?;
+        process::exit(0);
+    }
+    Ok(())
 }
