@@ -75,6 +75,7 @@ impl State {
         let mentions = &self.conversation_known(id).annotations.mentions;
         let previous = |seq: &u64| mentions.last_before(ordinal, *seq);
         iter::successors(previous(&seq), previous)
+            .filter(|seq| !self.is_muted_here(account, id, *seq))
             .filter_map(|seq| self.message_at(account, id, seq))
             .find(|message| message.body.is_some() && message.author != account)
     }

@@ -141,6 +141,7 @@ impl State {
                 | Body::FileTick(_)
                 | Body::Import(_)
                 | Body::SourcedImport(..)
+                | Body::Due(_)
                 | Body::System(_),
             ) => AffectedAccounts::Nobody,
             (

@@ -184,6 +184,13 @@ pub enum AuditAction {
     },
     /// The secrets of other seal keys were dropped.
     SecretsDropped,
+    /// A user group was created, changed or deleted.
+    UserGroup {
+        /// The group.
+        group: AccountId,
+        /// Whether it was deleted.
+        deleted: bool,
+    },
 }
 
 /// A change to an import. New variants are appended.
@@ -235,6 +242,7 @@ impl AuditAction {
                 | Self::MemberRemoved { .. }
                 | Self::MessageRemoved { .. }
                 | Self::Token { .. }
+                | Self::UserGroup { .. }
         )
     }
 
@@ -248,6 +256,7 @@ impl AuditAction {
             | Self::SecondFactorRemoved { account }
             | Self::Bot { bot: account, .. }
             | Self::Token { account, .. }
+            | Self::UserGroup { group: account, .. }
             | Self::EmojiRemoved { account } => (Some(account), None),
             Self::Hook { bot, conversation, .. } => (Some(bot), conversation),
             Self::ChannelSet { conversation }
@@ -415,7 +424,9 @@ impl State {
                 time_us: audited.time_us,
                 by: self.name(audited.by).unwrap_or_default(),
                 action: audited.action,
-                user: account.and_then(|account| self.name(account)),
+                user: account.and_then(|account| {
+                    self.name(account).or_else(|| self.user_groups.name(account))
+                }),
                 channel: conversation.and_then(|id| self.channel_name(id)),
                 team_name: self.team_names.audited.get(&index).cloned(),
             }

@@ -101,7 +101,9 @@ impl State {
     }
 
     pub(crate) fn is_free_username(&self, name: &str) -> bool {
-        self.accounts.id_of(name).is_none() && !limits::is_everyone(name)
+        self.accounts.id_of(name).is_none()
+            && !limits::is_everyone(name)
+            && self.user_group_id(name).is_none()
     }
 
     fn check_bot_quota(&self, manager: AccountId) -> Result<(), Rejection> {
@@ -217,7 +219,7 @@ impl State {
         self.bots.get(&bot).is_none_or(|manager| !self.can_manage_bots(*manager))
     }
 
-    fn bot_named(&self, by: AccountId, name: &str) -> Result<AccountId, Rejection> {
+    pub(crate) fn bot_named(&self, by: AccountId, name: &str) -> Result<AccountId, Rejection> {
         self.check_permission(by, Permission::ManageBots)?;
         self.accounts
             .id_of(name)

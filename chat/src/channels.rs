@@ -1,5 +1,6 @@
 //! Channels: creation and membership.
 
+pub(crate) mod announcements;
 pub(crate) mod deletion;
 pub(crate) mod directory;
 pub(crate) mod group_dm;
@@ -41,6 +42,7 @@ pub(crate) struct Channel {
     pub(crate) name: String,
     /// Empty if it has none.
     pub(crate) title: String,
+    pub(crate) is_announcement: bool,
     /// Newest first.
     pub(crate) former_names: Vec<String>,
     pub(crate) topic: String,
@@ -59,6 +61,7 @@ impl Channel {
         Self {
             name,
             title: String::new(),
+            is_announcement: false,
             former_names: Vec::new(),
             topic,
             private,

@@ -41,6 +41,7 @@ use crate::{
     rejection::Rejection,
     request::RequestId,
     retention::Tick,
+    scheduled::Due,
     sessions::{apply::Login, devices::DeviceSignIn, verified::VerifiedSignIn},
 };
 
@@ -98,6 +99,8 @@ pub enum Body {
     Import(Box<ImportStep>),
     /// A step of an import, with its origin.
     SourcedImport(Box<ImportStep>, Box<Origin>),
+    /// Post a scheduled message, or fire a reminder.
+    Due(Box<Due>),
 }
 
 impl Body {
@@ -116,6 +119,7 @@ impl Body {
             | Self::VerifiedSignIn(_)
             | Self::Import(_)
             | Self::SourcedImport(..)
+            | Self::Due(_)
             | Self::System(_) => None,
         }
     }
@@ -188,6 +192,7 @@ impl Command {
             Body::VerifiedSignIn(_) => limits::SIGN_IN_LEVEL,
             Body::Import(_) => limits::IMPORT_LEVEL,
             Body::SourcedImport(..) => limits::SOURCES_LEVEL,
+            Body::Due(_) => limits::SCHEDULE_LEVEL,
             Body::System(action) => action.level(),
             Body::Act { action, .. } => action.level(),
         }
@@ -231,9 +236,16 @@ impl Command {
         if let Some(message) = self.body().imported_message() {
             return Some(message.text.as_str());
         }
+        if let Body::Due(due) = self.body()
+            && due.to.is_some()
+        {
+            return Some(due.text.as_str());
+        }
         let Some((_, action)) = self.body().action() else { return None };
         if let Action::Send { text, .. } | Action::Edit { text, .. } = action {
             Some(text.as_str())
+        } else if let Action::Schedule(action) = action {
+            action.text()
         } else if let Some(posting) = action.posting() {
             Some(posting.text.as_str())
         } else if let Some(post) = action.bot_post() {

@@ -64,6 +64,7 @@ pub mod mentions;
 pub mod messages;
 pub mod moderation;
 pub mod notices;
+pub mod notifications;
 pub mod password_resets;
 pub mod pins;
 pub mod preferences;
@@ -73,6 +74,7 @@ pub mod reactions;
 pub mod retention;
 pub mod revocation;
 pub mod saved;
+pub mod scheduled;
 pub mod sealed;
 pub mod second_factor;
 pub mod sessions;
@@ -80,6 +82,7 @@ pub mod settings;
 pub mod sso;
 pub mod team;
 pub mod threads;
+pub mod user_groups;
 
 // Queries across features.
 mod live;

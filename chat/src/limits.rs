@@ -152,6 +152,8 @@ pub const SCALE_LEVEL: u16 = 14;
 pub const NOTICES_LEVEL: u16 = 14;
 /// The feature level that lets an import continue an earlier one, and adds the sender names of bot messages.
 pub const SOURCES_LEVEL: u16 = 14;
+/// The feature level that adds user groups, announcement channels, pauses, keywords and scheduled messages.
+pub const SCHEDULE_LEVEL: u16 = 14;
 /// The newest feature level, and so the one that a node of this build understands.
 pub const NEWEST_LEVEL: u16 = RECOVERY_LEVEL;
 

@@ -1,4 +1,4 @@
-//! Live log entries: those that hold readable message bodies or files, and must be retained.
+//! Live log entries: those that hold readable message bodies, scheduled texts or files, and must be retained.
 
 use crate::{id::AccountId, state::State};
 
@@ -8,7 +8,8 @@ impl State {
     ///
     /// Scans every message, file and image.
     pub fn live(&self) -> impl Iterator<Item = u64> {
-        let files = self.files.entries().chain(self.images.entries());
+        let files =
+            self.files.entries().chain(self.images.entries()).chain(self.scheduled.entries());
         self.texts().chain(files.map(|(index, _)| index))
     }
 
@@ -33,6 +34,9 @@ impl State {
             self.conversations.values().filter(|conversation| conversation.is_readable());
         let posts = readable.flat_map(|conversation| conversation.posts.after(0));
         let texts = posts.filter_map(|post| Some((post.text?, self.accounts.author(post.author)?)));
-        texts.chain(self.files.entries()).chain(self.images.entries())
+        texts
+            .chain(self.files.entries())
+            .chain(self.images.entries())
+            .chain(self.scheduled.entries())
     }
 }

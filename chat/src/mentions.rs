@@ -1,22 +1,25 @@
 //! Mentions: the accounts that a message notifies. The proposing node finds them in the body; the fold parses no text.
 
-use alloc::{string::String, vec::Vec};
+use alloc::{collections::BTreeSet, format, string::String, vec::Vec};
 use core::{cell::LazyCell, ops::Bound};
 
 use crate::{
     checkpoint::section::{Section, all, batched, conversation_mut, conversations, item},
     id::{AccountId, ConversationId},
     inbox::Membership,
-    limits::{FOLLOW_LEVEL, NOTICES_LEVEL},
+    limits::{FOLLOW_LEVEL, NOTICES_LEVEL, SCHEDULE_LEVEL},
     outcome::{CommandResponse, Event},
     persistent_map::Map,
     seq_index::SeqIndex,
     state::State,
+    user_groups::USER_GROUP_MEMBERS_MAX,
 };
 
 /// Individual mentions per message.
 pub const MENTIONS_MAX: usize = 50;
 
+/// Listed among the mentions of a message whose only mention of everyone is `@here`. No account has this id.
+pub const HERE: AccountId = AccountId(u64::MAX);
 /// The pseudo-ordinal for a mention of everyone in the conversation.
 pub(crate) const EVERYONE: u32 = u32::MAX;
 
@@ -26,11 +29,13 @@ pub(crate) struct Mentions {
     /// Pairs of `seq` and account ordinal.
     by_message: Map<(u64, u32), ()>,
     by_ordinal: SeqIndex,
+    /// Pairs of `seq` and a user group or [`HERE`]. The people that they stood for are in `by_message`.
+    groups: Map<(u64, AccountId), ()>,
 }
 
 impl Mentions {
     pub(crate) const fn new() -> Self {
-        Self { by_message: Map::new(), by_ordinal: SeqIndex::new() }
+        Self { by_message: Map::new(), by_ordinal: SeqIndex::new(), groups: Map::new() }
     }
 
     /// Iterates over the mentions from `seq` on.
@@ -45,6 +50,16 @@ impl Mentions {
 
     pub(crate) fn contains(&self, seq: u64, ordinal: u32) -> bool {
         self.by_message.contains_key(&(seq, ordinal))
+    }
+
+    pub(crate) fn groups_of(&self, seq: u64) -> impl Iterator<Item = AccountId> {
+        let from = self.groups.after(Bound::Included(&(seq, AccountId(0))));
+        from.take_while(move |((of, _), ())| *of == seq).map(|((_, group), ())| *group)
+    }
+
+    /// Whether a message mentions the account by `@here` and in no other way.
+    pub(crate) fn is_only_here(&self, seq: u64, ordinal: u32) -> bool {
+        self.groups.contains_key(&(seq, HERE)) && !self.contains(seq, ordinal)
     }
 
     /// The messages after `seq` that mention the account or everyone, each once and in no particular order.
@@ -66,6 +81,9 @@ impl Mentions {
     }
 
     pub(crate) fn forget(&mut self, seq: u64) {
+        for group in self.groups_of(seq).collect::<Vec<_>>() {
+            self.groups.remove(&(seq, group));
+        }
         for ordinal in self.of(seq).collect::<Vec<_>>() {
             self.by_message.remove(&(seq, ordinal));
             self.by_ordinal.remove(ordinal, seq);
@@ -112,18 +130,24 @@ impl State {
             .filter_map(undeleted)
             .map(|account| account.ordinal);
         let mut people: Vec<u32> = named.take(MENTIONS_MAX).collect();
+        let through_groups = self.record_groups((id, seq), mentions, everyone);
         let conversation = self.conversation_known(id);
         let parent = conversation.posts.get(seq).and_then(|post| post.parent);
         let root = parent.map(|seq| conversation.annotations.threads.root_of(seq).unwrap_or(seq));
         if let Some(root) = root {
             if self.level >= FOLLOW_LEVEL {
-                self.follow_on_reply(author, (id, root), seq, &people);
+                self.follow_on_reply(
+                    author,
+                    (id, root),
+                    seq,
+                    &[&people[..], &through_groups].concat(),
+                );
             }
             if !thread_only {
                 self.add_participants(id, root, &mut people);
             }
         }
-        people.extend(everyone.then_some(EVERYONE));
+        people.extend(through_groups.into_iter().chain(everyone.then_some(EVERYONE)));
         let author = self.account_known(author).ordinal;
         let annotations = &mut self.conversation_known_mut(id).annotations;
         if let Some(root) = root {
@@ -136,6 +160,41 @@ impl State {
             annotations.mentions.add(seq, ordinal);
         }
         sent
+    }
+
+    /// Records the groups among a message's mentions, and returns the ordinals of the members to notify.
+    fn record_groups(
+        &mut self,
+        (id, seq): (ConversationId, u64),
+        mentions: &[AccountId],
+        everyone: bool,
+    ) -> Vec<u32> {
+        let is_here = everyone && self.level >= SCHEDULE_LEVEL && mentions.contains(&HERE);
+        let groups = mentions
+            .iter()
+            .take(MENTIONS_MAX)
+            .filter_map(|it| Some((*it, self.user_groups.members(*it)?)));
+        let (groups, members): (Vec<_>, Vec<_>) = groups.unzip();
+        let notified = BTreeSet::from_iter(members.concat())
+            .into_iter()
+            .filter(|it| self.is_notified(*it, id));
+        let ordinals = notified
+            .take(USER_GROUP_MEMBERS_MAX)
+            .map(|it| self.account_known(it).ordinal)
+            .collect();
+        for group in groups.into_iter().chain(is_here.then_some(HERE)) {
+            self.conversation_known_mut(id).annotations.mentions.groups.insert((seq, group), ());
+        }
+        ordinals
+    }
+
+    /// Whether a mention does not count, because it is an `@here` in a conversation that the account has muted.
+    pub(crate) fn is_muted_here(&self, account: AccountId, id: ConversationId, seq: u64) -> bool {
+        self.conversation_known(id)
+            .annotations
+            .mentions
+            .is_only_here(seq, self.account_known(account).ordinal)
+            && self.preference(account, format!("notify:{id}")) == Some("none")
     }
 
     /// Adds the members who wrote in a thread to `people`, up to [`MENTIONS_MAX`].
@@ -170,7 +229,10 @@ impl State {
         };
         let (mut total, mut collapsed) = (0, 0);
         for seq in annotations.mentions.after(reader.ordinal, member.read_upto) {
-            if !reader.hidden.contains_key(&(id, seq)) && is_new(seq) {
+            if !reader.hidden.contains_key(&(id, seq))
+                && is_new(seq)
+                && !self.is_muted_here(account, id, seq)
+            {
                 total += 1;
                 collapsed += u64::from(!annotations.threads.thread_only.contains(seq));
             }
@@ -182,14 +244,31 @@ impl State {
         self.is_member(account, id) && self.is_active(account)
     }
 
-    /// The usernames of those among `mentioned` whom a message in this conversation does not notify, because they
-    /// are not members or are suspended.
+    /// The usernames of the `mentioned` accounts and group members whom a message did not notify: they are not in the
+    /// conversation, are suspended, or are beyond the limit.
     #[must_use]
-    pub fn not_notified(&self, id: ConversationId, mentioned: &[AccountId]) -> Vec<String> {
-        let missed = mentioned
-            .iter()
-            .filter(|account| self.is_undeleted(**account) && !self.is_notified(**account, id));
-        missed.filter_map(|account| self.name(*account)).collect()
+    pub fn not_notified(
+        &self,
+        id: ConversationId,
+        seq: u64,
+        mentioned: &[AccountId],
+    ) -> Vec<String> {
+        let Some(conversation) = self.conversations.get(&id) else { return Vec::new() };
+        let (author, mut seen) =
+            (conversation.posts.get(seq).map(|post| post.author), BTreeSet::new());
+        let is_missed = |account: AccountId| {
+            let ordinal = self.account_known(account).ordinal;
+            Some(ordinal) != author
+                && !(self.is_notified(account, id)
+                    && conversation.annotations.mentions.contains(seq, ordinal))
+        };
+        let people = mentioned.iter().flat_map(|it| {
+            self.user_groups.members(*it).unwrap_or_else(|| core::slice::from_ref(it))
+        });
+        let missed = people
+            .copied()
+            .filter(|it| seen.insert(*it) && self.is_undeleted(*it) && is_missed(*it));
+        missed.filter_map(|account| self.name(account)).take(USER_GROUP_MEMBERS_MAX).collect()
     }
 }
 
@@ -210,5 +289,19 @@ pub(crate) const MENTIONS: Section = Section {
             conversation.annotations.mentions.add(seq, ordinal).then_some(())?;
         }
         Some(())
+    },
+};
+
+pub(crate) const MENTIONED_GROUPS: Section = Section {
+    tag: 67,
+    items: |state| {
+        all(conversations(state)
+            .flat_map(|(id, it)| it.annotations.mentions.groups.keys().map(move |key| (id, key))))
+    },
+    load: |state, bytes| {
+        let (id, key) = item::<(ConversationId, (u64, AccountId))>(bytes)?;
+        let conversation = conversation_mut(state, id)?;
+        conversation.posts.get(key.0)?.text?;
+        conversation.annotations.mentions.groups.push(key, ()).ok()
     },
 };

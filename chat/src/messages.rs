@@ -68,6 +68,18 @@ impl Posting {
 pub(crate) struct Draft<'a> {
     pub(crate) text: &'a str,
     pub(crate) reply_to: Option<MessageId>,
+    /// Whether an announcement channel accepts it from any member.
+    pub(crate) is_exempt: bool,
+}
+
+/// The place of a message that may be posted.
+pub(crate) struct Placement<'a> {
+    /// `None` for the first message to a user.
+    pub(crate) conversation: Option<ConversationId>,
+    /// The `seq` of the message that it replies to.
+    parent: Option<u64>,
+    /// The name of the user or channel.
+    pub(crate) name: &'a str,
 }
 
 impl State {
@@ -76,10 +88,10 @@ impl State {
         entry: Entry,
         account: AccountId,
         to: &Target,
-        Draft { text, reply_to }: Draft<'_>,
+        draft: Draft<'_>,
     ) -> ExecResult {
-        limits::text(text)?;
-        self.post(entry, account, to, reply_to)
+        limits::text(draft.text)?;
+        self.post(entry, account, to, draft)
     }
 
     /// Sends a message and records its mentions.
@@ -92,7 +104,12 @@ impl State {
     ) -> ExecResult {
         let Posting { to, text, reply_to, after_request, .. } = posting;
         self.check_order(entry, account, *after_request)?;
-        let sent = self.send(entry, account, to, Draft { text, reply_to: *reply_to })?;
+        let sent = self.send(
+            entry,
+            account,
+            to,
+            Draft { text, reply_to: *reply_to, is_exempt: recipients.thread_only },
+        )?;
         Ok(self.record_mentions(account, sent, recipients))
     }
 
@@ -102,8 +119,31 @@ impl State {
         entry: Entry,
         account: AccountId,
         to: &Target,
-        reply_to: Option<MessageId>,
+        draft: Draft<'_>,
     ) -> ExecResult {
+        let Placement { conversation, parent, name } = self.check_post(account, to, draft)?;
+        let id = match conversation {
+            Some(id) => id,
+            None => self.open_direct(entry, account, name)?,
+        };
+        let author = self.account_known(account).ordinal;
+        let seq = self.conversation_known_mut(id).post(entry, account, author, parent);
+        let response = CommandResponse::Sent {
+            conversation: id,
+            seq,
+            id: MessageId(entry.index),
+            time_us: entry.time_us,
+        };
+        Ok((response, Some(Event::Message { index: entry.index, conversation: id, seq })))
+    }
+
+    /// Checks that an account may post this message now, apart from its text.
+    pub(crate) fn check_post<'a>(
+        &self,
+        account: AccountId,
+        to: &'a Target,
+        Draft { reply_to, is_exempt, .. }: Draft<'_>,
+    ) -> Result<Placement<'a>, Rejection> {
         let (Target::User(name) | Target::Channel(name)) = to else {
             return Err(Rejection::TargetMalformed);
         };
@@ -114,6 +154,9 @@ impl State {
         if let Some(id) = found {
             let conversation = self.conversation_of_member(account, id)?;
             conversation.check_writable()?;
+            if !is_exempt {
+                self.check_may_start(account, id)?;
+            }
             // A direct conversation loses a member only when that account is deleted.
             let is_left = |one, other| one != other && conversation.members.len() < 2;
             if matches!(conversation.kind, Kind::Direct(one, other) if is_left(one, other)) {
@@ -127,19 +170,7 @@ impl State {
             let post = found.and_then(|id| self.conversation_known(id).posts.find(parent_id));
             parent = Some(post.ok_or(Rejection::ReplyUnknown)?.seq);
         }
-        let id = match found {
-            Some(id) => id,
-            None => self.open_direct(entry, account, name)?,
-        };
-        let author = self.account_known(account).ordinal;
-        let seq = self.conversation_known_mut(id).post(entry, account, author, parent);
-        let response = CommandResponse::Sent {
-            conversation: id,
-            seq,
-            id: MessageId(entry.index),
-            time_us: entry.time_us,
-        };
-        Ok((response, Some(Event::Message { index: entry.index, conversation: id, seq })))
+        Ok(Placement { conversation: found, parent, name })
     }
 
     /// Creates the direct conversation with the user `name`, on its first message.

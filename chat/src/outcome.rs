@@ -240,6 +240,11 @@ pub enum CommandResponse {
         /// Their expiry, in microseconds of log time.
         expires_us: u64,
     },
+    /// A scheduled message or a reminder was created, changed or ended.
+    Scheduled {
+        /// Its id.
+        id: u64,
+    },
 }
 
 /// A change that is delivered to subscribers. Its `index` is their cursor.
@@ -410,6 +415,13 @@ pub enum Event {
         /// The log index.
         index: u64,
     },
+    /// An account's scheduled items changed, other than by the posting of a message.
+    Scheduled {
+        /// The entry.
+        index: u64,
+        /// The author.
+        account: AccountId,
+    },
 }
 
 /// A membership change.
@@ -438,6 +450,7 @@ impl Event {
             | Self::Expired { index, .. }
             | Self::Reaction { index, .. }
             | Self::Pins { index, .. }
+            | Self::Scheduled { index, .. }
             | Self::Saved { index, .. }
             | Self::ChannelDeleted { index, .. }
             | Self::Thread { index, .. }
@@ -454,6 +467,7 @@ impl Event {
             Self::Read { account, .. }
             | Self::Preference { account, .. }
             | Self::ReadAll { account, .. }
+            | Self::Scheduled { account, .. }
             | Self::Saved { account, .. } => Audience::Account(account),
             Self::Thread { conversation, account, .. }
             | Self::Deleted { conversation, only_for: Some(account), .. } => {
@@ -497,6 +511,7 @@ impl Event {
             | Self::Expired { .. }
             | Self::Reaction { .. }
             | Self::Pins { .. }
+            | Self::Scheduled { .. }
             | Self::Saved { .. }
             | Self::ChannelDeleted { .. }
             | Self::Thread { .. }

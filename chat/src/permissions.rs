@@ -50,6 +50,8 @@ pub enum Permission {
     IssueClaimLinks,
     /// Export the team's history.
     Export,
+    /// Create, change and delete user groups.
+    ManageUserGroups,
 }
 
 /// The accounts that a permission can be used on.
@@ -108,13 +110,14 @@ pub enum Holders {
 }
 
 /// The scope of each team permission for members, admins and owners.
-pub const TEAM: [(Permission, [Scope; 3]); 19] = [
+pub const TEAM: [(Permission, [Scope; 3]); 20] = [
     (Permission::Invite, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),
     (Permission::Suspend, [Scope::Nobody, Scope::Members, Scope::Everybody]),
     (Permission::ResetPassword, [Scope::Nobody, Scope::Members, Scope::Everybody]),
     (Permission::SetRole, [Scope::Nobody, Scope::Nobody, Scope::Everybody]),
     (Permission::SetRegistration, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),
     (Permission::RenameTeam, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),
+    (Permission::ManageUserGroups, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),
     (Permission::SetErasureDeadline, [Scope::Nobody, Scope::Nobody, Scope::Everybody]),
     (Permission::SetRetention, [Scope::Nobody, Scope::Nobody, Scope::Everybody]),
     (Permission::SetFileLimits, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),

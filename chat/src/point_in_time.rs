@@ -27,6 +27,9 @@ impl State {
                 self.drop_follows_in(reader, id);
             }
         }
+        self.scheduled.remove_of(reader, |id, it| {
+            current.scheduled_item(reader, id).is_none_or(|now| now.revision != it.revision)
+        });
         let with_avatar = self.images.avatars().map(|(account, _)| account);
         let with_profile = self.profiles.keys().copied().chain(with_avatar);
         let deleted: Vec<_> = with_profile

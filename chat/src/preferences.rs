@@ -8,6 +8,7 @@ use crate::{
     checkpoint::section::{Section, all, item},
     id::AccountId,
     limits,
+    notifications::{KEYWORDS_PREFERENCE, check_keywords},
     outcome::{CommandResponse, Event},
     rejection::Rejection,
     state::State,
@@ -25,6 +26,16 @@ impl State {
         value: &str,
     ) -> ExecResult {
         limits::preference(key, value)?;
+        self.store_preference(entry, account, key, value)
+    }
+
+    pub(crate) fn store_preference(
+        &mut self,
+        entry: Entry,
+        account: AccountId,
+        key: &str,
+        value: &str,
+    ) -> ExecResult {
         let preferences = &mut self.preferences;
         let entry_key = (account, String::from(key));
         let before = preferences.get(&entry_key).map_or("", |before| before);
@@ -66,7 +77,9 @@ pub(crate) const PREFERENCES: Section = Section {
     items: |state| all(state.preferences.iter()),
     load: |state, bytes| {
         let ((account, key), value) = item::<((AccountId, String), String)>(bytes)?;
-        limits::preference(&key, &value).ok()?;
+        if key != KEYWORDS_PREFERENCE || check_keywords(value.split(',')).is_err() {
+            limits::preference(&key, &value).ok()?;
+        }
         (state.is_undeleted(account) && !value.is_empty()).then_some(())?;
         state.preferences.push((account, key), value).ok()
     },

@@ -36,6 +36,7 @@ use crate::{
     moderation,
     name::Name,
     notices::{self, Notices},
+    notifications,
     outcome::Outcome,
     password_resets::{self, ResetLink},
     persistent_map::Map,
@@ -46,12 +47,14 @@ use crate::{
     request::RequestId,
     retention::{self, ChannelRetention},
     saved,
+    scheduled::{self, store::Schedules},
     second_factor::{self, Enrollment, SecondFactor},
     sessions, settings,
     settings::Settings,
     sso::{self, Identities, SsoSignup},
     team::{self, TeamNames},
     threads::{self, Threads},
+    user_groups::{self, UserGroups},
 };
 
 /// The initial configuration, before the first entry.
@@ -123,6 +126,10 @@ pub struct State {
     /// The index of each channel's last rename; `None` until renames are recorded.
     pub(crate) renames: Option<Map<ConversationId, u64>>,
     pub(crate) notices: Notices,
+    pub(crate) user_groups: UserGroups,
+    /// The end of each account's last pause of notifications.
+    pub(crate) pauses: Map<AccountId, u64>,
+    pub(crate) scheduled: Schedules,
 }
 
 impl State {
@@ -173,6 +180,9 @@ impl State {
             claims: Claims::default(),
             renames: None,
             notices: Notices::default(),
+            user_groups: UserGroups::default(),
+            pauses: Map::new(),
+            scheduled: Schedules::default(),
         }
     }
 
@@ -221,6 +231,7 @@ impl State {
         self.claims.revoke(|_| true);
         self.api_tokens.retain_hooks();
         self.pause_all_webhooks();
+        self.scheduled.mark_restored();
         self
     }
 
@@ -407,4 +418,10 @@ pub(crate) const SECTIONS: &[Section] = &[
     reactions::ORDER,
     import::sources::ACCOUNTS,
     import::sources::CONVERSATIONS,
+    user_groups::USER_GROUPS,
+    mentions::MENTIONED_GROUPS,
+    channels::announcements::ANNOUNCEMENTS,
+    notifications::PAUSES,
+    scheduled::store::SCHEDULED,
+    scheduled::store::RESTORED,
 ];

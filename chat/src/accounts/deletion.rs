@@ -47,6 +47,8 @@ impl State {
         self.profiles.remove(&account);
         self.remove_preferences_of(account);
         self.remove_saved_by(account);
+        self.pauses.remove(&account);
+        self.scheduled.remove_of(account, |_, _| true);
         self.drop_resets(account);
         self.claims.remove_account(account);
         self.revoke_links_by(account);

@@ -29,6 +29,8 @@ pub struct AccountView {
     pub display_name: Option<String>,
     /// The status, which may have expired.
     pub status: Option<Status>,
+    /// The end of its last pause of notifications, which may have passed.
+    pub paused_until_us: Option<u64>,
     /// The avatar.
     pub avatar: Option<FileId>,
     /// Whether the account is a bot.
@@ -113,6 +115,7 @@ impl State {
             suspended: account.suspended,
             display_name: self.display_name(id),
             status: profile.map(|profile| profile.status.clone()).filter(|it| !it.text.is_empty()),
+            paused_until_us: self.paused_until_us(id),
             avatar: self.images.avatar(id).map(|image| image.file),
             is_bot: account.is_bot,
             manager: self.bot_manager(id),

@@ -91,7 +91,8 @@ impl State {
             return Err(Rejection::NameInvalid);
         }
         // Accounts that registered a reserved name before this level keep it.
-        if self.level >= THREADS_LEVEL && limits::is_everyone(&register.name) {
+        let is_reserved = self.level >= THREADS_LEVEL && limits::is_everyone(&register.name);
+        if is_reserved || self.user_group_id(&register.name).is_some() {
             return Err(Rejection::NameTaken);
         }
         if !limits::is_password_hash(&register.password_hash)

@@ -12,6 +12,7 @@ use crate::{
     id::ConversationId,
     rejection::Rejection,
     state::State,
+    user_groups::UserGroupAction,
 };
 
 /// The scope of an API token. New variants are appended.
@@ -90,6 +91,7 @@ const fn needs_login(action: &Action) -> bool {
         | Action::Edit { .. }
         | Action::Delete { .. }
         | Action::Message(_)
+        | Action::Schedule(_)
         | Action::File(
             FileAction::Begin(_)
             | FileAction::BeginWithMetadata { .. }
@@ -101,6 +103,8 @@ const fn needs_login(action: &Action) -> bool {
         Action::Bot(action) => {
             !matches!(action, BotAction::Post(_) | BotAction::PostWithByline(..))
         }
+        // The fold accepts a token only from the group's bot.
+        Action::UserGroup(_, action) => !matches!(action, UserGroupAction::SetMembers(_)),
         Action::Team(action) => team_action_needs_login(action),
     }
 }
@@ -109,6 +113,8 @@ const fn team_action_needs_login(action: &TeamAction) -> bool {
     match action {
         TeamAction::SetProfile(_)
         | TeamAction::KeepSession
+        | TeamAction::Pause(_)
+        | TeamAction::SetKeywords(_)
         | TeamAction::SetPreference { .. }
         | TeamAction::CreateTitledChannel { .. }
         | TeamAction::OpenGroup { .. } => false,
@@ -123,6 +129,7 @@ const fn team_action_needs_login(action: &TeamAction) -> bool {
         | TeamAction::SetModerator { .. }
         | TeamAction::RemoveMessage { .. }
         | TeamAction::Set(_)
+        | TeamAction::SetAnnouncement { .. }
         | TeamAction::RevokeReset { .. }
         | TeamAction::DeleteChannel { .. }
         | TeamAction::SetTeamName { .. }

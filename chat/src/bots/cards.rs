@@ -129,7 +129,8 @@ impl State {
             return Err(Rejection::Malformed);
         }
         let to = Target::parse(&self.label(bot, *conversation).ok_or(Rejection::NoSuchChannel)?)?;
-        let sent = self.send(entry, bot, &to, Draft { text, reply_to: None })?;
+        // `check_bot_may_start` has applied the rule for announcement channels.
+        let sent = self.send(entry, bot, &to, Draft { text, reply_to: None, is_exempt: true })?;
         let recipients = Recipients { mentions, everyone: *everyone, ..Recipients::default() };
         Ok(self.record_mentions(bot, sent, recipients))
     }

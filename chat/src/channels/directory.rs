@@ -22,6 +22,8 @@ pub struct ChannelView {
     pub name: String,
     /// The title; may be empty.
     pub title: String,
+    /// Whether only moderators and hooks start messages.
+    pub is_announcement: bool,
     /// Its latest former names, newest first.
     pub former_names: Vec<String>,
     /// The topic; may be empty.
@@ -145,6 +147,7 @@ impl State {
                 id,
                 name: channel.name.clone(),
                 title: channel.title.clone(),
+                is_announcement: channel.is_announcement,
                 former_names: channel.former_names.clone(),
                 topic: channel.topic.clone(),
                 private: channel.private,

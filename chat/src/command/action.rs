@@ -17,13 +17,17 @@ use crate::{
     hash,
     id::{AccountId, MessageId, SessionId, TokenHash},
     import::ImportAction,
-    limits::{BOTS_LEVEL, IMPORT_LEVEL, SIGN_IN_LEVEL, SOURCES_LEVEL, THREADS_LEVEL},
+    limits::{
+        BOTS_LEVEL, IMPORT_LEVEL, SCHEDULE_LEVEL, SIGN_IN_LEVEL, SOURCES_LEVEL, THREADS_LEVEL,
+    },
     mentions::Recipients,
     messages::{Draft, Posting},
     outcome::CommandResponse,
     rejection::Rejection,
     request::RequestId,
+    scheduled::ScheduleAction,
     state::State,
+    user_groups::UserGroupAction,
 };
 
 /// The frozen variant index of [`Action::Send`].
@@ -137,6 +141,10 @@ pub enum Action {
     Account(AccountAction),
     /// Begin or abandon an import, issue claim links, or record an export.
     Import(ImportAction),
+    /// Change the user group with this name.
+    UserGroup(String, UserGroupAction),
+    /// Schedule, change or cancel a message or a reminder.
+    Schedule(ScheduleAction),
 }
 
 impl Action {
@@ -165,6 +173,7 @@ impl Action {
             Self::Bot(_) => BOTS_LEVEL,
             Self::Account(_) => SIGN_IN_LEVEL,
             Self::Import(_) => IMPORT_LEVEL,
+            Self::UserGroup(..) | Self::Schedule(_) => SCHEDULE_LEVEL,
         }
     }
 
@@ -271,6 +280,8 @@ impl Action {
             | Self::SetEraseWithin { .. }
             | Self::Message(_)
             | Self::Import(_)
+            | Self::UserGroup(..)
+            | Self::Schedule(_)
             | Self::Image(_) => hash_of(self),
         }
     }
@@ -284,6 +295,7 @@ impl State {
         session: SessionId,
         action: &Action,
     ) -> ExecResult {
+        let caller = Caller { account, session };
         match action {
             Action::Logout { session } => self.log_out(entry, account, *session),
             Action::CreateChannel { name, private, topic } => {
@@ -294,7 +306,12 @@ impl State {
             Action::Invite { channel, user } => self.invite(entry, account, channel, user),
             Action::Send { to, text, reply_to, after_request } => {
                 self.check_order(entry, account, *after_request)?;
-                let sent = self.send(entry, account, to, Draft { text, reply_to: *reply_to })?;
+                let sent = self.send(
+                    entry,
+                    account,
+                    to,
+                    Draft { text, reply_to: *reply_to, is_exempt: false },
+                )?;
                 if self.level < THREADS_LEVEL {
                     return Ok(sent);
                 }
@@ -327,11 +344,14 @@ impl State {
             Action::Message(action) => self.apply_message_action(entry, account, action),
             Action::File(action) => self.apply_file_action(entry, account, action),
             Action::Image(action) => self.apply_image_action(entry, account, action),
-            Action::Bot(action) => self.apply_bot_action(entry, account, action),
-            Action::Import(action) => self.apply_import_action(entry, account, action),
-            Action::Account(action) => {
-                self.apply_account_action(entry, Caller { account, session }, action)
+            Action::Bot(action) => {
+                self.check_bot_may_start(entry, caller, action)?;
+                self.apply_bot_action(entry, account, action)
             }
+            Action::UserGroup(name, action) => self.change_user_group(entry, caller, name, action),
+            Action::Schedule(action) => self.apply_schedule_action(entry, caller, action),
+            Action::Import(action) => self.apply_import_action(entry, account, action),
+            Action::Account(action) => self.apply_account_action(entry, caller, action),
         }
     }
 

@@ -10,7 +10,7 @@ use crate::{
     bots::outgoing::Attempt,
     delivery::{Delivered, StreamId},
     id::AccountId,
-    limits::{BOTS_LEVEL, SIGN_IN_LEVEL, SYSTEM_LEVEL},
+    limits::{BOTS_LEVEL, SCHEDULE_LEVEL, SIGN_IN_LEVEL, SYSTEM_LEVEL},
     outcome::{Applied, CommandResponse},
     push::{Pushed, VapidKey},
     state::State,
@@ -39,6 +39,8 @@ pub enum SystemAction {
     PushKey(VapidKey),
     /// Advance the push cursor, and remove subscriptions that have ended.
     Pushed(Pushed),
+    /// After a restore, hold the overdue scheduled messages for their authors.
+    HoldOverdue,
 }
 
 impl SystemAction {
@@ -48,6 +50,7 @@ impl SystemAction {
             Self::Acme(_) | Self::Delivered(_) | Self::BackupTaken { .. } => SYSTEM_LEVEL,
             Self::WebhookAttempts(_) => BOTS_LEVEL,
             Self::PushKey(_) | Self::Pushed(_) => SIGN_IN_LEVEL,
+            Self::HoldOverdue => SCHEDULE_LEVEL,
         }
     }
 }
@@ -67,6 +70,7 @@ impl State {
                 self.record_attempts(entry, attempts);
                 Ok(())
             }
+            SystemAction::HoldOverdue => self.hold_overdue(entry),
             SystemAction::PushKey(key) => self.offer_push_key(key),
             SystemAction::Pushed(pushed) => {
                 self.record_pushed(entry, pushed);

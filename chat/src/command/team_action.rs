@@ -10,7 +10,9 @@ use crate::{
     channels::{NewChannel, settings::SetChannel},
     id::{AccountId, InviteId, MessageId, SessionId, TokenHash},
     invites::InviteTerms,
-    limits::{ACCESS_LEVEL, FOLLOW_LEVEL, NOTICES_LEVEL, RECOVERY_LEVEL, TEAM_LEVEL},
+    limits::{
+        ACCESS_LEVEL, FOLLOW_LEVEL, NOTICES_LEVEL, RECOVERY_LEVEL, SCHEDULE_LEVEL, TEAM_LEVEL,
+    },
     moderation::ModeratorChange,
     outcome::CommandResponse,
     profiles::SetProfile,
@@ -144,6 +146,17 @@ pub enum TeamAction {
         /// The new title. An empty one removes it.
         title: String,
     },
+    /// Set whether only moderators and hooks start messages in a channel.
+    SetAnnouncement {
+        /// The channel's name.
+        channel: String,
+        /// Whether posting is restricted.
+        enabled: bool,
+    },
+    /// Pause the caller's notifications until this time, or resume them.
+    Pause(Option<u64>),
+    /// Replace the caller's keywords.
+    SetKeywords(Vec<String>),
 }
 
 impl TeamAction {
@@ -168,6 +181,7 @@ impl TeamAction {
             Self::SetTeamName { .. } | Self::AcceptInvite { .. } => FOLLOW_LEVEL,
             Self::DropSecrets { .. } => RECOVERY_LEVEL,
             Self::CreateTitledChannel { .. } | Self::SetTitledChannel { .. } => NOTICES_LEVEL,
+            Self::SetAnnouncement { .. } | Self::Pause(_) | Self::SetKeywords(_) => SCHEDULE_LEVEL,
         }
     }
 
@@ -218,6 +232,11 @@ impl State {
             TeamAction::SetPreference { key, value } => {
                 self.set_preference(entry, account, key, value)
             }
+            TeamAction::SetAnnouncement { channel, enabled } => {
+                self.set_announcement(entry, account, channel, *enabled)
+            }
+            TeamAction::Pause(until_us) => self.pause(entry, account, *until_us),
+            TeamAction::SetKeywords(words) => self.set_keywords(entry, account, words),
             TeamAction::Set(setting) => self.set(entry, account, *setting),
             TeamAction::OpenGroup { users } => self.open_group(entry, account, users),
             TeamAction::RevokeReset { user } => self.revoke_reset(entry, account, user),

@@ -13,7 +13,7 @@ use crate::{
     id::{AccountId, ConversationId, FileId},
     limits::{self, CHUNK_BYTES_MAX},
     mentions::Recipients,
-    messages::Posting,
+    messages::{Draft, Posting},
     outcome::{Accepted, Applied, CommandResponse},
     permissions::Permission,
     rejection::Rejection,
@@ -176,7 +176,12 @@ impl State {
             return Err(Rejection::TooManyFiles);
         }
         self.check_uploads(account, files)?;
-        let sent = self.post(entry, account, to, *reply_to)?;
+        let sent = self.post(
+            entry,
+            account,
+            to,
+            Draft { text, reply_to: *reply_to, is_exempt: recipients.thread_only },
+        )?;
         if let CommandResponse::Sent { conversation, seq, .. } = sent.0 {
             self.attach_files((conversation, seq), files);
         }

@@ -12,7 +12,7 @@ use crate::{
         ConversationKind, Effect, NewConversation, STEP_ACCOUNTS_MAX, append, free_name,
         with_suffix,
     },
-    limits::{self, NAME_BYTES_MAX, shrinkable},
+    limits::{self, shrinkable},
     name::Name,
     outcome::Event,
     rejection::Rejection,

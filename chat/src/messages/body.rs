@@ -2,7 +2,7 @@
 //! shown. The check is independent of replication, so a node that holds entries of another history leaks nothing.
 
 use crate::{
-    command::{Action, Command, Target},
+    command::{Action, Body, Command, Target},
     conversations::Kind,
     id::AccountId,
     messages::history::MessageMeta,
@@ -18,6 +18,9 @@ impl State {
             let belongs = (imported.conversation, imported.seq, imported.author)
                 == (at.conversation, at.seq, at.author);
             return command.text().filter(|_| belongs);
+        }
+        if let Body::Due(due) = command.body() {
+            return command.text().filter(|_| self.is_body_of(due, at));
         }
         let (account, action) = command.body().action()?;
         let belongs = if let Action::Edit { message, .. } = action {

@@ -3,7 +3,10 @@
 use alloc::{borrow::ToOwned, string::String, vec::Vec};
 
 use crate::{
-    bots::cards::Card, files::query::FileView, mentions::EVERYONE, messages::history::MessageMeta,
+    bots::cards::Card,
+    files::query::FileView,
+    mentions::{EVERYONE, HERE},
+    messages::history::MessageMeta,
     state::State,
 };
 
@@ -14,6 +17,8 @@ pub struct Details {
     pub reactions: Vec<(String, Vec<String>)>,
     /// The mentioned usernames, including thread participants for a reply, and `all` for everyone.
     pub mentions: Vec<String>,
+    /// The mentioned user groups that still exist, and `here` for `@here`.
+    pub groups: Vec<String>,
     /// The number of replies in the thread that this message starts.
     pub replies: u64,
     /// For a reply, the `seq` of its thread's root.
@@ -64,6 +69,9 @@ impl State {
         let mentions = conversation.annotations.mentions.of(at.seq).filter_map(|ordinal| {
             if ordinal == EVERYONE { Some("all".to_owned()) } else { self.name_by_ordinal(ordinal) }
         });
+        let groups = conversation.annotations.mentions.groups_of(at.seq).filter_map(|group| {
+            if group == HERE { Some("here".to_owned()) } else { self.user_groups.name(group) }
+        });
         let threads = &conversation.annotations.threads;
         let (files, expired_files) = self.files_of(at);
         let summary = threads.summary(at.seq).unwrap_or_default();
@@ -85,6 +93,7 @@ impl State {
             expired_files,
             reactions,
             mentions: mentions.collect(),
+            groups: groups.collect(),
             replies: summary.replies,
             repliers: summary.repliers().filter_map(|it| self.name_by_ordinal(it)).collect(),
             last_reply_us: post(summary.last()).map(|last| last.time_us),

@@ -6,6 +6,7 @@ use core::{iter, ops::Bound};
 use crate::{
     conversations::{Conversation, Kind},
     id::{AccountId, ConversationId, MessageId},
+    mentions::HERE,
     messages::history::MessageMeta,
     state::State,
 };
@@ -55,7 +56,7 @@ impl MessageSpan {
 }
 
 impl State {
-    /// The id of the last message that was sent by the log time `time_us`, or `after` if that is greater. Visits every
+    /// The index of the last message or alert by the log time `time_us`, or `after` if that is greater. Visits every
     /// conversation.
     #[must_use]
     pub fn last_message_by(&self, after: u64, time_us: u64) -> u64 {
@@ -66,7 +67,8 @@ impl State {
                 .last_where(|post| post.time_us <= time_us)
                 .filter(|post| !it.is_imported(post.seq))
         });
-        last.map(|post| post.index).fold(after, u64::max)
+        let alert = self.scheduled.alerts.last_where(|_, (alerted_us, _)| *alerted_us <= time_us);
+        last.map(|post| post.index).chain(alert.map(|(index, _)| *index)).fold(after, u64::max)
     }
 
     /// The messages in `range`, by conversation. Visits every conversation.
@@ -90,6 +92,19 @@ impl State {
         MessageSpan::of(id, self.conversations.get(&id)?, range)
     }
 
+    /// The messages of `span` that are neither deleted nor thread-only, each with whether it has `@here`.
+    pub fn shown_in(&self, span: MessageSpan) -> impl Iterator<Item = (MessageMeta, bool)> {
+        let annotations = &self.conversation_known(span.conversation).annotations;
+        let shown = (span.first_seq..=span.last_seq)
+            .filter(|seq| !annotations.threads.thread_only.contains(*seq));
+        shown.filter_map(move |seq| {
+            let message = self
+                .message_at(AccountId(0), span.conversation, seq)
+                .filter(|it| it.body.is_some())?;
+            Some((message, annotations.mentions.groups_of(seq).any(|group| group == HERE)))
+        })
+    }
+
     /// The members of a conversation who have a push subscription.
     pub fn subscribed_members(&self, id: ConversationId) -> impl Iterator<Item = AccountId> {
         let members = self.conversations.get(&id).into_iter().flat_map(|it| it.members.keys());
@@ -111,12 +126,15 @@ impl State {
 
     /// The newest message of `span` that notifies an active member at `level`: it is unread, by someone else, and
     /// neither deleted nor hidden. It uses the indexes of mentions and threads, so a long span costs little.
+    ///
+    /// `@here` does not count as a mention, because the state lacks presence. The message at the `seq` in `also` does.
     #[must_use]
     pub fn newest_to_notify(
         &self,
         account: AccountId,
         span: &MessageSpan,
         level: NotifyLevel,
+        also: Option<u64>,
     ) -> Option<MessageMeta> {
         let MessageSpan { conversation: id, first_seq, last_seq, .. } = *span;
         let conversation = self.conversations.get(&id)?;
@@ -136,7 +154,13 @@ impl State {
             NotifyLevel::All => (first_unread..=last_seq).rfind(is_in_view),
             NotifyLevel::Mentions => {
                 let mentions = iter::successors(mention_before(&(last_seq + 1)), mention_before);
-                mentions.take_while(|seq| *seq >= first_unread).find(is_in_view)
+                let mut unread = mentions.take_while(|seq| *seq >= first_unread);
+                let named = unread.find(|seq| {
+                    is_in_view(seq) && !annotations.mentions.is_only_here(*seq, reader.ordinal)
+                });
+                named.max(
+                    also.filter(|seq| (first_unread..=last_seq).contains(seq) && is_in_view(seq)),
+                )
             }
         };
         let has_replies = thread_only.count_by_others(reader.ordinal, first_seq - 1) > 0;

@@ -6,9 +6,13 @@ use crate::{
     api_tokens,
     bots::{self, outgoing, slash_commands},
     channels::titles::TITLE_BYTES_MAX,
-    limits, push,
+    limits,
+    notifications::{KEYWORD_BYTES_MAX, KEYWORDS_MAX},
+    push,
     rejection::Rejection,
+    scheduled::SCHEDULED_MAX,
     sso,
+    user_groups::{USER_GROUP_MEMBERS_MAX, USER_GROUPS_MAX},
 };
 
 impl Rejection {
@@ -291,6 +295,21 @@ impl Rejection {
             Self::AlreadyImported => "this archive has already been imported".into(),
             Self::ImportStepInvalid => {
                 "the step has an invalid time, sequence number, author or conversation".into()
+            }
+            Self::NoSuchUserGroup => "there is no such user group".into(),
+            Self::TooManyUserGroups => at_most(USER_GROUPS_MAX, "user groups"),
+            Self::UserGroupFull => at_most(USER_GROUP_MEMBERS_MAX, "members per user group"),
+            Self::PostingRestricted => "only moderators can post in this channel".into(),
+            Self::KeywordsInvalid => format!(
+                "you can have up to {KEYWORDS_MAX} keywords, each of 1 to {KEYWORD_BYTES_MAX} bytes and without a comma"
+            ),
+            Self::TimeInvalid => "the time must be in the future, and at most a year ahead".into(),
+            Self::TooManyScheduled => {
+                at_most(SCHEDULED_MAX, "scheduled messages and reminders per account")
+            }
+            Self::NoSuchScheduled => "there is no such scheduled message or reminder".into(),
+            Self::ScheduledRevoked => {
+                "your account was suspended, or the API token had ended".into()
             }
             Self::ConversationLocked => "history is being imported into this conversation".into(),
         }

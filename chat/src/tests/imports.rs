@@ -15,7 +15,8 @@ use crate::{
     audit::ImportChange,
     import::{
         ConversationKind, FINISHED_IMPORTS_MAX, ImportAction, ImportId, ImportStatus, ImportStep,
-        NewAccount, NewConversation, NewMessage, Step, UPLOAD_MARK,
+        NewAccount, NewConversation, NewMessage, Origin, SOURCES_MAX, SourceId, Step, UPLOAD_MARK,
+        sources,
     },
     limits::{DAY_US, IMPORT_LEVEL},
     state::SECTIONS,
@@ -423,5 +424,27 @@ fn a_corrupt_section_is_rejected_or_valid() {
         world.act("olga", ABANDON);
         world.send("mia", "#ops", "hello").unwrap();
         assert_round_trip(&world.state);
+    }
+}
+
+#[test]
+fn source_ids_are_limited() {
+    let mut world = importing();
+    let source = |number: usize| SourceId { workspace: ImportId(number as u64), key: [0; 32] };
+    let (mia, mut buffer) = (world.id("mia"), [0; 64]);
+    for number in 1..SOURCES_MAX {
+        (sources::ACCOUNTS.load)(
+            &mut world.state,
+            postcard::to_slice(&(source(number), mia), &mut buffer).unwrap(),
+        )
+        .unwrap();
+    }
+    for (number, rejection) in [(0, None), (SOURCES_MAX, Some(Rejection::TooManyAccounts))] {
+        let (step, request) = (world.next_step(Step::Account(new_account("new"))), world.request());
+        let origin = Origin { source: Some(source(number)), ..Origin::default() };
+        assert_eq!(
+            world.apply(request, Body::SourcedImport(step.into(), origin.into())).outcome.err(),
+            rejection
+        );
     }
 }

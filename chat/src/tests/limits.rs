@@ -271,9 +271,11 @@ fn log_time_always_increases_and_is_capped() {
 #[test]
 fn every_rejection_has_a_code_message_and_hint() {
     // Enumerate the variants by decoding indexes until one fails.
-    let mut count: u8 = 0;
+    let mut count: u32 = 0;
     let mut codes = std::collections::BTreeSet::new();
-    while let Ok(rejection) = postcard::from_bytes::<Rejection>(&[count]) {
+    while let Ok(rejection) =
+        postcard::from_bytes::<Rejection>(&postcard::to_allocvec(&count).unwrap())
+    {
         count += 1;
         let (code, message, hint) = (rejection.code(), rejection.message(), rejection.hint());
         assert!(codes.insert(code), "{code} is used once");
@@ -281,7 +283,7 @@ fn every_rejection_has_a_code_message_and_hint() {
         assert!(message.len() > 10 && !message.ends_with('.'), "{message}");
         assert!(!hint.is_empty() && !hint.ends_with('.'), "{hint}");
     }
-    assert_eq!(count, 124);
+    assert_eq!(count, 133);
     assert_eq!(Rejection::OutOfOrder.kind(), Kind::Conflict);
     let text = Rejection::TextTooLong.message();
     assert!(text.contains(&format!("{TEXT_BYTES_MAX}")), "{text}");

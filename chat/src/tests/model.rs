@@ -61,7 +61,7 @@ impl Model {
             Body::Import(_) | Body::SourcedImport(..) => {
                 panic!("imports have their own property tests")
             }
-            Body::FileChunk(_) | Body::System(_) => {}
+            Body::FileChunk(_) | Body::Due(_) | Body::System(_) => {}
             Body::Act { account, session, action } => {
                 if let (
                     Action::OpenToken { token_hash },
@@ -176,6 +176,7 @@ impl Model {
             | CommandResponse::TokenCreated { .. }
             | CommandResponse::Subscribed { .. }
             | CommandResponse::ImportBegun { .. }
+            | CommandResponse::Scheduled { .. }
             | CommandResponse::StepApplied { .. }
             | CommandResponse::ClaimLinksIssued { .. }
             | CommandResponse::TokenOpened { .. } => {}

@@ -19,6 +19,7 @@ use crate::{
         kit::{OWNER_TOKEN, PHC, World, check_file, create, join, send, target},
         profiles::keep,
     },
+    user_groups::UserGroupAction,
 };
 
 const MEMBERS: [&str; 2] = ["mia", "max"];
@@ -109,6 +110,9 @@ fn try_permission(
         }
         Permission::SetRegistration => {
             Action::SetRegistration { registration: Registration::Invite }
+        }
+        Permission::ManageUserGroups => {
+            Action::UserGroup("oncall".into(), UserGroupAction::Create(Vec::new()))
         }
         Permission::RenameTeam => Action::Team(TeamAction::SetTeamName { name: "Acme".into() }),
         Permission::SetErasureDeadline => Action::SetEraseWithin { within_us: DAY_US },

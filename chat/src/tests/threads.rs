@@ -200,7 +200,7 @@ fn outsiders_and_suspended_members_are_not_notified() {
     must(&mut world, "olga", suspend("max", true));
     let id = world.state.message(world.id("mia"), root).unwrap().conversation;
     let named = ["mia", "max", "anna"].map(|name| world.id(name));
-    assert_eq!(world.state.not_notified(id, &named), ["max", "anna"]);
+    assert_eq!(world.state.not_notified(id, 1, &named), ["max", "anna"]);
 }
 
 /// Uses every section of feature level 9.

@@ -239,6 +239,9 @@ impl Play {
                 format!("{} deleted{with}", name(*account))
             }
             Event::Expired { upto, .. } => format!("messages up to {upto} expired"),
+            Event::Scheduled { account, .. } => {
+                format!("{} changed a scheduled item", name(*account))
+            }
             Event::Preference { account, .. } => format!("{} changed a preference", name(*account)),
             Event::Pins { .. } => "pins changed".into(),
             Event::Saved { account, .. } => format!("{} saved something", name(*account)),
@@ -397,6 +400,7 @@ fn format_response(response: CommandResponse) -> String {
             format!("channel {conversation} deleted")
         }
         CommandResponse::Subscribed { subscription } => format!("device {}", subscription.0),
+        CommandResponse::Scheduled { id } => format!("scheduled {id}"),
         CommandResponse::ImportBegun { import } => format!("import {}", import.0),
         CommandResponse::StepApplied { .. } => "step applied".into(),
         CommandResponse::ClaimLinksIssued { .. } => "claim links issued".into(),

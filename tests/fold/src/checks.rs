@@ -6,7 +6,8 @@ mod readers;
 use std::{collections::BTreeMap, convert::Infallible};
 
 use chat::{
-    Body, Command, ConversationId, FileId, FileRetention, RequestId, State, limits::DAY_US,
+    Body, Command, ConversationId, FileId, FileRetention, RequestId, State, SystemAction,
+    limits::DAY_US,
 };
 use fastrand::Rng;
 
@@ -66,6 +67,13 @@ pub(crate) fn expiry(mut state: State) {
     while let Some(tick) = state.files_due(now_us) {
         apply(&mut state, Body::FileTick(tick));
     }
+    apply(&mut state, Body::System(SystemAction::HoldOverdue));
+    while let round @ [_, ..] = state.due_scheduled(now_us).as_slice() {
+        for due in round {
+            apply(&mut state, Body::Due(due.clone().into()));
+        }
+    }
+    assert_eq!(state.due_scheduled(u64::MAX), [], "an item is never due");
     for meta in state.bodies(0, u64::MAX) {
         assert!(
             state.retention_us(meta.conversation).is_none(),

@@ -19,6 +19,7 @@ mod accounts;
 mod imports;
 mod integrations;
 mod messages;
+mod scheduled;
 mod team;
 
 use chat::{
@@ -55,6 +56,7 @@ recipes!(BODIES: Body, |d|
     4 => VerifiedSignIn(d.verified(|d| d.variant(accounts::FIRST_FACTORS))),
     1 => Import(d.import_step()),
     1 => SourcedImport(d.import_step(), d.origin()),
+    2 => Due(d.due()),
 );
 
 recipes!(ACTIONS: Action, |d|
@@ -86,6 +88,8 @@ recipes!(ACTIONS: Action, |d|
     40 => Bot(d.variant(integrations::BOTS)),
     24 => Account(d.variant(accounts::ACTIONS)),
     6 => Import(d.variant(imports::ACTIONS)),
+    10 => UserGroup(d.user_group(), d.variant(team::USER_GROUPS)),
+    16 => Schedule(d.variant(scheduled::ACTIONS)),
 );
 
 pub(crate) fn kinds() -> impl Iterator<Item = Kind> {
@@ -107,6 +111,8 @@ pub(crate) fn kinds() -> impl Iterator<Item = Kind> {
         of(messages::IMAGES),
         of(team::ACTIONS),
         of(team::SETTINGS),
+        of(team::USER_GROUPS),
+        of(scheduled::ACTIONS),
     ];
     tables.into_iter().flatten()
 }

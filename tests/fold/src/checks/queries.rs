@@ -63,7 +63,9 @@ fn across_conversations(
     );
     for span in state.spans_of(reader, IndexRange { after, upto }).take(LIMIT) {
         let levels = [NotifyLevel::All, NotifyLevel::Mentions].into_iter();
-        messages.extend(levels.filter_map(|level| state.newest_to_notify(reader, &span, level)));
+        messages.extend(
+            levels.filter_map(|level| state.newest_to_notify(reader, &span, level, Some(1))),
+        );
     }
     let mut seen: Vec<_> = messages.iter().map(|meta| meta.conversation).collect();
     let found = state.scan(reader, &MessageFilter::default(), None)?.step(500, |_| true);

@@ -7,6 +7,7 @@ use chat::{
     AccountId, Action, Body, BotAction, CommandResponse, ConversationId, DeviceSignIn, FirstFactor,
     SignIn, State, Target, TeamAction, TokenHash,
     import::{ConversationKind, ImportStep, NewConversation, Origin, SourceId, Step},
+    scheduled::Destination,
 };
 
 #[derive(Debug, Default)]
@@ -33,6 +34,9 @@ impl Readers {
             Body::Register(register)
             | Body::DeviceSignIn(DeviceSignIn { sign_in: SignIn::Register(register), .. }) => {
                 self.accept(new_account, register.invite);
+            }
+            Body::Due(due) if let Some(Destination::User(user)) = due.to => {
+                self.create(state, false, [due.account, user]);
             }
             Body::VerifiedSignIn(sign_in) => {
                 if let FirstFactor::Sso(login) = &sign_in.first {

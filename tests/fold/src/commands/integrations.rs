@@ -61,6 +61,7 @@ recipes!(BOTS: BotAction, |d|
 );
 
 recipes!(SYSTEM: SystemAction, |d|
+    3 => HoldOverdue {},
     1 => Acme(Box::new(AcmeRecord {
         revision: d.about(d.state.acme().revision + 1),
         account: d.maybe(|d| d.sealed(ITEM_BYTES_MAX)),

@@ -60,7 +60,7 @@ impl Draw<'_> {
             text: self.text(TEXT_BYTES_MAX),
             reply_to: self.maybe(Self::message),
             after_request: self.after_request(),
-            mentions: self.list(MENTIONS_MAX, Self::account),
+            mentions: self.list(MENTIONS_MAX, Self::mention),
             everyone: self.one_in(8),
         }
     }

@@ -1,18 +1,24 @@
 //! Roles, invites, channels and settings.
 
 use chat::{
-    RetentionPolicy, Role, SetChannel, SetProfile, Setting, Status, TeamAction,
+    AccountId, RetentionPolicy, Role, SetChannel, SetProfile, Setting, Status, TeamAction,
     channels::titles::TITLE_BYTES_MAX,
     limits::{
         DISPLAY_NAME_BYTES_MAX, GROUP_MAX, INVITE_CHANNELS_MAX, INVITE_USES_MAX,
         PREFERENCE_BYTES_MAX, PREFERENCE_KEY_BYTES_MAX, STATUS_BYTES_MAX, TEAM_NAME_BYTES_MAX,
         TOPIC_BYTES_MAX,
     },
+    mentions::HERE,
+    notifications::{KEYWORD_BYTES_MAX, KEYWORDS_MAX},
+    user_groups::{USER_GROUP_MEMBERS_MAX, UserGroupAction},
 };
 
 use crate::draw::Draw;
 
 recipes!(ACTIONS: TeamAction, |d|
+    2 => SetAnnouncement { channel: d.channel(), enabled: d.one_in(2) },
+    1 => Pause(d.maybe(Draw::future_us)),
+    1 => SetKeywords(d.list(KEYWORDS_MAX, |d| d.text(KEYWORD_BYTES_MAX))),
     2 => SetRole { user: d.user(), role: d.one_of([Role::Member, Role::Member, Role::Admin, Role::Owner]) },
     2 => Suspend { user: d.user(), suspended: d.one_in(4) },
     3 => OpenReset { user: d.user(), token_hash: d.link() },
@@ -71,3 +77,25 @@ recipes!(SETTINGS: Setting, |d|
     2 => RequireSecondFactor(d.one_in(8)),
     2 => SsoOnly(d.one_in(8)),
 );
+
+recipes!(USER_GROUPS: UserGroupAction, |d|
+    4 => Create(d.list(USER_GROUP_MEMBERS_MAX, Draw::account)),
+    3 => SetMembers(d.list(USER_GROUP_MEMBERS_MAX, Draw::account)),
+    2 => SetBot(d.maybe(Draw::bot)),
+    1 => Delete {},
+);
+
+impl Draw<'_> {
+    pub(super) fn user_group(&mut self) -> String {
+        if self.one_in(2) { self.name() } else { self.any(self.state.user_group_names("")).into() }
+    }
+
+    /// An account, a user group or `@here`.
+    pub(super) fn mention(&mut self) -> AccountId {
+        if self.one_in(4) {
+            self.state.user_group_id(&self.user_group()).unwrap_or(HERE)
+        } else {
+            self.account()
+        }
+    }
+}

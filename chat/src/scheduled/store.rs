@@ -1,0 +1,114 @@
+//! The scheduled items of all accounts, with their indexes and checkpoint sections.
+
+use alloc::vec::Vec;
+use core::ops::Bound;
+
+use super::{Ending, Scheduled, ScheduledId};
+use crate::{
+    AccountId, State,
+    checkpoint::section::{Section, all, item},
+    persistent_map::Map,
+    push::due::IndexRange,
+};
+
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(crate) struct Schedules {
+    items: Map<(AccountId, ScheduledId), Scheduled>,
+    /// The pending items, by time.
+    pub(super) pending: Map<(u64, ScheduledId), AccountId>,
+    /// Reminders and failures, which notify their author: the log time and the author, by the index at which they ended.
+    pub(crate) alerts: Map<u64, (u64, AccountId)>,
+    /// Whether the state is from a backup, and its overdue messages have not been held yet.
+    pub(super) is_restored: bool,
+}
+
+impl Schedules {
+    fn of(&self, account: AccountId) -> impl Iterator<Item = (ScheduledId, Scheduled)> {
+        let from = self.items.after(Bound::Included(&(account, 0)));
+        from.take_while(move |((of, _), _)| *of == account).map(|((_, id), item)| (*id, *item))
+    }
+
+    pub(super) fn insert(&mut self, account: AccountId, id: ScheduledId, item: Scheduled) {
+        self.remove(account, id);
+        self.items.insert((account, id), item);
+        match item.ended {
+            None => {
+                self.pending.insert((item.due_us, id), account);
+            }
+            // No push subscription survives a restore.
+            Some((.., Ending::Held)) => {}
+            Some((index, time_us, _)) => {
+                self.alerts.insert(index, (time_us, account));
+            }
+        }
+    }
+
+    pub(super) fn remove(&mut self, account: AccountId, id: ScheduledId) {
+        let Some(item) = self.items.remove(&(account, id)) else { return };
+        self.pending.remove(&(item.due_us, id));
+        if let Some((index, ..)) = item.ended {
+            self.alerts.remove(&index);
+        }
+    }
+
+    pub(crate) fn remove_of(
+        &mut self,
+        account: AccountId,
+        is_selected: impl Fn(ScheduledId, &Scheduled) -> bool,
+    ) {
+        for (id, _) in
+            self.of(account).filter(|(id, item)| is_selected(*id, item)).collect::<Vec<_>>()
+        {
+            self.remove(account, id);
+        }
+    }
+
+    /// Without pending items nothing is marked, so that older releases can still restore the backup.
+    pub(crate) const fn mark_restored(&mut self) {
+        self.is_restored = self.pending.len() > 0;
+    }
+
+    /// The entries that hold the texts, with their authors.
+    pub(crate) fn entries(&self) -> impl Iterator<Item = (u64, AccountId)> {
+        self.items.iter().map(|((account, _), item)| (item.revision, *account))
+    }
+}
+
+impl State {
+    /// An account's items, oldest first.
+    pub fn scheduled_by(
+        &self,
+        account: AccountId,
+    ) -> impl Iterator<Item = (ScheduledId, Scheduled)> {
+        self.scheduled.of(account)
+    }
+
+    /// One of an account's items.
+    #[must_use]
+    pub fn scheduled_item(&self, account: AccountId, id: ScheduledId) -> Option<Scheduled> {
+        self.scheduled.items.get(&(account, id)).copied()
+    }
+
+    /// The accounts that were reminded, or whose message failed, in `range`.
+    pub fn alerted(&self, range: IndexRange) -> impl Iterator<Item = AccountId> {
+        let from = self.scheduled.alerts.after(Bound::Excluded(&range.after));
+        from.take_while(move |(index, _)| **index <= range.upto).map(|(_, (_, account))| *account)
+    }
+}
+
+pub(crate) const SCHEDULED: Section = Section {
+    tag: 70,
+    items: |state| all(state.scheduled.items.iter()),
+    load: |state, bytes| {
+        let ((account, id), scheduled) = item::<((AccountId, ScheduledId), Scheduled)>(bytes)?;
+        let is_valid =
+            state.is_undeleted(account) && (id..=state.applied()).contains(&scheduled.revision);
+        is_valid.then(|| state.scheduled.insert(account, id, scheduled))
+    },
+};
+
+pub(crate) const RESTORED: Section = Section {
+    tag: 71,
+    items: |state| all(state.scheduled.is_restored.then_some(true).into_iter()),
+    load: |state, bytes| item::<bool>(bytes)?.then(|| state.scheduled.is_restored = true),
+};

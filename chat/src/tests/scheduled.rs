@@ -1,0 +1,183 @@
+//! Scheduled messages and reminders.
+
+use std::{format, vec::Vec};
+
+use super::{
+    access_kit::{
+        assert_round_trip, delete_account, delete_channel, message_id, must, raise, restore,
+    },
+    api_tokens::{create_token, issue, with_token},
+    kit::{World, create, target},
+    team::{change, remove_member, suspend},
+    user_groups::{ops, restrict},
+};
+use crate::{
+    Action, Body, BotAction, Outcome, Rejection, SetChannel, SystemAction,
+    limits::{DAY_US, SCHEDULE_LEVEL, SECOND_US},
+    scheduled::{AHEAD_US_MAX, Due, Ending, ROUND_ITEMS, SCHEDULED_MAX, ScheduleAction},
+};
+
+fn later(world: &World, to: Option<&str>, in_us: u64) -> Action {
+    Action::Schedule(ScheduleAction::Create {
+        to: to.map(target),
+        message: None,
+        thread_only: false,
+        text: "later".into(),
+        due_us: world.clock_us + in_us,
+    })
+}
+
+impl World {
+    fn schedule(&mut self, actor: &str, to: Option<&str>, in_us: u64) -> Result<u64, Rejection> {
+        self.act(actor, later(self, to, in_us)).outcome.map(|_| self.state.applied())
+    }
+
+    fn propose(&mut self, due: &Due) -> Outcome {
+        let request = self.request();
+        self.apply(request, Body::Due(Due { text: "later".into(), ..due.clone() }.into())).outcome
+    }
+
+    /// Lets a day pass, and proposes one round.
+    fn next_day(&mut self) -> Vec<Outcome> {
+        self.clock_us += DAY_US;
+        self.state.due_scheduled(self.clock_us).iter().map(|due| self.propose(due)).collect()
+    }
+
+    fn endings(&self) -> Vec<Option<Ending>> {
+        self.state.scheduled_by(self.id("max")).map(|(_, it)| Some(it.ended?.2)).collect()
+    }
+}
+
+#[test]
+fn a_message_is_posted_once_in_order_not_early_and_follows_a_rename() {
+    let (mut world, ..) = ops();
+    let ids = ["#ops", "@anna"].map(|to| world.schedule("max", Some(to), DAY_US).unwrap());
+    let round = world.state.due_scheduled(u64::MAX);
+    assert_eq!(world.propose(&round[0]), Err(Rejection::TimeInvalid));
+    assert_eq!(
+        (world.state.live().collect::<Vec<_>>(), world.state.texts().count()),
+        (ids.into(), 0)
+    );
+    must(
+        &mut world,
+        "mia",
+        change("ops", SetChannel { name: Some("sre".into()), ..SetChannel::default() }),
+    );
+    must(&mut world, "max", create("ops"));
+    world.clock_us += DAY_US;
+    assert_eq!(world.propose(&round[1]), Err(Rejection::NoSuchScheduled));
+    for (due, label) in round.iter().zip(["#sre", "@anna"]) {
+        let id = message_id(world.propose(due));
+        let meta = world.state.message(due.account, id).unwrap();
+        let view = world.state.view(due.account, &meta, world.log.last()).unwrap();
+        assert_eq!((&*view.conversation, &*view.content.unwrap().text), (label, "later"));
+        assert_eq!(world.propose(due), Err(Rejection::NoSuchScheduled));
+    }
+    assert!(world.state.live().all(|index| !ids.contains(&index)));
+}
+
+#[test]
+fn an_edit_or_a_deletion_stops_a_proposal_and_erases_the_text() {
+    for change in 0..3 {
+        let (mut world, ..) = ops();
+        let id = world.schedule("max", Some("#ops"), DAY_US).unwrap();
+        let (before, cancel) = (world.state.clone(), Action::Schedule(ScheduleAction::Cancel(id)));
+        assert_eq!(world.act("olga", cancel.clone()).outcome, Err(Rejection::NoSuchScheduled));
+        assert_eq!(world.state.checkpoint_due_us(), None);
+        let edit =
+            ScheduleAction::Update { id, text: "edited".into(), due_us: world.clock_us + DAY_US };
+        must(&mut world, "max", [Action::Schedule(edit), cancel, delete_account()][change].clone());
+        assert!(
+            world.state.checkpoint_due_us().is_some()
+                && world.state.live().all(|index| index != id)
+        );
+        world.clock_us += DAY_US;
+        let due = &before.due_scheduled(u64::MAX)[0];
+        assert_eq!(world.propose(due), Err(Rejection::NoSuchScheduled));
+        assert_eq!(
+            before.restricted(due.account, &world.state).scheduled_item(due.account, id),
+            None
+        );
+    }
+}
+
+#[test]
+fn a_withdrawn_permission_fails_the_message_and_keeps_its_text() {
+    let (mut world, ..) = ops();
+    let token = issue(&mut world, "max", |hash| create_token(None, true, None, hash));
+    let action = later(&world, Some("#ops"), DAY_US);
+    with_token(&mut world, token, action).unwrap();
+    let state = world.state.clone();
+    let archive = change("ops", SetChannel { archived: Some(true), ..SetChannel::default() });
+    for (actor, action, reason) in [
+        ("mia", restrict(true), Rejection::PostingRestricted),
+        ("mia", remove_member("ops", "max"), Rejection::NotAMember),
+        ("mia", archive, Rejection::ChannelArchived),
+        ("olga", delete_channel("ops"), Rejection::NoSuchChannel),
+        ("olga", suspend("max", true), Rejection::ScheduledRevoked),
+        (
+            "max",
+            Action::Bot(BotAction::RevokeToken { token: token.1 }),
+            Rejection::ScheduledRevoked,
+        ),
+    ] {
+        world.state = state.clone();
+        must(&mut world, actor, action);
+        world.next_day();
+        assert_eq!(world.endings(), [Some(Ending::Failed(reason))]);
+        assert_eq!(world.state.live().collect::<Vec<_>>(), [state.applied()]);
+        assert_round_trip(&world.state);
+    }
+}
+
+#[test]
+fn a_restore_holds_only_the_messages_that_are_overdue() {
+    let (mut world, ..) = ops();
+    for (to, days) in [(Some("#ops"), 1), (None, 1), (Some("#ops"), 2)] {
+        world.schedule("max", to, days * DAY_US).unwrap();
+    }
+    restore(&mut world);
+    raise(&mut world.state, SCHEDULE_LEVEL);
+    assert_eq!(world.next_day()[0], Err(Rejection::TimeInvalid));
+    let request = world.request();
+    world.apply(request, Body::System(SystemAction::HoldOverdue)).outcome.unwrap();
+    world.next_day();
+    assert_eq!(world.endings(), [Some(Ending::Held), Some(Ending::Reminded)]);
+    assert_eq!(world.state.texts().count(), 1);
+}
+
+#[test]
+fn times_and_items_are_limited_and_past_reminders_make_room() {
+    let (mut world, ..) = ops();
+    for in_us in [0, AHEAD_US_MAX + SECOND_US] {
+        assert_eq!(world.schedule("max", None, in_us), Err(Rejection::TimeInvalid));
+    }
+    for _ in 1..SCHEDULED_MAX {
+        world.schedule("max", Some("#ops"), AHEAD_US_MAX).unwrap();
+    }
+    for _ in 0..365 {
+        world.login("max");
+        world.schedule("max", None, SECOND_US).unwrap();
+        assert_eq!(world.schedule("max", None, DAY_US), Err(Rejection::TooManyScheduled));
+        assert_eq!(world.next_day().len(), 1);
+    }
+    assert_eq!(world.next_day().into_iter().map(message_id).count(), SCHEDULED_MAX - 1);
+}
+
+#[test]
+fn accounts_take_turns_when_more_is_due_than_a_round_holds() {
+    let (mut world, ..) = ops();
+    for name in (0..20).map(|number| format!("user{number}")) {
+        world.register(&name);
+        for _ in 0..SCHEDULED_MAX {
+            world.schedule(&name, None, SECOND_US).unwrap();
+        }
+    }
+    world.schedule("max", None, DAY_US).unwrap();
+    assert_eq!(world.next_day().into_iter().flatten().count(), ROUND_ITEMS + 1);
+    assert_eq!(
+        world.endings(),
+        [Some(Ending::Reminded)],
+        "the last to be due is in the first round"
+    );
+}
