@@ -35,13 +35,13 @@ fn main() -> Result<()> {
     let mut modules = Modules { read: &read, state: BTreeMap::new(), bundle: String::new() };
     modules.add(MAIN)?;
     let index = read("index.html")?;
-    let page = inline(&index, SCRIPT, "script type=\"module\"", &modules.bundle)?;
+    let page = inline(&index, SCRIPT, "script type=\"module\"", &compact(&modules.bundle))?;
     let files = list(assets, "")?;
     let mut styles = read("style.css")?;
     for name in files.iter().filter(|name| name.starts_with("styles/")) {
         styles.push_str(&read(name)?);
     }
-    let page = inline(&page, STYLE, "style", &without_comments(&styles))?;
+    let page = inline(&page, STYLE, "style", &compact(&without_comments(&styles)))?;
     let last = page.find(LAST_PLACEHOLDER).ok_or("assets/index.html lacks {{page}}")?;
     let end = page.get(last..).and_then(|rest| rest.find('\n')).ok_or("{{page}} has a line")?;
     let (head, rest) = page.split_at(last + end + 1);
@@ -176,6 +176,25 @@ fn without_comments(text: &str) -> String {
             code.push_str(start);
         }
         code.push('\n');
+    }
+    code
+}
+
+/// Removes empty lines, inline JSDoc, and the line breaks after `;`, `{`, `,` and `(`, which cannot end a statement by
+/// themselves. A line that may end in a `//` comment keeps its break. Strings must write a line break as `\n`.
+fn compact(text: &str) -> String {
+    let mut code = String::new();
+    for mut line in text.lines().filter(|line| !line.is_empty()) {
+        let can_join = line.ends_with([';', '{', ',', '(']) && !line.contains("//");
+        while let Some((before, comment)) = line.split_once("/** @") {
+            let Some((_, after)) = comment.split_once("*/ ") else { break };
+            code.push_str(before);
+            line = after;
+        }
+        code.push_str(line);
+        if !can_join {
+            code.push('\n');
+        }
     }
     code
 }

@@ -290,6 +290,7 @@ impl Node {
         gateways.spawn(core.service.clone().pace_fan_out(close_out.clone()).map(Ok));
         gateways.spawn(core.service.clone().delete_expired(close_out.clone()));
         gateways.spawn(core.service.clone().deliver(WebhookSender, close_out.clone()).map(Ok));
+        gateways.spawn(core.service.clone().post_scheduled(close_out.clone()).map(Ok));
         let pushes = core.service.clone().send_pushes(config.push.delay, close_out.clone());
         gateways.spawn(pushes.map(Ok));
         let backups = core.service.clone().take_scheduled_backups(

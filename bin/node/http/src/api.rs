@@ -23,6 +23,7 @@ pub(crate) mod invites;
 pub(crate) mod membership;
 pub(crate) mod messages;
 pub(crate) mod notices;
+pub(crate) mod notifications;
 pub(crate) mod password_resets;
 pub(crate) mod pins;
 pub(crate) mod preferences;
@@ -33,6 +34,7 @@ pub(crate) mod quotas;
 pub(crate) mod reactions;
 pub(crate) mod read_markers;
 pub(crate) mod saved;
+pub(crate) mod scheduled;
 pub(crate) mod search;
 pub(crate) mod second_factor;
 pub(crate) mod sessions;
@@ -41,6 +43,7 @@ pub(crate) mod sso;
 pub(crate) mod team;
 pub(crate) mod threads;
 pub(crate) mod tokens;
+pub(crate) mod user_groups;
 pub(crate) mod users;
 pub(crate) mod webhooks;
 
@@ -132,6 +135,9 @@ const TABLES: &[Table] = &[
     membership::TABLE,
     messages::TABLE,
     notices::TABLE,
+    scheduled::TABLE,
+    notifications::TABLE,
+    user_groups::TABLE,
     password_resets::TABLE,
     pins::TABLE,
     preferences::TABLE,

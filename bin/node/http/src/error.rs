@@ -150,7 +150,9 @@ pub(crate) const NODE_CODES: &[(&str, u16)] = &[
 
 /// Returns every rejection, in declaration (and encoding) order.
 pub(crate) fn rejections() -> impl Iterator<Item = Rejection> {
-    (0..=i8::MAX).map_while(|variant| postcard::from_bytes(&variant.to_le_bytes()).ok())
+    (0_u32..).map_while(|variant| {
+        postcard::from_bytes(postcard::to_slice(&variant, &mut [0; 5]).ok()?).ok()
+    })
 }
 
 /// Every error code.

@@ -15,6 +15,8 @@ use chat::{
         RETENTION_US_MAX, RETENTION_US_MIN, SECOND_US, STATUS_BYTES_MAX, TEAM_NAME_BYTES_MAX,
         TEXT_BYTES_MAX, TOPIC_BYTES_MAX, UPLOAD_METADATA_BYTES_MAX,
     },
+    notifications::{KEYWORD_BYTES_MAX, KEYWORDS_MAX},
+    user_groups::USER_GROUP_MEMBERS_MAX,
 };
 use engine::{config::NODE_ID_MAX, search::query::QUERY_BYTES_MAX};
 use replication::{DURATION_MAX, MIN_COPIES_MAX};
@@ -156,6 +158,12 @@ schemas! {
     StepAccounts => list::<DecimalId>(0, STEP_ACCOUNTS_MAX),
     /// The users who get a claim link.
     Claimants => list::<Name>(0, CLAIM_LINKS_PER_COMMAND_MAX),
+    /// The members of a user group.
+    UserGroupMembers => list::<Name>(0, USER_GROUP_MEMBERS_MAX),
+    /// Words or phrases. Their limit is in UTF-8 bytes.
+    Keywords => ArrayBuilder::new()
+        .items(text(1, KEYWORD_BYTES_MAX).pattern(Some(r"^[^,\u0000-\u001f\u007f-\u009f]+$")))
+        .max_items(Some(KEYWORDS_MAX)),
     /// A preference key.
     PreferenceKey => text(1, PREFERENCE_KEY_BYTES_MAX).pattern(Some("^[A-Za-z0-9._:-]+$")),
     /// The value of a preference: one line, or empty to remove it. The length counts bytes of UTF-8.

@@ -4,8 +4,10 @@
 //! These types are the public API contract. Ids are decimal strings, and times are RFC 3339 with microseconds. A
 //! request with an unknown field is rejected.
 
+use engine::clock::utc::from_rfc3339;
 use serde::{Deserialize, Serialize};
 
+use crate::error::ApiError;
 #[cfg(test)]
 use crate::schema;
 
@@ -172,6 +174,12 @@ impl TryFrom<IdText> for Id {
             }
         }
     }
+}
+
+/// Parses the time in a field of a request.
+pub(crate) fn parse_time(field: &str, text: &str) -> Result<u64, ApiError> {
+    from_rfc3339(text)
+        .ok_or_else(|| ApiError::malformed(format!("`{field}` must be an RFC 3339 timestamp")))
 }
 
 pub(crate) fn parse_id(text: &str) -> Option<u64> {

@@ -2,13 +2,13 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use chat::{AccountId, ConversationId, State, push::due::IndexRange};
+use chat::push::due::IndexRange;
 
-use crate::{CONVERSATIONS_PER_DEVICE_MAX, RETRY_MAX, RETRY_MIN, preferences};
+use crate::{CONVERSATIONS_PER_DEVICE_MAX, RETRY_MAX, RETRY_MIN, Topic};
 
 #[derive(Debug, Default)]
 pub(crate) struct Device {
-    conversations: BTreeMap<ConversationId, Pending>,
+    conversations: BTreeMap<Topic, Pending>,
     /// Messages after this index are not in `conversations` yet. A full queue leaves them in the state.
     backlog: Option<u64>,
     failures: u32,
@@ -39,10 +39,9 @@ impl Device {
     /// Drops the messages before `live`, and queues as much of the backlog within it as fits.
     pub(crate) fn update(
         &mut self,
-        state: &State,
-        account: AccountId,
         live: IndexRange,
         now: Duration,
+        topics_in: impl FnOnce(IndexRange) -> Vec<(u64, Topic)>,
     ) {
         self.conversations.retain(|_, pending| {
             pending.range.after = pending.range.after.max(live.after);
@@ -55,29 +54,25 @@ impl Device {
         if free == 0 {
             return;
         }
-        let spans = state.spans_of(account, IndexRange { after, ..live }).filter(|span| {
-            let level = preferences::level(state, account, span.conversation);
-            state.newest_to_notify(account, span, level).is_some()
-        });
-        let mut spans: Vec<_> = spans.collect();
-        spans.sort_unstable_by_key(|span| span.first);
+        let mut topics = topics_in(IndexRange { after, ..live });
+        topics.sort_unstable();
         // Cut all conversations at one index, so that the rest of the backlog repeats nothing.
-        self.backlog = spans.iter().find_map(|span| {
-            let slots = usize::from(!self.conversations.contains_key(&span.conversation));
+        self.backlog = topics.iter().find_map(|&(first, topic)| {
+            let slots = usize::from(!self.conversations.contains_key(&topic));
             let fits = slots <= free;
             free = free.saturating_sub(slots);
-            (!fits).then(|| span.first.0 - 1)
+            (!fits).then(|| first - 1)
         });
         let upto = self.backlog.unwrap_or(live.upto);
-        for span in spans.iter().take_while(|span| span.first.0 <= upto) {
-            let pending = self.conversations.entry(span.conversation).or_default();
-            let after = if pending.has_messages() { pending.range.after } else { span.first.0 - 1 };
+        for (first, topic) in topics.into_iter().take_while(|(first, _)| *first <= upto) {
+            let pending = self.conversations.entry(topic).or_default();
+            let after = if pending.has_messages() { pending.range.after } else { first - 1 };
             pending.range = IndexRange { after, upto };
         }
     }
 
     /// The conversation with the oldest messages among those that may be pushed now.
-    pub(crate) fn next(&self, now: Duration) -> Option<(ConversationId, IndexRange)> {
+    pub(crate) fn next(&self, now: Duration) -> Option<(Topic, IndexRange)> {
         (self.retry_at <= now).then_some(())?;
         let due =
             self.conversations.iter().filter(|(_, it)| it.has_messages() && it.not_before <= now);
@@ -85,7 +80,7 @@ impl Device {
     }
 
     /// Records that a conversation's messages up to `upto` need no further push, and when its next one may go.
-    pub(crate) fn settle(&mut self, conversation: ConversationId, upto: u64, not_before: Duration) {
+    pub(crate) fn settle(&mut self, conversation: Topic, upto: u64, not_before: Duration) {
         if let Some(pending) = self.conversations.get_mut(&conversation) {
             (pending.range.after, pending.not_before) = (pending.range.after.max(upto), not_before);
         }

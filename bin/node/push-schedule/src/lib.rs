@@ -15,13 +15,15 @@
 //!   leader repeats what came after the cursor, so delivery is at least once.
 //! - A push announces the newest wanted message of a conversation, and stands for the earlier ones.
 //! - A device has at most one push in flight, and a queue of limited size.
-//! - Only messages move the cursor, so a report never causes another.
+//! - Only messages and alerts move the cursor, so a report never causes another.
 
 mod ages;
 mod device;
+mod keywords;
 pub mod preferences;
 #[cfg(test)]
 mod tests;
+mod wanted;
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -29,11 +31,12 @@ use std::{
 };
 
 use chat::{
-    AccountId, ConversationId, MessageMeta, State,
+    AccountId, MessageMeta, State,
     push::{GONE_PER_REPORT_MAX, Pushed, Subscription, SubscriptionId, due::IndexRange},
 };
 
-use self::{ages::Ages, device::Device, preferences::QuietHours};
+pub use self::wanted::{Subject, Topic};
+use self::{ages::Ages, device::Device, wanted::Wanted};
 
 /// The age at which a message no longer notifies.
 pub const EXPIRY: Duration = Duration::from_mins(15);
@@ -62,13 +65,23 @@ pub struct Now {
     pub wall_us: u64,
 }
 
+/// The facts that are not in the state.
+pub trait Outside {
+    /// Reads a message's text.
+    fn text(&self, state: &State, message: &MessageMeta) -> Option<String>;
+    /// Whether the account is active on some device.
+    fn is_online(&self, account: AccountId) -> bool;
+}
+
 /// A notification to send at once.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Push {
     /// The receiver.
     pub device: DeviceId,
-    /// The message to announce.
-    pub message: MessageMeta,
+    /// Its topic.
+    pub topic: Topic,
+    /// The message or alert to announce.
+    pub subject: Subject,
     /// It stands for the conversation's messages up to this index.
     upto: u64,
     is_retry: bool,
@@ -95,6 +108,8 @@ pub enum Outcome {
 pub struct Schedule {
     delay: Duration,
     ages: Ages,
+    wanted: Wanted,
+    next_keyword_update: Duration,
     /// The messages that are old enough to notify, and have neither expired nor been passed by the stored cursor.
     live: IndexRange,
     /// The log time up to which messages have been assigned to devices.
@@ -119,6 +134,8 @@ impl Schedule {
         Self {
             delay,
             ages: Ages::default(),
+            wanted: Wanted::default(),
+            next_keyword_update: Duration::ZERO,
             live: IndexRange::default(),
             scanned_us: 0,
             cursor: 0,
@@ -133,7 +150,7 @@ impl Schedule {
 
     /// Queues the messages that have become due. Call it periodically. It may visit every conversation, so do not
     /// hold the state's lock.
-    pub fn plan(&mut self, state: &State, now: Now) {
+    pub fn plan(&mut self, state: &State, now: Now, outside: &impl Outside) {
         self.ages.sample(state.time_us(), now.monotonic);
         self.gone.retain(|id| subscription(state, *id, now.wall_us).is_some());
         let due_us = self.ages.older_than(self.delay, now).min(state.time_us());
@@ -146,14 +163,14 @@ impl Schedule {
         let after = self.live.upto.max(self.live.after);
         (self.live.upto, self.scanned_us) = (state.last_message_by(after, due_us), due_us);
         if after < self.live.upto {
-            self.find_devices(state, IndexRange { after, ..self.live }, now);
+            self.find_devices(state, IndexRange { after, ..self.live }, now, outside);
         }
         self.cursor = self.live.upto;
         self.devices.retain(|id, device| {
             if self.gone.contains(id) || subscription(state, *id, now.wall_us).is_none() {
                 return false;
             }
-            device.update(state, id.0, self.live, now.monotonic);
+            device.update(self.live, now.monotonic, |range| self.wanted.topics(state, id.0, range));
             self.cursor = self.cursor.min(device.settled_upto().unwrap_or(u64::MAX));
             if !device.is_busy && device.next(now.monotonic).is_some() {
                 device.is_busy = true;
@@ -163,16 +180,26 @@ impl Schedule {
         });
     }
 
-    /// Marks the devices that a message in `range` notifies.
-    fn find_devices(&mut self, state: &State, range: IndexRange, now: Now) {
+    /// Marks the devices that a message or alert in `range` notifies.
+    fn find_devices(&mut self, state: &State, range: IndexRange, now: Now, outside: &impl Outside) {
+        // A message waits for the delay, so this still finds every keyword that was set before it.
+        if self.next_keyword_update <= now.monotonic {
+            self.wanted.keywords.update(state);
+            self.next_keyword_update = now.monotonic + self.delay / 2;
+        }
+        self.wanted.forget_upto(self.live.after);
+        let mut accounts: BTreeSet<_> = state.alerted(range).collect();
         for span in state.spans(range) {
-            for account in state.subscribed_members(span.conversation) {
-                let level = preferences::level(state, account, span.conversation);
-                if state.newest_to_notify(account, &span, level).is_some() {
-                    for (id, _) in state.subscriptions(account, now.wall_us) {
-                        self.devices.entry((account, id)).or_default().add_backlog(range.after);
-                    }
-                }
+            self.wanted.scan(state, span, outside);
+            accounts.extend(
+                state
+                    .subscribed_members(span.conversation)
+                    .filter(|it| self.wanted.message(state, *it, &span).is_some()),
+            );
+        }
+        for account in accounts {
+            for (id, _) in state.subscriptions(account, now.wall_us) {
+                self.devices.entry((account, id)).or_default().add_backlog(range.after);
             }
         }
     }
@@ -184,13 +211,16 @@ impl Schedule {
             let Some(device) = self.devices.get_mut(&id) else { continue };
             let is_retry = device.is_failing();
             let has_room = !is_retry || self.retries_in_flight < RETRIES_IN_FLIGHT_MAX;
-            while has_room && let Some((conversation, range)) = device.next(now.monotonic) {
-                if let Some(message) = wanted(state, id, conversation, range, now) {
+            while has_room && let Some((topic, range)) = device.next(now.monotonic) {
+                let open = open_range(state, id, range, now);
+                if let Some(subject) =
+                    open.and_then(|range| self.wanted.subject(state, id.0, topic, range))
+                {
                     self.in_flight += 1;
                     self.retries_in_flight += usize::from(is_retry);
-                    return Some(Push { device: id, message, upto: range.upto, is_retry });
+                    return Some(Push { device: id, topic, subject, upto: range.upto, is_retry });
                 }
-                device.settle(conversation, range.upto, Duration::ZERO);
+                device.settle(topic, range.upto, Duration::ZERO);
             }
             device.is_busy = false;
         }
@@ -204,7 +234,7 @@ impl Schedule {
         let Some(device) = self.devices.get_mut(&push.device) else { return };
         match outcome {
             Outcome::Sent | Outcome::Refused => {
-                device.settle(push.message.conversation, push.upto, now.monotonic + self.delay);
+                device.settle(push.topic, push.upto, now.monotonic + self.delay);
                 device.reset_back_off();
                 self.ready.push_back(push.device);
             }
@@ -243,22 +273,14 @@ pub fn subscription(state: &State, (account, id): DeviceId, now_us: u64) -> Opti
     state.subscriptions(account, now_us).find(|(own, _)| *own == id).map(|(_, it)| it)
 }
 
-/// The message in `range` of which to notify the device now, if any.
-fn wanted(
-    state: &State,
-    device: DeviceId,
-    conversation: ConversationId,
-    range: IndexRange,
-    now: Now,
-) -> Option<MessageMeta> {
+/// The part of `range` of which the device may be notified now.
+fn open_range(state: &State, device: DeviceId, range: IndexRange, now: Now) -> Option<IndexRange> {
     let (account, SubscriptionId(subscribed)) = device;
     let utc_offset = subscription(state, device, now.wall_us)?.target.utc_offset_minutes;
-    let quiet = state.preference(account, "quiet".to_owned()).and_then(QuietHours::parse);
-    if !state.settings().push || quiet.is_some_and(|quiet| quiet.contains(now.wall_us, utc_offset))
-    {
-        return None;
-    }
-    let after = range.after.max(subscribed).max(state.push_cursor());
-    let span = state.span(conversation, IndexRange { after, ..range })?;
-    state.newest_to_notify(account, &span, preferences::level(state, account, conversation))
+    let is_open =
+        state.settings().push && !preferences::is_quiet(state, account, now.wall_us, utc_offset);
+    is_open.then(|| IndexRange {
+        after: range.after.max(subscribed).max(state.push_cursor()),
+        ..range
+    })
 }

@@ -1,8 +1,10 @@
-//! The preferences `notify:<conversation id>` and `quiet`, read as the web client's `kept.js` reads them.
+//! The preferences `notify:<conversation id>`, `quiet` and `quiet:<day>`, read as the web client's `kept.js` reads them.
 
 use chat::{AccountId, ConversationId, State, limits::SECOND_US, push::due::NotifyLevel};
 
 const MINUTES_PER_DAY: i128 = 24 * 60;
+/// The days of the week, from 1970-01-01.
+const DAYS: [&str; 7] = ["thu", "fri", "sat", "sun", "mon", "tue", "wed"];
 
 /// Parses the value of a `notify:` preference.
 #[must_use]
@@ -23,6 +25,27 @@ pub(crate) fn level(state: &State, account: AccountId, id: ConversationId) -> No
     chosen.unwrap_or(default)
 }
 
+/// Whether the account has paused its notifications, or is in its quiet hours. A day's own hours replace the daily
+/// ones from midnight to midnight.
+pub(crate) fn is_quiet(
+    state: &State,
+    account: AccountId,
+    now_us: u64,
+    utc_offset_minutes: i16,
+) -> bool {
+    let day = local_minutes(now_us, utc_offset_minutes).div_euclid(MINUTES_PER_DAY).rem_euclid(7);
+    let keys =
+        [format!("quiet:{}", DAYS[usize::try_from(day).unwrap_or_default()]), "quiet".to_owned()];
+    let hours =
+        keys.into_iter().find_map(|key| state.preference(account, key)).and_then(QuietHours::parse);
+    state.paused_until_us(account) > Some(now_us)
+        || hours.is_some_and(|it| it.contains(now_us, utc_offset_minutes))
+}
+
+fn local_minutes(time_us: u64, utc_offset_minutes: i16) -> i128 {
+    i128::from(time_us / (60 * SECOND_US)) + i128::from(utc_offset_minutes)
+}
+
 /// A daily period without notifications, in minutes after local midnight. It may span midnight.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct QuietHours {
@@ -41,8 +64,7 @@ impl QuietHours {
     /// Whether `time_us`, in microseconds since 1970, is in the period in a zone that is this far east of UTC.
     #[must_use]
     pub fn contains(self, time_us: u64, utc_offset_minutes: i16) -> bool {
-        let minutes = i128::from(time_us / (60 * SECOND_US)) + i128::from(utc_offset_minutes);
-        let now = minutes.rem_euclid(MINUTES_PER_DAY);
+        let now = local_minutes(time_us, utc_offset_minutes).rem_euclid(MINUTES_PER_DAY);
         let (from, to) = (i128::from(self.from), i128::from(self.to));
         if from <= to { from <= now && now < to } else { from <= now || now < to }
     }

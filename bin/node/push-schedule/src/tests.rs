@@ -3,7 +3,8 @@
 mod team;
 
 use chat::{
-    Action, MessageAction, Setting, Target, TeamAction, limits::SECOND_US, push::SUBSCRIPTIONS_MAX,
+    Action, Body, MessageAction, Setting, Target, TeamAction, limits::SECOND_US,
+    push::SUBSCRIPTIONS_MAX, scheduled::ScheduleAction,
 };
 
 use self::team::{ANN, BOB, DELAY, OPS, Team};
@@ -219,5 +220,94 @@ fn a_mention_of_everyone_reaches_a_full_channel() {
             team.post(ANN, OPS, mentions, None);
         }
         assert_eq!(team.deliver(DELAY).len(), expected);
+    }
+}
+
+#[test]
+fn keywords_match_whole_words_in_any_script_unless_the_channel_is_muted() {
+    let mut team = Team::new();
+    team.channel("#other");
+    let words = ["Ops", "dev ops team", "сбой", "障害", "café", "c++"].map(Into::into);
+    team.act(BOB, Action::Team(TeamAction::SetKeywords(words.into())));
+    for (text, matches) in [
+        ("dev OPS!", true),
+        ("stops", false),
+        ("СБОЙ в сети", true),
+        ("сбойный", false),
+        ("本番で障害が", true),
+        ("cafe\u{301}", true),
+        ("C++20", true),
+        ("ＯＰＳ", true),
+    ] {
+        team.facts.text = text;
+        let id = team.post(ANN, OPS, &[], None);
+        assert_eq!(team.deliver(DELAY), Vec::from_iter(matches.then_some(id)), "{text}");
+    }
+    team.prefer(&format!("notify:{}", team.ops), "none");
+    team.act(BOB, Action::Leave { channel: "other".into() });
+    for to in [OPS, "#other"] {
+        team.post(ANN, to, &[], None);
+    }
+    assert_eq!(team.deliver(DELAY), [0; 0]);
+}
+
+#[test]
+fn here_is_pushed_only_to_people_who_are_online() {
+    let mut team = Team::new();
+    let named = team.post(ANN, OPS, &["bob", "here"], None);
+    team.post(ANN, OPS, &["here"], None);
+    assert_eq!(team.deliver(DELAY), [named]);
+    team.facts.is_online = true;
+    let here = team.post(ANN, OPS, &["here"], None);
+    assert_eq!(team.deliver(DELAY), [here]);
+}
+
+#[test]
+fn a_pause_ends_by_itself_and_a_weekday_has_its_own_quiet_hours() {
+    let mut team = Team::new();
+    let is_pushed = |team: &mut Team| {
+        team.direct();
+        !team.deliver(DELAY).is_empty()
+    };
+    team.act(BOB, Action::Team(TeamAction::Pause(Some(team.now.wall_us + 30 * SECOND_US))));
+    assert_eq!([is_pushed(&mut team), is_pushed(&mut team)], [false, true]);
+    // It is Friday, 08:00 UTC.
+    for (key, hours, expected) in [
+        ("quiet:thu", "00:00-24:00", true),
+        ("quiet", "07:00-09:00", false),
+        ("quiet:fri", "off", true),
+    ] {
+        team.prefer(key, hours);
+        assert_eq!(is_pushed(&mut team), expected, "{key}");
+    }
+    assert!(preferences::is_quiet(&team.state, team.people[BOB].0, team.now.wall_us, -9 * 60));
+}
+
+#[test]
+fn a_reminder_is_pushed_by_the_next_leader_unless_it_was_seen() {
+    for is_seen in [false, true] {
+        let mut team = Team::new();
+        let due_us = team.now.wall_us + 1;
+        team.act(
+            BOB,
+            Action::Schedule(ScheduleAction::Create {
+                to: None,
+                message: None,
+                thread_only: false,
+                text: "tea".into(),
+                due_us,
+            }),
+        );
+        let id = team.state.applied();
+        assert_eq!(team.deliver(DELAY), [0; 0]);
+        team.apply(Body::Due(team.state.due_scheduled(due_us).remove(0).into()));
+        assert_eq!(team.start(DELAY).len(), 1);
+        if is_seen {
+            team.prefer("alerts-read", &team.state.applied().to_string());
+        }
+        team.schedule = Schedule::new(DELAY);
+        assert_eq!(team.deliver(DELAY), Vec::from_iter((!is_seen).then_some(id)));
+        assert_eq!(team.deliver(DELAY), [0; 0]);
+        assert!(team.state.push_cursor() > id);
     }
 }

@@ -65,7 +65,7 @@ pub fn http_date(time_us: u64) -> Option<String> {
 #[must_use]
 pub fn parse_retry_after(value: &str, now_s: u64) -> Option<u64> {
     value.parse().ok().or_else(|| {
-        let until = DateTimeParser::new().parse_timestamp(value).ok()?;
+        let until = rfc2822::DateTimeParser::new().parse_timestamp(value).ok()?;
         u64::try_from(until.as_second()).ok()?.checked_sub(now_s)
     })
 }

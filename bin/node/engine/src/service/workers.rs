@@ -4,4 +4,5 @@ mod acme;
 pub mod delivery;
 mod push;
 mod retention;
+mod scheduled;
 mod scheduled_backup;

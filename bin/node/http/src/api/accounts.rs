@@ -164,8 +164,9 @@ pub(crate) struct Me {
 
 impl Me {
     pub(crate) fn of(account: Account, team: Option<String>) -> Self {
-        let Account { name, role, unread, display_name, status, picture, is_bot } = account;
-        let profile = Profile::of(display_name, status, picture);
+        let Account { name, role, unread, display_name, status, picture, paused_until_us, is_bot } =
+            account;
+        let profile = Profile::of(display_name, status, picture, paused_until_us);
         Self { name, role: role.as_str(), unread, bot: is_bot, team, profile }
     }
 }

@@ -66,6 +66,7 @@ pub(crate) struct AuditEntry {
     by: String,
     /// `role`, `suspend`, `readmit`, `reset`, `invite`, `revoke_invite`, `registration`, `erase_within`, `retention`,
     /// `channel`, `remove_member`, `remove_message`, `file_limits`, `remove_emoji`, `revoke_reset`, `team_name`,
+    /// `usergroup` (with the group in `user`, while it exists), `delete_usergroup`,
     /// `delete_channel` (without `channel` for a private one), `backup`, `create_bot`, `delete_bot`, `transfer_bot`,
     /// `create_token`, `revoke_token`, `create_hook`, `revoke_hook`, `set_webhook`, `remove_webhook`, `pause_webhook`,
     /// `resume_webhook`, `set_command`, `remove_command`, `remove_second_factor`, `push`, `push_text`,
@@ -144,69 +145,74 @@ impl From<AuditView> for AuditEntry {
             manager: view.manager,
             ..Self::default()
         };
-        match view.action {
-            AuditAction::RoleSet { role, .. } => {
-                Self { act: "role", role: Some(role.as_str()), ..entry }
-            }
-            AuditAction::Suspended { suspended: true, .. } => Self { act: "suspend", ..entry },
-            AuditAction::Suspended { suspended: false, .. } => Self { act: "readmit", ..entry },
-            AuditAction::ResetOpened { .. } => Self { act: "reset", ..entry },
-            AuditAction::ResetRevoked { .. } => Self { act: "revoke_reset", ..entry },
-            AuditAction::ChannelDeleted { .. } => Self { act: "delete_channel", ..entry },
-            AuditAction::InviteMade { invite } => {
-                Self { act: "invite", invite: Some(invite.to_string()), ..entry }
-            }
-            AuditAction::InviteRevoked { invite } => {
-                Self { act: "revoke_invite", invite: Some(invite.to_string()), ..entry }
-            }
-            AuditAction::RegistrationSet { registration } => {
-                Self { act: "registration", registration: Some(registration.into()), ..entry }
-            }
-            AuditAction::EraseWithinSet { within_us } => {
-                let seconds = within_us / chat::limits::SECOND_US;
-                Self { act: "erase_within", erase_within: Some(seconds), ..entry }
-            }
-            AuditAction::Set(setting) => entry.with_setting(setting),
-            AuditAction::SecondFactorRemoved { .. } => {
-                Self { act: "remove_second_factor", ..entry }
-            }
-            AuditAction::SecretsDropped => Self { act: "drop_secrets", ..entry },
-            AuditAction::SsoSignupSet { enabled, by_group } => {
-                let (enabled, by_group) = (Some(enabled), Some(by_group));
-                Self { act: "sso_signup", enabled, by_group, ..entry }
-            }
-            AuditAction::BackupTaken { node, index } => {
-                Self { act: "backup", node: Some(node), index: Some(index.to_string()), ..entry }
-            }
-            AuditAction::Bot { change, .. } => Self { act: bot_act(change), ..entry },
-            AuditAction::Token { token, created, .. } => {
-                let act = if created { "create_token" } else { "revoke_token" };
-                Self { act, token: Some(token.to_string()), ..entry }
-            }
-            AuditAction::Hook { hook, created, .. } => {
-                let act = if created { "create_hook" } else { "revoke_hook" };
-                Self { act, hook: Some(hook.to_string()), ..entry }
-            }
-            AuditAction::Import { change } => Self { act: import_act(change), ..entry },
-            AuditAction::ClaimLinksIssued { count } => {
-                Self { act: "claim_links_issued", count: Some(count), ..entry }
-            }
-            AuditAction::Exported { private } => {
-                Self { act: "exported", private: Some(private), ..entry }
-            }
-            AuditAction::TeamRenamed => Self { act: "team_name", ..entry },
-            AuditAction::FileLimitsSet { .. } => Self { act: "file_limits", ..entry },
-            AuditAction::EmojiRemoved { .. } => Self { act: "remove_emoji", ..entry },
-            AuditAction::ChannelSet { .. } => Self { act: "channel", ..entry },
-            AuditAction::MemberRemoved { .. } => Self { act: "remove_member", ..entry },
-            AuditAction::MessageRemoved { message, .. } => {
-                Self { act: "remove_message", message: Some(message.to_string()), ..entry }
-            }
-        }
+        entry.with_action(view.action)
     }
 }
 
 impl AuditEntry {
+    fn with_action(self, action: AuditAction) -> Self {
+        match action {
+            AuditAction::RoleSet { role, .. } => {
+                Self { act: "role", role: Some(role.as_str()), ..self }
+            }
+            AuditAction::Suspended { suspended: true, .. } => Self { act: "suspend", ..self },
+            AuditAction::Suspended { suspended: false, .. } => Self { act: "readmit", ..self },
+            AuditAction::ResetOpened { .. } => Self { act: "reset", ..self },
+            AuditAction::ResetRevoked { .. } => Self { act: "revoke_reset", ..self },
+            AuditAction::ChannelDeleted { .. } => Self { act: "delete_channel", ..self },
+            AuditAction::InviteMade { invite } => {
+                Self { act: "invite", invite: Some(invite.to_string()), ..self }
+            }
+            AuditAction::InviteRevoked { invite } => {
+                Self { act: "revoke_invite", invite: Some(invite.to_string()), ..self }
+            }
+            AuditAction::RegistrationSet { registration } => {
+                Self { act: "registration", registration: Some(registration.into()), ..self }
+            }
+            AuditAction::EraseWithinSet { within_us } => {
+                let seconds = within_us / chat::limits::SECOND_US;
+                Self { act: "erase_within", erase_within: Some(seconds), ..self }
+            }
+            AuditAction::Set(setting) => self.with_setting(setting),
+            AuditAction::SecondFactorRemoved { .. } => Self { act: "remove_second_factor", ..self },
+            AuditAction::SecretsDropped => Self { act: "drop_secrets", ..self },
+            AuditAction::SsoSignupSet { enabled, by_group } => {
+                let (enabled, by_group) = (Some(enabled), Some(by_group));
+                Self { act: "sso_signup", enabled, by_group, ..self }
+            }
+            AuditAction::BackupTaken { node, index } => {
+                Self { act: "backup", node: Some(node), index: Some(index.to_string()), ..self }
+            }
+            AuditAction::Bot { change, .. } => Self { act: bot_act(change), ..self },
+            AuditAction::Token { token, created, .. } => {
+                let act = if created { "create_token" } else { "revoke_token" };
+                Self { act, token: Some(token.to_string()), ..self }
+            }
+            AuditAction::Hook { hook, created, .. } => {
+                let act = if created { "create_hook" } else { "revoke_hook" };
+                Self { act, hook: Some(hook.to_string()), ..self }
+            }
+            AuditAction::Import { change } => Self { act: import_act(change), ..self },
+            AuditAction::ClaimLinksIssued { count } => {
+                Self { act: "claim_links_issued", count: Some(count), ..self }
+            }
+            AuditAction::Exported { private } => {
+                Self { act: "exported", private: Some(private), ..self }
+            }
+            AuditAction::UserGroup { deleted, .. } => {
+                Self { act: if deleted { "delete_usergroup" } else { "usergroup" }, ..self }
+            }
+            AuditAction::TeamRenamed => Self { act: "team_name", ..self },
+            AuditAction::FileLimitsSet { .. } => Self { act: "file_limits", ..self },
+            AuditAction::EmojiRemoved { .. } => Self { act: "remove_emoji", ..self },
+            AuditAction::ChannelSet { .. } => Self { act: "channel", ..self },
+            AuditAction::MemberRemoved { .. } => Self { act: "remove_member", ..self },
+            AuditAction::MessageRemoved { message, .. } => {
+                Self { act: "remove_message", message: Some(message.to_string()), ..self }
+            }
+        }
+    }
+
     fn with_setting(self, setting: Setting) -> Self {
         let (act, enabled) = match setting {
             Setting::KeepForever => return Self { act: "retention", ..self },

@@ -333,6 +333,7 @@ pub(crate) struct Channel {
     /// Up to four former names, newest first, for resolving old links; absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) former_names: Vec<String>,
+    posting: Posting,
     pub(crate) private: bool,
     #[cfg_attr(test, schema(value_type = schema::Topic))]
     pub(crate) topic: String,
@@ -375,6 +376,7 @@ impl From<ChannelView> for Channel {
             id: view.id.to_string(),
             name: view.name,
             title: view.title,
+            posting: if view.is_announcement { Posting::Moderators } else { Posting::Everyone },
             former_names: view.former_names,
             private: view.private,
             topic: view.topic,
@@ -415,6 +417,7 @@ pub(crate) struct ChangeChannel {
     topic: Option<String>,
     /// Whether the channel is archived (read-only).
     archived: Option<bool>,
+    posting: Option<Posting>,
     /// Whether this is a default channel, which new users join automatically.
     newcomers: Option<bool>,
     #[cfg_attr(test, schema(value_type = Option<schema::Retention>))]
@@ -423,8 +426,25 @@ pub(crate) struct ChangeChannel {
 
 impl From<ChangeChannel> for service::ChangeChannel {
     fn from(params: ChangeChannel) -> Self {
-        let ChangeChannel { name, title, topic, archived, newcomers, retention } = params;
+        let ChangeChannel { name, title, topic, archived, newcomers, retention, posting } = params;
         let keep = retention.map(|keep| keep.0);
-        Self { name, title, topic, archived, is_default: newcomers, keep }
+        Self {
+            name,
+            title,
+            topic,
+            archived,
+            is_default: newcomers,
+            keep,
+            is_announcement: posting.map(|it| it == Posting::Moderators),
+        }
     }
+}
+
+/// The members who may start messages. Hooks always may, and everyone may reply with `thread_only`.
+#[derive(Clone, Copy, Debug, Deserialize, PartialEq, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(rename_all = "lowercase")]
+enum Posting {
+    Everyone,
+    Moderators,
 }

@@ -9,7 +9,7 @@ use axum::{
     http::{Method, StatusCode, header},
     response::{IntoResponse as _, Response},
 };
-use chat::{Rejection, SessionId, bots::incoming::HookView};
+use chat::{Rejection, SessionId, bots::incoming::HookView, limits::MENTIONS_MAX};
 use engine::{
     clock::utc::rfc3339,
     genesis::token_hash,
@@ -85,7 +85,7 @@ async fn revoke_hook(
 /// Post a message in Slack's format, as JSON or as a form with the field `payload`.
 ///
 /// Unlike the rest of the API, this route ignores unknown fields, and responds with one of Slack's words in plain
-/// text, also for errors.
+/// text, also for errors. The header `Holdfast-Not-Notified` lists up to 50 mentioned people who were left out.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/hooks/{id}", tag = "message", security(()),
     params(("id" = schema::Token, Path, description = "The secret at the end of the webhook's URL")),
@@ -115,8 +115,11 @@ async fn post_to_hook(
     let body = body::decode(&kind, body)
         .await
         .ok_or_else(|| plain(StatusCode::BAD_REQUEST, "invalid_payload"))?;
-    call.post_to_hook(hook, id, body).await.map_err(slack_error)?;
-    Ok(plain(StatusCode::OK, "ok"))
+    let mut missed = call.post_to_hook(hook, id, body).await.map_err(slack_error)?;
+    missed.truncate(MENTIONS_MAX);
+    // Slack's clients expect exactly this body.
+    let header = (!missed.is_empty()).then(|| [("holdfast-not-notified", missed.join(", "))]);
+    Ok((header, plain(StatusCode::OK, "ok")).into_response())
 }
 
 /// Whether the request posts to a webhook. That route has its own admission control and error format.

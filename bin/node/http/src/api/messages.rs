@@ -165,6 +165,7 @@ pub(crate) struct SendMessage {
     pub(crate) text: String,
     #[cfg_attr(test, schema(value_type = Option<schema::DecimalId>))]
     pub(crate) reply_to: Option<Id>,
+    /// The id of your previous request. Until that has an outcome, this one fails with `out_of_order`.
     #[cfg_attr(test, schema(value_type = Option<schema::Uuid7>))]
     pub(crate) after_request: Option<String>,
     /// The ids of the attached files. With attachments, the text may be empty.
@@ -267,6 +268,9 @@ pub(crate) struct VisibleMessage {
     /// means everyone. Absent if empty.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     mentions: Vec<String>,
+    /// The mentioned user groups, whose members are in `mentions`, and `here` if `all` is `@here`; absent if empty.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    groups: Vec<String>,
     /// The number of direct and nested replies; absent if zero.
     #[serde(skip_serializing_if = "is_zero")]
     replies: u64,
@@ -368,8 +372,9 @@ impl Message {
     /// Adds the parsed Markdown if the client requested it.
     pub(crate) fn in_format(mut self, format: Format) -> Self {
         if let (Format::Rich, Self::Visible(message)) = (format, &mut self) {
-            message.rich = Some(markdown::parse_sent(&message.text, &message.mentions));
-            message.cards.iter_mut().for_each(|card| card.add_rich(&message.mentions));
+            let names = [&message.groups[..], &message.mentions].concat();
+            message.rich = Some(markdown::parse_sent(&message.text, &names));
+            message.cards.iter_mut().for_each(|card| card.add_rich(&names));
         }
         self
     }
@@ -466,6 +471,7 @@ impl From<MessageView> for Message {
                 reactions: reactions_json(details.reactions),
                 reaction_counts: BTreeMap::new(),
                 mentions: details.mentions,
+                groups: details.groups,
                 replies: details.replies,
                 repliers: details.repliers,
                 last_reply: details.last_reply_us.map(rfc3339),

@@ -3,7 +3,7 @@
 use axum::Json;
 use chat::FileId;
 use engine::{
-    clock::{utc, utc::rfc3339},
+    clock::utc::rfc3339,
     service::{Caller, RequestContext},
 };
 use serde::{Deserialize, Serialize};
@@ -14,6 +14,7 @@ use crate::schema;
 use crate::{
     error::ApiError,
     request::{Body, Key},
+    wire::parse_time,
 };
 
 super::table! {
@@ -71,14 +72,17 @@ pub(crate) struct Profile {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::FilePath>))]
     picture: Option<String>,
+    /// The end of a pause of notifications. Ignore a time that has passed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::Time>))]
+    paused_until: Option<String>,
 }
 
 impl SetProfile {
     /// Takes the requested status. Fails if `status_until` is invalid or given without `status`.
     pub(crate) fn take_status(&mut self) -> Result<Option<chat::Status>, ApiError> {
-        let invalid_time = || ApiError::malformed("`status_until` must be an RFC 3339 timestamp");
-        let until = self.status_until.as_deref().map(utc::from_rfc3339);
-        let until_us = until.map(|until| until.ok_or_else(invalid_time)).transpose()?;
+        let until_us =
+            self.status_until.as_deref().map(|it| parse_time("status_until", it)).transpose()?;
         match self.status.take() {
             None if until_us.is_some() => {
                 Err(ApiError::malformed("`status_until` requires `status`"))
@@ -93,10 +97,17 @@ impl Profile {
         display_name: Option<String>,
         status: Option<chat::Status>,
         picture: Option<FileId>,
+        paused_until_us: Option<u64>,
     ) -> Self {
         let status_until = status.as_ref().and_then(|status| status.until_us).map(rfc3339);
         let (status, picture) =
             (status.map(|status| status.text), picture.map(|file| format!("/v1/files/{file}")));
-        Self { display_name, status, status_until, picture }
+        Self {
+            display_name,
+            status,
+            status_until,
+            picture,
+            paused_until: paused_until_us.map(rfc3339),
+        }
     }
 }

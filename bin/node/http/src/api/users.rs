@@ -120,7 +120,7 @@ impl From<AccountView> for UserItem {
             unclaimed: false,
             bot: view.is_bot,
             manager: view.manager,
-            profile: Profile::of(view.display_name, view.status, view.avatar),
+            profile: Profile::of(view.display_name, view.status, view.avatar, view.paused_until_us),
         }
     }
 }

@@ -82,6 +82,13 @@ fn objects() -> Vec<(&'static str, Vec<(&'static str, Value)>)> {
 fn objects_of_a_team() -> Vec<(&'static str, Vec<(&'static str, Value)>)> {
     vec![
         ("NewInvite", vec![("uses", json!(1)), ("expires_in", json!(60)), ("channels", json!([]))]),
+        ("NewUserGroup", vec![("name", json!("oncall")), ("users", json!([]))]),
+        ("SetUserGroupMembers", vec![("users", json!(["ann"]))]),
+        ("SetUserGroupBot", vec![("bot", json!("rota"))]),
+        ("PauseNotifications", vec![("until", json!(null))]),
+        ("SetKeywords", vec![("keywords", json!(["outage"]))]),
+        ("NewScheduled", vec![("text", json!("hi")), ("at", json!("2030-01-01T00:00:00Z"))]),
+        ("Reschedule", vec![("text", json!("hi")), ("at", json!("2030-01-01T00:00:00Z"))]),
         ("ChangeUser", vec![("role", json!("admin")), ("suspended", json!(false))]),
         ("Reset", vec![("token", json!("AAAA")), ("new_password", json!("correct horse"))]),
         (

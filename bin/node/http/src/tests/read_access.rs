@@ -100,11 +100,13 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/messages/{id}/highlights", "", Needs::Channel),
     ("/v1/presence", "?users=cat", Needs::Session),
     ("/v1/push", "", Needs::Session),
+    ("/v1/scheduled", "", Needs::Session),
     ("/v1/search", "?q=secret", Needs::Session),
     ("/v1/search", "?q=secret&format=rich", Needs::Session),
     ("/v1/setup", "", Needs::Nothing),
     ("/v1/threads", "", Needs::Session),
     ("/v1/tokens", "", Needs::Session),
+    ("/v1/usergroups", "", Needs::Session),
     ("/v1/users", "", Needs::Session),
     ("/v1/users", "?q=secret", Needs::Session),
 ];

@@ -33,6 +33,9 @@ const FIELDS: &[(&str, &str, &str)] = &[
     ("post /v1/channels", "name", "{}"),
     ("patch /v1/channels/{name}", "retention", "{}"),
     ("patch /v1/channels/{name}", "topic", "{}"),
+    ("post /v1/usergroups", "users", r#"{"name":"oncall"}"#),
+    ("put /v1/usergroups/{name}/members", "users", "{}"),
+    ("put /v1/me/keywords", "keywords", "{}"),
     ("post /v1/groups", "users", "{}"),
     ("patch /v1/me", "display_name", "{}"),
     ("patch /v1/me", "status", "{}"),
@@ -105,7 +108,7 @@ impl Probe {
             return vec![json!({}); count].into();
         } else if field == "steps" {
             return vec![json!({"type": "finish"}); count].into();
-        } else if schema["maxItems"] == chat::import::CLAIM_LINKS_PER_COMMAND_MAX {
+        } else if field == "keywords" || (field == "users" && schema["uniqueItems"] != true) {
             return vec!["ann"; count].into();
         }
         let mut items = Vec::new();

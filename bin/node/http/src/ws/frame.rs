@@ -222,6 +222,8 @@ pub(super) enum ServerFrame {
     /// messages have no frames of their own.
     #[serde(rename = "import_ended")]
     ImportEnded { cursor: String },
+    /// Your scheduled messages or reminders changed, so list them again. Posting one sends only `message`.
+    Scheduled { cursor: String },
     /// Events other than messages may have been missed, so the client should reload its state. The cursor remains
     /// valid.
     Resync { cursor: String },
@@ -280,6 +282,7 @@ impl ServerFrame {
                 unread_collapsed,
                 mentions_collapsed,
             },
+            ClientEvent::Scheduled => Self::Scheduled { cursor },
             ClientEvent::ReadAll => Self::ReadAll { cursor },
             ClientEvent::ImportEnded => Self::ImportEnded { cursor },
             ClientEvent::Thread(status) => Self::thread(cursor, status),

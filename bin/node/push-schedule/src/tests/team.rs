@@ -4,14 +4,15 @@ use std::{iter, time::Duration};
 
 use chat::{
     AccountAction, AccountId, Action, Body, Command, CommandResponse, ConversationId, Genesis,
-    MessageAction, MessageId, Posting, Register, Registration, RequestId, SessionId, Setting,
-    State, SystemAction, Target, TeamAction,
-    limits::SIGN_IN_LEVEL,
+    MessageAction, MessageId, MessageMeta, Posting, Register, Registration, RequestId, SessionId,
+    Setting, State, SystemAction, Target, TeamAction,
+    limits::SCHEDULE_LEVEL,
+    mentions::HERE,
     push::{PUBLIC_KEY_BYTES, PushTarget, VapidKey},
     sealed::Sealed,
 };
 
-use crate::{Now, Outcome, Push, Schedule};
+use crate::{Now, Outcome, Outside, Push, Schedule, Subject};
 
 pub(super) const DELAY: Duration = Duration::from_secs(20);
 pub(super) const ANN: usize = 0;
@@ -29,6 +30,24 @@ pub(super) struct Team {
     pub(super) log_ahead_us: u64,
     pub(super) people: Vec<(AccountId, SessionId)>,
     pub(super) ops: ConversationId,
+    pub(super) facts: Facts,
+}
+
+/// The text of every message, and everybody's presence.
+#[derive(Default)]
+pub(super) struct Facts {
+    pub(super) text: &'static str,
+    pub(super) is_online: bool,
+}
+
+impl Outside for Facts {
+    fn text(&self, _: &State, _: &MessageMeta) -> Option<String> {
+        Some(self.text.into())
+    }
+
+    fn is_online(&self, _: AccountId) -> bool {
+        self.is_online
+    }
 }
 
 impl Team {
@@ -42,8 +61,9 @@ impl Team {
             log_ahead_us: 0,
             people: Vec::new(),
             ops: ConversationId(0),
+            facts: Facts::default(),
         };
-        team.state.pass_level(1, SIGN_IN_LEVEL);
+        team.state.pass_level(1, SCHEDULE_LEVEL);
         team.register("ann");
         team.register("bob");
         team.ops = team.channel(OPS);
@@ -55,7 +75,7 @@ impl Team {
     }
 
     /// Applies a command, a millisecond after the last.
-    fn apply(&mut self, body: Body) -> CommandResponse {
+    pub(super) fn apply(&mut self, body: Body) -> CommandResponse {
         let index = self.state.applied() + 1;
         let command = Command::new(RequestId::new(self.now.wall_us / 1_000, index.into()), body);
         let applied = self.state.apply(index, self.now.wall_us + self.log_ahead_us, &command);
@@ -131,8 +151,13 @@ impl Team {
             text: "hello".into(),
             reply_to: thread.map(MessageId),
             after_request: None,
-            mentions: mentions.contains(&"bob").then_some(self.people[BOB].0).into_iter().collect(),
-            everyone: mentions.contains(&"all"),
+            mentions: mentions
+                .contains(&"bob")
+                .then_some(self.people[BOB].0)
+                .into_iter()
+                .chain(mentions.contains(&"here").then_some(HERE))
+                .collect(),
+            everyone: mentions.contains(&"all") || mentions.contains(&"here"),
         };
         let action = match thread {
             Some(_) => MessageAction::PostInThread { posting, files: Vec::new() },
@@ -151,7 +176,7 @@ impl Team {
     pub(super) fn start(&mut self, after: Duration) -> Vec<Push> {
         self.now.monotonic += after;
         self.now.wall_us += u64::try_from(after.as_micros()).unwrap();
-        self.schedule.plan(&self.state, self.now);
+        self.schedule.plan(&self.state, self.now, &self.facts);
         if let Some(report) = self.schedule.report(&self.state, self.now) {
             self.apply(Body::System(SystemAction::Pushed(report)));
         }
@@ -162,7 +187,10 @@ impl Team {
     pub(super) fn respond(&mut self, after: Duration, outcome: Outcome) -> Vec<u64> {
         let (mut pushes, mut ids) = (self.start(after), Vec::new());
         while let Some(push) = pushes.pop() {
-            ids.push(push.message.id.0);
+            ids.push(match push.subject {
+                Subject::Message(message) => message.id.0,
+                Subject::Alert(id) => id,
+            });
             self.schedule.finish(&push, outcome, self.now);
             pushes.extend(iter::from_fn(|| self.schedule.start(&self.state, self.now)));
         }

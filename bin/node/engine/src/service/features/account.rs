@@ -29,6 +29,8 @@ pub struct Account {
     pub display_name: Option<String>,
     /// The custom status, if set.
     pub status: Option<Status>,
+    /// The end of its pause of notifications.
+    pub paused_until_us: Option<u64>,
     /// The avatar.
     pub picture: Option<FileId>,
     /// Whether the account is a bot.
@@ -97,8 +99,16 @@ impl RequestContext {
             return Err(unexpected_result(&accepted));
         };
         let (display_name, status, picture) = (None, None, None);
-        let account =
-            Account { name, role, unread: 0, display_name, status, picture, is_bot: false };
+        let account = Account {
+            name,
+            role,
+            unread: 0,
+            display_name,
+            status,
+            picture,
+            is_bot: false,
+            paused_until_us: None,
+        };
         Ok(self.new_session(account, token, expires_us))
     }
 
@@ -251,7 +261,17 @@ impl RequestContext {
             let view = state.account(id)?;
             let chat::AccountView { name, role, display_name, avatar, is_bot, .. } = view;
             let (unread, status) = (state.unread(id), state.status(id, now_us));
-            Some(Account { name, role, unread, display_name, status, picture: avatar, is_bot })
+            let paused_until_us = view.paused_until_us.filter(|until_us| *until_us > now_us);
+            Some(Account {
+                name,
+                paused_until_us,
+                role,
+                unread,
+                display_name,
+                status,
+                picture: avatar,
+                is_bot,
+            })
         });
         Ok(found.ok_or(Rejection::SessionEnded)?)
     }

@@ -1,7 +1,7 @@
 //! Bots: their management, and the messages that they post from webhooks and slash commands.
 
 use chat::{
-    Accepted, AccountId, Action, BotAction, ConversationId, Rejection, RequestId,
+    Accepted, AccountId, Action, BotAction, CommandResponse, ConversationId, Rejection, RequestId,
     bots::{
         BotView,
         cards::{BotPost, Byline},
@@ -9,11 +9,8 @@ use chat::{
     limits::SOURCES_LEVEL,
 };
 
-use super::{
-    account::validate_new_name, api_tokens::clamp_label, mentions, mentions::Mentioned,
-    users::lookup_username,
-};
-use crate::service::{Caller, RequestContext, ServiceError};
+use super::{account::validate_new_name, api_tokens::clamp_label, users::lookup_username};
+use crate::service::{Caller, RequestContext, ServiceError, context::unexpected_result};
 
 impl RequestContext {
     pub(crate) async fn execute_bot_action(
@@ -90,6 +87,7 @@ impl RequestContext {
     }
 
     /// Posts a converted Slack message. `caller` is the bot, with the id of a webhook or slash command.
+    /// Returns the mentioned people who were not notified.
     pub(crate) async fn post_as_bot(
         &self,
         caller: Caller,
@@ -97,10 +95,9 @@ impl RequestContext {
         conversation: ConversationId,
         slack_format::Message { text, cards, sender }: slack_format::Message,
         command: Option<(AccountId, String)>,
-    ) -> Result<Accepted, ServiceError> {
-        let find = |name: &str| self.read_untracked(|state| state.undeleted_account(name));
-        let Mentioned { accounts: mentions, everyone } = mentions::resolve(&text, find);
-        let post = BotPost { conversation, text, cards, mentions, everyone };
+    ) -> Result<Vec<String>, ServiceError> {
+        let (mentions, everyone) = self.service.admit_mentions(caller.account, &text)?;
+        let post = BotPost { conversation, text, cards, mentions: mentions.clone(), everyone };
         let byline = Byline { sender, command };
         let action = if byline == Byline::default()
             || self.service.inner.core.borrow().level < SOURCES_LEVEL
@@ -109,7 +106,11 @@ impl RequestContext {
         } else {
             BotAction::PostWithByline(post, Box::new(byline))
         };
-        self.execute_bot_action(caller, request, action).await
+        let accepted = self.execute_bot_action(caller, request, action).await?;
+        let CommandResponse::Sent { seq, .. } = accepted.response else {
+            return Err(unexpected_result(&accepted));
+        };
+        Ok(self.read_untracked(|state| state.not_notified(conversation, seq, &mentions)))
     }
 }
 

@@ -5,7 +5,7 @@ use chat::{
     RetentionPolicy, SetChannel, TeamAction, channels::titles::check_title, limits, normalize,
 };
 
-use super::{account::validate_new_name, users::lookup_username};
+use super::{account::validate_new_name, settings::derived_request_id, users::lookup_username};
 use crate::service::{
     Caller, RequestContext, ServiceError,
     context::{page_size, unexpected_result},
@@ -18,6 +18,8 @@ pub struct ChangeChannel {
     pub name: Option<String>,
     /// Its new title. An empty one removes it.
     pub title: Option<String>,
+    /// Whether only moderators and hooks start messages.
+    pub is_announcement: Option<bool>,
     /// Its new topic.
     pub topic: Option<String>,
     /// Whether it is archived, and so read-only.
@@ -73,7 +75,8 @@ impl RequestContext {
         channel: &str,
         change: ChangeChannel,
     ) -> Result<ChannelView, ServiceError> {
-        let ChangeChannel { name, title, topic, archived, is_default, keep } = change;
+        let ChangeChannel { name, title, topic, archived, is_default, keep, is_announcement } =
+            change;
         let channel = lookup_channel_name(channel)?;
         let name = name
             .as_deref()
@@ -82,11 +85,19 @@ impl RequestContext {
         let topic = topic.map(|topic| topic.trim_end_matches(['\r', '\n']).to_owned());
         let current_name = name.clone().unwrap_or_else(|| channel.clone());
         let change = SetChannel { channel, name, topic, archived, is_default, keep };
+        let has_other = title.is_some()
+            || change != SetChannel { channel: change.channel.clone(), ..SetChannel::default() };
         let action = match title {
             Some(title) => TeamAction::SetTitledChannel { change, title: validate_title(&title)? },
             None => TeamAction::SetChannel(change),
         };
-        self.execute_team_action(caller, request, action).await?;
+        if has_other || is_announcement.is_none() {
+            self.execute_team_action(caller, request, action).await?;
+        }
+        if let Some(enabled) = is_announcement {
+            let action = TeamAction::SetAnnouncement { channel: current_name.clone(), enabled };
+            self.execute_team_action(caller, derived_request_id(request, 1)?, action).await?;
+        }
         self.channel(caller, &current_name)
     }
 

@@ -205,7 +205,7 @@ impl RequestContext {
         hook: HookRequest,
         request: RequestId,
         body: Vec<u8>,
-    ) -> Result<(), ServiceError> {
+    ) -> Result<Vec<String>, ServiceError> {
         let busy = || ServiceError::unavailable("busy", "too many webhook posts are waiting");
         let limits = &self.service.shared.hooks;
         sleep_until(limits.take_turn(Instant::now()).ok_or_else(busy)?).await;
@@ -222,9 +222,9 @@ impl RequestContext {
         match post(request_of_hook(request, hook.caller.session)?, message.clone()).await {
             // A possible duplicate is better than a lost alert.
             Err(error) if UNUSABLE_ID.iter().any(|it| it.code() == error.code) => {
-                post(self.service.request_id()?, message).await.map(drop)
+                post(self.service.request_id()?, message).await
             }
-            result => result.map(drop),
+            result => result,
         }
     }
 }

@@ -218,7 +218,7 @@ impl RequestContext {
     fn find_mentions(&self, step: &mut Step) {
         let Step::Message(message) = step else { return };
         let find = |name: &str| self.read_untracked(|state| state.undeleted_account(name));
-        let Mentioned { accounts, everyone } = mentions::resolve(&message.text, find);
+        let Mentioned { accounts, everyone, .. } = mentions::resolve(&message.text, find);
         (message.mentions, message.everyone) = (accounts, everyone);
     }
 

@@ -2,11 +2,17 @@
 //!
 //! Mentions are resolved once, when a message is sent, and stored in the log. The parsing rules can therefore change.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
 
-use chat::{AccountId, limits::MENTIONS_MAX};
+use chat::{AccountId, limits::MENTIONS_MAX, mentions::HERE};
 
-use crate::markdown::{self, EVERYONE, Kind};
+use crate::{
+    markdown::{self, EVERYONE, Kind},
+    service::{Service, ServiceError, admission::rate_limit::TokenBuckets},
+};
 
 /// The people that a text mentions.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -14,6 +20,58 @@ pub(crate) struct Mentioned {
     /// The first [`MENTIONS_MAX`] accounts, in order of appearance.
     pub(crate) accounts: Vec<AccountId>,
     pub(crate) everyone: bool,
+    /// Whether it mentions everyone by another word than `@here`.
+    pub(crate) includes_away: bool,
+}
+
+/// Messages per account and minute whose groups have more members than a message could name.
+const LARGE_MENTIONS_PER_MINUTE: u64 = 120;
+
+/// The rate limit for mentions of large groups, because the state stores an entry for each member.
+#[derive(Debug)]
+pub(crate) struct LargeMentions(TokenBuckets<AccountId>);
+
+impl Default for LargeMentions {
+    fn default() -> Self {
+        Self(TokenBuckets::new(LARGE_MENTIONS_PER_MINUTE, Duration::from_mins(1)))
+    }
+}
+
+impl LargeMentions {
+    fn admit(&self, author: AccountId, reach: usize, now: Instant) -> Result<(), ServiceError> {
+        let is_admitted = reach <= MENTIONS_MAX || self.0.take(author, now).is_ok();
+        if is_admitted {
+            Ok(())
+        } else {
+            Err(ServiceError::too_fast("you mention large groups too often"))
+        }
+    }
+}
+
+impl Service {
+    /// Like [`mentions_in`](Self::mentions_in), under the author's rate limit.
+    pub(crate) fn admit_mentions(
+        &self,
+        author: AccountId,
+        text: &str,
+    ) -> Result<(Vec<AccountId>, bool), ServiceError> {
+        let (mentions, everyone) = self.mentions_in(text);
+        if !mentions.is_empty() {
+            let reach = self.inner.fold.state().group_reach(&mentions);
+            self.shared.large_mentions.admit(author, reach, Instant::now())?;
+        }
+        Ok((mentions, everyone))
+    }
+
+    /// Returns the `mentions` and `everyone` of a new message.
+    pub(crate) fn mentions_in(&self, text: &str) -> (Vec<AccountId>, bool) {
+        let Mentioned { mut accounts, everyone, includes_away } = resolve(text, |name| {
+            let state = self.inner.fold.state();
+            state.undeleted_account(name).or_else(|| state.user_group_id(name))
+        });
+        accounts.extend((everyone && !includes_away).then_some(HERE));
+        (accounts, everyone)
+    }
 }
 
 /// Finds the mentions in a text. `find` looks up a lowercase username.
@@ -28,7 +86,8 @@ pub(crate) fn resolve(text: &str, find: impl Fn(&str) -> Option<AccountId>) -> M
     });
     let mentions =
         markdown::descendants(&nodes).into_iter().filter(|node| node.kind == Kind::Mention);
-    for name in mentions.filter_map(|node| node.value.as_deref()) {
+    for (name, typed) in mentions.filter_map(|node| Some((node.value.as_deref()?, &node.text))) {
+        mentioned.includes_away |= name == EVERYONE && !typed.eq_ignore_ascii_case("@here");
         mentioned.everyone |= name == EVERYONE;
         // Removing the name counts each account once.
         mentioned.accounts.extend(known.remove(name).flatten());
@@ -46,15 +105,28 @@ mod tests {
     }
 
     #[test]
+    fn only_large_groups_are_rate_limited() {
+        let (limit, now) = (LargeMentions::default(), Instant::now());
+        let refused = |author, reach| {
+            (0..1_000).find(|_| limit.admit(AccountId(author), reach, now).is_err())
+        };
+        assert_eq!(
+            [1, 2].map(|author| refused(author, MENTIONS_MAX + 1)),
+            [Some(LARGE_MENTIONS_PER_MINUTE); 2]
+        );
+        assert_eq!(refused(1, MENTIONS_MAX), None);
+    }
+
+    #[test]
     fn each_account_is_mentioned_once() {
-        let Mentioned { accounts, everyone } = mentioned("@u2 @nobody @U1, @u2 `@u3`");
+        let Mentioned { accounts, everyone, .. } = mentioned("@u2 @nobody @U1, @u2 `@u3`");
         assert_eq!((accounts, everyone), (vec![AccountId(2), AccountId(1)], false));
     }
 
     #[test]
     fn names_past_the_limit_are_ignored_but_everyone_is_not() {
         let names: Vec<_> = (0..=MENTIONS_MAX).map(|number| format!("@u{number}")).collect();
-        let Mentioned { accounts, everyone } = mentioned(&(names.join(" ") + " @here"));
+        let Mentioned { accounts, everyone, .. } = mentioned(&(names.join(" ") + " @here"));
         assert_eq!((accounts.len(), everyone), (MENTIONS_MAX, true));
     }
 }

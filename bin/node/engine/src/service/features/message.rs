@@ -8,7 +8,7 @@ use chat::{
     Target, TeamAction, Window, limits, normalize,
 };
 
-use super::{channel::lookup_channel_name, mentions, mentions::Mentioned};
+use super::channel::lookup_channel_name;
 use crate::service::{
     Caller, RequestContext, ServiceError,
     context::{command_of, page_size, unexpected_result},
@@ -132,9 +132,9 @@ impl RequestContext {
         draft: &Draft,
     ) -> impl Future<Output = Result<Sent, ServiceError>> + Send + use<> {
         let command = |action| command_of(caller, request, action);
-        let pending = draft.actions().map(|(action, unnormalized)| {
-            let normalized = command(self.resolve_mentions(action, draft));
-            (self.submit(&normalized), normalized, unnormalized.map(command).map(Box::new))
+        let pending = draft.actions().and_then(|(action, unnormalized)| {
+            let normalized = command(self.resolve_mentions(caller.account, action, draft)?);
+            Ok((self.submit(&normalized), normalized, unnormalized.map(command).map(Box::new)))
         });
         let context = self.clone();
         // Rare paths are boxed to keep the future small.
@@ -155,24 +155,28 @@ impl RequestContext {
     }
 
     /// Adds the attachments and, once every node supports them, the resolved mentions.
-    fn resolve_mentions(&self, send: Action, draft: &Draft) -> Action {
-        let Action::Send { to, text, reply_to, after_request } = send else { return send };
+    fn resolve_mentions(
+        &self,
+        author: AccountId,
+        send: Action,
+        draft: &Draft,
+    ) -> Result<Action, ServiceError> {
+        let Action::Send { to, text, reply_to, after_request } = send else { return Ok(send) };
         let is_plain = draft.files.is_empty() && !draft.thread_only;
         if is_plain && self.service.inner.core.borrow().level < limits::THREADS_LEVEL {
-            return Action::Send { to, text, reply_to, after_request };
+            return Ok(Action::Send { to, text, reply_to, after_request });
         }
-        let find = |name: &str| self.read_untracked(|state| state.undeleted_account(name));
-        let Mentioned { accounts: mentions, everyone } = mentions::resolve(&text, find);
+        let (mentions, everyone) = self.service.admit_mentions(author, &text)?;
         let posting = Posting { to, text, reply_to, after_request, mentions, everyone };
         // Truncate to one over the limit, which is enough for the fold to reject the message.
         let files = draft.files.iter().take(limits::FILES_PER_MESSAGE_MAX + 1).copied().collect();
-        if is_plain {
+        Ok(if is_plain {
             Action::Message(MessageAction::Post(posting))
         } else if draft.thread_only {
             Action::Message(MessageAction::PostInThread { posting, files })
         } else {
             Action::File(FileAction::Post { posting, files })
-        }
+        })
     }
 
     /// Builds the result of a send from its outcome.
@@ -206,7 +210,9 @@ impl RequestContext {
         let not_notified = posting
             .filter(|posting| !posting.mentions.is_empty() && message.content.is_some())
             .map(|posting| {
-                self.read_untracked(|state| state.not_notified(conversation, &posting.mentions))
+                self.read_untracked(|state| {
+                    state.not_notified(conversation, seq, &posting.mentions)
+                })
             });
         Ok(Sent {
             message,
@@ -464,7 +470,7 @@ fn deleted_message(
 }
 
 /// Adds the offending control character and its position to the error.
-fn with_control_detail(error: ServiceError, text: Option<&str>) -> ServiceError {
+pub(super) fn with_control_detail(error: ServiceError, text: Option<&str>) -> ServiceError {
     let is_control = error.code == Rejection::TextControl.code();
     error.with_detail(text.filter(|_| is_control).and_then(normalize::control))
 }

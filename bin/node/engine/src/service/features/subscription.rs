@@ -352,6 +352,7 @@ fn is_same_for_all(state: &State, buffered: &BufferedEvent, meta: Option<&Messag
         | Event::AccountChanged { .. }
         | Event::Preference { .. }
         | Event::Saved { .. }
+        | Event::Scheduled { .. }
         | Event::Emoji { .. }
         | Event::Thread { .. }
         | Event::ReadAll { .. }

@@ -2,18 +2,22 @@
 
 use std::{iter, panic::resume_unwind, time::Duration};
 
-use chat::State;
-use push_schedule::{Now, Outcome, Push, Schedule};
+use chat::{AccountId, MessageMeta, State};
+use push_schedule::{Now, Outcome, Outside, Push, Schedule, Subject};
 use tokio::{
     sync::watch,
     task::{JoinError, JoinSet, spawn_blocking},
     time::{Instant, MissedTickBehavior, interval, sleep},
 };
 
-use crate::service::{
-    Service, ServiceError,
-    admission::rate_limit::FixedWindows,
-    features::push::{notification, send::Attempt},
+use crate::{
+    fold::bodies_at,
+    presence::Presence,
+    service::{
+        Service, ServiceError,
+        admission::rate_limit::FixedWindows,
+        features::push::{notification, send::Attempt},
+    },
 };
 
 /// Maximum time between searches for due messages, and between checks for leadership.
@@ -31,6 +35,18 @@ impl Warnings {
         } else {
             tracing::debug!(reason, "a push notification was not sent");
         }
+    }
+}
+
+impl Outside for Service {
+    fn text(&self, state: &State, message: &MessageMeta) -> Option<String> {
+        let (_, command) =
+            bodies_at(&self.inner.store, &self.inner.history, vec![message.body?]).ok()?.pop()?;
+        state.body_text(message, &command).map(str::to_owned)
+    }
+
+    fn is_online(&self, account: AccountId) -> bool {
+        self.shared.presence.update(|tables, _| tables.roster.presence(account)) == Presence::Online
     }
 }
 
@@ -83,9 +99,9 @@ impl Service {
         while self.is_pushing() && self.inner.fold.state().push_key().is_some() {
             tokio::select! {
                 _ = ticks.tick() => {
-                    let (state, now) = (self.state_snapshot(), now());
+                    let (state, now, service) = (self.state_snapshot(), now(), self.clone());
                     let planned = spawn_blocking(move || {
-                        schedule.plan(&state, now);
+                        schedule.plan(&state, now, &service);
                         (schedule.report(&state, now), schedule)
                     });
                     let Some((report, planned)) = joined(planned.await) else { return };
@@ -120,7 +136,7 @@ impl Service {
     /// Reads the text only now, so that no copy needs erasing. If the message or the device has gone in the meantime,
     /// the attempt fails, and the schedule decides again.
     async fn attempt_push(&self, push: &Push, now: Now) -> Result<Attempt, ServiceError> {
-        let Push { device: (account, _), message, .. } = *push;
+        let Push { device: (account, _), topic, subject, .. } = *push;
         let address = self.address();
         let (receiver, content, has_text) = {
             let state = self.inner.fold.state();
@@ -129,22 +145,49 @@ impl Service {
                 return Ok(Attempt::failed(None));
             };
             let receiver = self.open_receiver(account, &subscription.target.sealed)?;
-            let content =
-                notification::of_message(&state, account, &message, &address, receiver.language);
+            let content = match subject {
+                Subject::Message(message) => {
+                    notification::of_message(&state, account, &message, &address, receiver.language)
+                }
+                Subject::Alert(id) => state.scheduled_item(account, id).and_then(|item| {
+                    notification::of_alert(id, &item, &address, receiver.language)
+                }),
+            };
             (receiver, content, state.settings().push_text)
         };
         let Some(mut content) = content else { return Ok(Attempt::failed(None)) };
         if has_text {
-            let view =
-                self.request_context(Instant::now()).messages(account, &[message]).await?.pop();
-            let Some(text) = view.as_ref().and_then(notification::summary) else {
+            let Some(text) = self.summary(account, subject).await? else {
                 return Ok(Attempt::failed(None));
             };
             if !text.is_empty() {
                 content.body = text;
             }
         }
-        self.send_push(&receiver.subscription, &content, message.conversation.0).await
+        self.send_push(&receiver.subscription, &content, topic.0).await
+    }
+
+    async fn summary(
+        &self,
+        account: AccountId,
+        subject: Subject,
+    ) -> Result<Option<String>, ServiceError> {
+        match subject {
+            Subject::Message(message) => {
+                let view =
+                    self.request_context(Instant::now()).messages(account, &[message]).await?.pop();
+                Ok(view.as_ref().and_then(notification::summary))
+            }
+            Subject::Alert(id) => {
+                let item = self.inner.fold.state().scheduled_item(account, id);
+                let mut texts = self
+                    .scheduled_texts(account, Vec::from_iter(item.map(|it| (account, it.revision))))
+                    .await?;
+                Ok(texts.pop().map(|text| {
+                    notification::one_line(&text.unwrap_or_default(), notification::BODY_CHARS_MAX)
+                }))
+            }
+        }
     }
 }
 

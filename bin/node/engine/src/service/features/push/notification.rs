@@ -1,6 +1,9 @@
 //! The content of notifications. Titles and tags are those of the web client's `notices.js`.
 
-use chat::{AccountId, DELETED_USER, MessageMeta, MessageView, State};
+use chat::{
+    AccountId, DELETED_USER, MessageMeta, MessageView, State,
+    scheduled::{Ending, Scheduled, ScheduledId},
+};
 use serde_json::json;
 use web_push::Notification;
 
@@ -8,7 +11,7 @@ use crate::markdown;
 
 /// With these limits, a payload stays below [`web_push::PAYLOAD_BYTES_MAX`].
 const TITLE_CHARS_MAX: usize = 120;
-const BODY_CHARS_MAX: usize = 400;
+pub(crate) const BODY_CHARS_MAX: usize = 400;
 
 /// A language of the web client.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -64,6 +67,30 @@ pub(crate) fn of_message(
     })
 }
 
+/// The notification of a reminder or an unsent message, without its text.
+pub(crate) fn of_alert(
+    id: ScheduledId,
+    item: &Scheduled,
+    address: &str,
+    language: Language,
+) -> Option<Notification> {
+    let (index, _, ending) = item.ended?;
+    let title = match (ending, language) {
+        (Ending::Reminded, Language::English) => "Reminder",
+        (Ending::Reminded, Language::German) => "Erinnerung",
+        (_, Language::English) => "Message not sent",
+        (_, Language::German) => "Nachricht nicht gesendet",
+    };
+    Some(Notification {
+        title: title.to_owned(),
+        body: String::new(),
+        navigate: format!("{address}/#/activity"),
+        tag: format!("scheduled-{id}"),
+        lang: language.code(),
+        data: json!({"message": index.to_string()}),
+    })
+}
+
 /// A message as plain text, or else the names of its attachments. `None` if it is deleted.
 pub(crate) fn summary(message: &MessageView) -> Option<String> {
     let nodes = markdown::parse_sent(&message.content.as_ref()?.text, &message.details.mentions);
@@ -94,7 +121,7 @@ pub(crate) fn test(address: &str, language: Language) -> Notification {
 
 /// Collapses whitespace and truncates. Removes control characters and bidirectional overrides, because a sender could
 /// use them to spoof the notification.
-pub(super) fn one_line(text: &str, chars_max: usize) -> String {
+pub(crate) fn one_line(text: &str, chars_max: usize) -> String {
     let is_hidden =
         |c: char| c.is_control() || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     let words = text.split_whitespace().flat_map(|word| " ".chars().chain(word.chars()));

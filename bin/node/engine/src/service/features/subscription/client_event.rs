@@ -3,6 +3,7 @@
 use chat::{
     AccountId, AccountView, Action, Body, Change, ChannelView, ConversationId, Event, FileId,
     ImageAction, MessageAction, MessageId, MessageView, State, TeamAction, ThreadStatus,
+    notifications::KEYWORDS_PREFERENCE,
 };
 
 use crate::{fold::BufferedEvent, service::display_emoji};
@@ -118,6 +119,8 @@ pub enum ClientEvent {
     },
     /// An import was finished or abandoned. Its accounts, conversations and messages had no events of their own.
     ImportEnded,
+    /// The reader's scheduled messages or reminders changed.
+    Scheduled,
 }
 
 /// Builds the event for `reader`. `message` returns the message that it is about.
@@ -153,6 +156,7 @@ pub(super) fn client_event(
                 mentions_collapsed,
             })
         }
+        Event::Scheduled { .. } => Some(ClientEvent::Scheduled),
         Event::ReadAll { .. } => Some(ClientEvent::ReadAll),
         Event::ImportEnded { .. } => Some(ClientEvent::ImportEnded),
         Event::Thread { conversation, seq, .. } => {
@@ -243,6 +247,12 @@ fn private_event(buffered: &BufferedEvent) -> Option<ClientEvent> {
     let (_, action) = command.body().action()?;
     if let Action::Team(TeamAction::SetPreference { key, value }) = action {
         return Some(ClientEvent::Preference { key: key.clone(), value: value.clone() });
+    }
+    if let Action::Team(TeamAction::SetKeywords(words)) = action {
+        return Some(ClientEvent::Preference {
+            key: KEYWORDS_PREFERENCE.to_owned(),
+            value: words.join(","),
+        });
     }
     let Action::Message(MessageAction::Save { message, saved }) = action else { return None };
     Some(ClientEvent::Saved { id: *message, saved: *saved })

@@ -1,0 +1,164 @@
+//! User groups.
+
+use axum::{Json, http::StatusCode};
+use chat::user_groups::UserGroupView;
+use engine::service::{Caller, RequestContext};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    auth::Reader,
+    error::ApiError,
+    request::{Body, Key, Params, Segment},
+    wire::Page,
+};
+#[cfg(test)]
+use crate::{request::Fresh, schema};
+
+super::table! {
+    get "/v1/usergroups" => user_groups,
+    post "/v1/usergroups" => create_user_group,
+    put "/v1/usergroups/{name}/members" => set_user_group_members,
+    put "/v1/usergroups/{name}/bot" => set_user_group_bot,
+    delete "/v1/usergroups/{name}" => delete_user_group,
+}
+
+/// List the user groups by name. A page of large groups may be shorter than `limit`.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/usergroups", tag = "account",
+    params(Fresh, UserGroupsQuery),
+    responses((status = 200, description = "A page of groups", body = Page<UserGroup>)),
+))]
+async fn user_groups(
+    Reader { call, .. }: Reader,
+    Params(params): Params<UserGroupsQuery>,
+) -> Result<Json<Page<UserGroup>>, ApiError> {
+    let (items, next) = call.user_groups(&params.after.unwrap_or_default(), params.limit)?;
+    Ok(Json(Page { items: items.into_iter().map(UserGroup::from).collect(), next }))
+}
+
+/// Create a user group. No user may have its name. Owners and admins only.
+#[cfg_attr(test, utoipa::path(
+    post, path = "/v1/usergroups", tag = "admin", request_body = NewUserGroup,
+    responses((status = 201, description = "The group", body = UserGroup)),
+))]
+async fn create_user_group(
+    call: RequestContext,
+    caller: Caller,
+    key: Key,
+    Body(params): Body<NewUserGroup>,
+) -> Result<(StatusCode, Json<UserGroup>), ApiError> {
+    let group = call.create_user_group(caller, key.id, &params.name, &params.users).await?;
+    Ok((StatusCode::CREATED, Json(group.into())))
+}
+
+/// Replace a group's members. Owners, admins and the group's bot only.
+#[cfg_attr(test, utoipa::path(
+    put, path = "/v1/usergroups/{name}/members", tag = "admin", request_body = SetUserGroupMembers,
+    params(("name" = schema::Name, Path)),
+    responses((status = 200, description = "The group", body = UserGroup)),
+))]
+async fn set_user_group_members(
+    call: RequestContext,
+    caller: Caller,
+    key: Key,
+    Segment(name): Segment,
+    Body(params): Body<SetUserGroupMembers>,
+) -> Result<Json<UserGroup>, ApiError> {
+    Ok(Json(call.set_user_group_members(caller, key.id, &name, &params.users).await?.into()))
+}
+
+/// Let one bot replace a group's members. Owners and admins only.
+#[cfg_attr(test, utoipa::path(
+    put, path = "/v1/usergroups/{name}/bot", tag = "admin", request_body = SetUserGroupBot,
+    params(("name" = schema::Name, Path)),
+    responses((status = 200, description = "The group", body = UserGroup)),
+))]
+async fn set_user_group_bot(
+    call: RequestContext,
+    caller: Caller,
+    key: Key,
+    Segment(name): Segment,
+    Body(params): Body<SetUserGroupBot>,
+) -> Result<Json<UserGroup>, ApiError> {
+    Ok(Json(call.set_user_group_bot(caller, key.id, &name, params.bot.as_deref()).await?.into()))
+}
+
+/// Delete a user group. Owners and admins only.
+#[cfg_attr(test, utoipa::path(
+    delete, path = "/v1/usergroups/{name}", tag = "admin",
+    params(("name" = schema::Name, Path)),
+    responses((status = 204, description = "The group was deleted")),
+))]
+async fn delete_user_group(
+    call: RequestContext,
+    caller: Caller,
+    key: Key,
+    Segment(name): Segment,
+) -> Result<StatusCode, ApiError> {
+    call.delete_user_group(caller, key.id, &name).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
+#[serde(deny_unknown_fields)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
+pub(crate) struct UserGroupsQuery {
+    /// The `next` of the previous page.
+    #[cfg_attr(test, param(value_type = Option<schema::Name>))]
+    after: Option<String>,
+    #[cfg_attr(test, param(value_type = Option<schema::Limit>))]
+    limit: Option<usize>,
+    #[serde(rename = "consistency")]
+    #[cfg_attr(test, param(ignore))]
+    _consistency: Option<String>,
+}
+
+/// A new user group.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub(crate) struct NewUserGroup {
+    #[cfg_attr(test, schema(value_type = schema::Name))]
+    name: String,
+    #[serde(default)]
+    #[cfg_attr(test, schema(value_type = schema::UserGroupMembers))]
+    users: Vec<String>,
+}
+
+/// All members of a user group.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub(crate) struct SetUserGroupMembers {
+    #[cfg_attr(test, schema(value_type = schema::UserGroupMembers))]
+    users: Vec<String>,
+}
+
+/// The bot that may replace a group's members, or null for none.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub(crate) struct SetUserGroupBot {
+    #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
+    bot: Option<String>,
+}
+
+/// A user group.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct UserGroup {
+    #[cfg_attr(test, schema(value_type = schema::Name))]
+    name: String,
+    #[cfg_attr(test, schema(value_type = schema::UserGroupMembers))]
+    users: Vec<String>,
+    /// The bot that may replace the members, if there is one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    bot: Option<String>,
+}
+
+impl From<UserGroupView> for UserGroup {
+    fn from(UserGroupView { name, users, bot }: UserGroupView) -> Self {
+        Self { name, users, bot }
+    }
+}
