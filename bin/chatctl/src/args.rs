@@ -5,6 +5,7 @@
 
 mod parse;
 mod usage_error;
+pub(crate) mod when;
 
 use std::{ffi::OsString, path::PathBuf, time::Duration};
 

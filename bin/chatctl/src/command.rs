@@ -30,11 +30,13 @@ mod reactions;
 mod read;
 mod read_markers;
 mod saved;
+mod scheduled;
 mod search;
 mod send;
 mod slash_commands;
 mod threads;
 mod tokens;
+mod user_groups;
 mod users;
 
 use clap::Subcommand;
@@ -130,6 +132,23 @@ pub(crate) enum Command {
     /// List a conversation's pinned messages
     #[command(after_help = "Example:\n  chatctl pins '#general'")]
     Pins(pins::PinsArgs),
+    /// Set a reminder, which is shown in Activity and pushed
+    #[command(
+        after_help = "Example:\n  chatctl remind 'call Bob' --in 10m\n  chatctl remind --message 4711 --at tomorrow"
+    )]
+    Remind(scheduled::RemindArgs),
+    /// List, edit or cancel your scheduled messages and reminders
+    #[command(after_help = "Example:\n  chatctl scheduled\n  chatctl scheduled cancel 4711")]
+    Scheduled {
+        #[command(subcommand)]
+        command: Option<scheduled::ScheduledCommand>,
+    },
+    /// Manage user groups such as @oncall (admins)
+    #[command(subcommand, after_help = "Example:\n  chatctl usergroup create oncall alice bob")]
+    Usergroup(user_groups::UserGroupCommand),
+    /// List the user groups and their members
+    #[command(after_help = "Example:\n  chatctl usergroups")]
+    Usergroups,
     /// Add a message to your private list of saved messages
     #[command(after_help = "Example:\n  chatctl save 4711\n  chatctl save 4711 --remove")]
     Save(saved::SaveArgs),
@@ -247,6 +266,10 @@ pub(crate) async fn run(app: &mut App, command: Command) -> Result<(), ClientErr
         Command::Edit(args) => messages::edit(app, args).await,
         Command::Delete(args) => messages::delete(app, args).await,
         Command::React(args) => reactions::react(app, args).await,
+        Command::Remind(args) => scheduled::remind(app, args).await,
+        Command::Scheduled { command } => scheduled::run(app, command).await,
+        Command::Usergroup(command) => user_groups::run(app, command).await,
+        Command::Usergroups => user_groups::list(app).await,
         Command::Pin(args) => pins::pin(app, args).await,
         Command::Pins(args) => pins::list(app, args).await,
         Command::Save(args) => saved::save(app, args).await,

@@ -78,6 +78,7 @@ mod reactions;
 mod read_markers;
 mod replies;
 mod saved;
+mod scheduled;
 mod search;
 mod second_factor;
 mod secret;
@@ -89,6 +90,7 @@ mod stream;
 mod threads;
 mod tokens;
 mod usage;
+mod user_groups;
 mod users;
 
 // Each feature module has its methods of `Client` and its JSON types. Everything that is `pub` there is exported.
@@ -102,9 +104,9 @@ pub use self::{
     claim_links::*, client::*, cluster::*, conversations::*, digests::*, emoji::*, error::*,
     events::*, file_quota::*, files::*, group_dms::*, hooks::*, import::*, invites::*, load::*,
     messages::*, pagination::*, passwords::*, pins::*, preferences::*, presence::*, probe::*,
-    push::*, reactions::*, read_markers::*, saved::*, search::*, second_factor::*, secret::*,
-    sessions::*, settings::*, slash_commands::*, sso::*, stream::*, threads::*, tokens::*,
-    usage::*, users::*,
+    push::*, reactions::*, read_markers::*, saved::*, scheduled::*, search::*, second_factor::*,
+    secret::*, sessions::*, settings::*, slash_commands::*, sso::*, stream::*, threads::*,
+    tokens::*, usage::*, user_groups::*, users::*,
 };
 // Former names.
 pub use self::{

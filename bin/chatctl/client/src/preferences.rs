@@ -15,6 +15,18 @@ struct Preferences {
 }
 
 impl Client {
+    /// Pauses your notifications until an RFC 3339 time, or with `None` resumes them.
+    pub async fn pause_notifications(&self, until: Option<&str>) -> Result<(), ClientError> {
+        let body = Some(json!({"until": until}));
+        self.write(Method::PUT, vec!["me", "pause"], body, IdempotencyKey::Fresh).await.map(drop)
+    }
+
+    /// Replaces the words that notify you. The preference `keywords` has them, separated by commas.
+    pub async fn set_keywords(&self, keywords: &[String]) -> Result<(), ClientError> {
+        let body = Some(json!({"keywords": keywords}));
+        self.write(Method::PUT, vec!["me", "keywords"], body, IdempotencyKey::Fresh).await.map(drop)
+    }
+
     /// Stores a preference shared by the user's devices; an empty value removes it.
     ///
     /// # Errors

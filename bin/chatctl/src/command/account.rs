@@ -38,9 +38,18 @@ pub(crate) enum AccountCommand {
     Notify(preferences::NotifyArgs),
     /// Set quiet hours, during which notifications are paused
     #[command(
-        after_help = "Example:\n  chatctl account quiet 22:00-07:00\n  chatctl account quiet off"
+        after_help = "Example:\n  chatctl account quiet 22:00-07:00\n  chatctl account quiet all-day --day sat,sun\n  chatctl account quiet off"
     )]
     Quiet(preferences::QuietArgs),
+    /// Pause your notifications; others can see this
+    #[command(after_help = "Example:\n  chatctl account pause 1h\n  chatctl account pause off")]
+    Pause {
+        /// A duration such as 1h, a time such as 17:00 or tomorrow, or off
+        until: String,
+    },
+    /// Show or replace the words that notify you
+    #[command(after_help = "Example:\n  chatctl account keywords outage 'release notes'")]
+    Keywords(preferences::KeywordsArgs),
     /// Use an invite to join its channels, or the owner's one-time token to become the owner
     #[command(after_help = invite::HELP)]
     AcceptInvite,
@@ -81,6 +90,8 @@ pub(super) async fn run(app: &mut App, command: AccountCommand) -> Result<(), Cl
         AccountCommand::Favourite(args) => preferences::favorite(app, args).await,
         AccountCommand::Notify(args) => preferences::notify(app, args).await,
         AccountCommand::Quiet(args) => preferences::quiet(app, args).await,
+        AccountCommand::Pause { until } => preferences::pause(app, &until).await,
+        AccountCommand::Keywords(args) => preferences::keywords(app, args).await,
         AccountCommand::AcceptInvite => invite::accept(app).await,
         AccountCommand::Sessions(args) => sessions::run(app, args).await,
         AccountCommand::SecondFactor(command) => second_factor::run(app, command).await,

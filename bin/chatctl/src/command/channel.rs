@@ -45,6 +45,13 @@ pub(crate) enum ChannelCommand {
     /// Set the title that a channel is shown with, in any script; an empty one removes it
     #[command(after_help = "Example:\n  chatctl channel title launch 'Product Launch'")]
     Title { name: ChannelName, text: String },
+    /// Set who may start messages; everyone can still react and reply in threads
+    #[command(after_help = "Example:\n  chatctl channel posting news moderators")]
+    Posting {
+        name: ChannelName,
+        #[arg(value_parser = ["everyone", "moderators"])]
+        who: String,
+    },
     /// Rename a channel, keeping its messages and members
     #[command(after_help = "Example:\n  chatctl channel rename ops on-call")]
     Rename { name: ChannelName, to: ChannelName },
@@ -113,6 +120,9 @@ pub(super) async fn run(app: &App, command: ChannelCommand) -> Result<(), Client
         ChannelCommand::Topic { name, topic } => {
             change(app, &name.0, json!({"topic": topic})).await
         }
+        ChannelCommand::Posting { name, who } => {
+            change(app, &name.0, json!({"posting": who})).await
+        }
         ChannelCommand::Title { name, text } => change(app, &name.0, json!({"title": text})).await,
         ChannelCommand::Rename { name, to } => change(app, &name.0, json!({"name": to.0})).await,
         ChannelCommand::Archive { name, undo } => {
@@ -167,10 +177,12 @@ fn text(channel: &Channel) -> String {
     let retention = retention.map_or(String::new(), |retention| {
         format!(" (retention {})", format_retention(Some(retention)))
     });
+    let is_announcement = channel.more.get("posting").is_some_and(|who| who == "moderators");
+    let posting = if is_announcement { " (announcements)" } else { "" };
     let title = channel.more.get("title").and_then(Value::as_str);
     let title = title.map_or(String::new(), |title| format!(" \"{}\"", visible_line(title)));
     let name = participants(&channel.more).map_or_else(
-        || format!("#{}{title}{private}", visible_line(&channel.name)),
+        || format!("#{}{title}{private}{posting}", visible_line(&channel.name)),
         |people| format!("{people} (group DM)"),
     );
     format!("{name}{archived}{retention}{topic}")

@@ -11,10 +11,11 @@ use chat::normalize;
 use clap::Args;
 use uuid::Uuid;
 
-use super::{files, group_dm::Recipients};
+use super::{files, group_dm::Recipients, scheduled};
 use crate::{
     ClientError, Outgoing,
     app::App,
+    args::when::When,
     output::{format_size, visible_line},
 };
 
@@ -28,7 +29,8 @@ Examples:
  git log -1 | chatctl send @bob                        # stdin is the message
  chatctl send '#general' 'the harbour' --file a.png --file plan.pdf
  chatctl send '#general' 'done' --reply-to 4711 --thread-only
- tail -f app.log | chatctl send '#logs' --lines        # one message per line, in order
+ chatctl send '#general' 'good morning' --at 'tomorrow 9:00'
+  tail -f app.log | chatctl send '#logs' --lines        # one message per line, in order
  chatctl send @bob 'again' --request-id 01946e4c-…     # retry after an unknown outcome
  chatctl send '#logs' --lines --request-id 01946e4c-… < app.log    # resume a stream
 
@@ -42,10 +44,10 @@ pub(crate) struct SendArgs {
     /// Message text; read from stdin if omitted
     pub(crate) text: Option<String>,
     /// Attach a file (up to 10); the message text is then optional
-    #[arg(long = "file", value_name = "PATH", conflicts_with = "lines")]
+    #[arg(long = "file", value_name = "PATH", conflicts_with_all = ["lines", "when"])]
     pub(crate) files: Vec<PathBuf>,
     /// Send each non-empty line of stdin as a message
-    #[arg(long, conflicts_with_all = ["text", "reply_to"])]
+    #[arg(long, conflicts_with_all = ["text", "reply_to", "when"])]
     pub(crate) lines: bool,
     /// Retry an earlier send with its request id; with --lines, resume an earlier stream
     #[arg(long, value_name = "UUID")]
@@ -56,6 +58,8 @@ pub(crate) struct SendArgs {
     /// Show the reply only in its thread, and notify only the people that it mentions by name
     #[arg(long, requires = "reply_to", conflicts_with = "lines")]
     pub(crate) thread_only: bool,
+    #[command(flatten)]
+    when: When,
 }
 
 pub(super) async fn send(app: &App, args: SendArgs) -> Result<(), ClientError> {
@@ -75,6 +79,13 @@ pub(super) async fn send(app: &App, args: SendArgs) -> Result<(), ClientError> {
         after_request: None,
         request_id: args.request_id,
     };
+    if let Some(at) = args.when.rfc3339() {
+        return scheduled::confirm(
+            app,
+            client.send_later(&outgoing, &at, args.thread_only).await?,
+            &at,
+        );
+    }
     let file_ids = if args.files.is_empty() {
         Vec::new()
     } else {

@@ -1,6 +1,7 @@
 //! `users`: the user directory.
 
 use clap::Args;
+use jiff::Timestamp;
 use serde_json::Value;
 
 use crate::{
@@ -37,11 +38,16 @@ pub(super) async fn list(app: &App, args: UsersArgs) -> Result<(), ClientError> 
         let Person { user, more } = person;
         let field = |key: &str| more.get(key).and_then(Value::as_str).map(visible_line);
         let is_suspended = more.get("suspended") == Some(&Value::Bool(true));
+        let is_ahead =
+            |time: &String| time.parse().is_ok_and(|time: Timestamp| time > Timestamp::now());
         let notes = [
             user.deleted.then(|| "deleted".to_owned()),
             is_suspended.then(|| "suspended".to_owned()),
             field("display_name"),
-            field("status"),
+            field("status").filter(|_| field("status_until").as_ref().is_none_or(is_ahead)),
+            field("paused_until")
+                .filter(is_ahead)
+                .map(|end| format!("notifications paused until {}", app.output.time(&end))),
         ];
         let notes: Vec<_> = notes.into_iter().flatten().collect();
         let notes =

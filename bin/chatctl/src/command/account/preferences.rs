@@ -1,9 +1,14 @@
-//! Favorites and notification preferences: `account favourite`, `account notify` and `account quiet`.
+//! Favorites and notification preferences.
 
+use chat::notifications::KEYWORDS_PREFERENCE;
 use clap::{Args, ValueEnum};
+use jiff::Zoned;
 use serde_json::json;
 
-use crate::{ClientError, Target, app::App, command::inbox::all_conversations};
+use crate::{
+    ClientError, Target, app::App, args::when, command::inbox::all_conversations,
+    output::visible_line,
+};
 
 /// Notification level of a conversation.
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -59,16 +64,29 @@ pub(super) async fn notify(app: &App, args: NotifyArgs) -> Result<(), ClientErro
 
 #[derive(Args, Debug)]
 pub(crate) struct QuietArgs {
-    /// Local time range such as 22:00-07:00, or off
+    /// Local time range such as 22:00-07:00, all-day or off; with --day, also default
     hours: String,
+    /// Set other hours for these days, from midnight to midnight
+    #[arg(long, value_delimiter = ',', value_parser = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"])]
+    day: Vec<String>,
 }
 
 pub(super) async fn quiet(app: &App, args: QuietArgs) -> Result<(), ClientError> {
-    let QuietArgs { hours } = args;
-    let hours = if hours == "off" { "" } else { &hours };
-    if !hours.is_empty() && !is_time_range(hours) {
-        let hint = "use a range such as 22:00-07:00, or off";
-        return Err(ClientError::usage_hint(format!("{hours:?} is not a time range"), hint));
+    let hours = match (args.hours.as_str(), args.day.is_empty()) {
+        ("off", true) | ("default", false) => "",
+        ("all-day", _) => "00:00-24:00",
+        (hours, _) if hours.is_empty() || hours == "off" || is_time_range(hours) => hours,
+        (hours, _) => {
+            let hint = "use a range such as 22:00-07:00, or off";
+            return Err(ClientError::usage_hint(format!("{hours:?} is not a time range"), hint));
+        }
+    };
+    if !args.day.is_empty() {
+        for day in &args.day {
+            app.client()?.set_preference(&format!("quiet:{day}"), hours).await?;
+        }
+        let text = format!("quiet hours on {}: {}", args.day.join(", "), args.hours);
+        return app.output.done(&json!({"quiet": hours, "days": args.day}), &text);
     }
     app.client()?.set_preference("quiet", hours).await?;
     let text = if hours.is_empty() {
@@ -77,6 +95,46 @@ pub(super) async fn quiet(app: &App, args: QuietArgs) -> Result<(), ClientError>
         format!("quiet hours: {hours}")
     };
     app.output.done(&json!({"quiet": hours}), &text)
+}
+
+pub(super) async fn pause(app: &App, until: &str) -> Result<(), ClientError> {
+    let now = Zoned::now();
+    let end = (until != "off")
+        .then(|| when::after(until, &now).or_else(|_| when::at(until, &now)))
+        .transpose();
+    let end = end
+        .map_err(|problem| {
+            ClientError::usage_hint(problem, "or use a duration such as 1h, or off")
+        })?
+        .map(|end| format!("{end:.3}"));
+    app.client()?.pause_notifications(end.as_deref()).await?;
+    let state = end
+        .as_ref()
+        .map_or_else(|| "on".to_owned(), |end| format!("paused until {}", app.output.time(end)));
+    app.output.done(&json!({"paused_until": end}), &format!("notifications are {state}"))
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct KeywordsArgs {
+    /// Up to 20 words or phrases
+    words: Vec<String>,
+    /// Remove all keywords
+    #[arg(long, conflicts_with = "words")]
+    clear: bool,
+}
+
+pub(super) async fn keywords(
+    app: &App,
+    KeywordsArgs { words, clear }: KeywordsArgs,
+) -> Result<(), ClientError> {
+    if clear || !words.is_empty() {
+        app.client()?.set_keywords(&words).await?;
+    }
+    let list = app.client()?.preferences().await?.remove(KEYWORDS_PREFERENCE).unwrap_or_default();
+    let words: Vec<_> = list.split_terminator(',').collect();
+    let text =
+        if words.is_empty() { "no keywords".to_owned() } else { visible_line(&words.join(", ")) };
+    app.output.item(&json!({"keywords": words}), &text)
 }
 
 fn is_time_range(hours: &str) -> bool {

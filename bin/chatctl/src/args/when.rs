@@ -1,0 +1,93 @@
+//! `--at` and `--in`: a time in the future, in the user's time zone.
+
+use clap::Args;
+use jiff::{
+    Span, Timestamp, Zoned,
+    civil::{Date, DateTime, Time, time},
+    tz::AmbiguousOffset,
+};
+
+/// The time of day for a date without one.
+const MORNING: Time = time(9, 0, 0, 0);
+
+#[derive(Args, Clone, Copy, Debug, Default)]
+#[group(id = "when", multiple = false)]
+pub(crate) struct When {
+    /// A local time such as 14:30, 'tomorrow 9:00' or '2027-03-01 14:30', or an RFC 3339 time
+    #[arg(long, value_name = "TIME", value_parser = |text: &str| at(text, &Zoned::now()))]
+    at: Option<Timestamp>,
+    /// A duration from now, such as 10m, 2h or 3d
+    #[arg(long = "in", value_name = "DURATION", value_parser = |text: &str| after(text, &Zoned::now()))]
+    after: Option<Timestamp>,
+}
+
+impl When {
+    pub(crate) fn rfc3339(self) -> Option<String> {
+        self.at.or(self.after).map(|time| format!("{time:.3}"))
+    }
+}
+
+pub(crate) fn after(text: &str, now: &Zoned) -> Result<Timestamp, String> {
+    let end = text.parse::<Span>().and_then(|span| now.checked_add(span));
+    end.map(|end| end.timestamp())
+        .map_err(|_invalid| "use a duration such as 10m, 2h or 3d".to_owned())
+}
+
+/// A time of day means its next occurrence. Of a time that a clock change repeats, the first one ahead counts.
+pub(crate) fn at(text: &str, now: &Zoned) -> Result<Timestamp, String> {
+    if let Ok(exact) = text.parse() {
+        return Ok(exact);
+    }
+    let local = local(text.trim(), now.datetime())
+        .ok_or("use a time such as 14:30, 'tomorrow 9:00' or '2027-03-01 14:30'")?;
+    let zoned = now.time_zone().to_ambiguous_timestamp(local);
+    if matches!(zoned.offset(), AmbiguousOffset::Gap { .. }) {
+        return Err("a clock change skips this time in your time zone".to_owned());
+    }
+    let is_ahead = zoned.earlier().is_ok_and(|first| first > now.timestamp());
+    if is_ahead { zoned.earlier() } else { zoned.later() }.map_err(|error| error.to_string())
+}
+
+fn local(text: &str, now: DateTime) -> Option<DateTime> {
+    let clock =
+        |text| ["%H:%M", "%H:%M:%S"].iter().find_map(|format| Time::strptime(format, text).ok());
+    let tomorrow = now.date().tomorrow().ok()?;
+    if let Some(time) = clock(text) {
+        return Some(if time > now.time() { now.date() } else { tomorrow }.to_datetime(time));
+    }
+    let (day, time) =
+        text.split_once([' ', 'T']).map_or((text, Some(MORNING)), |(day, time)| (day, clock(time)));
+    let date = match day {
+        "today" => now.date(),
+        "tomorrow" => tomorrow,
+        date => date.parse::<Date>().ok()?,
+    };
+    Some(date.to_datetime(time?))
+}
+
+#[cfg(test)]
+mod tests {
+    use jiff::tz::TimeZone;
+
+    use super::*;
+
+    #[test]
+    fn times_are_local_and_follow_clock_changes() {
+        let berlin = TimeZone::posix("CET-1CEST,M3.5.0,M10.5.0/3").unwrap();
+        let now = "2027-03-27T11:00Z".parse::<Timestamp>().unwrap().to_zoned(berlin);
+        for (text, utc) in [
+            ("14:30", "03-27T13:30"),
+            ("8:00", "03-28T06:00"),
+            ("tomorrow", "03-28T07:00"),
+            ("2027-10-31 02:30", "10-31T00:30"),
+            ("2027-04-01T10:00-05:00", "04-01T15:00"),
+        ] {
+            assert_eq!(at(text, &now).unwrap().to_string(), format!("2027-{utc}:00Z"));
+        }
+        assert_eq!(after("1d", &now).unwrap().to_string(), "2027-03-28T10:00:00Z");
+        assert!(at("tomorrow 2:30", &now).unwrap_err().contains("skips"));
+        for wrong in ["", "25:00", "2027-02-30", "soon", "tomorrow 9"] {
+            assert!(at(wrong, &now).unwrap_err().contains("such as"), "{wrong}");
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! `remind` and `scheduled`.
+
+use chat::Rejection;
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+
+use crate::{ClientError, Scheduled, app::App, args::when::When, output::visible_line};
+
+#[derive(Args, Debug)]
+#[command(mut_group("when", |group| group.required(true)))]
+pub(crate) struct RemindArgs {
+    /// The reminder's text
+    #[arg(required_unless_present = "message")]
+    text: Option<String>,
+    #[command(flatten)]
+    when: When,
+    /// Remind of the message with this id
+    #[arg(long, value_name = "ID")]
+    message: Option<u64>,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum ScheduledCommand {
+    /// Change an item's text or time
+    #[command(after_help = "Example:\n  chatctl scheduled edit 4711 'new text' --in 1h")]
+    Edit {
+        id: u64,
+        #[arg(required_unless_present = "when")]
+        text: Option<String>,
+        #[command(flatten)]
+        when: When,
+    },
+    /// Cancel a pending item, or delete one that has ended
+    #[command(after_help = "Example:\n  chatctl scheduled cancel 4711")]
+    Cancel { id: u64 },
+}
+
+pub(super) async fn remind(
+    app: &App,
+    RemindArgs { text, when, message }: RemindArgs,
+) -> Result<(), ClientError> {
+    let at = when.rfc3339().expect("the parser requires a time");
+    confirm(app, app.client()?.remind(&text.unwrap_or_default(), &at, message).await?, &at)
+}
+
+pub(super) async fn run(app: &App, command: Option<ScheduledCommand>) -> Result<(), ClientError> {
+    let client = app.client()?;
+    match command {
+        None => app.output.table(
+            &client.scheduled().await?,
+            ["ID", "TIME", "TO", "STATE", "TEXT"],
+            |it| row(app, it),
+        ),
+        Some(ScheduledCommand::Edit { id, text, when }) => {
+            let missing = Rejection::NoSuchScheduled;
+            let item =
+                client.scheduled().await?.into_iter().find(|it| it.id == id).ok_or_else(|| {
+                    ClientError::Refused {
+                        status: 404,
+                        code: missing.code().to_owned(),
+                        message: missing.message(),
+                        hint: Some(missing.hint().to_owned()),
+                    }
+                })?;
+            let at = when.rfc3339().unwrap_or(item.at);
+            client.reschedule(id, &text.unwrap_or(item.text), &at).await?;
+            confirm(app, id, &at)
+        }
+        Some(ScheduledCommand::Cancel { id }) => {
+            client.cancel_scheduled(id).await?;
+            app.output
+                .done(&json!({"id": id.to_string(), "canceled": true}), &format!("{id} canceled"))
+        }
+    }
+}
+
+pub(super) fn confirm(app: &App, id: u64, at: &str) -> Result<(), ClientError> {
+    app.output.done(
+        &json!({"id": id.to_string(), "at": at}),
+        &format!("id {id} scheduled for {}", app.output.time(at)),
+    )
+}
+
+fn row(app: &App, item: &Scheduled) -> [String; 5] {
+    let note = |key: &str, prefix: &str| {
+        item.more
+            .get(key)
+            .and_then(Value::as_str)
+            .map(|it| format!(" ({prefix}{it})"))
+            .unwrap_or_default()
+    };
+    let to = item.to.as_deref().unwrap_or(if item.kind == "reminder" { "reminder" } else { "-" });
+    [
+        item.id.to_string(),
+        app.output.time(&item.at),
+        to.to_owned() + &note("message", "message "),
+        item.state.clone() + &note("reason", ""),
+        item.text.clone(),
+    ]
+    .map(|cell| visible_line(&cell))
+}
