@@ -29,3 +29,8 @@ async fn a_new_team_gets_through_its_first_week() {
 async fn touch_screens_work_at_every_width() {
     run_scenario(&mut Cluster::start(PROGRAMS, 1).await, "touch", Value::Null).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn groups_announcements_pauses_and_reminders_work_through_a_failover() {
+    run_scenario(&mut Cluster::start(PROGRAMS, 3).await, "on_call", Value::Null).await;
+}

@@ -40,6 +40,8 @@ export class Activity {
     const { store, followed } = this.app;
     const isRenamed = type === 'renamed' && this.additions.some((it) => it.conversation === conversation);
     if ((type === 'member' && user === store.me?.name) || type === 'resync' || isRenamed) this.reload();
+    // Muting a conversation changes whether `@here` counts.
+    if (type === 'preference' && key.startsWith('notify:')) store.is_dirty = true;
     if (type !== 'preference' || key !== MENTIONS_READ) return;
     store.is_dirty = true;
     followed.reload();
@@ -69,6 +71,7 @@ export class Activity {
    * @param {string | undefined} newestMention
    */
   markRead(newestMention) {
+    this.app.scheduled.markRead();
     this.markAdditionsRead();
     if (newestMention) this.app.kept.set(MENTIONS_READ, newestMention);
   }

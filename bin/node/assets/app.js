@@ -31,11 +31,13 @@ import { People } from './people.js';
 import { Presence } from './presence.js';
 import { Push } from './push.js';
 import { path, routeOf, ticketOf } from './route.js';
+import { Scheduled } from './scheduled.js';
 import { Live } from './socket.js';
 import { Store } from './store.js';
 import { Talk } from './talk.js';
 import { Team } from './team.js';
 import { wellFormed } from './text.js';
+import { UserGroups } from './user_groups.js';
 import { Clock, Ids } from './uuid7.js';
 import { reason, t } from './words.js';
 
@@ -64,6 +66,8 @@ export class App {
     this.followed = new Followed(this);
     this.presence = new Presence(this);
     this.activity = new Activity(this);
+    this.scheduled = new Scheduled(this);
+    this.userGroups = new UserGroups(this);
     this.channelNotices = new ChannelNotices(this);
     this.previews = new MessagePreviews(this);
     /** @type {import('./not_notified.js').Missed[]} */
@@ -209,6 +213,8 @@ export class App {
     this.followed = new Followed(this);
     this.presence = new Presence(this);
     this.activity = new Activity(this);
+    this.scheduled = new Scheduled(this);
+    this.userGroups = new UserGroups(this);
     this.channelNotices = new ChannelNotices(this);
     this.previews = new MessagePreviews(this);
     this.not_notified = [];
@@ -322,6 +328,7 @@ export class App {
       this.store = this.store.afresh();
       this.api.index = 0;
       this.drop();
+      this.scheduled.receive({ type: 'resync' });
       this.followed.reload();
     } else {
       try {
@@ -339,6 +346,7 @@ export class App {
     // Imported users, conversations and messages have no frames, which is the same as having missed them.
     if (frame.type === 'import_ended') return this.frame({ ...frame, type: 'resync' });
     if (frame.type === 'failed' && this.outbox.resolveConflict(frame)) return;
+    this.store.isMuted ??= (one) => this.kept.isQuiet(one);
     const was = this.store.outgoing(frame.request_id);
     // A mark that is on its way here is newer than one that comes back.
     this.store.receive(frame.type === 'read' && this.marks.isAhead(frame.conversation) ? { ...frame, unread: undefined } : frame);
@@ -371,6 +379,7 @@ export class App {
     this.followed.receive(frame);
     this.presence.receive(frame);
     this.activity.receive(frame);
+    this.scheduled.receive(frame);
     this.channelNotices.receive(frame);
     this.previews.receive(frame);
     this.not_notified = notesAfter(this.not_notified, frame);

@@ -3,6 +3,8 @@
 
 const FAVOURITE = 'favourite';
 const NOTIFY = 'notify';
+/** In the order of `Date.getDay`. */
+export const DAYS = ['sun', 'mon', 'tue', 'wed', 'thu', 'fri', 'sat'];
 
 export class Kept {
   /** @param {import('./app.js').App} app */
@@ -53,14 +55,21 @@ export class Kept {
 
   /** Hours of rest, as `22:00` and `07:00`. @returns {[string, string] | null} */
   get quietHours() {
-    const [, from, to] = /^(\d\d:\d\d)-(\d\d:\d\d)$/.exec(this.items.get('quiet') ?? '') ?? [];
+    return this.hoursIn('quiet');
+  }
+
+  /** @param {string} key @returns {[string, string] | null} */
+  hoursIn(key) {
+    const [, from, to] = /^(\d\d:\d\d)-(\d\d:\d\d)$/.exec(this.items.get(key) ?? '') ?? [];
     return from === undefined ? null : [from, to];
   }
 
   /** Is it an hour of rest, where whoever looks is? @param {Date} now */
   isResting(now) {
-    if (this.quietHours === null) return false;
-    const [from, to] = this.quietHours;
+    const day = `quiet:${DAYS[now.getDay()]}`;
+    const hours = this.items.has(day) ? this.hoursIn(day) : this.quietHours;
+    if (hours === null) return false;
+    const [from, to] = hours;
     const time = [now.getHours(), now.getMinutes()].map((part) => String(part).padStart(2, '0')).join(':');
     return from <= to ? from <= time && time < to : from <= time || time < to;
   }

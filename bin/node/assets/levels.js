@@ -12,6 +12,7 @@ const IMPORT_LEVEL = 13;
 const SCALE_LEVEL = 14;
 /** Channel titles and notices. */
 const NOTICES_LEVEL = 14;
+const SCHEDULE_LEVEL = 14;
 
 /** @param {import('./app.js').App} app */
 export function hasFollowLevel(app) {
@@ -41,4 +42,9 @@ export function hasScaleLevel(app) {
 /** @param {import('./app.js').App} app */
 export function hasNoticesLevel(app) {
   return (app.pulse.cluster?.level ?? 0) >= NOTICES_LEVEL;
+}
+
+/** User groups, announcement channels, pauses, keywords and scheduled messages. @param {import('./app.js').App} app */
+export function hasScheduleLevel(app) {
+  return (app.pulse.cluster?.level ?? 0) >= SCHEDULE_LEVEL;
 }

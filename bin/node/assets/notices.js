@@ -6,6 +6,7 @@
 // - Of several windows with this page one tells it.
 
 import { pause } from './api.js';
+import { hasKeyword } from './keywords.js';
 import { visible } from './text.js';
 import { t } from './words.js';
 import { inLine } from './rich.js';
@@ -15,6 +16,7 @@ import { showNotification } from './worker_registration.js';
 const WAIT_MS = 2_000;
 /** So long another window may be late with the same message. */
 const TAKEN_MS = 10_000;
+const TOAST_CHARS_MAX = 200;
 const ANSWERED = 'holdfast-notify';
 
 export class Notices {
@@ -76,7 +78,7 @@ export class Notices {
     const thread = () => (message.thread_only ? app.followed.get(one.label, message.thread) : undefined);
     const isRead = () => message.seq <= (thread() ?? one).read_upto;
     if (isRead()) return;
-    const is_called = app.store.isCall(message);
+    const is_called = app.store.isCall(message) || hasKeyword(app.kept.items.get('keywords'), message.text);
     const kind = app.kept.notifies(one);
     const is_wanted = message.thread_only ? kind !== 'none' && thread() !== undefined : kind === 'all' || (kind === 'mentions' && is_called);
     const from = visible(app.people.called(message.author));
@@ -88,7 +90,7 @@ export class Notices {
       if (is_open || is_wanted) this.onSay(`${is_open ? from : title}: ${text}`);
       return;
     }
-    if (!is_wanted || !this.is_on || app.kept.isResting(new Date())) return;
+    if (!is_wanted || this.isSilent()) return;
     let is_deleted = false;
     const unsubscribe = app.onFrame((frame) => (is_deleted ||= frame.type === 'deleted' && frame.message.id === message.id));
     await pause(WAIT_MS);
@@ -96,6 +98,17 @@ export class Notices {
     if (app.store.me !== me || isSeen() || isRead() || is_deleted || app.store.find(one.label, message.seq)?.deleted) return;
     // The permission may have been withdrawn since it was last read.
     await once(message.id, () => showNotification({ title, body: text, tag: one.label, message: message.id }).catch(() => this.look()));
+  }
+
+  isSilent() {
+    const { kept, people, store, clock } = this.app;
+    return !this.is_on || kept.isResting(new Date()) || people.pausedUntil(store.me?.name, clock.now()) !== null;
+  }
+
+  /** Announces a reminder, or a scheduled message that was not sent. */
+  alert(notification) {
+    if (isSeen()) this.app.toast([notification.title, [...notification.body].slice(0, TOAST_CHARS_MAX).join('')].filter(Boolean).join(': '));
+    else if (!this.isSilent()) once(notification.message, () => showNotification(notification).catch(() => this.look()));
   }
 }
 

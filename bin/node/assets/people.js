@@ -10,9 +10,9 @@ export class People {
   }
 
   /** An account, as nodes tell of it. */
-  learn({ name, display_name, status, status_until, picture, role, suspended, deleted, bot, manager }) {
+  learn({ name, display_name, status, status_until, picture, role, suspended, deleted, bot, manager, paused_until }) {
     if (deleted) this.known.delete(name);
-    else this.known.set(name, { display_name, status, status_until, picture, role, suspended, ...(bot && { bot, manager }) });
+    else this.known.set(name, { display_name, status, status_until, picture, role, suspended, ...(paused_until && { paused_until }), ...(bot && { bot, manager }) });
   }
 
   /** Messages tell how their authors are called now. */
@@ -55,5 +55,11 @@ export class People {
   status(name, now_ms) {
     const { status = '', status_until } = this.known.get(name.replace(/^@/, '')) ?? {};
     return status_until !== undefined && Date.parse(status_until) <= now_ms ? '' : status;
+  }
+
+  /** The end of a person's pause of notifications, or null. @param {string} name @param {number} now_ms @returns {string | null} */
+  pausedUntil(name, now_ms) {
+    const until = this.known.get(name)?.paused_until;
+    return Date.parse(until) > now_ms ? until : null;
   }
 }

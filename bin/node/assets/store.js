@@ -60,6 +60,8 @@ const IN_FLIGHT_MAX = 32;
 
 export class Store {
   constructor() {
+    /** @type {((one: any) => boolean) | null} */
+    this.isMuted = null;
     /** @type {{name: string, role: string} | null} */
     this.me = null;
     /** @type {Map<string, Conversation>} */
@@ -185,10 +187,11 @@ export class Store {
   }
 
   /** Is it for the reader? */
-  isCall({ author, mentions }) {
+  isCall({ author, mentions, groups, conversation }) {
     const { name = '' } = this.me ?? {};
     if (author === name) return false;
-    return Boolean(mentions?.some((one) => one === name || one === 'all'));
+    const is_muted = groups?.includes('here') && this.isMuted?.(this.conversation(conversation));
+    return Boolean(mentions?.some((one) => one === name || (one === 'all' && !is_muted)));
   }
 
   /** Does it matter that one has read up to `seq`, whatever is counted as unread by now? */

@@ -67,6 +67,7 @@ export class Team {
     app.talk.faces.meet();
     app.followed.start();
     app.activity.start();
+    app.scheduled.refresh();
     if (!this.is_there) return;
     this.once('users', (one) => app.people.learn(one));
     if (app.talk.can('saved') && !this.asked.has('saved')) {

@@ -74,6 +74,7 @@ export async function markAllRead(app) {
   const conversations = app.store.list();
   for (const conversation of conversations) conversation.is_left = false;
   app.activity.markAdditionsRead();
+  app.scheduled.markRead();
   if (hasFollowLevel(app)) await app.api.post('/v1/read-all').catch((error) => app.toast(error));
   else for (const { label } of conversations) markRead(app, label);
 }

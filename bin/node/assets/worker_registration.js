@@ -51,10 +51,9 @@ function trustedWorkerUrl() {
 
 /**
  * Shows a notification that opens a message. Pushes use the same tag, so each conversation has at most one.
- * @param {{title: string, body: string, tag: string, message: string}} notification
+ * @param {{title: string, body: string, tag: string, message: string, hash?: string}} notification
  */
-export async function showNotification({ title, body, tag, message }) {
-  const hash = messagePath(message);
+export async function showNotification({ title, body, tag, message, hash = messagePath(message) }) {
   const options = { body, tag, renotify: true, icon: NOTIFICATION_ICON, data: { hash, message } };
   const worker = await workerRegistration();
   if (worker) return worker.showNotification(title, options);

@@ -26,7 +26,7 @@ test("sizes have the figures of the nodes and chatctl", () => {
 });
 
 test("every rejection of the fold is translated", () => {
-  const source = readFileSync(new URL("../../../chat/src/rejection.rs", import.meta.url), "utf8");
+  const source = readFileSync(new URL("../../../chat/src/rejection/code.rs", import.meta.url), "utf8");
   const codes = [...source.matchAll(/\(\s*[A-Z]\w+,\s*"([a-z_]+)"/g)].map(([, code]) => code);
   assert.ok(codes.length > 100);
   assert.deepEqual(codes.filter((code) => (LANGUAGES.get("de")[`error.${code}`] ?? "{said}") === "{said}"), []);

@@ -9,8 +9,9 @@ import { IMPORT } from './de/import.js';
 import { INTEGRATIONS } from './de/integrations.js';
 import { MESSAGES } from './de/messages.js';
 import { PUSH } from './de/push.js';
+import { SCHEDULED } from './de/scheduled.js';
 import { SEARCH } from './de/search.js';
 import { SIGN_IN } from './de/sign_in.js';
 import { TEAM } from './de/team.js';
 
-export const DE = { ...COMMON, ...SEARCH, ...ATTACHMENTS, ...EMOJI, ...ERRORS, ...CLUSTER, ...MESSAGES, ...TEAM, ...INTEGRATIONS, ...SIGN_IN, ...PUSH, ...IMPORT };
+export const DE = { ...COMMON, ...SEARCH, ...ATTACHMENTS, ...EMOJI, ...ERRORS, ...CLUSTER, ...MESSAGES, ...TEAM, ...INTEGRATIONS, ...SIGN_IN, ...PUSH, ...IMPORT, ...SCHEDULED };

@@ -9,8 +9,9 @@ import { IMPORT } from './en/import.js';
 import { INTEGRATIONS } from './en/integrations.js';
 import { MESSAGES } from './en/messages.js';
 import { PUSH } from './en/push.js';
+import { SCHEDULED } from './en/scheduled.js';
 import { SEARCH } from './en/search.js';
 import { SIGN_IN } from './en/sign_in.js';
 import { TEAM } from './en/team.js';
 
-export const EN = { ...COMMON, ...SEARCH, ...ATTACHMENTS, ...EMOJI, ...ERRORS, ...CLUSTER, ...MESSAGES, ...TEAM, ...INTEGRATIONS, ...SIGN_IN, ...PUSH, ...IMPORT };
+export const EN = { ...COMMON, ...SEARCH, ...ATTACHMENTS, ...EMOJI, ...ERRORS, ...CLUSTER, ...MESSAGES, ...TEAM, ...INTEGRATIONS, ...SIGN_IN, ...PUSH, ...IMPORT, ...SCHEDULED };

@@ -9,6 +9,7 @@ import { Calling } from './calling.js';
 import { openDeleteAccount } from './delete_account.js';
 import { confirm } from './dialogs.js';
 import { ExportPanel } from './export_panel.js';
+import { NotificationControls } from './notification_controls.js';
 import { PasswordForm } from './password_form.js';
 import { Profile } from './profile.js';
 import { PushPanel } from './push.js';
@@ -24,6 +25,7 @@ export class AccountView {
     this.who = h('div', { class: 'who' });
     this.profile = new Profile(app);
     this.calling = new Calling(app);
+    this.controls = new NotificationControls(app);
     this.push = new PushPanel(app);
     this.tokens = new TokenPanel(app);
     this.export = new ExportPanel(app);
@@ -34,7 +36,7 @@ export class AccountView {
     this.password = new PasswordForm(app, () => this.load());
     const sections = {
       profile: [this.profile.element, this.hiding, this.languageChoice()],
-      notifications: [this.calling.element, this.push.element],
+      notifications: [this.calling.element, this.controls.element, this.push.element],
       security: [this.security.element, this.password.element, this.sessionList()],
       advanced: [this.tokens.element, this.export.element, this.danger()],
     };
@@ -96,6 +98,7 @@ export class AccountView {
     this.security.forget();
     this.password.clear();
     this.export.cancel();
+    this.controls.keywords.replaceChildren();
     this.tokens.forget();
     this.push.forget();
     reconcile(this.sessions, [], (item) => item.id, (item) => this.session(item), () => {});
@@ -110,6 +113,7 @@ export class AccountView {
     show(this.profile.element, this.app.team.is_there);
     this.profile.update();
     this.calling.update();
+    this.controls.update();
     this.push.update();
     this.tokens.update();
     this.export.update();

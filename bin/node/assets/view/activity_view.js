@@ -1,15 +1,28 @@
-// The Activity view: mentions of the user, and additions to channels.
+// The Activity view: mentions of the user, additions to channels, reminders and unsent scheduled messages.
 
 import { h } from '../dom.js';
 import { path, placeOf } from '../route.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { Feed, feedMessage } from './feeds.js';
+import { showItems } from './scheduled_view.js';
 
 export class ActivityView extends Feed {
   /** @param {import('../app.js').App} app */
   constructor(app) {
     super(app, 'activity', { path: '/v1/mentions', messages: (message) => [message], isNews: (message) => app.store.isCall(message) });
+    this.alerts = h('ul', { class: 'cards' });
+    this.note.before(this.alerts);
+  }
+
+  update() {
+    super.update();
+    this.drawAlerts();
+  }
+
+  drawAlerts() {
+    const ended = this.isShown ? this.app.scheduled.items.filter((item) => item.ended) : [];
+    showItems(this.app, this.alerts, ended.reverse());
   }
 
   async complete() {
@@ -31,7 +44,8 @@ export class ActivityView extends Feed {
     const focused = this.list.querySelector('a:focus')?.dataset.id;
     this.list.replaceChildren(...items.sort((one, other) => other.id - one.id).map((item) => h('li', {}, this.card(item))));
     if (focused) this.list.querySelector(`a[data-id="${focused}"]`)?.focus();
-    if (items.length > 0) this.showNote('');
+    this.drawAlerts();
+    if (items.length > 0 || !this.alerts.hidden) this.showNote('');
     super.draw();
   }
 

@@ -1,6 +1,6 @@
 // What is done with messages, wherever they stand: in a conversation, or in a thread beside it.
 
-import { hasFollowLevel } from '../levels.js';
+import { hasFollowLevel, hasScheduleLevel } from '../levels.js';
 import { messageLink } from '../message_links.js';
 import { threadPath } from '../route.js';
 import { t } from '../words.js';
@@ -8,6 +8,7 @@ import { choose, confirm } from './dialogs.js';
 import { shown } from './files.js';
 import { openForward } from './message_preview.js';
 import { openProfile } from './profile_card.js';
+import { openSchedule } from './schedule_dialog.js';
 import { toClipboard } from './written.js';
 
 /**
@@ -27,6 +28,7 @@ export function acts(app, composer, lead) {
     retry: (item) => app.outbox.retry(item),
     discard: (item) => app.outbox.discard(item),
     rewrite: (item) => composer.takeBack(item),
+    remind: ({ id }) => openSchedule(app, { text: '', message: id }),
     forward: (message) => openForward(app, message),
     edit: (message) => composer.startEditing(message),
     reply: (message) => (hasFollowLevel(app) && composer.thread === undefined ? thread(message) : quote(message)),
@@ -63,5 +65,6 @@ export function rights(app, label) {
   const is_open = store.conversation(label).is_member && !channel?.archived;
   const follows = (message) => app.followed.get(label, message.thread ?? message.seq) !== undefined;
   const may_write = is_open && !app.gone.has(label);
-  return { may_remove: team.mayRun(channel), may_write, may_follow: is_open && hasFollowLevel(app), follows, can: (what) => is_open && talk.can(what), saved: talk.saved };
+  const may_start = channel?.posting !== 'moderators' || team.mayRun(channel);
+  return { may_remove: team.mayRun(channel), may_write, may_start, may_remind: hasScheduleLevel(app), may_follow: is_open && hasFollowLevel(app), follows, can: (what) => is_open && talk.can(what), saved: talk.saved };
 }

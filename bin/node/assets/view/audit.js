@@ -61,6 +61,7 @@ export class AuditLog {
     if (item.act === 'pause_webhook' && !item.by) return t('audit.webhook_failed', values);
     if (item.act === 'delete_channel' && !item.channel) return t('audit.delete_private_channel', values);
     if (item.act === 'remove_second_factor' && !item.by) return t('audit.rescue', values);
+    if (item.act === 'usergroup' && !item.user) return t('audit.former_usergroup', values);
     if (item.act === 'exported' && item.private) return t('audit.exported_private', values);
     const value = item.enabled === undefined ? '' : item.by_group ? '.group' : item.enabled ? '.on' : '.off';
     return maybe(`audit.${item.act}${value}`, values) ?? `${values.by}: ${item.act}`;

@@ -3,6 +3,7 @@
 import { ApiError } from '../api.js';
 import { address } from '../histories.js';
 import { addPeople, leaveChannel } from './membership.js';
+import { remind } from './schedule_dialog.js';
 
 /** @typedef {import('../app.js').App} App */
 /** Resolves to false if the user cancels. @typedef {(app: App, label: string, text: string, uploads: import('../files.js').Upload[]) => Promise<unknown>} BuiltIn */
@@ -13,6 +14,7 @@ export const BUILT_IN = new Map([
   ['invite', async (app, label, text) => addPeople(app, label, required(text).split(/[\s,]+/).map(username))],
   ['topic', async (app, label, text) => app.team.setChannel(channel(label), { topic: required(text) })],
   ['status', (app, _label, status) => app.team.introduce({ status })],
+  ['remind', (app, _label, text) => remind(app, text)],
   ['leave', async (app, label) => leaveChannel(app, channel(label))],
 ]);
 

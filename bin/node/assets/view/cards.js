@@ -26,10 +26,11 @@ const COLOR = /^#[0-9a-f]{6}$/i;
 /**
  * Renders a message's cards, or its text if it has none.
  * @param {import('./rich.js').Message & {cards?: Card[]}} message
- * @param {Context} context
+ * @param {Context} given
  * @returns {HTMLElement}
  */
-export function messageBody(message, context) {
+export function messageBody(message, given) {
+  const context = { ...given, groups: message.groups };
   if (!message.cards?.length) return messageText(message, context);
   const parts = message.cards.flatMap((card) => [markdown('pretext', card.pretext, card.pretext_rich, context), attachment(card, context)]);
   return h('div', { class: 'text', 'data-testid': 'message-text', dir: 'auto' }, ...foldIfLong(lines(parts), message));

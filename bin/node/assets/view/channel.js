@@ -2,7 +2,7 @@
 
 import { deleteChannel, mayDelete, supportsDeletion } from '../deletion.js';
 import { h, iconButton, reconcile, say } from '../dom.js';
-import { hasNoticesLevel } from '../levels.js';
+import { hasNoticesLevel, hasScheduleLevel } from '../levels.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
@@ -75,11 +75,13 @@ class ChannelDialog {
     const title = h('input', { 'data-testid': 'channel-title', value: channel.title, maxlength: TITLE_CHARS_MAX, dir: 'auto' });
     const topic = h('input', { 'data-testid': 'channel-retopic', value: channel.topic, maxlength: '250' });
     const newcomers = h('input', { type: 'checkbox', 'data-testid': 'channel-newcomers', checked: channel.newcomers === true });
+    const posting = h('input', { type: 'checkbox', 'data-testid': 'channel-posting', checked: channel.posting === 'moderators' });
     const takes = !channel.private && app.team.is_mine;
     const done = h('p', { class: 'done', role: 'status' });
     const save = async (event) => {
       event.preventDefault();
       const wanted = { name: name.value.trim().replace(/^#/, ''), title: title.value.trim(), topic: topic.value.trim(), newcomers: newcomers.checked };
+      if (hasScheduleLevel(app)) wanted.posting = posting.checked ? 'moderators' : 'everyone';
       const is_other = ([key, value]) => (value || false) !== (channel[key] || false) && (key !== 'newcomers' || takes);
       const change = Object.fromEntries(Object.entries(wanted).filter(is_other));
       say(done, '');
@@ -95,6 +97,7 @@ class ChannelDialog {
       hasNoticesLevel(app) && h('label', { class: 'field' }, h('span', {}, t('channel.title')), title),
       h('label', { class: 'field' }, h('span', {}, t('channel.name')), name, h('small', { class: 'muted' }, t('channel.name.note'))),
       h('label', { class: 'field' }, h('span', {}, t('channel.topic')), topic),
+      hasScheduleLevel(app) && h('label', { class: 'check' }, posting, h('span', {}, t('posting.label'))),
       takes && h('label', { class: 'check' }, newcomers, h('span', {}, t('channel.newcomers'))),
       h('div', { class: 'dialog-foot' }, done, h('button', { type: 'submit', 'data-testid': 'channel-save' }, t('channel.save'))),
     );

@@ -3,7 +3,7 @@
 
 import { isPassing } from '../api.js';
 import { h, icon, iconButton, say, set, show } from '../dom.js';
-import { hasFollowLevel } from '../levels.js';
+import { hasFollowLevel, hasScheduleLevel } from '../levels.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { inLine } from '../rich.js';
@@ -12,6 +12,7 @@ import { isInCode } from './field.js';
 import { Hints } from './hints.js';
 import { LongPaste } from './long_paste.js';
 import { showTyping } from './presence.js';
+import { sendLater } from './schedule_dialog.js';
 import { Tools } from './tools.js';
 import { isTouchScreen } from './touch.js';
 import { Tray } from './tray.js';
@@ -28,7 +29,7 @@ const saving = new Set();
 export class Composer {
   /**
    * @param {import('../app.js').App} app
-   * @param {{send: (message: {text: string, reply_to?: string, uploads: any[]}) => boolean, last: () => any, up: () => boolean}} on `send` returns whether it was queued
+   * @param {{send: (message: {text: string, reply_to?: string, uploads: any[]}) => boolean, last: () => any, up: () => boolean, place?: () => {reply_to?: string, thread_only?: boolean}}} on `send` returns whether it was queued
    */
   constructor(app, on) {
     this.app = app;
@@ -58,6 +59,7 @@ export class Composer {
     this.hints = new Hints(app, this.input, () => this.label ?? '', this.runner);
     this.tools = new Tools(this.input);
     this.button = h('button', { type: 'submit', class: 'send', 'data-testid': 'send', 'aria-label': t('write.send'), title: t('write.send') }, icon('send'));
+    this.later = iconButton('clock', t('scheduled.new.message'), { class: 'icon-button send-later', 'data-testid': 'send-later', onclick: () => sendLater(this) });
     // The text keeps the focus, so that a phone's keyboard stays open and nothing moves.
     for (const button of [this.button, this.tray.button]) button.addEventListener('mousedown', (event) => event.preventDefault());
     this.count = h('small', { class: 'count', role: 'status' });
@@ -75,7 +77,7 @@ export class Composer {
       this.answered,
       iconButton('close', t('write.noreply'), { 'data-testid': 'cancel-reply', onclick: () => this.answer(null) }),
     );
-    const box = h('div', { class: 'composer-box' }, this.tray.element, this.input, h('div', { class: 'composer-row' }, this.tray.button, this.tools.element, this.button));
+    const box = h('div', { class: 'composer-box' }, this.tray.element, this.input, h('div', { class: 'composer-row' }, this.tray.button, this.tools.element, this.later, this.button));
     this.typing = h('p', { class: 'typing', 'data-testid': 'typing' });
     this.element = h(
       'form',
@@ -123,6 +125,7 @@ export class Composer {
     set(this.input, 'aria-label', to);
     set(this.input, 'placeholder', to);
     this.runner.update();
+    show(this.later, hasScheduleLevel(app) || app.pulse.cluster === null);
     showTyping(this.typing, app, app.presence.typistsIn(label, thread));
     // A draft may have followed a rename since the composer was opened.
     if (this.editing === null && this.input.value === '' && (app.drafts.has(this.draft) || app.drafts.has(`${this.draft}|edit`))) this.restore();
@@ -229,6 +232,7 @@ export class Composer {
     const is_empty = this.input.value.trim() === '' && !has_files;
     const is_stuck = this.editing === null && this.tray.uploads.some(({ state, error }) => state === 'failed' && !isPassing(error));
     this.button.disabled = is_empty || is_stuck || this.count.classList.contains('error');
+    this.later.disabled = this.button.disabled || this.editing !== null;
   }
 
   changed() {

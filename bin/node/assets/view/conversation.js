@@ -281,7 +281,7 @@ export class ConversationView {
   feet(label, one) {
     const { app } = this;
     const channel = app.channels.get(label);
-    const closed = app.closed.get(label) ?? app.gone.get(label) ?? (channel?.archived ? t('talk.archived') : undefined);
+    const closed = app.closed.get(label) ?? app.gone.get(label) ?? (channel?.archived ? t('talk.archived') : rights(app, label).may_start ? undefined : t('posting.note'));
     const may_join = label.startsWith('#') && app.listing.is_loaded && !one.is_member && channel && !channel.member && !channel.archived;
     show(this.composer.element, !closed && !may_join);
     show(this.foot, Boolean(closed || may_join));

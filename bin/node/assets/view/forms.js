@@ -1,4 +1,4 @@
-// Building blocks for managing tokens, bots and webhooks: form dialogs, secrets and list rows.
+// Building blocks for settings: form dialogs, secrets and list rows.
 
 import { h, reconcile, say } from '../dom.js';
 import { visible } from '../text.js';
@@ -51,6 +51,7 @@ export function button(testid, label, onclick) {
  * @param {{title: string, action: string}} labels
  * @param {HTMLElement[]} fields
  * @param {(values: Record<string, string>) => Promise<Secret[] | void>} submit
+ * @returns {HTMLElement} the dialog
  */
 export function openForm({ title, action }, fields, submit) {
   const error = h('p', { class: 'error', role: 'alert', 'data-testid': 'form-error' });
@@ -71,6 +72,7 @@ export function openForm({ title, action }, fields, submit) {
   const form = h('form', { onsubmit }, ...fields, error, h('div', { class: 'dialog-foot' }, submitButton));
   const element = dialog('form-dialog', title, form);
   form.elements[0].focus();
+  return element;
 }
 
 /**

@@ -1,7 +1,7 @@
 // What may be meant while one types: people after `@`, channels after `#`, emoji after `:`, commands after a leading `/`.
 // Arrows choose, Enter or Tab take, Esc lets it be.
 
-import { h, set, show } from '../dom.js';
+import { h, icon, set, show } from '../dom.js';
 import { emojiLike, loadEmoji } from '../emoji.js';
 import { findPeople, knownPeople } from '../people_search.js';
 import { visible } from '../text.js';
@@ -58,7 +58,7 @@ export class Hints {
     this.chosen = 0;
     this.items = [];
     const { app } = this;
-    if (kind === '@') this.suggest(() => this.people(begun.toLowerCase()), () => findPeople(app, begun, LIMIT));
+    if (kind === '@') this.suggest(() => this.people(begun.toLowerCase()), () => Promise.all([findPeople(app, begun, LIMIT), app.userGroups.refresh()]));
     if (kind === ':' && /^[\w.+-]{2,}$/.test(begun)) this.suggest(() => emoji(begun), loadEmoji);
     if (kind === '#' && /^\p{L}/u.test(begun)) this.suggest(() => this.channels(begun.toLowerCase()), () => app.channelNames.loaded);
     if (caret === selectionEnd) this.suggestCommands(value.slice(0, caret));
@@ -106,7 +106,9 @@ export class Hints {
     const note = (name) => (people.isSuspended(name) ? `@${name} \u00b7 ${t('team.suspended')}` : `@${name}`);
     const make = (name) => ({ text: `@${name} `, sign: avatar(name, { called: people.called(name), size: 'tiny' }), name: visible(people.called(name)), note: note(name), tag: tagIfBot(people, name) });
     const all = label.startsWith('#') && begun !== '' ? ALL.filter((word) => word.startsWith(begun)).slice(0, 1) : [];
-    return [...found.slice(0, LIMIT).map(make), ...all.map((word) => ({ text: `@${word} `, sign: '', name: `@${word}`, note: t('write.all') }))];
+    const groups = this.app.userGroups.items.filter(({ name }) => name.startsWith(begun)).slice(0, LIMIT);
+    const group = ({ name, users }) => ({ text: `@${name} `, sign: icon('people', 16), name: `@${name}`, note: t('members', { n: users.length }) });
+    return [...found.slice(0, LIMIT).map(make), ...groups.map(group), ...all.map((word) => ({ text: `@${word} `, sign: '', name: `@${word}`, note: t(word === 'here' ? 'write.here' : 'write.all') }))];
   }
 
   draw() {

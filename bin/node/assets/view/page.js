@@ -18,6 +18,7 @@ import { beginFaces } from './faces.js';
 import { globalKey } from './keys.js';
 import { showPresence } from './presence.js';
 import { openClickedProfile } from './profile_card.js';
+import { ScheduledView } from './scheduled_view.js';
 import { SearchPanel } from './search_panel.js';
 import { openSetup } from './setup.js';
 import { Sidebar } from './sidebar.js';
@@ -48,6 +49,7 @@ export class Page {
       team: new TeamView(app),
       threads: new ThreadsView(app),
       activity: new ActivityView(app),
+      scheduled: new ScheduledView(app),
       approve: new ApproveView(app),
     };
     this.main = h('div', { class: 'main' }, ...Object.values(this.views).map((view) => view.element));

@@ -3,6 +3,7 @@
 import { say, set } from '../dom.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
+import { pauseText } from './notification_controls.js';
 
 /** Without input for this long, the user is shown as away. */
 const IDLE_MS = 10 * 60_000;
@@ -49,7 +50,7 @@ export function showPresence(app) {
 export function presenceText(app, name) {
   if (app.people.isSuspended(name)) return t('person.suspended');
   const status = app.presence.statuses.get(name);
-  return status ? t(`presence.${status}`) : '';
+  return [status && t(`presence.${status}`), pauseText(app, name)].filter(Boolean).join(' \u00b7 ');
 }
 
 /**

@@ -1,6 +1,8 @@
 // How one is called, and what one is up to.
 
+import { ApiError } from '../api.js';
 import { h, say, show } from '../dom.js';
+import { fieldsOf, localTime } from '../local_time.js';
 import { t } from '../words.js';
 import { tellError } from './dialogs.js';
 
@@ -14,6 +16,7 @@ export class Profile {
     this.name = h('input', { 'data-testid': 'display-name', maxlength: NAME_MAX, autocomplete: 'name', dir: 'auto' });
     this.status = h('input', { 'data-testid': 'status-text', maxlength: STATUS_MAX, dir: 'auto', placeholder: t('profile.status.hint') });
     this.until = h('input', { type: 'date', 'data-testid': 'status-until' });
+    this.time = h('input', { type: 'time', 'data-testid': 'status-time' });
     this.file = h('input', { type: 'file', accept: 'image/*', hidden: true, 'data-testid': 'picture-file', onchange: () => this.show(this.file.files[0] ?? null) });
     const choose = h('button', { type: 'button', 'data-testid': 'picture-choose', onclick: () => this.file.click() }, t('profile.picture'));
     this.none = h('button', { type: 'button', class: 'link', 'data-testid': 'picture-remove', onclick: () => this.show(null) }, t('profile.picture.remove'));
@@ -27,7 +30,8 @@ export class Profile {
       h('h2', {}, t('profile.title')),
       this.picture,
       field('profile.name', this.name),
-      h('div', { class: 'two' }, field('profile.status', this.status), field('profile.until', this.until)),
+      field('profile.status', this.status),
+      h('div', { class: 'two' }, field('profile.until', this.until), field('profile.time', this.time)),
       this.error,
       this.done,
       h('button', { type: 'submit', class: 'primary', 'data-testid': 'profile-save' }, t('profile.save')),
@@ -39,8 +43,9 @@ export class Profile {
     const { store, people } = this.app;
     const { display_name = '', status = '', status_until } = people.known.get(store.me?.name ?? '') ?? {};
     this.name.value = display_name;
-    this.status.value = status;
-    this.until.value = status_until ? day(new Date(status_until)) : '';
+    const is_over = Date.parse(status_until) <= this.app.clock.now();
+    this.status.value = is_over ? '' : status;
+    [this.until.value, this.time.value] = status_until && !is_over ? fieldsOf(new Date(status_until)) : ['', ''];
     tellError(this.error, null);
     say(this.done, '');
   }
@@ -69,19 +74,15 @@ export class Profile {
     tellError(this.error, null);
     say(this.done, '');
     const status = this.status.value.trim();
-    // It shows to the end of that day, where whoever says so is.
-    const until = status && this.until.value ? { status_until: new Date(`${this.until.value}T23:59:59`).toISOString() } : {};
     try {
+      // A day alone means its end, and a time alone means today.
+      const end = status && (this.until.value || this.time.value) && localTime(this.until.value || fieldsOf(new Date())[0], this.time.value || '23:59');
+      if (end && end <= this.app.clock.now()) throw new ApiError(400, 'time_invalid');
+      const until = end ? { status_until: end.toISOString() } : {};
       await this.app.team.introduce({ display_name: this.name.value.trim(), status, ...until });
       say(this.done, t('profile.done'));
     } catch (error) {
       tellError(this.error, error);
     }
   }
-}
-
-/** As a field for days has it. @param {Date} date */
-function day(date) {
-  const two = (number) => String(number).padStart(2, '0');
-  return `${date.getFullYear()}-${two(date.getMonth() + 1)}-${two(date.getDate())}`;
 }

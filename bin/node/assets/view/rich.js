@@ -13,8 +13,8 @@ import { ownEmoji, teamEmoji } from './faces.js';
 import { toClipboard } from './written.js';
 
 /** @typedef {import('../rich.js').RichNode} RichNode */
-/** @typedef {{id?: string, request_id?: string, text?: string | null, rich?: RichNode[]}} Message */
-/** @typedef {{app: import('../app.js').App, me: string}} Context */
+/** @typedef {{id?: string, request_id?: string, text?: string | null, rich?: RichNode[], groups?: string[]}} Message */
+/** @typedef {{app: import('../app.js').App, me: string, groups?: string[]}} Context */
 
 /** @type {Record<string, string>} */
 const TAGS = { bold: 'strong', italic: 'em', strike: 's', code: 'code', quote: 'blockquote' };
@@ -139,7 +139,8 @@ function render(node, context) {
 }
 
 /** @param {string} text @param {string} name @param {Context} context @returns {HTMLElement} */
-function mention(text, name, { app, me }) {
+function mention(text, name, { app, me, groups }) {
+  if (groups?.includes(name)) return h('span', { class: 'name', 'data-testid': 'group-mention' }, text);
   const called = name === 'all' ? name : app.people.called(name);
   const label = called === name ? [text] : [markup(text), h('bdi', { class: 'drawn', title: text }, `@${visible(called)}`)];
   if (name !== me && name !== 'all') return h('span', { class: 'name', 'data-profile': name }, ...label);

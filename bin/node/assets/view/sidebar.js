@@ -4,7 +4,7 @@
 import { ambiguousTitles } from '../channel_names.js';
 import { h, icon, iconButton, reconcile, say, set, show } from '../dom.js';
 import { labelOf } from '../drafts.js';
-import { hasFollowLevel } from '../levels.js';
+import { hasFollowLevel, hasScheduleLevel } from '../levels.js';
 import { path } from '../route.js';
 import { isServed, isWhole, standsHow } from '../standing.js';
 import { visible } from '../text.js';
@@ -15,6 +15,7 @@ import { botTag } from './bot_tag.js';
 import { openFinder } from './finder.js';
 import { openSaved } from './found.js';
 import { openChannelDialog } from './new_channel.js';
+import { openPause, pauseText } from './notification_controls.js';
 import { menu } from './popover.js';
 import { presenceText } from './presence.js';
 import { Beginnings } from './start.js';
@@ -65,8 +66,9 @@ export class Sidebar {
     );
     this.look = h('a', { class: 'icon-button', href: '#/team', 'data-testid': 'open-team', 'aria-label': t('team.title'), title: t('team.title') }, icon('people'));
     this.saved = iconButton('save', t('saved.title'), { 'data-testid': 'open-saved', onclick: () => openSaved(app) });
+    this.pause = iconButton('mute', t('controls.pause'), { 'data-testid': 'open-pause', 'aria-haspopup': 'menu', onclick: () => openPause(app, this.pause) });
     this.options = iconButton('more', t('side.options'), { 'data-testid': 'sidebar-menu', 'aria-haspopup': 'menu', onclick: () => this.openOptions() });
-    this.feeds = { threads: feed('threads', 'thread'), activity: feed('activity', 'at') };
+    this.feeds = { threads: feed('threads', 'thread'), activity: feed('activity', 'at'), scheduled: feed('scheduled', 'clock') };
     /** It leads to a failed message, whose conversation may no longer be listed. */
     this.failed = h('a', { class: 'row-link error', 'data-testid': 'failed-messages', hidden: true });
     /** The conversations with a draft. @type {Set<string>} */
@@ -90,9 +92,9 @@ export class Sidebar {
         iconButton('search', t('side.find'), { 'data-testid': 'open-finder', onclick: () => openFinder(app) }),
         this.options,
       ),
-      h('div', { class: 'sidebar-body' }, this.feeds.threads.link, this.feeds.activity.link, this.failed, this.empty, ...Object.values(this.sections).map((one) => one.element), this.loading),
+      h('div', { class: 'sidebar-body' }, this.feeds.threads.link, this.feeds.activity.link, this.feeds.scheduled.link, this.failed, this.empty, ...Object.values(this.sections).map((one) => one.element), this.loading),
       this.offer,
-      h('footer', { class: 'sidebar-foot' }, this.me, this.look, this.cluster),
+      h('footer', { class: 'sidebar-foot' }, this.me, this.pause, this.look, this.cluster),
     );
   }
 
@@ -131,11 +133,11 @@ export class Sidebar {
   showFeeds(items) {
     const { app } = this;
     const threads = threadCounts(app);
-    const mentions = items.reduce((sum, one) => sum + one.mentions, threads.mentions + app.activity.unread.length);
-    for (const [name, unread, urgent] of [['threads', threads.unread, threads.urgent], ['activity', mentions, mentions]]) {
+    const mentions = items.reduce((sum, one) => sum + one.mentions, threads.mentions + app.activity.unread.length + app.scheduled.unread.length);
+    for (const [name, unread, urgent] of [['threads', threads.unread, threads.urgent], ['activity', mentions, mentions], ['scheduled', 0, 0]]) {
       const { link, badge } = this.feeds[name];
       // Shown before the level is known, so that the rows below do not move.
-      show(link, hasFollowLevel(app) || app.pulse.cluster === null);
+      show(link, (name === 'scheduled' ? hasScheduleLevel : hasFollowLevel)(app) || app.pulse.cluster === null);
       set(link, 'aria-current', app.route.view === name ? 'page' : null);
       set(link, 'data-unread', unread);
       set(link, 'data-called', urgent > 0);
@@ -188,6 +190,9 @@ export class Sidebar {
       this.sign.replaceChildren(avatar(name, { called, has_presence: true }));
     }
     say(this.who, visible(app.people.called(name)));
+    show(this.pause, hasScheduleLevel(app));
+    set(this.pause, 'title', pauseText(app, name) || t('controls.pause'));
+    this.pause.classList.toggle('paused', pauseText(app, name) !== '');
     show(this.look, app.team.is_mine);
     show(this.saved, app.talk.can('saved'));
     set(this.look, 'aria-current', app.route.view === 'team' ? 'page' : null);

@@ -1,7 +1,7 @@
 // The team, for who looks after it: its people, who may join, who did what, and the cluster's settings.
 
 import { h, icon, reconcile, say, set, show } from '../dom.js';
-import { hasBotsLevel, hasFollowLevel, hasSignInLevel } from '../levels.js';
+import { hasBotsLevel, hasFollowLevel, hasScheduleLevel, hasSignInLevel } from '../levels.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { AuditLog } from './audit.js';
@@ -13,6 +13,7 @@ import { Integrations } from './integrations.js';
 import { link, openInvite } from './invite.js';
 import { Rules } from './rules.js';
 import { removeTwoFactor } from './two_factor.js';
+import { UserGroupsPanel } from './user_groups.js';
 
 const WAIT_MS = 150;
 const ROLES = ['member', 'admin', 'owner'];
@@ -23,7 +24,7 @@ export class TeamView {
     this.app = app;
     this.is_shown = false;
     this.tab = 'people';
-    this.parts = { people: new People(app), rules: new Rules(app), integrations: new Integrations(app), audit: new AuditLog(app) };
+    this.parts = { people: new People(app), groups: new UserGroupsPanel(app), rules: new Rules(app), integrations: new Integrations(app), audit: new AuditLog(app) };
     const tab = (name) => h('button', { type: 'button', role: 'tab', 'data-testid': `team-${name}`, onclick: () => this.turn(name) }, t(`team.${name}`));
     this.tabs = Object.keys(this.parts).map((name) => ({ name, element: tab(name) }));
     this.body = h(
@@ -63,7 +64,7 @@ export class TeamView {
     const { is_mine } = this.app.team;
     for (const part of [this.body, this.invite]) show(part, is_mine);
     show(this.none, !is_mine);
-    for (const { name, element } of this.tabs) show(element, name !== 'integrations' || hasBotsLevel(this.app));
+    for (const { name, element } of this.tabs) show(element, ({ integrations: hasBotsLevel, groups: hasScheduleLevel })[name]?.(this.app) ?? true);
     for (const { name, element } of this.tabs) set(element, 'aria-selected', String(name === this.tab));
     for (const [name, part] of Object.entries(this.parts)) show(part.element, name === this.tab);
     if (is_mine && !this.is_shown) {

@@ -24,6 +24,7 @@ export class ThreadView {
       send: (message) => this.send(message),
       last: () => this.thread?.messages.filter((one) => one.author === app.store.me?.name && !one.deleted).pop(),
       up: () => this.steps.enter(),
+      place: () => ({ reply_to: this.parent(), thread_only: this.is_thread_only }),
     });
     this.also = h('input', { type: 'checkbox', 'data-testid': 'also-send' });
     this.also_text = h('span', {});
@@ -70,13 +71,14 @@ export class ThreadView {
     }
     if (this.route !== app.route && app.route.reply) this.place.hold(app.route.reply);
     this.route = app.route;
-    const { may_write, may_follow } = rights(app, label);
+    const { may_write, may_start, may_follow } = rights(app, label);
     const name = visible(app.placeName(label));
     const is_shown = may_write && root !== undefined;
     const appears = is_shown && (is_other || this.composer.element.hidden);
     say(this.under, name);
     say(this.also_text, t(name.startsWith('#') ? 'thread.also' : 'thread.also.direct', { name }));
-    show(this.also_row, hasFollowLevel(app));
+    show(this.also_row, hasFollowLevel(app) && may_start);
+    this.also.checked &&= may_start;
     show(this.composer.element, is_shown);
     show(this.follow, may_follow && root !== undefined);
     set(this.follow, 'aria-pressed', String(app.followed.get(label, seq) !== undefined));

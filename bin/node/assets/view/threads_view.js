@@ -22,7 +22,8 @@ export class ThreadsView extends Feed {
     super(app, 'threads', { path: '/v1/threads', messages: ({ root, replies }) => [root, ...replies], isNews });
     /** The id of the thread that has the one composer. The others have a button in its place. */
     this.replyingTo = '';
-    this.composer = new Composer(app, { send: (message) => this.reply(message), last: () => null, up: () => false });
+    const place = () => ({ reply_to: this.items.filter(({ id }) => id === this.replyingTo).map(parentOf)[0], thread_only: true });
+    this.composer = new Composer(app, { send: (message) => this.reply(message), last: () => null, up: () => false, place });
   }
 
   update() {

@@ -1,0 +1,70 @@
+// The dialog that sets the time of a message or a reminder, and the ways to it.
+
+import { ApiError } from '../api.js';
+import { h } from '../dom.js';
+import { MINUTE_MS, daysLater, fieldsOf, localTime, parseReminder } from '../local_time.js';
+import { parseInvocation } from '../slash_commands.js';
+import { t } from '../words.js';
+import { field, input, openForm, select } from './forms.js';
+
+/** @typedef {import('../app.js').App} App */
+
+/** @type {Record<string, (now: Date) => Date>} */
+const PRESETS = {
+  soon: (now) => new Date(now.getTime() + 20 * MINUTE_MS),
+  hour: (now) => new Date(now.getTime() + 60 * MINUTE_MS),
+  tomorrow: (now) => daysLater(now, 1),
+  monday: (now) => daysLater(now, 7 - ((now.getDay() + 6) % 7)),
+};
+
+/**
+ * @param {App} app
+ * @param {import('../scheduled.js').Draft & {kind?: string}} draft
+ * @returns {Promise<boolean>} whether it was saved
+ */
+export function openSchedule(app, draft) {
+  const kind = draft.kind ?? (draft.to ? 'message' : 'reminder');
+  const kept = draft.at && Date.parse(draft.at) > app.clock.now() ? new Date(draft.at) : null;
+  const options = [...Object.keys(PRESETS), 'custom'].map((name) => [name, t(`scheduled.at.${name}`)]);
+  const preset = select('preset', options, kept ? 'custom' : kind === 'message' ? 'tomorrow' : 'hour');
+  const [day, time] = ['date', 'time'].map((type) => input(type, { type, oninput: () => (preset.value = 'custom') }));
+  const fill = () => {
+    const date = PRESETS[preset.value]?.(new Date(app.clock.now())) ?? kept;
+    if (date) [day.value, time.value] = fieldsOf(date);
+  };
+  preset.addEventListener('change', fill);
+  fill();
+  const text = h('textarea', { name: 'text', rows: '3', dir: 'auto', required: kind === 'message' || !draft.message }, draft.text);
+  const fields = [
+    field(t('scheduled.when'), preset, Intl.DateTimeFormat().resolvedOptions().timeZone),
+    h('div', { class: 'two' }, field(t('scheduled.date'), day), field(t('scheduled.time'), time)),
+    field(t(`scheduled.text.${kind}`), text),
+  ];
+  return new Promise((resolve) => {
+    let saving = Promise.resolve(false);
+    const submit = async () => {
+      const saved = app.scheduled.save({ ...draft, text: text.value }, localTime(day.value, time.value));
+      saving = saved.then(() => true, () => false);
+      await saved;
+    };
+    // The user may close the dialog while the request is running.
+    openForm({ title: t(`scheduled.new.${kind}`), action: t('scheduled.save') }, fields, submit).addEventListener('close', () => resolve(saving));
+  });
+}
+
+/** Schedules the text of a message box, which keeps it until then. @param {import('./composer.js').Composer} composer */
+export async function sendLater(composer) {
+  const { app, draft, label, answering, input: { value: text } } = composer;
+  if (composer.tray.uploads.length > 0) return app.toast(new ApiError(400, 'scheduled_files'));
+  if (parseInvocation(text)) return app.toast(new ApiError(400, 'scheduled_command'));
+  const { reply_to, thread_only } = composer.on.place?.() ?? {};
+  if (!label || !(await openSchedule(app, { to: label, text, message: answering ?? reply_to, thread_only }))) return;
+  if (composer.draft === draft) composer.answer(null);
+  composer.runner.clearDraft(draft, text);
+}
+
+/** Runs `/remind`, and asks for the time if the text has none. @param {App} app @param {string} typed */
+export async function remind(app, typed) {
+  const { text, at } = parseReminder(typed, new Date(app.clock.now()));
+  return at ? app.scheduled.save({ text }, at) : openSchedule(app, { text });
+}
