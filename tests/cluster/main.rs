@@ -34,6 +34,7 @@
 //! - `released`: data written by earlier releases still opens and works
 //! - `resource_budget`: allocations, context switches and syscalls per message
 //! - `revocation`: channel deletion and link revocation across an upgrade, a failover and a restore
+//! - `scheduled`: user groups, announcements and scheduled messages, through a failover and a restore
 //! - `settings`: cluster settings are shown, validated and restored; `min_copies 2` keeps three voters
 //! - `sign_in_secrets`: second factors, single sign-on and push through `chatctl`; no secret is written out
 //! - `signals`: graceful shutdown on SIGTERM, and reload on SIGHUP
@@ -84,6 +85,7 @@ mod recover;
 mod released;
 mod resource_budget;
 mod revocation;
+mod scheduled;
 mod secret_search;
 mod settings;
 mod sign_in_secrets;

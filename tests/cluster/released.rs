@@ -220,6 +220,7 @@ fn name_of(command: &chat::Command) -> String {
         }
         Body::System(action) => (format!("System {action:?}"), 2),
         body @ (Body::Register(_)
+        | Body::Due(_)
         | Body::Login(_)
         | Body::Reset(_)
         | Body::Tick(_)

@@ -316,3 +316,25 @@ async fn pushes_arrive_through_a_failover_and_a_restore() {
     team.restore().await;
     assert_no_secrets(&team.cluster.dir());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn keywords_and_reminders_are_pushed_and_here_skips_absent_people() {
+    require(python_module("http_ece"));
+    let team = Team::start().await;
+    let (owner, ann) = (&team.owner, team.add_member("ann", ACCEPT).await);
+    owner.ok("PATCH /v1/admin/settings", json!({"push_text": true})).await;
+    owner.ok("POST /v1/channels", json!({"name": "ops"})).await;
+    ann.ok("POST /v1/channels/ops/join", Value::Null).await;
+    ann.ok("PUT /v1/me/keywords", json!({"keywords": ["сбой"]})).await;
+    for text in ["Сбой!", "@here lunch"] {
+        owner.send("#ops", text).await;
+    }
+    let at = jiff::Timestamp::now() + jiff::SignedDuration::from_secs(4);
+    ann.ok("POST /v1/scheduled", json!({"text": "tea", "at": at.to_string()})).await;
+    let [keyword, reminder] =
+        team.decrypt([&team.push("ann", 1).await, &team.push("ann", 2).await]);
+    assert_eq!(
+        [&keyword["body"], &reminder["title"], &reminder["body"]],
+        ["Сбой!", "Reminder", "tea"]
+    );
+}

@@ -27,6 +27,7 @@ async fn jumped(nodes: usize) -> (Cluster, Client, Cli) {
     let (owner, cli) = (cluster.client_with(&[1], token), Cli::logged_in(&cluster, "owner"));
     cli.expect(0, &["admin", "settings", "--retention", "30d"]);
     send(&owner, OLD_TEXT).await;
+    cli.expect(0, &["send", "#general", "scheduled", "--in", "10d"]);
     cli.expect(0, &["cluster", "set", "dead_after", "500ms"]);
     for id in cluster.ids().into_iter().skip(1) {
         cluster.terminate(id).await;
@@ -65,11 +66,16 @@ async fn assert_kept(client: &Client) {
     client.login("owner", PASSWORD).await.unwrap();
     sleep(RETENTION_RUNS).await;
     assert!(has_old_message(client).await);
+    assert_eq!(client.scheduled().await.unwrap()[0].state, "pending");
 }
 
 async fn assert_expires(client: &Client) {
     client.login("owner", PASSWORD).await.unwrap();
     eventually("the old message expires", async || !has_old_message(client).await).await;
+    eventually("the scheduled message is posted", async || {
+        client.scheduled().await.unwrap().is_empty()
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

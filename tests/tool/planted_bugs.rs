@@ -15,6 +15,7 @@ mod mutant;
 mod run_crash_tests;
 mod run_scenarios;
 mod run_seeds;
+mod scheduled;
 mod survival;
 mod wan;
 
@@ -92,6 +93,7 @@ fn all() -> impl Iterator<Item = &'static Mutant> {
         .chain(survival::MUTANTS)
         .chain(forks::MUTANTS)
         .chain(wan::MUTANTS)
+        .chain(scheduled::MUTANTS)
         .chain(log::MUTANTS)
 }
 

@@ -117,6 +117,9 @@ pub(crate) struct Args {
     /// Reload the list and the open channel after the failover, instead of only resuming
     #[arg(long)]
     reload: bool,
+    /// Turn push on, and give everybody 20 keywords and 10 scheduled messages.
+    #[arg(long)]
+    keywords: bool,
 }
 
 /// One thread generates the load, so that the nodes have the rest of the machine.
@@ -173,13 +176,24 @@ impl Office {
         let http_connections_kept =
             files.checked_sub(staff.accounts + SPARE_FILES).context("`ulimit -Hn` is too low")?;
 
-        let mut cluster = Cluster::start(build.programs, NODES).await;
+        // With the default delay, most messages would be matched only after their phase.
+        let config = if args.keywords { "[push]\ndelay = '4s'\n" } else { "" };
+        let mut cluster = Cluster::start_with(build.programs, NODES, config).await;
         let owner = cluster.owner().await;
         cluster.converged(&owner).await;
+        if args.keywords {
+            let request = cluster.http().patch(format!("{}/v1/admin/settings", cluster.url(1)));
+            request
+                .bearer_auth(owner.token().context("the owner is signed in")?)
+                .json(&serde_json::json!({"push": true}))
+                .send()
+                .await?
+                .error_for_status()?;
+        }
         cluster.kill_all(&cluster.ids());
         let now = SystemTime::now();
         for id in cluster.ids() {
-            staff.write(&cluster.node_dir(id).join("data"), now)?;
+            staff.write(&cluster.node_dir(id).join("data"), now, args.keywords)?;
         }
         cluster.spawn_all().await;
         let level = cluster.converged(&owner).await.level;

@@ -5,6 +5,7 @@
 //! `cargo sim --seed N --trace` prints every event.
 
 pub mod disk;
+mod scheduled;
 
 mod checkpoint_worker;
 mod clock;
@@ -128,7 +129,9 @@ pub fn run_seed(seed: u64, options: &Options) -> Report {
         }
         report.hash ^= pushes.hash.rotate_left(2);
         let is_own = |what: &str| {
-            ["a push", "an import", "a generated"].iter().any(|start| what.starts_with(start))
+            ["a push", "an import", "a generated", "a scheduled"]
+                .iter()
+                .any(|start| what.starts_with(start))
         };
         report.counters.extend(pushes.counters.into_iter().filter(|(what, _)| is_own(what)));
     }

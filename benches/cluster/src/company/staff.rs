@@ -7,7 +7,10 @@ use std::{
 };
 
 use anyhow::Result;
-use chat::{AccountId, Action, Body, Command, Register, RequestId, SessionId, Target};
+use chat::{
+    AccountId, Action, Body, Command, Register, RequestId, SessionId, Target, TeamAction,
+    limits::DAY_US, notifications::KEYWORDS_MAX, scheduled::ScheduleAction,
+};
 use sha2::{Digest as _, Sha256};
 use wal::{Entry, EntryKind, Io, Log, Op, Options, RealIo};
 
@@ -58,7 +61,7 @@ impl Staff {
     }
 
     /// Appends the company to the log in `dir`. Logs that were equal stay equal for the same `now`.
-    pub(super) fn write(&self, dir: &Path, now: SystemTime) -> Result<()> {
+    pub(super) fn write(&self, dir: &Path, now: SystemTime, has_schedules: bool) -> Result<()> {
         let io: Arc<dyn Io> = Arc::new(RealIo::new(dir)?);
         let (mut log, recovery) = Log::open(io, Options::default())?;
         let (last, term) = recovery.last;
@@ -68,7 +71,15 @@ impl Staff {
             let payload = [&stamp_us.to_le_bytes()[..], &command.encode()].concat();
             Entry::new(index, term, EntryKind::Command, payload.into())
         };
-        let entries: Vec<_> = (last + 1..).zip(self.commands(last + 1)).map(entry).collect();
+        let mut commands = self.commands(last + 1);
+        if has_schedules {
+            commands.extend(
+                (last + 1..)
+                    .take(self.accounts)
+                    .flat_map(|id| keywords_and_schedules(id, stamp_us)),
+            );
+        }
+        let entries: Vec<_> = (last + 1..).zip(commands).map(entry).collect();
         for (ticket, batch) in (1..).zip(entries.chunks(BATCH)) {
             log.upkeep()?;
             log.stage(ticket, Op::Append(batch.to_vec()));
@@ -103,6 +114,34 @@ impl Staff {
         }
         commands
     }
+}
+
+/// One account's keywords, which no other has, and its ten pending messages. Every hundredth account also has a word
+/// of every message.
+fn keywords_and_schedules(id: u64, now_us: u64) -> impl Iterator<Item = Body> {
+    let word = |number| {
+        Sha256::digest(format!("{id} {number}"))[..8]
+            .iter()
+            .map(|it| char::from(b'a' + it % 26))
+            .collect()
+    };
+    let words =
+        id.is_multiple_of(100).then(|| "review".to_owned()).into_iter().chain((0..).map(word));
+    let keywords = Action::Team(TeamAction::SetKeywords(words.take(KEYWORDS_MAX).collect()));
+    let schedule = move |day| {
+        Action::Schedule(ScheduleAction::Create {
+            to: Some(Target::channel(&channel_name(EVERYBODY))),
+            message: None,
+            thread_only: false,
+            text: TEXT.to_owned(),
+            due_us: now_us + day * DAY_US,
+        })
+    };
+    (1..=10).map(schedule).chain([keywords]).map(move |action| Body::Act {
+        account: AccountId(id),
+        session: SessionId(id),
+        action,
+    })
 }
 
 pub(super) fn username(account: usize) -> String {

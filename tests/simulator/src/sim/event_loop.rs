@@ -23,6 +23,7 @@ use super::{
     panics,
     push::Pushes,
     rng::Rng,
+    scheduled::Planner,
     trace::{self, Trace},
     workload::{ClientEvent, Workload},
 };
@@ -122,6 +123,7 @@ pub(crate) struct World {
     /// Only in the push scenario.
     pub(super) importer: Option<Importer>,
     pub(super) generated: Option<Generated>,
+    pub(super) planner: Option<Planner>,
     pub(super) survival: Survival,
     /// Until this time, a pending fence command may power a node off.
     pub(super) commands_until: Micros,
@@ -176,6 +178,7 @@ impl World {
             pushes: None,
             importer: None,
             generated: None,
+            planner: None,
             survival,
             commands_until: Micros(0),
             trace: Trace::new(seed, options.print_events),
@@ -436,6 +439,7 @@ impl World {
             && self.has_converged()
             && self.is_imported()
             && self.is_pushed()
+            && self.is_all_posted()
         {
             if self.begin_liveness_check()? || !self.is_erased()? {
                 return Ok(());

@@ -42,6 +42,7 @@ impl World {
         self.push_tick(id)?;
         self.import_tick(id)?;
         self.generated_tick(id)?;
+        self.schedule_tick(id)?;
         self.report_corruption(id)
     }
 

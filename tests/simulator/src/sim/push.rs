@@ -15,13 +15,13 @@ use std::{
 
 use chat::{
     Accepted, AccountAction, AccountId, Action, Body, Command, CommandResponse, ConversationId,
-    RequestId, SessionId, Setting, State, SystemAction, Target, TeamAction,
+    MessageMeta, RequestId, SessionId, Setting, State, SystemAction, Target, TeamAction,
     limits::{NEWEST_LEVEL, SIGN_IN_LEVEL},
     push::{PUBLIC_KEY_BYTES, PushTarget, VapidKey},
     sealed::Sealed,
 };
 use election::{NodeId, Term};
-use push_schedule::{DeviceId, EXPIRY, Now, Outcome, Push, Schedule};
+use push_schedule::{DeviceId, EXPIRY, Now, Outcome, Outside, Push, Schedule, Subject};
 use replication::{Input, ProposalId};
 
 use super::{
@@ -32,6 +32,7 @@ use super::{
     import::Importer,
     invariants::{Checked, violated},
     rng::Rng,
+    scheduled::Planner,
     workload::{LOBBY, request_id, token_hash},
 };
 
@@ -96,9 +97,12 @@ impl Pushes {
             self.failed_last.insert(push.device);
             return (Outcome::Failed { retry_after: Duration::ZERO }, "a push failed");
         }
-        let newest = self.received.entry((push.device, push.message.conversation)).or_default();
-        let is_new = *newest < push.message.id.0;
-        *newest = push.message.id.0.max(*newest);
+        let Subject::Message(message) = push.subject else {
+            unreachable!("no subscriber has reminders")
+        };
+        let newest = self.received.entry((push.device, message.conversation)).or_default();
+        let is_new = *newest < message.id.0;
+        *newest = message.id.0.max(*newest);
         (Outcome::Sent, if is_new { "a push arrived" } else { "a push was repeated" })
     }
 
@@ -170,6 +174,17 @@ impl Pushes {
     }
 }
 
+/// No subscriber has keywords, and nobody writes `@here` to one.
+impl Outside for Pushes {
+    fn text(&self, _: &State, _: &MessageMeta) -> Option<String> {
+        None
+    }
+
+    fn is_online(&self, _: AccountId) -> bool {
+        false
+    }
+}
+
 impl World {
     /// Runs a node's push worker, if it leads.
     pub(super) fn push_tick(&mut self, id: NodeId) -> Checked {
@@ -192,7 +207,7 @@ impl World {
             worker.schedule.finish(&push, outcome, now);
             self.trace.count(counter);
         }
-        worker.schedule.plan(state, now);
+        worker.schedule.plan(state, now, pushes);
         while let Some(push) = worker.schedule.start(state, now) {
             worker.in_flight.push((now_us + pushes.rng.below(LATENCY_US_MAX), push));
         }
@@ -273,6 +288,7 @@ pub(super) fn world(seed: u64, options: &Options) -> World {
     let mut world = World::new(seed, options, NEWEST_LEVEL);
     world.generated = Some(Generated::new(seed));
     world.pushes = Some(Pushes::new(seed));
+    world.planner = Some(Planner::new(seed));
     world.importer = Some(Importer::new(seed));
     world
 }
@@ -289,6 +305,7 @@ mod tests {
             report.violation.is_none() && report.counters.contains_key("a push arrived"),
             "{report}"
         );
+        assert!(report.counters.contains_key("a scheduled message was posted"), "{report}");
         let mutant = |seed| {
             let mut world = world(seed, &options);
             world.pushes = Some(Pushes { reports_early: true, ..Pushes::new(seed) });

@@ -179,6 +179,7 @@ impl World {
         }
         if let (true, Some((command, outcome, _))) = (is_first, &applied) {
             self.check_pushes(id, *outcome)?;
+            self.check_scheduled(entry, command, *outcome)?;
             self.check_import_step(command, *outcome)?;
             self.record_generated(id, command, *outcome);
         }
@@ -186,6 +187,7 @@ impl World {
             !self.is_push_request(request)
                 && !self.is_import_request(request)
                 && !self.is_generated(request)
+                && !self.is_planned(request)
         };
         let applied = applied.filter(|(command, ..)| is_clients(command.request()));
         if let (true, Some((command, outcome, has_lost_files))) = (is_first, applied) {

@@ -75,6 +75,7 @@ pub(in crate::sim) const fn done(body: &Body) -> Option<&'static str> {
         | Body::VerifiedSignIn(_)
         | Body::Import(_)
         | Body::SourcedImport(..)
+        | Body::Due(_)
         | Body::System(_)
         | Body::Reset(_)
         | Body::Tick(_)

@@ -1,0 +1,211 @@
+//! Scheduled messages in the push scenario. One account schedules, edits and cancels them, and every leader proposes
+//! what is due. It repeats itself, and is sometimes early or late, as deposed leaders are.
+//!
+//! Invariants:
+//! - a message is posted at most once, with its last text, not before its time, and not after it was canceled;
+//! - once the faults have healed, every other one is posted;
+//! - one that falls due on a calm cluster with a leader is posted within [`LATE_US_MAX`].
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use chat::{
+    AccountId, Action, Body, Command, CommandResponse, Outcome, Register, RequestId, SessionId,
+    State, Target,
+    limits::{SCHEDULE_LEVEL, SECOND_US},
+    scheduled::{Due, ScheduleAction},
+};
+use election::{NodeId, Term};
+
+use super::{
+    event_loop::World,
+    invariants::{Checked, violated},
+    message_check::command_at,
+    rng::Rng,
+    workload::{request_id, token_hash},
+};
+
+const AUTHOR: &str = "planner";
+const LATE_US_MAX: u64 = 2 * SECOND_US;
+/// As in the engine's worker.
+const POLL_US: u64 = 200_000;
+const AHEAD_US_MAX: u64 = 4 * SECOND_US;
+const PENDING_MAX: usize = 6;
+
+#[derive(Debug)]
+pub(super) struct Planner {
+    rng: Rng,
+    requests: BTreeSet<RequestId>,
+    author: Option<(AccountId, SessionId)>,
+    next_us: u64,
+    /// The time and text of each message that is still to be posted.
+    owed: BTreeMap<u64, (u64, String)>,
+    /// An old proposal, to be made again.
+    delayed: Option<Body>,
+    /// The term of a leader without faults, and its clock when it first had committed and folded everything.
+    calm: Option<(Term, u64)>,
+}
+
+impl Planner {
+    pub(super) fn new(seed: u64) -> Self {
+        Self {
+            rng: Rng::new(seed.rotate_left(24)),
+            requests: BTreeSet::new(),
+            author: None,
+            next_us: 0,
+            owed: BTreeMap::new(),
+            delayed: None,
+            calm: None,
+        }
+    }
+
+    fn step(&mut self, state: &State, wall_us: u64) -> Option<Body> {
+        let Some((account, session)) = self.author else {
+            let token_hash = token_hash(&mut self.rng);
+            return Some(Body::Register(Register {
+                name: AUTHOR.into(),
+                password_hash: "$hash".into(),
+                invite: None,
+                token_hash,
+            }));
+        };
+        let (text, due_us) =
+            (self.rng.next_u64().to_string(), wall_us + self.rng.below(AHEAD_US_MAX));
+        let next = state.scheduled_by(account).min_by_key(|(_, it)| it.due_us);
+        let action = match (self.rng.below(8), next) {
+            (0, Some((id, _))) => ScheduleAction::Cancel(id),
+            (1, Some((id, _))) => ScheduleAction::Update { id, text, due_us },
+            (2..4, Some((id, item))) => ScheduleAction::Update { id, text, due_us: item.due_us },
+            _ if self.owed.len() >= PENDING_MAX => return None,
+            _ => ScheduleAction::Create {
+                to: Some(Target::user(AUTHOR)),
+                message: None,
+                thread_only: false,
+                text,
+                due_us,
+            },
+        };
+        Some(Body::Act { account, session, action: Action::Schedule(action) })
+    }
+
+    /// Returns the name of the counter for this post.
+    fn check_post(
+        &mut self,
+        due: &Due,
+        stamp_us: u64,
+        term: Term,
+    ) -> Result<&'static str, &'static str> {
+        let (due_us, text) = self.owed.remove(&due.id).ok_or("twice, or after it was canceled")?;
+        let is_timed = self.calm.is_some_and(|(calm, since_us)| calm == term && since_us < due_us);
+        match stamp_us.checked_sub(due_us).ok_or("early")? {
+            _ if text != due.text => Err("with an old text"),
+            late_us if is_timed && late_us > LATE_US_MAX => Err("late"),
+            _ if is_timed => Ok("a scheduled message was on time"),
+            _ => Ok("a scheduled message was posted"),
+        }
+    }
+}
+
+impl World {
+    pub(super) fn schedule_tick(&mut self, id: NodeId) -> Checked {
+        let (now, node) = (self.queue.now(), &self.nodes[&id]);
+        let (Some(planner), Some(term), Some(process)) =
+            (&mut self.planner, node.leads(), &node.process)
+        else {
+            return Ok(());
+        };
+        if now.0 < planner.next_us || process.replica.level() < SCHEDULE_LEVEL {
+            return Ok(());
+        }
+        planner.next_us = now.0 + POLL_US;
+        // Reading a copy leaves the node's clock as it is.
+        let (state, wall_us) = (&process.state, { node.clocks }.now(now).wall.0);
+        let is_calm = self.is_healed
+            && self.network.is_calm(now)
+            && !node.clocks.is_wrong()
+            && !node.may_find_corruption(true);
+        if is_calm
+            && state.applied() == process.reader.bounds().1
+            && planner.calm.is_none_or(|(calm, _)| calm != term)
+        {
+            planner.calm = Some((term, wall_us));
+        }
+        let early_us = if !self.is_healed && planner.rng.chance(200) { SECOND_US } else { 0 };
+        let with_text = |due: Due| {
+            let text = command_at(process, due.revision).ok()??.scheduled_text(due.account)?.into();
+            Some(Body::Due(Box::new(Due { text, ..due })))
+        };
+        let mut bodies: Vec<_> =
+            state.due_scheduled(wall_us + early_us).into_iter().filter_map(with_text).collect();
+        if !self.is_healed {
+            if let Some(first) = bodies.first()
+                && let Some(old) = planner.delayed.replace(first.clone())
+            {
+                bodies.insert(0, old);
+            }
+            // A wrong clock would schedule a message for long after the run.
+            bodies.extend(planner.step(state, wall_us.min(super::clock::wall_max_us(now))));
+        }
+        let commands: Vec<_> = bodies
+            .into_iter()
+            .map(|body| Command::new(request_id(now, &mut planner.rng), body))
+            .collect();
+        planner.requests.extend(commands.iter().map(Command::request));
+        commands.iter().try_for_each(|command| self.propose_unawaited(id, command))
+    }
+
+    pub(super) fn is_planned(&self, request: RequestId) -> bool {
+        self.planner.as_ref().is_some_and(|it| it.requests.contains(&request))
+    }
+
+    pub(super) fn is_all_posted(&self) -> bool {
+        self.planner.as_ref().is_none_or(|it| it.owed.is_empty())
+    }
+
+    /// Follows an entry that is folded for the first time.
+    pub(super) fn check_scheduled(
+        &mut self,
+        entry: &wal::Entry,
+        command: &Command,
+        outcome: Outcome,
+    ) -> Checked {
+        let planner = self.planner.as_mut().filter(|it| it.requests.contains(&command.request()));
+        let (Some(planner), Some(accepted)) = (planner, outcome.ok().filter(|it| !it.repeated))
+        else {
+            return Ok(());
+        };
+        match (command.body(), accepted.response) {
+            (_, CommandResponse::Registered { account, session, .. }) => {
+                planner.author = Some((account, session));
+            }
+            (
+                Body::Act { action: Action::Schedule(action), .. },
+                CommandResponse::Scheduled { id },
+            ) => {
+                match action {
+                    ScheduleAction::Create { text, due_us, .. }
+                    | ScheduleAction::Update { text, due_us, .. } => {
+                        planner.owed.insert(id, (*due_us, text.clone()))
+                    }
+                    ScheduleAction::Cancel(_) => planner.owed.remove(&id),
+                };
+            }
+            (Body::Due(due), CommandResponse::Sent { .. })
+                if planner.author.is_some_and(|it| it.0 == due.account) =>
+            {
+                let (stamp_us, _) =
+                    replication::split_stamp(&entry.payload).expect("a command has a timestamp");
+                match planner.check_post(due, stamp_us, Term(entry.term)) {
+                    Ok(counter) => self.trace.count(counter),
+                    Err(problem) => {
+                        return violated(format!(
+                            "scheduled message {} was posted {problem}",
+                            due.id
+                        ));
+                    }
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}
