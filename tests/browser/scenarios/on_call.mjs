@@ -15,12 +15,7 @@ export async function play(stage) {
   const apis = [await stage.account("ann").login(), await stage.account("ben").login(), cleoApi];
   await createsAGroup(ann);
   await schedules(ann, ben, cleo);
-  await restrictsPosting(ann, ben);
-
-  // The dialog has whole minutes only.
-  for (const api of apis) {
-    for (const { id, text } of (await api.must("GET", "/v1/scheduled")).items) await api.must("PUT", `/v1/scheduled/${id}`, { text, at: new Date(Date.now() + 3_000) });
-  }
+  await restrictsPosting(ann, ben, apis);
   stage.nodesMayDie();
   await stage.director.kill(await cleoApi.leader());
   await seeWhatWasDue(ann, ben, cleo);
@@ -69,7 +64,7 @@ async function schedules(ann, ben, cleo) {
   await ann.at("scheduled-item").filter({ hasText: "rotate the keys" }).getByTestId("scheduled-cancel").click();
   await ann.at("scheduled-item").nth(1).waitFor({ state: "detached" });
 
-  await ben.act("disk full", "remind");
+  await ben.act("disk full @oncall", "remind");
   await submit(ben, { text: "check the disk" });
   await cleo.at("composer").fill("my own news");
   await inspect(cleo, "phone-box");
@@ -77,12 +72,16 @@ async function schedules(ann, ben, cleo) {
   await submit(cleo, {});
 }
 
-async function restrictsPosting(ann, ben) {
+async function restrictsPosting(ann, ben, apis) {
   await ann.open("#ops");
   await ann.at("members").click();
   await ann.page.getByRole("tab", { name: "Settings" }).click();
   await ann.at("channel-posting").check();
   await inspect(ann, "posting");
+  // The dialog has whole minutes only, so the API brings the items forward, while everyone may still post.
+  for (const api of apis) {
+    for (const { id, text } of (await api.must("GET", "/v1/scheduled")).items) await api.must("PUT", `/v1/scheduled/${id}`, { text, at: new Date(Date.now() + 8_000) });
+  }
   await ann.at("channel-save").click();
   await ben.page.getByText("Only moderators can post here.").waitFor();
   await ann.page.keyboard.press("Escape");
