@@ -180,7 +180,7 @@ fn without_comments(text: &str) -> String {
     code
 }
 
-/// Removes empty lines, inline JSDoc, and the line breaks after `;`, `{`, `,` and `(`, which cannot end a statement by
+/// Removes empty lines, inline types, and the line breaks after `;`, `{`, `,` and `(`, which cannot end a statement by
 /// themselves. A line that may end in a `//` comment keeps its break. Strings must write a line break as `\n`.
 fn compact(text: &str) -> String {
     let mut code = String::new();
