@@ -6,6 +6,7 @@ use std::{collections::BTreeSet, fs};
 
 use chatctl::{Channel, Client, ClusterStatus, Event, EventKind, Target};
 use futures_util::{SinkExt as _, StreamExt as _};
+use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, PASSWORD, eventually};
 use tokio::{net::TcpStream, sync::mpsc, time::timeout};
@@ -45,6 +46,8 @@ async fn every_frame_round_trips() {
     owner.mark_read(&general, sent.seq).await.unwrap();
     owner.follow_thread(other.id, true).await.unwrap();
     owner.mark_all_read().await.unwrap();
+    let later = Timestamp::now() + SignedDuration::from_hours(1);
+    owner.remind("lunch", &later.to_string(), None).await.unwrap();
     owner.change_team_settings(json!({"name": "Acme"})).await.unwrap();
     owner.begin_import([0; 32]).await.unwrap();
     owner.abandon_import().await.unwrap();
@@ -143,7 +146,7 @@ impl Subscriber {
 }
 
 /// Frames that only the web client uses. The library parses them as `Other` and takes only their cursor.
-const NOT_KNOWN: [&str; 12] = [
+const NOT_KNOWN: [&str; 13] = [
     "alive",
     "channel_deleted",
     "emoji",
@@ -154,6 +157,7 @@ const NOT_KNOWN: [&str; 12] = [
     "preference",
     "read_all",
     "saved",
+    "scheduled",
     "team",
     "thread",
 ];
@@ -182,7 +186,7 @@ fn assert_round_trip(name: &str, frame: &Value) {
             "unread_collapsed",
             "mentions_collapsed",
         ],
-        "import_ended" | "read_all" => &["type"],
+        "import_ended" | "read_all" | "scheduled" => &["type"],
         "team" => &["type", "name"],
         "thread" => &[
             "type",
