@@ -149,7 +149,7 @@ schemas! {
     /// The members of a group DM other than you.
     GroupMembers => list::<Name>(2, GROUP_MAX - 1).unique_items(true),
     /// A webhook's trigger.
-    Trigger => text(1, usize::MAX).pattern(Some(r"^(all|mention|word:\S+)$")),
+    Trigger => text(0, usize::MAX).pattern(Some(r"^(all|mention|word:\S+)$")),
     /// The ids of a message's attachments.
     Attachments => list::<DecimalId>(0, FILES_PER_MESSAGE_MAX),
     /// The SHA-256 that identifies an import's steps, in hexadecimal.
