@@ -153,6 +153,11 @@ fn unreadable_mapped_range_fails_before_access() {
     let io = RealIo::new(dir.path()).unwrap();
     let file = io.create("file").unwrap();
     file.write_at(&[7; 256 << 10], 0).unwrap();
+    if cfg!(any(not(target_os = "linux"), feature = "portable")) {
+        // The fallback cannot prefault, so it must refuse every map.
+        assert_eq!(file.map(0..100).unwrap_err().kind(), ErrorKind::InvalidInput);
+        return;
+    }
     assert!(file.map(0..100).unwrap() == [7; 100][..]);
     assert_eq!(file.map(0..(256 << 10) + 1).unwrap_err().kind(), ErrorKind::UnexpectedEof);
     let other = fs::File::options().write(true).open(dir.path().join("file")).unwrap();
