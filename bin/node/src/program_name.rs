@@ -52,9 +52,8 @@ fn renamed(message: &str, name: &str) -> String {
     text.push_str(parts.next().unwrap_or_default());
     for after in parts {
         let starts_word = text.chars().next_back().is_none_or(|c| c.is_whitespace() || c == '`');
-        let next = after.strip_prefix(' ').and_then(|after| after.split_whitespace().next());
-        let is_command = starts_word
-            && next.is_some_and(|next| COMMAND_WORDS.contains(&next.trim_end_matches('`')));
+        let next = after.strip_prefix(' ').and_then(|after| after.split([' ', '\n', '`']).next());
+        let is_command = starts_word && next.is_some_and(|next| COMMAND_WORDS.contains(&next));
         text.push_str(if is_command { name } else { CARGO_NAME });
         text.push_str(after);
     }

@@ -37,7 +37,10 @@ fn only_an_empty_volume_of_a_founding_node_is_seeded() {
     certs::command(&CertsCommand::Issue { dir: team.to_path_buf(), node: 4, at }).unwrap();
     let added = Config::read(&team.join("node-4/node.toml")).unwrap();
     assert_eq!(added.node.data_dir, Path::new(DATA_DIR));
-    assert_eq!(added.listen.names, ["team"]);
+    assert_eq!(
+        added.listen.names,
+        ["team", "team.default", "team.default.svc", "team.default.svc.cluster.local"]
+    );
     let seeded = |node| {
         fs::copy(team.join("node-1/data/genesis"), team.join(format!("node-{node}/data/genesis")))
             .unwrap();

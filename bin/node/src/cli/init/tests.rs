@@ -20,9 +20,17 @@ fn all_files_are_created_and_secrets_are_private() {
     list(dir.path(), dir.path(), &mut tree);
     let tree: Vec<String> = tree.iter().map(|(path, mode)| format!("{mode:o} {path}")).collect();
     let node = |number: u64| {
-        let files =
-            ["ca.pem", "data", "data/genesis", "node.key", "node.pem", "node.toml", "seal.key"];
-        let modes = ["644", "700", "600", "600", "644", "644", "600"];
+        let files = [
+            "ca.pem",
+            "data",
+            "data/genesis",
+            "metrics.token",
+            "node.key",
+            "node.pem",
+            "node.toml",
+            "seal.key",
+        ];
+        let modes = ["644", "700", "600", "600", "600", "644", "644", "600"];
         let node_dir = format!("700 node-{number}");
         let files = modes
             .into_iter()
