@@ -436,8 +436,9 @@ fn the_example_shows_the_sso_defaults() {
         .filter(|line| line.contains(" = "))
         .collect();
     let sso = |keys: &[&str]| parse(&format!("{MINIMAL}[sso]\n{}", keys.join("\n"))).unwrap().sso;
-    assert_eq!(keys.len(), 7);
-    assert_eq!(sso(&keys), sso(&keys[..3]));
+    assert_eq!(keys.len(), 9);
+    assert_eq!(sso(&keys[..7]), sso(&keys[..3]));
+    assert_ne!(sso(&keys), sso(&keys[..7]), "the last two are unset by default");
 }
 
 #[test]
