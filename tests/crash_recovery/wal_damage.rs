@@ -104,7 +104,7 @@ fn error_names_location_and_remedy() {
     disk.corrupt("seg-00000000000000000001.wal", 4096 + 512 + 1000, 1);
     let (_log, recovery) = open(&disk, &small()).unwrap();
     let error = recovery.check_whole().unwrap_err().to_string();
-    for part in ["seg-00000000000000000001.wal", "byte 4608", "nothing was changed", "replace N"] {
+    for part in ["seg-00000000000000000001.wal", "byte 4608", "nothing was changed", "restore it"] {
         assert!(error.contains(part), "{part}: {error}");
     }
 }
