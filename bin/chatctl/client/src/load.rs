@@ -5,7 +5,7 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Mutex, PoisonError},
+    sync::{Mutex, OnceLock, PoisonError},
     time::Duration,
 };
 
@@ -40,7 +40,7 @@ pub struct Load {
     pub in_flight: u32,
     /// Size of each message body in bytes.
     pub size_bytes: usize,
-    /// Duration of the run.
+    /// Duration of the run, from its first connection.
     pub duration: Duration,
 }
 
@@ -90,13 +90,14 @@ impl Client {
     ) -> Result<(), ClientError> {
         self.sync_clock().await;
         let observer = Mutex::new(observer);
-        let until = Instant::now() + load.duration;
+        let (started, connected) = (Instant::now(), OnceLock::new());
         let workers = (0..load.clients).map(|number| {
             let worker = LoadWorker {
                 client: self,
                 number,
                 load,
-                until,
+                started,
+                connected: &connected,
                 stop: stop.clone(),
                 observer: &observer,
                 in_flight: BTreeMap::new(),
@@ -114,7 +115,9 @@ struct LoadWorker<'a, F> {
     client: &'a Client,
     number: u32,
     load: &'a Load,
-    until: Instant,
+    started: Instant,
+    /// When the first of all connections opened. Connecting may take longer than a short run.
+    connected: &'a OnceLock<Instant>,
     stop: watch::Receiver<bool>,
     observer: &'a Mutex<F>,
     /// Start times of the sends in flight. Ids increase, so the first is the oldest.
@@ -125,7 +128,6 @@ impl<F: FnMut(&LoadEvent)> LoadWorker<'_, F> {
     async fn run(mut self) -> Result<(), ClientError> {
         let endpoints = &self.client.inner.endpoints;
         let mut reasons = Failures::default();
-        let started = Instant::now();
         let mut has_connected = false;
         // Spread the connections over the nodes.
         let order: Vec<usize> = endpoints.order().collect();
@@ -137,6 +139,7 @@ impl<F: FnMut(&LoadEvent)> LoadWorker<'_, F> {
             let error = match Socket::open(self.client, at, None).await {
                 Ok(socket) => {
                     (has_connected, failures) = (true, 0);
+                    self.connected.get_or_init(Instant::now);
                     match self.run_connection(socket).await {
                         Ok(()) => return Ok(()),
                         Err(error) => error,
@@ -151,7 +154,7 @@ impl<F: FnMut(&LoadEvent)> LoadWorker<'_, F> {
                     reasons.add(endpoints.get(at).to_string(), reason, false);
                 }
             }
-            if !has_connected && started.elapsed() >= self.client.inner.timeout {
+            if !has_connected && self.started.elapsed() >= self.client.inner.timeout {
                 break;
             }
             failures += 1;
@@ -238,7 +241,8 @@ impl<F: FnMut(&LoadEvent)> LoadWorker<'_, F> {
     }
 
     fn is_running(&self) -> bool {
-        Instant::now() < self.until && !*self.stop.borrow()
+        self.connected.get().unwrap_or(&self.started).elapsed() < self.load.duration
+            && !*self.stop.borrow()
     }
 }
 
