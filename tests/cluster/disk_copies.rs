@@ -109,6 +109,8 @@ async fn restoring_older_snapshots_loses_nothing() {
         [1, 3].iter().any(|id| cluster.log(*id).contains(rollback_notice))
     })
     .await;
+    status_where(&owner, "node 2 is a voter again", |status| status.survives.len() == 3).await;
+    cluster.converged(&owner).await;
 
     cluster.kill_all(&[1, 2, 3]);
     restore_snapshot(&cluster, 1, &snapshot(1));

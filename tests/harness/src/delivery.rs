@@ -94,10 +94,15 @@ impl BackgroundSender {
     /// Waits until `more` further messages are acknowledged.
     pub async fn wait_for_acks(&self, more: usize) {
         let goal = self.acknowledged() + more;
-        crate::cluster::eventually("more messages are acknowledged", async || {
-            self.acknowledged() >= goal
-        })
-        .await;
+        // The timeout is for a stall. For the total, it would test the machine's speed.
+        while let seen = self.acknowledged()
+            && seen < goal
+        {
+            crate::cluster::eventually("more messages are acknowledged", async || {
+                self.acknowledged() > seen
+            })
+            .await;
+        }
     }
 
     /// Stops the sender and returns its messages.
