@@ -3,7 +3,7 @@
 
 import { h, icon, say, set } from '../dom.js';
 import { held } from '../store.js';
-import { bareTime, clockTime, datedTime, dayName, visible, wholeTime } from '../text.js';
+import { bareTime, clockTime, datedTime, dayName, visible } from '../text.js';
 import { reason, t } from '../words.js';
 import { inLine } from '../rich.js';
 import { avatar } from './avatar.js';
@@ -236,7 +236,7 @@ function head(author, time, is_mine, people, { bot, imported, sender_name, comma
 function stamp(time, form = clockTime) {
   return h(
     'time',
-    { class: 'stamp', 'data-testid': 'message-time', datetime: time.toISOString(), title: wholeTime(time) },
+    { class: 'stamp', 'data-testid': 'message-time', datetime: time.toISOString() },
     form(time),
   );
 }
