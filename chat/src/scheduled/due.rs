@@ -39,6 +39,12 @@ pub struct Due {
     pub everyone: bool,
 }
 
+impl Scheduled {
+    const fn end(self, entry: Entry, ending: Ending) -> Self {
+        Self { ended: Some((entry.index, entry.time_us, ending)), ..self }
+    }
+}
+
 impl State {
     /// Whether nothing is due until the leader has proposed [`HoldOverdue`](crate::SystemAction::HoldOverdue).
     #[must_use]
@@ -51,11 +57,7 @@ impl State {
         for (account, id) in self.overdue(entry.clock_us).collect::<Vec<_>>() {
             // A repeated reminder does no harm.
             if let Some(item) = self.scheduled_item(account, id).filter(|it| it.to.is_some()) {
-                self.scheduled.insert(
-                    account,
-                    id,
-                    Scheduled { ended: Some((entry.index, entry.time_us, Ending::Held)), ..item },
-                );
+                self.scheduled.insert(account, id, item.end(entry, Ending::Held));
             }
         }
         self.scheduled.is_restored = false;
@@ -112,11 +114,7 @@ impl State {
                 Err(rejection) => ending = Ending::Failed(rejection),
             }
         }
-        self.scheduled.insert(
-            account,
-            id,
-            Scheduled { ended: Some((entry.index, entry.time_us, ending)), ..item },
-        );
+        self.scheduled.insert(account, id, item.end(entry, ending));
         Ok((
             CommandResponse::Scheduled { id },
             Some(Event::Scheduled { index: entry.index, account }),
