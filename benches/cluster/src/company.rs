@@ -14,6 +14,7 @@
 mod api;
 mod browser;
 pub(crate) mod days;
+pub(crate) mod scheduled;
 mod staff;
 mod tally;
 
@@ -190,12 +191,8 @@ impl Office {
                 .await?
                 .error_for_status()?;
         }
-        cluster.kill_all(&cluster.ids());
-        let now = SystemTime::now();
-        for id in cluster.ids() {
-            staff.write(&cluster.node_dir(id).join("data"), now, args.keywords)?;
-        }
-        cluster.spawn_all().await;
+        let actions = if args.keywords { staff::keywords_and_schedules } else { |_, _| Vec::new() };
+        staff.install(&mut cluster, actions).await?;
         let level = cluster.converged(&owner).await.level;
 
         let company = Arc::new(Company {

@@ -86,6 +86,8 @@ enum Benchmark {
     Import(import::Args),
     /// Restart time of a node with a large log
     Restart(restart::Args),
+    /// The delay of scheduled messages that are due together
+    Scheduled(company::scheduled::Args),
     /// Search latency and the cost of the index
     Search(search::Args),
     /// Successive failures down to one node
@@ -108,6 +110,7 @@ impl Benchmark {
             Self::Hooks(args) => hooks::run(build, args),
             Self::Import(args) => import::run(build, args),
             Self::Restart(args) => restart::run(build, args),
+            Self::Scheduled(args) => company::scheduled::run(build, args),
             Self::Search(args) => search::run(build, args),
             Self::Survivors(args) => survivors::run(build, args),
             Self::Wan(args) => wan::run(build, args),

@@ -11,6 +11,7 @@ use chat::{
     AccountId, Action, Body, Command, Register, RequestId, SessionId, Target, TeamAction,
     limits::DAY_US, notifications::KEYWORDS_MAX, scheduled::ScheduleAction,
 };
+use harness::cluster::Cluster;
 use sha2::{Digest as _, Sha256};
 use wal::{Entry, EntryKind, Io, Log, Op, Options, RealIo};
 
@@ -60,24 +61,39 @@ impl Staff {
         memberships
     }
 
-    /// Appends the company to the log in `dir`. Logs that were equal stay equal for the same `now`.
-    pub(super) fn write(&self, dir: &Path, now: SystemTime, has_schedules: bool) -> Result<()> {
+    /// Restarts the cluster with the company in its log. Each account also performs `actions(id, now_us)`.
+    pub(super) async fn install(
+        &self,
+        cluster: &mut Cluster,
+        actions: impl Fn(u64, u64) -> Vec<Action>,
+    ) -> Result<()> {
+        cluster.kill_all(&cluster.ids());
+        let now_us = u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_micros())?;
+        for id in cluster.ids() {
+            self.write(&cluster.node_dir(id).join("data"), now_us, &actions)?;
+        }
+        cluster.spawn_all().await;
+        Ok(())
+    }
+
+    /// Appends the company to the log in `dir`. Logs that were equal stay equal for the same `stamp_us`.
+    fn write(
+        &self,
+        dir: &Path,
+        stamp_us: u64,
+        actions: impl Fn(u64, u64) -> Vec<Action>,
+    ) -> Result<()> {
         let io: Arc<dyn Io> = Arc::new(RealIo::new(dir)?);
         let (mut log, recovery) = Log::open(io, Options::default())?;
         let (last, term) = recovery.last;
-        let stamp_us = u64::try_from(now.duration_since(UNIX_EPOCH)?.as_micros())?;
         let entry = |(index, body): (u64, Body)| {
             let command = Command::new(RequestId::new(stamp_us / 1_000, index.into()), body);
             let payload = [&stamp_us.to_le_bytes()[..], &command.encode()].concat();
             Entry::new(index, term, EntryKind::Command, payload.into())
         };
         let mut commands = self.commands(last + 1);
-        if has_schedules {
-            commands.extend(
-                (last + 1..)
-                    .take(self.accounts)
-                    .flat_map(|id| keywords_and_schedules(id, stamp_us)),
-            );
+        for id in (last + 1..).take(self.accounts) {
+            commands.extend(actions(id, stamp_us).into_iter().map(|action| act_as(id, action)));
         }
         let entries: Vec<_> = (last + 1..).zip(commands).map(entry).collect();
         for (ticket, batch) in (1..).zip(entries.chunks(BATCH)) {
@@ -96,10 +112,7 @@ impl Staff {
             let token_hash = Sha256::digest(token(account)).into();
             Body::Register(Register { name, password_hash, invite: None, token_hash })
         };
-        let act = |account: &usize, action| {
-            let id = first + *account as u64;
-            Body::Act { account: AccountId(id), session: SessionId(id), action }
-        };
+        let act = |account: &usize, action| act_as(first + *account as u64, action);
         let mut commands: Vec<_> = (0..self.accounts).map(register).collect();
         for (channel, members) in self.channels.iter().enumerate() {
             let name = channel_name(channel);
@@ -118,7 +131,7 @@ impl Staff {
 
 /// One account's keywords, which no other has, and its ten pending messages. Every hundredth account also has a word
 /// of every message.
-fn keywords_and_schedules(id: u64, now_us: u64) -> impl Iterator<Item = Body> {
+pub(super) fn keywords_and_schedules(id: u64, now_us: u64) -> Vec<Action> {
     let word = |number| {
         Sha256::digest(format!("{id} {number}"))[..8]
             .iter()
@@ -128,20 +141,22 @@ fn keywords_and_schedules(id: u64, now_us: u64) -> impl Iterator<Item = Body> {
     let words =
         id.is_multiple_of(100).then(|| "review".to_owned()).into_iter().chain((0..).map(word));
     let keywords = Action::Team(TeamAction::SetKeywords(words.take(KEYWORDS_MAX).collect()));
-    let schedule = move |day| {
-        Action::Schedule(ScheduleAction::Create {
-            to: Some(Target::channel(&channel_name(EVERYBODY))),
-            message: None,
-            thread_only: false,
-            text: TEXT.to_owned(),
-            due_us: now_us + day * DAY_US,
-        })
-    };
-    (1..=10).map(schedule).chain([keywords]).map(move |action| Body::Act {
-        account: AccountId(id),
-        session: SessionId(id),
-        action,
+    (1..=10).map(|day| schedule(now_us + day * DAY_US)).chain([keywords]).collect()
+}
+
+/// Schedules a message to [`EVERYBODY`].
+pub(super) fn schedule(due_us: u64) -> Action {
+    Action::Schedule(ScheduleAction::Create {
+        to: Some(Target::channel(&channel_name(EVERYBODY))),
+        message: None,
+        thread_only: false,
+        text: TEXT.to_owned(),
+        due_us,
     })
+}
+
+const fn act_as(id: u64, action: Action) -> Body {
+    Body::Act { account: AccountId(id), session: SessionId(id), action }
 }
 
 pub(super) fn username(account: usize) -> String {
