@@ -57,6 +57,8 @@ const REQUIRED_COUNTERS: &[&str] = &[
     "a push failed",
     "a push was repeated",
     "a push found its subscription gone",
+    // Scheduled messages.
+    "a scheduled message was on time",
     // Imports.
     "an import step was repeated",
     "an import step came too early",

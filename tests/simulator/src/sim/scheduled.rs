@@ -19,6 +19,7 @@ use election::{NodeId, Term};
 use super::{
     event_loop::World,
     invariants::{Checked, violated},
+    liveness::LivenessCheck,
     message_check::command_at,
     rng::Rng,
     workload::{request_id, token_hash},
@@ -41,8 +42,10 @@ pub(super) struct Planner {
     owed: BTreeMap<u64, (u64, String)>,
     /// An old proposal, to be made again.
     delayed: Option<Body>,
-    /// The term of a leader without faults, and its clock when it first had committed and folded everything.
-    calm: Option<(Term, u64)>,
+    /// The term of a leader without faults, once it has committed and folded everything.
+    calm: Option<Term>,
+    /// The virtual time since which each message is due. The cluster's clock may step, so it cannot measure a delay.
+    due_since: BTreeMap<u64, u64>,
 }
 
 impl Planner {
@@ -55,6 +58,7 @@ impl Planner {
             owed: BTreeMap::new(),
             delayed: None,
             calm: None,
+            due_since: BTreeMap::new(),
         }
     }
 
@@ -76,15 +80,17 @@ impl Planner {
             (1, Some((id, _))) => ScheduleAction::Update { id, text, due_us },
             (2..4, Some((id, item))) => ScheduleAction::Update { id, text, due_us: item.due_us },
             _ if self.owed.len() >= PENDING_MAX => return None,
-            _ => ScheduleAction::Create {
-                to: Some(Target::user(AUTHOR)),
-                message: None,
-                thread_only: false,
-                text,
-                due_us,
-            },
+            _ => create(text, due_us),
         };
         Some(Body::Act { account, session, action: Action::Schedule(action) })
+    }
+
+    /// A message that is due now may have been since the previous poll.
+    fn start_timers(&mut self, wall_us: u64, now_us: u64) {
+        let due = self.owed.iter().filter(|(_, (due_us, _))| *due_us <= wall_us);
+        let since =
+            |id| self.due_since.get(id).copied().unwrap_or_else(|| now_us.saturating_sub(POLL_US));
+        self.due_since = due.map(|(id, _)| (*id, since(id))).collect();
     }
 
     /// Returns the name of the counter for this post.
@@ -92,16 +98,27 @@ impl Planner {
         &mut self,
         due: &Due,
         stamp_us: u64,
+        now_us: u64,
         term: Term,
     ) -> Result<&'static str, &'static str> {
         let (due_us, text) = self.owed.remove(&due.id).ok_or("twice, or after it was canceled")?;
-        let is_timed = self.calm.is_some_and(|(calm, since_us)| calm == term && since_us < due_us);
-        match stamp_us.checked_sub(due_us).ok_or("early")? {
+        match self.due_since.get(&due.id).filter(|_| self.calm == Some(term)) {
+            _ if stamp_us < due_us => Err("early"),
             _ if text != due.text => Err("with an old text"),
-            late_us if is_timed && late_us > LATE_US_MAX => Err("late"),
-            _ if is_timed => Ok("a scheduled message was on time"),
-            _ => Ok("a scheduled message was posted"),
+            Some(since_us) if now_us - since_us > LATE_US_MAX => Err("late"),
+            Some(_) => Ok("a scheduled message was on time"),
+            None => Ok("a scheduled message was posted"),
         }
+    }
+}
+
+fn create(text: String, due_us: u64) -> ScheduleAction {
+    ScheduleAction::Create {
+        to: Some(Target::user(AUTHOR)),
+        message: None,
+        thread_only: false,
+        text,
+        due_us,
     }
 }
 
@@ -118,17 +135,19 @@ impl World {
         }
         planner.next_us = now.0 + POLL_US;
         // Reading a copy leaves the node's clock as it is.
-        let (state, wall_us) = (&process.state, { node.clocks }.now(now).wall.0);
+        let (state, time) = (&process.state, { node.clocks }.now(now));
+        // Like the engine's worker, it prefers the cluster's median to its own clock.
+        let wall_us = process.replica.clock_us(time).unwrap_or(time.wall.0);
         let is_calm = self.is_healed
+            && self.liveness == LivenessCheck::NotStarted
             && self.network.is_calm(now)
-            && !node.clocks.is_wrong()
             && !node.may_find_corruption(true);
-        if is_calm
-            && state.applied() == process.reader.bounds().1
-            && planner.calm.is_none_or(|(calm, _)| calm != term)
-        {
-            planner.calm = Some((term, wall_us));
+        let was_calm = planner.calm.is_some();
+        if is_calm && state.applied() == process.reader.bounds().1 && planner.calm != Some(term) {
+            planner.calm = Some(term);
+            planner.due_since.clear();
         }
+        planner.start_timers(wall_us, now.0);
         let early_us = if !self.is_healed && planner.rng.chance(200) { SECOND_US } else { 0 };
         let with_text = |due: Due| {
             let text = command_at(process, due.revision).ok()??.scheduled_text(due.account)?.into();
@@ -144,6 +163,13 @@ impl World {
             }
             // A wrong clock would schedule a message for long after the run.
             bodies.extend(planner.step(state, wall_us.min(super::clock::wall_max_us(now))));
+        } else if !was_calm
+            && planner.calm.is_some()
+            && let Some((account, session)) = planner.author
+        {
+            // The other messages are usually due before this point, so they do not test the deadline.
+            let action = Action::Schedule(create("timed".into(), wall_us + POLL_US));
+            bodies.push(Body::Act { account, session, action });
         }
         let commands: Vec<_> = bodies
             .into_iter()
@@ -194,7 +220,7 @@ impl World {
             {
                 let (stamp_us, _) =
                     replication::split_stamp(&entry.payload).expect("a command has a timestamp");
-                match planner.check_post(due, stamp_us, Term(entry.term)) {
+                match planner.check_post(due, stamp_us, self.queue.now().0, Term(entry.term)) {
                     Ok(counter) => self.trace.count(counter),
                     Err(problem) => {
                         return violated(format!(
