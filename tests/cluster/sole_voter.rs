@@ -65,9 +65,17 @@ async fn the_status_stays_accurate_while_two_of_three_nodes_fail() {
     let first = cluster.leader(&owner).await;
     cluster.kill(first);
     tokio::time::sleep(DETECTION_TIME).await;
-    let degraded =
-        status_where(&owner, "the cluster serves again", |status| key(status, "serves") == true)
-            .await;
+    let serves = |status: &ClusterStatus| key(status, "serves") == true;
+    let early = status_where(&owner, "the cluster serves again", serves).await;
+    assert!(
+        early.survives.iter().all(|lost| *lost == [first]),
+        "both other nodes are needed: {early:?}"
+    );
+    // A long round-trip time, as on a busy machine, delays this verdict.
+    let degraded = status_where(&owner, "the old leader counts as down", |status| {
+        serves(status) && summary(status).ends_with(" is down")
+    })
+    .await;
     assert!(degraded.survives.is_empty(), "no majority is left after one more loss: {degraded:?}");
     let ready_in_s = key(&degraded, "ready_in_s").as_u64().expect("an estimate is reported");
     assert!((1..=6).contains(&ready_in_s), "{degraded:?}");
