@@ -343,11 +343,15 @@ async fn run_timers(browsers: Arc<[Arc<Browser>]>) {
 /// Starts a message at a fixed rate: a random member of a random ordinary channel opens it, types and sends.
 async fn chatter(company: Arc<Company>, browsers: Arc<[Arc<Browser>]>) {
     let (mut ticks, typing) = (interval(MESSAGE_INTERVAL), company.plan.typing);
+    // The browsers draw their numbers in a varying order. With its own, every run sends to the same channels.
+    let mut numbers = Random::default();
+    let mut random =
+        |bound: usize| usize::try_from(numbers.below(bound as u64)).unwrap_or_default();
     loop {
         let started = ticks.tick().await;
-        let channel = 1 + company.random(company.staff.channels.len() - 1);
+        let channel = 1 + random(company.staff.channels.len() - 1);
         let members = &company.staff.channels[channel];
-        let author = &browsers[members[company.random(members.len())]];
+        let author = &browsers[members[random(members.len())]];
         author.after(Duration::ZERO, async move |author| author.open(channel).await);
         author.after(Duration::ZERO, async move |author| {
             // The web client reports typing every 3.2 s.
@@ -358,7 +362,7 @@ async fn chatter(company: Arc<Company>, browsers: Arc<[Arc<Browser>]>) {
             sleep_until(started + typing).await;
             author.send(channel, TEXT, started + typing);
         });
-        if let Some(browser) = browsers.get(company.random(PRESENCE_CHANGE_EVERY)) {
+        if let Some(browser) = browsers.get(random(PRESENCE_CHANGE_EVERY)) {
             browser.toggle_idle();
         }
     }
