@@ -126,7 +126,6 @@ pub const PARSERS: &[Parser] = &[
     parser(RequestPart::Path, "emoji", |bytes| no_action(chat::limits::reaction(text(bytes)?))),
     query::<wire::Listing>("Listing"),
     query::<api::users::UsersQuery>("UsersQuery"),
-    query::<api::user_groups::UserGroupsQuery>("UserGroupsQuery"),
     query::<api::channels::TitleQuery>("TitleQuery"),
     query::<api::threads::ThreadsQuery>("ThreadsQuery"),
     query::<api::presence::PresenceQuery>("PresenceQuery"),

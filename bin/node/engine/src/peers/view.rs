@@ -47,7 +47,7 @@ pub struct ClusterView {
     /// Voters that run with an empty or foreign data directory. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub lost_disks: Vec<u64>,
-    /// Chat is down and a lost disk is needed to elect a leader: see `node recover`. Absent otherwise.
+    /// Chat is down and a lost disk is needed to elect a leader: see `holdfast recover`. Absent otherwise.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub needs_recovery: bool,
     /// The minimum number of disks that hold an acknowledged write.

@@ -32,7 +32,7 @@ type ChunkSender = mpsc::Sender<Result<Bytes, io::Error>>;
 /// Download a backup.
 ///
 /// The backup is one file with all accounts, channels, messages and settings, including every write acknowledged
-/// before the request. `chatctl backup` verifies it while downloading, and `node restore` creates a new cluster
+/// before the request. `chatctl backup` verifies it while downloading, and `holdfast restore` creates a new cluster
 /// from it.
 ///
 /// A node serves one backup at a time. A truncated response is not a valid backup. The audit log records the request.

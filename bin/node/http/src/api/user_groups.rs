@@ -9,7 +9,7 @@ use crate::{
     auth::Reader,
     error::ApiError,
     request::{Body, Key, Params, Segment},
-    wire::Page,
+    wire::{Page, Paging},
 };
 #[cfg(test)]
 use crate::{request::Fresh, schema};
@@ -25,12 +25,12 @@ super::table! {
 /// List the user groups by name. A page of large groups may be shorter than `limit`.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/usergroups", tag = "account",
-    params(Fresh, UserGroupsQuery),
+    params(Fresh, Paging),
     responses((status = 200, description = "A page of groups", body = Page<UserGroup>)),
 ))]
 async fn user_groups(
     Reader { call, .. }: Reader,
-    Params(params): Params<UserGroupsQuery>,
+    Params(params): Params<Paging>,
 ) -> Result<Json<Page<UserGroup>>, ApiError> {
     let (items, next) = call.user_groups(&params.after.unwrap_or_default(), params.limit)?;
     Ok(Json(Page { items: items.into_iter().map(UserGroup::from).collect(), next }))
@@ -97,21 +97,6 @@ async fn delete_user_group(
 ) -> Result<StatusCode, ApiError> {
     call.delete_user_group(caller, key.id, &name).await?;
     Ok(StatusCode::NO_CONTENT)
-}
-
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(utoipa::IntoParams))]
-#[serde(deny_unknown_fields)]
-#[cfg_attr(test, into_params(parameter_in = Query))]
-pub(crate) struct UserGroupsQuery {
-    /// The `next` of the previous page.
-    #[cfg_attr(test, param(value_type = Option<schema::Name>))]
-    after: Option<String>,
-    #[cfg_attr(test, param(value_type = Option<schema::Limit>))]
-    limit: Option<usize>,
-    #[serde(rename = "consistency")]
-    #[cfg_attr(test, param(ignore))]
-    _consistency: Option<String>,
 }
 
 /// A new user group.
