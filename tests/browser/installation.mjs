@@ -26,6 +26,7 @@ await alice.at("sign-up").click();
 await alice.isIn("alice");
 await alice.at("setup-name").fill("Acme");
 await alice.at("setup-finish").click();
+await alice.at("next-steps-done").click();
 await alice.isAt("#general");
 await alice.say("hello over HTTPS");
 await alice.seesSent("hello over HTTPS");
