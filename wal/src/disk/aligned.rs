@@ -1,10 +1,40 @@
-//! An aligned buffer for direct I/O.
+//! Aligned buffers for direct I/O.
 //!
 //! Invariant: after [`Aligned::begin`], the bytes start at a multiple of [`ALIGN`]. A reallocation may lose the
 //! alignment until the next `begin`, which only costs speed.
 
+use std::ops::Range;
+
+use memmap2::MmapMut;
+
+use crate::disk::platform;
+
 /// The largest alignment that a device requires.
 pub(crate) const ALIGN: usize = 4096;
+/// The sizes of the writes that are copied to a [`HugePage`]. Smaller ones gain nothing, and larger ones are mostly
+/// background work.
+pub(crate) const CONTIGUOUS_BYTES: Range<usize> = 2 * ALIGN..1 << 20;
+const HUGE_PAGE_BYTES: usize = 2 << 20;
+
+/// Memory that is physically contiguous, if the kernel grants it. A device takes it as one segment instead of one per
+/// page, which on a virtual disk saves more time than the copy costs.
+#[derive(Debug)]
+pub(crate) struct HugePage(MmapMut);
+
+impl HugePage {
+    pub(crate) fn new() -> Option<Self> {
+        // Twice the size always contains an aligned page. The rest is never touched.
+        platform::huge_pages(2 * HUGE_PAGE_BYTES).map(Self)
+    }
+
+    /// Returns a copy of `bytes`, if they fit.
+    pub(crate) fn copy(&mut self, bytes: &[u8]) -> Option<&[u8]> {
+        let start = self.0.as_ptr().align_offset(HUGE_PAGE_BYTES);
+        let copy = self.0.get_mut(start..)?.get_mut(..bytes.len())?;
+        copy.copy_from_slice(bytes);
+        Some(copy)
+    }
+}
 
 /// A reusable, growable buffer.
 #[derive(Debug, Default)]

@@ -24,7 +24,7 @@ use memmap2::Mmap;
 
 use crate::{
     disk::{
-        aligned::{ALIGN, Aligned},
+        aligned::{ALIGN, Aligned, CONTIGUOUS_BYTES, HugePage},
         platform::{self, alignment, open_direct},
     },
     format::{
@@ -272,6 +272,8 @@ struct Direct {
     /// Required alignment of memory, and of offset and length.
     memory: usize,
     sector: usize,
+    /// Allocated by the first write that gains from it.
+    huge_page: Option<HugePage>,
 }
 
 impl Direct {
@@ -280,7 +282,7 @@ impl Direct {
         let file = open_direct(path, OpenOptions::new().write(true))?;
         let (memory, sector) = alignment(&file)?;
         let fits = (1..=ALIGN).contains(&memory) && (1..=SECTOR_BYTES).contains(&sector);
-        fits.then_some(Self { file, memory, sector })
+        fits.then_some(Self { file, memory, sector, huge_page: None })
     }
 
     /// Opens for reading. `None` if the file system does not support direct I/O.
@@ -288,7 +290,7 @@ impl Direct {
         let file = open_direct(path, OpenOptions::new().read(true))?;
         let (memory, sector) = alignment(&file).unwrap_or((ALIGN, ALIGN));
         let fits = (1..=ALIGN).contains(&memory) && (1..=ALIGN).contains(&sector);
-        fits.then_some(Self { file, memory, sector })
+        fits.then_some(Self { file, memory, sector, huge_page: None })
     }
 
     /// Reads the whole sectors that cover the range, and copies the requested bytes.
@@ -312,6 +314,16 @@ impl Direct {
         }
         buffer.copy_from_slice(&sectors.as_slice()[skipped..wanted]);
         Ok(())
+    }
+
+    fn write(&mut self, bytes: &[u8], offset: u64) -> io::Result<()> {
+        if CONTIGUOUS_BYTES.contains(&bytes.len()) {
+            self.huge_page = self.huge_page.take().or_else(HugePage::new);
+            if let Some(copy) = self.huge_page.as_mut().and_then(|page| page.copy(bytes)) {
+                return self.file.write_all_at(copy, offset);
+            }
+        }
+        self.file.write_all_at(bytes, offset)
     }
 
     fn takes(&self, bytes: &[u8], offset: u64) -> bool {
@@ -339,8 +351,8 @@ impl File for RealFile {
     }
 
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        match &*self.direct() {
-            Some(direct) if direct.takes(bytes, offset) => direct.file.write_all_at(bytes, offset),
+        match &mut *self.direct() {
+            Some(direct) if direct.takes(bytes, offset) => direct.write(bytes, offset),
             Some(_) | None => self.file.write_all_at(bytes, offset),
         }
     }

@@ -16,7 +16,7 @@ mod linux {
         sync::atomic::AtomicU32,
     };
 
-    use memmap2::Mmap;
+    use memmap2::{Mmap, MmapMut};
     use rustix::{
         fs::{Advice, AtFlags, OFlags, StatxFlags, fadvise, statx},
         io::Errno,
@@ -55,6 +55,13 @@ mod linux {
         map.advise_range(memmap2::Advice::PopulateRead, start, len)
     }
 
+    pub(crate) fn huge_pages(len: usize) -> Option<MmapMut> {
+        let map = MmapMut::map_anon(len).ok()?;
+        // Without transparent huge pages, this fails and leaves ordinary memory.
+        drop(map.advise(memmap2::Advice::HugePage));
+        Some(map)
+    }
+
     /// Sleeps unless the counter has changed. It may return early.
     pub(crate) fn wait(counter: &AtomicU32, seen: u32) {
         match futex::wait(counter, futex::Flags::PRIVATE, seen, None) {
@@ -82,7 +89,7 @@ mod portable {
         },
     };
 
-    use memmap2::Mmap;
+    use memmap2::{Mmap, MmapMut};
     use rustix::io::Errno;
 
     pub(crate) const MEDIA_ERRORS: &[Errno] =
@@ -106,6 +113,10 @@ mod portable {
         _len: Option<NonZeroU64>,
     ) -> io::Result<()> {
         Ok(())
+    }
+
+    pub(crate) const fn huge_pages(_len: usize) -> Option<MmapMut> {
+        None
     }
 
     /// Fails as older Linux kernels do, so that readers use `pread`.

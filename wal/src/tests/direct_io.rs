@@ -6,7 +6,10 @@ use std::{fs, path::Path, sync::Arc};
 use tempfile::tempdir;
 
 use super::{IDENTITY, append, entries, small};
-use crate::{File, Io, Log, Options, RealIo, disk::aligned::Aligned};
+use crate::{
+    File, Io, Log, Options, RealIo,
+    disk::aligned::{Aligned, CONTIGUOUS_BYTES},
+};
 
 fn open(dir: &Path, buffered: bool, options: &Options) -> Log {
     let io = RealIo::new(dir).unwrap();
@@ -88,4 +91,19 @@ fn only_aligned_whole_sectors_use_direct_io() {
 
     let buffered = RealIo::new(dir.path()).unwrap().buffered();
     assert!(!buffered.open("file").unwrap().write_directly(true));
+}
+
+#[test]
+fn writes_at_both_limits_of_the_huge_page_are_exact() {
+    let dir = tempdir().unwrap();
+    let file = RealIo::new(dir.path()).unwrap().create("file").unwrap();
+    file.write_directly(true);
+    let (least, end, mut expected) = (CONTIGUOUS_BYTES.start, CONTIGUOUS_BYTES.end, Vec::new());
+    for (value, len) in (1..).zip([end, end - 512, least, least - 512]) {
+        let mut sectors = Aligned::zeros(len);
+        sectors.as_mut_slice().fill(value);
+        file.write_at(sectors.as_slice(), expected.len() as u64).unwrap();
+        expected.extend(sectors.as_slice());
+    }
+    assert!(fs::read(dir.path().join("file")).unwrap() == expected);
 }
