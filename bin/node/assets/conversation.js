@@ -17,6 +17,7 @@
  * @property {string} activity the log index by which the list is ordered
  * @property {number} place its position in the list that a node returned
  * @property {boolean} is_left marked as unread; it stays unread until it is opened again
+ * @property {number} unread_tick the store's tick when it was last marked as unread; older lists must not undo that
  * @property {boolean} is_member
  * @property {boolean} is_loaded
  * @property {boolean} is_stale an event was missed, so it must be reloaded
@@ -43,6 +44,7 @@ export function newConversation(label) {
     activity: '0',
     place: 0,
     is_left: false,
+    unread_tick: 0,
     is_member: false,
     is_loaded: false,
     is_stale: false,

@@ -27,6 +27,8 @@ export class Marks {
     this.telling = new Set();
     /** The batches being sent. @type {Set<Map<string, number>>} */
     this.batches = new Set();
+    /** Resolves when all of them have ended. */
+    this.in_flight = Promise.resolve();
   }
 
   /**
@@ -58,18 +60,26 @@ export class Marks {
     this.timer ??= setTimeout(() => this.run(), WAIT_MS);
   }
 
-  /** Tells them now: whoever read is about to go. */
+  /** Sends the marks now, and waits for them and for those that are already in flight. */
   async hurry() {
-    if (this.due.size === 0) return;
-    clearTimeout(this.timer);
-    await this.run();
+    if (this.due.size > 0) {
+      clearTimeout(this.timer);
+      this.run();
+    }
+    await this.in_flight;
   }
 
   put(label, upto) {
     this.due.set(label, Math.max(upto, this.due.get(label) ?? 0));
   }
 
-  async run() {
+  run() {
+    const [earlier, sending] = [this.in_flight, this.send()];
+    this.in_flight = sending.then(() => earlier, () => earlier);
+    return sending;
+  }
+
+  async send() {
     const { due } = this;
     const marks = new Map(due);
     this.batches.add(marks);

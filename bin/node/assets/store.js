@@ -148,8 +148,8 @@ export class Store {
       one.people = item.people ?? [];
       one.title = item.title;
       one.place = place;
-      one.read_upto = Math.max(one.read_upto, item.read_upto);
-      if (last_seq < one.last_seq) {
+      if (asked > one.unread_tick) one.read_upto = Math.max(one.read_upto, item.read_upto);
+      if (last_seq < one.last_seq || asked < one.unread_tick) {
         // The answer is older than what has come in since.
         this.is_dirty = true;
       } else {
@@ -396,6 +396,7 @@ export class Store {
   read(label, upto, { unread, mentions, unread_collapsed = unread, mentions_collapsed = mentions } = {}) {
     const one = this.conversations.get(label);
     if (one && unread !== undefined) {
+      if (upto < one.read_upto) one.unread_tick = this.tick();
       one.is_left = upto < one.read_upto || (one.is_left && upto === one.read_upto);
       Object.assign(one, { read_upto: upto, unread: unread_collapsed, mentions: mentions_collapsed });
       return;

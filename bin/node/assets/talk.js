@@ -63,12 +63,6 @@ export class Talk {
     return this.thread;
   }
 
-  /** From this message on the conversation is unread again, on all devices. */
-  async unread({ id }) {
-    await this.app.marks.hurry();
-    await this.app.api.post(`/v1/messages/${id}/unread`);
-  }
-
   /** It is found in the list of what is pinned, or no more. */
   async pin({ id, pinned: is_pinned }) {
     this.app.changed(await this.app.api.call(is_pinned ? 'DELETE' : 'PUT', `/v1/messages/${id}/pin`));

@@ -1,4 +1,4 @@
-// What the badges count, and marking conversations as read.
+// What the badges count, and marking conversations as read or unread.
 
 import { isDirect } from './conversation.js';
 import { hasFollowLevel } from './levels.js';
@@ -63,6 +63,35 @@ export function markRead(app, label) {
   const conversation = app.store.conversation(label);
   conversation.is_left = false;
   app.seen(label, conversation.last_seq);
+  app.tell();
+}
+
+/**
+ * Marks a message and all later ones as unread, on all devices.
+ * @param {App} app
+ * @param {import('./store.js').Message} message
+ */
+export async function markUnread(app, { id, conversation: label, seq }) {
+  const { marks, store } = app;
+  const conversation = store.conversation(label);
+  const { is_left } = conversation;
+  // A read marker that overlaps the request would hide its event or undo it. So stop making them, and finish the rest.
+  conversation.is_left = true;
+  await marks.hurry();
+  const has_marker_failed = marks.isAhead(label);
+  marks.forget(label);
+  try {
+    await app.api.post(`/v1/messages/${id}/unread`);
+  } catch (error) {
+    conversation.is_left = is_left;
+    throw error;
+  }
+  if (!has_marker_failed) return;
+  // To the nodes the message may still have been unread, and then they send no event.
+  conversation.read_upto = Math.min(conversation.read_upto, seq - 1);
+  conversation.unread = store.countUnread(conversation, conversation.unread);
+  store.is_dirty = true;
+  app.settle();
   app.tell();
 }
 

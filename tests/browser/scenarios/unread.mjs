@@ -26,6 +26,7 @@ export async function play(stage) {
       await reloaded(ann, ben);
       await followed(ann, ben);
       await returned(ann, ben);
+      await marksUnreadDuringSlowReadMarker(ann, ben);
       await slept(ann, ben);
     }
     await ann.page.context().close();
@@ -114,6 +115,33 @@ async function returned(ann, ben) {
   await cover(ann, false);
   await beginsAt(ann, first);
   await readsOn(ann, ben);
+}
+
+/** "Mark unread" wins over a read marker whose request, or whose response, is still in flight. */
+async function marksUnreadDuringSlowReadMarker(ann, ben) {
+  for (const slow of ["request", "response"]) {
+    let release = null;
+    const hold = async (route) => {
+      const response = slow === "response" && (await route.fetch());
+      await new Promise((resolve) => (release = resolve));
+      await (response ? route.fulfill({ response }) : route.continue());
+    };
+    await ann.page.route(/\/long\/read$/, hold, { times: 1 });
+    const text = await ben.says(1);
+    await eventually("the read marker is in flight", () => release !== null);
+    await ann.act(text, "unread-again");
+    await ben.says(1);
+    await pause(LATE_MS);
+    release();
+    await ann.unread("#long", 2);
+    await eventually("the nodes agree", async () => {
+      const { items } = await ann.account.must("GET", "/v1/conversations");
+      return items.find(({ conversation }) => conversation === "#long").unread === 2;
+    });
+    await leave(ann);
+    await ann.open("#long");
+    await readsOn(ann, ben);
+  }
 }
 
 /** The machine slept: its socket is dead, and the next one tells everything at once. */

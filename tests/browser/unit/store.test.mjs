@@ -365,6 +365,19 @@ test("a conversation is made unread again, and a node counts what that brings ba
   assert.equal(one.is_left, false);
 });
 
+test("a list that was requested before a message was marked as unread does not undo that", () => {
+  const store = begun([1, 2, 3].map((seq) => said(seq, "bob")));
+  const one = store.conversation(LABEL);
+  const allRead = [{ conversation: LABEL, unread: 0, mentions: 0, read_upto: 3, last: said(3, "bob") }];
+  store.read(LABEL, 3);
+  const asked = store.tick();
+  store.receive({ type: "read", cursor: "110", conversation: LABEL, upto: 1, unread: 2, mentions: 0 });
+  store.setConversations(allRead, asked);
+  assert.deepEqual([one.read_upto, one.unread, store.is_dirty], [1, 2, true]);
+  store.setConversations(allRead);
+  assert.deepEqual([one.read_upto, one.unread], [3, 0], "a later list counts");
+});
+
 test("answers are counted where their thread began, once each", () => {
   const store = begun([said(1, "bob")]);
   const replies = () => store.conversation(LABEL).messages[0].replies;

@@ -3,6 +3,7 @@
 import { hasFollowLevel, hasScheduleLevel } from '../levels.js';
 import { messageLink } from '../message_links.js';
 import { threadPath } from '../route.js';
+import { markUnread } from '../unread.js';
 import { t } from '../words.js';
 import { choose, confirm } from './dialogs.js';
 import { shown } from './files.js';
@@ -40,7 +41,7 @@ export function acts(app, composer, lead) {
     copy: ({ text }) => take(text, 'message.copied'),
     react: (message, emoji) => app.talk.react(message, emoji),
     thread,
-    unread: (message) => message.thread_only || tried(app.talk.unread(message)),
+    unread: (message) => message.thread_only || tried(markUnread(app, message)),
     pin: (message) => tried(app.talk.pin(message)),
     save: (message) => tried(app.talk.save(message)),
     files: (files) => shown(files, app),
