@@ -14,7 +14,7 @@ use election::{
 
 use crate::{
     Boot, ClusterConfig, Committed, DiskSpace, Effect, Effects, Limits, Member, Message, Now,
-    PeerStatus, RemovalReason, Role, Status, Timing,
+    PeerStatus, RemovalReason, ReserveFilter, Role, Status, Timing,
     core::{
         binding::Binding, disk_rollback::RollbackState, fork::Forks, leader::Leader,
         leaderless_recovery::RecoveryState, log::Log, proposal::Proposals,
@@ -65,6 +65,8 @@ pub(crate) struct Core {
     /// The newest feature level that this build understands.
     supported_level: u16,
     pub(crate) is_level_held: bool,
+    /// The level to which the cluster rises even while it is held.
+    pub(crate) level_floor: u16,
     pub(crate) timing: Timing,
     /// The time for which a working link may deliver nothing. Every wait for a peer allows for it.
     pub(crate) slack: Micros,
@@ -116,6 +118,8 @@ pub(crate) struct Core {
     last_request_id: u64,
     fetches: u64,
     pub(crate) disk_space: DiskSpace,
+    /// Selects the commands that are accepted although the disk is short of space.
+    pub(crate) reserve_filter: Option<ReserveFilter>,
     /// Whether a graceful shutdown is in progress.
     pub(crate) shutting_down: bool,
     /// The time at which this node began waiting to be removed before shutdown; `None` if it need not wait.
@@ -190,6 +194,7 @@ impl Core {
             me,
             supported_level: boot.level,
             is_level_held: false,
+            level_floor: 0,
             timing: boot.timing,
             slack: Micros(0),
             limits: boot.limits,
@@ -226,6 +231,7 @@ impl Core {
             last_request_id,
             fetches: 0,
             disk_space: DiskSpace::Enough,
+            reserve_filter: None,
             shutting_down: false,
             shutdown_wait_since: None,
             draining: false,

@@ -50,11 +50,14 @@ pub enum Change {
 pub enum DiskSpace {
     /// Enough to lead.
     Enough,
-    /// Enough to follow, but a leader rejects new commands.
+    /// Enough to follow, but a leader rejects the commands that may not use the reserve.
     Low,
-    /// No space for commands. Other operations continue.
+    /// No space for commands, except those that may use the reserve. Other operations continue.
     None,
 }
+
+/// Returns whether the command with this body may use the reserve of a disk that is short of space.
+pub type ReserveFilter = fn(&[u8]) -> bool;
 
 /// A change in the link to a peer.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

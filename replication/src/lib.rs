@@ -61,7 +61,9 @@ pub use effect::{
     Effect, Effects, Halt, Lane, Outcome, ProposeError, Role, STAMP_BYTES, split_stamp,
 };
 pub use error::DecodeError;
-pub use input::{Change, DiskSpace, FetchId, Input, LinkEvent, Now, ProposalId, ReadId};
+pub use input::{
+    Change, DiskSpace, FetchId, Input, LinkEvent, Now, ProposalId, ReadId, ReserveFilter,
+};
 pub use lineage::{EPOCHS_MAX, EpochId, EpochSpan, Fork, LINEAGE_LEVEL, Lineage, LineageReport};
 pub use link_meter::{LinkMeter, LinkQuality, LinkSample};
 pub use message::{Fitness, Message, NO_ROUND, TERM_MAX};

@@ -98,6 +98,18 @@ impl Replica {
         self.sync_election(now, effects);
     }
 
+    /// Sets the commands that are still accepted while [`Input::Space`] reports too little space. At first there are
+    /// none. The caller limits their number, and passes `None` before the disk is completely full.
+    pub const fn set_reserve_filter(&mut self, filter: Option<crate::ReserveFilter>) {
+        self.core.reserve_filter = filter;
+    }
+
+    /// Lets the cluster rise to this feature level even under [`Input::HoldLevel`]. A cluster that is made from
+    /// existing data starts at level 1, and needs the level of that data.
+    pub const fn set_level_floor(&mut self, level: u16) {
+        self.core.level_floor = level;
+    }
+
     /// The latest time at which to wake the replica, on the monotonic clock; `u64::MAX` means never.
     #[must_use]
     pub fn deadline(&self) -> Micros {

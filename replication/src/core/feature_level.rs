@@ -18,7 +18,11 @@ impl Core {
 
     /// The highest level to which this node agrees to rise.
     pub(crate) fn advertised_level(&self) -> u16 {
-        if self.is_level_held { self.log.config().level } else { self.supported_level }
+        if self.is_level_held {
+            self.log.config().level.max(self.level_floor.min(self.supported_level))
+        } else {
+            self.supported_level
+        }
     }
 
     /// The first level among these configurations that this build does not support.
@@ -52,7 +56,7 @@ impl Core {
         let others = members.filter(|member| member.node != self.me.node);
         let reported =
             others.map(|member| lead.peers.get(&member.node).map_or(0, |peer| peer.level));
-        let level = reported.fold(self.supported_level, u16::min);
+        let level = reported.fold(self.advertised_level(), u16::min);
         if level > config.level {
             let predecessor = self.log.config_index();
             let raised = ClusterConfig { level, predecessor, ..config.clone() };

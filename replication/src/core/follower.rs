@@ -10,7 +10,9 @@ use election::{EntryId, Index, Term, Ticket, VoterId};
 use wal::{Entry, EntryKind};
 
 use super::{Core, electorate, log::id, repair::EntryMatch};
-use crate::{ClusterConfig, DiskSpace, Effect, Effects, EpochSpan, Halt, Message, NO_ROUND, Now};
+use crate::{
+    ClusterConfig, DiskSpace, Effect, Effects, EpochSpan, Halt, Message, NO_ROUND, Now, STAMP_BYTES,
+};
 
 /// The fields of a heartbeat from the current leader.
 #[derive(Clone, Copy, Debug)]
@@ -99,11 +101,9 @@ impl Core {
         self.verified = self.verified.max(previous.index);
         let (mut end, mut new_entries) =
             self.repair_from_append(now, previous.index, entries, effects);
-        let first_command = new_entries.iter().position(|entry| entry.kind == EntryKind::Command);
-        if let Some(first_command) = first_command.filter(|_| self.disk_space == DiskSpace::None) {
-            // A full disk rejects commands, but accepts a new leader's first entry: it is small, occurs once per
-            // term, and reads wait for it.
-            new_entries.truncate(first_command);
+        if let Some(first_refused) = new_entries.iter().position(|entry| !self.has_space_for(entry))
+        {
+            new_entries.truncate(first_refused);
             let Some(last) = new_entries.last() else { return };
             end = Index(last.index);
         }
@@ -125,6 +125,14 @@ impl Core {
         self.send_to(from, message, self.acknowledge_after(), effects);
         self.set_commit(commit.min(self.verified), effects);
         self.settle_end_if_proven(now, effects);
+    }
+
+    /// A full disk rejects ordinary commands. It accepts a new leader's first entry, which is small, occurs once per
+    /// term, and is what reads wait for. It also accepts the commands and checkpoints that free space.
+    fn has_space_for(&self, entry: &Entry) -> bool {
+        self.disk_space != DiskSpace::None
+            || entry.kind != EntryKind::Command
+            || entry.payload.get(STAMP_BYTES..).is_some_and(|body| self.may_use_reserve(body))
     }
 
     /// Drops the uncommitted entries that belong to another history than an append from the leader. They can have

@@ -109,6 +109,11 @@ impl Core {
         self.proposals.committed(self.commit, &self.log, effects);
     }
 
+    /// Whether the command with this body is accepted although the disk is short of space.
+    pub(super) fn may_use_reserve(&self, body: &[u8]) -> bool {
+        self.reserve_filter.is_some_and(|filter| filter(body))
+    }
+
     /// Timestamps a command and appends it, or returns the reason for rejecting it.
     fn append_command(
         &mut self,
@@ -122,7 +127,7 @@ impl Core {
         if lead.leader_transfer.is_some() {
             return Err(ProposeError::Draining);
         }
-        if self.disk_space != DiskSpace::Enough {
+        if self.disk_space != DiskSpace::Enough && !self.may_use_reserve(&body) {
             return Err(ProposeError::NoSpace);
         }
         let copies_min = self.log.config().settings.min_copies;

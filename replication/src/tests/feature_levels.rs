@@ -249,3 +249,14 @@ fn joining_old_build_holds_the_level_back_or_halts() {
     cluster.run_for(millis(1_000));
     cluster.check_settled();
 }
+
+#[test]
+fn a_held_level_rises_to_its_floor_and_no_further() {
+    let mut one = Harness::elected(Boot { level: 5, ..bound_boot(3, 1, vec![entry(1, 1)]) });
+    one.input(Input::HoldLevel(true));
+    one.replica.set_level_floor(3);
+    one.sync();
+    one.receive(2, appended(2, 2));
+    one.receive(2, response(2, 5));
+    assert_eq!(raised(&one.receive(3, response(2, 5))), [3]);
+}

@@ -235,3 +235,29 @@ fn message_determines_its_lane() {
     assert_eq!(append(1, at(0, 0), 0, Vec::new()).lane(), Lane::Log);
     assert_eq!(appended(1, 1).lane(), Lane::Control);
 }
+
+#[test]
+fn a_full_disk_accepts_the_commands_that_may_use_the_reserve() {
+    let filter: crate::ReserveFilter = |body| body.len() == 2;
+    for space in [DiskSpace::Low, DiskSpace::None] {
+        let mut one = limited(Limits::default());
+        one.input(Input::Space(space));
+        one.replica.set_reserve_filter(Some(filter));
+        assert_eq!(propose(&mut one, 1, 1), refused(1, ProposeError::NoSpace));
+        assert!(!appends(&propose(&mut one, 2, 2)).is_empty());
+        one.replica.set_reserve_filter(None);
+        assert_eq!(propose(&mut one, 3, 2), refused(3, ProposeError::NoSpace));
+    }
+
+    let mut follower = Harness::new(1, Vec::new());
+    follower.receive(2, heartbeat(2, 0, 1));
+    follower.input(Input::Space(DiskSpace::None));
+    follower.replica.set_reserve_filter(Some(filter));
+    let command = |index, bytes| {
+        wal::Entry::new(index, 2, wal::EntryKind::Command, vec![0; STAMP_BYTES + bytes].into())
+    };
+    let effects = follower
+        .receive(2, append(2, at(0, 0), 0, vec![command(1, 2), command(2, 1), command(3, 2)]));
+    let Effect::Persist { op: Op::Append(taken), .. } = &effects[0] else { panic!("{effects:?}") };
+    assert_eq!(*taken, [command(1, 2)]);
+}
