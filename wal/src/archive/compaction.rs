@@ -8,12 +8,12 @@
 //! Invariants:
 //! - no live entry is dropped: if one is unreadable, its file is kept and the loss is reported;
 //! - a new file atomically replaces its sources;
-//! - free space for one extra file is enough;
+//! - free space for one extra file is enough, and with [`Compaction::within`] less is;
 //! - a step reads and writes about its byte budget.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
-use std::sync::Arc;
+use std::{cmp::Reverse, sync::Arc};
 
 use super::{
     Archive,
@@ -22,10 +22,14 @@ use super::{
     index_set::IndexSet,
     read_log,
 };
-use crate::{Entry, Reader, error::Error, reader::fetch::entry_bytes};
+use crate::{Entry, Reader, SEGMENT_BYTES_MIN, error::Error, reader::fetch::entry_bytes};
 
 /// A file is rewritten when more than `1 / DEAD_SHARE` of its bytes are dead.
 const DEAD_SHARE: u64 = 10;
+/// The same while disk space is short.
+const DEAD_SHARE_WHEN_SHORT: u64 = 100;
+/// With less room than this, moving entries from the log would only create tiny files.
+const FILE_BYTES_MIN: u64 = SEGMENT_BYTES_MIN;
 
 /// Selects the entries that a compaction retains.
 #[derive(Clone, Debug)]
@@ -50,6 +54,11 @@ pub struct Compaction {
     done: u64,
     rewrite: Option<Rewrite>,
     lost: IndexSet,
+    /// The bytes by which the history may still grow, if disk space is short.
+    room: Option<u64>,
+    /// The files to rewrite singly before all else, the emptiest last. `None` until the first step.
+    emptiest: Option<Vec<Arc<HistoryFile>>>,
+    is_out_of_room: bool,
 }
 
 /// A history file being written.
@@ -58,6 +67,8 @@ struct Rewrite {
     /// The files being replaced. The new file may also cover part of the log.
     files: Vec<Arc<HistoryFile>>,
     writer: HistoryWriter,
+    /// The last index that earlier files cover.
+    before: u64,
     /// The last index processed.
     after: u64,
     /// The highest index that the new file may cover.
@@ -71,7 +82,31 @@ struct Rewrite {
 impl Compaction {
     pub(super) fn new(archive: &Archive, reader: &Reader, filter: RetainFilter) -> Self {
         let (archive, reader, lost) = (archive.clone(), reader.clone(), IndexSet::default());
-        Self { archive, reader, filter, done: 0, rewrite: None, lost }
+        Self {
+            archive,
+            reader,
+            filter,
+            done: 0,
+            rewrite: None,
+            lost,
+            room: None,
+            emptiest: None,
+            is_out_of_room: false,
+        }
+    }
+
+    /// Adapts the compaction to a disk that is short of space. It first drops dead entries file by file, the emptiest
+    /// first, and uses about `room` more bytes at most. The space that it frees is added to the room.
+    #[must_use]
+    pub const fn within(mut self, room: u64) -> Self {
+        self.room = Some(room);
+        self
+    }
+
+    /// Whether some work was left out, because its result would not fit [within](Self::within) the room.
+    #[must_use]
+    pub const fn is_out_of_room(&self) -> bool {
+        self.is_out_of_room
     }
 
     /// Reads about `bytes_max` more bytes and writes the live entries. Returns false when done.
@@ -109,10 +144,15 @@ impl Compaction {
     /// Selects the next files to merge into one. The last merge also takes entries from the log.
     fn next_rewrite(&mut self) -> Result<Option<Rewrite>, Error> {
         let files = self.archive.files();
-        let bytes_max = self.archive.file_bytes();
+        let room = self.room.unwrap_or(u64::MAX);
+        let bytes_max = self.archive.file_bytes().min(room.max(FILE_BYTES_MIN));
         if self.filter.live_at < files.live_at {
             // With an older live set, entries dropped since then would look lost.
             return Ok(None);
+        }
+        if let Some((before, file)) = self.next_emptiest(&files, room) {
+            let upto = file.meta.last;
+            return self.begin(vec![file], before, upto, u64::MAX).map(Some);
         }
         loop {
             let (mut taken, mut bytes, mut is_due) = (Vec::new(), 0_u64, false);
@@ -144,20 +184,46 @@ impl Compaction {
                 return Ok(None);
             }
             if takes_log || is_due || taken.len() > 1 {
-                let after = self.done;
-                let writer = HistoryWriter::create(&self.archive)?;
-                let is_lossy = false;
-                return Ok(Some(Rewrite {
-                    files: taken,
-                    writer,
-                    after,
-                    upto,
-                    bytes_max,
-                    is_lossy,
-                }));
+                let adds_entries =
+                    takes_log && self.filter.live.count(files.upto.saturating_add(1), upto) > 0;
+                if bytes <= room && (!adds_entries || room >= FILE_BYTES_MIN) {
+                    return self.begin(taken, self.done, upto, bytes_max).map(Some);
+                }
+                self.is_out_of_room = true;
             }
             self.done = upto;
         }
+    }
+
+    /// The next file to rewrite singly, and the last index that earlier files cover. A file without live entries
+    /// needs no room.
+    fn next_emptiest(&mut self, files: &Files, room: u64) -> Option<(u64, Arc<HistoryFile>)> {
+        self.room?;
+        if self.emptiest.is_none() {
+            let mut dirty: Vec<_> =
+                files.history.iter().filter(|file| self.assess(file).1).cloned().collect();
+            dirty.sort_by_cached_key(|file| Reverse(file.live_bytes(&self.filter.live).0));
+            self.emptiest = Some(dirty);
+        }
+        let fits = |file: &mut Arc<HistoryFile>| file.live_bytes(&self.filter.live).0 <= room;
+        let Some(file) = self.emptiest.as_mut()?.pop_if(fits) else {
+            self.emptiest = Some(Vec::new());
+            return None;
+        };
+        let earlier =
+            files.history.iter().map(|it| it.meta.last).take_while(|last| *last < file.meta.last);
+        Some((earlier.last().unwrap_or(0), file))
+    }
+
+    fn begin(
+        &self,
+        files: Vec<Arc<HistoryFile>>,
+        before: u64,
+        upto: u64,
+        bytes_max: u64,
+    ) -> Result<Rewrite, Error> {
+        let writer = HistoryWriter::create(&self.archive)?;
+        Ok(Rewrite { files, writer, before, after: before, upto, bytes_max, is_lossy: false })
     }
 
     /// Whether a live entry in `after + 1..=last` is known to be unreadable.
@@ -176,7 +242,8 @@ impl Compaction {
     fn assess(&self, file: &HistoryFile) -> (u64, bool) {
         let (live_bytes, has_dead) = file.live_bytes(&self.filter.live);
         let dead_bytes = file.meta.bytes.saturating_sub(live_bytes);
-        let is_worthwhile = dead_bytes.saturating_mul(DEAD_SHARE) > file.meta.bytes;
+        let share = if self.room.is_some() { DEAD_SHARE_WHEN_SHORT } else { DEAD_SHARE };
+        let is_worthwhile = dead_bytes.saturating_mul(share) > file.meta.bytes;
         let repaired = self.archive.shared.repaired.next(self.done.saturating_add(1));
         let has_repairs = repaired.is_some_and(|index| index <= file.meta.last);
         let is_dirty = has_dead && (is_worthwhile || self.filter.erases);
@@ -217,13 +284,15 @@ impl Compaction {
 
     /// Replaces the source files with the new one, unless that would lose a live entry.
     fn end(&mut self, rewrite: Rewrite) -> Result<(), Error> {
-        let Rewrite { files, mut writer, after, is_lossy, .. } = rewrite;
+        let Rewrite { files, mut writer, before, after, is_lossy, .. } = rewrite;
         if is_lossy {
             // The next step rewrites the same files once more, without the part that cannot be read.
             return Ok(());
         }
-        let before = self.done;
-        self.done = after;
+        // A file that was rewritten out of order leaves the earlier ones still to do.
+        if before == self.done {
+            self.done = after;
+        }
         let meta = if writer.is_empty() { None } else { Some(writer.finish(after)?) };
         let made = meta.and(Some(&mut writer.output));
         let is_new = self.archive.file_set().change(made, |listing| {
@@ -244,6 +313,9 @@ impl Compaction {
             is_there && listing.history.is_sorted_by_key(|file| file.last)
         })?;
         if is_new {
+            let freed = files.iter().map(|file| file.meta.bytes).sum();
+            let used = meta.map_or(0, |meta| meta.bytes);
+            self.room = self.room.map(|room| room.saturating_add(freed).saturating_sub(used));
             self.archive.shared.repaired.forget(before.saturating_add(1), after);
         }
         Ok(())

@@ -289,3 +289,32 @@ fn excluded_entry_is_missing_and_blocks_nothing() {
     compact(&archive, &log.reader(), retain_filter(&[150].into(), 200, false));
     assert_eq!((archive.upto(), archive.entry(150).unwrap()), (200, Some(message(150))));
 }
+
+#[test]
+fn with_little_room_the_emptiest_files_go_first_and_make_room_for_the_others() {
+    const LAST: u64 = 800;
+    let dir = tempfile::tempdir().unwrap();
+    let (mut log, _) = fresh(dir.path(), &small());
+    append(&mut log, &mut 0, LAST);
+    let (archive, reader) = (open(dir.path()), log.reader());
+    compact(&archive, &reader, retain_filter(&(1..=LAST).collect(), LAST, false));
+    let before = stored(dir.path()).len();
+    let peak_without_room = |live: &BTreeSet<u64>| {
+        let mut compaction = archive.compact(&reader, retain_filter(live, LAST, false)).within(0);
+        let mut peak = 0;
+        while compaction.step(5000).unwrap() {
+            peak = stored(dir.path()).len().max(peak);
+        }
+        (peak, compaction.is_out_of_room())
+    };
+
+    // Every file has some live entries, so none can be rewritten.
+    let scattered: BTreeSet<u64> = (1..=LAST).filter(|index| index % 20 != 0).collect();
+    assert_eq!(peak_without_room(&scattered), (0, true));
+
+    // The last files have none, and deleting them makes room to rewrite the first.
+    let live: BTreeSet<u64> = scattered.range(..LAST / 2).copied().collect();
+    let (peak, is_out_of_room) = peak_without_room(&live);
+    assert!(peak <= before && !is_out_of_room, "{peak} of {before}");
+    assert_eq!(remains(&stored(dir.path()), LAST), live);
+}
