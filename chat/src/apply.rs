@@ -10,7 +10,7 @@ use crate::{
     command::{Action, Body, Command, MessageAction},
     id::{AccountId, SessionId},
     import::Origin,
-    limits::BOTS_LEVEL,
+    limits::{BOTS_LEVEL, SAFEGUARDS_LEVEL},
     outcome::{Accepted, Applied, CommandResponse, Event},
     rejection::Rejection,
     request::{Admission, RequestId},
@@ -68,6 +68,9 @@ impl State {
         };
         if command.has_content() && !applied.is_retained() {
             // Rejected or a duplicate: this entry's content will never be read, so it must be erased.
+            self.erasure.record_deletion(entry.time_us);
+        }
+        if self.level >= SAFEGUARDS_LEVEL && command.may_replace_text() {
             self.erasure.record_deletion(entry.time_us);
         }
         self.sweep_next(entry);

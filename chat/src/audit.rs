@@ -14,6 +14,7 @@ use crate::{
     limits::{self, ACCESS_LEVEL, shrinkable},
     permissions::Permission,
     rejection::Rejection,
+    retention::RetentionPolicy,
     settings::Setting,
     state::State,
 };
@@ -191,6 +192,13 @@ pub enum AuditAction {
         /// Whether it was deleted.
         deleted: bool,
     },
+    /// A public channel's retention was set, perhaps together with other settings.
+    ChannelRetentionSet {
+        /// The channel.
+        conversation: ConversationId,
+        /// The new retention.
+        keep: RetentionPolicy,
+    },
 }
 
 /// A change to an import. New variants are appended.
@@ -239,6 +247,7 @@ impl AuditAction {
         matches!(
             self,
             Self::ChannelSet { .. }
+                | Self::ChannelRetentionSet { .. }
                 | Self::MemberRemoved { .. }
                 | Self::MessageRemoved { .. }
                 | Self::Token { .. }
@@ -260,6 +269,7 @@ impl AuditAction {
             | Self::EmojiRemoved { account } => (Some(account), None),
             Self::Hook { bot, conversation, .. } => (Some(bot), conversation),
             Self::ChannelSet { conversation }
+            | Self::ChannelRetentionSet { conversation, .. }
             | Self::ChannelDeleted { conversation }
             | Self::MessageRemoved { conversation, .. } => (None, Some(conversation)),
             Self::MemberRemoved { conversation, account } => (Some(account), Some(conversation)),

@@ -16,6 +16,8 @@ mod action;
 mod bot_action;
 mod image_action;
 mod message_action;
+mod replaced_text;
+mod reserve;
 mod system_action;
 mod team_action;
 
@@ -42,7 +44,11 @@ use crate::{
     request::RequestId,
     retention::Tick,
     scheduled::Due,
-    sessions::{apply::Login, devices::DeviceSignIn, verified::VerifiedSignIn},
+    sessions::{
+        apply::Login,
+        devices::{DeviceSignIn, SignIn},
+        verified::{FirstFactor, VerifiedSignIn},
+    },
 };
 
 /// Initial buffer capacity, enough to encode most commands without reallocating.
@@ -119,6 +125,34 @@ impl Body {
             | Self::VerifiedSignIn(_)
             | Self::Import(_)
             | Self::SourcedImport(..)
+            | Self::Due(_)
+            | Self::System(_) => None,
+        }
+    }
+
+    /// The account that issues the command, if it names one. A node's own commands have none.
+    #[must_use]
+    pub const fn account(&self) -> Option<AccountId> {
+        match self {
+            Self::Act { account, .. }
+            | Self::Login(Login { account, .. })
+            | Self::Reset(Reset { account, .. })
+            | Self::FileChunk(FileChunk { account, .. }) => Some(*account),
+            Self::DeviceSignIn(DeviceSignIn { sign_in, .. }) => match sign_in {
+                SignIn::Login(Login { account, .. }) | SignIn::Reset(Reset { account, .. }) => {
+                    Some(*account)
+                }
+                SignIn::Register(_) => None,
+            },
+            Self::VerifiedSignIn(sign_in) => match &sign_in.first {
+                FirstFactor::Login(Login { account, .. })
+                | FirstFactor::Reset(Reset { account, .. }) => Some(*account),
+                FirstFactor::Sso(_) => None,
+            },
+            Self::Import(step) | Self::SourcedImport(step, _) => Some(step.account),
+            Self::Register(_)
+            | Self::Tick(_)
+            | Self::FileTick(_)
             | Self::Due(_)
             | Self::System(_) => None,
         }

@@ -8,10 +8,14 @@ use alloc::vec::Vec;
 
 use crate::{
     accounts::Role,
+    checkpoint::section::{Section, all, item},
     id::AccountId,
-    limits::{ACCESS_LEVEL, CLOCKS_LEVEL, EMOJI_LEVEL, RECOVERY_LEVEL, SWEEP_EVERY, THREADS_LEVEL},
+    limits::{
+        ACCESS_LEVEL, CLOCKS_LEVEL, EMOJI_LEVEL, FILES_LEVEL, RECOVERY_LEVEL, SAFEGUARDS_LEVEL,
+        SWEEP_EVERY, THREADS_LEVEL,
+    },
     request::{RequestId, newest_old},
-    state::State,
+    state::{SECTIONS, State},
 };
 
 impl State {
@@ -45,10 +49,29 @@ impl State {
         if level >= RECOVERY_LEVEL {
             self.begin_recording_renames();
         }
+        if level >= SAFEGUARDS_LEVEL {
+            // Texts that were replaced below this level have had no erasure deadline.
+            if self.reached_level.is_none() && self.has_owner() {
+                self.erasure.record_deletion(self.time_us());
+            }
+            self.reached_level = self.reached_level.max(Some(level));
+        }
         // Outcomes forgotten before this level raised no floor, so the floor is raised now. In the log's first
         // entries nothing was forgotten yet.
         if is_new && index > SWEEP_EVERY {
             self.raise_floors();
+        }
+    }
+
+    /// The level of the oldest release that can have written this state. It is exact from release 0.4.0 on.
+    #[must_use]
+    pub fn data_level(&self) -> u16 {
+        let has_sections = || SECTIONS.iter().any(|section| (section.items)(self).next().is_some());
+        match self.reached_level {
+            Some(level) => level,
+            None if self.renames.is_some() => RECOVERY_LEVEL,
+            None if has_sections() => FILES_LEVEL,
+            None => 1,
         }
     }
 
@@ -77,3 +100,12 @@ impl State {
         self.has_quotas() && self.account_known(account).role != Role::Owner
     }
 }
+
+pub(crate) const REACHED_LEVEL: Section = Section {
+    tag: 72,
+    items: |state| all(state.reached_level.into_iter()),
+    load: |state, bytes| {
+        let level = item::<u16>(bytes).filter(|level| *level >= SAFEGUARDS_LEVEL)?;
+        state.reached_level.replace(level).is_none().then_some(())
+    },
+};

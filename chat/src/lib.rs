@@ -49,6 +49,7 @@ pub mod activity;
 pub mod api_tokens;
 pub mod audit;
 pub mod avatars;
+mod backup;
 pub mod bots;
 pub mod channels;
 pub mod conversations;

@@ -154,8 +154,11 @@ pub const NOTICES_LEVEL: u16 = 14;
 pub const SOURCES_LEVEL: u16 = 14;
 /// The feature level that adds user groups, announcement channels, pauses, keywords and scheduled messages.
 pub const SCHEDULE_LEVEL: u16 = 14;
+/// The level of release 0.5.0. It holds scheduled messages when their session is revoked, erases replaced texts, and
+/// audits a channel's retention period.
+pub const SAFEGUARDS_LEVEL: u16 = 15;
 /// The newest feature level, and so the one that a node of this build understands.
-pub const NEWEST_LEVEL: u16 = RECOVERY_LEVEL;
+pub const NEWEST_LEVEL: u16 = SAFEGUARDS_LEVEL;
 
 /// Minimum retention period.
 pub const RETENTION_US_MIN: u64 = 5 * SECOND_US;

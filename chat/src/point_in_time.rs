@@ -27,18 +27,71 @@ impl State {
                 self.drop_follows_in(reader, id);
             }
         }
-        self.scheduled.remove_of(reader, |id, it| {
+        self.remove_deleted_data(reader, current);
+        self
+    }
+
+    fn remove_deleted_data(&mut self, reader: AccountId, current: &Self) {
+        let Self {
+            scheduled,
+            profiles,
+            images,
+            pauses,
+            // Queries reach these only through a conversation that the reader can read.
+            conversations: _,
+            channels: _,
+            directs: _,
+            saved: _,
+            default_channels: _,
+            retention: _,
+            files: _,
+            tombstones: _,
+            renames: _,
+            notices: _,
+            // The reader's own data, and what the whole team sees.
+            accounts: _,
+            preferences: _,
+            second_factors: _,
+            enrollments: _,
+            identities: _,
+            push: _,
+            settings: _,
+            registration: _,
+            sso_signup: _,
+            team_names: _,
+            bots: _,
+            slash_commands: _,
+            user_groups: _,
+            // No point-in-time read returns these.
+            position: _,
+            level: _,
+            reached_level: _,
+            floor: _,
+            owner_token: _,
+            erasure: _,
+            tokens: _,
+            swept: _,
+            invites: _,
+            resets: _,
+            audit: _,
+            quotas: _,
+            acme: _,
+            delivery_cursors: _,
+            api_tokens: _,
+            webhooks: _,
+            imports: _,
+            claims: _,
+        } = self;
+        scheduled.remove_of(reader, |id, it| {
             current.scheduled_item(reader, id).is_none_or(|now| now.revision != it.revision)
         });
-        let with_avatar = self.images.avatars().map(|(account, _)| account);
-        let with_profile = self.profiles.keys().copied().chain(with_avatar);
-        let deleted: Vec<_> = with_profile
-            .filter(|id| current.accounts.get(*id).is_none_or(|account| account.deleted))
-            .collect();
+        let with_avatar = images.avatars().map(|(account, _)| account);
+        let with_data = profiles.keys().chain(pauses.keys()).copied().chain(with_avatar);
+        let deleted: Vec<_> = with_data.filter(|id| !current.is_undeleted(*id)).collect();
         for account in deleted {
-            self.profiles.remove(&account);
-            self.images.set_avatar(account, None);
+            profiles.remove(&account);
+            pauses.remove(&account);
+            images.set_avatar(account, None);
         }
-        self
     }
 }

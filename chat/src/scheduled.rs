@@ -2,9 +2,12 @@
 //!
 //! Invariants:
 //! - An item's text is in the log entry that is its revision. That entry is live while the item refers to it.
-//! - An item stays until it is posted or its author deletes it. Only a past reminder makes room for a new item.
+//! - An item stays until it is posted, its author deletes it, or it has ended and outlived the retention period. Only
+//!   a past reminder makes room for a new item.
 
 mod due;
+mod expiry;
+mod hold;
 pub(crate) mod store;
 
 use alloc::string::String;
@@ -17,7 +20,7 @@ use crate::{
     SessionId, State, Target,
     api_tokens::scope::Credential,
     apply::{Caller, Entry, ExecResult},
-    limits::{self, DAY_US, shrinkable},
+    limits::{self, DAY_US, SAFEGUARDS_LEVEL, shrinkable},
     messages::Draft,
 };
 
@@ -74,7 +77,7 @@ pub enum Ending {
     Reminded,
     /// The message could not be posted.
     Failed(Rejection),
-    /// The message was overdue after a restore, so the old cluster may have posted it.
+    /// The message waits for its author's confirmation, after a restore or because its session was revoked.
     Held,
 }
 
@@ -93,6 +96,9 @@ pub struct Scheduled {
     pub revision: u64,
     /// The API token that wrote this revision. Nothing is posted after its revocation.
     token: Option<SessionId>,
+    /// The login session that wrote this revision, from [`SAFEGUARDS_LEVEL`] on. Stored in its own checkpoint section.
+    #[serde(skip)]
+    session: Option<SessionId>,
     /// The index and log time at which it ended, and the reason.
     pub ended: Option<(u64, u64, Ending)>,
 }
@@ -133,19 +139,29 @@ impl State {
         let (account, revision) = (caller.account, entry.index);
         let token = (self.credential(caller, entry.time_us) != Some(Credential::Login))
             .then_some(caller.session);
+        let session = (token.is_none() && self.level >= SAFEGUARDS_LEVEL).then_some(caller.session);
         let existing = |id| self.scheduled_item(account, id).ok_or(Rejection::NoSuchScheduled);
         let (id, removed, added) = match *action {
             ScheduleAction::Create { ref to, message, thread_only, ref text, due_us } => {
                 let draft = Draft { text, reply_to: message, is_exempt: thread_only };
                 let to = to.as_ref().map(|to| self.destination(account, to, draft)).transpose()?;
                 message.map(|id| self.message(account, id)).transpose()?;
-                let item =
-                    Scheduled { to, message, thread_only, due_us, revision, token, ended: None };
+                let item = Scheduled {
+                    to,
+                    message,
+                    thread_only,
+                    due_us,
+                    revision,
+                    token,
+                    session,
+                    ended: None,
+                };
                 self.check_scheduled(entry, account, &item, text)?;
                 (revision, self.item_to_evict(account)?, Some(item))
             }
             ScheduleAction::Update { id, ref text, due_us } => {
-                let item = Scheduled { due_us, revision, token, ended: None, ..existing(id)? };
+                let item =
+                    Scheduled { due_us, revision, token, session, ended: None, ..existing(id)? };
                 self.check_scheduled(entry, account, &item, text)?;
                 (id, Some(id), Some(item))
             }

@@ -7,9 +7,9 @@ use alloc::{sync::Arc, vec::Vec};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    apply::{Entry, ExecResult},
+    apply::{Caller, Entry, ExecResult},
     audit::AuditAction,
-    id::AccountId,
+    limits::SAFEGUARDS_LEVEL,
     outcome::{CommandResponse, Event},
     permissions::Permission,
     persistent_map::Map,
@@ -48,15 +48,20 @@ impl State {
         keys
     }
 
-    /// Removes the values of all keys but `keep`, and what depends on them.
+    /// Removes the values of all keys but `keep`, and what depends on them. From [`SAFEGUARDS_LEVEL`] on, that
+    /// includes every session but the caller's: an access token is a login token under the seal key.
     pub(crate) fn drop_secrets(
         &mut self,
         entry: Entry,
-        by: AccountId,
+        Caller { account: by, session }: Caller,
         keep: SealKeyId,
     ) -> ExecResult {
         self.check_permission(by, Permission::SetSignInPolicy)?;
-        if self.seal_keys().iter().all(|key| *key == keep) {
+        if self.level >= SAFEGUARDS_LEVEL {
+            for account in self.accounts.iter().map(|(id, _)| id).collect::<Vec<_>>() {
+                self.end_other_sessions(account, (account == by).then_some(session));
+            }
+        } else if self.seal_keys().iter().all(|key| *key == keep) {
             return Ok((CommandResponse::SettingChanged, None));
         }
         Arc::make_mut(&mut self.acme).retain_sealed_with(keep);

@@ -31,6 +31,7 @@ use crate::{
     import::{self, Imported, Imports, claims::Claims},
     inbox,
     invites::{self, Invite},
+    level,
     limits::{CLOCKS_LEVEL, STAMP_US_MAX},
     mentions::{self, Mentions},
     moderation,
@@ -66,14 +67,26 @@ pub struct Genesis {
     pub registration: Registration,
 }
 
-/// The chat at one index of the log.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub struct State {
+/// The state's position in the log. Only this module can move it.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) struct Position {
     applied: u64,
     time_us: u64,
     hash: u64,
+}
+
+/// The chat at one index of the log.
+///
+/// Account deletion, backups and point-in-time reads each match this struct without `..`, so that a new field does not
+/// compile until all three have decided what happens to it.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct State {
+    pub(crate) position: Position,
     /// The feature level at this index. It is stored in the log's configurations, not in checkpoints.
     pub(crate) level: u16,
+    /// The highest feature level that the data has reached, which survives a restore. It is recorded from
+    /// [`SAFEGUARDS_LEVEL`](crate::limits::SAFEGUARDS_LEVEL) on.
+    pub(crate) reached_level: Option<u16>,
     /// The greatest request id that any account has evicted.
     pub(crate) floor: Option<RequestId>,
     /// None once it is used.
@@ -137,10 +150,9 @@ impl State {
     #[must_use]
     pub fn new(genesis: Genesis) -> Self {
         Self {
-            applied: 0,
-            time_us: 0,
-            hash: hash::START,
+            position: Position { applied: 0, time_us: 0, hash: hash::START },
             level: 0,
+            reached_level: None,
             floor: None,
             owner_token: genesis.owner_token_hash,
             registration: genesis.registration,
@@ -188,7 +200,7 @@ impl State {
 
     /// An empty state at index `applied`, to be filled from a checkpoint.
     pub(crate) fn resumed(applied: u64, time_us: u64, hash: u64) -> Self {
-        Self { applied, time_us, hash, ..Self::new(Genesis::default()) }
+        Self { position: Position { applied, time_us, hash }, ..Self::new(Genesis::default()) }
     }
 
     /// Skips an entry that is not a command.
@@ -196,8 +208,8 @@ impl State {
     /// # Panics
     /// If `index` is not the next index.
     pub fn skip(&mut self, index: u64) {
-        assert!(index == self.applied + 1, "entries are applied in order, each once");
-        self.applied = index;
+        assert!(index == self.position.applied + 1, "entries are applied in order, each once");
+        self.position.applied = index;
     }
 
     /// Applies a checkpoint entry. Every node then takes a checkpoint of the resulting state.
@@ -216,58 +228,32 @@ impl State {
         self.erasure.due_us()
     }
 
-    /// Removes all sessions with their push subscriptions, API tokens, and reset and claim links. Used for backups, so
-    /// that a restore cannot revive one that has since ended.
-    ///
-    /// Incoming webhooks stay, or alerts would stop just after a disaster. Outgoing webhooks are paused, or a
-    /// rehearsal would call production systems.
-    #[must_use]
-    pub fn without_sessions(mut self) -> Self {
-        self.tokens = Map::new();
-        self.accounts.end_sessions();
-        self.push.remove_subscriptions();
-        self.enrollments = Map::new();
-        self.resets = Map::new();
-        self.claims.revoke(|_| true);
-        self.api_tokens.retain_hooks();
-        self.pause_all_webhooks();
-        self.scheduled.mark_restored();
-        self
-    }
-
-    /// Removes all attachments, for a smaller backup. Messages show them as expired. Avatars and custom emoji stay.
-    #[must_use]
-    pub fn without_files(mut self) -> Self {
-        self.files = Files::with(self.files.limits);
-        self
-    }
-
     /// The index of the last entry.
     #[must_use]
     pub const fn applied(&self) -> u64 {
-        self.applied
+        self.position.applied
     }
 
     /// Log time: that of the last command, in microseconds since 1970.
     #[must_use]
     pub const fn time_us(&self) -> u64 {
-        self.time_us
+        self.position.time_us
     }
 
     /// The running hash over the indexes and outcomes of all commands. Two nodes that applied the
     /// same entries have the same.
     #[must_use]
     pub const fn hash(&self) -> u64 {
-        self.hash
+        self.position.hash
     }
 
     /// Starts applying a command: advances the index and log time.
     pub(crate) fn begin(&mut self, index: u64, stamp_us: u64) -> Entry {
         self.skip(index);
         let stamp_us = stamp_us.min(STAMP_US_MAX);
-        self.time_us = stamp_us.max(self.time_us + 1);
-        let clock_us = if self.level < CLOCKS_LEVEL { self.time_us } else { stamp_us };
-        Entry { index, time_us: self.time_us, clock_us }
+        self.position.time_us = stamp_us.max(self.position.time_us + 1);
+        let clock_us = if self.level < CLOCKS_LEVEL { self.position.time_us } else { stamp_us };
+        Entry { index, time_us: self.position.time_us, clock_us }
     }
 
     /// Finishes applying a command: updates the running hash.
@@ -275,7 +261,7 @@ impl State {
         if entry.clock_us < entry.time_us {
             self.erasure.cap_deletion_times(entry.clock_us);
         }
-        self.hash = hash::continued(self.hash, &(self.applied, outcome));
+        self.position.hash = hash::continued(self.position.hash, &(self.position.applied, outcome));
     }
 }
 
@@ -317,14 +303,15 @@ impl AnnotationData {
 impl Annotations {
     /// Removes the data of a deleted message.
     pub(crate) fn forget(&mut self, seq: u64) {
-        if let Some(data) = &mut self.0 {
-            data.reactions.forget(seq);
-            data.mentions.forget(seq);
-            data.threads.forget(seq);
-            data.pins.remove(&seq);
-            for at in (0..).take(data.files_of(seq).count()) {
-                data.files.remove(&(seq, at));
-            }
+        let Some(data) = &mut self.0 else { return };
+        let attachments = data.files_of(seq).count();
+        let AnnotationData { reactions, mentions, threads, pins, files, imported: _ } = &mut **data;
+        reactions.forget(seq);
+        mentions.forget(seq);
+        threads.forget(seq);
+        pins.remove(&seq);
+        for at in (0..).take(attachments) {
+            files.remove(&(seq, at));
         }
     }
 }
@@ -424,4 +411,6 @@ pub(crate) const SECTIONS: &[Section] = &[
     notifications::PAUSES,
     scheduled::store::SCHEDULED,
     scheduled::store::RESTORED,
+    level::REACHED_LEVEL,
+    scheduled::store::SESSIONS,
 ];

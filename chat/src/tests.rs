@@ -30,6 +30,7 @@ mod properties;
 mod push;
 mod quotas;
 mod read_markers;
+mod replaced_texts;
 mod requests;
 mod retention;
 mod revocation;

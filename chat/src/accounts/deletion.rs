@@ -42,17 +42,7 @@ impl State {
         self.api_tokens.remove_of(account, |_| true);
         self.end_other_sessions(account, None);
         let deleted = self.accounts.delete(account).ok_or(Rejection::SessionEnded)?;
-        self.drop_second_factor(account);
-        self.identities.forget(account);
-        self.profiles.remove(&account);
-        self.remove_preferences_of(account);
-        self.remove_saved_by(account);
-        self.pauses.remove(&account);
-        self.scheduled.remove_of(account, |_, _| true);
-        self.drop_resets(account);
-        self.claims.remove_account(account);
-        self.revoke_links_by(account);
-        self.remove_avatar(account);
+        self.remove_personal_data(account);
         let mut wrote = deleted.wrote;
         for id in deleted.conversations.keys() {
             let member = self.conversation_known_mut(*id).remove_member(account);
@@ -75,5 +65,72 @@ impl State {
         self.erasure.record_deletion(entry.time_us);
         let event = Event::AccountDeleted { index: entry.index, account, erased: erase_messages };
         Ok((CommandResponse::AccountDeleted { account }, Some(event)))
+    }
+
+    /// Removes what the state stores about a deleted account outside its conversations.
+    fn remove_personal_data(&mut self, account: AccountId) {
+        let Self {
+            identities,
+            profiles,
+            pauses,
+            scheduled,
+            // Removed by the calls below.
+            second_factors: _,
+            enrollments: _,
+            preferences: _,
+            saved: _,
+            resets: _,
+            claims: _,
+            invites: _,
+            images: _,
+            // Removed by `remove_account`. The sessions take their push subscriptions along.
+            accounts: _,
+            tokens: _,
+            api_tokens: _,
+            push: _,
+            conversations: _,
+            files: _,
+            quotas: _,
+            // A deleted manager's bots stay, but lose their secrets with the manager's links.
+            bots: _,
+            webhooks: _,
+            slash_commands: _,
+            delivery_cursors: _,
+            // Records of the team that keep the account's id. The username stays taken in any case.
+            directs: _,
+            audit: _,
+            tombstones: _,
+            imports: _,
+            notices: _,
+            user_groups: _,
+            // Nothing here belongs to an account.
+            position: _,
+            level: _,
+            reached_level: _,
+            floor: _,
+            owner_token: _,
+            registration: _,
+            erasure: _,
+            channels: _,
+            swept: _,
+            settings: _,
+            default_channels: _,
+            retention: _,
+            team_names: _,
+            acme: _,
+            sso_signup: _,
+            renames: _,
+        } = self;
+        identities.forget(account);
+        profiles.remove(&account);
+        pauses.remove(&account);
+        scheduled.remove_of(account, |_, _| true);
+        self.drop_second_factor(account);
+        self.remove_preferences_of(account);
+        self.remove_saved_by(account);
+        self.drop_resets(account);
+        self.claims.remove_account(account);
+        self.revoke_links_by(account);
+        self.remove_avatar(account);
     }
 }

@@ -80,7 +80,11 @@ impl State {
         }
         self.record_changes(id, by, change);
         self.update_channel(id, change, renamed.map(|name| &**name));
-        self.audit_in(entry, by, id, AuditAction::ChannelSet { conversation: id });
+        let action = match change.keep.filter(|_| self.level >= limits::SAFEGUARDS_LEVEL) {
+            Some(keep) => AuditAction::ChannelRetentionSet { conversation: id, keep },
+            None => AuditAction::ChannelSet { conversation: id },
+        };
+        self.audit_in(entry, by, id, action);
         let event = Event::Channel { index: entry.index, conversation: id };
         Ok((CommandResponse::SettingChanged, Some(event)))
     }

@@ -297,7 +297,7 @@ impl State {
     ) -> ExecResult {
         let caller = Caller { account, session };
         match action {
-            Action::Logout { session } => self.log_out(entry, account, *session),
+            Action::Logout { session } => self.log_out(entry, caller, *session),
             Action::CreateChannel { name, private, topic } => {
                 self.create_channel(entry, account, NewChannel { name, topic, private: *private })
             }

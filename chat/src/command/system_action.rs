@@ -10,14 +10,13 @@ use crate::{
     bots::outgoing::Attempt,
     delivery::{Delivered, StreamId},
     id::AccountId,
-    limits::{BOTS_LEVEL, SCHEDULE_LEVEL, SIGN_IN_LEVEL, SYSTEM_LEVEL},
+    limits::{BOTS_LEVEL, SAFEGUARDS_LEVEL, SCHEDULE_LEVEL, SIGN_IN_LEVEL, SYSTEM_LEVEL},
     outcome::{Applied, CommandResponse},
     push::{Pushed, VapidKey},
     state::State,
 };
 
-/// An action of a node. None has an event, and each may be applied twice without harm, because its request id is not
-/// remembered.
+/// An action of a node. Each may be applied twice without harm, because its request id is not remembered.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub enum SystemAction {
     /// Replace the ACME record, if this is its next revision.
@@ -41,6 +40,8 @@ pub enum SystemAction {
     Pushed(Pushed),
     /// After a restore, hold the overdue scheduled messages for their authors.
     HoldOverdue,
+    /// Delete this account's ended scheduled items that have outlived the retention period.
+    ExpireScheduled(AccountId),
 }
 
 impl SystemAction {
@@ -51,6 +52,7 @@ impl SystemAction {
             Self::WebhookAttempts(_) => BOTS_LEVEL,
             Self::PushKey(_) | Self::Pushed(_) => SIGN_IN_LEVEL,
             Self::HoldOverdue => SCHEDULE_LEVEL,
+            Self::ExpireScheduled(_) => SAFEGUARDS_LEVEL,
         }
     }
 }
@@ -71,6 +73,9 @@ impl State {
                 Ok(())
             }
             SystemAction::HoldOverdue => self.hold_overdue(entry),
+            SystemAction::ExpireScheduled(account) => {
+                return Applied::fresh(self.expire_scheduled(entry, *account));
+            }
             SystemAction::PushKey(key) => self.offer_push_key(key),
             SystemAction::Pushed(pushed) => {
                 self.record_pushed(entry, pushed);

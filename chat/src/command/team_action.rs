@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     accounts::Role,
-    apply::{Entry, ExecResult},
+    apply::{Caller, Entry, ExecResult},
     channels::{NewChannel, settings::SetChannel},
     id::{AccountId, InviteId, MessageId, SessionId, TokenHash},
     invites::InviteTerms,
@@ -245,7 +245,9 @@ impl State {
             TeamAction::AcceptInvite { token_hash } => {
                 self.accept_invite(entry, account, token_hash)
             }
-            TeamAction::DropSecrets { keep } => self.drop_secrets(entry, account, *keep),
+            TeamAction::DropSecrets { keep } => {
+                self.drop_secrets(entry, Caller { account, session }, *keep)
+            }
             TeamAction::CreateTitledChannel { name, title, private, topic } => {
                 let channel = NewChannel { name, topic, private: *private };
                 self.create_titled_channel(entry, account, channel, title)

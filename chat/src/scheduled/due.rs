@@ -2,7 +2,8 @@
 //!
 //! Invariants:
 //! - A revision is posted at most once, never before its time, and with the permissions of that moment.
-//! - An account's items take effect in the order of their times.
+//! - An account's items take effect in the order of their times, except that a message waits for the end of its
+//!   conversation's import.
 //! - The `Due` entry is the message's body, because the search index assumes that no older entry becomes one.
 
 use alloc::{collections::BTreeMap, string::String, vec::Vec};
@@ -11,8 +12,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{Destination, Ending, Scheduled, ScheduledId};
 use crate::{
-    AccountId, CommandResponse, Event, MessageMeta, Rejection, State,
+    AccountId, CommandResponse, ConversationId, Event, MessageMeta, Rejection, State,
     apply::{Entry, ExecResult},
+    limits::SAFEGUARDS_LEVEL,
     mentions::Recipients,
     messages::Draft,
 };
@@ -39,32 +41,8 @@ pub struct Due {
     pub everyone: bool,
 }
 
-impl Scheduled {
-    const fn end(self, entry: Entry, ending: Ending) -> Self {
-        Self { ended: Some((entry.index, entry.time_us, ending)), ..self }
-    }
-}
-
 impl State {
-    /// Whether nothing is due until the leader has proposed [`HoldOverdue`](crate::SystemAction::HoldOverdue).
-    #[must_use]
-    pub const fn must_hold_overdue(&self) -> bool {
-        self.scheduled.is_restored
-    }
-
-    pub(crate) fn hold_overdue(&mut self, entry: Entry) -> Result<(), Rejection> {
-        self.scheduled.is_restored.then_some(()).ok_or(Rejection::NoSuchScheduled)?;
-        for (account, id) in self.overdue(entry.clock_us).collect::<Vec<_>>() {
-            // A repeated reminder does no harm.
-            if let Some(item) = self.scheduled_item(account, id).filter(|it| it.to.is_some()) {
-                self.scheduled.insert(account, id, item.end(entry, Ending::Held));
-            }
-        }
-        self.scheduled.is_restored = false;
-        Ok(())
-    }
-
-    fn overdue(&self, now_us: u64) -> impl Iterator<Item = (AccountId, ScheduledId)> {
+    pub(super) fn overdue(&self, now_us: u64) -> impl Iterator<Item = (AccountId, ScheduledId)> {
         let due =
             self.scheduled.pending.iter().take_while(move |((due_us, _), _)| *due_us <= now_us);
         due.map(|((_, id), account)| (*account, *id))
@@ -75,7 +53,12 @@ impl State {
     pub fn due_scheduled(&self, now_us: u64) -> Vec<Due> {
         let mut queues = BTreeMap::<_, Vec<_>>::new();
         for (account, id) in self.overdue(now_us) {
-            queues.entry(account).or_default().push(id);
+            if self
+                .scheduled_item(account, id)
+                .is_some_and(|it| !self.waits_for_import(account, &it))
+            {
+                queues.entry(account).or_default().push(id);
+            }
         }
         let mut round = Vec::new();
         for turn in 0.. {
@@ -93,7 +76,9 @@ impl State {
 
     pub(crate) fn apply_due(&mut self, entry: Entry, due: &Due) -> ExecResult {
         let Due { account, id, .. } = *due;
-        let pending = self.scheduled_by(account).filter(|(_, it)| it.ended.is_none());
+        let pending = self
+            .scheduled_by(account)
+            .filter(|(_, it)| it.ended.is_none() && !self.waits_for_import(account, it));
         let (next, item) =
             pending.min_by_key(|(_, it)| it.due_us).ok_or(Rejection::NoSuchScheduled)?;
         if next != id || item.revision != due.revision || item.to != due.to {
@@ -114,7 +99,8 @@ impl State {
                 Err(rejection) => ending = Ending::Failed(rejection),
             }
         }
-        self.scheduled.insert(account, id, item.end(entry, ending));
+        let ended = Some((entry.index, entry.time_us, ending));
+        self.scheduled.insert(account, id, Scheduled { ended, ..item });
         Ok((
             CommandResponse::Scheduled { id },
             Some(Event::Scheduled { index: entry.index, account }),
@@ -155,10 +141,24 @@ impl State {
 
     /// Whether `due` has the author and the conversation of a message.
     pub(crate) fn is_body_of(&self, due: &Due, at: &MessageMeta) -> bool {
-        let conversation = due.to.and_then(|to| match to {
+        due.account == at.author
+            && self.conversation_of(due.account, due.to) == Some(at.conversation)
+    }
+
+    fn waits_for_import(&self, author: AccountId, item: &Scheduled) -> bool {
+        let conversation =
+            self.conversation_of(author, item.to).and_then(|id| self.conversations.get(&id));
+        self.level >= SAFEGUARDS_LEVEL && conversation.is_some_and(|it| it.is_locked())
+    }
+
+    fn conversation_of(
+        &self,
+        author: AccountId,
+        to: Option<Destination>,
+    ) -> Option<ConversationId> {
+        match to? {
             Destination::Conversation(id) => Some(id),
-            Destination::User(user) => self.direct(due.account, user),
-        });
-        due.account == at.author && conversation == Some(at.conversation)
+            Destination::User(user) => self.direct(author, user),
+        }
     }
 }

@@ -5,7 +5,7 @@ use core::ops::Bound;
 
 use super::{Ending, Scheduled, ScheduledId};
 use crate::{
-    AccountId, State,
+    AccountId, SessionId, State,
     checkpoint::section::{Section, all, item},
     persistent_map::Map,
     push::due::IndexRange,
@@ -13,7 +13,7 @@ use crate::{
 
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Schedules {
-    items: Map<(AccountId, ScheduledId), Scheduled>,
+    pub(super) items: Map<(AccountId, ScheduledId), Scheduled>,
     /// The pending items, by time.
     pub(super) pending: Map<(u64, ScheduledId), AccountId>,
     /// Reminders and failures, which notify their author: the log time and the author, by the index at which they ended.
@@ -35,7 +35,7 @@ impl Schedules {
             None => {
                 self.pending.insert((item.due_us, id), account);
             }
-            // No push subscription survives a restore.
+            // One entry can hold many messages, and it usually ends the push subscriptions too.
             Some((.., Ending::Held)) => {}
             Some((index, time_us, _)) => {
                 self.alerts.insert(index, (time_us, account));
@@ -51,16 +51,18 @@ impl Schedules {
         }
     }
 
+    /// Removes the selected items of an account, and returns whether there were any.
     pub(crate) fn remove_of(
         &mut self,
         account: AccountId,
         is_selected: impl Fn(ScheduledId, &Scheduled) -> bool,
-    ) {
-        for (id, _) in
-            self.of(account).filter(|(id, item)| is_selected(*id, item)).collect::<Vec<_>>()
-        {
-            self.remove(account, id);
+    ) -> bool {
+        let selected: Vec<_> =
+            self.of(account).filter(|(id, item)| is_selected(*id, item)).collect();
+        for (id, _) in &selected {
+            self.remove(account, *id);
         }
+        !selected.is_empty()
     }
 
     /// Without pending items nothing is marked, so that older releases can still restore the backup.
@@ -111,4 +113,16 @@ pub(crate) const RESTORED: Section = Section {
     tag: 71,
     items: |state| all(state.scheduled.is_restored.then_some(true).into_iter()),
     load: |state, bytes| item::<bool>(bytes)?.then(|| state.scheduled.is_restored = true),
+};
+
+pub(crate) const SESSIONS: Section = Section {
+    tag: 73,
+    items: |state| {
+        all(state.scheduled.items.iter().filter_map(|(key, it)| Some((key, it.session?))))
+    },
+    load: |state, bytes| {
+        let (key, session) = item::<((AccountId, ScheduledId), SessionId)>(bytes)?;
+        state.scheduled.items.get_mut(&key)?.session = Some(session);
+        Some(())
+    },
 };

@@ -142,16 +142,19 @@ impl State {
     pub(crate) fn log_out(
         &mut self,
         entry: Entry,
-        account: AccountId,
+        Caller { account, session }: Caller,
         id: SessionId,
     ) -> ExecResult {
         // An expired session counts as missing, whether or not it has been swept.
         self.sweep_sessions(account, entry.time_us);
-        if self.end_session(account, id) {
-            Ok((CommandResponse::LoggedOut { session: id }, None))
-        } else {
-            Err(Rejection::NoSuchSession)
+        if !self.end_session(account, id) {
+            return Err(Rejection::NoSuchSession);
         }
+        // Ending another session is how people lock out a thief.
+        if id != session {
+            self.hold_scheduled_in(account, |written_in| written_in == Some(id));
+        }
+        Ok((CommandResponse::LoggedOut { session: id }, None))
     }
 
     /// Ends a session. Returns whether it existed.
@@ -243,8 +246,9 @@ impl State {
         self.end_other_sessions(account, None);
     }
 
-    /// Ends all of an account's login sessions, except `kept`.
+    /// Ends all of an account's login sessions except `kept`, and holds the messages that the others have scheduled.
     pub(crate) fn end_other_sessions(&mut self, account: AccountId, kept: Option<SessionId>) {
+        self.hold_scheduled_in(account, |written_in| kept.is_none() || written_in != kept);
         let sessions = self.account_known(account).sessions.keys().copied();
         for session in sessions.filter(|id| Some(*id) != kept).collect::<Vec<_>>() {
             self.end_session(account, session);

@@ -274,6 +274,7 @@ fn bodies_since_level_9() -> impl Iterator<Item = (&'static str, Body)> {
         .chain(super::sign_in_samples::bodies_of_level_12())
         .chain(super::imports::samples::bodies_of_level_13())
         .chain(bodies_of_level_14())
+        .chain([("expire_scheduled", Body::System(SystemAction::ExpireScheduled(AccountId(5))))])
 }
 
 fn bodies_of_level_14() -> [(&'static str, Body); 4] {

@@ -448,3 +448,28 @@ fn source_ids_are_limited() {
         );
     }
 }
+
+#[test]
+fn a_scheduled_message_waits_for_the_end_of_its_channels_import() {
+    let mut world = importing();
+    raise(&mut world.state, crate::limits::SAFEGUARDS_LEVEL);
+    let ops = world.import_with(ConversationKind::Public, "ops", &["mia", "max"]);
+    let set_locked = |world: &mut World, is_locked| {
+        world.state.conversation_known_mut(ops).annotations.imported.is_locked = is_locked;
+    };
+    // A later import locks the channel again.
+    set_locked(&mut world, false);
+    for to in ["#ops", "@mia"] {
+        world.schedule("max", Some(to), DAY_US).unwrap();
+    }
+    set_locked(&mut world, true);
+    assert_eq!(
+        world.next_day().into_iter().map(Result::unwrap).count(),
+        1,
+        "other messages do not wait"
+    );
+    assert_eq!(world.endings(), [None]);
+    must(&mut world, "olga", ABANDON);
+    world.next_day();
+    assert_eq!((world.endings(), world.state.texts().count()), (Vec::new(), 2));
+}

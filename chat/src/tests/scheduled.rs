@@ -8,12 +8,12 @@ use super::{
     },
     api_tokens::{create_token, issue, with_token},
     kit::{World, create, target},
-    team::{change, remove_member, suspend},
+    team::{change, open_reset, remove_member, reset, suspend},
     user_groups::{ops, restrict},
 };
 use crate::{
-    Action, Body, BotAction, Outcome, Rejection, SetChannel, SystemAction,
-    limits::{DAY_US, SCHEDULE_LEVEL, SECOND_US},
+    Action, Body, BotAction, Outcome, Rejection, SetChannel, Setting, SystemAction, TeamAction,
+    limits::{DAY_US, SAFEGUARDS_LEVEL, SCHEDULE_LEVEL, SECOND_US},
     scheduled::{AHEAD_US_MAX, Due, Ending, ROUND_ITEMS, SCHEDULED_MAX, ScheduleAction},
 };
 
@@ -28,7 +28,12 @@ fn later(world: &World, to: Option<&str>, in_us: u64) -> Action {
 }
 
 impl World {
-    fn schedule(&mut self, actor: &str, to: Option<&str>, in_us: u64) -> Result<u64, Rejection> {
+    pub(super) fn schedule(
+        &mut self,
+        actor: &str,
+        to: Option<&str>,
+        in_us: u64,
+    ) -> Result<u64, Rejection> {
         self.act(actor, later(self, to, in_us)).outcome.map(|_| self.state.applied())
     }
 
@@ -38,12 +43,12 @@ impl World {
     }
 
     /// Lets a day pass, and proposes one round.
-    fn next_day(&mut self) -> Vec<Outcome> {
+    pub(super) fn next_day(&mut self) -> Vec<Outcome> {
         self.clock_us += DAY_US;
         self.state.due_scheduled(self.clock_us).iter().map(|due| self.propose(due)).collect()
     }
 
-    fn endings(&self) -> Vec<Option<Ending>> {
+    pub(super) fn endings(&self) -> Vec<Option<Ending>> {
         self.state.scheduled_by(self.id("max")).map(|(_, it)| Some(it.ended?.2)).collect()
     }
 }
@@ -180,4 +185,72 @@ fn accounts_take_turns_when_more_is_due_than_a_round_holds() {
         [Some(Ending::Reminded)],
         "the last to be due is in the first round"
     );
+}
+
+#[test]
+fn a_password_reset_holds_messages_until_their_author_confirms_them() {
+    for (level, ending) in [(SCHEDULE_LEVEL, None), (SAFEGUARDS_LEVEL, Some(Ending::Held))] {
+        let (mut world, ..) = ops();
+        // The first message is from before the upgrade, so its session is unknown.
+        let id = world.schedule("max", Some("#ops"), DAY_US).unwrap();
+        raise(&mut world.state, level);
+        world.schedule("max", Some("#ops"), DAY_US).unwrap();
+        world.schedule("max", None, DAY_US).unwrap();
+        assert_round_trip(&world.state);
+        must(&mut world, "olga", open_reset("max", [201; 32]));
+        let (request, max) = (world.request(), world.id("max"));
+        world.apply(request, reset(max, 201, 202)).outcome.unwrap();
+        assert_eq!(world.endings(), [ending, ending, None]);
+        assert_round_trip(&world.state);
+        world.login("max");
+        let due_us = world.clock_us + DAY_US;
+        must(
+            &mut world,
+            "max",
+            Action::Schedule(ScheduleAction::Update { id, text: "mine".into(), due_us }),
+        );
+        world.next_day();
+        assert_eq!(world.state.texts().count(), if ending.is_some() { 1 } else { 2 });
+    }
+}
+
+#[test]
+fn changing_the_password_keeps_the_messages_of_that_session() {
+    let (mut world, ..) = ops();
+    raise(&mut world.state, SAFEGUARDS_LEVEL);
+    for _ in 0..2 {
+        world.login("max");
+        world.schedule("max", Some("#ops"), DAY_US).unwrap();
+    }
+    let password_hash = super::kit::PHC.into();
+    must(&mut world, "max", Action::SetPassword { password_generation: 0, password_hash });
+    assert_eq!(world.endings(), [Some(Ending::Held), None]);
+}
+
+#[test]
+fn ended_items_expire_with_the_retention_and_pending_ones_stay() {
+    let (mut world, ..) = ops();
+    raise(&mut world.state, SAFEGUARDS_LEVEL);
+    for (to, days) in [(Some("#ops"), 1), (None, 1), (None, 100)] {
+        world.schedule("max", to, days * DAY_US).unwrap();
+    }
+    must(&mut world, "mia", restrict(true));
+    world.next_day();
+    assert_eq!(world.state.author_of_expired_item(u64::MAX), None);
+    must(
+        &mut world,
+        "olga",
+        Action::Team(TeamAction::Set(Setting::KeepFor { within_us: 2 * DAY_US })),
+    );
+    let max = world.id("max");
+    for (expired, remaining) in [(None, 3), (Some(max), 1)] {
+        world.clock_us += DAY_US + SECOND_US;
+        assert_eq!(world.state.author_of_expired_item(world.clock_us), expired);
+        (0..2).for_each(|_| world.state.pass_checkpoint(world.state.applied() + 1));
+        let request = world.request();
+        world.apply(request, Body::System(SystemAction::ExpireScheduled(max)));
+        assert_eq!(world.state.live().count(), remaining);
+        assert_eq!(world.state.checkpoint_due_us().is_some(), expired.is_some());
+    }
+    assert_eq!(world.endings(), [None]);
 }

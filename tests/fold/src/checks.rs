@@ -32,6 +32,7 @@ pub(crate) fn restored(state: &State, level: u16, rng: &mut Rng) -> State {
         State::without_files,
         State::without_invites,
         State::without_sealed,
+        State::with_scheduled_held,
     ];
     let backup = options[rng.usize(..options.len())](state.clone().without_sessions());
     let mut restored = reloaded(&backup, level).at_level(0);
@@ -74,6 +75,9 @@ pub(crate) fn expiry(mut state: State) {
         }
     }
     assert_eq!(state.due_scheduled(u64::MAX), [], "an item is never due");
+    while let Some(author) = state.author_of_expired_item(now_us) {
+        apply(&mut state, Body::System(SystemAction::ExpireScheduled(author)));
+    }
     for meta in state.bodies(0, u64::MAX) {
         assert!(
             state.retention_us(meta.conversation).is_none(),

@@ -82,7 +82,7 @@ Example:
     /// Let the feature level rise; older versions can then no longer run
     #[command(after_help = "Example:\n  chatctl cluster release-level")]
     ReleaseLevel,
-    /// Drop the secrets of a lost or replaced seal key (owners only)
+    /// Drop the secrets of a lost or replaced seal key, and end all other sessions (owners only)
     #[command(after_help = "Example:\n  chatctl cluster drop-secrets --yes")]
     DropSecrets {
         /// Do not ask for confirmation

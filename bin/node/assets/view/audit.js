@@ -63,6 +63,9 @@ export class AuditLog {
     if (item.act === 'remove_second_factor' && !item.by) return t('audit.rescue', values);
     if (item.act === 'usergroup' && !item.user) return t('audit.former_usergroup', values);
     if (item.act === 'exported' && item.private) return t('audit.exported_private', values);
+    if (item.retention_policy === 'default') return t('audit.channel_retention_default', values);
+    if (item.act === 'channel' && (item.retention || item.retention_policy)) return t('audit.channel_retention', values);
+    if (item.act === 'file_limits' && item.retention) return t('audit.file_retention', values);
     const value = item.enabled === undefined ? '' : item.by_group ? '.group' : item.enabled ? '.on' : '.off';
     return maybe(`audit.${item.act}${value}`, values) ?? `${values.by}: ${item.act}`;
   }

@@ -62,6 +62,7 @@ recipes!(BOTS: BotAction, |d|
 
 recipes!(SYSTEM: SystemAction, |d|
     3 => HoldOverdue {},
+    2 => ExpireScheduled(d.state.author_of_expired_item(d.now_us).unwrap_or(d.focus.actor)),
     1 => Acme(Box::new(AcmeRecord {
         revision: d.about(d.state.acme().revision + 1),
         account: d.maybe(|d| d.sealed(ITEM_BYTES_MAX)),

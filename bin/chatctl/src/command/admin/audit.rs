@@ -39,5 +39,6 @@ fn line(app: &App, entry: &Audited) -> String {
         name => name,
     };
     let (time, by) = (app.output.time(&entry.time), visible_line(by));
-    format!("{time} {by} {}{}", visible_line(&entry.act), details.collect::<String>())
+    let details: String = details.collect();
+    format!("{time} {by} {}{details} (entry {})", visible_line(&entry.act), entry.id)
 }

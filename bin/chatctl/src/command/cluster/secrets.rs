@@ -2,6 +2,7 @@
 
 use std::io::{self, IsTerminal as _};
 
+use chat::limits::SAFEGUARDS_LEVEL;
 use serde_json::json;
 
 use crate::{ClientError, ClusterStatus, app::App, confirm::confirm_yes, output::visible_line};
@@ -17,17 +18,25 @@ pub(super) async fn drop_unreadable(app: &App, yes: bool) -> Result<(), ClientEr
     let client = app.client()?;
     let status = client.cluster().await?;
     let keys = missing_keys(&status);
-    if keys.is_empty() {
+    let can_ask = !app.no_input && io::stdin().is_terminal();
+    // Access tokens are sealed too, so a leaked key endangers the sessions even if the cluster stores no secret.
+    let ends_sessions = status.level >= Some(SAFEGUARDS_LEVEL);
+    if keys.is_empty() && !(ends_sessions && (yes || can_ask)) {
+        let hint = if ends_sessions { "; add --yes to end all other sessions" } else { "" };
         return app.output.done(
             &json!({"dropped": keys}),
-            "a running node can open every secret: nothing was dropped",
+            &format!("a running node can open every secret: nothing was dropped{hint}"),
         );
     }
-    let what = format!(
+    let secrets = format!(
         "the second factors, push subscriptions, outgoing webhooks, slash commands and ACME keys of seal key {}",
         visible_line(&keys.join(" and "))
     );
-    let can_ask = !app.no_input && io::stdin().is_terminal();
+    let what = match (keys.is_empty(), ends_sessions) {
+        (true, _) => "all sessions but this one".to_owned(),
+        (false, true) => format!("{secrets}, and all sessions but this one"),
+        (false, false) => secrets,
+    };
     if !(yes || (can_ask && confirm_yes(&format!("Permanently delete {what}?"))?)) {
         return Err(ClientError::usage_hint(
             "nothing was dropped",

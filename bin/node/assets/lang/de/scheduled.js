@@ -22,7 +22,7 @@ export const SCHEDULED = {
   'scheduled.alert.reminder': 'Erinnerung',
   'scheduled.alert.message': 'Nachricht nicht gesendet',
   'scheduled.failed': 'Nicht gesendet. {why}',
-  'scheduled.held': 'Diese Nachricht war beim Wiederherstellen einer Sicherung überfällig. Vielleicht wurde sie schon gesendet.',
+  'scheduled.held': 'Angehalten, weil ihre Sitzung beendet oder eine Sicherung wiederhergestellt wurde. Prüfe, ob sie von dir stammt und noch nicht gesendet wurde. Bearbeite sie, um sie neu zu planen.',
   'scheduled.open': 'Nachricht öffnen',
   'scheduled.edit': 'Bearbeiten',
   'scheduled.again': 'Neu planen',

@@ -2,7 +2,7 @@
 
 use axum::Json;
 use chat::{
-    AuditAction, AuditView, Setting,
+    AuditAction, AuditView, FileRetention, RetentionPolicy, Setting,
     audit::{BotChange, ImportChange},
 };
 use engine::{
@@ -93,9 +93,13 @@ pub(crate) struct AuditEntry {
     /// The new erasure deadline in seconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     erase_within: Option<u64>,
-    /// The new retention period in seconds; absent for "forever".
+    /// The new retention period in seconds: of the team, of a channel, or for `file_limits` of attachments. Absent if
+    /// there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     retention: Option<u64>,
+    /// For a channel whose retention was set to something else than a period: `forever` or `default`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    retention_policy: Option<&'static str>,
     /// The team's new name; empty if it was removed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::TeamName>))]
@@ -203,7 +207,14 @@ impl AuditEntry {
                 Self { act: if deleted { "delete_usergroup" } else { "usergroup" }, ..self }
             }
             AuditAction::TeamRenamed => Self { act: "team_name", ..self },
-            AuditAction::FileLimitsSet { .. } => Self { act: "file_limits", ..self },
+            AuditAction::FileLimitsSet { limits } => {
+                let retention = match limits.keep {
+                    FileRetention::For { within_us } => Some(within_us / chat::limits::SECOND_US),
+                    FileRetention::AsMessages => None,
+                };
+                Self { act: "file_limits", retention, ..self }
+            }
+            AuditAction::ChannelRetentionSet { keep, .. } => self.with_channel_retention(keep),
             AuditAction::EmojiRemoved { .. } => Self { act: "remove_emoji", ..self },
             AuditAction::ChannelSet { .. } => Self { act: "channel", ..self },
             AuditAction::MemberRemoved { .. } => Self { act: "remove_member", ..self },
@@ -211,6 +222,15 @@ impl AuditEntry {
                 Self { act: "remove_message", message: Some(message.to_string()), ..self }
             }
         }
+    }
+
+    fn with_channel_retention(self, keep: RetentionPolicy) -> Self {
+        let (retention, retention_policy) = match keep {
+            RetentionPolicy::For { within_us } => (Some(within_us / chat::limits::SECOND_US), None),
+            RetentionPolicy::Forever => (None, Some("forever")),
+            RetentionPolicy::TeamDefault => (None, Some("default")),
+        };
+        Self { act: "channel", retention, retention_policy, ..self }
     }
 
     fn with_setting(self, setting: Setting) -> Self {

@@ -162,7 +162,8 @@ struct ScheduledItem {
     message: Option<String>,
     #[serde(skip_serializing_if = "is_false")]
     thread_only: bool,
-    /// `pending`; `due` for a past reminder; `failed`; or `held` for a message that was overdue after a restore.
+    /// `pending`; `due` for a past reminder; `failed`; or `held` for a message that waits for your confirmation,
+    /// after a restore or because the session that scheduled it was revoked.
     state: &'static str,
     /// The log index at which it stopped being pending. The preference `alerts-read` has the newest that you have seen.
     #[serde(skip_serializing_if = "Option::is_none")]

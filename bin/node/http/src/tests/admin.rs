@@ -208,3 +208,19 @@ async fn display_name_and_status_appear_everywhere() {
     let me = patch(&node, "/v1/me", &olga, none).await;
     assert_eq!(me.json, json!({"name": "olga", "role": "owner", "unread": 0}));
 }
+
+#[tokio::test]
+async fn the_audit_log_shows_every_new_retention_period() {
+    let (node, olga) = start_with_owner().await;
+    for (path, retention, expected) in [
+        ("/v1/channels/general", json!(86_400), json!(["channel", 86_400, null])),
+        ("/v1/channels/general", json!("forever"), json!(["channel", null, "forever"])),
+        ("/v1/channels/general", json!("default"), json!(["channel", null, "default"])),
+        ("/v1/admin/files", json!(172_800), json!(["file_limits", 172_800, null])),
+        ("/v1/admin/settings", json!(259_200), json!(["retention", 259_200, null])),
+    ] {
+        node.write(&olga, &format!("PATCH {path}"), json!({"retention": retention})).await;
+        let entry = &node.get("/v1/admin/audit", &olga).await.json["items"][0];
+        assert_eq!(json!([entry["act"], entry["retention"], entry["retention_policy"]]), expected);
+    }
+}

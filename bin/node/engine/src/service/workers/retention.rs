@@ -1,4 +1,4 @@
-//! Retention: the leader finds expired messages and files, and proposes their deletion.
+//! Retention: the leader finds expired messages, files and scheduled items, and proposes their deletion.
 //!
 //! Expiry is measured by the cluster's clock, never by a log time that is ahead of it. Nothing is deleted while the
 //! clock has an unconfirmed gap.
@@ -6,8 +6,8 @@
 use std::time::Duration;
 
 use chat::{
-    Body, Command, ConversationId,
-    limits::{ACCESS_LEVEL, FILES_LEVEL, SECOND_US, TEAM_LEVEL},
+    Body, Command, ConversationId, SystemAction,
+    limits::{ACCESS_LEVEL, FILES_LEVEL, SAFEGUARDS_LEVEL, SECOND_US, TEAM_LEVEL},
 };
 use tokio::{
     sync::watch,
@@ -74,6 +74,9 @@ impl Service {
         if let Some(tick) = due {
             return self.delete(Body::Tick(tick)).await;
         }
+        if level >= SAFEGUARDS_LEVEL && self.delete_expired_item(now_us).await {
+            return true;
+        }
         // Below this level the fold selects the expired files by log time.
         if level < ACCESS_LEVEL && self.inner.clock.frozen_timestamps().is_some() {
             return false;
@@ -83,6 +86,13 @@ impl Service {
             Some(tick) => self.delete(Body::FileTick(tick)).await,
             None => false,
         }
+    }
+
+    async fn delete_expired_item(&self, now_us: u64) -> bool {
+        let Some(author) = self.inner.fold.state().author_of_expired_item(now_us) else {
+            return false;
+        };
+        self.delete(Body::System(SystemAction::ExpireScheduled(author))).await
     }
 
     async fn delete(&self, body: Body) -> bool {

@@ -1,0 +1,81 @@
+//! The state as a backup stores it.
+
+use crate::{files::Files, persistent_map::Map, state::State};
+
+impl State {
+    /// Removes all sessions with their push subscriptions, API tokens, and reset and claim links. Used for backups, so
+    /// that a restore cannot revive one that has since ended.
+    ///
+    /// Incoming webhooks stay, or alerts would stop just after a disaster. Outgoing webhooks are paused, or a
+    /// rehearsal would call production systems.
+    #[must_use]
+    pub fn without_sessions(mut self) -> Self {
+        let Self {
+            tokens,
+            accounts,
+            push,
+            enrollments,
+            resets,
+            claims,
+            api_tokens,
+            scheduled,
+            // Paused below. Their cursors stay, so that delivery can resume.
+            webhooks: _,
+            delivery_cursors: _,
+            // Access that is valid again after a restore, which `node restore` or the manual points out.
+            owner_token: _,
+            invites: _,
+            second_factors: _,
+            identities: _,
+            bots: _,
+            slash_commands: _,
+            // Content, settings and bookkeeping, which grant no access and start no work.
+            position: _,
+            level: _,
+            reached_level: _,
+            floor: _,
+            registration: _,
+            erasure: _,
+            conversations: _,
+            channels: _,
+            directs: _,
+            swept: _,
+            settings: _,
+            profiles: _,
+            preferences: _,
+            saved: _,
+            default_channels: _,
+            retention: _,
+            audit: _,
+            files: _,
+            images: _,
+            quotas: _,
+            tombstones: _,
+            team_names: _,
+            acme: _,
+            sso_signup: _,
+            imports: _,
+            renames: _,
+            notices: _,
+            user_groups: _,
+            pauses: _,
+        } = &mut self;
+        *tokens = Map::new();
+        accounts.end_sessions();
+        push.remove_subscriptions();
+        *enrollments = Map::new();
+        *resets = Map::new();
+        claims.revoke(|_| true);
+        api_tokens.retain_hooks();
+        scheduled.mark_restored();
+        self.pause_all_webhooks();
+        self
+    }
+
+    /// Removes all attachments, for a smaller backup. Messages show them as expired. Avatars and custom emoji stay.
+    #[must_use]
+    pub fn without_files(mut self) -> Self {
+        self.files = Files::with(self.files.limits);
+        self
+    }
+}

@@ -1,0 +1,42 @@
+//! Retention of the items that have ended: past reminders, and messages that failed or are held.
+//!
+//! The period counts from the item's end. A message has the retention of its conversation, and everything else has
+//! the team's.
+
+use super::{Destination, Scheduled};
+use crate::{
+    AccountId, CommandResponse, Event, Rejection, State,
+    apply::{Entry, ExecResult},
+};
+
+impl State {
+    /// An account that has an expired item at `now_us`. Visits every item.
+    #[must_use]
+    pub fn author_of_expired_item(&self, now_us: u64) -> Option<AccountId> {
+        let mut items = self.scheduled.items.iter();
+        items.find(|(_, item)| self.has_expired(item, now_us)).map(|((account, _), _)| *account)
+    }
+
+    pub(crate) fn expire_scheduled(&mut self, entry: Entry, account: AccountId) -> ExecResult {
+        let now_us = self.expiry_time_us(entry);
+        let mut remaining = self.scheduled.clone();
+        if !remaining.remove_of(account, |_, item| self.has_expired(item, now_us)) {
+            return Err(Rejection::NoSuchScheduled);
+        }
+        self.scheduled = remaining;
+        self.erasure.record_deletion(entry.time_us);
+        Ok((
+            CommandResponse::SettingChanged,
+            Some(Event::Scheduled { index: entry.index, account }),
+        ))
+    }
+
+    fn has_expired(&self, item: &Scheduled, now_us: u64) -> bool {
+        let Some((_, ended_us, _)) = item.ended else { return false };
+        let within_us = match item.to {
+            Some(Destination::Conversation(id)) => self.retention_us(id),
+            Some(Destination::User(_)) | None => self.settings.retention_us,
+        };
+        within_us.is_some_and(|within_us| ended_us.saturating_add(within_us) <= now_us)
+    }
+}
