@@ -22,6 +22,7 @@ mod idle_pages;
 mod import;
 mod large_audience;
 mod limits;
+mod long_running;
 mod membership;
 mod metrics;
 mod normalization;

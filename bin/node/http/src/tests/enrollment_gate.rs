@@ -26,7 +26,7 @@ const EXCEPTIONS: [&str; 6] = [
 ];
 
 /// Gives the account a second factor, bypassing HTTP and the comparison of a code.
-async fn enroll(node: &Node, token: &str) {
+pub(super) async fn enroll(node: &Node, token: &str) {
     let seed = Sealed { key: [1; 8], nonce: [2; 12], ciphertext: vec![3; 36] };
     let check = CodeCheck { seed: seed.nonce, now_us: 0, code: Code::Totp(1) };
     let hash = engine::genesis::token_hash(token);

@@ -166,13 +166,12 @@ impl Export {
     }
 
     fn check_access(&self, state: &State) -> Result<(), ExportFailed> {
-        let Caller { account, session, .. } = self.caller;
-        if !state.is_session(account, session, self.service.clock_us()) {
-            return Err(ExportFailed::Access(Rejection::SessionEnded));
-        }
+        self.caller.check_current(state, self.service.clock_us()).map_err(ExportFailed::Access)?;
         if self.filter.scope == ExportScope::Personal {
             return Ok(());
         }
-        state.check_permission(account, Permission::Export).map_err(ExportFailed::Access)
+        state
+            .check_permission(self.caller.account, Permission::Export)
+            .map_err(ExportFailed::Access)
     }
 }

@@ -329,13 +329,10 @@ impl Download {
 
     /// Checks access again, because a slow download can outlast the session or the permission.
     fn check_access(&self) -> Result<(), Rejection> {
-        let Caller { account, session, .. } = self.caller;
         let now_us = self.context.service.clock_us();
         self.context.read_untracked(|state| {
-            if !state.is_session(account, session, now_us) {
-                return Err(Rejection::SessionEnded);
-            }
-            state.file(account, self.file).map(drop)
+            self.caller.check_current(state, now_us)?;
+            state.file(self.caller.account, self.file).map(drop)
         })
     }
 }

@@ -228,8 +228,8 @@ fn read_in_session<T>(
     read: impl FnOnce(&State) -> T,
 ) -> Result<T, ServiceError> {
     let (now_us, state) = (service.clock_us(), service.inner.fold.state());
-    let is_valid = state.is_session(caller.account, caller.session, now_us);
-    is_valid.then(|| read(&state)).ok_or_else(ServiceError::session_ended)
+    caller.check_current(&state, now_us)?;
+    Ok(read(&state))
 }
 
 fn check_count(names: usize) -> Result<(), ServiceError> {

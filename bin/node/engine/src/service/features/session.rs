@@ -43,6 +43,26 @@ impl Caller {
         is_bearer.then_some(Self { account, session, scope: Some(scope) })
     }
 
+    /// Checks that the session or token is still valid. Anything that outlasts its request calls this before each step.
+    pub(crate) fn check_current(self, state: &State, now_us: u64) -> Result<(), Rejection> {
+        state
+            .is_session(self.account, self.session, now_us)
+            .then_some(())
+            .ok_or(Rejection::SessionEnded)
+    }
+
+    /// Like [`check_current`](Self::check_current), and requires at least this role.
+    pub(crate) fn check_role(
+        self,
+        state: &State,
+        now_us: u64,
+        role: Role,
+    ) -> Result<(), Rejection> {
+        self.check_current(state, now_us)?;
+        let actual = state.account(self.account).ok_or(Rejection::SessionEnded)?.role;
+        if actual >= role { Ok(()) } else { Err(Rejection::NotAllowed) }
+    }
+
     /// Rejects API tokens. The fold does this for commands; reads and cluster operations must call it.
     pub(crate) const fn require_session(self) -> Result<(), Rejection> {
         if self.scope.is_none() { Ok(()) } else { Err(Rejection::SessionRequired) }
@@ -146,9 +166,7 @@ impl RequestContext {
     ) -> Result<(), ServiceError> {
         caller.require_session()?;
         self.barrier().await?;
-        let account = self.read_untracked(|state| state.account(caller.account));
-        let actual = account.ok_or(Rejection::SessionEnded)?.role;
-        if actual >= role { Ok(()) } else { Err(Rejection::NotAllowed.into()) }
+        Ok(self.read_untracked(|state| caller.check_role(state, self.service.clock_us(), role))?)
     }
 
     fn find_session(&self, token: TokenHash) -> Result<Caller, Rejection> {

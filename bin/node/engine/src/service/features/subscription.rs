@@ -269,12 +269,9 @@ impl Subscription {
 
     /// Reads the state, unless the session has ended.
     fn read_state<T>(&self, read: impl FnOnce(&State) -> T) -> Result<T, ServiceError> {
-        let Caller { account, session, .. } = self.caller;
         let now_us = self.context.service.clock_us();
         self.context.read_untracked(|state| {
-            if !state.is_session(account, session, now_us) {
-                return Err(ServiceError::session_ended());
-            }
+            self.caller.check_current(state, now_us)?;
             Ok(read(state))
         })
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use chat::{AccountId, Role, SystemAction, limits::ACCESS_LEVEL};
+use chat::{AccountId, Rejection, Role, SystemAction, limits::ACCESS_LEVEL};
 use tokio::{sync::OwnedSemaphorePermit, task::spawn_blocking, time::timeout};
 
 use crate::{
@@ -25,7 +25,23 @@ pub struct Backup {
     settings: Option<replication::Settings>,
     state: chat::State,
     bodies: BodyReader,
-    _permit: Option<OwnedSemaphorePermit>,
+    /// The download that this backup is for, or `None` for a scheduled backup.
+    download: Option<Download>,
+}
+
+#[derive(Debug)]
+struct Download {
+    service: Service,
+    caller: Caller,
+    _permit: OwnedSemaphorePermit,
+}
+
+impl Download {
+    /// Checks access again, because a slow download can outlast the session or the role.
+    fn check_access(&self) -> Result<(), Rejection> {
+        let now_us = self.service.clock_us();
+        self.caller.check_role(&self.service.inner.fold.state(), now_us, Role::Owner)
+    }
 }
 
 /// The reason why a backup is incomplete.
@@ -34,6 +50,9 @@ pub enum BackupFailed<E> {
     /// The receiver stopped reading.
     #[error("the receiver stopped reading")]
     Send(#[source] E),
+    /// The session has ended, or its account is no longer an owner.
+    #[error("the receiver has lost access: {}", .0.code())]
+    Access(Rejection),
     /// Some message bodies are unreadable.
     #[error(transparent)]
     BodyReader(#[from] BodyError),
@@ -51,7 +70,14 @@ impl RequestContext {
             ServiceError::unavailable("busy", "another backup is in progress on this node")
         })?;
         let service = self.service.clone();
-        let snapshot = spawn_blocking(move || service.backup(Some(permit), with_files)).await;
+        let snapshot = spawn_blocking(move || {
+            let backup = service.backup(with_files)?;
+            Ok::<_, ReadError>(Backup {
+                download: Some(Download { service, caller, _permit: permit }),
+                ..backup
+            })
+        })
+        .await;
         let backup = snapshot.map_err(|_panic| {
             ServiceError::unavailable("unavailable", "this node cannot make a backup now")
         })??;
@@ -77,11 +103,7 @@ impl Service {
     }
 
     /// Takes the snapshot. Visits every message, so it must not run on a thread that serves clients.
-    pub(crate) fn backup(
-        &self,
-        permit: Option<OwnedSemaphorePermit>,
-        with_files: bool,
-    ) -> Result<Backup, ReadError> {
+    pub(crate) fn backup(&self, with_files: bool) -> Result<Backup, ReadError> {
         let selection = if with_files { BodySelection::All } else { BodySelection::WithoutFiles };
         let snapshot = self.inner.fold.bodies_after(&self.inner.store, 0, selection);
         let (state, bodies) = snapshot.map_err(|error| ReadError::Log(chain(&error)))?;
@@ -95,7 +117,7 @@ impl Service {
         // Until every node is upgraded, the previous release must be able to restore the backup.
         let core = self.inner.core.borrow().clone();
         let settings = (core.level >= ACCESS_LEVEL).then_some(core.config.settings);
-        Ok(Backup { head, settings, state: state.without_sessions(), bodies, _permit: permit })
+        Ok(Backup { head, settings, state: state.without_sessions(), bodies, download: None })
     }
 }
 
@@ -108,17 +130,21 @@ impl Backup {
     /// Writes the backup in chunks.
     ///
     /// # Errors
-    /// `send` fails, or a message body is unreadable.
+    /// `send` fails, a message body is unreadable, or the caller of a download has lost access.
     pub fn write<E>(
         self,
         mut send: impl FnMut(Bytes) -> Result<(), E>,
     ) -> Result<(), BackupFailed<E>> {
-        let Self { head, settings, state, mut bodies, _permit } = self;
+        let Self { head, settings, state, mut bodies, download } = self;
         let mut out = Vec::with_capacity(2 * CHUNK_BYTES);
         let mut send = |out: &mut Vec<u8>, bytes_min: usize| {
             if out.len() < bytes_min {
                 return Ok(());
             }
+            download
+                .as_ref()
+                .map_or(Ok(()), Download::check_access)
+                .map_err(BackupFailed::Access)?;
             let chunk = std::mem::replace(out, Vec::with_capacity(2 * CHUNK_BYTES));
             send(chunk.into()).map_err(BackupFailed::Send)
         };

@@ -154,7 +154,7 @@ impl Service {
         on_thread(move |is_cancelled| {
             let directory = Directory::open(dir, &config, store)?;
             // Without the permit of downloads, so that neither kind of backup blocks the other.
-            let backup = service.backup(None, true).map_err(ScheduledError::Snapshot)?;
+            let backup = service.backup(true).map_err(ScheduledError::Snapshot)?;
             drop(service);
             // Only now, because the snapshot takes a lock that requests need.
             if let Err(error) = rustix::process::setpriority_process(None, NICE) {

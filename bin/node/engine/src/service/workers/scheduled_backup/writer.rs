@@ -96,6 +96,7 @@ fn write(
         });
         produced.map_err(|failed| match failed {
             BackupFailed::Send(error) => error,
+            BackupFailed::Access(_) => unreachable!("only a download has a caller"),
             BackupFailed::BodyReader(error) => ScheduledError::Body(error),
         })
     })?;
