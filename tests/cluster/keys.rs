@@ -81,6 +81,9 @@ async fn doctor_fails_until_the_secrets_of_a_replaced_seal_key_are_dropped() {
     cli.expect(2, &["cluster", "drop-secrets"]);
     cli.expect(0, &["cluster", "drop-secrets", "--yes"]);
     cli.expect(0, &["doctor"]);
+    // The old key and any access token of this session would reveal its login token.
+    assert_eq!(owner.remove_webhook("deploy").await.unwrap_err().code(), "session_ended");
+    owner.login("owner", tests::cluster::PASSWORD).await.unwrap();
     owner.remove_webhook("deploy").await.unwrap();
     status_where(&owner, "push has a new key", |it| it.sealed_with().is_some_and(|key| key != old))
         .await;
@@ -122,4 +125,23 @@ async fn new_node_directories_name_revived_invites_and_missing_sections() {
         node(&cluster, "certs issue --dir . --node 3 127.0.0.1")
             .contains("[sso], [outbound] or [push]")
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_names_pending_scheduled_messages_or_holds_them() {
+    let (cluster, _) = cluster_with_channel(PROGRAMS, 1).await;
+    let cli = Cli::logged_in(&cluster, "owner");
+    cli.expect(0, &["send", "#general", "later", "--in", "1h"]);
+    cli.expect(0, &["backup", cluster.dir().join("backup").to_str().unwrap()]);
+    for (dir, flag, pending) in [("kept", "", 1), ("held", " --hold-scheduled", 0)] {
+        let printed =
+            node(&cluster, &format!("restore backup --nodes 127.0.0.1 --dir {dir}{flag}"));
+        assert_eq!(
+            printed.matches("  1 by @owner, the first due at").count(),
+            pending,
+            "{printed}"
+        );
+        let contents = Contents::of(&cluster.dir().join(dir).join("node-1/data/backup")).unwrap();
+        assert_eq!((contents.scheduled.len(), contents.head.entries), (pending, 1));
+    }
 }

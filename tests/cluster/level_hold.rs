@@ -60,6 +60,40 @@ async fn an_empty_file_holds_a_single_node_until_the_release() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_recovered_cluster_keeps_its_level_under_an_old_or_a_new_hold() {
+    for was_held in [true, false] {
+        let (mut old, _, cli) = old_cluster(1).await;
+        if was_held {
+            cli.expect(0, &["cluster", "hold-level"]);
+        }
+        old.kill(1);
+        let (mut cluster, printed) = old.recover();
+        let notice = if was_held { "stays held at 13" } else { "The data has feature level 13" };
+        assert!(printed.contains(notice), "{printed}");
+        if !was_held {
+            fs::write(cluster.node_dir(1).join("data/HOLD_LEVEL"), "").unwrap();
+        }
+        start(&mut cluster, &[1], NEW).await;
+        let owner = crate::recover::signed_in(&cluster, "owner").await;
+        assert_level_stays(&owner, |_| true).await;
+        cluster.kill(1);
+        start(&mut cluster, &[1], OLD).await;
+        send(&owner, "the way back is open").await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_manuals_file_holds_the_level_after_an_earlier_release_of_it() {
+    let (mut cluster, owner, cli) = old_cluster(3).await;
+    cli.expect(0, &["cluster", "release-level"]);
+    cluster.kill_all(&[1, 2, 3]);
+    let hold = format!("held {}\n", jiff::Timestamp::now().as_second());
+    fs::write(cluster.node_dir(1).join("data/HOLD_LEVEL"), hold).unwrap();
+    start(&mut cluster, &[1, 2, 3], NEW).await;
+    assert_level_stays(&owner, |mode| mode == "majority").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_hold_of_one_node_counts_while_it_is_down_and_spreads() {
     let (mut cluster, owner, cli) = old_cluster(3).await;
     cluster.kill_all(&[1, 2, 3]);

@@ -3,6 +3,7 @@
 
 mod v2;
 mod v3;
+mod v4;
 
 use std::{collections::BTreeSet, fs, path::PathBuf, process::Command, sync::Arc};
 
@@ -211,7 +212,13 @@ fn name_of(command: &chat::Command) -> String {
         Body::Act { action: action @ Action::Team(TeamAction::Set(_)), .. } => {
             (format!("{action:?}"), 3)
         }
+        Body::Act { action: Action::UserGroup(_, action), .. } => {
+            (format!("UserGroup {action:?}"), 2)
+        }
         Body::Act { action, .. } => (format!("{action:?}"), 2),
+        Body::Due(due) => {
+            (if due.to.is_some() { "Due Message" } else { "Due Reminder" }.to_owned(), 2)
+        }
         Body::FileChunk(chunk) => (format!("FileChunk {:?}", chunk.position), 2),
         Body::DeviceSignIn(it) => (format!("DeviceSignIn {:?}", it.sign_in), 2),
         Body::VerifiedSignIn(it) => (format!("VerifiedSignIn {:?}", it.first), 2),
@@ -220,7 +227,6 @@ fn name_of(command: &chat::Command) -> String {
         }
         Body::System(action) => (format!("System {action:?}"), 2),
         body @ (Body::Register(_)
-        | Body::Due(_)
         | Body::Login(_)
         | Body::Reset(_)
         | Body::Tick(_)

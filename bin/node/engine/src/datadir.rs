@@ -2,7 +2,8 @@
 
 pub mod acme_certificate;
 pub mod fork_marker;
-pub(crate) mod level_hold;
+pub mod free_space;
+pub mod level_hold;
 pub mod liveness_lock;
 pub mod peer_addresses;
 pub mod peer_watermarks;

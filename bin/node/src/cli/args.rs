@@ -318,6 +318,10 @@ pub(crate) struct RestoreArgs {
     /// Revoke all invites, because some may have been revoked or used up since the backup.
     #[arg(long)]
     pub(crate) drop_invites: bool,
+    /// Hold all scheduled messages until their authors confirm them, because some may have been cancelled since the
+    /// backup.
+    #[arg(long)]
+    pub(crate) hold_scheduled: bool,
 }
 
 /// `node recover`

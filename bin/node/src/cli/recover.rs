@@ -25,6 +25,7 @@ use std::{
 use engine::{
     backup::contents::Contents,
     config::{Config, METRICS_TOKEN_FILE, TlsClient},
+    datadir::level_hold,
     durable_fs,
     durable_fs::Access,
     genesis::{ClusterId, Genesis, GenesisNode, random_u128, token_hash},
@@ -37,7 +38,8 @@ use self::survey::Survey;
 use crate::{
     NodeError,
     cli::{
-        args::RecoverArgs, init, init::Layout, output::print, restore::BACKUP_FILE, restored_access,
+        args::RecoverArgs, init, init::Layout, output::print, restore, restore::BACKUP_FILE,
+        restored_access,
     },
 };
 
@@ -65,7 +67,8 @@ pub(crate) fn command(args: &RecoverArgs) -> Result<(), NodeError> {
         // The directory was empty before, and a partial cluster would block the next attempt.
         drop(fs::remove_dir_all(layout.dir()));
     })?;
-    let access = restored_access::notice(&contents);
+    let level = restore::level_notice(contents.level, level_hold::is_held(&config.node.data_dir));
+    let access = level + &restored_access::notice(&contents);
     print(&text::next_steps(&survey.findings, &config, &layout, &access))
 }
 
@@ -162,6 +165,9 @@ fn create_cluster(
     };
     let genesis_file = Genesis::path(&layout.data(id));
     durable_fs::create_file(&genesis_file, &genesis.encode(), Access::Private)?;
+    if level_hold::is_held(&config.node.data_dir) {
+        level_hold::hold(&layout.data(id))?;
+    }
     init::write_chatctl(layout, std::slice::from_ref(&own.client), uses_cluster_ca)?;
     Ok(contents)
 }

@@ -19,7 +19,8 @@ use engine::{
         copy_reduced,
     },
     config::{CLUSTER_NAME_ALLOWED, is_cluster_name},
-    durable_fs,
+    datadir::level_hold,
+    durable_fs, feature_level,
     file_error::FileError,
     genesis::Genesis,
 };
@@ -55,6 +56,7 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
     }
     let contents = Contents::of(&args.file)?;
     let mut access = restored_access::notice(&contents);
+    let level = level_notice(contents.level, false);
     let Contents { head, settings, digest, seal_keys, second_factors, .. } = contents;
     let name = args.name.as_ref().unwrap_or(&head.cluster_name).clone();
     if !is_cluster_name(&name) {
@@ -73,10 +75,11 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
     init::prepare_dir(&layout, &plan)?;
     let forgets_sealed = !seal_keys.is_empty() && !seal_keys.contains(&plan.seal_key.id());
     let factors = second_factor::restore_notice(second_factors, !forgets_sealed);
-    if forgets_sealed || args.drop_invites {
+    if forgets_sealed || args.drop_invites || args.hold_scheduled {
         let copy = args.dir.join(BACKUP_FILE);
         copy_reduced(&args.file, &copy, |state| {
             let state = if forgets_sealed { state.without_sealed() } else { state };
+            let state = if args.hold_scheduled { state.with_scheduled_held() } else { state };
             if args.drop_invites { state.without_invites() } else { state }
         })?;
         let kept = Contents::of(&copy)?;
@@ -91,7 +94,7 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
     let (dir, entries) = (args.dir.display(), head.entries);
     Ok(format!(
         "Created cluster \"{}\" of {} node{} in {dir}, with the old cluster's data up to entry {} ({entries} \
-         messages and attachment chunks).\n\n{notices}{factors}{access}{SHARED_SECTIONS_NOTICE}{}\
+         messages and attachment chunks).\n\n{level}{notices}{factors}{access}{SHARED_SECTIONS_NOTICE}{}\
          Sign in as before:              chatctl --config {dir}/chatctl.toml login NAME\n\n{}",
         plan.name,
         plan.nodes.len(),
@@ -100,6 +103,24 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
         start.unwrap_or_else(|| init::start_instructions(&args.dir, &plan)),
         init::ca_warning(&args.dir),
     ))
+}
+
+/// Describes the feature level of a cluster that is made from data at `level`, if that is not the newest.
+pub(crate) fn level_notice(level: u16, is_held: bool) -> String {
+    let newest = feature_level::supported();
+    if is_held {
+        format!(
+            "The feature level stays held at {level}, until you run `chatctl cluster release-level`.\n\n"
+        )
+    } else if level < newest {
+        format!(
+            "The data has feature level {level}. The new cluster rises to level {newest}, which older releases cannot \
+             open. To prevent that, create an empty file {} in each data directory before its first start.\n\n",
+            level_hold::FILE
+        )
+    } else {
+        String::new()
+    }
 }
 
 /// Adapts a backup's cluster settings to a new cluster of `nodes` nodes. Returns them with a notice for each change.
@@ -157,6 +178,7 @@ pub(crate) fn import_backup(
         if contents.digest != digest {
             return Err(missing_backup(&path));
         }
+        level_hold::record_restored_level(data_dir, contents.level)?;
         fill_archive(archive, &contents, &path)?;
         tracing::info!(index = contents.head.index, "restored");
     }

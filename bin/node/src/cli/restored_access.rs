@@ -1,13 +1,13 @@
 //! The notice of `node restore` and `node recover` about the access that older data brings back or ends.
 
-use std::time::SystemTime;
+use std::{collections::BTreeMap, time::SystemTime};
 
 use chat::{InviteView, bots::incoming::HookView, limits::SECOND_US};
 use engine::backup::contents::Contents;
 
 use crate::certs::format_time;
 
-/// Describes the invites, secrets, tokens and webhooks of a cluster that starts from this backup.
+/// Describes the invites, scheduled messages, secrets, tokens and webhooks of a cluster that starts from this backup.
 pub(crate) fn notice(contents: &Contents) -> String {
     let mut text = format!(
         "Repeat any offboarding since {}: suspended and deleted accounts, old passwords, roles and channel \
@@ -23,10 +23,29 @@ pub(crate) fn notice(contents: &Contents) -> String {
              `chatctl admin invite --revoke ID`, or all with `node restore --drop-invites`:\n{invites}\n"
         ));
     }
+    text.push_str(&scheduled_notice(&contents.scheduled));
     if contents.seal_keys.len() > 1 {
         text.push_str("Some secrets need another seal key. Give them up with `chatctl cluster drop-secrets`.\n\n");
     }
     text + &format_notice(&contents.hooks, contents.outgoing_webhooks)
+}
+
+fn scheduled_notice(pending: &[(u64, String)]) -> String {
+    let mut authors = BTreeMap::new();
+    for (due_us, author) in pending {
+        authors.entry(author).or_insert((0, *due_us)).0 += 1;
+    }
+    if authors.is_empty() {
+        return String::new();
+    }
+    let line = |(author, (count, due_us))| {
+        format!("  {count} by @{author}, the first due at {}\n", time(due_us))
+    };
+    format!(
+        "These scheduled messages are pending again, even if they have since been changed or cancelled. Those that \
+         are overdue at the first start are held for their authors. Hold all with `node restore --hold-scheduled`:\n{}\n",
+        authors.into_iter().map(line).collect::<String>()
+    )
 }
 
 fn invite_line(InviteView { id, by, expires_us, uses, used, .. }: &InviteView) -> String {

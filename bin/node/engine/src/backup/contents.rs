@@ -7,7 +7,7 @@ use std::{
     path::Path,
 };
 
-use chat::{CheckpointError, bots::incoming::HookView, sealed::SealKeyId};
+use chat::{CheckpointError, bots::incoming::HookView, limits::IMPORT_LEVEL, sealed::SealKeyId};
 use replication::{CheckpointHeader, Settings, TERM_MAX};
 use wal::{CheckpointId, IndexSet};
 
@@ -24,6 +24,8 @@ pub struct Contents {
     pub head: Head,
     /// The cluster settings, if the backup has them.
     pub settings: Option<Settings>,
+    /// The feature level of the release that wrote it.
+    pub level: u16,
     /// The checkpoint that every node of a new cluster begins with.
     pub id: CheckpointId,
     /// The entries that belong to the checkpoint.
@@ -38,6 +40,8 @@ pub struct Contents {
     pub hooks: Vec<HookView>,
     /// The number of its outgoing webhooks, which are all paused.
     pub outgoing_webhooks: usize,
+    /// The time and the author of each pending scheduled message, earliest first.
+    pub scheduled: Vec<(u64, String)>,
     /// The number of its accounts that have a second factor.
     pub second_factors: usize,
 }
@@ -113,6 +117,8 @@ impl Contents {
         Ok(Self {
             head,
             settings: reader.settings(),
+            // Only the settings tell a backup of release 0.3.0 from an older one.
+            level: state.data_level().max(reader.settings().map_or(0, |_| IMPORT_LEVEL)),
             id,
             live,
             digest,
@@ -120,6 +126,7 @@ impl Contents {
             invites: state.open_invites(None, 0),
             hooks: state.all_hooks(),
             outgoing_webhooks: state.webhooks().count(),
+            scheduled: state.pending_messages(),
             second_factors: state.second_factor_count(),
         })
     }

@@ -2,6 +2,9 @@
 //!
 //! A hold cannot be a log entry or a key of `node.toml`, which the previous release would refuse. The file has one
 //! line, `held GENERATION` or `released GENERATION LEVEL`. Anything else, such as an empty file, is a hold.
+//!
+//! A cluster that is made from a backup starts at level 1. The file `RESTORED_LEVEL` has the level of that backup, to
+//! which the cluster rises even while it is held.
 
 use std::{
     fs, io,
@@ -16,7 +19,35 @@ use crate::{
     file_error::FileError,
 };
 
-const FILE: &str = "HOLD_LEVEL";
+/// The name of the file in the data directory.
+pub const FILE: &str = "HOLD_LEVEL";
+const RESTORED_FILE: &str = "RESTORED_LEVEL";
+
+/// Whether the node with this data directory holds the level.
+#[must_use]
+pub fn is_held(data_dir: &Path) -> bool {
+    HoldFile::open(data_dir).stored().is_held
+}
+
+/// Holds the level in the data directory of a new cluster.
+///
+/// # Errors
+/// The file cannot be written.
+pub fn hold(data_dir: &Path) -> Result<(), FileError> {
+    durable_fs::replace_file(&data_dir.join(FILE), Hold::BY_HAND.line().as_bytes(), Access::Private)
+}
+
+/// Records the level of the backup that a cluster starts from.
+///
+/// # Errors
+/// The file cannot be written.
+pub fn record_restored_level(data_dir: &Path, level: u16) -> Result<(), FileError> {
+    durable_fs::replace_file(
+        &data_dir.join(RESTORED_FILE),
+        format!("{level}\n").as_bytes(),
+        Access::Private,
+    )
+}
 
 /// An operator's decision. The greatest one counts, so a hold wins over a release of the same generation.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
@@ -58,6 +89,8 @@ pub(crate) struct HoldFile {
     /// Locked while the file is written, so that readers never wait for the disk. `None` in tests without one.
     path: Mutex<Option<PathBuf>>,
     stored: Mutex<Hold>,
+    /// The level of the backup that the cluster was made from, or 0.
+    pub(crate) floor: u16,
 }
 
 impl HoldFile {
@@ -67,7 +100,9 @@ impl HoldFile {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Hold::default(),
             text => text.ok().and_then(|text| Hold::parse(&text)).unwrap_or(Hold::BY_HAND),
         };
-        Self { path: Mutex::new(Some(path)), stored: Mutex::new(stored) }
+        let restored = fs::read_to_string(data_dir.join(RESTORED_FILE)).ok();
+        let floor = restored.and_then(|text| text.trim().parse().ok()).unwrap_or(0);
+        Self { path: Mutex::new(Some(path)), stored: Mutex::new(stored), floor }
     }
 
     pub(crate) fn stored(&self) -> Hold {

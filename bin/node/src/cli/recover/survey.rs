@@ -7,7 +7,7 @@
 
 use std::{collections::BTreeMap, io::Write, path::Path, sync::Arc};
 
-use chat::{AccountId, Action, Body, Command, RequestId, SessionId, Target};
+use chat::{AccountId, Action, Body, Command, RequestId, SessionId, Target, limits::ACCESS_LEVEL};
 use election::{EntryId, Index, Term};
 use engine::{
     backup::{Head, Writer},
@@ -136,7 +136,7 @@ impl Survey {
 
     /// Writes everything as a valid backup, with a placeholder for each lost body.
     pub(super) fn write_backup(&self, path: &Path, cluster_name: &str) -> Result<(), NodeError> {
-        let Findings { last, bodies, time_us, .. } = &self.findings;
+        let Findings { last, bodies, time_us, members, .. } = &self.findings;
         let head = Head {
             index: last.index.0,
             term: last.term.0,
@@ -154,6 +154,10 @@ impl Survey {
                 Ok(())
             };
             let mut writer = Writer::begin(&head, &mut out);
+            // As in every backup, which also shows the data's feature level.
+            if members.level >= ACCESS_LEVEL {
+                writer.settings(members.settings, &mut out);
+            }
             self.state.clone().without_sessions().write_checkpoint(&mut |chunk: &[u8]| {
                 writer.state(chunk, &mut out);
                 flush(&mut out, WRITE_BUFFER_BYTES)
