@@ -1,6 +1,6 @@
 //! One public name leads to three nodes, and the one that a client has chosen loses contact with the leader.
 
-use reqwest::StatusCode;
+use reqwest::{StatusCode, Version};
 use serde_json::{Value, json};
 use tests::{
     cluster::{Cluster, eventually},
@@ -8,6 +8,7 @@ use tests::{
     relay::Conditions,
     wan::Wan,
 };
+use tokio::io::AsyncReadExt as _;
 
 use crate::PROGRAMS;
 
@@ -24,8 +25,25 @@ async fn a_node_with_blocked_udp_passes_its_clients_on_and_names_the_cause() {
     let hook = hook.json(&json!({"channel": "general", "label": "Alerts"})).send().await.unwrap();
     let hook: Value = hook.json().await.unwrap();
 
+    let events = http.get(format!("{public}/v1/events")).bearer_auth(wan.owner.token().unwrap());
+    let events = events
+        .version(Version::HTTP_11)
+        .header("Connection", "Upgrade")
+        .header("Upgrade", "websocket");
+    let events = events
+        .header("Sec-WebSocket-Version", 13)
+        .header("Sec-WebSocket-Key", "dGhlIHNhbXBsZSBub25jZQ==");
+    let mut socket = events.send().await.unwrap().upgrade().await.unwrap();
+
     wan.relay.set_between(1, &[2, 3], Conditions::CUT);
     wan.wait_until_served_by(&http, &[2, 3]).await;
+    let mut frames = Vec::new();
+    drop(socket.read_to_end(&mut frames).await);
+    let frames = String::from_utf8_lossy(&frames);
+    assert!(
+        frames.contains("ready") && !frames.contains("malformed"),
+        "the client is not blamed: {frames}"
+    );
     let posted =
         http.post(hook["url"].as_str().unwrap()).json(&json!({"text": "alert"})).send().await;
     assert_eq!(posted.unwrap().status(), StatusCode::OK);

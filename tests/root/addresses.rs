@@ -185,6 +185,21 @@ async fn links_return_after_an_interruption_while_dns_is_slow_failing_or_dead() 
     survives("dead").await;
 }
 
+/// Tunnels connect in the same way as these probes.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_slow_name_server_does_not_make_a_stopped_process_look_like_a_dead_host() {
+    let (mut host, first) = (Host::new("a.test:7410,b.test:7420,c.test:7430").await, "a.test:7411");
+    host.run("nft", "flush chain inet t c").unwrap();
+    host.write("hosts", "127.0.0.1 a.test b.test\n");
+    let _server = NameServer::start(host.shell.id(), Duration::from_secs(4));
+    host.restart(3);
+    host.register(first).await;
+    host.wait_for_status(first, WHOLE).await;
+    host.nodes[2].kill().unwrap();
+    host.wait_for_status(first, "the process of node 3 is not running").await;
+    host.wait_for_status(first, "absent, not voting").await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_waits_for_its_listen_address() {
     let (mut host, config) = (Host::new("10.79.0.1").await, "team/node-1/node.toml");

@@ -17,6 +17,7 @@
 
 mod closable;
 mod monitor;
+mod resolver;
 
 use std::{
     io,
@@ -32,19 +33,19 @@ use rustls::ServerConnection;
 use rustls_pki_types::ServerName;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _, copy, split},
-    net::{TcpStream, lookup_host},
+    net::TcpStream,
     sync::watch,
     time::{sleep, timeout},
 };
 use tokio_rustls::{StartHandshake, TlsConnector, client, server};
 
-use self::closable::closable;
+use self::{closable::closable, resolver::Resolver};
 use super::{Options, Tls, acceptor::Connection, tls::ACME_PROTOCOL};
 
 /// The ALPN protocol of a tunnel. A node before 0.4.0 refuses it.
 pub(crate) const PROTOCOL: &[u8] = b"holdfast-tunnel/1";
 
-/// The time for each of the two steps that open a tunnel: DNS with TCP, and TLS.
+/// The time for each of the two steps that open a tunnel: TCP and TLS.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(3);
 /// The time for which tunnels stay open after they are no longer needed, so that their requests can finish.
 const DRAIN_TIME: Duration = Duration::from_secs(10);
@@ -62,13 +63,20 @@ pub(crate) struct Tunnels {
     public_name: Option<String>,
     /// The node that gets this node's clients, while it is cut off.
     target: watch::Sender<Option<PeerEndpoint>>,
+    resolver: Resolver,
 }
 
 impl Tunnels {
     pub(crate) fn new(service: Service, transport: Weak<Transport>, options: &Options) -> Self {
         let public = options.public.as_ref().filter(|_| !matches!(options.tls, Tls::Off));
         let public_name = public.map(|public| public.at.host.clone());
-        Self { service, transport, public_name, target: watch::Sender::default() }
+        Self {
+            service,
+            transport,
+            public_name,
+            target: watch::Sender::default(),
+            resolver: Resolver::system(),
+        }
     }
 
     /// Whether this connection is passed on while the node is cut off.
@@ -115,7 +123,8 @@ impl Tunnels {
         from: IpAddr,
         peer: &PeerEndpoint,
     ) -> io::Result<()> {
-        let (mut tunnel, _can_serve) = self.open(connect(peer).await?, peer).await?;
+        let tcp = connect(self.resolver.addresses(peer).await, peer).await?;
+        let (mut tunnel, _can_serve) = self.open(tcp, peer).await?;
         let from = match from {
             IpAddr::V4(from) => from.to_ipv6_mapped(),
             IpAddr::V6(from) => from,
@@ -174,9 +183,9 @@ impl Tunnels {
 }
 
 /// Connects to the first address of the peer's client port that accepts.
-async fn connect(peer: &PeerEndpoint) -> io::Result<TcpStream> {
+async fn connect(addresses: Vec<IpAddr>, peer: &PeerEndpoint) -> io::Result<TcpStream> {
     let connecting = async {
-        let addresses = lookup_host((peer.url.at.host.as_str(), peer.url.at.port)).await?;
+        let addresses = addresses.into_iter().map(|address| (address, peer.url.at.port));
         let mut attempts: FuturesUnordered<_> = addresses.map(TcpStream::connect).collect();
         let mut failure = io::Error::from(io::ErrorKind::NotFound);
         while let Some(attempt) = attempts.next().await {

@@ -491,7 +491,9 @@ fn text_of(
         Some(Ok(Message::Text(text))) => Ok(Some(text)),
         Some(Ok(Message::Ping(_) | Message::Pong(_) | Message::Frame(_))) => Ok(None),
         Some(Ok(Message::Binary(_))) => Err(ApiError::malformed("frames must be JSON text").into()),
-        Some(Ok(Message::Close(_))) | None => Err(CloseReason::Disconnected),
+        Some(Ok(Message::Close(_)) | Err(tungstenite::Error::Io(_))) | None => {
+            Err(CloseReason::Disconnected)
+        }
         Some(Err(_)) => Err(CloseReason::Unreadable { bytes_max: api.limits.frame_bytes }),
     }
 }

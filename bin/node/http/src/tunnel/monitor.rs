@@ -57,7 +57,8 @@ impl Tunnels {
     }
 
     async fn if_serving(&self, peer: PeerEndpoint) -> Option<PeerEndpoint> {
-        let (_, can_serve) = self.open(connect(&peer).await.ok()?, &peer).await.ok()?;
+        let tcp = connect(self.resolver.addresses(&peer).await, &peer).await.ok()?;
+        let (_, can_serve) = self.open(tcp, &peer).await.ok()?;
         can_serve.then_some(peer)
     }
 
@@ -66,6 +67,7 @@ impl Tunnels {
         loop {
             sleep(PROBE_INTERVAL).await;
             let mut peers = self.service.peer_endpoints();
+            self.resolver.set_peers(&peers);
             peers.retain(|peer| self.transport().is_ok_and(|it| it.rtt(peer.node).is_none()));
             let causes = join_all(peers.iter().map(|peer| self.probe(peer))).await;
             let causes: BTreeMap<_, _> = peers.iter().map(|peer| peer.node).zip(causes).collect();
@@ -80,7 +82,11 @@ impl Tunnels {
 
     /// Finds out why a peer does not respond on its peer port.
     async fn probe(&self, peer: &PeerEndpoint) -> Option<Cause> {
-        match connect(peer).await {
+        let addresses = self.resolver.addresses(peer).await;
+        if addresses.is_empty() {
+            return Some(Cause::Dns);
+        }
+        match connect(addresses, peer).await {
             Err(error) if error.kind() == ErrorKind::ConnectionRefused => Some(Cause::Process),
             Err(_) => Some(Cause::Host),
             // A proxy or the kernel of a paused process also accepts connections, so only a handshake counts.
