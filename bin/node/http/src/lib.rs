@@ -90,6 +90,8 @@ pub struct Options {
     pub names: Vec<String>,
     /// The team's public URL, whose host name resolves to all nodes.
     pub public: Option<ClientUrl>,
+    /// Whether `outbound.allow` lists any host or network.
+    pub allows_private_receivers: bool,
     /// The hash of the token that grants access to the metrics.
     pub metrics_token: Option<TokenHash>,
     /// A loopback address at which the metrics need no token.
@@ -160,6 +162,7 @@ impl Options {
             trusted_proxies: Vec::new(),
             names: Vec::new(),
             public: None,
+            allows_private_receivers: true,
             metrics_token: None,
             metrics_listen: None,
             limits: Limits::DEFAULT,
@@ -223,6 +226,7 @@ struct ApiState {
     names: origin::Names,
     metrics_token: Option<TokenHash>,
     request_timeout: Duration,
+    allows_private_receivers: bool,
     timeouts: Timeouts,
     sockets: WebSocketTimeouts,
     cluster_status: ws::StatusPublisher,
@@ -261,6 +265,7 @@ impl Api {
             names: origin::Names::new(options),
             metrics_token: options.metrics_token,
             request_timeout: options.request_timeout,
+            allows_private_receivers: options.allows_private_receivers,
             timeouts: options.timeouts,
             sockets: options.sockets,
             cluster_status,

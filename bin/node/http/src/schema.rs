@@ -18,8 +18,10 @@ use chat::{
     notifications::{KEYWORD_BYTES_MAX, KEYWORDS_MAX},
     user_groups::USER_GROUP_MEMBERS_MAX,
 };
-use engine::{config::NODE_ID_MAX, search::query::QUERY_BYTES_MAX};
-use replication::{DURATION_MAX, MIN_COPIES_MAX};
+use engine::{
+    config::NODE_ID_MAX, search::query::QUERY_BYTES_MAX, service::webhooks::URL_BYTES_MAX,
+};
+use replication::{DURATION_MAX, MIN_COPIES_MAX, Settings, Timing};
 use utoipa::{
     PartialSchema, ToSchema,
     openapi::{
@@ -30,6 +32,11 @@ use utoipa::{
 
 const UUID_7: &str =
     "^[0-9A-Fa-f]{8}-[0-9A-Fa-f]{4}-7[0-9A-Fa-f]{3}-[89ABab][0-9A-Fa-f]{3}-[0-9A-Fa-f]{12}$";
+/// A pattern counts characters, so it has one alternative each for words of one, two and four bytes per character.
+const TRIGGER_PATTERN: &str = concat!(
+    r"^(all|mention|word:([!-~]{1,64}|[!-~\u00a1-\u07ff]{1,32}|",
+    r"[^\u0000-\u0020\u007f-\u00a0\u1680\u2000-\u200a\u2028\u2029\u202f\u205f\u3000]{1,16}))$",
+);
 
 macro_rules! schemas {
     ($($(#[doc = $doc:literal])+ $name:ident => $schema:expr,)+) => {$(
@@ -131,9 +138,9 @@ schemas! {
     NodeNumber => number(1, NODE_ID_MAX),
     /// The id of a node's data directory, as the cluster status shows it.
     DiskId => text(32, 32).pattern(Some("^[0-9A-Fa-f]{32}$")),
-    /// A timeout in the cluster settings, in milliseconds. The effective minimum depends on the node's heartbeat:
-    /// it is `min_delay_ms` of `GET /v1/admin/cluster/settings`.
-    ClusterTimeout => number(1, DURATION_MAX.0 / 1_000),
+    /// A timeout in the cluster settings, in milliseconds. The minimum is that for the default heartbeat. With another
+    /// heartbeat it is `min_delay_ms` of `GET /v1/admin/cluster/settings`.
+    ClusterTimeout => number(Settings::min_delay(Timing::default().heartbeat).0 / 1_000, DURATION_MAX.0 / 1_000),
     /// The number of disks that hold every acknowledged write.
     MinCopies => number(1, MIN_COPIES_MAX.into()),
     /// The number of users who can register with one invite.
@@ -148,8 +155,10 @@ schemas! {
     InviteChannels => list::<Name>(0, INVITE_CHANNELS_MAX),
     /// The members of a group DM other than you.
     GroupMembers => list::<Name>(2, GROUP_MAX - 1).unique_items(true),
-    /// A webhook's trigger.
-    Trigger => text(0, usize::MAX).pattern(Some(r"^(all|mention|word:\S+)$")),
+    /// A webhook's trigger. A word has no spaces or control characters, and at most 64 bytes of UTF-8.
+    Trigger => text(0, usize::MAX).pattern(Some(TRIGGER_PATTERN)),
+    /// The URL of a bot's receiver. It must be a public HTTPS URL, unless the node's `outbound.allow` lists its host.
+    ReceiverUrl => text(0, URL_BYTES_MAX).pattern(Some(crate::openapi::ANY_URL)),
     /// The ids of a message's attachments.
     Attachments => list::<DecimalId>(0, FILES_PER_MESSAGE_MAX),
     /// The SHA-256 that identifies an import's steps, in hexadecimal.

@@ -44,6 +44,8 @@ pub(super) fn build(config: &Config) -> Result<http_api::Options, NodeError> {
             .collect(),
         trusted_proxies: config.listen.trusted_proxies.clone(),
         public: config.cluster.public.clone(),
+        allows_private_receivers: !config.outbound.allowed_hosts.is_empty()
+            || !config.outbound.allowed_networks.is_empty(),
         metrics_token: metrics_token(&config.metrics.token_file)?,
         metrics_listen: config.listen.metrics,
         limits: nofile_limit::fit(config.limits),

@@ -121,6 +121,7 @@ pub(crate) struct SetCommand {
     #[cfg_attr(test, schema(value_type = schema::Name))]
     bot: String,
     /// The receiver's URL, of at most 2,048 bytes. It is never shown again.
+    #[cfg_attr(test, schema(value_type = schema::ReceiverUrl))]
     url: String,
     /// One line of at most 128 UTF-8 bytes, for the composer's suggestions.
     description: Option<String>,

@@ -199,7 +199,8 @@ async fn release_level(
 
 /// Drop the secrets that the nodes' seal key cannot open.
 ///
-/// This deletes such second factors, push subscriptions, outgoing webhooks and slash commands. Owners only.
+/// This deletes such second factors, push subscriptions, outgoing webhooks and slash commands. From
+/// feature level 15 on it also ends every session but the caller's, because access tokens are sealed too. Owners only.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/admin/cluster/drop-secrets", tag = "admin",
     responses((status = 204, description = "All remaining secrets can be opened")),
@@ -349,11 +350,11 @@ pub(crate) struct Transfer {
 pub(crate) struct SetCluster {
     /// Whether unresponsive nodes are removed from the voter set, down to a sole voter.
     pub(crate) auto_shrink: Option<bool>,
-    /// A voter that does not respond for this many milliseconds is removed from the voter set. Range: 1 to 3600000.
+    /// A voter that does not respond for this many milliseconds is removed from the voter set.
     #[cfg_attr(test, schema(value_type = Option<schema::ClusterTimeout>))]
     pub(crate) dead_after_ms: Option<u64>,
     /// One of the last two voters continues as sole voter after this many milliseconds without a response from the
-    /// other. Range: 1 to 3600000.
+    /// other.
     #[cfg_attr(test, schema(value_type = Option<schema::ClusterTimeout>))]
     pub(crate) solo_after_ms: Option<u64>,
     /// The minimum number of disks that hold an acknowledged write: 1 or 2. With 2, a sole voter rejects writes.

@@ -90,6 +90,7 @@ fn trigger(on: &str) -> Result<Trigger, Rejection> {
 #[serde(deny_unknown_fields)]
 pub(crate) struct SetWebhook {
     /// The receiver's URL, of at most 2,048 bytes. It is never shown again.
+    #[cfg_attr(test, schema(value_type = schema::ReceiverUrl))]
     url: String,
     /// The trigger: `all`, `mention`, or `word:` followed by the first word of the messages to deliver.
     #[cfg_attr(test, schema(value_type = schema::Trigger))]

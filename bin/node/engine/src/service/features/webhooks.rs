@@ -12,6 +12,7 @@ use chat::{AccountId, BotAction, Rejection, RequestId, bots::outgoing::Trigger};
 
 pub use self::{
     client::{HttpClient, HttpFailure, HttpRequest, HttpResponse, Traffic},
+    endpoint::URL_BYTES_MAX,
     sender::WebhookSender,
 };
 use super::bots::lookup_bot_name;

@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// Maximum size of a bot's URL.
-const URL_BYTES_MAX: usize = 2_048;
+pub const URL_BYTES_MAX: usize = 2_048;
 const KEY_BYTES: usize = 32;
 
 /// A URL and its signing key. The sealed form is the key followed by the URL.
