@@ -11,7 +11,9 @@ use chatctl::{Client, Outgoing, Target};
 use tests::{
     cluster::{Cluster, eventually},
     delivery::full_history,
-    operator_cli::status_where,
+    operator_cli::{Cli, status_where},
+    relay::Conditions,
+    wan::Wan,
     workload::{await_progress, under_load},
 };
 use tokio::sync::mpsc;
@@ -91,6 +93,45 @@ async fn a_node_that_was_down_for_long_receives_a_checkpoint_under_load() {
     })
     .await;
     check_same_history(&cluster, &owner).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_status_shows_the_progress_of_a_state_transfer() {
+    let cluster = Cluster::init(PROGRAMS, 3);
+    cluster.configure(SETTINGS);
+    let mut wan = Wan::of(cluster, Conditions::new(0, 0)).await;
+    let [leader, node, other] = wan.wait_until_all_vote().await[..] else { unreachable!() };
+    wan.cluster.kill(node);
+    wan.owner.create_channel("long", false, None).await.unwrap();
+    send_until_purged(&wan.owner, "missed").await;
+    let is_purged = |id| wan.cluster.log(id).matches("checkpoint index=").count() >= 3;
+    eventually("the logs are purged", async || is_purged(leader) && is_purged(other)).await;
+    // At this rate the transfer takes many seconds.
+    wan.relay.set_between(node, &[leader, other], Conditions::new(0, 0).limited(400_000, 100));
+    wan.cluster.spawn(node);
+    status_where(&wan.client(leader), "the node has copied something", |status| {
+        status
+            .nodes
+            .iter()
+            .any(|it| it.more.get("copied_bytes").is_some_and(|bytes| bytes.as_u64() > Some(0)))
+    })
+    .await;
+    let status = Cli::logged_in(&wan.cluster, "owner").expect(0, &["cluster", "status"]);
+    assert!(status.contains(&format!("node {node} is copying the data")), "{status}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replaced_topic_leaves_the_disk_although_nothing_is_deleted() {
+    let (cluster, owner) = start(1).await;
+    Cli::logged_in(&cluster, "owner").expect(0, &["admin", "settings", "--erase-within", "5s"]);
+    for topic in ["the replaced topic", "the current topic"] {
+        owner.change_channel("general", serde_json::json!({"topic": topic})).await.unwrap();
+    }
+    let is_stored = |text: &str| file_containing(&cluster, 1, text.as_bytes()).is_some();
+    eventually("only the current topic is stored", async || {
+        !is_stored("the replaced topic") && is_stored("the current topic")
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -99,7 +99,7 @@ async fn a_full_disk_refuses_writes_serves_reads_and_recovers_by_itself() {
 }
 
 /// The disk space state that each node reports.
-fn disk_states(status: &ClusterStatus) -> Vec<&str> {
+pub(crate) fn disk_states(status: &ClusterStatus) -> Vec<&str> {
     status.nodes.iter().map(|node| node.more["room"].as_str().unwrap_or("?")).collect()
 }
 
@@ -289,8 +289,18 @@ async fn texts(response: Response) -> Vec<String> {
     items.map(|message| message["text"].as_str().unwrap().to_owned()).collect()
 }
 
-/// Moves a node's data directory to the disk.
+/// Moves a node's data directory to the disk, with small segments and a small reserve.
 fn keep_data_on(disk: &SmallDisk, node_dir: &Path, id: u64) {
+    move_data_to(disk, node_dir, id);
+    let file = node_dir.join("node.toml");
+    let text = fs::read_to_string(&file).unwrap();
+    let storage =
+        format!("[storage]\nsegment_bytes = {SEGMENT_BYTES}\nreserve_bytes = {RESERVE_BYTES}");
+    fs::write(&file, format!("{text}\n{storage}\n")).unwrap();
+}
+
+/// Moves a node's data directory to the disk.
+pub(crate) fn move_data_to(disk: &SmallDisk, node_dir: &Path, id: u64) {
     let data = disk.path().join(format!("data-{id}"));
     fs::create_dir(&data).unwrap();
     for entry in fs::read_dir(node_dir.join("data")).unwrap() {
@@ -301,8 +311,5 @@ fn keep_data_on(disk: &SmallDisk, node_dir: &Path, id: u64) {
     let text = fs::read_to_string(&file).unwrap();
     let old = "data_dir = \"data\"";
     assert!(text.contains(old) && !text.contains("[storage]"), "{text}");
-    let text = text.replace(old, &format!("data_dir = \"{}\"", data.display()));
-    let storage =
-        format!("[storage]\nsegment_bytes = {SEGMENT_BYTES}\nreserve_bytes = {RESERVE_BYTES}");
-    fs::write(&file, format!("{text}\n{storage}\n")).unwrap();
+    fs::write(&file, text.replace(old, &format!("data_dir = \"{}\"", data.display()))).unwrap();
 }

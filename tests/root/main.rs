@@ -23,6 +23,7 @@ mod addresses;
 mod backups;
 mod clock_gaps;
 mod clocks;
+mod disk_pressure;
 mod failed_disk;
 mod full_disk;
 mod namespaces;

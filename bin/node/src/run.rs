@@ -33,7 +33,10 @@ use std::{
 use engine::{
     clock::Clock,
     config::{ClientUrl, Config, size},
-    datadir::{fork_marker, fork_marker::Marker, liveness_lock::LivenessLock, peer_addresses},
+    datadir::{
+        fork_marker, fork_marker::Marker, free_space::DataDisk, liveness_lock::LivenessLock,
+        peer_addresses,
+    },
     driver::{
         CoreError, Driver, Durability, PEER_EVENTS_MAX, Parts, Request,
         disk_space::SpaceMonitor,
@@ -344,7 +347,7 @@ impl Core {
         let (view, view_out) = watch::channel(CoreStatus::of(&boot.replica));
         let (fetches, fetched) = start_fetches(&store.reader)?;
         let (writer, durability) = spawn_writer(boot.log, metrics.disk.clone())?;
-        let parts = history_parts(&store, &writer, &transport, &reports);
+        let parts = history_parts(&store, &writer, &transport, &reports, config);
         let (history, checkpoint_worker, turn) = start_history(parts, boot.start);
         let scrub = ScrubThread::start(&store, &history, &config.storage, &metrics.disk)?;
         let driver = Driver::new(Parts {
@@ -355,7 +358,7 @@ impl Core {
             fetches,
             fetched,
             durability: durability.clone(),
-            space: space(config, &metrics.disk).watch(),
+            space: SpaceMonitor::of(data_disk(config), metrics.disk.clone()).watch(),
             transfer_server: start_transfer_server(&store, &transport)?,
             transport,
             seeds: join::others(config).collect(),
@@ -369,7 +372,6 @@ impl Core {
             apply_lock: Arc::clone(&turn),
             history: history.clone(),
             checkpoint_bytes: config.storage.checkpoint_bytes,
-            reserve_bytes: config.storage.reserve_bytes,
             view,
             reports: Arc::clone(&reports),
             clock: Arc::clone(&clock),
@@ -456,18 +458,19 @@ fn history_parts(
     writer: &wal::Writer,
     transport: &Arc<Transport>,
     reports: &Arc<Reports>,
+    config: &Config,
 ) -> history::Parts {
     history::Parts {
         store: store.clone(),
         purger: writer.purger(),
         transport: Arc::clone(transport),
         reports: Arc::clone(reports),
+        disk: data_disk(config),
     }
 }
 
-fn space(config: &Config, metrics: &Disk) -> SpaceMonitor {
-    let directory = config.node.data_dir.clone();
-    SpaceMonitor::of(directory, config.storage.reserve_bytes, metrics.clone())
+fn data_disk(config: &Config) -> DataDisk {
+    DataDisk::new(config.node.data_dir.clone(), config.storage.reserve_bytes)
 }
 
 fn spawn_writer(

@@ -32,6 +32,7 @@ mod links;
 pub mod presence;
 mod request;
 mod stats;
+mod stuck;
 mod voter_changes;
 pub mod wal_queue;
 pub mod watermarks;
@@ -41,8 +42,8 @@ use std::{collections::BTreeMap, pin::pin, sync::Arc, time::Duration};
 use bytes::Bytes;
 use election::{Index, Micros, NodeId, Ticket, VoterId};
 use replication::{
-    DiskSpace, Effect, Effects, FetchId, Halt, Input, Lane, LinkEvent, Message, Outcome,
-    ProposalId, ReadId, Replica, Role, codec::Packet, quic, quic::Transport,
+    Effect, Effects, FetchId, Halt, Input, Lane, LinkEvent, Message, Outcome, ProposalId, ReadId,
+    Replica, Role, codec::Packet, quic, quic::Transport,
 };
 use tokio::{
     sync::{mpsc, oneshot, watch},
@@ -66,6 +67,7 @@ pub use self::{
 };
 use crate::{
     clock::Clock,
+    datadir::free_space::FreeSpace,
     fold::{ApplyLock, Fold, Responder},
     history::{History, transfer_server::TransferServer},
     metrics::{Leadership, Metrics},
@@ -107,8 +109,8 @@ pub struct Parts {
     pub fetched: mpsc::Receiver<Fetched>,
     /// The log's fsync progress.
     pub durability: watch::Receiver<Durability>,
-    /// The free disk space level.
-    pub space: watch::Receiver<DiskSpace>,
+    /// The free disk space.
+    pub space: watch::Receiver<FreeSpace>,
     /// The QUIC connections to peers.
     pub transport: Arc<Transport>,
     /// Seed nodes to contact for admission while this node is not in the configuration.
@@ -131,8 +133,6 @@ pub struct Parts {
     pub transfer_server: TransferServer,
     /// Log bytes between checkpoints.
     pub checkpoint_bytes: u64,
-    /// Disk space that writes may not use.
-    pub reserve_bytes: u64,
     /// Publishes the core's status.
     pub view: watch::Sender<CoreStatus>,
     /// The status reports of this node and its peers.
@@ -173,6 +173,7 @@ pub struct Driver {
     intervals_since_report: u32,
     links: links::Measurements,
     hold: level_hold::LevelHold,
+    stuck: stuck::StuckDetector,
     logged: corruption::LoggedProblems,
     checkpoints: checkpoint::CheckpointSchedule,
     halted: Option<Halt>,
@@ -208,6 +209,7 @@ impl Driver {
             intervals_since_report: 0,
             links: links::Measurements::default(),
             hold: level_hold::LevelHold::default(),
+            stuck: stuck::StuckDetector::default(),
             logged,
             checkpoints,
             halted: None,
@@ -229,6 +231,7 @@ impl Driver {
     }
 
     async fn event_loop(&mut self) -> Result<(), CoreError> {
+        self.parts.replica.set_level_floor(self.parts.reports.hold.floor);
         self.update_level_hold(&self.parts.replica.status().config);
         self.renew_entropy();
         self.push_input(Input::Wake);
@@ -346,11 +349,6 @@ impl Driver {
     /// Queues an input. The core receives all inputs of an iteration as one batch.
     fn push_input(&mut self, input: Input) {
         self.inputs.push(input);
-    }
-
-    fn on_space(&mut self) {
-        self.view.disk_space = *self.parts.space.borrow_and_update();
-        self.push_input(Input::Space(self.view.disk_space));
     }
 
     fn on_durable(&mut self) -> Result<(), CoreError> {

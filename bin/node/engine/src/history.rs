@@ -10,7 +10,8 @@
 //! Invariants:
 //! - the log is purged only up to the older of two checkpoints, and only once its live entries are in the history;
 //! - nothing blocks on this thread;
-//! - compaction runs at most half of the time.
+//! - compaction runs at most half of the time;
+//! - a compaction that lacks disk space never delays the next checkpoint, which may be the one that frees space.
 
 mod compaction;
 mod error;
@@ -43,7 +44,10 @@ pub use self::{
     load_checkpoint::Start,
     transfer_client::{ResponseDeadline, scan_live_entries},
 };
-use crate::peers::Reports;
+use crate::{
+    datadir::free_space::DataDisk,
+    peers::{Reports, storage::HistoryActivity},
+};
 
 /// Maximum states queued for checkpointing. Erasing a deleted message needs two of them, however long the disk
 /// stays full.
@@ -52,8 +56,8 @@ const STATES_MAX: usize = 4;
 const CORRUPT_PARTS_MAX: usize = 64;
 /// Pause after a disk-full error.
 const DISK_FULL_PAUSE: Duration = Duration::from_secs(1);
-/// Delay before retrying a checkpoint after a disk-full error.
-const CHECKPOINT_PAUSE: Duration = Duration::from_secs(5);
+/// Delay before a checkpoint or a compaction that lacked disk space is retried.
+const DISK_FULL_RETRY: Duration = Duration::from_secs(5);
 /// Initial backoff after no connected node could repair a part.
 const REPAIR_BACKOFF_MIN: Duration = Duration::from_secs(10);
 /// Maximum repair backoff.
@@ -81,6 +85,11 @@ struct JobQueue {
     is_stopping: bool,
     /// States to checkpoint, oldest first. Each stays queued until it is written.
     states: VecDeque<Arc<Start>>,
+    /// The time at which to compact again without a new checkpoint.
+    compact_at: Option<Instant>,
+    is_compacting: bool,
+    /// The bytes that the pending state transfer has received.
+    copied_bytes: u64,
     /// A pending state transfer: the preferred peer, and the committed position that the checkpoint must be newer
     /// than. Stays set until the transfer ends.
     transfer: Option<(VoterId, Committed)>,
@@ -99,6 +108,7 @@ struct JobQueue {
 enum Job {
     Checkpoint(Arc<Start>),
     Erase,
+    Compact,
     Transfer { from: VoterId, committed: Committed },
     Repair(RottenPart),
 }
@@ -114,6 +124,8 @@ pub struct Parts {
     pub transport: Arc<Transport>,
     /// The status reports of this node and its peers.
     pub reports: Arc<Reports>,
+    /// The disk that holds the store.
+    pub disk: DataDisk,
 }
 
 /// The thread that writes checkpoints, compacts and repairs.
@@ -189,6 +201,21 @@ impl History {
         self.shared.changed.notify_all();
     }
 
+    /// Compacts again, because disk space has become short.
+    pub(crate) fn compact_soon(&self) {
+        self.shared.queue().compact_at = Some(Instant::now());
+        self.shared.changed.notify_all();
+    }
+
+    /// The worker's current work, for this node's report.
+    pub(crate) fn activity(&self) -> HistoryActivity {
+        let queue = self.shared.queue();
+        HistoryActivity {
+            is_busy: queue.is_compacting || !queue.states.is_empty(),
+            copied_bytes: queue.transfer.as_ref().map(|_| queue.copied_bytes),
+        }
+    }
+
     /// Starts a state transfer, preferably from `from`, unless one is in progress.
     pub(crate) fn transfer(&self, from: VoterId, committed: impl FnOnce() -> Committed) {
         self.shared.queue().transfer.get_or_insert_with(|| (from, committed()));
@@ -251,11 +278,13 @@ impl CheckpointWorker {
             let done = match job {
                 Job::Checkpoint(state) => self.checkpoint_and_compact(&state),
                 Job::Erase => self.erase(),
+                Job::Compact => self.compact_again(),
                 Job::Repair(part) => self.repair(part),
                 Job::Transfer { from, committed } => match self.run_transfer(from, committed) {
                     Ok(true) => return Ok(()),
                     result => {
-                        self.shared.queue().transfer = None;
+                        let mut queue = self.shared.queue();
+                        (queue.transfer, queue.copied_bytes) = (None, 0);
                         result.map(drop)
                     }
                 },
@@ -265,12 +294,8 @@ impl CheckpointWorker {
                 Err(StateError::Log(wal::Error::Poisoned)) if self.is_stopping() => {}
                 Err(StateError::Log(error)) if error.is_full() => {
                     // Nothing is lost: the log keeps every entry that was not moved to the history.
-                    let error = &error as &dyn std::error::Error;
-                    tracing::warn!(
-                        error,
-                        "no disk space for checkpoints and history; retrying later"
-                    );
-                    self.checkpoint_at = Instant::now() + CHECKPOINT_PAUSE;
+                    warn_of_full_disk(&error);
+                    self.checkpoint_at = Instant::now() + DISK_FULL_RETRY;
                     self.sleep(DISK_FULL_PAUSE);
                 }
                 done => done?,
@@ -290,6 +315,8 @@ impl CheckpointWorker {
                 return queue.states.front().cloned().map(Job::Checkpoint);
             } else if erase_at.is_some_and(|due| due <= now) {
                 return Some(Job::Erase);
+            } else if queue.compact_at.take_if(|due| *due <= now).is_some() {
+                return Some(Job::Compact);
             } else if let Some((from, committed)) = queue.transfer.clone() {
                 return Some(Job::Transfer { from, committed });
             } else if let Some(part) = queue.corrupt.pop_front() {
@@ -300,7 +327,12 @@ impl CheckpointWorker {
                 return Some(Job::Repair(part));
             }
             let repair_at = queue.unrepaired.front().map(|_| self.repair_at);
-            let due = checkpoint_at.into_iter().chain(erase_at).chain(repair_at).min();
+            let due = checkpoint_at
+                .into_iter()
+                .chain(erase_at)
+                .chain(queue.compact_at)
+                .chain(repair_at)
+                .min();
             let span = due.map_or(Duration::MAX, |due| due.saturating_duration_since(now));
             queue = self.shared.wait(queue, span);
         }
@@ -371,6 +403,10 @@ impl CheckpointWorker {
             queue = self.shared.wait(queue, until.saturating_duration_since(Instant::now()));
         }
     }
+}
+
+fn warn_of_full_disk(error: &(dyn std::error::Error + 'static)) {
+    tracing::warn!(error, "no disk space for checkpoints and history; retrying later");
 }
 
 /// Returns the feature level of a configuration entry. A version that cannot decode it has already halted.

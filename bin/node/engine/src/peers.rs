@@ -15,6 +15,7 @@ mod health_summary;
 pub(crate) mod links;
 pub(crate) mod problems;
 mod setup;
+pub(crate) mod storage;
 mod view;
 mod voter_view;
 
@@ -44,16 +45,13 @@ use self::{
     health::ClusterHealth,
     links::{Cause, LinksReport},
     setup::{LastKnown, SetupReport},
+    storage::StorageReport,
 };
 use crate::{datadir::level_hold::HoldFile, feature_level, seal::key_name};
 
 /// Number of recent state hashes that a node keeps for comparison with its peers.
 pub(crate) const HASH_SAMPLES_MAX: usize = 32;
 
-/// Granularity of reported free space, so that it rarely triggers a report.
-const SPARE_BYTES: u64 = 16 << 20;
-/// Peak disk usage of a file while it moves from the log to the history, as a multiple of its size.
-const COPIES_OF_FILE: u64 = 3;
 /// A node counts as reachable for this long after its last report, plus the slack of the links.
 const REACHABLE_FOR: Duration = Duration::from_millis(1_000);
 /// A non-member is listed as joining for this long after its last admission request.
@@ -90,7 +88,7 @@ struct ReportExtension {
     /// The voters that the node receives nothing from. Encoded after all fields of earlier releases.
     #[serde(skip)]
     unreachable: Vec<u64>,
-    /// Free space above the reserve, in units of [`SPARE_BYTES`]. Encoded after `unreachable`.
+    /// Free space above the reserve, in units of [`storage::SPARE_BYTES`]. Encoded after `unreachable`.
     #[serde(skip)]
     spare: Option<u64>,
     /// Sent since release 0.3.0, after `spare`.
@@ -105,9 +103,12 @@ struct ReportExtension {
     /// Sent since release 0.4.0, after `seal_key`.
     #[serde(skip)]
     links: Option<LinksReport>,
-    /// Encoded last.
+    /// Encoded after `links`.
     #[serde(skip)]
     setup: Option<SetupReport>,
+    /// Sent since release 0.5.0, last.
+    #[serde(skip)]
+    storage: StorageReport,
 }
 
 /// The node's free disk space level.
@@ -212,12 +213,6 @@ impl Report {
         self
     }
 
-    /// Adds the free space above the reserve.
-    pub(crate) const fn with_spare_bytes(mut self, bytes: u64) -> Self {
-        self.extension.spare = Some(bytes / SPARE_BYTES);
-        self
-    }
-
     /// Adds the id of the node's seal key.
     pub(crate) const fn with_seal_key(mut self, id: Option<SealKeyId>) -> Self {
         self.extension.seal_key = id;
@@ -246,6 +241,7 @@ impl Report {
                         self.extension.seal_key,
                         &self.extension.links,
                         self.extension.setup,
+                        self.extension.storage,
                     ),
                     bytes,
                 )
@@ -270,7 +266,8 @@ impl Report {
             postcard::take_from_bytes(rest).unwrap_or_default();
         let (seal_key, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let (links, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let (setup, _newer) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let (setup, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let (storage, _newer) = postcard::take_from_bytes(rest).unwrap_or_default();
         let extension = ReportExtension {
             unreachable,
             spare,
@@ -279,6 +276,7 @@ impl Report {
             seal_key,
             links,
             setup,
+            storage,
             ..extension
         };
         Some((Self { extension, ..report }, VolatileStats { clock_us, disk, own_clock_us }))
@@ -400,18 +398,6 @@ impl Reports {
         let nodes = self.nodes();
         let record = nodes.get(&node).and_then(|record| record.report.as_ref());
         record.map(|(report, _)| report.draining)
-    }
-
-    /// Returns a reachable node that lacks the disk space for a file of this size, if any.
-    pub(crate) fn lacks_space_for(&self, bytes: u64, config: &ClusterConfig) -> Option<NodeId> {
-        let nodes = self.nodes();
-        let lacks_space = |member: &&Member| {
-            let report = nodes.get(&member.node).and_then(|record| record.report.as_ref());
-            let recent = report.filter(|(_, when)| self.is_recent(*when));
-            let spare = recent.and_then(|(report, _)| report.extension.spare);
-            spare.is_some_and(|spare| spare * SPARE_BYTES < bytes.saturating_mul(COPIES_OF_FILE))
-        };
-        config.voters.iter().chain(&config.learners).find(lacks_space).map(|member| member.node)
     }
 
     /// The peers to report to.
@@ -543,6 +529,7 @@ fn node_view(member: &Member, report: Option<&Report>, term: Term, commit: u64) 
             ReportedDiskSpace::None => "none",
         }),
         lag: commit.saturating_sub(applied),
+        copied_bytes: report.and_then(|report| report.extension.storage.activity.copied_bytes),
         version: report.map_or_else(String::new, |report| report.version.clone()),
         level: report.map_or(0, |report| report.level),
         hash: report.map_or_else(String::new, |report| format!("{:016x}", report.hash)),

@@ -123,6 +123,7 @@ pub(crate) const NODE_CODES: &[(&str, u16)] = &[
     ("cluster_full", 409),
     ("would_split", 409),
     ("not_understood", 409),
+    ("disk_quota", 409),
     ("tus_version", 412),
     ("too_large", 413),
     ("encoding_unknown", 415),

@@ -185,8 +185,12 @@ pub(in crate::command) fn full(status: &ClusterStatus) -> Option<FullDisks> {
     let voters = || status.nodes.iter().filter(|node| member_kind(node) == "voter");
     let writable =
         voters().filter(|node| node.reachable && disk_space(node) != Some("none")).count();
+    let most_are_low = voters().filter(is_low).count() * 2 > voters().count();
     let leader_is_full = status.leader.is_some_and(|leader| nodes.contains(&leader));
-    Some(FullDisks { nodes, rejects_messages: leader_is_full || writable * 2 <= voters().count() })
+    Some(FullDisks {
+        nodes,
+        rejects_messages: leader_is_full || most_are_low || writable * 2 <= voters().count(),
+    })
 }
 
 impl FullDisks {
@@ -198,7 +202,7 @@ impl FullDisks {
 
     /// The fix for a full disk.
     pub(in crate::command) const FIX: &str = "free up disk space until more than storage.reserve_bytes (node.toml) \
-        is left; the node then resumes automatically";
+        is left, on the host or by deleting channels or files; the node then resumes automatically";
 }
 
 /// The node's reported disk space level.

@@ -121,7 +121,12 @@ fn remarks(status: &ClusterStatus) -> Vec<String> {
     remarks.extend(level::notes(status).iter().map(|(note, step)| format!("{note}: {step}")));
     for node in &status.nodes {
         let id = node.id;
-        if member_kind(node) == "learner" && !level::is_too_old(node) {
+        if let Some(bytes) = number(&node.more, "copied_bytes") {
+            remarks.push(format!(
+                "node {id} is copying the data from another node: {} so far",
+                crate::output::format_size(bytes)
+            ));
+        } else if member_kind(node) == "learner" && !level::is_too_old(node) {
             remarks.push(match node.lag.filter(|_| node.reachable) {
                 None => format!("learner {id} is offline: start it"),
                 Some(0) => format!("node {id} has caught up and will be promoted to voter shortly"),
@@ -189,8 +194,11 @@ fn number(more: &Map<String, Value>, name: &str) -> Option<u64> {
 /// The node's role, with its membership and drain state.
 fn role(node: &NodeStatus) -> String {
     let mut role = visible_line(&node.role);
-    if member_kind(node) != "voter" && member_kind(node) != node.role {
-        role.push_str(&format!(" {}", visible_line(member_kind(node))));
+    match member_kind(node) {
+        "voter" => {}
+        "known" => role.push_str(", not voting"),
+        kind if kind == node.role => {}
+        kind => role.push_str(&format!(", {}", visible_line(kind))),
     }
     if flag(node, "draining") {
         role.push_str(", drained");

@@ -15,6 +15,10 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 const REPLAYED_ENTRIES_MAX: u64 = 100_000;
 /// The shortest interval between checkpoints that only the number of entries causes.
 const ENTRIES_INTERVAL_MIN: Duration = Duration::from_secs(60);
+/// The shortest interval between checkpoints that free disk space. It is longer than the delay of the nodes' reports.
+const RECLAIM_INTERVAL_MIN: Duration = Duration::from_secs(3);
+/// The rate at which such checkpoints may write, so that steady deletions do not keep the disks busy.
+const RECLAIM_BYTES_PER_S: u64 = 16 << 20;
 
 /// The last checkpoint request and log start that were passed to the core.
 #[derive(Debug)]
@@ -68,7 +72,14 @@ impl Driver {
         let enough = self.parts.checkpoint_bytes.max(self.parts.history.checkpoint_bytes());
         let since = self.checkpoints.requested.map_or(self.checkpoints.started, |(_, when)| when);
         let entries = self.parts.fold.applied() - last;
+        let reclaim_interval =
+            Duration::from_secs(self.parts.history.checkpoint_bytes() / RECLAIM_BYTES_PER_S);
+        // Deleted content leaves the disks only after checkpoints, so a full disk does not wait for their deadline.
+        let frees_space = due_us.is_some()
+            && self.view.storage.wants_checkpoint
+            && since.elapsed() >= reclaim_interval.max(RECLAIM_INTERVAL_MIN);
         log_bytes >= enough
+            || frees_space
             || is_replay_long(entries, since.elapsed(), self.parts.checkpoint_bytes)
             || due_us.is_some_and(|due| due <= self.parts.clock.cluster_time_us())
     }

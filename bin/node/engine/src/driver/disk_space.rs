@@ -1,25 +1,20 @@
-//! Monitors free disk space, off the driver's thread.
-//!
-//! ```text
-//! free space:  |---- none ----|---- low ----|---- enough ----
-//!              0        reserve / 2      reserve
-//! leader accepts commands:                   yes
-//! follower accepts entries:    yes           yes
-//! ```
-//!
-//! The lower threshold lets followers whose disks fill at the leader's rate store what it has accepted. Writes
-//! resume automatically once space is freed.
+//! Monitors free disk space, off the driver's thread, and passes it to the core. `datadir/free_space.rs` has the
+//! thresholds. Writes resume automatically once space is freed.
 
-use std::{io, path::PathBuf, sync::Arc, time::Duration};
+use std::{io, sync::Arc, time::Duration};
 
 use futures_util::FutureExt as _;
-use replication::DiskSpace;
+use replication::{DiskSpace, Input, ReserveFilter};
 use tokio::{
     sync::watch,
     time::{MissedTickBehavior, interval},
 };
 
-use crate::metrics::Disk;
+use super::Driver;
+use crate::{
+    datadir::free_space::{DataDisk, FreeSpace},
+    metrics::Disk,
+};
 
 /// Polling interval. The reserve is far larger than what the log writes in this time.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -27,37 +22,26 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The free space monitor.
 #[expect(missing_debug_implementations, reason = "it holds handles that cannot be printed")]
 pub struct SpaceMonitor {
-    free_bytes: Arc<dyn Fn() -> io::Result<u64> + Send + Sync>,
-    reserve_bytes: u64,
+    measure: Arc<dyn Fn() -> io::Result<FreeSpace> + Send + Sync>,
     metrics: Disk,
     poll_interval: Duration,
 }
 
 impl SpaceMonitor {
-    /// Creates a monitor for the file system that contains `directory`.
-    pub fn of(directory: PathBuf, reserve_bytes: u64, metrics: Disk) -> Self {
-        let free_bytes = move || {
-            let found = rustix::fs::statvfs(&directory)?;
-            Ok(found.f_bavail.saturating_mul(found.f_frsize))
-        };
-        Self {
-            free_bytes: Arc::new(free_bytes),
-            reserve_bytes,
-            metrics,
-            poll_interval: POLL_INTERVAL,
-        }
+    /// Creates a monitor for this disk.
+    pub fn of(disk: DataDisk, metrics: Disk) -> Self {
+        Self { measure: Arc::new(move || disk.measure()), metrics, poll_interval: POLL_INTERVAL }
     }
 
     /// Checks now, then keeps polling until all receivers are dropped.
-    pub fn watch(self) -> watch::Receiver<DiskSpace> {
-        let result = (self.free_bytes)();
-        let first = result.map_or(DiskSpace::Enough, |free_bytes| self.level(free_bytes));
-        let (sender, receiver) = watch::channel(first);
+    pub fn watch(self) -> watch::Receiver<FreeSpace> {
+        let (sender, receiver) = watch::channel(FreeSpace::UNLIMITED);
+        self.publish((self.measure)(), &sender);
         tokio::spawn(self.poll(sender).boxed());
         receiver
     }
 
-    async fn poll(self, sender: watch::Sender<DiskSpace>) {
+    async fn poll(self, sender: watch::Sender<FreeSpace>) {
         let mut ticks = interval(self.poll_interval);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -65,49 +49,57 @@ impl SpaceMonitor {
                 () = sender.closed() => return,
                 _ = ticks.tick() => {}
             }
-            let measure = Arc::clone(&self.free_bytes);
+            let measure = Arc::clone(&self.measure);
             // Poll on a blocking thread, so that a hung disk stalls only this task.
-            let result = tokio::task::spawn_blocking(move || measure()).await;
-            match result {
-                Ok(Ok(free_bytes)) => self.publish(free_bytes, &sender),
-                // Keep the last known value.
-                Ok(Err(error)) => tracing::warn!(%error, "cannot determine the free disk space"),
-                Err(_panic) => return,
-            }
+            let Ok(measured) = tokio::task::spawn_blocking(move || measure()).await else { return };
+            self.publish(measured, &sender);
         }
     }
 
-    fn publish(&self, free_bytes: u64, sender: &watch::Sender<DiskSpace>) {
-        let level = self.level(free_bytes);
+    fn publish(&self, measured: io::Result<FreeSpace>, sender: &watch::Sender<FreeSpace>) {
+        let space = match measured {
+            Ok(space) => space,
+            // Keep the last known value.
+            Err(error) => return tracing::warn!(%error, "cannot determine the free disk space"),
+        };
+        self.metrics.free.set(space.free_bytes);
         sender.send_if_modified(|before| {
-            let has_changed = *before != level;
-            let reserve_bytes = self.reserve_bytes;
-            match level {
-                DiskSpace::Enough if has_changed => {
-                    tracing::info!(free_bytes, "enough free space again: accepting writes");
-                }
-                DiskSpace::Low | DiskSpace::None if has_changed => tracing::warn!(
-                    free_bytes,
-                    reserve_bytes,
-                    room = ?level,
-                    "too little free space: writes are refused until there is more \
-                     (storage.reserve_bytes)"
-                ),
-                DiskSpace::Enough | DiskSpace::Low | DiskSpace::None => {}
-            }
-            *before = level;
-            has_changed
+            log_change(*before, space);
+            std::mem::replace(before, space) != space
         });
     }
+}
 
-    fn level(&self, free_bytes: u64) -> DiskSpace {
-        self.metrics.free.set(free_bytes);
-        if free_bytes >= self.reserve_bytes {
-            DiskSpace::Enough
-        } else if free_bytes >= self.reserve_bytes / 2 {
-            DiskSpace::Low
-        } else {
-            DiskSpace::None
+fn log_change(before: FreeSpace, space: FreeSpace) {
+    let FreeSpace { free_bytes, reserve_bytes, .. } = space;
+    if space.level() == before.level() {
+        return;
+    }
+    match space.level() {
+        DiskSpace::Enough => {
+            tracing::info!(free_bytes, "enough free space again: accepting writes");
+        }
+        level @ (DiskSpace::Low | DiskSpace::None) => tracing::warn!(
+            free_bytes,
+            reserve_bytes,
+            room = ?level,
+            "too little free space: new content is refused until there is more (storage.reserve_bytes)"
+        ),
+    }
+}
+
+impl Driver {
+    pub(super) fn on_space(&mut self) {
+        let space = *self.parts.space.borrow_and_update();
+        let filter: ReserveFilter =
+            |body| chat::Command::decode(body).is_ok_and(|it| it.may_use_reserve());
+        self.parts.replica.set_reserve_filter(space.has_reserve_left().then_some(filter));
+        let before = std::mem::replace(&mut self.view.disk_space, space.level());
+        if before != space.level() {
+            self.push_input(Input::Space(space.level()));
+            if before == DiskSpace::Enough {
+                self.parts.history.compact_soon();
+            }
         }
     }
 }
@@ -125,23 +117,24 @@ mod tests {
     /// Simulates a failing `statvfs`.
     const UNKNOWN: u64 = u64::MAX;
 
-    fn monitor(disk: &Arc<AtomicU64>) -> watch::Receiver<DiskSpace> {
+    fn monitor(disk: &Arc<AtomicU64>) -> watch::Receiver<FreeSpace> {
         let disk = Arc::clone(disk);
-        let free_bytes = move || match disk.load(Ordering::Relaxed) {
+        let measure = move || match disk.load(Ordering::Relaxed) {
             UNKNOWN => Err(io::ErrorKind::Other.into()),
-            free_bytes => Ok(free_bytes),
+            free_bytes => {
+                Ok(FreeSpace { free_bytes, total_bytes: 1 << 20, reserve_bytes: RESERVE_BYTES })
+            }
         };
         SpaceMonitor {
-            free_bytes: Arc::new(free_bytes),
-            reserve_bytes: RESERVE_BYTES,
+            measure: Arc::new(measure),
             metrics: Metrics::new().disk,
             poll_interval: Duration::from_millis(1),
         }
         .watch()
     }
 
-    async fn becomes(space: &mut watch::Receiver<DiskSpace>, level: DiskSpace) {
-        let changed = timeout(Duration::from_secs(10), space.wait_for(|now| *now == level));
+    async fn becomes(space: &mut watch::Receiver<FreeSpace>, level: DiskSpace) {
+        let changed = timeout(Duration::from_secs(10), space.wait_for(|now| now.level() == level));
         drop(changed.await.expect("the level changes in time").expect("the monitor is running"));
     }
 
@@ -149,7 +142,11 @@ mod tests {
     async fn level_drops_below_the_reserve_and_recovers() {
         let disk = Arc::new(AtomicU64::new(RESERVE_BYTES));
         let mut space = monitor(&disk);
-        assert_eq!(*space.borrow_and_update(), DiskSpace::Enough, "the reserve itself is enough");
+        assert_eq!(
+            space.borrow_and_update().level(),
+            DiskSpace::Enough,
+            "the reserve itself is enough"
+        );
         for (free_bytes, level) in [
             (RESERVE_BYTES - 1, DiskSpace::Low),
             (RESERVE_BYTES / 2, DiskSpace::Low),
@@ -165,7 +162,7 @@ mod tests {
     #[tokio::test]
     async fn full_disk_is_reported_at_startup() {
         let space = monitor(&Arc::new(AtomicU64::new(0)));
-        assert_eq!(*space.borrow(), DiskSpace::None);
+        assert_eq!(space.borrow().level(), DiskSpace::None);
     }
 
     #[tokio::test]
@@ -174,7 +171,7 @@ mod tests {
         let mut space = monitor(&disk);
         disk.store(UNKNOWN, Ordering::Relaxed);
         let changed = timeout(Duration::from_millis(50), space.changed()).await;
-        assert!(changed.is_err() && *space.borrow() == DiskSpace::None);
+        assert!(changed.is_err() && space.borrow().level() == DiskSpace::None);
         disk.store(RESERVE_BYTES, Ordering::Relaxed);
         becomes(&mut space, DiskSpace::Enough).await;
     }
@@ -183,8 +180,10 @@ mod tests {
     async fn real_directory_has_free_space() {
         let metrics = Metrics::new();
         let dir = tempfile::tempdir().unwrap();
-        let space = SpaceMonitor::of(dir.path().to_path_buf(), 1, metrics.disk.clone()).watch();
-        assert_eq!(*space.borrow(), DiskSpace::Enough);
+        let space =
+            SpaceMonitor::of(DataDisk::new(dir.path().to_path_buf(), 1), metrics.disk.clone())
+                .watch();
+        assert_eq!(space.borrow().level(), DiskSpace::Enough);
         assert!(metrics.disk.free.get() > 1);
     }
 }

@@ -41,6 +41,7 @@ impl Driver {
         self.parts.clock.log_changes();
         self.sample(&status);
         let links = self.measure_links(&status);
+        self.detect_stuck(links.is_disk_stalled);
         self.update_level_hold(&status.config);
         self.log_lost_entries(&status);
         let (applied_and_hash, hash_sample) =
@@ -51,9 +52,7 @@ impl Driver {
             Report::of(&self.view, status.durable, status.draining, applied_and_hash, hash_sample)
                 .with_faulty(corruption::count(&status.faulty))
                 .with_seal_key(self.parts.reports.seal_key(self.parts.me.node))
-                .with_spare_bytes(
-                    self.parts.metrics.disk.free.get().saturating_sub(self.parts.reserve_bytes),
-                )
+                .with_storage(*self.parts.space.borrow(), self.parts.history.activity())
                 .with_forks(self.parts.watermarks.forks())
                 .with_links(links)
                 .with_setup(&self.parts.reports)
@@ -67,6 +66,7 @@ impl Driver {
             self.broadcast(report, clock_us);
         }
         self.publish_health();
+        self.view.storage = self.parts.reports.storage(&self.view);
     }
 
     fn broadcast(&self, report: Report, clock_us: Option<u64>) {

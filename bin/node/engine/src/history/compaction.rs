@@ -5,7 +5,10 @@ use std::time::{Duration, Instant};
 
 use wal::{IndexSet, Sieve};
 
-use super::{CheckpointWorker, REPAIR_BACKOFF_MIN, StateError, Store};
+use super::{
+    CheckpointWorker, DISK_FULL_RETRY, REPAIR_BACKOFF_MIN, StateError, Store, warn_of_full_disk,
+};
+use crate::datadir::free_space::FreeSpace;
 
 /// Bytes that are read and written in one step.
 const STEP_BYTES: usize = 1 << 20;
@@ -16,6 +19,15 @@ pub(super) struct CompactionPlan {
     sieve: Sieve,
     /// Deadline for erasing all dead entries, or `None` if none remain.
     pub(super) erase_at: Option<Instant>,
+}
+
+/// The extent to which a compaction has done its work.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Compacted {
+    All,
+    /// A file with unreadable live entries is unchanged, or the worker is stopping.
+    Partly,
+    OutOfSpace,
 }
 
 impl CompactionPlan {
@@ -55,58 +67,84 @@ impl CheckpointWorker {
     /// Erases all dead entries from the disk.
     pub(super) fn erase(&mut self) -> Result<(), StateError> {
         let Some(CompactionPlan { sieve, .. }) = &self.plan else { return Ok(()) };
-        let is_complete = self.compact(sieve.upto, true)?;
+        let retry_at = match self.compact(sieve.upto, true)? {
+            Compacted::All => None,
+            Compacted::Partly => Some(self.next_retry_at()),
+            Compacted::OutOfSpace => Some(Instant::now() + DISK_FULL_RETRY),
+        };
         if let Some(CompactionPlan { erase_at, .. }) = &mut self.plan {
-            *erase_at = None;
+            *erase_at = retry_at;
         }
-        self.retry_unless(is_complete);
         Ok(())
     }
 
-    /// Schedules a retry if a live entry was unreadable.
-    fn retry_unless(&mut self, is_complete: bool) {
-        let retry_at = (!is_complete).then(|| self.next_retry_at());
-        if let Some(CompactionPlan { erase_at, .. }) = &mut self.plan {
-            *erase_at = erase_at.iter().copied().chain(retry_at).min();
-        }
-    }
-
-    /// Compacts again according to the newest checkpoint.
+    /// Compacts again according to the newest checkpoint, and schedules a retry if that is incomplete.
     pub(super) fn compact_again(&mut self) -> Result<(), StateError> {
         let Some(CompactionPlan { sieve, .. }) = &self.plan else { return Ok(()) };
-        let is_complete = self.compact(sieve.upto, false)?;
-        self.retry_unless(is_complete);
+        match self.compact(sieve.upto, false)? {
+            Compacted::All => {}
+            Compacted::Partly => {
+                let retry_at = self.next_retry_at();
+                if let Some(CompactionPlan { erase_at, .. }) = &mut self.plan {
+                    *erase_at = Some(earliest(*erase_at, retry_at));
+                }
+            }
+            Compacted::OutOfSpace => {
+                self.shared.queue().compact_at = Some(Instant::now() + DISK_FULL_RETRY);
+            }
+        }
         Ok(())
     }
 
-    /// Moves entries up to `upto` into the history and purges them from the log. Returns false if incomplete: a
-    /// file with unreadable live entries is left unchanged.
-    fn compact(&mut self, upto: u64, erases: bool) -> Result<bool, StateError> {
+    /// Moves entries up to `upto` into the history and purges them from the log.
+    fn compact(&mut self, upto: u64, erases: bool) -> Result<Compacted, StateError> {
+        self.shared.queue().is_compacting = true;
+        let compacted = self.rewrite_history(upto, erases);
+        self.shared.queue().is_compacting = false;
+        let compacted = match compacted {
+            // Nothing is lost: the log keeps every entry that was not moved to the history.
+            Err(StateError::Log(error)) if error.is_full() => {
+                warn_of_full_disk(&error);
+                Compacted::OutOfSpace
+            }
+            compacted => compacted?,
+        };
+        let history = self.parts.store.archive.upto();
+        // Purging the part that was moved makes room for the rest.
+        if history >= upto || compacted == Compacted::OutOfSpace {
+            let first = self.parts.purger.purge(history)?;
+            tracing::debug!(upto, first, "the log is purged");
+        }
+        Ok(compacted)
+    }
+
+    fn rewrite_history(&mut self, upto: u64, erases: bool) -> Result<Compacted, StateError> {
         let Store { archive, reader } = self.parts.store.clone();
-        let is_complete = loop {
-            let Some(CompactionPlan { sieve, .. }) = &self.plan else { return Ok(true) };
+        loop {
+            let Some(CompactionPlan { sieve, .. }) = &self.plan else { return Ok(Compacted::All) };
             let mut compaction = archive.compact(&reader, Sieve { upto, erases, ..sieve.clone() });
+            if let Some(room) = self.parts.disk.measure().ok().and_then(FreeSpace::compaction_room)
+            {
+                compaction = compaction.within(room);
+            }
             let mut started = Instant::now();
             while compaction.step(STEP_BYTES)? {
                 // Sleep as long as the step took, to leave disk time for other work.
                 self.sleep(started.elapsed());
                 if self.is_stopping() {
-                    return Ok(false);
+                    return Ok(Compacted::Partly);
                 }
                 started = Instant::now();
             }
             let lost = compaction.lost();
-            let is_complete = lost.next(0).is_none();
-            if is_complete || !self.repair_lost(lost)? {
-                break is_complete;
+            if compaction.is_out_of_room() {
+                return Ok(Compacted::OutOfSpace);
+            } else if lost.next(0).is_none() {
+                return Ok(Compacted::All);
+            } else if !self.repair_lost(lost)? {
+                return Ok(Compacted::Partly);
             }
-        };
-        let history = archive.upto();
-        if history >= upto {
-            let first = self.parts.purger.purge(history)?;
-            tracing::debug!(upto, first, "the log is purged");
         }
-        Ok(is_complete)
     }
 }
 

@@ -50,6 +50,16 @@ pub fn scan_live_entries(transfer: &mut Transfer) -> Result<(), StateError> {
     Ok(())
 }
 
+fn payload_bytes(response: &TransferResponse) -> usize {
+    match response {
+        TransferResponse::Checkpoint(_) => 0,
+        TransferResponse::Chunk { bytes, .. } => bytes.len(),
+        TransferResponse::History { entries, .. } => {
+            entries.iter().map(|it| it.payload.len()).sum()
+        }
+    }
+}
+
 impl CheckpointWorker {
     /// Downloads a newer checkpoint. Returns false if stopped or if no connected node provides one. The core
     /// repeats its request while one is needed.
@@ -75,10 +85,10 @@ impl CheckpointWorker {
                     break;
                 }
                 TransferStep::Request(request) => {
-                    if self
-                        .send_request(peer, request)
-                        .map_or(Ok(false), |response| transfer.take(response))?
-                    {
+                    let response = self.send_request(peer, request);
+                    let bytes = response.as_ref().map_or(0, payload_bytes);
+                    if response.map_or(Ok(false), |response| transfer.take(response))? {
+                        self.shared.queue().copied_bytes += bytes as u64;
                         // Only data counts as progress: a node may offer a checkpoint that it cannot read in full.
                         failures =
                             if request == TransferRequest::Checkpoint { failures } else { 0 };

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use election::{Index, NodeId, Term};
 use replication::{ClusterConfig, DiskSpace, Replica, Role};
 
+use super::storage::ClusterStorage;
+
 /// The core's status, published whenever it changes.
 #[derive(Clone, Debug, PartialEq)]
 pub struct CoreStatus {
@@ -20,6 +22,10 @@ pub struct CoreStatus {
     /// The node has caught up with the others once it has applied this index.
     pub(crate) ready_index: Option<Index>,
     pub(crate) disk_space: DiskSpace,
+    /// The disk space of the cluster as a whole.
+    pub(crate) storage: ClusterStorage,
+    /// The reason why this node's disk keeps it from following the log, if it does.
+    pub(crate) stuck: Option<&'static str>,
     /// The node is shutting down, and the others can continue without it.
     pub may_shut_down: bool,
     /// Set while chat is down, with instructions for restoring it.
@@ -40,8 +46,15 @@ impl CoreStatus {
             level: status.level,
             ready_index: None,
             disk_space: DiskSpace::Enough,
+            storage: ClusterStorage::default(),
+            stuck: None,
             may_shut_down: false,
             down: None,
         }
+    }
+
+    /// The reason why this node can serve neither writes nor linearizable reads, if it knows one.
+    pub(crate) fn outage(&self) -> Option<Arc<str>> {
+        self.down.clone().or_else(|| self.stuck.map(Arc::from))
     }
 }

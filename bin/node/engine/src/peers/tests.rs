@@ -1,6 +1,10 @@
 //! The encoding of reports, and queries over them.
 
-use super::*;
+use super::{
+    storage::{HistoryActivity, SPARE_BYTES},
+    *,
+};
+use crate::datadir::free_space::FreeSpace;
 
 fn report() -> Report {
     Report {
@@ -31,7 +35,7 @@ fn reports_are_compatible_across_versions() {
     };
     let volatile =
         VolatileStats { clock_us: Some(7), disk: Some(Watermark::default()), own_clock_us: None };
-    let low = low.with_spare_bytes(40 * SPARE_BYTES + 7);
+    let low = low.with_spare(40 * SPARE_BYTES + 7);
     let newer = [&low.encode(volatile)[..], &[1, 2, 3]].concat();
     assert_eq!(Report::decode(&low.encode(volatile)), Some((low.clone(), volatile)));
     assert_eq!(
@@ -85,18 +89,23 @@ fn node_without_space_for_a_file_is_found_while_reachable() {
     };
     let voters = vec![member(1), member(2)];
     let config = ClusterConfig::genesis(voters, replication::Settings::default());
-    reports.set_own(report().with_spare_bytes(1 << 30));
+    reports.set_own(report().with_spare(1 << 30));
     assert_eq!(
         reports.lacks_space_for(1 << 20, &config),
         None,
         "unknown free space does not block uploads"
     );
-    reports.on_report(
-        NodeId(2),
-        &report().with_spare_bytes(SPARE_BYTES).encode(VolatileStats::default()),
-    );
+    reports
+        .on_report(NodeId(2), &report().with_spare(SPARE_BYTES).encode(VolatileStats::default()));
     assert_eq!(reports.lacks_space_for(1 << 20, &config), None);
     assert_eq!(reports.lacks_space_for(SPARE_BYTES, &config), Some(NodeId(2)));
     reports.lost(NodeId(2));
     assert_eq!(reports.lacks_space_for(SPARE_BYTES, &config), None);
+}
+
+impl Report {
+    fn with_spare(self, free_bytes: u64) -> Self {
+        let space = FreeSpace { free_bytes, total_bytes: 1 << 40, reserve_bytes: 0 };
+        self.with_storage(space, HistoryActivity { is_busy: true, copied_bytes: Some(7) })
+    }
 }

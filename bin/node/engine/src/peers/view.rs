@@ -126,10 +126,14 @@ pub struct NodeView {
     /// The number of unreadable entries in its log, which it repairs from other nodes.
     pub faulty: u64,
     /// Its free disk space relative to `storage.reserve_bytes`: `enough`; `low` (it does not lead, but accepts
-    /// entries from a leader); or `none` (it accepts no entries). Null if unknown.
+    /// entries from a leader); or `none` (it accepts no new content). Null if unknown.
     pub room: Option<&'static str>,
     /// The difference between the cluster's commit index and its applied index.
     pub lag: u64,
+    /// The bytes that its state transfer has copied so far. Absent unless it is copying a checkpoint and the history
+    /// from another node; `applied` does not advance until that is complete.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub copied_bytes: Option<u64>,
     /// Its version.
     pub version: String,
     /// The highest feature level that its version supports; 0 while it is absent.

@@ -2,6 +2,7 @@
 //! built from these, in that feature's module.
 
 pub mod concurrency;
+pub(super) mod disk_quota;
 pub mod login_throttle;
 pub(super) mod rate_limit;
 pub mod shares;

@@ -149,7 +149,14 @@ impl From<SubmitError> for ServiceError {
                 Self::unavailable("unavailable", message)
             }
             SubmitError::Busy => Self::unavailable("busy", message),
-            SubmitError::NoSpace => Self::unavailable("disk_full", message),
+            SubmitError::NoSpace | SubmitError::ReserveUsed => {
+                let hint = "nothing was done: an owner can delete content, or an operator can free disk space";
+                Self::new(Kind::Unavailable, "disk_full", message, hint)
+            }
+            SubmitError::DiskShareUsed { .. } => {
+                let hint = "try again tomorrow, or ask an owner to free disk space";
+                Self::new(Kind::Conflict, "disk_quota", message, hint)
+            }
             SubmitError::TooFewCopies => Self::unavailable("too_few_copies", message),
             SubmitError::UpgradeUnderWay => Self::unavailable("upgrade_under_way", message),
             SubmitError::TooLarge => {

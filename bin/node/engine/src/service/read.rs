@@ -27,7 +27,7 @@ pub(crate) enum ReadError {
     /// No leader could be confirmed before the deadline.
     #[error("no leader could be confirmed in time")]
     Unavailable,
-    /// No leader can be elected until more nodes are started. The message names them.
+    /// No leader can be elected, or this node cannot follow the log. The message has the reason.
     #[error("{0}")]
     Down(Arc<str>),
     /// The local state did not reach the index before the deadline.
@@ -69,7 +69,7 @@ impl Service {
         let started = Instant::now();
         loop {
             let mut core = self.inner.core.clone();
-            if let Some(down) = core.borrow_and_update().down.clone() {
+            if let Some(down) = core.borrow_and_update().outage() {
                 return Err(ReadError::Down(down));
             }
             let (responder, response) = oneshot::channel();

@@ -15,6 +15,7 @@ use crate::{
     driver::{Pace, Request},
     fold::{SubmitFailure, Submitted},
     peers::CoreStatus,
+    units::format_size,
 };
 
 /// No attempt starts with less time left than this, because its outcome would be unknown.
@@ -28,7 +29,7 @@ pub enum SubmitError {
     /// Nothing was done: no leader accepted the command before the deadline.
     #[error("no leader accepted the command in time")]
     Unavailable,
-    /// Nothing was done: no leader can be elected until the nodes named in the message are started.
+    /// Nothing was done: no leader can be elected, or this node cannot follow the log. The message has the reason.
     #[error("{0}")]
     Down(Arc<str>),
     /// Nothing was done: too many commands are uncommitted.
@@ -37,6 +38,15 @@ pub enum SubmitError {
     /// Nothing was done: the leader's disk has no room for writes.
     #[error("the leader's disk has no room for writes")]
     NoSpace,
+    /// Nothing was done: disk space is short, and the account has used its daily share of this many bytes.
+    #[error("the servers are low on disk space, so each account can add only {} a day", format_size(*.share))]
+    DiskShareUsed {
+        /// The share.
+        share: u64,
+    },
+    /// Nothing was done: the disks are full, and the allowance for commands in the reserve is used up.
+    #[error("the disks are full, and this hour's allowance for signing in and deleting is used up")]
+    ReserveUsed,
     /// Nothing was done: a sole voter cannot satisfy `min_copies`.
     #[error(
         "one node is left, and an acknowledged message must be on two disks: start another node"
@@ -94,7 +104,8 @@ impl Service {
         } else if level > self.inner.core.borrow().level {
             Err(SubmitError::UpgradeUnderWay)
         } else {
-            self.enqueue(&body, pace).map_err(SubmitError::Down)
+            self.admit_to_disk(command, body.len())
+                .and_then(|()| self.enqueue(&body, pace).map_err(SubmitError::Down))
         };
         let service = self.clone();
         async move {
@@ -152,11 +163,11 @@ impl Service {
         }
     }
 
-    /// Queues the command for the driver. Fails immediately while the cluster is down: waiting would not help, and another
+    /// Queues the command for the driver. Fails immediately while the cluster is down or this node is stuck: waiting would not help, and another
     /// node may have newer information.
     fn enqueue(&self, body: &Bytes, pace: Pace) -> Result<QueuedProposal, Arc<str>> {
         let mut core = self.inner.core.clone();
-        if let Some(down) = core.borrow_and_update().down.clone() {
+        if let Some(down) = core.borrow_and_update().outage() {
             return Err(down);
         }
         let (responder, response) = oneshot::channel();

@@ -36,6 +36,8 @@ fn service_at_level(level: u16) -> (Service, mpsc::Receiver<Request>, TempDir) {
         level,
         ready_index,
         disk_space,
+        storage: Default::default(),
+        stuck: None,
         may_shut_down,
         down,
     };

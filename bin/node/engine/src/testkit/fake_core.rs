@@ -26,7 +26,7 @@ use crate::{
     genesis::token_hash,
     history::{History, Start},
     metrics::Metrics,
-    peers::{CoreStatus, Report, Reports},
+    peers::{CoreStatus, Report, Reports, storage::ClusterStorage},
     service::{Parts, Service},
     testkit,
 };
@@ -200,6 +200,8 @@ fn leader_status() -> CoreStatus {
         level: crate::feature_level::FEATURE_LEVEL,
         ready_index: Some(Index(0)),
         disk_space: DiskSpace::Enough,
+        storage: ClusterStorage::default(),
+        stuck: None,
     }
 }
 

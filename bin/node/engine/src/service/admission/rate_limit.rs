@@ -90,15 +90,27 @@ impl<K: Ord> FixedWindows<K> {
         if self.limit == 0 {
             return Ok(());
         }
+        self.take_within(self.limit, key, 1, now)
+    }
+
+    /// Counts `amount` against a limit that the caller chooses each time, or returns the time until the key's window
+    /// ends.
+    pub(crate) fn take_within(
+        &self,
+        limit: u64,
+        key: K,
+        amount: u64,
+        now: Instant,
+    ) -> Result<(), Duration> {
         let mut windows = self.windows.lock().unwrap_or_else(PoisonError::into_inner);
         let (end, count) = windows.swept(now, self.period).entry(key).or_insert((now, 0));
         if *end <= now {
             (*end, *count) = (now + self.period, 0);
         }
-        if *count >= self.limit {
+        if count.saturating_add(amount) > limit {
             return Err(*end - now);
         }
-        *count += 1;
+        *count += amount;
         Ok(())
     }
 }

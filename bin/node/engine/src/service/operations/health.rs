@@ -89,7 +89,7 @@ impl Service {
     pub fn can_serve(&self) -> bool {
         let core = self.inner.core.borrow().clone();
         core.leader.is_some_and(|leader| !self.inner.reports.is_silent(leader))
-            && core.down.is_none()
+            && core.outage().is_none()
             && core.ready_index.is_some_and(|index| self.applied_index() >= index.0)
             && !self.inner.history.is_transferring()
     }
@@ -137,6 +137,7 @@ impl Service {
             && !*self.inner.draining.borrow()
             && !self.inner.history.is_transferring()
             && self.repair_reason().is_none()
+            && self.inner.core.borrow().stuck.is_none()
     }
 
     /// Returns the reason for not being ready while part of the log is unreadable.
@@ -148,9 +149,9 @@ impl Service {
         })
     }
 
-    /// Returns the reason and the fix if chat is down.
+    /// Returns the reason and the fix if chat is down, or this node is stuck.
     fn down_reason(&self) -> Option<String> {
-        self.inner.core.borrow().down.as_deref().map(str::to_owned)
+        self.inner.core.borrow().outage().as_deref().map(str::to_owned)
     }
 
     /// Checks that the node knows a leader and has caught up.

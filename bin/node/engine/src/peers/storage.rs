@@ -1,0 +1,102 @@
+//! The disk space and the history work in a node's report, and what the other nodes derive from them.
+//!
+//! The report's types are sent between nodes as postcard, which is positional. Do not add, reorder or skip fields.
+
+use election::NodeId;
+use replication::{ClusterConfig, Member};
+use serde::{Deserialize, Serialize};
+
+use super::{CoreStatus, Report, ReportedDiskSpace, Reports};
+use crate::datadir::free_space::FreeSpace;
+
+/// Granularity of reported free space, so that it rarely triggers a report.
+pub(super) const SPARE_BYTES: u64 = 16 << 20;
+/// Peak disk usage of a file while it moves from the log to the history, as a multiple of its size.
+const COPIES_OF_FILE: u64 = 3;
+
+#[derive(Clone, Copy, Debug, Default, Deserialize, PartialEq, Serialize)]
+pub(super) struct StorageReport {
+    is_under_pressure: bool,
+    pub(super) activity: HistoryActivity,
+}
+
+/// The current work of a node's history worker.
+#[derive(Clone, Copy, Debug, Default, Deserialize, PartialEq, Serialize)]
+pub(crate) struct HistoryActivity {
+    /// A checkpoint has yet to be written, or a compaction is running.
+    pub(crate) is_busy: bool,
+    /// The progress of a state transfer.
+    pub(crate) copied_bytes: Option<u64>,
+}
+
+/// The disk space of the voters that have reported recently.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub(crate) struct ClusterStorage {
+    /// The leader or most voters are below their reserve, so new content is refused.
+    pub(crate) is_full: bool,
+    /// The least room above the reserve among the voters that are under pressure. A voter that is already below its
+    /// reserve does not count, because the others can continue without it.
+    pub(crate) room_under_pressure: Option<u64>,
+    /// A voter is below its reserve, and all are ready for a checkpoint. Each checkpoint starts a segment, so one that
+    /// a node cannot process yet would only take more of its space.
+    pub(crate) wants_checkpoint: bool,
+}
+
+impl Report {
+    pub(crate) fn with_storage(mut self, space: FreeSpace, activity: HistoryActivity) -> Self {
+        self.extension.spare = Some(space.spare_bytes() / SPARE_BYTES);
+        self.extension.storage =
+            StorageReport { is_under_pressure: space.is_under_pressure(), activity };
+        self
+    }
+
+    const fn is_below_reserve(&self) -> bool {
+        matches!(self.extension.disk_space, Some(ReportedDiskSpace::Low | ReportedDiskSpace::None))
+    }
+}
+
+impl Reports {
+    pub(crate) fn storage(&self, view: &CoreStatus) -> ClusterStorage {
+        let nodes = self.nodes();
+        let (mut storage, mut short, mut is_busy) = (ClusterStorage::default(), 0, false);
+        for voter in &view.config.voters {
+            let report = nodes.get(&voter.node).and_then(|record| record.report.as_ref());
+            let Some((report, _)) = report.filter(|(_, when)| self.is_recent(*when)) else {
+                continue;
+            };
+            is_busy |= report.extension.storage.activity.is_busy;
+            if report.is_below_reserve() {
+                short += 1;
+                storage.is_full |= view.leader == Some(voter.node);
+            } else if report.extension.storage.is_under_pressure {
+                let room = report.extension.spare.map(|spare| spare.saturating_mul(SPARE_BYTES));
+                storage.room_under_pressure =
+                    storage.room_under_pressure.into_iter().chain(room).min();
+            }
+        }
+        storage.is_full |= short > view.config.voters.len() / 2;
+        storage.wants_checkpoint = short > 0 && !is_busy;
+        storage
+    }
+
+    /// The highest commit index that a node has reported.
+    pub(crate) fn highest_commit(&self) -> u64 {
+        self.nodes()
+            .values()
+            .filter_map(|record| Some(record.report.as_ref()?.0.commit))
+            .max()
+            .unwrap_or(0)
+    }
+
+    /// Returns a reachable node that lacks the disk space for a file of this size, if any.
+    pub(crate) fn lacks_space_for(&self, bytes: u64, config: &ClusterConfig) -> Option<NodeId> {
+        let nodes = self.nodes();
+        let lacks_space = |member: &&Member| {
+            let report = nodes.get(&member.node).and_then(|record| record.report.as_ref());
+            let recent = report.filter(|(_, when)| self.is_recent(*when));
+            let spare = recent.and_then(|(report, _)| report.extension.spare);
+            spare.is_some_and(|spare| spare * SPARE_BYTES < bytes.saturating_mul(COPIES_OF_FILE))
+        };
+        config.voters.iter().chain(&config.learners).find(lacks_space).map(|member| member.node)
+    }
+}

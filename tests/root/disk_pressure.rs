@@ -1,0 +1,159 @@
+//! Disks that fill up under the default storage settings, each a small ext4 file system of its own.
+
+use std::{fs, time::Duration};
+
+use chatctl::{Client, ClientError, Outgoing, Target};
+use futures_util::{StreamExt as _, future::join_all, stream};
+use reqwest::StatusCode;
+use serde_json::json;
+use tests::{
+    cluster::{Cluster, PASSWORD, eventually},
+    delivery::full_history,
+    operator_cli::{Cli, send, status_where},
+    relay::Conditions,
+    small_disk::SmallDisk,
+    uploader::{Uploader, random_bytes},
+    wan::Wan,
+    workload::{general, set_up_channel},
+};
+use tokio::time::timeout;
+
+use crate::{
+    PROGRAMS,
+    full_disk::{disk_states, move_data_to},
+};
+
+const MIB: u64 = 1 << 20;
+const RESERVE_BYTES: u64 = 256 * MIB;
+
+async fn start_on_disks(bytes: u64) -> (Cluster, Vec<SmallDisk>, Client) {
+    let disks: Vec<_> = (0..3).map(|_| SmallDisk::mount(bytes)).collect();
+    let mut cluster = Cluster::init(PROGRAMS, 3);
+    for (id, disk) in (1..).zip(&disks) {
+        move_data_to(disk, &cluster.node_dir(id), id);
+    }
+    cluster.spawn_all().await;
+    let owner = set_up_channel(&cluster).await;
+    (cluster, disks, owner)
+}
+
+async fn try_send(client: &Client, to: &str, text: String) -> Result<(), ClientError> {
+    let to: Target = to.parse().unwrap();
+    client
+        .send(&Outgoing { to, text, reply_to: None, after_request: None, request_id: None })
+        .await
+        .map(drop)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_member_cannot_stop_the_others_from_chatting() {
+    let (cluster, disks, owner) = start_on_disks(700 * MIB).await;
+    let flooder = cluster.client(&[1]);
+    flooder.register("mallory", PASSWORD, None).await.unwrap();
+    let floods = cluster.ids().into_iter().map(async |id| {
+        let client = cluster.client_with(&[id], flooder.token());
+        // Without a quota, a third of this fills the disks.
+        let sends =
+            stream::iter(0..16_000).map(|_| try_send(&client, "@mallory", "x".repeat(16_000)));
+        let mut refusals =
+            sends.buffer_unordered(8).filter_map(|sent| std::future::ready(sent.err()));
+        refusals.next().await.expect("the flood is stopped").code().to_owned()
+    });
+    assert_eq!(join_all(floods).await, ["disk_quota"; 3]);
+    for id in cluster.ids() {
+        send(&cluster.client_with(&[id], owner.token()), "still here").await;
+    }
+    assert!(disks.iter().all(|disk| disk.free_bytes() > RESERVE_BYTES + 64 * MIB));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_owner_frees_full_disks_by_deleting_a_channel_that_is_in_history_files() {
+    let (cluster, disks, owner) = start_on_disks(2_000 * MIB).await;
+    cluster.client(&[1]).register("mallory", PASSWORD, None).await.unwrap();
+    owner.create_channel("dump", false, None).await.unwrap();
+    let uploader = Uploader::new(&cluster, &[1], &owner.token().unwrap());
+    for number in 0..4 {
+        let file = uploader.send(&random_bytes(&format!("file {number}"), 20 << 20)).await;
+        uploader.post("#dump", "", &[&file]).await;
+        send(&owner, &format!("kept {number}")).await;
+    }
+    // A deletion under a short deadline causes the checkpoints that move the log to history files.
+    let cli = Cli::logged_in(&cluster, "owner");
+    cli.expect(0, &["admin", "settings", "--erase-within", "5s"]);
+    cli.expect(0, &["account", "keywords", "anything"]);
+    let history_bytes = |id: usize| -> u64 {
+        let files =
+            fs::read_dir(disks[id].path().join(format!("data-{}", id + 1))).unwrap().flatten();
+        let history =
+            files.filter(|file| file.file_name().to_string_lossy().starts_with("history-"));
+        history.filter_map(|file| file.metadata().ok()).map(|file| file.len()).sum()
+    };
+    eventually("the files are in the history", async || {
+        (0..3).all(|id| history_bytes(id) > 80 * MIB)
+    })
+    .await;
+    cli.expect(0, &["admin", "settings", "--erase-within", "1d"]);
+    eventually("the disks are full", async || {
+        disks.iter().for_each(|disk| disk.fill_up_to(RESERVE_BYTES - 8 * MIB));
+        // Purged segments may still be disappearing.
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        let is_steady = disks
+            .iter()
+            .all(|disk| (RESERVE_BYTES - 16 * MIB..RESERVE_BYTES).contains(&disk.free_bytes()));
+        is_steady && disk_states(&owner.cluster().await.unwrap()) == ["low"; 3]
+    })
+    .await;
+
+    let owner = cluster.client(&cluster.ids());
+    owner.login("owner", PASSWORD).await.unwrap();
+    let request = cluster
+        .http()
+        .post(format!("{}/v1/messages", cluster.url(1)))
+        .bearer_auth(owner.token().unwrap());
+    let refused = request.json(&json!({"to": "#general", "text": "refused"})).send().await.unwrap();
+    assert!(refused.text().await.unwrap().contains("disk_full"));
+    owner.change_user("mallory", json!({"suspended": true})).await.unwrap();
+    owner.delete_channel("dump").await.unwrap();
+    let is_back = async { while try_send(&owner, "#general", "back".to_owned()).await.is_err() {} };
+    timeout(Duration::from_secs(120), is_back).await.expect("the cluster accepts messages again");
+    eventually("the space has returned", async || (0..3).all(|id| history_bytes(id) < MIB)).await;
+    status_where(&owner, "all disks have space", |status| disk_states(status) == ["enough"; 3])
+        .await;
+    let texts: Vec<_> =
+        full_history(&owner, &general()).await.into_iter().map(|message| message.text).collect();
+    assert_eq!(texts, ["kept 0", "kept 1", "kept 2", "kept 3", "back"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_cannot_follow_the_log_is_not_ready_and_passes_its_clients_on() {
+    let disk = SmallDisk::mount(700 * MIB);
+    let cluster = Cluster::with_shared_host_name(PROGRAMS);
+    move_data_to(&disk, &cluster.node_dir(1), 1);
+    let wan = Wan::of(cluster, Conditions::new(0, 0)).await;
+    let (http, others) = (wan.pinned_client(1, 1), wan.client(2));
+    wan.wait_until_served_by(&http, &[1]).await;
+
+    disk.fill_up_to(RESERVE_BYTES / 4);
+    status_where(&others, "another node leads", |it| {
+        it.leader.is_some_and(|id| id != 1) && disk_states(it)[0] == "none"
+    })
+    .await;
+    send(&others, "onward").await;
+    wan.wait_until_served_by(&http, &[2, 3]).await;
+    let ready =
+        wan.cluster.http().get(format!("{}/readyz", wan.cluster.url(1))).send().await.unwrap();
+    assert_eq!(ready.status(), StatusCode::SERVICE_UNAVAILABLE);
+    assert!(ready.text().await.unwrap().contains("its disk is full"));
+    let request = wan.cluster.http().post(format!("{}/v1/messages", wan.cluster.url(1)));
+    let request = request
+        .bearer_auth(wan.owner.token().unwrap())
+        .json(&json!({"to": "#general", "text": "here"}));
+    assert_eq!(
+        request.send().await.unwrap().status(),
+        StatusCode::SERVICE_UNAVAILABLE,
+        "the outcome is known"
+    );
+
+    disk.remove_ballast();
+    wan.wait_until_served_by(&http, &[1]).await;
+}
