@@ -1,4 +1,4 @@
-# The Holdfast image: both programs, their C libraries and a CA bundle. See docs/operations/containers.md.
+# The Holdfast image: both programs, their C libraries, a CA bundle and time zones. See docs/operations/containers.md.
 #
 #   docker build -f Containerfile -t holdfast .
 #

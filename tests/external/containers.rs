@@ -87,6 +87,9 @@ async fn single_node(host: &Host) -> String {
     node.chatctl(&["register", "alice", "--invite", &token]);
     node.chatctl(&["channel", "create", "general"]);
     node.chatctl(&["send", "#general", "from a single node"]);
+    let confirmation =
+        node.chatctl_in_zone("Asia/Kolkata", &["remind", "later", "--at", "tomorrow 9:00"]);
+    assert!(confirmation.contains("09:00:00 +05:30"), "the image has zone data: {confirmation}");
     assert_eq!(node.stop(), Some(0));
 
     let proxied = "container --public https://chat.example.org --proxy 192.0.2.1";
@@ -220,6 +223,8 @@ fn assert_mounts_resolve(team: &Path) {
     let secrets = &yaml(&team.join("kustomization.yaml"))[0]["secretGenerator"];
     assert!(set["spec"]["minReadySeconds"].as_u64() > Some(30), "a rollout outlasts DNS caches");
     let pod_spec = &set["spec"]["template"]["spec"];
+    let ready_delay_s = pod_spec["containers"][0]["readinessProbe"]["initialDelaySeconds"].as_u64();
+    assert!(ready_delay_s > Some(30), "also where the controller ignores minReadySeconds");
     let sources = &find(&pod_spec["volumes"], "/name", "nodes")["projected"]["sources"];
     for pod in 0..set["spec"]["replicas"].as_u64().unwrap() {
         let (node, secret) = (format!("node-{}", pod + 1), format!("holdfast-node-{}", pod + 1));

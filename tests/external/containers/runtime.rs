@@ -252,6 +252,12 @@ impl Container<'_> {
         succeed(self.exec().arg("chatctl").args(arguments))
     }
 
+    pub(super) fn chatctl_in_zone(&self, zone: &str, arguments: &[&str]) -> String {
+        let mut command = self.host.runc();
+        command.args(["exec", "--env", &format!("TZ={zone}"), &self.id, "chatctl"]);
+        succeed(command.args(arguments))
+    }
+
     /// Sends SIGTERM and returns the exit code.
     pub(super) fn stop(mut self) -> Option<i32> {
         succeed(self.host.runc().args(["kill", &self.id, "TERM"]));
