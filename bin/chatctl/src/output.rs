@@ -13,7 +13,7 @@ use serde::Serialize;
 
 use crate::{
     Attachment, ClientError, Message, Secret,
-    args::{Format, Global},
+    args::{Format, Global, when},
 };
 
 /// Output settings of one invocation.
@@ -32,7 +32,7 @@ impl Output {
             format: global.output,
             colors: !global.no_color && !no_color_env && io::stdout().is_terminal(),
             quiet: global.quiet,
-            zone: TimeZone::system(),
+            zone: when::zone(),
         }
     }
 
@@ -151,10 +151,19 @@ impl Output {
         }
     }
 
-    /// Formats an API timestamp in the local time zone, to the second.
+    /// Formats an API timestamp in the local time zone, to the second. If that zone is unknown, it is marked as UTC.
     pub(crate) fn time(&self, rfc3339: &str) -> String {
+        self.format_time(rfc3339, if self.zone.is_unknown() { "%F %T UTC" } else { "%F %T" })
+    }
+
+    /// Like [`time`](Self::time), with the offset from UTC, to confirm a time that the user has typed.
+    pub(crate) fn time_with_offset(&self, rfc3339: &str) -> String {
+        self.format_time(rfc3339, "%F %T %:z")
+    }
+
+    fn format_time(&self, rfc3339: &str, format: &str) -> String {
         match rfc3339.parse::<Timestamp>() {
-            Ok(time) => time.to_zoned(self.zone.clone()).strftime("%Y-%m-%d %H:%M:%S").to_string(),
+            Ok(time) => time.to_zoned(self.zone.clone()).strftime(format).to_string(),
             Err(_invalid) => visible_line(rfc3339),
         }
     }

@@ -1,10 +1,12 @@
 //! `--at` and `--in`: a time in the future, in the user's time zone.
 
+use std::{env, fs};
+
 use clap::Args;
 use jiff::{
     Span, Timestamp, Zoned,
     civil::{Date, DateTime, Time, time},
-    tz::AmbiguousOffset,
+    tz::{AmbiguousOffset, TimeZone},
 };
 
 /// The time of day for a date without one.
@@ -14,10 +16,10 @@ const MORNING: Time = time(9, 0, 0, 0);
 #[group(id = "when", multiple = false)]
 pub(crate) struct When {
     /// A local time such as 14:30, 'tomorrow 9:00' or '2027-03-01 14:30', or an RFC 3339 time
-    #[arg(long, value_name = "TIME", value_parser = |text: &str| at(text, &Zoned::now()))]
+    #[arg(long, value_name = "TIME", value_parser = |text: &str| at(text, &now()))]
     at: Option<Timestamp>,
     /// A duration from now, such as 10m, 2h or 3d
-    #[arg(long = "in", value_name = "DURATION", value_parser = |text: &str| after(text, &Zoned::now()))]
+    #[arg(long = "in", value_name = "DURATION", value_parser = |text: &str| after(text, &now()))]
     after: Option<Timestamp>,
 }
 
@@ -25,6 +27,34 @@ impl When {
     pub(crate) fn rfc3339(self) -> Option<String> {
         self.at.or(self.after).map(|time| format!("{time:.3}"))
     }
+}
+
+/// The user's time zone. It is UTC on a host that sets none, and [unknown](TimeZone::unknown) if the one that is set
+/// cannot be loaded.
+pub(crate) fn zone() -> TimeZone {
+    TimeZone::try_system().unwrap_or_else(|_missing| {
+        let is_set = env::var_os("TZ").is_some() || fs::symlink_metadata("/etc/localtime").is_ok();
+        if is_set { TimeZone::unknown() } else { TimeZone::UTC }
+    })
+}
+
+pub(crate) fn now() -> Zoned {
+    Timestamp::now().to_zoned(zone())
+}
+
+/// Refuses to interpret a local time in an unknown zone, which would act as UTC.
+pub(crate) fn check_zone(zone: &TimeZone) -> Result<(), String> {
+    if !zone.is_unknown() {
+        return Ok(());
+    }
+    let setting = env::var_os("TZ").map_or_else(
+        || "/etc/localtime".to_owned(),
+        |name| format!("TZ={:?}", name.to_string_lossy()),
+    );
+    Err(format!(
+        "the time zone in {setting} is unknown: correct it, install the tzdata package, or give a time with an \
+         offset, such as 2027-03-01T14:30:00+01:00"
+    ))
 }
 
 pub(crate) fn after(text: &str, now: &Zoned) -> Result<Timestamp, String> {
@@ -40,6 +70,7 @@ pub(crate) fn at(text: &str, now: &Zoned) -> Result<Timestamp, String> {
     }
     let local = local(text.trim(), now.datetime())
         .ok_or("use a time such as 14:30, 'tomorrow 9:00' or '2027-03-01 14:30'")?;
+    check_zone(now.time_zone())?;
     let zoned = now.time_zone().to_ambiguous_timestamp(local);
     if matches!(zoned.offset(), AmbiguousOffset::Gap { .. }) {
         return Err("a clock change skips this time in your time zone".to_owned());
@@ -67,8 +98,6 @@ fn local(text: &str, now: DateTime) -> Option<DateTime> {
 
 #[cfg(test)]
 mod tests {
-    use jiff::tz::TimeZone;
-
     use super::*;
 
     #[test]

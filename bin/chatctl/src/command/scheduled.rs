@@ -77,7 +77,7 @@ pub(super) async fn run(app: &App, command: Option<ScheduledCommand>) -> Result<
 pub(super) fn confirm(app: &App, id: u64, at: &str) -> Result<(), ClientError> {
     app.output.done(
         &json!({"id": id.to_string(), "at": at}),
-        &format!("id {id} scheduled for {}", app.output.time(at)),
+        &format!("id {id} scheduled for {}", app.output.time_with_offset(at)),
     )
 }
 

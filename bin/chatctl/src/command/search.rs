@@ -2,12 +2,12 @@
 
 use clap::Args;
 use comfy_table::{Table, presets};
-use jiff::{Timestamp, civil::Date, tz::TimeZone};
+use jiff::{Timestamp, civil::Date};
 
 use crate::{
     ClientError, Found, PAGE_ITEMS_MAX, SearchQuery, Target,
     app::App,
-    args::Name,
+    args::{Name, when},
     output::{Output, account_name, columns, visible, visible_line},
 };
 
@@ -44,37 +44,40 @@ pub(crate) struct SearchArgs {
 
 impl SearchArgs {
     /// Returns the query to send, with dates converted to local midnight.
-    fn text(&self) -> String {
+    fn text(&self) -> Result<String, String> {
         let text = self.query.join(" ");
         let words = text.split(' ').map(|word| {
             let (name, day) = word.split_once(':').unwrap_or_default();
             let is_time =
                 ["before", "after", "on"].iter().any(|known| name.eq_ignore_ascii_case(known));
-            match local_midnight(day).filter(|_| is_time) {
-                Some(time) => format!("{name}:{time}"),
-                None => word.to_owned(),
-            }
+            let time = if is_time { local_midnight(day)? } else { None };
+            Ok(time.map_or_else(|| word.to_owned(), |time| format!("{name}:{time}")))
         });
-        words.collect::<Vec<_>>().join(" ")
+        Ok(words.collect::<Result<Vec<_>, String>>()?.join(" "))
     }
 }
 
-/// Returns local midnight of a date.
-fn local_midnight(day: &str) -> Option<Timestamp> {
-    let day: Date = day.parse().ok().filter(|_| day.len() == "2026-01-31".len())?;
-    Some(day.to_zoned(TimeZone::system()).ok()?.timestamp())
+/// Returns local midnight if `day` is a date. It fails if the time zone is unknown.
+fn local_midnight(day: &str) -> Result<Option<Timestamp>, String> {
+    let Some(day) = day.parse::<Date>().ok().filter(|_| day.len() == "2026-01-31".len()) else {
+        return Ok(None);
+    };
+    let zone = when::zone();
+    when::check_zone(&zone)?;
+    Ok(day.to_zoned(zone).ok().map(|it| it.timestamp()))
 }
 
 /// Parses a date like `2026-01-31` or a timestamp like `2026-01-31T12:00:00Z` into RFC 3339.
 fn parse_time(text: &str) -> Result<String, String> {
-    let time = local_midnight(text).or_else(|| text.parse().ok());
+    let time = local_midnight(text)?.or_else(|| text.parse().ok());
     time.map(|time| time.to_string()).ok_or_else(|| {
         format!("{text:?} is not a date like 2026-01-31 or a time like 2026-01-31T12:00:00Z")
     })
 }
 
 pub(super) async fn search(app: &App, args: SearchArgs) -> Result<(), ClientError> {
-    let (client, text) = (app.client()?, args.text());
+    let text = args.text().map_err(ClientError::usage)?;
+    let client = app.client()?;
     let SearchArgs { to, from, before, after, limit, .. } = args;
     let author = from.map(|name| name.0);
     let mut query = SearchQuery { text, to, author, before, after, ..SearchQuery::default() };
@@ -128,7 +131,7 @@ mod tests {
 
     #[test]
     fn dates_start_at_local_midnight() {
-        let midnight = local_midnight("2026-01-31").unwrap();
+        let midnight = local_midnight("2026-01-31").unwrap().unwrap();
         assert_eq!(parse_time("2026-01-31"), Ok(midnight.to_string()));
         assert_eq!(parse_time("2026-01-31T12:00:00+01:00").as_deref(), Ok("2026-01-31T11:00:00Z"));
         parse_time("soon").unwrap_err();
@@ -141,6 +144,6 @@ mod tests {
             after: None,
             limit: 1,
         };
-        assert_eq!(args.text(), format!("after:{midnight} \"next  week\" from:ann 10:30"));
+        assert_eq!(args.text().unwrap(), format!("after:{midnight} \"next  week\" from:ann 10:30"));
     }
 }

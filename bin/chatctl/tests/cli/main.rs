@@ -8,3 +8,4 @@ mod happy_path;
 mod import;
 mod messages;
 mod sign_in;
+mod time_zone;

@@ -2,7 +2,6 @@
 
 use chat::notifications::KEYWORDS_PREFERENCE;
 use clap::{Args, ValueEnum};
-use jiff::Zoned;
 use serde_json::json;
 
 use crate::{
@@ -98,7 +97,7 @@ pub(super) async fn quiet(app: &App, args: QuietArgs) -> Result<(), ClientError>
 }
 
 pub(super) async fn pause(app: &App, until: &str) -> Result<(), ClientError> {
-    let now = Zoned::now();
+    let now = when::now();
     let end = (until != "off")
         .then(|| when::after(until, &now).or_else(|_| when::at(until, &now)))
         .transpose();
@@ -108,9 +107,10 @@ pub(super) async fn pause(app: &App, until: &str) -> Result<(), ClientError> {
         })?
         .map(|end| format!("{end:.3}"));
     app.client()?.pause_notifications(end.as_deref()).await?;
-    let state = end
-        .as_ref()
-        .map_or_else(|| "on".to_owned(), |end| format!("paused until {}", app.output.time(end)));
+    let state = end.as_ref().map_or_else(
+        || "on".to_owned(),
+        |end| format!("paused until {}", app.output.time_with_offset(end)),
+    );
     app.output.done(&json!({"paused_until": end}), &format!("notifications are {state}"))
 }
 
