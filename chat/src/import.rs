@@ -15,6 +15,7 @@ pub(crate) mod claims;
 mod command;
 mod continuation;
 mod conversations;
+mod evidence;
 mod messages;
 pub(crate) mod sources;
 
@@ -32,6 +33,7 @@ pub use self::{
     },
     continuation::SEPARATE_SUFFIX,
     conversations::IMPORTED_CONVERSATIONS_MAX,
+    evidence::AccountEvidence,
     sources::{Earlier, Origin, Progress, SOURCES_MAX, SourceId, SourcedStep},
 };
 use crate::{

@@ -17,7 +17,7 @@ use crate::{
     checkpoint::section::{Section, all, item},
     conversations::{Conversation, Kind},
     id::{AccountId, ConversationId},
-    import::{ImportId, ImportStatus, Step},
+    import::{AccountEvidence, ImportId, ImportStatus, Step},
     limits::shrinkable,
     permissions::Permission,
     persistent_map::Map,
@@ -112,6 +112,8 @@ pub struct Earlier {
     pub written: bool,
     /// `None` for an account.
     pub progress: Option<Progress>,
+    /// `None` for a conversation, and from a node of version 0.4.0.
+    pub evidence: Option<AccountEvidence>,
 }
 
 impl Progress {
@@ -148,8 +150,8 @@ impl State {
         }
     }
 
-    /// Everything that earlier imports have brought: first with source ids, then without. It visits all conversations,
-    /// so call it on a snapshot.
+    /// Everything that earlier imports have brought: first with source ids, then without. It visits all conversations
+    /// and, for a page with accounts, all imported messages, so call it on a snapshot.
     ///
     /// # Errors
     /// [`Rejection::NotAllowed`].
@@ -168,9 +170,12 @@ impl State {
             let name = if link.is_open { "(deleted)" } else { "" }.into();
             Earlier { name, ..item(Some(*source), link.conversation.0, Some(link.progress)) }
         });
-        let unlinked = self.unlinked().into_iter().map(|(id, progress)| item(None, id, progress));
-        let page = accounts.chain(links).chain(unlinked).skip(skip).take(limit);
-        Ok(page.map(|item| self.described(item)).collect())
+        let unlinked = self.unlinked();
+        let others = unlinked.iter().map(|(id, progress)| item(None, *id, *progress));
+        let page = accounts.chain(links).chain(others).skip(skip).take(limit);
+        let mut page: Vec<_> = page.map(|item| self.described(item)).collect();
+        self.add_evidence(&mut page, &unlinked);
+        Ok(page)
     }
 
     /// The accounts and conversations of imports that recorded no source ids.

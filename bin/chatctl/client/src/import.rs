@@ -5,8 +5,8 @@
 use chat::{
     AccountId, ConversationId, FileId,
     import::{
-        ArchiveDigest, ConversationKind, Earlier, ImportId, NewAccount, NewConversation,
-        NewMessage, Origin, Progress, SourceId, SourcedStep, Step, UPLOAD_MARK,
+        AccountEvidence, ArchiveDigest, ConversationKind, Earlier, ImportId, NewAccount,
+        NewConversation, NewMessage, Origin, Progress, SourceId, SourcedStep, Step, UPLOAD_MARK,
     },
 };
 use jiff::Timestamp;
@@ -78,6 +78,29 @@ struct EarlierItem {
     created_us: u64,
     written: bool,
     progress: Option<Progress>,
+    evidence: Option<EvidenceItem>,
+}
+
+#[derive(Deserialize)]
+struct EvidenceItem {
+    display_name: String,
+    first_us: Option<u64>,
+    last_us: Option<u64>,
+    private_conversations: Vec<DecimalId>,
+}
+
+#[derive(Deserialize)]
+struct DecimalId(#[serde(deserialize_with = "decimal::deserialize")] u64);
+
+impl EvidenceItem {
+    fn into_evidence(self) -> AccountEvidence {
+        let mut evidence = AccountEvidence::default();
+        evidence.display_name = self.display_name;
+        evidence.period_us = self.first_us.zip(self.last_us);
+        evidence.private_conversations =
+            self.private_conversations.into_iter().map(|id| ConversationId(id.0)).collect();
+        evidence
+    }
 }
 
 impl EarlierItem {
@@ -89,6 +112,7 @@ impl EarlierItem {
         (earlier.id, earlier.name, earlier.private) = (self.id, self.name, self.private);
         (earlier.created_us, earlier.written, earlier.progress) =
             (self.created_us, self.written, self.progress);
+        earlier.evidence = self.evidence.map(EvidenceItem::into_evidence);
         earlier
     }
 }

@@ -2,7 +2,7 @@
 
 use chat::{
     ConversationId,
-    import::{Earlier, ImportId, Origin, Progress, SourceId},
+    import::{AccountEvidence, Earlier, ImportId, Origin, Progress, SourceId},
 };
 use serde::{Deserialize, Serialize};
 
@@ -82,6 +82,37 @@ pub(super) struct EarlierImport {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<std::collections::BTreeMap<String, u64>>))]
     progress: Option<Progress>,
+    /// For an account.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    evidence: Option<ImportEvidence>,
+}
+
+/// The facts by which a user without a stable id is recognized in a later export.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct ImportEvidence {
+    /// Empty if the account has none.
+    display_name: String,
+    /// The time of its first imported message that is not deleted, in microseconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    first_us: Option<u64>,
+    /// The time of the last one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_us: Option<u64>,
+    /// The private conversations that it joined in an import, and has not left.
+    #[cfg_attr(test, schema(value_type = Vec<schema::DecimalId>))]
+    private_conversations: Vec<String>,
+}
+
+impl From<AccountEvidence> for ImportEvidence {
+    fn from(
+        AccountEvidence { display_name, period_us, private_conversations, .. }: AccountEvidence,
+    ) -> Self {
+        let (first_us, last_us) = period_us.unzip();
+        let private_conversations =
+            private_conversations.iter().map(|id| id.0.to_string()).collect();
+        Self { display_name, first_us, last_us, private_conversations }
+    }
 }
 
 impl From<StepOrigin> for Origin {
@@ -99,10 +130,11 @@ impl From<StepOrigin> for Origin {
 
 impl From<Earlier> for EarlierImport {
     fn from(
-        Earlier { id, source, name, private, created_us, written, progress, .. }: Earlier,
+        Earlier { id, source, name, private, created_us, written, progress, evidence, .. }: Earlier,
     ) -> Self {
         let workspace = source.map(|it| it.workspace.0.to_string());
         let key = source.map(|it| hex::encode(it.key));
-        Self { id: id.to_string(), workspace, key, name, private, created_us, written, progress }
+        let (id, evidence) = (id.to_string(), evidence.map(ImportEvidence::from));
+        Self { id, workspace, key, name, private, created_us, written, progress, evidence }
     }
 }
