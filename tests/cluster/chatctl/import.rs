@@ -373,3 +373,52 @@ async fn a_later_export_continues_the_first_while_the_leader_is_killed() {
     assert!(preview.contains("#one: somebody has written there"), "{preview}");
     assert_eq!(texts(&cli.json("alice", &["read", "#one-imported"])), ["last"]);
 }
+
+/// Writes a Mattermost export in which the user `secretive` has written in the private channel `#secret`.
+fn mattermost(cli: &Profiles<'_>, secretive: &str, others: &[[&str; 2]]) -> String {
+    let user = |[name, email]: [&str; 2], channels: Value| json!({"type": "user", "user": {"username": name, "email": email, "teams": [{"name": "t", "channels": channels}]}});
+    let post = json!({"team": "t", "channel": "secret", "user": secretive, "message": "hi", "create_at": 1_700_000_000_000_u64});
+    let mut lines = vec![
+        json!({"type": "version", "version": 1}),
+        json!({"type": "channel", "channel": {"team": "t", "name": "secret", "type": "P"}}),
+        user([secretive, "first@example.org"], json!([{"name": "secret"}])),
+        json!({"type": "post", "post": post}),
+    ];
+    lines.extend(others.iter().map(|it| user(*it, json!([]))));
+    let path = cli.home.path().join(format!("{secretive}.jsonl"));
+    fs::write(&path, lines.iter().map(Value::to_string).collect::<Vec<_>>().join("\n")).unwrap();
+    path.to_str().unwrap().to_owned()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_newcomer_does_not_get_the_account_that_had_the_same_name() {
+    let cluster = Cluster::start(PROGRAMS, 1).await;
+    let cli = set_up(&cluster);
+    let trial = mattermost(&cli, "sam", &[["kim", "kim@example.org"]]);
+    cli.stdout("alice", &["import", "mattermost", &trial, "--yes"]);
+    let later =
+        mattermost(&cli, "sam.old", &[["sam", "second@example.org"], ["kim", "other@example.org"]]);
+    let map = format!("{later}.toml");
+    let import = ["import", "mattermost", &later, "--map", &map, "--yes"];
+    cli.stdout("alice", &[&import[..5], &["--dry-run"]].concat());
+
+    let stopped = cli.run("alice", &import);
+    assert_eq!(stopped.status.code(), Some(2));
+    assert!(stderr(&stopped).contains(r#"[users.kim] may be "@kim""#), "{}", stderr(&stopped));
+    let decided = fs::read_to_string(&map)
+        .unwrap()
+        .replace("[users.kim]", "[users.kim]\nnot_same_as = ['@kim']");
+    fs::write(&map, decided).unwrap();
+    let preview = stderr(&cli.run("alice", &import));
+    assert!(preview.contains("sam.old is @sam"), "{preview}");
+
+    let links = cli.json("alice", &["admin", "claim-links", "--map", &map]);
+    let addresses: Value = links.iter().map(|it| json!([it["user"], it["email"]])).collect();
+    let expected = json!([
+        ["kim", null],
+        ["sam", "first@example.org"],
+        ["kim-2", "other@example.org"],
+        ["sam-2", "second@example.org"]
+    ]);
+    assert_eq!(addresses, expected);
+}

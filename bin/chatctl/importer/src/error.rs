@@ -105,6 +105,12 @@ pub enum ImportError {
         /// The problem and its fix.
         problem: String,
     },
+    /// The export leaves open whether it continues certain accounts or conversations.
+    #[error("the export cannot be matched with the earlier import: {}", questions.join("; "))]
+    Ambiguous {
+        /// One line for each candidate, which begins with its entry in the mapping.
+        questions: Vec<String>,
+    },
     /// The temporary file in which messages are sorted failed.
     #[error(
         "cannot sort the messages in a temporary file: {0}. Set TMPDIR to a directory with free space"

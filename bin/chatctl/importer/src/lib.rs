@@ -24,6 +24,7 @@ mod skipped;
 pub mod slack;
 mod sort;
 pub mod source;
+mod source_key;
 
 /// Returns the directory with other projects' exports, which are not part of the repository.
 #[cfg(all(test, feature = "exports"))]

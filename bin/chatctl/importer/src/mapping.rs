@@ -1,7 +1,9 @@
 //! The mapping file, in which an owner renames, merges and skips before an import.
 
+mod addresses;
+
 use std::{
-    collections::{BTreeMap, HashSet},
+    collections::{BTreeMap, HashMap},
     fs::{self, OpenOptions},
     io::{self, Write as _},
     os::unix::fs::OpenOptionsExt as _,
@@ -11,10 +13,12 @@ use std::{
 use chat::limits;
 use serde::{Deserialize, Serialize};
 
+pub use self::addresses::{Address, Addresses};
 use crate::{
     error::ImportError,
     model::Directory,
     plan::{Roster, roster::is_channel},
+    source_key::hash_address,
 };
 
 const HEADER: &str = r#"# The names that `chatctl import` gives to users and conversations.
@@ -28,8 +32,11 @@ const HEADER: &str = r#"# The names that `chatctl import` gives to users and con
 #   name = "general"  sets the channel's name
 #   skip = true       leaves the conversation out
 #   again = true      imports all of it as a new channel, even if an earlier import has brought it
+# Under either, if the import cannot tell whether it continues an earlier account or conversation:
+#   same_as = "@sam"        continues that one
+#   not_same_as = ["@sam"]  does not continue those
 #
-# `original` and `email` are only for your information.
+# `original` and `email` describe the entry, and are not imported.
 
 "#;
 
@@ -48,6 +55,8 @@ pub struct Mapping {
 pub(crate) struct UserEntry {
     pub(crate) name: Option<String>,
     pub(crate) merge: Option<bool>,
+    same_as: Option<String>,
+    not_same_as: Option<Vec<String>>,
     original: Option<String>,
     email: Option<String>,
 }
@@ -58,7 +67,18 @@ pub(crate) struct ConversationEntry {
     pub(crate) name: Option<String>,
     pub(crate) skip: Option<bool>,
     pub(crate) again: Option<bool>,
+    same_as: Option<String>,
+    not_same_as: Option<Vec<String>>,
     original: Option<String>,
+}
+
+/// The owner's answer to whether a user or a conversation continues one of an earlier import.
+#[derive(Clone, Debug)]
+pub(crate) struct Decision {
+    /// The name of its table in the file.
+    pub(crate) entry: String,
+    pub(crate) same_as: Option<String>,
+    pub(crate) not_same_as: Vec<String>,
 }
 
 impl Mapping {
@@ -93,17 +113,24 @@ impl Mapping {
         write!(file, "{HEADER}{text}").inspect_err(|_| drop(fs::remove_file(path)))
     }
 
-    /// The email address of an imported account. The display name must match too, because the username may belong to
-    /// somebody from another import.
-    #[must_use]
-    pub fn email(&self, name: &str, display_name: Option<&str>) -> Option<&str> {
-        let entry = self.users.values().find(|entry| entry.name.as_deref() == Some(name))?;
-        let original = entry
-            .original
-            .as_deref()?
-            .split_once(" (")
-            .and_then(|(_, rest)| rest.strip_suffix(')'));
-        entry.email.as_deref().filter(|_| original == display_name)
+    pub(crate) fn user_decision(&self, key: &str) -> Decision {
+        let UserEntry { same_as, not_same_as, .. } =
+            self.users.get(key).cloned().unwrap_or_default();
+        Decision {
+            entry: table("users", key),
+            same_as,
+            not_same_as: not_same_as.unwrap_or_default(),
+        }
+    }
+
+    pub(crate) fn conversation_decision(&self, key: &str) -> Decision {
+        let ConversationEntry { same_as, not_same_as, .. } =
+            self.conversations.get(key).cloned().unwrap_or_default();
+        Decision {
+            entry: table("conversations", key),
+            same_as,
+            not_same_as: not_same_as.unwrap_or_default(),
+        }
     }
 
     /// The mapping that spells out every default name.
@@ -117,9 +144,9 @@ impl Mapping {
             };
             let entry = UserEntry {
                 name: Some(account.name.clone()),
-                merge: None,
                 original: Some(original),
                 email: Some(user.email.clone()).filter(|email| !email.is_empty()),
+                ..UserEntry::default()
             };
             mapping.users.insert(user.key.clone(), entry);
         }
@@ -130,8 +157,11 @@ impl Mapping {
                 let names = source.members.iter().map(|it| directory.users[*it].name.as_str());
                 (None, format!("direct messages of {}", names.collect::<Vec<_>>().join(", ")))
             };
-            let entry =
-                ConversationEntry { name, skip: None, again: None, original: Some(original) };
+            let entry = ConversationEntry {
+                name,
+                original: Some(original),
+                ..ConversationEntry::default()
+            };
             mapping.conversations.insert(source.key.clone(), entry);
         }
         mapping
@@ -139,12 +169,22 @@ impl Mapping {
 
     /// Checks that every entry belongs to the archive, and that the names are valid and distinct.
     pub(crate) fn validate(&self, directory: &Directory) -> Result<(), ImportError> {
-        let users: HashSet<_> = directory.users.iter().map(|user| &user.key).collect();
+        let users: HashMap<_, _> = directory.users.iter().map(|user| (&user.key, user)).collect();
         let mut names = BTreeMap::new();
         for (key, entry) in &self.users {
             let at = format!("users.{key:?}");
-            if !users.contains(key) {
-                return Err(self.not_in_archive(&at));
+            let user = users.get(key).ok_or_else(|| self.not_in_archive(&at))?;
+            let addresses =
+                entry.email.as_deref().and_then(hash_address).zip(hash_address(&user.email));
+            let selects_account = entry.merge == Some(true) || entry.same_as.is_some();
+            if directory.keys_are_names
+                && selects_account
+                && addresses.is_some_and(|it| it.0 != it.1)
+            {
+                return Err(self.error(format!(
+                    "{at} selects an existing account, but has another `email` in the archive, so the name may \
+                     belong to somebody else now; check the entry, and correct its `email`"
+                )));
             }
             let Some(name) = entry.name.as_deref() else { continue };
             if limits::is_everyone(name) {
@@ -197,4 +237,10 @@ impl Mapping {
     fn error(&self, problem: impl std::fmt::Display) -> ImportError {
         ImportError::Mapping { path: self.path.clone(), problem: problem.to_string() }
     }
+}
+
+/// The name of an entry's table, as [`Mapping::write_default`] writes it.
+fn table(section: &str, key: &str) -> String {
+    let is_bare = key.chars().all(|it| it.is_ascii_alphanumeric() || matches!(it, '_' | '-'));
+    if is_bare { format!("{section}.{key}") } else { format!("{section}.{key:?}") }
 }

@@ -12,6 +12,8 @@ pub struct Directory {
     pub users: Vec<User>,
     /// Every conversation, each once.
     pub conversations: Vec<Conversation>,
+    /// Whether the keys are names, which can change or pass to somebody else, instead of ids.
+    pub keys_are_names: bool,
 }
 
 /// A position in [`Directory::users`].
@@ -28,7 +30,7 @@ pub struct User {
     pub name: String,
     /// The original full name, or empty.
     pub display_name: String,
-    /// The email address, or empty. It is only shown in the mapping.
+    /// The email address, or empty. The mapping shows it, and the cluster gets at most its hash.
     pub email: String,
     /// Whether it is a bot or an integration.
     pub is_bot: bool,

@@ -102,25 +102,38 @@ impl Plan {
             }
         }
         let digest = digest(&roster, &messages, options).map_err(ImportError::Sort)?;
-        let matches = Matches::in_workspace(&roster, &[], None);
+        let matches = Matches::none(&roster);
         let mut plan =
             Self { matches, roster, messages, options, summary: Summary::default(), digest };
         plan.summary = plan.summarize(export.directory())?;
         Ok(plan)
     }
 
-    /// Leaves out what earlier imports have brought, for an import that `owner` runs.
+    /// Leaves out what earlier imports have brought, for an import that `owner` runs. If it resumes, `applied_steps` is
+    /// the number of its next step.
     ///
     /// # Errors
-    /// Fails if the temporary file cannot be read.
+    /// [`ImportError::Ambiguous`], or the temporary file cannot be read.
     pub fn continue_after(
         &mut self,
         earlier: &[Earlier],
         directory: &Directory,
         owner: &str,
+        applied_steps: u64,
     ) -> Result<(), ImportError> {
-        if !earlier.is_empty() && !self.options.separate {
-            self.matches = Matches::find(&self.roster, &self.messages.periods, earlier, owner);
+        let earlier = if self.options.separate { &[] } else { earlier };
+        self.matches = Matches::find(&self.roster, &self.messages, earlier, owner, applied_steps)?;
+        for (account, found) in self.roster.accounts.iter_mut().zip(&self.matches.accounts) {
+            // Having the owner's name is no reason for a merge if the user or the owner is already somebody else.
+            match found {
+                Some(old) if old.name != format!("@{}", account.name) => {
+                    account.merge = Some(false);
+                }
+                None if self.matches.has_owner => account.merge = account.merge.or(Some(false)),
+                _ => {}
+            }
+        }
+        if !earlier.is_empty() {
             self.summary = self.summarize(directory)?;
         }
         Ok(())
@@ -214,7 +227,8 @@ impl Plan {
     /// The first phase, for an import that `owner` began.
     #[must_use]
     pub fn account_steps(&self, import: ImportId, owner: &str) -> Vec<SourcedStep> {
-        let step = |(account, earlier): (&PlannedAccount, &Option<Earlier>)| {
+        let step = |(at, account): (usize, &PlannedAccount)| {
+            let earlier = &self.matches.accounts[at];
             let step = Step::Account(NewAccount {
                 name: earlier
                     .as_ref()
@@ -225,9 +239,9 @@ impl Plan {
                 suspended: account.suspended,
                 is_bot: account.is_bot,
             });
-            (step, self.origin(import, account.key))
+            (step, self.origin(import, self.matches.account_keys[at]))
         };
-        self.roster.accounts.iter().zip(&self.matches.accounts).map(step).collect()
+        self.roster.accounts.iter().enumerate().map(step).collect()
     }
 
     fn origin(&self, import: ImportId, key: [u8; 32]) -> Origin {
@@ -251,7 +265,7 @@ impl Plan {
         let step = |(at, conversation): (usize, &PlannedConversation)| {
             let mut members: Vec<_> =
                 conversation.members.iter().map(|it| accounts[*it].0).collect();
-            let mut origin = self.origin(import, conversation.key);
+            let mut origin = self.origin(import, self.matches.conversation_keys[at]);
             (origin.label, origin.again) = (conversation.title.clone(), conversation.again);
             if let Some(earlier) = &self.matches.conversations[at] {
                 origin.adopt = earlier.source.is_none().then_some(ConversationId(earlier.id));
@@ -295,7 +309,8 @@ impl Plan {
         sink: &mut StepSink<'_>,
     ) -> Result<(), ImportError> {
         let workspace = self.matches.workspace.unwrap_or(assigned.import);
-        self.matches = Matches::in_workspace(&self.roster, &assigned.earlier, Some(workspace));
+        let ids = assigned.conversations.iter().map(|(id, _)| id.0);
+        self.matches.refresh(&self.roster, &assigned.earlier, workspace, ids);
         let (context, names) = self.resolve(assigned);
         if names != self.messages.names {
             self.messages = Messages::read(export, &self.roster, names)?;

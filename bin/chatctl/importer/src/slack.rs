@@ -101,7 +101,8 @@ pub fn directory(source: &mut Source, skipped: &mut Skipped) -> Result<Directory
             members: members.into_iter().collect(),
         });
     }
-    let mut directory = Directory { users: users.into_list(), conversations };
+    let mut directory =
+        Directory { users: users.into_list(), conversations, keys_are_names: false };
     convert_topics(&mut directory);
     Ok(directory)
 }

@@ -50,6 +50,10 @@ If an import is interrupted, the same command resumes it. A later export continu
 const RESUME_HINT: &str =
     "run the same command again to resume the import, or `chatctl import abandon` to end it";
 
+const DECISION_HINT: &str = "\
+under each of these entries in the mapping, which --dry-run writes, add `same_as = \"NAME\"` or \
+`not_same_as = [\"NAME\"]`. If the export is from another server, add --separate instead";
+
 #[derive(Debug, Subcommand)]
 pub(crate) enum ImportCommand {
     /// Import a Slack export, or an export of Holdfast
@@ -170,8 +174,14 @@ async fn import(app: &App, format: Format, args: &ArchiveArgs) -> Result<(), Cli
     let owner = running.as_ref().map_or_else(|| app.user(), |state| Ok(&state.by))?;
     let has_sources = client.cluster().await?.level >= Some(SOURCES_LEVEL);
     if has_sources {
-        plan.continue_after(&client.earlier_imports().await?, archive.directory(), owner)
-            .map_err(archive_error)?;
+        let applied_steps = running.as_ref().map_or(0, |state| state.next_step);
+        plan.continue_after(
+            &client.earlier_imports().await?,
+            archive.directory(),
+            owner,
+            applied_steps,
+        )
+        .map_err(archive_error)?;
     } else if running.is_none() && !args.separate {
         check_first_import(app).await?;
     }
@@ -317,6 +327,14 @@ fn blocking<T: Send + 'static>(
 }
 
 fn archive_error(error: ImportError) -> ClientError {
+    if let ImportError::Ambiguous { questions } = &error {
+        let lines: Vec<_> = questions.iter().map(|it| visible_line(it)).collect();
+        let message = format!(
+            "the import needs your decision on what continues the earlier import:\n  {}",
+            lines.join("\n  ")
+        );
+        return ClientError::usage_hint(message, DECISION_HINT);
+    }
     let message = error.to_string();
     if matches!(error, ImportError::Mapping { .. }) {
         // A TOML error has several lines.

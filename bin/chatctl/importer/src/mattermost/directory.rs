@@ -206,7 +206,7 @@ impl Builder {
         });
         let direct = self.direct.iter().map(|(key, draft)| draft.direct(key.clone(), &indexes));
         let conversations = channels.chain(direct).collect();
-        Directory { users, conversations }
+        Directory { users, conversations, keys_are_names: true }
     }
 }
 

@@ -1,13 +1,29 @@
 //! Matches the users and conversations of an export with those of earlier imports.
 //!
-//! Source ids decide where there are any. Version 0.3.0 recorded none, so its imports are matched by times and names,
-//! and the owner confirms the result.
+//! Source ids decide where there are any. Mattermost exports none, and version 0.3.0 recorded none, so these are
+//! matched by evidence: the times and authors of messages, email addresses, and members.
+//!
+//! Invariants:
+//! - A name alone decides only if no other evidence disagrees.
+//! - A candidate that is neither accepted nor ruled out stops the import, until the mapping decides.
+//! - No two users of an export continue the same account, and no two conversations the same conversation.
+
+mod accounts;
+mod conversations;
+mod guess;
+mod pairing;
+mod timeline;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use chat::import::{ConversationKind, Earlier, ImportId, SourceId, free_name};
+use chat::import::{Earlier, ImportId, SourceId};
 
-use super::{PlannedConversation, Roster};
+use self::{guess::Guesses, pairing::is_named, timeline::Timeline};
+use super::{PlannedAccount, PlannedConversation, Roster, intake::Messages};
+use crate::{
+    error::ImportError,
+    source_key::{self, Key, Part},
+};
 
 /// The earlier account or conversation of each one in a [`Roster`].
 #[derive(Clone, Debug)]
@@ -18,151 +34,198 @@ pub struct Matches {
     pub accounts: Vec<Option<Earlier>>,
     /// By position in [`Roster::conversations`].
     pub conversations: Vec<Option<Earlier>>,
+    /// The key that selects each account in the cluster, or an unknown one for a new account.
+    pub(super) account_keys: Vec<Key>,
+    /// The same for each conversation.
+    pub(super) conversation_keys: Vec<Key>,
+    /// Whether the importing owner's account already stands for a user of this workspace.
+    pub(super) has_owner: bool,
+}
+
+/// The inputs of the matching.
+struct Context<'a> {
+    roster: &'a Roster,
+    /// The owner's username, or empty if that account already stands for a user of this workspace.
+    merging_owner: &'a str,
+    timeline: Timeline<'a>,
+    guesses: Guesses,
+    /// The accounts that the export may continue, each once, with its newest key.
+    accounts: Vec<&'a Earlier>,
+    /// The conversations that it may continue.
+    conversations: Vec<&'a Earlier>,
 }
 
 impl Matches {
-    /// Matches by source ids alone.
-    pub(super) fn in_workspace(
-        roster: &Roster,
-        earlier: &[Earlier],
-        workspace: Option<ImportId>,
-    ) -> Self {
-        let known: BTreeMap<_, _> = earlier
-            .iter()
-            .filter_map(|it| Some(((it.source?, it.progress.is_some()), it)))
-            .collect();
-        let find = |key, is_conversation| {
-            known.get(&(SourceId { workspace: workspace?, key }, is_conversation)).copied().cloned()
-        };
-        let conversations =
-            roster.conversations.iter().map(|it| find(it.key, true).filter(|_| may_continue(it)));
+    /// The matches of a first import.
+    pub(super) fn none(roster: &Roster) -> Self {
+        let key = |account| account_key(roster, account, None, 1);
         Self {
-            workspace,
-            accounts: roster.accounts.iter().map(|it| find(it.key, false)).collect(),
-            conversations: conversations.collect(),
+            workspace: None,
+            accounts: vec![None; roster.accounts.len()],
+            conversations: vec![None; roster.conversations.len()],
+            account_keys: roster.accounts.iter().map(key).collect(),
+            conversation_keys: roster.conversations.iter().map(|it| it.key).collect(),
+            has_owner: false,
         }
     }
 
-    /// Matches everything. `periods` has the times of each conversation's first and last message.
+    /// Matches everything. The first `applied_steps` steps are in the log, so nothing about them is left to decide.
     pub(super) fn find(
         roster: &Roster,
-        periods: &[Option<(u64, u64)>],
+        messages: &Messages,
         earlier: &[Earlier],
         owner: &str,
-    ) -> Self {
-        let mut matches = Self::in_workspace(roster, earlier, workspace(roster, earlier));
-        let unlinked = || earlier.iter().filter(|it| it.source.is_none());
-        let mut users: BTreeMap<_, _> =
-            unlinked().filter(|it| it.progress.is_none()).map(|it| (&*it.name, it)).collect();
-        let mut accounts = matches.accounts.clone();
-        // Exact names go first, so that `bob` does not take the account of another user called `bob-2`.
-        for allows_suffix in [false, true] {
-            let open = roster
-                .accounts
-                .iter()
-                .zip(&mut accounts)
-                .filter(|(it, found)| found.is_none() && !it.is_merged(owner));
-            for (account, found) in open {
-                let is_imported = |name: &str| {
-                    !allows_suffix || users.is_empty() || users.contains_key(&*format!("@{name}"))
-                };
-                *found = free_name(&account.name, is_imported)
-                    .and_then(|name| users.remove(&*format!("@{name}")).cloned());
-            }
-        }
-        let usernames = roster.accounts.iter().zip(&accounts);
-        let usernames: Vec<_> = usernames
-            .map(|(it, found)| {
-                found.as_ref().map_or_else(|| format!("@{}", it.name), |it| it.name.clone())
-            })
+        applied_steps: u64,
+    ) -> Result<Self, ImportError> {
+        let timeline = Timeline::read(messages, earlier, roster.keys_are_names)?;
+        let workspace = workspace(roster, &timeline, earlier);
+        let context = Context::new(roster, timeline, earlier, workspace, owner);
+        let applied = usize::try_from(applied_steps).unwrap_or(usize::MAX);
+        let accounts = accounts::find(&context, |at| at >= applied)?;
+        let imported = roster.conversations.iter().enumerate().filter(|it| it.1.left_out.is_none());
+        let pending: BTreeSet<_> =
+            imported.skip(applied.saturating_sub(accounts.len())).map(|(at, _)| at).collect();
+        let conversations = conversations::find(&context, &accounts, |at| pending.contains(&at))?;
+
+        let own =
+            earlier.iter().filter_map(|it| it.source.filter(|it| Some(it.workspace) == workspace));
+        let known: BTreeSet<_> = own.map(|it| it.key).collect();
+        let generation =
+            known.iter().map(source_key::generation).max().unwrap_or(0).saturating_add(1);
+        let account_keys = (roster.accounts.iter().zip(&accounts))
+            .map(|(new, old)| account_key(roster, new, *old, generation))
             .collect();
-        let mut pairs = Vec::new();
-        for (at, conversation) in roster
-            .conversations
-            .iter()
-            .enumerate()
-            .filter(|(at, it)| may_continue(it) && matches.conversations[*at].is_none())
-        {
-            let rated = unlinked().filter_map(|old| {
-                Some((likeness(conversation, periods[at], &usernames, old)?, at, old))
+        let (mut conversation_keys, mut continued) = (Vec::new(), Vec::new());
+        for (new, old) in roster.conversations.iter().zip(conversations) {
+            conversation_keys.push(match old.and_then(|it| it.source) {
+                Some(source) => source.key,
+                None if known.contains(&new.key) => {
+                    source_key::composite(source_key::name(&new.key), None, generation)
+                }
+                None => new.key,
             });
-            pairs.extend(rated);
+            continued.push(old.filter(|_| !new.again).cloned());
         }
-        pairs.sort_by_key(|(likeness, ..)| std::cmp::Reverse(*likeness));
-        let mut taken = BTreeSet::new();
-        for (_, at, old) in pairs {
-            if matches.conversations[at].is_none() && taken.insert(old.id) {
-                matches.conversations[at] = Some(old.clone());
+        Ok(Self {
+            workspace,
+            has_owner: context.merging_owner.is_empty(),
+            accounts: accounts.into_iter().map(Option::<&Earlier>::cloned).collect(),
+            conversations: continued,
+            account_keys,
+            conversation_keys,
+        })
+    }
+
+    /// Replaces the conversations with those that the applied steps have continued. `ids` has the result of each step.
+    pub(super) fn refresh(
+        &mut self,
+        roster: &Roster,
+        earlier: &[Earlier],
+        workspace: ImportId,
+        ids: impl Iterator<Item = u64>,
+    ) {
+        let mut by_id = BTreeMap::<u64, Vec<_>>::new();
+        for old in earlier.iter().filter(|it| it.progress.is_some()) {
+            if let Some(source) = old.source.filter(|it| it.workspace == workspace) {
+                by_id.entry(old.id).or_default().push((source.key, old));
             }
         }
-        if !taken.is_empty() {
-            matches.accounts = accounts;
+        let imported = roster.conversations.iter().enumerate().filter(|it| it.1.left_out.is_none());
+        for ((at, _), id) in imported.zip(ids) {
+            // Two sources lead to one conversation if the second has reused it while it was empty.
+            let links = by_id.get(&id).into_iter().flatten();
+            let link = links.max_by_key(|(key, _)| *key == self.conversation_keys[at]);
+            self.conversations[at] = link.map(|(_, old)| (*old).clone());
         }
-        matches
     }
 }
 
-const fn may_continue(conversation: &PlannedConversation) -> bool {
-    conversation.left_out.is_none() && !conversation.again
+impl<'a> Context<'a> {
+    fn new(
+        roster: &'a Roster,
+        timeline: Timeline<'a>,
+        earlier: &'a [Earlier],
+        workspace: Option<ImportId>,
+        owner: &'a str,
+    ) -> Self {
+        let is_own = |it: &&Earlier| it.source.is_some_and(|it| Some(it.workspace) == workspace);
+        let linked: BTreeSet<_> =
+            earlier.iter().filter(|it| it.source.is_some()).map(|it| it.id).collect();
+        let unlinked: Vec<_> = earlier.iter().filter(|it| !linked.contains(&it.id)).collect();
+        let own: Vec<_> = earlier.iter().filter(is_own).collect();
+        let guesses = Guesses::new(roster, timeline.periods, &own, &unlinked, owner);
+        // Shared usernames do not show that an import without source ids was from this workspace.
+        let is_related =
+            !guesses.conversations.is_empty() || unlinked.iter().any(|it| is_chosen(roster, it));
+        let candidates = own.into_iter().chain(unlinked.into_iter().filter(|_| is_related));
+        let (conversations, mut accounts): (Vec<_>, Vec<_>) =
+            candidates.partition(|it| it.progress.is_some());
+        if roster.keys_are_names {
+            accounts.sort_by_key(|it| (it.id, std::cmp::Reverse(generation(it))));
+            accounts.dedup_by_key(|it| it.id);
+        }
+        let has_owner = accounts.iter().any(|it| it.name.strip_prefix('@') == Some(owner));
+        let merging_owner = if has_owner { "" } else { owner };
+        Self { roster, merging_owner, timeline, guesses, accounts, conversations }
+    }
+}
+
+fn generation(old: &Earlier) -> u32 {
+    old.source.map_or(0, |it| source_key::generation(&it.key))
+}
+
+/// Maps each name or address to the position in `olds` of the one that got it last.
+fn holders(olds: &[&Earlier], part: impl Fn(&Key) -> Option<Part>) -> BTreeMap<Part, usize> {
+    let mut by_age: Vec<_> = olds.iter().enumerate().collect();
+    by_age.sort_by_key(|(_, old)| generation(old));
+    by_age.into_iter().filter_map(|(at, old)| Some((part(&old.source?.key)?, at))).collect()
+}
+
+/// Whether the mapping names `old` under `same_as`.
+fn is_chosen(roster: &Roster, old: &Earlier) -> bool {
+    roster.chosen.iter().any(|label| is_named(old, label))
+}
+
+fn account_key(
+    roster: &Roster,
+    new: &PlannedAccount,
+    old: Option<&Earlier>,
+    generation: u32,
+) -> Key {
+    if !roster.keys_are_names {
+        return new.key;
+    }
+    let (name, old_key) =
+        (source_key::name(&new.key), old.and_then(|it| it.source).map(|it| it.key));
+    let address = new.address.or_else(|| source_key::address(&old_key?));
+    old_key
+        .filter(|key| source_key::name(key) == name && source_key::address(key) == address)
+        .unwrap_or_else(|| source_key::composite(name, address, generation))
 }
 
 /// Returns the workspace that shares the most channels with the export. Mattermost's keys of users and direct
-/// conversations are only names, so they count only if one side has no channels.
-fn workspace(roster: &Roster, earlier: &[Earlier]) -> Option<ImportId> {
+/// conversations are only names, so they count only if one side has no channels. Its channels can all be renamed, so
+/// shared messages count more.
+fn workspace(roster: &Roster, timeline: &Timeline<'_>, earlier: &[Earlier]) -> Option<ImportId> {
     let has_channels = roster.conversations.iter().any(PlannedConversation::is_channel);
-    let channels: BTreeSet<_> = roster
-        .conversations
-        .iter()
-        .filter(|it| it.is_channel() || !has_channels)
-        .map(|it| it.key)
-        .collect();
-    let users: BTreeSet<_> = roster.accounts.iter().map(|it| it.key).collect();
-    let sources = || earlier.iter().filter_map(|it| Some((it.source?, it.progress.is_some())));
+    let channels = roster.conversations.iter().filter(|it| it.is_channel() || !has_channels);
+    let channels: BTreeSet<_> = channels.map(|it| source_key::name(&it.key)).collect();
+    let users: BTreeSet<_> = roster.accounts.iter().map(|it| source_key::name(&it.key)).collect();
+    let sources = || earlier.iter().filter_map(|it| Some((it.source?, it)));
     let with_conversations: BTreeSet<_> =
-        sources().filter(|it| it.1).map(|it| it.0.workspace).collect();
-    let mut shared = BTreeMap::<_, (usize, usize)>::new();
-    for (SourceId { workspace, key }, is_conversation) in sources() {
-        if is_conversation && channels.contains(&key) {
-            shared.entry(workspace).or_default().0 += 1;
-        } else if !with_conversations.contains(&workspace) && users.contains(&key) {
-            shared.entry(workspace).or_default().1 += 1;
+        sources().filter(|it| it.1.progress.is_some()).map(|it| it.0.workspace).collect();
+    let mut shared = BTreeMap::<_, [usize; 4]>::new();
+    for (SourceId { workspace, key }, old) in sources() {
+        let name = source_key::name(&key);
+        let signs = [
+            is_chosen(roster, old),
+            roster.keys_are_names && timeline.overlaps(old).values().any(|it| it.is_certain),
+            old.progress.is_some() && channels.contains(&name),
+            !with_conversations.contains(&workspace) && users.contains(&name),
+        ];
+        for (rank, _) in signs.into_iter().enumerate().filter(|(_, is_shared)| *is_shared) {
+            shared.entry(workspace).or_default()[rank] += 1;
         }
     }
     shared.into_iter().max_by_key(|(_, counts)| *counts).map(|(workspace, _)| workspace)
-}
-
-/// Rates how sure it is that `new` became `old`. Times count more than names, which people change.
-fn likeness(
-    new: &PlannedConversation,
-    period: Option<(u64, u64)>,
-    usernames: &[String],
-    old: &Earlier,
-) -> Option<u8> {
-    let progress = old.progress?;
-    let Some(name) = old.name.strip_prefix('#') else {
-        let members = || new.members.iter().map(|it| usernames[*it].as_str());
-        let is_same = new.kind == ConversationKind::Direct
-            && members().all(|name| old.name.split(' ').any(|it| it == name))
-            && old.name.split(' ').all(|name| members().any(|it| it == name));
-        return is_same.then_some(1);
-    };
-    let suffix = name.strip_prefix(&new.name);
-    let has_name = suffix.is_some_and(|it| {
-        it.is_empty() || it.strip_prefix('-').is_some_and(|it| it.parse::<u8>().is_ok())
-    });
-    let has_first = period.is_some_and(|(first_us, _)| first_us == progress.first_us);
-    let has_created = new.created_us > 0 && new.created_us == old.created_us;
-    // Mattermost exports no time of creation; the first message stands in for it.
-    let is_undated =
-        new.created_us == 0 || period.is_some_and(|(first_us, _)| first_us == new.created_us);
-    let has_access = old.private != (new.kind == ConversationKind::Public);
-    let is_match = (has_name && (has_created || has_first))
-        || (has_access
-            && (has_first || (has_created && new.is_channel()) || (has_name && is_undated)));
-    is_match.then(|| {
-        4 * u8::from(has_first)
-            + 3 * u8::from(has_created)
-            + u8::from(has_name)
-            + u8::from(suffix == Some(""))
-    })
 }

@@ -1,24 +1,34 @@
 //! The accounts and conversations of an import, with valid and distinct names.
 
+use std::collections::BTreeMap;
+
 use chat::{
     channels::titles::TITLE_BYTES_MAX, import::ConversationKind, limits::DISPLAY_NAME_BYTES_MAX,
 };
 use serde::Serialize;
-use sha2::{Digest as _, Sha256};
 
 use crate::{
-    mapping::Mapping,
+    mapping::{Decision, Mapping},
     model::{Conversation, Directory, Names, Skipped, User, UserIndex},
     names::{self, Namespace},
+    source_key::{self, Part},
 };
 
 /// The accounts and conversations, by position in the [`Directory`]. They depend only on the archive and the mapping.
+///
+/// Its serialization is part of the digest. The fields for matching are not, so that an unfinished import of an earlier
+/// version resumes, and so that an owner can add a decision to the mapping of an unfinished one.
 #[derive(Clone, Debug, Serialize)]
 pub struct Roster {
     /// The accounts.
     pub accounts: Vec<PlannedAccount>,
     /// The conversations, including those that are left out.
     pub conversations: Vec<PlannedConversation>,
+    #[serde(skip)]
+    pub(crate) keys_are_names: bool,
+    /// The values of `same_as` in the mapping.
+    #[serde(skip)]
+    pub(crate) chosen: Vec<String>,
 }
 
 /// An account to create or to merge.
@@ -32,9 +42,14 @@ pub struct PlannedAccount {
     pub name: String,
     pub(crate) display_name: String,
     /// The mapping's choice, if it makes one.
-    merge: Option<bool>,
+    pub(super) merge: Option<bool>,
     pub(crate) suspended: bool,
     pub(crate) is_bot: bool,
+    /// The hash of its email address, unless other users of the export have it too.
+    #[serde(skip)]
+    pub(crate) address: Option<Part>,
+    #[serde(skip)]
+    pub(crate) decision: Decision,
 }
 
 /// A conversation to create.
@@ -61,6 +76,8 @@ pub struct PlannedConversation {
     pub(crate) created_us: u64,
     /// People come before bots, because a bot can join a private channel only after the owner who manages it.
     pub(crate) members: Vec<UserIndex>,
+    #[serde(skip)]
+    pub(crate) decision: Decision,
 }
 
 /// The reason why a conversation is not imported.
@@ -103,12 +120,25 @@ impl Roster {
     /// Names everything. The mapping must be [valid](Mapping::validate).
     pub(crate) fn new(directory: &Directory, mapping: &Mapping) -> Self {
         let usernames = directory.users.iter().zip(usernames(&directory.users, mapping));
-        let accounts: Vec<_> = usernames.map(|(user, name)| account(user, name, mapping)).collect();
+        let mut accounts: Vec<_> =
+            usernames.map(|(user, name)| account(user, name, mapping)).collect();
+        let mut uses = BTreeMap::<_, usize>::new();
+        for account in &accounts {
+            *uses.entry(account.address).or_default() += 1;
+        }
+        for account in &mut accounts {
+            account.address = account.address.filter(|it| uses[&Some(*it)] == 1);
+        }
         let names = channel_names(&directory.conversations, mapping);
-        let conversations = (directory.conversations.iter().zip(names))
+        let conversations: Vec<_> = (directory.conversations.iter().zip(names))
             .map(|(source, name)| conversation(source, name, &accounts, mapping))
             .collect();
-        Self { accounts, conversations }
+        let decisions = accounts
+            .iter()
+            .map(|it| &it.decision)
+            .chain(conversations.iter().map(|it| &it.decision));
+        let chosen = decisions.filter_map(|it| it.same_as.clone()).collect();
+        Self { accounts, conversations, keys_are_names: directory.keys_are_names, chosen }
     }
 
     /// The conversations that are imported, in step order.
@@ -228,13 +258,15 @@ fn account(user: &User, name: String, mapping: &Mapping) -> PlannedAccount {
         display_name = names::one_line(&user.name, DISPLAY_NAME_BYTES_MAX);
     }
     PlannedAccount {
-        key: Sha256::digest(&user.key).into(),
+        key: source_key::plain(&user.key),
         original: user.name.clone(),
         name,
         display_name,
         merge: mapping.users.get(&user.key).and_then(|entry| entry.merge),
         suspended: user.suspended,
         is_bot: user.is_bot,
+        address: source_key::hash_address(&user.email),
+        decision: mapping.user_decision(&user.key),
     }
 }
 
@@ -266,7 +298,7 @@ fn conversation(
     let title =
         names::one_line(if needs_title { &source.name } else { &source.title }, TITLE_BYTES_MAX);
     PlannedConversation {
-        key: Sha256::digest(format!("{} {}", source.key, source.fingerprint)).into(),
+        key: source_key::plain(&format!("{} {}", source.key, source.fingerprint)),
         again: mapping.conversations.get(&source.key).is_some_and(|it| it.again == Some(true)),
         kind,
         topic: names::topic(
@@ -282,5 +314,6 @@ fn conversation(
         left_out,
         created_us: source.created_us,
         members,
+        decision: mapping.conversation_decision(&source.key),
     }
 }

@@ -1,6 +1,7 @@
 //! Tests of the planner. Its steps are applied to a real state machine, which rejects any that is invalid.
 
 mod continuation;
+mod identity;
 mod team;
 
 use std::fs;
@@ -73,6 +74,7 @@ fn sample(messages: Vec<Message>) -> Sample {
     let directory = Directory {
         users: vec![user("U1", "alice"), user("U2", "bob")],
         conversations: vec![channel("C1", "general"), channel("C2", "random")],
+        keys_are_names: false,
     };
     Sample { directory, messages, reads: 0 }
 }
@@ -249,7 +251,7 @@ fn shortened_texts_and_the_annotations_of_skipped_messages_are_counted() {
         annotated(reply(3, 30, "kept", (2, 20))),
         Message { conversation: 2, ..message(4, 40, "direct") },
     ]);
-    let Directory { users, conversations } = &mut export.directory;
+    let Directory { users, conversations, .. } = &mut export.directory;
     conversations.push(conversation("D1", ConversationKind::Direct, "", &[0, 1]));
     conversations[0].topic = "x".repeat(TOPIC_BYTES_MAX);
     conversations[1].topic = "x".repeat(TOPIC_BYTES_MAX + 1);
@@ -293,7 +295,7 @@ fn real_names_win_over_converted_ones() {
     ];
     export.directory.conversations[0].name = "日本語".to_owned();
     let (plan, _) = import(&mut export);
-    let Roster { accounts, conversations } = plan.roster();
+    let Roster { accounts, conversations, .. } = plan.roster();
     let names: Vec<_> = accounts.iter().map(|it| it.name.as_str()).collect();
     assert_eq!(names, ["zoe-4", "zoe-3", "zoe", "zoe-2", "user-u4", "here-2"]);
     assert_eq!(accounts[4].display_name, "田中");

@@ -23,7 +23,7 @@ pub(super) struct Lookup<'a> {
 
 impl<'a> Lookup<'a> {
     pub(super) fn new(directory: &'a Directory, names: &'a Names) -> Self {
-        let Directory { users, conversations } = directory;
+        let Directory { users, conversations, .. } = directory;
         let channels = conversations.iter().zip(&names.conversations);
         Self {
             names,

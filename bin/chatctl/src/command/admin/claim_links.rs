@@ -5,8 +5,9 @@ use std::{
     path::PathBuf,
 };
 
+use chat::limits::SOURCES_LEVEL;
 use clap::Args;
-use importer::mapping::Mapping;
+use importer::mapping::{Addresses, Mapping};
 use serde::Serialize;
 
 use crate::{
@@ -56,9 +57,13 @@ pub(super) async fn run(app: &App, args: ClaimLinksArgs) -> Result<(), ClientErr
     {
         return Err(ClientError::usage("no links were issued"));
     }
-    let links = app.client()?.claim_links(&users).await?;
+    let client = app.client()?;
+    let has_sources = mapping.is_some() && client.cluster().await?.level >= Some(SOURCES_LEVEL);
+    let earlier = if has_sources { client.earlier_imports().await? } else { Vec::new() };
+    let addresses = mapping.as_ref().map(|it| Addresses::new(it, &earlier));
+    let links = client.claim_links(&users).await?;
     if !links.is_empty() {
-        print(app, &links, mapping.as_ref())?;
+        print(app, &links, addresses.as_ref())?;
         app.output.note("earlier links of these accounts no longer work");
     } else if users.is_empty() {
         app.output.note("there are no unclaimed accounts, other than suspended ones");
@@ -77,15 +82,28 @@ pub(super) async fn run(app: &App, args: ClaimLinksArgs) -> Result<(), ClientErr
     })
 }
 
-fn print(app: &App, links: &[ClaimLink], mapping: Option<&Mapping>) -> Result<(), ClientError> {
-    let Some(mapping) = mapping else {
+fn print(
+    app: &App,
+    links: &[ClaimLink],
+    addresses: Option<&Addresses<'_>>,
+) -> Result<(), ClientError> {
+    let Some(addresses) = addresses else {
         return app
             .output
             .table(links, ["user", "display name", "expires", "link"], |link| row(app, link));
     };
-    let email = |link: &ClaimLink| mapping.email(&link.user, link.display_name.as_deref());
-    let links: Vec<_> =
-        links.iter().map(|link| AddressedLink { link, email: email(link) }).collect();
+    let address = |link: &ClaimLink| addresses.get(&link.user, link.display_name.as_deref());
+    let unconfirmed = links.iter().filter_map(address).filter(|it| !it.is_confirmed).count();
+    if unconfirmed > 0 {
+        app.output.note(&format!(
+            "warning: {unconfirmed} of the addresses are matched by name only; they are right only if the mapping \
+             belongs to the export that created the accounts"
+        ));
+    }
+    let links: Vec<_> = links
+        .iter()
+        .map(|link| AddressedLink { link, email: address(link).map(|it| it.email) })
+        .collect();
     app.output.table(&links, ["user", "display name", "email", "expires", "link"], |it| {
         let [user, display_name, expires, url] = row(app, it.link);
         [user, display_name, visible_line(it.email.unwrap_or("-")), expires, url]

@@ -143,6 +143,19 @@ impl Report {
             "Matched with an earlier import by names and times; check these, or add --separate",
             guessed.collect(),
         );
+        let accounts =
+            roster.accounts.iter().map(|it| (&it.original, &it.name)).zip(&matches.accounts);
+        let channels = roster
+            .conversations
+            .iter()
+            .map(|it| (&it.original, &it.name))
+            .zip(&matches.conversations);
+        let renamed = accounts.chain(channels).filter_map(|((original, name), earlier)| {
+            let old = earlier.as_ref().filter(|it| it.source.is_some() && !original.is_empty())?;
+            (old.name.strip_prefix(['@', '#'])? != name)
+                .then(|| format!("{original} is {}", old.name))
+        });
+        self.section("Continued under another name", renamed);
         let counts = [(&matches.accounts, "accounts"), (&matches.conversations, "conversations")]
             .map(|(list, what)| (list.iter().flatten().count() as u64, what));
         self.section(

@@ -60,8 +60,12 @@ impl Survey {
         let limit = Some(PAGE_ITEMS_MAX);
         let users = all_pages(async |after| client.users(None, after, limit).await).await?;
         let channels = all_pages(async |after| client.channels(None, after, limit).await).await?;
-        let replacing: BTreeSet<_> =
-            created(plan).filter(|it| may_replace(it)).map(|it| &it.name).collect();
+        // A channel that was renamed at the source keeps its name here, even if a new one has taken it there.
+        let continued = plan.matches().conversations.iter().flatten();
+        let continued: BTreeSet<_> = continued.filter_map(|it| it.name.strip_prefix('#')).collect();
+        let replacing =
+            created(plan).filter(|it| may_replace(it) && !continued.contains(&*it.name));
+        let replacing: BTreeSet<_> = replacing.map(|it| &it.name).collect();
         let replaced = (channels.iter().filter(|channel| replacing.contains(&channel.name)))
             .filter_map(|channel| Some((channel.name.clone(), replaceable(channel)?)))
             .collect();

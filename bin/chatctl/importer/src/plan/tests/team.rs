@@ -13,6 +13,7 @@ use chat::{
 
 use crate::{
     archive::Export,
+    error::ImportError,
     plan::{Assigned, Plan},
 };
 
@@ -56,7 +57,7 @@ impl Team {
         end: u64,
     ) -> Vec<NewMessage> {
         let account = self.account;
-        plan.continue_after(&self.earlier(), export.directory(), self.owner).unwrap();
+        self.continue_with(plan, export).unwrap();
         self.act(Action::Import(ImportAction::Begin { digest: plan.digest() }));
         let ImportStatus { id: import, began_us, .. } = self.state.import_status(account).unwrap();
         let (mut numbers, mut messages) = (0..end, Vec::new());
@@ -98,7 +99,17 @@ impl Team {
         messages
     }
 
-    fn earlier(&self) -> Vec<Earlier> {
+    /// Matches a plan with the earlier imports.
+    pub(super) fn continue_with(
+        &self,
+        plan: &mut Plan,
+        export: &dyn Export,
+    ) -> Result<(), ImportError> {
+        let applied = self.state.import_status(self.account).map_or(0, |it| it.next_step);
+        plan.continue_after(&self.earlier(), export.directory(), self.owner, applied)
+    }
+
+    pub(super) fn earlier(&self) -> Vec<Earlier> {
         self.state.earlier_imports(self.account, 0, usize::MAX).unwrap()
     }
 
