@@ -30,15 +30,13 @@ fn single_args(volume: &Path, public: PublicArgs) -> ContainerArgs {
 
 #[test]
 fn the_readiness_probe_paces_a_rollout_without_hiding_pods_from_their_peers() {
-    for (nodes, delay_s) in [("a,b,c", 35), ("a", 0)] {
-        let dir = tempfile::tempdir().unwrap();
-        init_with(dir.path(), &format!("--for kubernetes --nodes {nodes}")).unwrap();
-        let manifest = fs::read_to_string(dir.path().join("kubernetes.yaml")).unwrap();
-        let (before, probe) = manifest.split_once("readinessProbe:").unwrap();
-        assert!(probe.contains(&format!("initialDelaySeconds: {delay_s}\n")), "{probe}");
-        for setting in ["publishNotReadyAddresses: true", "podManagementPolicy: Parallel"] {
-            assert!(before.contains(setting), "a first start needs {setting}");
-        }
+    let dir = tempfile::tempdir().unwrap();
+    init_with(dir.path(), "--for kubernetes").unwrap();
+    let manifest = fs::read_to_string(dir.path().join("kubernetes.yaml")).unwrap();
+    let (before, probe) = manifest.split_once("readinessProbe:").unwrap();
+    assert!(probe.contains("initialDelaySeconds: 35\n"), "{probe}");
+    for setting in ["publishNotReadyAddresses: true", "podManagementPolicy: Parallel"] {
+        assert!(before.contains(setting), "a first start needs {setting}");
     }
 }
 

@@ -20,9 +20,6 @@ use crate::{
 /// The resources, with `@NAME@` placeholders. No value can contain a placeholder, except the image, which is last.
 const TEMPLATE: &str = include_str!("kubernetes.yaml.in");
 
-/// The time after which every peer resolves a new pod's address. `CoreDNS` caches the old one for up to 30 s.
-const DNS_DELAY_S: u32 = 35;
-
 /// The longest DNS label.
 const NAMESPACE_BYTES_MAX: usize = 63;
 
@@ -115,13 +112,9 @@ fn resources(plan: &Plan, image: &str, files: &[&str]) -> String {
         None => ("ClusterIP", CLIENT_PORT),
     };
     let scheme = if plan.public().is_some_and(Public::is_proxied) { "HTTP" } else { "HTTPS" };
-    // A single node has no peers to wait for, and a delay would only prolong its outage.
-    let ready_delay_s = if plan.nodes.len() > 1 { DNS_DELAY_S } else { 0 };
     TEMPLATE
         .replace("@NAME@", name)
         .replace("@REPLICAS@", &plan.nodes.len().to_string())
-        .replace("@DNS_DELAY@", &DNS_DELAY_S.to_string())
-        .replace("@READY_DELAY@", &ready_delay_s.to_string())
         .replace("@USER@", &IMAGE_USER.to_string())
         .replace("@SCHEME@", scheme)
         .replace("@TYPE@", exposure)
