@@ -28,6 +28,7 @@
 //! unless it is durable on a commit quorum of the active configuration.
 
 mod archive_repair;
+mod base_rtt;
 mod boot;
 mod checkpoint;
 pub mod codec;
@@ -65,7 +66,7 @@ pub use input::{
     Change, DiskSpace, FetchId, Input, LinkEvent, Now, ProposalId, ReadId, ReserveFilter,
 };
 pub use lineage::{EPOCHS_MAX, EpochId, EpochSpan, Fork, LINEAGE_LEVEL, Lineage, LineageReport};
-pub use link_meter::{LinkMeter, LinkQuality, LinkSample};
+pub use link_meter::{LinkMeter, LinkQuality, LinkSample, RttSamples};
 pub use message::{Fitness, Message, NO_ROUND, TERM_MAX};
 pub use replica::Replica;
 pub use shrink_message::{FenceMethod, ShrinkMessage};

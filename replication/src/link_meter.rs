@@ -1,16 +1,18 @@
 //! Turns the transport's counters into the latency to which all timeouts between nodes adapt.
 //!
-//! A rise of the round-trip time counts at once, and is forgotten after two periods. The simulator runs this code too.
+//! A rise of the round-trip time counts as a peak at once, and is forgotten after two periods. It counts as distance
+//! after a few round trips, unless this node's own traffic may cause it. The simulator runs this code too.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, mem};
 
 use election::{Latency, Micros, NodeId};
 
+use crate::base_rtt::{BaseRtt, is_longer_route};
+
 /// The period over which the highest and lowest round-trip times are taken.
 const PERIOD: Micros = Micros::from_millis(5_000);
-/// A node that transfers more than this in a period may be filling a queue, so its round trips do not show the
-/// distance. It is a third of the slowest supported link.
-const BUSY_BYTES: u64 = 1_000_000;
+/// Without [`RttSamples`], a link counts as loaded if it transfers more than this between two samples.
+const LOADED_BYTES: u64 = 10_000;
 /// The loss rate covers between half of this many packets and all of them.
 const LOSS_PACKETS_MAX: u64 = 4_000;
 
@@ -25,6 +27,33 @@ pub struct LinkSample {
     pub lost: u64,
     /// Bytes sent and received.
     pub bytes: u64,
+}
+
+/// The round trips that one connection has completed since it was last sampled. Unlike the smoothed round-trip time,
+/// they show a change of route at once.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub struct RttSamples {
+    /// The lowest and the highest round-trip time.
+    range: Option<(Micros, Micros)>,
+    is_loaded: bool,
+    was_always_loaded: bool,
+}
+
+impl RttSamples {
+    /// Adds a round trip. `is_loaded` is true if the connection has enough data in flight to cause a queue.
+    pub fn add(&mut self, rtt: Micros, is_loaded: bool) {
+        let (lowest, highest) = self.range.unwrap_or((rtt, rtt));
+        self.range = Some((lowest.min(rtt), highest.max(rtt)));
+        self.is_loaded = is_loaded;
+        self.was_always_loaded &= is_loaded;
+    }
+
+    /// Returns the samples, and starts to collect the next ones.
+    #[must_use]
+    pub const fn take(&mut self) -> Self {
+        let is_loaded = self.is_loaded;
+        mem::replace(self, Self { range: None, is_loaded, was_always_loaded: is_loaded })
+    }
 }
 
 /// The recent behavior of one link.
@@ -42,16 +71,18 @@ pub struct LinkQuality {
 #[derive(Debug, Default)]
 pub struct LinkMeter {
     links: BTreeMap<NodeId, Link>,
+    now: Micros,
     period_ends: Micros,
-    period_bytes: u64,
+    /// Whether a link was loaded throughout its latest sample. The links share an uplink, so it may delay them all.
+    is_loaded: bool,
 }
 
 #[derive(Debug)]
 struct Link {
     last: LinkSample,
-    base_rtt: Micros,
-    /// The lowest round-trip time of this period.
-    lowest: Option<Micros>,
+    base_rtt: BaseRtt,
+    /// The lowest base round-trip times of this period and the previous one.
+    lowest: [Micros; 2],
     /// The highest round-trip times of this period and the previous one.
     highest: [Micros; 2],
     sent: u64,
@@ -60,32 +91,67 @@ struct Link {
 
 impl Link {
     fn quality(&self) -> LinkQuality {
+        let base_rtt = self.base_rtt.get();
         LinkQuality {
-            base_rtt: self.base_rtt,
-            peak_rtt: self.highest[0].max(self.highest[1]),
+            base_rtt,
+            peak_rtt: base_rtt.max(self.highest[0]).max(self.highest[1]),
             loss_per_mille: (self.lost * 1_000 / self.sent.max(1)).min(1_000),
         }
+    }
+
+    fn record_rtt(&mut self, now: Micros, lowest: Micros, peak: Micros) {
+        self.base_rtt.record(now, lowest);
+        // The peaks of a longer route no longer apply. The end of a brief queue keeps them, because it may return.
+        if is_longer_route(self.lowest[0].min(self.lowest[1]), lowest) {
+            self.highest = [Micros(0); 2];
+        }
+        self.lowest[0] = self.lowest[0].min(lowest);
+        self.highest[0] = self.highest[0].max(peak);
     }
 }
 
 impl LinkMeter {
-    /// Records a sample of a link that is up. Call it several times per second.
+    /// Records a sample of a link that is up, for a transport that has only a smoothed round-trip time. Call it several
+    /// times per second.
     pub fn record(&mut self, peer: NodeId, sample: LinkSample) -> LinkQuality {
+        let before = self.links.get(&peer).map_or(sample.bytes, |link| link.last.bytes);
+        let is_loaded = sample.bytes.saturating_sub(before) > LOADED_BYTES;
+        let range = Some((sample.rtt, sample.rtt));
+        self.record_with(
+            peer,
+            sample,
+            RttSamples { range, is_loaded, was_always_loaded: is_loaded },
+        )
+    }
+
+    /// Records a sample of a link that is up, with its round trips since the previous one. Call it several times per
+    /// second, after [`Self::advance`].
+    pub fn record_with(
+        &mut self,
+        peer: NodeId,
+        sample: LinkSample,
+        rtts: RttSamples,
+    ) -> LinkQuality {
         let link = self.links.entry(peer).or_insert(Link {
             last: sample,
-            base_rtt: sample.rtt,
-            lowest: None,
+            base_rtt: BaseRtt::new(self.now, sample.rtt),
+            lowest: [sample.rtt; 2],
             highest: [sample.rtt, Micros(0)],
             sent: 0,
             lost: 0,
         });
-        let last = std::mem::replace(&mut link.last, sample);
-        link.base_rtt = link.base_rtt.min(sample.rtt);
-        link.lowest = Some(link.lowest.map_or(sample.rtt, |lowest| lowest.min(sample.rtt)));
-        link.highest[0] = link.highest[0].max(sample.rtt);
+        let last = mem::replace(&mut link.last, sample);
+        if let Some((lowest, highest)) = rtts.range {
+            // The smoothed time ignores a single late packet, but lags behind a fall.
+            link.record_rtt(self.now, lowest, sample.rtt.min(highest));
+        }
+        // A rise always counts, because a queue can build up within a few heartbeats.
+        if sample.rtt > last.rtt {
+            link.highest[0] = link.highest[0].max(sample.rtt);
+        }
+        self.is_loaded |= rtts.was_always_loaded;
         // A new connection has lost the packets that it sent before the peer was up.
         let Some(sent) = sample.sent.checked_sub(last.sent) else { return link.quality() };
-        self.period_bytes += sample.bytes.saturating_sub(last.bytes);
         link.sent += sent;
         link.lost += sample.lost.saturating_sub(last.lost);
         while link.sent > LOSS_PACKETS_MAX {
@@ -96,15 +162,20 @@ impl LinkMeter {
 
     /// Ages the measurements, and forgets former members. A link that is down keeps its distance and loss rate.
     pub fn advance(&mut self, now: Micros, is_member: impl Fn(NodeId) -> bool) {
+        self.now = now;
+        if !mem::take(&mut self.is_loaded) {
+            for link in self.links.values_mut() {
+                link.base_rtt.open_window(now);
+            }
+        }
         if now < self.period_ends {
             return;
         }
         self.period_ends = now.plus(PERIOD);
         self.links.retain(|peer, _| is_member(*peer));
-        let was_quiet = std::mem::take(&mut self.period_bytes) < BUSY_BYTES;
         for link in self.links.values_mut() {
-            link.base_rtt = link.lowest.take().filter(|_| was_quiet).unwrap_or(link.base_rtt);
-            link.highest = [link.base_rtt, link.highest[0]];
+            link.lowest = [link.base_rtt.get(), link.lowest[0]];
+            link.highest = [Micros(0), link.highest[0]];
         }
     }
 
@@ -115,10 +186,11 @@ impl LinkMeter {
         let leader = leader.filter(|leader| self.links.contains_key(leader));
         self.links.iter().fold(Latency { fsync, ..Latency::default() }, |worst, (peer, link)| {
             let counts = leader.is_none_or(|leader| leader == *peer);
-            let [recent, earlier] = if counts { link.highest } else { [link.base_rtt; 2] };
+            let base_rtt = link.base_rtt.get();
+            let [recent, earlier] = if counts { link.highest } else { [base_rtt; 2] };
             Latency {
-                base_rtt: worst.base_rtt.max(link.base_rtt),
-                peak_rtt: worst.peak_rtt.max(recent).max(earlier),
+                base_rtt: worst.base_rtt.max(base_rtt),
+                peak_rtt: worst.peak_rtt.max(base_rtt).max(recent).max(earlier),
                 earlier_peak_rtt: worst.earlier_peak_rtt.max(earlier),
                 is_lossy: worst.is_lossy || link.quality().loss_per_mille > 0,
                 fsync,
@@ -132,21 +204,67 @@ mod tests {
     use super::*;
 
     const PEER: NodeId = NodeId(2);
+    const OTHER: NodeId = NodeId(3);
+    const TICK_MS: u64 = 50;
+
+    /// Samples two links with the same round-trip time, of which the second may be loaded. Returns the base and peak
+    /// round-trip times. All times are in milliseconds.
+    fn run(meter: &mut LinkMeter, span_ms: u64, rtt_ms: u64, is_loaded: bool) -> (u64, u64) {
+        let rtt = Micros::from_millis(rtt_ms);
+        for _ in 0..span_ms / TICK_MS {
+            meter.advance(meter.now.plus(Micros::from_millis(TICK_MS)), |_| true);
+            for (peer, bytes) in [(PEER, 100), (OTHER, if is_loaded { 30_000 } else { 100 })] {
+                let bytes = bytes + meter.links.get(&peer).map_or(0, |link| link.last.bytes);
+                meter.record(peer, LinkSample { rtt, bytes, ..LinkSample::default() });
+            }
+        }
+        let latency = meter.latency(Micros(0), None);
+        (latency.base_rtt.0 / 1_000, latency.peak_rtt.0 / 1_000)
+    }
 
     #[test]
     fn a_queue_raises_the_peak_and_only_a_longer_route_raises_the_distance() {
-        let (mut meter, mut sample) = (LinkMeter::default(), LinkSample::default());
-        let periods =
-            [(20, 0, 20, 20), (600, BUSY_BYTES, 20, 600), (20, 0, 20, 20), (90, 0, 90, 90)];
-        for (number, (rtt, bytes, base, peak)) in (0..).zip(periods) {
-            (sample.rtt, sample.bytes) = (Micros(rtt), sample.bytes + bytes);
-            meter.record(PEER, sample);
-            meter.advance(PERIOD.times(number), |_| true);
-            let latency = meter.latency(Micros(0), None);
-            assert_eq!((latency.base_rtt.0, latency.peak_rtt.0), (base, peak), "period {number}");
-        }
-        meter.advance(PERIOD.times(4), |_| false);
+        let meter = &mut LinkMeter::default();
+        assert_eq!(run(meter, 1_000, 20, false), (20, 20));
+        assert_eq!(run(meter, 30_000, 600, true), (20, 600));
+        assert_eq!(run(meter, 4_000, 20, false), (20, 600));
+        assert_eq!(run(meter, 6_000, 20, false), (20, 20));
+        assert_eq!(run(meter, 700, 90, false), (90, 90));
+        meter.advance(meter.now.plus(PERIOD), |_| false);
         assert_eq!(meter.latency(Micros(0), None), Latency::default());
+    }
+
+    #[test]
+    fn a_longer_route_is_measured_in_the_pauses_between_uploads() {
+        let meter = &mut LinkMeter::default();
+        run(meter, 1_000, 1, false);
+        for _ in 0..3 {
+            run(meter, 500, 250, true);
+            run(meter, TICK_MS, 250, false);
+        }
+        assert_eq!(run(meter, 500, 400, true), (250, 400));
+    }
+
+    #[test]
+    fn a_shorter_route_ends_the_peak_but_the_end_of_a_peers_queue_does_not() {
+        let meter = &mut LinkMeter::default();
+        run(meter, 1_000, 250, false);
+        assert_eq!(run(meter, TICK_MS, 1, false), (1, 1));
+        run(meter, 3_000, 600, false);
+        assert_eq!(run(meter, TICK_MS, 1, false), (1, 600));
+    }
+
+    #[test]
+    fn a_connection_stays_loaded_until_a_round_trip_shows_otherwise() {
+        let mut rtts = RttSamples::default();
+        rtts.add(Micros(7), true);
+        rtts.add(Micros(9), true);
+        let first = rtts.take();
+        assert_eq!((first.range, first.was_always_loaded), (Some((Micros(7), Micros(9))), false));
+        assert!(rtts.take().was_always_loaded);
+        rtts.add(Micros(7), false);
+        rtts.add(Micros(9), true);
+        assert!(!rtts.take().was_always_loaded);
     }
 
     #[test]

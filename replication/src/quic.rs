@@ -24,7 +24,8 @@ use tokio::{
 
 use self::{error::CloseCode, identity::Credentials, peer::Node};
 use crate::{
-    Lane, LinkEvent, LinkSample, Message, TransferRequest, TransferResponse, codec::Packet,
+    Lane, LinkEvent, LinkSample, Message, RttSamples, TransferRequest, TransferResponse,
+    codec::Packet,
 };
 
 mod congestion;
@@ -261,6 +262,12 @@ impl Transport {
             lost: stats.path.lost_packets,
             bytes: stats.udp_tx.bytes + stats.udp_rx.bytes,
         })
+    }
+
+    /// Takes the round trips to a connected peer that have ended since the previous call.
+    #[must_use]
+    pub fn take_rtt_samples(&self, peer: NodeId) -> Option<RttSamples> {
+        congestion::take_rtt_samples(&self.node.link(peer)?.connection)
     }
 
     /// The bytes that have arrived on the lane of a peer's transfer responses, once one response has.

@@ -134,6 +134,8 @@ const REQUIRED_COUNTERS: &[&str] = &[
     "disks were searched for deleted data",
     "an archive was corrupted",
     "a corrupt part of an archive was repaired",
+    "a route became longer",
+    "a route became shorter",
 ];
 
 /// Faults that are properties of the fault mix, and so have no counter of their own.

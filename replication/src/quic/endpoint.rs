@@ -17,7 +17,6 @@ use quinn::{
     AckFrequencyConfig, AsyncUdpSocket, ConnectionId, ConnectionIdGenerator, Endpoint,
     EndpointConfig, IdleTimeout, Incoming, MtuDiscoveryConfig, Runtime, ServerConfig, TokioRuntime,
     TransportConfig, VarInt,
-    congestion::CubicConfig,
     crypto::rustls::{QuicClientConfig, QuicServerConfig},
 };
 use ring::rand::{SecureRandom, SystemRandom};
@@ -40,18 +39,23 @@ pub(super) const KEEP_ALIVE_INTERVAL_MS: u64 = 400;
 const INITIAL_RTT_MS: u64 = 20;
 /// The flow control window of one lane.
 const LANE_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
-/// The upper limit for MTU discovery: jumbo frames, which loopback also supports. Fewer datagrams make a full batch
-/// cheaper.
-const DATAGRAM_BYTES_MAX: u16 = 8_952;
+/// The largest UDP payload over IPv4; IPv6 allows 20 bytes more. The limit applies to a whole batch of datagrams (UDP
+/// GSO). The kernel refuses a larger batch, and quinn ignores that error, so all its packets are lost.
+pub(super) const BATCH_BYTES_MAX: usize = 65_507;
+/// The number of datagrams that quinn sends in one batch. It is not configurable, so a test checks it.
+pub(super) const BATCH_DATAGRAMS_MAX: usize = 10;
+/// The upper limit for MTU discovery. Fewer datagrams are cheaper, so it uses as much of a jumbo frame as a batch
+/// allows. Peers learn it in the handshake, so it also limits those of earlier releases.
+pub(super) const DATAGRAM_BYTES_MAX: u16 = 6_550;
 /// The initial congestion window: a few of the largest datagrams. A close is also subject to it, and is lost if the
 /// window is full.
-const FIRST_WINDOW_BYTES: u64 = 3 * DATAGRAM_BYTES_MAX as u64;
+pub(super) const FIRST_WINDOW_BYTES: u64 = 4 * DATAGRAM_BYTES_MAX as u64;
 /// The flow control window of a connection. It covers all lanes at once, so that none starves another.
 const CONNECTION_WINDOW_BYTES: u32 = 5 * LANE_WINDOW_BYTES;
 /// The number of packets for which a peer may delay its ACK, and for how long. Its response usually carries the
 /// ACK. Higher values would stall a sender with a small window.
 const UNACKNOWLEDGED_MAX: u32 = 2;
-const UNACKNOWLEDGED_MAX_MS: u64 = 5;
+pub(super) const UNACKNOWLEDGED_MAX_MS: u64 = 5;
 /// One for each lane, including the presence lane.
 const STREAMS_MAX: u32 = 4;
 /// The maximum number of unauthenticated connections. Further ones are refused.
@@ -61,6 +65,7 @@ const HALF_OPEN_RETRY: usize = 16;
 /// The total buffer for the first packets of incoming connections.
 const INCOMING_BYTES_MAX: u64 = 1024 * 1024;
 
+const _: () = assert!(DATAGRAM_BYTES_MAX as usize * BATCH_DATAGRAMS_MAX <= BATCH_BYTES_MAX);
 const _: () = assert!(KEEP_ALIVE_INTERVAL_MS * 3 < IDLE_TIMEOUT_MS as u64);
 const _: () = assert!(LANE_WINDOW_BYTES * STREAMS_MAX < CONNECTION_WINDOW_BYTES);
 
@@ -133,11 +138,9 @@ fn transport_config() -> TransportConfig {
         .max_ack_delay(Some(Duration::from_millis(UNACKNOWLEDGED_MAX_MS)));
     let mut datagrams = MtuDiscoveryConfig::default();
     datagrams.upper_bound(DATAGRAM_BYTES_MAX);
-    let mut congestion = CubicConfig::default();
-    congestion.initial_window(FIRST_WINDOW_BYTES);
     let mut config = TransportConfig::default();
     config
-        .congestion_controller_factory(Arc::new(Factory(Arc::new(congestion))))
+        .congestion_controller_factory(Arc::new(Factory))
         .mtu_discovery_config(Some(datagrams))
         .max_idle_timeout(Some(idle))
         .keep_alive_interval(Some(Duration::from_millis(KEEP_ALIVE_INTERVAL_MS)))

@@ -4,10 +4,12 @@
 mod fixtures;
 mod guests;
 mod hostile_clients;
+mod jumbo_frames;
 mod links;
 mod network_faults;
 mod presence;
 mod rejected_peers;
+mod route_changes;
 mod simulated_network;
 mod startup_errors;
 mod transport_parameters;

@@ -50,4 +50,11 @@ pub(super) const MUTANTS: &[Mutant] = &[
             ("election", "self.yield_to(now, request);", ""),
         ],
     },
+    Mutant {
+        trap: None,
+        name: "distance-never-rises",
+        removed: "the measurement of a longer route",
+        caught: Seeds(20),
+        changes: &[("replication", "link.base_rtt.open_window(now);", "")],
+    },
 ];

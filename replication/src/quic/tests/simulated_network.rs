@@ -28,13 +28,19 @@ use super::fixtures::{CLUSTER, Ca, QUEUES, voter};
 use crate::{
     Lane, LinkEvent,
     codec::Packet,
-    quic::{EVENTS_MAX, Event, Options, TlsOptions, Transport},
+    quic::{EVENTS_MAX, Event, Options, TlsOptions, Transport, endpoint::BATCH_BYTES_MAX},
 };
 
 const PORT: u16 = 7410;
 const ORDERS_MAX: usize = 1_024;
 const TICK: Duration = Duration::from_millis(1);
 const SPAN: Duration = Duration::from_millis(10);
+/// The largest UDP payload in an Ethernet frame.
+const ETHERNET_BYTES: usize = 1_472;
+/// The largest UDP payload in a jumbo frame.
+pub(super) const JUMBO_BYTES: usize = 8_972;
+/// The datagrams that can wait in front of an uplink.
+const QUEUED_MAX: usize = 4_096;
 
 /// Loss, duplication and bandwidth of the network.
 #[derive(Debug)]
@@ -43,6 +49,14 @@ pub(super) struct NetworkFaults {
     pub(super) repeated_percent: u64,
     /// The bytes that one node may send per [`SPAN`]. The excess is dropped.
     pub(super) bytes_per_span: usize,
+    /// The rate of each node's uplink. The excess waits in a long queue.
+    pub(super) uplink_bytes_per_s: Option<u32>,
+    /// Larger datagrams are dropped.
+    pub(super) datagram_bytes_max: usize,
+    /// The datagrams that a socket accepts in one batch.
+    pub(super) batch_datagrams_max: usize,
+    /// The size of the largest batch so far.
+    pub(super) largest_batch_bytes: usize,
     random: Random,
 }
 
@@ -85,9 +99,16 @@ impl Network {
             .udp_capacity(4_096)
             .rng_seed(seed)
             .build();
-        let random = Random::new(seed);
-        let (lost_percent, repeated_percent, bytes_per_span) = (0, 0, usize::MAX);
-        let faults = NetworkFaults { lost_percent, repeated_percent, bytes_per_span, random };
+        let faults = NetworkFaults {
+            lost_percent: 0,
+            repeated_percent: 0,
+            bytes_per_span: usize::MAX,
+            uplink_bytes_per_s: None,
+            datagram_bytes_max: ETHERNET_BYTES,
+            batch_datagrams_max: 1,
+            largest_batch_bytes: 0,
+            random: Random::new(seed),
+        };
         let faults = Arc::new(Mutex::new(faults));
         let all: Vec<u64> = nodes.iter().map(|(node, ..)| *node).collect();
         let mut processes = BTreeMap::new();
@@ -142,6 +163,24 @@ impl Network {
     /// Disables reordering between two nodes.
     pub(super) fn keep_order(&self, a: u64, b: u64) {
         self.sim.set_link_latency(name(a), name(b), Duration::from_millis(2));
+    }
+
+    /// Sets the round-trip time between two nodes.
+    pub(super) fn set_rtt(&self, a: u64, b: u64, rtt: Duration) {
+        self.sim.set_link_latency(name(a), name(b), rtt / 2);
+    }
+
+    /// Runs a closure on a node's transport, and returns its result after one step.
+    pub(super) fn query<T: 'static>(
+        &mut self,
+        node: u64,
+        query: impl FnOnce(&Transport) -> T + 'static,
+    ) -> T {
+        let result = Rc::new(Cell::new(None));
+        let slot = Rc::clone(&result);
+        self.order(node, move |transport| slot.set(Some(query(transport))));
+        self.sim.step().unwrap();
+        result.take().unwrap()
     }
 
     /// Runs until the condition holds, and returns the elapsed time.
@@ -268,6 +307,9 @@ struct Socket {
     faults: Arc<Mutex<NetworkFaults>>,
     /// The start of the current interval, and the bytes sent in it.
     sent: Mutex<(Instant, usize)>,
+    /// The queue in front of the uplink, with the time at which each datagram leaves it.
+    uplink: mpsc::Sender<(Instant, Bytes, SocketAddr)>,
+    busy_until: Mutex<Instant>,
 }
 
 impl Socket {
@@ -276,7 +318,7 @@ impl Socket {
         let (hand_on, received) = mpsc::channel(1);
         let from = Arc::clone(&udp);
         tokio::spawn(async move {
-            let mut buffer = [0; 2048];
+            let mut buffer = vec![0; JUMBO_BYTES];
             while let Ok((length, sender)) = from.recv_from(&mut buffer).await {
                 let datagram = Bytes::copy_from_slice(&buffer[..length]);
                 if hand_on.send((datagram, sender)).await.is_err() {
@@ -284,8 +326,39 @@ impl Socket {
                 }
             }
         });
-        let sent = Mutex::new((Instant::now(), 0));
-        Ok(Self { udp, received: Mutex::new(received), faults, sent })
+        let (uplink, mut queued) = mpsc::channel::<(Instant, Bytes, SocketAddr)>(QUEUED_MAX);
+        let out = Arc::clone(&udp);
+        tokio::spawn(async move {
+            while let Some((departure, datagram, to)) = queued.recv().await {
+                tokio::time::sleep_until(departure).await;
+                let _unreachable = out.try_send_to(&datagram, to);
+            }
+        });
+        let (sent, busy_until) = (Mutex::new((Instant::now(), 0)), Mutex::new(Instant::now()));
+        Ok(Self { udp, received: Mutex::new(received), faults, sent, uplink, busy_until })
+    }
+
+    fn send_datagram(&self, faults: &mut NetworkFaults, datagram: &[u8], to: SocketAddr) {
+        let lost = faults.random.up_to(99) < faults.lost_percent;
+        let repeated = faults.random.up_to(99) < faults.repeated_percent;
+        if lost
+            || datagram.len() > faults.datagram_bytes_max
+            || !self.has_capacity(datagram.len(), faults.bytes_per_span)
+        {
+            return;
+        }
+        for _ in 0..if repeated { 2 } else { 1 } {
+            // An unreachable destination or a full queue is just packet loss.
+            if let Some(rate) = faults.uplink_bytes_per_s {
+                let mut busy_until = self.busy_until.lock().unwrap();
+                let sending = Duration::from_secs(datagram.len() as u64) / rate;
+                *busy_until = Instant::now().max(*busy_until) + sending;
+                let _full =
+                    self.uplink.try_send((*busy_until, Bytes::copy_from_slice(datagram), to));
+            } else {
+                let _unreachable = self.udp.try_send_to(datagram, to);
+            }
+        }
     }
 
     /// Counts `bytes` against the bandwidth limit, and returns whether they fit.
@@ -306,17 +379,19 @@ impl AsyncUdpSocket for Socket {
 
     fn try_send(&self, transmit: &Transmit<'_>) -> io::Result<()> {
         let mut faults = self.faults.lock().unwrap();
-        let NetworkFaults { lost_percent, repeated_percent, bytes_per_span, .. } = *faults;
-        let lost = faults.random.up_to(99) < lost_percent;
-        let repeated = faults.random.up_to(99) < repeated_percent;
-        if lost || !self.has_capacity(transmit.contents.len(), bytes_per_span) {
-            return Ok(());
-        }
-        for _ in 0..if repeated { 2 } else { 1 } {
-            // An unreachable destination is just packet loss.
-            let _unreachable = self.udp.try_send_to(transmit.contents, transmit.destination);
+        let batch = transmit.contents;
+        faults.largest_batch_bytes = faults.largest_batch_bytes.max(batch.len());
+        // The kernel refuses a larger batch, and quinn's socket ignores the error.
+        if batch.len() <= BATCH_BYTES_MAX {
+            for datagram in batch.chunks(transmit.segment_size.unwrap_or(batch.len())) {
+                self.send_datagram(&mut faults, datagram, transmit.destination);
+            }
         }
         Ok(())
+    }
+
+    fn max_transmit_segments(&self) -> usize {
+        self.faults.lock().unwrap().batch_datagrams_max
     }
 
     fn poll_recv(

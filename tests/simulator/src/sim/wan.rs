@@ -4,7 +4,9 @@
 //! The other scenarios check safety. This one checks liveness:
 //! - no load causes an election or a change of the voters;
 //! - no entry is queued twice on one stream, unless the receiver has rejected an append or could not take it yet;
-//! - a failover takes at most two terms, with rare exceptions, also while one of five nodes loses many packets.
+//! - a failover takes at most two terms, with rare exceptions, also while one of five nodes loses many packets, and
+//!   just after a route change;
+//! - the measured distance follows a route change within a few round trips.
 
 mod driver;
 mod links;
@@ -32,6 +34,8 @@ use super::{
 /// The size of a chunk of a file.
 const CHUNK_BYTES: usize = 60 << 10;
 const FAILOVERS: usize = 3;
+/// The time in which nodes must measure a new route: four of the longest round trips, and five status reports.
+const ROUTE_MEASURED_US: u64 = 2_200_000;
 const STEP_US: u64 = 100_000;
 /// The limit of every wait, in steps.
 const STEPS_MAX: usize = 6_000;
@@ -98,7 +102,10 @@ impl WanWorld {
             }
             slow += u64::from(self.fail_over()? > 2);
         }
-        self.trace.add("a failover on slow links", FAILOVERS as u64);
+        // These come last, so that the draws of the steps above do not depend on them.
+        self.follow_route_change()?;
+        slow += u64::from(self.fail_over_after_route_change()? > 2);
+        self.trace.add("a failover on slow links", FAILOVERS as u64 + 1);
         self.trace.add("a failover on slow links took more than two terms", slow);
         if slow > 1 {
             violated(format!("{slow} failovers took more than two terms"))
@@ -124,6 +131,41 @@ impl WanWorld {
         self.run_until("the load is committed", |world| world.pending == 0 && world.is_whole())?;
         self.stable_term = None;
         Ok(())
+    }
+
+    fn change_routes(&mut self) {
+        let is_longer = self.links.change_routes();
+        self.trace.count(if is_longer {
+            "a route became longer"
+        } else {
+            "a route became shorter"
+        });
+    }
+
+    /// Changes the routes, and checks the distance that each node measures.
+    fn follow_route_change(&mut self) -> Checked {
+        self.change_routes();
+        self.run_for(ROUTE_MEASURED_US)?;
+        for (id, node) in &self.nodes {
+            let actual = self.links.longest_rtt(*id);
+            let measured = node.meter.latency(Micros(0), None).base_rtt;
+            if measured.0.abs_diff(actual.0) > actual.0 / 4 + 2_000 {
+                return violated(format!(
+                    "node {id} measures an RTT of {} us on a route of {} us",
+                    measured.0, actual.0
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Changes the routes up to a second before a failover, and returns the number of its terms.
+    fn fail_over_after_route_change(&mut self) -> Result<u64, Violation> {
+        self.change_routes();
+        let delay_us = self.rng.below(1_000_000);
+        self.run_for(delay_us)?;
+        self.run_until("the cluster has a leader on the new routes", Self::is_whole)?;
+        self.fail_over()
     }
 
     /// Gives a follower a bad connection until the next failover has ended.

@@ -76,7 +76,8 @@ impl Driver {
                 None => self.parts.reports.probed(peer),
             });
         };
-        let quality = self.links.meter.record(peer, sample);
+        let rtts = self.parts.transport.take_rtt_samples(peer).unwrap_or_default();
+        let quality = self.links.meter.record_with(peer, sample, rtts);
         LinkState::Up { rtt_us: quality.base_rtt.0, loss_per_mille: quality.loss_per_mille }
     }
 }

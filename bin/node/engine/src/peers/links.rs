@@ -89,16 +89,9 @@ impl LinksReport {
         Some(Micros(rtt_us))
     }
 
-    /// The round trips to the other voters that are connected, shortest first.
-    fn voter_rtts(&self, config: &ClusterConfig) -> Vec<Micros> {
-        let mut rtts: Vec<_> = config.voters.iter().filter_map(|it| self.rtt(it.node)).collect();
-        rtts.sort_unstable();
-        rtts
-    }
-
-    /// The round trip to the farthest voter of the nearest majority. A sole voter has none.
-    fn quorum_rtt(&self, config: &ClusterConfig) -> Option<Micros> {
-        self.voter_rtts(config).get((config.voters.len() / 2).checked_sub(1)?).copied()
+    /// The round trip to each voter, if it is another node and is connected.
+    fn voter_rtts(&self, config: &ClusterConfig) -> impl ExactSizeIterator<Item = Option<Micros>> {
+        config.voters.iter().map(|member| self.rtt(member.node))
     }
 }
 
@@ -136,20 +129,22 @@ impl Reports {
     /// Each voter's round trip to a majority, for those that reach all other voters.
     pub(crate) fn quorum_rtts(&self, config: &ClusterConfig) -> Vec<(NodeId, Micros)> {
         let nodes = self.nodes();
-        let reaches_all =
-            |links: &&LinksReport| links.voter_rtts(config).len() + 1 == config.voters.len();
-        let of =
-            |node| Some((node, nodes.get(&node)?.links().filter(reaches_all)?.quorum_rtt(config)?));
+        let reaches_all = |links: &&LinksReport| {
+            links.voter_rtts(config).flatten().count() + 1 == config.voters.len()
+        };
+        let of = |node| {
+            let links = nodes.get(&node)?.links().filter(reaches_all)?;
+            Some((node, quorum_rtt(links.voter_rtts(config))?))
+        };
         config.voters.iter().filter_map(|member| of(member.node)).collect()
     }
 
     /// The longer of the two round trips in a commit: from this node to the leader, and from there to a quorum.
     pub(crate) fn commit_rtt(&self, view: &CoreStatus) -> Duration {
         let (nodes, leader) = (self.nodes(), view.leader.unwrap_or(self.me));
-        let links = |node| nodes.get(&node).and_then(PeerRecord::links);
-        let to_leader = links(self.me).and_then(|links| links.rtt(leader));
-        let to_quorum = links(leader).and_then(|links| links.quorum_rtt(&view.config));
-        Duration::from_micros(to_leader.max(to_quorum).unwrap_or_default().0)
+        let voters = view.config.voters.iter().map(|member| member.node).collect::<Vec<_>>();
+        let rtt = commit_rtt(self.me, leader, &voters, |node| nodes.get(&node)?.links());
+        Duration::from_micros(rtt.unwrap_or_default().0)
     }
 
     /// Whether a peer's reports have stopped.
@@ -165,5 +160,50 @@ impl Reports {
 
     pub(crate) fn probed(&self, node: NodeId) -> Option<Cause> {
         self.nodes().get(&node)?.probed
+    }
+}
+
+fn commit_rtt<'a>(
+    me: NodeId,
+    leader: NodeId,
+    voters: &[NodeId],
+    links: impl Fn(NodeId) -> Option<&'a LinksReport>,
+) -> Option<Micros> {
+    // Only the node that fills a queue knows that the delay is no distance, so the lower of both reports applies.
+    let rtt = |from, to| {
+        let forward = links(from)?.rtt(to)?;
+        Some(links(to).and_then(|links| links.rtt(from)).map_or(forward, |back| back.min(forward)))
+    };
+    rtt(me, leader).max(quorum_rtt(voters.iter().map(|voter| rtt(leader, *voter))))
+}
+
+/// The round trip to the farthest voter of the nearest majority, given that to each voter. A sole voter has none.
+fn quorum_rtt(rtts: impl ExactSizeIterator<Item = Option<Micros>>) -> Option<Micros> {
+    let others = rtts.len() / 2;
+    let mut rtts: Vec<_> = rtts.flatten().collect();
+    rtts.sort_unstable();
+    rtts.get(others.checked_sub(1)?).copied()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_queue_that_one_end_takes_for_distance_does_not_speed_up_uploads() {
+        let voters = [1, 2, 3].map(NodeId);
+        let through_follower = |rtts: [[u64; 3]; 3]| {
+            let reports = voters.map(|from| {
+                let links = (1..).zip(rtts[usize::try_from(from.0).unwrap() - 1]);
+                let links = links.filter(|(to, _)| *to != from.0);
+                let up = |(to, rtt_us)| (to, LinkState::Up { rtt_us, loss_per_mille: 0 });
+                LinksReport { links: links.map(up).collect(), ..LinksReport::default() }
+            });
+            let links = |node| reports.get(voters.iter().position(|voter| *voter == node)?);
+            commit_rtt(NodeId(2), NodeId(1), &voters, links).unwrap().0
+        };
+        assert_eq!(through_follower([[0, 20, 30], [600, 0, 20], [600, 20, 0]]), 20);
+        assert_eq!(through_follower([[0, 600, 600], [20, 0, 20], [30, 20, 0]]), 20);
+        assert_eq!(through_follower([[0, 250, 30], [260, 0, 20], [30, 20, 0]]), 250);
     }
 }

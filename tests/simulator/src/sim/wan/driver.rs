@@ -29,7 +29,7 @@ pub(super) enum Event {
 
 pub(super) struct Node {
     pub(super) replica: Replica,
-    meter: LinkMeter,
+    pub(super) meter: LinkMeter,
     issued: Ticket,
     durable: Ticket,
     /// Messages that wait for an fsync.
@@ -101,8 +101,8 @@ impl WanWorld {
         self.queue.after(TICK_US, (id, Event::Tick));
         self.node(id).meter.advance(now, |_| true);
         for peer in self.ids() {
-            if let Some(sample) = self.links.sample(now, (id, peer)) {
-                self.node(id).meter.record(peer, sample);
+            if let Some((sample, rtts)) = self.links.sample(now, (id, peer)) {
+                self.node(id).meter.record_with(peer, sample, rtts);
             }
         }
         let node = self.node(id);

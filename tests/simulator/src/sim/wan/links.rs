@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use election::{Micros, NodeId};
-use replication::{Lane, LinkSample};
+use replication::{Lane, LinkSample, RttSamples};
 
 use crate::sim::rng::Rng;
 
@@ -16,6 +16,12 @@ const PACKET_BYTES: u64 = 1_400;
 const LOSS_DETECTION_US: u64 = 25_000;
 /// The loss on the links of a node with a bad connection.
 const HEAVY_LOSS_PER_MILLE: u64 = 300;
+/// The longest round trips of the routes to which the links change.
+const ROUTE_RTTS_US: [u64; 5] = [1_000, 20_000, 100_000, 250_000, 300_000];
+/// The interval of status reports, which are the only traffic between idle followers.
+const REPORT_INTERVAL_US: u64 = 200_000;
+/// A sender with less data than this to send, in time, causes no queue.
+const LIGHT_BACKLOG_US: u64 = 5_000;
 
 /// The conditions of one seed.
 #[derive(Clone, Copy, Debug)]
@@ -46,6 +52,17 @@ struct Direction {
     busy: (Micros, Micros),
     last_arrival: BTreeMap<Lane, Micros>,
     sample: LinkSample,
+    /// The round-trip times of the packets in flight, by the time at which their ACK arrives.
+    acks: BTreeMap<Micros, Micros>,
+    last_sent: Micros,
+    rtts: RttSamples,
+}
+
+impl Direction {
+    fn expect_ack(&mut self, now: Micros, rtt_us: u64) {
+        self.last_sent = now;
+        self.acks.insert(now.plus(Micros(rtt_us)), Micros(rtt_us));
+    }
 }
 
 impl Links {
@@ -70,11 +87,30 @@ impl Links {
         Self { profile, lossy: None, rng, directions }
     }
 
+    /// Moves all links to routes that are much longer or much shorter. Returns whether they are longer.
+    pub(super) fn change_routes(&mut self) -> bool {
+        let before_us = self.profile.rtt_us;
+        let differs = |rtt_us: &u64| *rtt_us > 4 * before_us || before_us > 4 * *rtt_us;
+        let routes: Vec<u64> = ROUTE_RTTS_US.into_iter().filter(differs).collect();
+        self.profile.rtt_us = *self.rng.pick(&routes);
+        for direction in self.directions.values_mut() {
+            direction.rtt_us = direction.rtt_us * self.profile.rtt_us / before_us;
+        }
+        self.profile.rtt_us > before_us
+    }
+
+    /// The longest round trip of a node's links, without queueing.
+    pub(super) fn longest_rtt(&self, node: NodeId) -> Micros {
+        let links = self.directions.iter().filter(|((from, _), _)| *from == node);
+        Micros(links.map(|(_, direction)| direction.rtt_us).max().unwrap_or(0))
+    }
+
     /// Opens a node's connections that are down, and returns both directions of each.
     pub(super) fn connect(&mut self, node: NodeId) -> Vec<(NodeId, NodeId)> {
         let down = self.of(node).filter(|(_, direction)| !direction.is_up);
         down.map(|(ends, direction)| {
             (direction.is_up, direction.connection) = (true, direction.connection + 1);
+            direction.acks.clear();
             *ends
         })
         .collect()
@@ -122,6 +158,7 @@ impl Links {
         }
         direction.sample.sent += packets;
         direction.sample.bytes += bytes;
+        direction.expect_ack(now, rtt_us);
         let flight_us = direction.rtt_us * self.rng.within(45, 55) / 100;
         let arrival =
             departure.plus(Micros(flight_us + retransmissions * (rtt_us + LOSS_DETECTION_US)));
@@ -130,15 +167,25 @@ impl Links {
         *last
     }
 
-    /// Returns the transport's measurements. Like QUIC's, the round-trip time follows a change only gradually.
-    pub(super) fn sample(&mut self, now: Micros, ends: (NodeId, NodeId)) -> Option<LinkSample> {
+    /// Returns the transport's measurements. Like QUIC's, the smoothed round-trip time follows a change only gradually.
+    pub(super) fn sample(
+        &mut self,
+        now: Micros,
+        ends: (NodeId, NodeId),
+    ) -> Option<(LinkSample, RttSamples)> {
         self.connection(ends)?;
         // A lost acknowledgement looks like a longer round trip.
         let factor = if self.is_lossy(ends) { self.rng.within(1, 3) } else { 1 };
-        let rtt_us = self.loaded_rtt_us(now, ends) * factor;
-        let sample = &mut self.directions.get_mut(&ends)?.sample;
-        sample.rtt = Micros((7 * sample.rtt.0 + rtt_us) / 8);
-        Some(*sample)
+        let rtt_us = self.loaded_rtt_us(now, ends);
+        let direction = self.directions.get_mut(&ends)?;
+        if now.since(direction.last_sent).0 >= REPORT_INTERVAL_US {
+            direction.expect_ack(now, rtt_us);
+        }
+        direction.sample.rtt = Micros((7 * direction.sample.rtt.0 + rtt_us * factor) / 8);
+        for (at, rtt) in direction.acks.extract_if(..=now, |_, _| true) {
+            direction.rtts.add(rtt.times(factor), direction.busy.1.since(at).0 > LIGHT_BACKLOG_US);
+        }
+        Some((direction.sample, direction.rtts.take()))
     }
 
     fn is_lossy(&self, ends: (NodeId, NodeId)) -> bool {

@@ -34,7 +34,7 @@ pub struct Upload {
     /// Timeout for one batch.
     timeout: Duration,
     pacer: UploadPacer,
-    /// The longest round trip on the way to a commit.
+    /// The longest round trip on the way to a commit, as of the last batch.
     rtt: Duration,
     _permits: (OwnedSemaphorePermit, KeyPermit<AccountId>),
 }
@@ -142,6 +142,10 @@ impl Upload {
     /// batch.
     async fn commit_batch(&mut self) -> Result<(), ServiceError> {
         let mut batch = self.pacer.next_batch().await;
+        // The route or the leader may change during a long upload.
+        let inner = &self.context.service.inner;
+        let core = inner.core.borrow().clone();
+        self.rtt = inner.reports.commit_rtt(&core);
         let started = Instant::now();
         let context = self.context.until(started + self.timeout);
         let mut pending = Vec::new();
