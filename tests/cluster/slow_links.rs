@@ -5,7 +5,7 @@ use tests::{
     delivery::{BackgroundSender, check_delivery_guarantees, full_history},
     operator_cli::status_where,
     relay::Conditions,
-    wan::Wan,
+    wan::{Wan, upload},
     workload::general,
 };
 
@@ -33,6 +33,30 @@ async fn catching_up_behind_a_long_queue_sends_each_byte_once() {
     let mut wan = Wan::start(PROGRAMS, 3, conditions).await;
     let run = wan.catch_up(4_000_000, conditions.limited(10_000_000, 600)).await;
     assert!(run.traffic <= 1.2 && run.elections == 0, "{run:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_longer_route_is_measured_although_uploads_never_stop() {
+    let wan = Wan::start(PROGRAMS, 3, Conditions::new(1, 0)).await;
+    let client = wan.client(wan.wait_until_all_vote().await[1]);
+    wan.relay.set_all(Conditions::new(100, 0));
+    let uploads = async {
+        for number in 0_u64.. {
+            upload(&client, &format!("photo {number}"), 4_000_000).await.unwrap();
+        }
+    };
+    let all_links_are = |is_right: fn(f64) -> bool| {
+        move |status: &chatctl::ClusterStatus| {
+            let links = status.nodes.iter().flat_map(chatctl::NodeStatus::links);
+            links.filter(|link| link.rtt_ms.is_some_and(is_right)).count() == 6
+        }
+    };
+    tokio::select! {
+        () = uploads => {}
+        _ = status_where(&wan.owner, "all links are long", all_links_are(|ms| ms >= 80.0)) => {}
+    }
+    wan.relay.set_all(Conditions::new(1, 0));
+    status_where(&wan.owner, "all links are short", all_links_are(|ms| ms < 80.0)).await;
 }
 
 /// Kills `at_once` nodes including the leader, `times` times, each as soon as the status tolerates it. Returns the last

@@ -43,6 +43,7 @@ enum Part {
     Upload,
     CatchUp,
     Failover,
+    RouteChange,
     Placement,
     CutOff,
     Client,
@@ -64,6 +65,9 @@ pub(crate) async fn run(build: &Build, Args { parts, upgrade_from }: &Args) -> R
             Box::pin(failover::compare(build, rtt_ms, ratio, parts.repetitions(FAILOVERS)))
         };
         tokio::try_join!(compare(100, 0.8), compare(250, 1.0))?;
+    }
+    if parts.includes(Part::RouteChange) {
+        route_change(build).await;
     }
     if parts.includes(Part::Placement) {
         placement(build).await;
@@ -124,6 +128,28 @@ async fn catch_up(build: &Build, name: &str, settings: &str) -> Result<()> {
     report_target(&format!("{name}: traffic"), run.traffic, AtMost(1.2), &detail);
     report_target(&format!("{name}: elections"), run.elections as f64, AtMost(0.0), "");
     Ok(())
+}
+
+/// Lengthens all routes just before an upload, and just before a failover.
+async fn route_change(build: &Build) {
+    const SHORT: Conditions = Conditions::new(1, 0);
+    let wan = Wan::start(build.programs, 3, SHORT).await;
+    let follower = wan.wait_until_all_vote().await[1];
+    wan.relay.set_all(Conditions::new(100, 0));
+    let run = wan.upload_while_chatting(follower, if is_full_run() { 4 * MB } else { 1 }).await;
+    let detail = format!("4 MB; {} failed requests, {} elections", run.failures, run.elections);
+    // The target of a steady route applies, and half as much again for measuring the new one.
+    let target = AtMost(6.0 * TCP_UPLOAD_S);
+    report_target("1 to 100 ms: upload, s", run.took.as_secs_f64(), target, &detail);
+    drop(wan);
+
+    let mut wan = Wan::start(build.programs, 3, SHORT).await;
+    let (leader, term) = (wan.wait_until_all_vote().await[0], wan.term().await);
+    wan.relay.set_all(Conditions::new(250, 0));
+    sleep(Duration::from_secs(1)).await;
+    let (took, terms) = wan.fail_over(leader, term).await;
+    let detail = format!("{took:.1?}, one second after the change");
+    report_target("1 to 250 ms: failover, terms", terms as f64, AtMost(2.0), &detail);
 }
 
 /// Moves the two followers next to each other, 250 ms from the leader.

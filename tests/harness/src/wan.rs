@@ -165,6 +165,21 @@ impl Wan {
         UploadRun { took, sent, failures, elections: self.term().await - term, lost_a_voter }
     }
 
+    /// Kills the leader, and returns the time and the number of terms after `term` until the other nodes commit a write.
+    pub async fn fail_over(&mut self, leader: u64, term: u64) -> (Duration, u64) {
+        let mut others = self.cluster.ids();
+        others.retain(|id| *id != leader);
+        let (client, started) =
+            (self.cluster.client_with(&others, self.owner.token()), Instant::now());
+        self.cluster.kill(leader);
+        eventually("a new leader commits", async || {
+            let name = format!("after-{}", started.elapsed().as_millis());
+            client.create_channel(&name, false, None).await.is_ok()
+        })
+        .await;
+        (started.elapsed(), client.cluster().await.unwrap().term - term)
+    }
+
     /// Stores this many bytes while a follower is down, and lets it catch up under these conditions.
     pub async fn catch_up(&mut self, bytes: usize, conditions: Conditions) -> CatchUpRun {
         let node = self.wait_until_all_vote().await[1];
