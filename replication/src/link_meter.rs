@@ -132,7 +132,7 @@ impl LinkMeter {
         sample: LinkSample,
         rtts: RttSamples,
     ) -> LinkQuality {
-        let link = self.links.entry(peer).or_insert(Link {
+        let link = self.links.entry(peer).or_insert_with(|| Link {
             last: sample,
             base_rtt: BaseRtt::new(self.now, sample.rtt),
             lowest: [sample.rtt; 2],
