@@ -39,6 +39,8 @@ const IDLE_BYTES: u64 = 4 * 1024;
 const LIGHT_BYTES_PER_MS: u64 = 100;
 /// The longest time for which a peer delays an ACK, including a late timer.
 const ACK_DELAY_MAX: Micros = Micros::from_millis(2 * UNACKNOWLEDGED_MAX_MS);
+/// A round trip that is shorter than the smoothed one by this fraction of itself, or less, is jitter.
+const JITTER_DIVISOR: u64 = 12;
 /// The number of round trips with a queue and without a pause after which a probe starts.
 const PROBE_AFTER_RTTS: u64 = 2;
 /// The time until the next probe, unless the round-trip time rises further. A probe costs about one round trip.
@@ -181,7 +183,9 @@ impl DelayAwareCubic {
             None => self.probe.queueing_since = None,
         }
         let is_loaded = !is_light && self.base_rtt.is_exceeded_by(rtt);
-        self.samples.lock().unwrap_or_else(PoisonError::into_inner).add(rtt, is_loaded);
+        // Timeouts and pacing need the usual round trip, not the luckiest, so jitter is smoothed out.
+        let usual = self.rtt.clamp(rtt, rtt.plus(Micros(rtt.0 / JITTER_DIVISOR)));
+        self.samples.lock().unwrap_or_else(PoisonError::into_inner).add(usual, is_loaded);
     }
 
     /// Returns to slow start on another route, because Cubic's limits belong to the old one (RFC 9000, section 9.4).

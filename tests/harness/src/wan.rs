@@ -165,7 +165,7 @@ impl Wan {
         UploadRun { took, sent, failures, elections: self.term().await - term, lost_a_voter }
     }
 
-    /// Kills the leader, and returns the time and the number of terms after `term` until the other nodes commit a write.
+    /// Kills the leader, and returns the time until the others commit a write, and the terms since `term`.
     pub async fn fail_over(&mut self, leader: u64, term: u64) -> (Duration, u64) {
         let mut others = self.cluster.ids();
         others.retain(|id| *id != leader);
