@@ -1,6 +1,6 @@
 //! Finds the email address of an imported account in a mapping, which may be that of another export.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use chat::import::{Earlier, SourceId};
 
@@ -27,6 +27,8 @@ pub struct Addresses<'a> {
     sources: BTreeMap<&'a str, Vec<SourceId>>,
     /// The generation in which each name was last given to somebody, by workspace.
     generations: BTreeMap<(u64, Part), u32>,
+    /// The workspaces that know every user of the mapping. For any other, it is from an export that was not imported.
+    workspaces: BTreeSet<u64>,
 }
 
 impl<'a> Addresses<'a> {
@@ -49,7 +51,12 @@ impl<'a> Addresses<'a> {
                 generations.entry((source.workspace.0, source_key::name(&source.key))).or_insert(0);
             *newest = source_key::generation(&source.key).max(*newest);
         }
-        Self { by_username, by_hashes, sources, generations }
+        let names: Vec<_> =
+            mapping.users.keys().map(|key| source_key::name(&source_key::plain(key))).collect();
+        let mut workspaces: BTreeSet<_> =
+            generations.keys().map(|(workspace, _)| *workspace).collect();
+        workspaces.retain(|it| names.iter().all(|name| generations.contains_key(&(*it, *name))));
+        Self { by_username, by_hashes, sources, generations, workspaces }
     }
 
     /// The address of an account, if the mapping has one that nothing contradicts.
@@ -76,7 +83,8 @@ impl<'a> Addresses<'a> {
         let (entry_key, email) = self.by_names(username, display_name)?;
         // Slack's ids have capital letters, and Mattermost's usernames do not.
         let is_confirmed = entry_key.contains(|it: char| it.is_ascii_uppercase());
-        (source_key::name(&source_key::plain(entry_key)) == name)
+        let is_same = source_key::name(&source_key::plain(entry_key)) == name;
+        (is_same && (is_confirmed || self.workspaces.contains(&workspace.0)))
             .then_some(Address { email, is_confirmed })
     }
 

@@ -186,7 +186,7 @@ fn claim_links_get_the_address_of_the_person_and_not_of_the_name() {
         let mut team = Team::after(version, trial.clone());
         let is_current = version == Version::Current;
         assert_eq!(team.address(&trial, "sam"), Some(("first@example.org".into(), is_current)));
-        assert!(!is_current || team.address(&later, "sam").is_none());
+        assert!(version == Version::V3 || team.address(&later, "sam").is_none());
         team.bring(&later, "");
         assert_eq!(team.address(&later, "sam"), confirmed("first@example.org"));
         assert_eq!(team.address(&later, "sam-2"), confirmed("second@example.org"));
