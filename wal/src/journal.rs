@@ -13,7 +13,10 @@ use std::{
 
 use bytes::Bytes;
 
-use crate::{Entry, EntryKind, Error, Identity, Io, Log, NotAppended, Options, RealIo, Writer};
+use crate::{
+    Entry, EntryKind, Error, Identity, Io, Log, NotAppended, Options, RealIo, Writer,
+    format::directory::foreign_file,
+};
 
 /// A journal has no elections, so all its entries have one term.
 const TERM: u64 = 1;
@@ -72,13 +75,16 @@ pub enum JournalError {
     /// An I/O error, an invalid option, or a newer format.
     #[error(transparent)]
     Storage(Error),
+    /// The directory has no journal, and creating one would replace this unrelated file. Nothing was changed.
+    #[error("{0} is not part of a journal, which needs that file name: use another directory")]
+    ForeignFile(PathBuf),
 }
 
 impl Journal {
     /// Opens the journal in `dir` and recovers from a crash, or creates it. The parent directory must exist.
     ///
     /// # Errors
-    /// The directory is in use, corrupt or not accessible.
+    /// The directory is in use, corrupt or not accessible, or an unrelated file has a name that the journal needs.
     pub fn open(dir: impl AsRef<Path>) -> Result<Self, JournalError> {
         Self::open_with(dir, Options::default())
     }
@@ -93,6 +99,9 @@ impl Journal {
         let io: Arc<dyn Io> =
             Arc::new(RealIo::new(dir).map_err(Error::io("open", dir)).map_err(failed)?);
         if !Log::exists(&io).map_err(failed)? {
+            if let Some(path) = foreign_file(&*io).map_err(failed)? {
+                return Err(JournalError::ForeignFile(path));
+            }
             // The random id lets recovery refuse the files of another journal.
             let store = u128::from(RandomState::new().hash_one(dir));
             Log::create(&io, Identity { cluster: 0, node: 0, store }, &options).map_err(failed)?;
@@ -196,7 +205,8 @@ impl Journal {
             .map_err(|error| JournalError::of(error, &self.dir))
     }
 
-    /// Records a clean shutdown, which makes the next opening faster. Dropping the journal instead loses nothing.
+    /// Records a clean shutdown, which makes the next opening faster and lets it detect corruption of the last
+    /// records. Dropping the journal instead is like a crash: all appended records are already durable.
     ///
     /// # Errors
     /// An I/O error, including an earlier one.

@@ -81,6 +81,39 @@ fn mistakes_are_errors_and_change_nothing() {
 }
 
 #[test]
+fn unrelated_files_with_the_names_of_a_journal_are_kept() {
+    let after_zeros = [&[0; 200_000][..], b"data"].concat();
+    let cases: [(&str, &[u8]); 4] = [
+        ("MANIFEST", b"include README.md\n"),
+        ("MANIFEST", &after_zeros),
+        ("VOTE", b"yes"),
+        ("seg-00000000000000000007.wal", b"of another program"),
+    ];
+    for (name, contents) in cases {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join(name);
+        fs::write(&path, contents).unwrap();
+        let error = open(dir.path()).unwrap_err();
+        assert!(matches!(&error, JournalError::ForeignFile(found) if *found == path), "{error}");
+        assert_eq!(fs::read(&path).unwrap(), contents);
+        assert_eq!(fs::read_dir(&dir).unwrap().count(), 1);
+    }
+}
+
+#[test]
+fn an_interrupted_creation_is_repeated() {
+    for manifest_bytes in [0, 4096, 128 << 10] {
+        let dir = tempfile::tempdir().unwrap();
+        let io: Arc<dyn Io> = Arc::new(RealIo::new(dir.path()).unwrap());
+        Log::create(&io, Identity { cluster: 0, node: 0, store: 1 }, &Options::default()).unwrap();
+        fs::write(dir.path().join("MANIFEST"), vec![0; manifest_bytes]).unwrap();
+        fs::write(dir.path().join("notes.txt"), "unrelated").unwrap();
+        assert_eq!(open(dir.path()).unwrap().append("first").unwrap(), 1);
+        assert!(dir.path().join("notes.txt").exists());
+    }
+}
+
+#[test]
 fn a_corrupt_record_is_reported() {
     let dir = tempfile::tempdir().unwrap();
     let journal = open(dir.path()).unwrap();

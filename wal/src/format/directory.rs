@@ -1,14 +1,35 @@
 //! Checks on a log's directory that do not open the log.
 
+use std::path::PathBuf;
+
 use crate::{
     Error, Io,
-    format::{manifest::ManifestFile, segment, vote::VoteFile},
+    format::{
+        manifest::{MANIFEST, ManifestFile},
+        segment, slot_file,
+        vote::{VOTE, VoteFile},
+    },
     recovery,
 };
 
 /// The names of all files in the directory.
 pub(crate) fn list(io: &dyn Io) -> Result<Vec<String>, Error> {
     io.list().map_err(Error::io("list", &io.path("")))
+}
+
+/// In a directory without a log, finds an unrelated file that creating one would replace.
+pub(crate) fn foreign_file(io: &dyn Io) -> Result<Option<PathBuf>, Error> {
+    for kind in [MANIFEST, VOTE] {
+        if slot_file::is_foreign(io, kind)? {
+            return Ok(Some(io.path(kind.name)));
+        }
+    }
+    for id in list(io)?.iter().filter_map(|name| segment::id_of(name)) {
+        if segment::is_foreign(io, id)? {
+            return Ok(Some(io.path(&segment::name_of(id))));
+        }
+    }
+    Ok(None)
 }
 
 /// Whether the directory has a log: a readable manifest, a vote file with a non-zero epoch, or a segment with a

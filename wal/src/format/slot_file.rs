@@ -141,6 +141,19 @@ pub(crate) fn read_both(io: &dyn Io, kind: Kind) -> Result<Option<[Slot; 2]>, Er
     Ok(Some([read(&*file, kind, 0, &path)?, read(&*file, kind, 1, &path)?]))
 }
 
+/// Whether a file of this name exists that no log has written. An interrupted creation leaves zeros or a state.
+pub(crate) fn is_foreign(io: &dyn Io, kind: Kind) -> Result<bool, Error> {
+    let Some(file) = open(io, kind)? else { return Ok(false) };
+    let path = io.path(kind.name);
+    let len = file.len().map_err(Error::io("read", &path))?;
+    if len > offset_of(kind, 2) {
+        return Ok(true);
+    }
+    let mut bytes = vec![0; to_usize(len)];
+    file.read_at(&mut bytes, 0).map_err(Error::io("read", &path))?;
+    Ok(!bytes.chunks(kind.slot_bytes).all(|slot| slot.starts_with(&kind.magic) || is_zero(slot)))
+}
+
 fn open(io: &dyn Io, kind: Kind) -> Result<Option<Box<dyn File>>, Error> {
     match io.open(kind.name) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
