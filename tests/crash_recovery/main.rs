@@ -16,6 +16,7 @@ mod wal_faulty_ranges;
 mod wal_footers;
 mod wal_golden;
 mod wal_io_order;
+mod wal_large_sectors;
 mod wal_limits;
 mod wal_metadata_slots;
 mod wal_purge;

@@ -8,7 +8,7 @@ use wal::{Error, Log, Options};
 
 #[test]
 fn acknowledged_survives_any_crash() {
-    for seed in 0..300 {
+    for seed in 0..450 {
         let disk = SimDisk::new(seed);
         let mut random = Random(seed);
         let options = Options {
@@ -18,6 +18,10 @@ fn acknowledged_survives_any_crash() {
         };
         let mut model = Model::new();
         for _ in 0..8 {
+            // Every third log moves between disks with different sector sizes.
+            if seed % 3 == 0 {
+                disk.set_sector_bytes(512 << random.below(4));
+            }
             run_process(&disk, &options, &mut model, &mut random);
         }
     }

@@ -13,6 +13,7 @@
 //! - `wal_corruption`: corruption hidden by the page cache is found
 //! - `wal_full_disk`: a full disk is reported in time, and the log recovers
 //! - `wal_kill9`: `kill -9` on a full disk loses nothing acknowledged
+//! - `wal_large_sectors`: on a disk with 4,096-byte sectors, appends are direct and rewrite no sector
 //! - `wal_syscall_faults`: a failed write or sync ends the process, and a restart loses nothing acknowledged
 //!
 //! Labels such as `F16` refer to the rules in `docs/internals/pitfalls.md`.
@@ -32,6 +33,7 @@ mod stalled_disk;
 mod wal_corruption;
 mod wal_full_disk;
 mod wal_kill9;
+mod wal_large_sectors;
 mod wal_syscall_faults;
 
 use tests::cluster::Programs;

@@ -6,6 +6,7 @@
 //! - a failed write or sync is never retried (F1);
 //! - a segment is in the manifest before its first batch is written.
 
+mod active;
 pub(crate) mod anchor;
 pub(crate) mod maintenance;
 mod purge;
@@ -22,6 +23,7 @@ use std::{
 };
 
 use self::{
+    active::{Active, CLEAN_BYTES},
     maintenance::{FooterJob, Spare, SpareJob},
     unrecorded_damage::Unlisted,
     written_state::Written,
@@ -30,10 +32,8 @@ use crate::{
     Entry, Error, HardState, Identity, Io, Lock, Op, Options, Reader, Recovery, RepairError,
     TailVerdict,
     format::{
-        batch::{
-            BatchKind, Encoder, HEADER_BYTES, HeaderFields, Record, SECTOR_BYTES, batch_bytes,
-        },
-        cursor::{len_u64, to_usize},
+        batch::{BatchKind, Encoder, HeaderFields, Record, batch_bytes},
+        cursor::len_u64,
         directory::{holds_log, list},
         manifest::{DROPPED, Listed, MANIFEST, Manifest, ManifestFile, SEGMENTS_MAX},
         seal_footer::FooterData,
@@ -51,8 +51,6 @@ use crate::{
 const LOCK: &str = "LOCK";
 /// Maximum number of node-to-store bindings. A segment start record must hold them all.
 pub const BINDINGS_MAX: usize = 256;
-/// Space reserved in every segment for the clean-shutdown batch.
-const CLEAN_BYTES: u64 = SECTOR_BYTES as u64;
 /// Bytes to write before retrying a spare segment after the disk was full.
 const SPARE_RETRY_BYTES: u64 = 1024 * 1024;
 
@@ -82,7 +80,7 @@ pub struct Log {
     /// The state as of the newest batch written.
     written: Written,
     durable_seq: u64,
-    /// Corruption that is not yet recorded in a segment's start batch.
+    /// Corruption that is not yet recorded in a segment's start batch, or a torn tail that was not zeroed.
     unlisted: Option<Unlisted>,
     durable_ticket: u64,
     encoder: Encoder,
@@ -91,23 +89,6 @@ pub struct Log {
     offsets: Vec<u64>,
     /// Held as long as the log is open or one of its jobs is running.
     lock: Arc<dyn Lock>,
-}
-
-#[derive(Debug)]
-struct Active {
-    segment: Arc<Segment>,
-    /// Offset of the next batch.
-    end: u64,
-    /// Something was written since the last sync.
-    is_dirty: bool,
-    footer_data: FooterData,
-}
-
-impl Active {
-    fn new(segment: Arc<Segment>, end: u64, footer_data: FooterData) -> Self {
-        segment.file.write_directly(true);
-        Self { segment, end, is_dirty: false, footer_data }
-    }
 }
 
 impl Log {
@@ -247,6 +228,10 @@ impl Log {
             lock: lock.into(),
         };
         log.begin_run(orphans)?;
+        // A new log has no active segment yet. Direct I/O allocates its buffer now, not while a commit waits.
+        if let (None, Some(first)) = (&log.active, log.ready.front()) {
+            first.file.write_directly(true);
+        }
         Ok((log, recovery))
     }
 
@@ -393,11 +378,8 @@ impl Log {
 
     /// Bytes available for frames in the active segment's next batch; 0 after a checkpoint.
     fn free_bytes(&self) -> usize {
-        let is_open =
-            |active: &&Active| self.unlisted.is_none() && !active.footer_data.ends_with_checkpoint;
-        let Some(active) = self.active.as_ref().filter(is_open) else { return 0 };
-        let bytes = active.segment.data_end.saturating_sub(CLEAN_BYTES + active.end);
-        to_usize(bytes).saturating_sub(HEADER_BYTES)
+        let active = self.active.as_ref().filter(|_| self.unlisted.is_none());
+        active.map_or(0, |active| active.free_bytes(self.written.seq))
     }
 
     fn write_batch(&mut self, kind: BatchKind, records: &[Pending]) -> Result<(), Error> {
@@ -424,6 +406,7 @@ impl Log {
                 first_index = first_index.min(index + 1);
             }
         }
+        self.encoder.pad(active.sector_bytes, segment.seed, start);
         let (last_index, last_term) = self.written.terms.last;
         let fields = HeaderFields {
             kind,
@@ -521,11 +504,8 @@ impl Log {
 
     fn write_clean(&mut self) -> Result<(), Error> {
         // Without space for the closing batch, the next recovery just has more to read.
-        let has_space = self
-            .active
-            .as_ref()
-            .is_some_and(|active| active.end + CLEAN_BYTES <= active.segment.data_end)
-            && self.unlisted.is_none();
+        let has_space =
+            self.active.as_ref().is_some_and(Active::has_free_sector) && self.unlisted.is_none();
         while let Some(job) = self.unsealed.front() {
             // The other thread may be writing the same footer, with the same bytes at the same offsets.
             let (id, sealed) = (job.segment.id, job.run()?);

@@ -58,7 +58,8 @@ pub enum TailVerdict {
     CleanEnd,
     /// A crash during an unacknowledged write, which was truncated.
     Torn {
-        /// Bytes zeroed, in whole sectors; 0 if there is corruption elsewhere.
+        /// Bytes zeroed, in whole sectors; 0 if there is corruption elsewhere, or if the write shares a disk sector
+        /// with earlier batches.
         cut_bytes: u64,
     },
     /// Entries may have been lost from the end.
@@ -209,6 +210,9 @@ pub(crate) fn recover(
     let is_torn = !scan.torn_ranges.is_empty();
     let torn_ranges =
         if scan.found.is_empty() { std::mem::take(&mut scan.torn_ranges) } else { Vec::new() };
+    // Zeroing must not rewrite a sector that also holds durable batches (F13). Such a tail stays in place.
+    let (torn_ranges, kept): (Vec<_>, Vec<_>) =
+        torn_ranges.into_iter().partition(TornRange::starts_at_sector);
     for torn in &torn_ranges {
         torn.apply()?;
     }
@@ -221,8 +225,9 @@ pub(crate) fn recover(
     let (ready, set_aside) = scan.unused();
     let lists_more = !scan.found.is_empty() && !scan.replay.terms.faulty.is_empty();
     // Bytes that were not truncated must not be overwritten either.
-    let must_rotate =
-        lists_more || (!scan.found.is_empty() && (is_torn || scan.is_active_damaged()));
+    let must_rotate = lists_more
+        || !kept.is_empty()
+        || (!scan.found.is_empty() && (is_torn || scan.is_active_damaged()));
     let used = scan.used_segments();
     let rebuilt = [(MANIFEST, metadata.manifest_damage), (VOTE, vote_damage)].into_iter();
     let rebuilt = rebuilt.filter_map(|(kind, damage)| {
@@ -287,6 +292,10 @@ struct TornRange {
 }
 
 impl TornRange {
+    fn starts_at_sector(&self) -> bool {
+        self.from.is_multiple_of(len_u64(self.segment.sector_bytes()))
+    }
+
     fn apply(&self) -> Result<(), Error> {
         let Self { segment, from, to } = self;
         let failed = Error::io("truncate the torn tail of", &segment.path);

@@ -26,12 +26,36 @@ use std::{path::Path, sync::Arc};
 
 use bytes::Bytes;
 
-use crate::{Entry, EntryKind, Identity, Io, Log, Op, Options, RealIo, Recovery};
+use crate::{Entry, EntryKind, File, Identity, Io, Log, Op, Options, RealIo, Recovery};
 
 const IDENTITY: Identity = Identity { cluster: 7, node: 2, store: 0xfeed };
 
 fn io(dir: &Path) -> Arc<dyn Io> {
-    Arc::new(RealIo::new(dir).unwrap())
+    Arc::new(Unpadded(RealIo::new(dir).unwrap()))
+}
+
+/// Hides the disk's sector size, so that the offsets which tests expect are the same on every machine.
+#[derive(Debug)]
+struct Unpadded<T>(T);
+
+impl crate::IoLayer for Unpadded<RealIo> {
+    fn below(&self) -> &dyn Io {
+        &self.0
+    }
+
+    fn file(&self, _name: &str, below: Box<dyn File>) -> Box<dyn File> {
+        Box::new(Unpadded(below))
+    }
+}
+
+impl crate::FileLayer for Unpadded<Box<dyn File>> {
+    fn below(&self) -> &dyn File {
+        &*self.0
+    }
+
+    fn sector_bytes(&self) -> Option<usize> {
+        None
+    }
 }
 
 fn small() -> Options {

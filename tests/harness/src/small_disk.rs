@@ -31,20 +31,51 @@ impl SmallDisk {
         require(Self::mounted(bytes))
     }
 
-    fn mounted(bytes: u64) -> Result<Self, Missing> {
+    /// Like [`SmallDisk::mount`], on a device with logical sectors of 4,096 bytes.
+    ///
+    /// # Panics
+    /// When the image cannot be created or mounted.
+    #[must_use]
+    pub fn mount_4kn(bytes: u64) -> Self {
+        require(Self::mounted_4kn(bytes))
+    }
+
+    fn mounted_4kn(bytes: u64) -> Result<Self, Missing> {
+        let (losetup, mount) = (program("losetup", "mount")?, program("mount", "mount")?);
+        let denied = || Missing::privilege("mounting is not permitted");
+        let disk = Self::formatted(bytes, &["-b", "4096"])?;
+        let mut attach = Command::new(&losetup);
+        attach.args(["--find", "--show", "--sector-size", "4096"]).arg(disk.image());
+        let attached = attach.output().ok().filter(|output| output.status.success());
+        let device = String::from_utf8(attached.ok_or_else(denied)?.stdout).expect("a path");
+        let is_mounted = succeeds(Command::new(mount).arg(device.trim()).arg(disk.path()));
+        // The kernel defers this until the file system is unmounted.
+        succeeds(Command::new(losetup).args(["--detach", device.trim()]));
+        is_mounted.then_some(disk).ok_or_else(denied)
+    }
+
+    fn formatted(bytes: u64, options: &[&str]) -> Result<Self, Missing> {
         let mkfs = program("mkfs.ext4", "e2fsprogs")?;
-        let mount = program("mount", "mount")?;
         let dir = tempfile::tempdir().expect("a directory");
         let disk = Self { dir };
         let image = disk.image();
         File::create(&image).and_then(|file| file.set_len(bytes)).expect("a file");
         fs::create_dir(disk.path()).expect("a directory");
         // Reserve no blocks for root, so that the disk is also full for tests that run as root.
-        let made = succeeds(Command::new(mkfs).args(["-q", "-F", "-j", "-m", "0"]).arg(&image));
+        let made = succeeds(
+            Command::new(mkfs).args(["-q", "-F", "-j", "-m", "0"]).args(options).arg(&image),
+        );
+        made.then_some(disk).ok_or_else(|| Missing::privilege("mounting is not permitted"))
+    }
+
+    fn mounted(bytes: u64) -> Result<Self, Missing> {
+        let mount = program("mount", "mount")?;
+        let disk = Self::formatted(bytes, &[])?;
+        let image = disk.image();
         let mounted =
             || succeeds(Command::new(&mount).args(["-o", "loop"]).arg(&image).arg(disk.path()));
         // Retry, because concurrent tests may race for the same loop device.
-        let is_mounted = made && (0..5).any(|_| mounted());
+        let is_mounted = (0..5).any(|_| mounted());
         is_mounted.then_some(disk).ok_or_else(|| Missing::privilege("mounting is not permitted"))
     }
 

@@ -119,6 +119,31 @@ pub(super) const MUTANTS: &[Mutant] = &[
     },
     Mutant {
         trap: None,
+        name: "sector-padding",
+        removed: "the padding of batches to the disk's sector size",
+        caught: Crashes("wal_large_sectors"),
+        changes: &[("wal", "missing < SECTOR_BYTES", "true")],
+    },
+    Mutant {
+        trap: None,
+        name: "unaligned-end",
+        removed: "the new segment after a batch that ends inside a sector",
+        caught: Crashes("wal_large_sectors"),
+        changes: &[("wal", "self.end.is_multiple_of(len_u64(self.sector_bytes))", "true")],
+    },
+    Mutant {
+        trap: None,
+        name: "unaligned-torn-tail",
+        removed: "the rule that zeroing spares a sector with durable batches",
+        caught: Crashes("wal_large_sectors"),
+        changes: &[(
+            "wal",
+            "self.from.is_multiple_of(len_u64(self.segment.sector_bytes()))",
+            "true",
+        )],
+    },
+    Mutant {
+        trap: None,
         name: "poison",
         removed: "the poisoning of the log after a failed write or sync",
         caught: Crashes("wal_faults"),

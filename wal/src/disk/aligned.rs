@@ -3,7 +3,10 @@
 //! Invariant: after [`Aligned::begin`], the bytes start at a multiple of [`ALIGN`]. A reallocation may lose the
 //! alignment until the next `begin`, which only costs speed.
 
-use std::ops::Range;
+use std::{
+    ops::Range,
+    sync::{Mutex, OnceLock},
+};
 
 use memmap2::MmapMut;
 
@@ -11,29 +14,57 @@ use crate::disk::platform;
 
 /// The largest alignment that a device requires.
 pub(crate) const ALIGN: usize = 4096;
-/// The sizes of the writes that are copied to a [`HugePage`]. Smaller ones gain nothing, and larger ones are mostly
+/// The sizes of the writes that are copied to a [`SharedHugePage`]. Smaller ones gain nothing, and larger ones are mostly
 /// background work.
 pub(crate) const CONTIGUOUS_BYTES: Range<usize> = 2 * ALIGN..1 << 20;
 const HUGE_PAGE_BYTES: usize = 2 << 20;
 
 /// Memory that is physically contiguous, if the kernel grants it. A device takes it as one segment instead of one per
 /// page, which on a virtual disk saves more time than the copy costs.
-#[derive(Debug)]
-pub(crate) struct HugePage(MmapMut);
+///
+/// All files of a directory share one.
+#[derive(Debug, Default)]
+pub(crate) struct SharedHugePage(OnceLock<Option<Mutex<MmapMut>>>);
 
-impl HugePage {
-    pub(crate) fn new() -> Option<Self> {
-        // Twice the size always contains an aligned page. The rest is never touched.
-        platform::huge_pages(2 * HUGE_PAGE_BYTES).map(Self)
+impl SharedHugePage {
+    /// Allocates the page unless it exists, and touches it. A fault on a huge page may reclaim and compact memory,
+    /// so no write must be the first access.
+    pub(crate) fn allocate(&self) {
+        self.0.get_or_init(|| {
+            // Twice the size always contains an aligned page. The rest is never touched.
+            let mut map = platform::huge_pages(2 * HUGE_PAGE_BYTES)?;
+            aligned_part(&mut map, CONTIGUOUS_BYTES.end)?.fill(0);
+            Some(Mutex::new(map))
+        });
     }
 
-    /// Returns a copy of `bytes`, if they fit.
-    pub(crate) fn copy(&mut self, bytes: &[u8]) -> Option<&[u8]> {
-        let start = self.0.as_ptr().align_offset(HUGE_PAGE_BYTES);
-        let copy = self.0.get_mut(start..)?.get_mut(..bytes.len())?;
-        copy.copy_from_slice(bytes);
-        Some(copy)
+    /// Calls `write` with a copy of `bytes` in the page. Passes `bytes` themselves if their size gains nothing, or
+    /// if the page is missing or in use: a commit never waits for a background write.
+    pub(crate) fn with_copy<T>(&self, bytes: &[u8], write: impl FnOnce(&[u8]) -> T) -> T {
+        let page = self.0.get().and_then(Option::as_ref);
+        let page = page.filter(|_| CONTIGUOUS_BYTES.contains(&bytes.len()));
+        let mut map = page.and_then(|page| page.try_lock().ok());
+        match map.as_mut().and_then(|map| aligned_part(map, bytes.len())) {
+            Some(copy) => {
+                copy.copy_from_slice(bytes);
+                write(copy)
+            }
+            None => write(bytes),
+        }
     }
+
+    /// The first `len` bytes of the page, if it is allocated.
+    #[cfg(test)]
+    pub(crate) fn contents(&self, len: usize) -> Option<Vec<u8>> {
+        let mut map = self.0.get()?.as_ref()?.lock().ok()?;
+        aligned_part(&mut map, len).map(|part| part.to_vec())
+    }
+}
+
+/// The first `len` bytes of the huge page within `map`.
+fn aligned_part(map: &mut [u8], len: usize) -> Option<&mut [u8]> {
+    let start = map.as_ptr().align_offset(HUGE_PAGE_BYTES);
+    map.get_mut(start..)?.get_mut(..len)
 }
 
 /// A reusable, growable buffer.

@@ -24,13 +24,10 @@ use memmap2::Mmap;
 
 use crate::{
     disk::{
-        aligned::{ALIGN, Aligned, CONTIGUOUS_BYTES, HugePage},
+        aligned::{ALIGN, Aligned, SharedHugePage},
         platform::{self, alignment, open_direct},
     },
-    format::{
-        batch::SECTOR_BYTES,
-        cursor::{len_u64, to_usize},
-    },
+    format::cursor::{len_u64, to_usize},
 };
 
 /// The page cache holds and evicts aligned folios of up to this size.
@@ -64,8 +61,8 @@ pub trait Io: fmt::Debug + Send + Sync {
 pub trait File: fmt::Debug + Send + Sync {
     /// Fills `buffer` from `offset`; `UnexpectedEof` when the file ends before.
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()>;
-    /// Fills `buffer` from the disk, bypassing the page cache, and returns true. If the file system cannot do that,
-    /// drops the cached range first (mapped and dirty pages remain) and returns false.
+    /// Fills `buffer` from the disk, bypassing the page cache. Where that is not possible, drops the cached range
+    /// first (mapped and dirty pages remain). Returns false only if the file system lacks direct I/O.
     fn read_from_disk(&self, buffer: &mut [u8], offset: u64) -> io::Result<bool> {
         self.drop_cache(offset..offset.saturating_add(len_u64(buffer.len())))?;
         self.read_at(buffer, offset)?;
@@ -80,6 +77,11 @@ pub trait File: fmt::Debug + Send + Sync {
     fn write_directly(&self, wanted: bool) -> bool {
         let _ = wanted;
         false
+    }
+    /// The logical sector size of the file's disk, if it is known. The log never writes to a sector that holds
+    /// durable batches. It supports powers of two from 512 to 4096, and otherwise assumes 512.
+    fn sector_bytes(&self) -> Option<usize> {
+        None
     }
     /// `fdatasync`: makes all written data and the file length durable. After an error nothing may be retried.
     fn sync_data(&self) -> io::Result<()>;
@@ -112,6 +114,7 @@ pub struct RealIo {
     read_only: bool,
     /// Direct I/O is disabled for writes.
     buffered: bool,
+    huge_page: Arc<SharedHugePage>,
 }
 
 impl RealIo {
@@ -129,7 +132,7 @@ impl RealIo {
         if !fs::metadata(&dir)?.is_dir() {
             return Err(io::ErrorKind::NotADirectory.into());
         }
-        Ok(Self { dir, read_only: false, buffered: false })
+        Ok(Self { dir, read_only: false, buffered: false, huge_page: Arc::default() })
     }
 
     /// Opens `dir` read-only. It may be on a read-only file system.
@@ -141,7 +144,7 @@ impl RealIo {
         if !fs::metadata(&dir)?.is_dir() {
             return Err(io::ErrorKind::NotADirectory.into());
         }
-        Ok(Self { dir, read_only: true, buffered: true })
+        Ok(Self { dir, read_only: true, buffered: true, huge_page: Arc::default() })
     }
 
     /// Writes through the page cache only.
@@ -152,7 +155,13 @@ impl RealIo {
 
     fn real_file(&self, file: fs::File, name: &str) -> Box<dyn File> {
         let (path, buffered) = (self.path(name), self.buffered);
-        Box::new(RealFile { file, path, buffered, direct: Mutex::new(None), map: OnceLock::new() })
+        let (direct, huge_page) = (Mutex::new(None), Arc::clone(&self.huge_page));
+        Box::new(RealFile { file, path, buffered, direct, huge_page, map: OnceLock::new() })
+    }
+
+    #[cfg(test)]
+    pub(crate) fn huge_page(&self) -> &SharedHugePage {
+        &self.huge_page
     }
 
     fn may_change(&self) -> io::Result<()> {
@@ -244,6 +253,7 @@ struct RealFile {
     /// The file is written through the page cache only.
     buffered: bool,
     direct: Mutex<Option<Direct>>,
+    huge_page: Arc<SharedHugePage>,
     map: OnceLock<Mapped>,
 }
 
@@ -272,25 +282,26 @@ struct Direct {
     /// Required alignment of memory, and of offset and length.
     memory: usize,
     sector: usize,
-    /// Allocated by the first write that gains from it.
-    huge_page: Option<HugePage>,
 }
 
 impl Direct {
     /// Opens for writing. `None` if direct I/O is unsupported or its alignment is unknown.
     fn to_write(path: &Path) -> Option<Self> {
-        let file = open_direct(path, OpenOptions::new().write(true))?;
-        let (memory, sector) = alignment(&file)?;
-        let fits = (1..=ALIGN).contains(&memory) && (1..=SECTOR_BYTES).contains(&sector);
-        fits.then_some(Self { file, memory, sector, huge_page: None })
+        let file = open_direct(path, OpenOptions::new().write(true)).ok()?;
+        let alignment = alignment(&file)?;
+        Self::new(file, alignment)
     }
 
-    /// Opens for reading. `None` if the file system does not support direct I/O.
-    fn to_read(path: &Path) -> Option<Self> {
+    /// Opens for reading.
+    fn to_read(path: &Path) -> io::Result<Self> {
         let file = open_direct(path, OpenOptions::new().read(true))?;
-        let (memory, sector) = alignment(&file).unwrap_or((ALIGN, ALIGN));
+        let alignment = alignment(&file).unwrap_or((ALIGN, ALIGN));
+        Self::new(file, alignment).ok_or_else(|| io::ErrorKind::Unsupported.into())
+    }
+
+    fn new(file: fs::File, (memory, sector): (usize, usize)) -> Option<Self> {
         let fits = (1..=ALIGN).contains(&memory) && (1..=ALIGN).contains(&sector);
-        fits.then_some(Self { file, memory, sector, huge_page: None })
+        fits.then_some(Self { file, memory, sector })
     }
 
     /// Reads the whole sectors that cover the range, and copies the requested bytes.
@@ -316,16 +327,6 @@ impl Direct {
         Ok(())
     }
 
-    fn write(&mut self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        if CONTIGUOUS_BYTES.contains(&bytes.len()) {
-            self.huge_page = self.huge_page.take().or_else(HugePage::new);
-            if let Some(copy) = self.huge_page.as_mut().and_then(|page| page.copy(bytes)) {
-                return self.file.write_all_at(copy, offset);
-            }
-        }
-        self.file.write_all_at(bytes, offset)
-    }
-
     fn takes(&self, bytes: &[u8], offset: u64) -> bool {
         bytes.as_ptr().addr().is_multiple_of(self.memory)
             && bytes.len().is_multiple_of(self.sector)
@@ -339,20 +340,25 @@ impl File for RealFile {
     }
 
     fn read_from_disk(&self, buffer: &mut [u8], offset: u64) -> io::Result<bool> {
-        if let Some(direct) = Direct::to_read(&self.path) {
-            match direct.read(buffer, offset) {
-                Err(error) if error.kind() == io::ErrorKind::InvalidInput => {}
+        let is_supported = match Direct::to_read(&self.path) {
+            Ok(direct) => match direct.read(buffer, offset) {
+                Err(error) if is_unsupported(&error) => false,
                 read => return read.map(|()| true),
-            }
-        }
+            },
+            // Other errors say nothing about the file system or the data: the file may just have been purged, or
+            // the process may be out of descriptors.
+            Err(error) => !is_unsupported(&error),
+        };
         self.drop_cache(offset..offset.saturating_add(len_u64(buffer.len())))?;
         self.read_at(buffer, offset)?;
-        Ok(false)
+        Ok(is_supported)
     }
 
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        match &mut *self.direct() {
-            Some(direct) if direct.takes(bytes, offset) => direct.write(bytes, offset),
+        match &*self.direct() {
+            Some(direct) if direct.takes(bytes, offset) => {
+                self.huge_page.with_copy(bytes, |bytes| direct.file.write_all_at(bytes, offset))
+            }
             Some(_) | None => self.file.write_all_at(bytes, offset),
         }
     }
@@ -362,9 +368,13 @@ impl File for RealFile {
         if !wanted || self.buffered {
             *direct = None;
         } else if direct.is_none() {
-            *direct = Direct::to_write(&self.path);
+            *direct = Direct::to_write(&self.path).inspect(|_| self.huge_page.allocate());
         }
         direct.is_some()
+    }
+
+    fn sector_bytes(&self) -> Option<usize> {
+        alignment(&self.file).map(|(_, sector)| sector)
     }
 
     fn sync_data(&self) -> io::Result<()> {
@@ -440,6 +450,11 @@ impl RealFile {
         let readable = (0..words).map(|_| AtomicU64::new(0)).collect();
         Ok(self.map.get_or_init(|| Mapped { map, bytes, readable }))
     }
+}
+
+/// Whether the error means that the file system has no direct I/O.
+fn is_unsupported(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::InvalidInput | io::ErrorKind::Unsupported)
 }
 
 fn sync_directory(dir: &Path) -> io::Result<()> {

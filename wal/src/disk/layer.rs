@@ -86,6 +86,10 @@ pub trait FileLayer: fmt::Debug + Send + Sync {
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         self.below().write_at(bytes, offset)
     }
+    /// As [`File::sector_bytes`].
+    fn sector_bytes(&self) -> Option<usize> {
+        self.below().sector_bytes()
+    }
     /// As [`File::sync_data`].
     fn sync_data(&self) -> io::Result<()> {
         self.below().sync_data()
@@ -123,6 +127,10 @@ impl<T: FileLayer> File for T {
 
     fn write_directly(&self, wanted: bool) -> bool {
         self.below().write_directly(wanted)
+    }
+
+    fn sector_bytes(&self) -> Option<usize> {
+        FileLayer::sector_bytes(self)
     }
 
     fn sync_data(&self) -> io::Result<()> {

@@ -160,6 +160,10 @@ impl File for OverlayFile {
         lock(&self.contents).write(bytes, offset)
     }
 
+    fn sector_bytes(&self) -> Option<usize> {
+        lock(&self.contents).base.as_ref()?.sector_bytes()
+    }
+
     fn sync_data(&self) -> io::Result<()> {
         Ok(())
     }

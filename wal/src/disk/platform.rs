@@ -34,9 +34,8 @@ mod linux {
         Errno::TIMEDOUT,
     ];
 
-    pub(crate) fn open_direct(path: &Path, options: &mut OpenOptions) -> Option<File> {
-        let flags = i32::try_from(OFlags::DIRECT.bits()).ok()?;
-        options.custom_flags(flags).open(path).ok()
+    pub(crate) fn open_direct(path: &Path, options: &mut OpenOptions) -> io::Result<File> {
+        options.custom_flags(OFlags::DIRECT.bits().cast_signed()).open(path)
     }
 
     /// The required memory and sector alignment, if the file system reports them.
@@ -98,8 +97,8 @@ mod portable {
     /// All logs of a process share these, which costs only needless wake-ups.
     static WAITERS: (Mutex<()>, Condvar) = (Mutex::new(()), Condvar::new());
 
-    pub(crate) const fn open_direct(_path: &Path, _options: &mut OpenOptions) -> Option<File> {
-        None
+    pub(crate) fn open_direct(_path: &Path, _options: &mut OpenOptions) -> io::Result<File> {
+        Err(io::ErrorKind::Unsupported.into())
     }
 
     pub(crate) const fn alignment(_file: &File) -> Option<(usize, usize)> {

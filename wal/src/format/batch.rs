@@ -14,6 +14,8 @@
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
+pub(crate) mod padding;
+
 use bytes::Bytes;
 
 use crate::{
@@ -28,7 +30,7 @@ use crate::{
     },
 };
 
-/// The unit that a disk writes atomically (F12).
+/// The format's sector: the smallest unit that a disk writes atomically (F12).
 pub(crate) const SECTOR_BYTES: usize = 512;
 /// Size of a batch header.
 pub(crate) const HEADER_BYTES: usize = 80;

@@ -32,7 +32,7 @@ use crate::{
     },
     error::{Damage, Error},
     format::{
-        batch::{SECTOR_BYTES, Seed},
+        batch::{SECTOR_BYTES, Seed, is_zero, padding::DISK_SECTOR_BYTES_MAX},
         cursor::{Cursor, len_u32, len_u64, to_usize},
         manifest::Listed,
         seal_footer::{Area, Trailer},
@@ -63,6 +63,9 @@ const FOOTER_AT: usize = 92;
 const DATA_END_MIN: u64 = DATA_OFFSET + START_BYTES_MAX as u64;
 
 const _: () = assert!(HEADER_BYTES <= SECTOR_BYTES);
+const _: () = assert!(DATA_OFFSET.is_multiple_of(DISK_SECTOR_BYTES_MAX as u64));
+const _: () = assert!(FOOTER_ALIGN.is_multiple_of(DISK_SECTOR_BYTES_MAX as u64));
+const _: () = assert!(START_BYTES_MAX.is_multiple_of(DISK_SECTOR_BYTES_MAX));
 
 /// Size of the area for the seal footer in a segment of this capacity.
 pub(crate) const fn footer_bytes(capacity: u64) -> u64 {
@@ -156,6 +159,13 @@ pub(crate) fn read_header(io: &dyn Io, id: u64) -> Result<Option<(Identity, List
             Err(Error::Version { path, found, supported: FORMAT_MAJOR })
         }
     }
+}
+
+/// Whether no log has written the file with this segment's name. An interrupted creation leaves zeros or a header.
+pub(crate) fn is_foreign(io: &dyn Io, id: u64) -> Result<bool, Error> {
+    let file = Segment::open_any(io, id)?;
+    let start = file.read(0, to_usize(file.capacity.min(DATA_OFFSET)))?;
+    Ok(!start.starts_with(&MAGIC) && !is_zero(&start))
 }
 
 /// Removes a partly created segment to free its space. It was never listed, so if this fails, the next recovery
@@ -301,6 +311,15 @@ impl Segment {
             unverified.retain(|chunk| !chunks.contains(chunk));
         }
         Ok(())
+    }
+
+    /// The unit to which writes are aligned: the disk's logical sector, or 512 bytes if that is unknown or the
+    /// format cannot align to it.
+    pub(crate) fn sector_bytes(&self) -> usize {
+        let supported = SECTOR_BYTES..=DISK_SECTOR_BYTES_MAX;
+        let reported = self.file.sector_bytes();
+        let usable = reported.filter(|bytes| bytes.is_power_of_two() && supported.contains(bytes));
+        usable.unwrap_or(SECTOR_BYTES)
     }
 
     pub(crate) fn damaged(&self, offset: u64, damage: Damage) -> Error {

@@ -191,6 +191,10 @@ fn rebuild(segment: &Segment, last_seq: u64) -> Result<Vec<Sparse>, Error> {
             next_offset = offset.saturating_add(len_u64(SECTOR_BYTES));
             continue;
         };
+        if header.seq > last_seq {
+            // This is a torn tail that recovery left in place.
+            break;
+        }
         next_offset = offset.saturating_add(header.batch_bytes());
         let frames_end = HEADER_BYTES.saturating_add(to_usize(u64::from(header.body_len)));
         cover(&mut window, offset, frames_end)?;

@@ -18,6 +18,7 @@ use crate::{
     format::{
         batch::{
             BatchKind, FRAME_HEADER_BYTES, Frame, HEADER_BYTES, Header, SECTOR_BYTES, is_zero,
+            padding::DISK_SECTOR_BYTES_MAX,
         },
         cursor::{len_u64, to_usize},
         seal_footer::{
@@ -197,14 +198,20 @@ fn follows(summary: &Summary, replay: &Replay) -> bool {
         && (last_index == below) == summary.term_runs.is_empty()
 }
 
-/// Whether the segment ends with the `CLEAN` batch that the summary names.
+/// Whether the segment ends with the `CLEAN` batch that the summary names. That batch takes one sector of the disk
+/// on which it was written, which need not be this one.
 fn ends_clean(segment: &Segment, summary: &Summary) -> bool {
-    let size = len_u64(SECTOR_BYTES);
+    (SECTOR_BYTES.ilog2()..=DISK_SECTOR_BYTES_MAX.ilog2())
+        .any(|exponent| ends_with_clean_of(segment, summary, 2_usize.pow(exponent)))
+}
+
+fn ends_with_clean_of(segment: &Segment, summary: &Summary, sector_bytes: usize) -> bool {
+    let size = len_u64(sector_bytes);
     let Some(offset) = summary.end.checked_sub(size) else { return false };
     if offset < DATA_OFFSET || summary.end > segment.data_end {
         return false;
     }
-    let Ok(sector) = segment.read(offset, SECTOR_BYTES) else { return false };
+    let Ok(sector) = segment.read(offset, sector_bytes) else { return false };
     let Ok(header) = Header::decode(&sector, segment.seed, offset) else { return false };
     header.kind == BatchKind::Clean
         && header.batch_bytes() == size

@@ -67,6 +67,11 @@ impl FileLayer for BadFile {
         &*self.file
     }
 
+    /// Tests name bad ranges by their offsets in a log without padding.
+    fn sector_bytes(&self) -> Option<usize> {
+        None
+    }
+
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         self.check(&(offset..offset + buffer.len() as u64))?;
         self.file.read_at(buffer, offset)

@@ -8,7 +8,8 @@ use tempfile::tempdir;
 use super::{IDENTITY, append, entries, small};
 use crate::{
     File, Io, Log, Options, RealIo,
-    disk::aligned::{Aligned, CONTIGUOUS_BYTES},
+    disk::aligned::{Aligned, CONTIGUOUS_BYTES, SharedHugePage},
+    format::batch::{FRAME_HEADER_BYTES, HEADER_BYTES},
 };
 
 fn open(dir: &Path, buffered: bool, options: &Options) -> Log {
@@ -106,4 +107,51 @@ fn writes_at_both_limits_of_the_huge_page_are_exact() {
         expected.extend(sectors.as_slice());
     }
     assert!(fs::read(dir.path().join("file")).unwrap() == expected);
+}
+
+#[test]
+fn one_huge_page_is_allocated_at_open_and_serves_all_segments() {
+    let dir = tempdir().unwrap();
+    Log::create(&super::io(dir.path()), IDENTITY, &small()).unwrap();
+    let io = Arc::new(RealIo::new(dir.path()).unwrap());
+    let (mut log, _) = Log::open(Arc::<RealIo>::clone(&io), small()).unwrap();
+    let page = || io.huge_page().contents(CONTIGUOUS_BYTES.start);
+    let allocated = page();
+    assert_eq!(allocated.is_some(), log.writes_directly());
+    for index in 1..=20 {
+        log.stage(index, append(index..=index, 1, 12_000));
+        log.write().unwrap();
+        // The first batch grows the encoder's buffer, which may then be unaligned.
+        if let Some(page) = page().filter(|_| index > 1) {
+            let payload = &entries(index..=index, 1, 100)[0].payload;
+            assert_eq!(page[HEADER_BYTES + FRAME_HEADER_BYTES..][..100], payload[..], "{index}");
+        }
+    }
+    assert!(log.manifest().segments.len() > 3);
+}
+
+#[test]
+fn a_write_does_not_wait_for_the_huge_page() {
+    let page = SharedHugePage::default();
+    page.allocate();
+    let (first, second) = (vec![1; CONTIGUOUS_BYTES.start], vec![2; CONTIGUOUS_BYTES.start]);
+    page.with_copy(&first, |copy| {
+        page.with_copy(&second, |bytes| assert_eq!(bytes.as_ptr(), second.as_ptr()));
+        assert_eq!(copy, first);
+    });
+}
+
+/// The scrub may still be reading a segment when it is purged.
+#[test]
+fn a_removed_file_is_not_reported_as_lacking_direct_io() {
+    let dir = tempdir().unwrap();
+    let io = RealIo::new(dir.path()).unwrap();
+    let file = io.create("file").unwrap();
+    file.write_at(&[7; 8192], 0).unwrap();
+    file.sync_all().unwrap();
+    let is_supported = file.read_from_disk(&mut [0; 100], 5000).unwrap();
+    io.remove("file").unwrap();
+    let mut bytes = [0; 100];
+    assert!(file.read_from_disk(&mut bytes, 5000).unwrap() || !is_supported);
+    assert_eq!(bytes, [7; 100]);
 }

@@ -6,13 +6,15 @@ use super::{
     contents::Contents,
     model::{Model, Random, open, small},
 };
-use crate::sim::disk::SimDisk;
+use crate::sim::disk::{SECTOR_BYTES, SimDisk};
 
 /// Upper bound on the payload size of most entries. It is small, so that few sectors are unsynced at any time.
 const PAYLOAD_MAX: u64 = 1500;
 /// Size of an all-zero payload. Such entries fill a segment quickly but change few sectors, which keeps the number
 /// of crash states small.
 const ZEROS_BYTES: usize = 7 * 1024;
+/// The logical sector size of a 4Kn disk.
+const LARGE_SECTOR_BYTES: usize = 4096;
 
 /// Disk faults in addition to the power failure.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -31,6 +33,9 @@ pub struct History {
     seed: u64,
     kind: Kind,
     options: Options,
+    /// The disk's logical sector size in the first process lifetime, and in the later ones. They differ for a log
+    /// that was written without padding.
+    sector_bytes: [usize; 2],
 }
 
 /// The disk and model at the point where a history stopped.
@@ -55,7 +60,12 @@ impl History {
             batch_bytes_max: if random.below(2) == 0 { 4096 } else { 16 * 1024 },
             ..small()
         };
-        Self { seed, kind, options }
+        let sector_bytes = match random.below(6) {
+            0 => [LARGE_SECTOR_BYTES; 2],
+            1 => [SECTOR_BYTES, LARGE_SECTOR_BYTES],
+            _ => [SECTOR_BYTES; 2],
+        };
+        Self { seed, kind, options, sector_bytes }
     }
 
     /// The seed.
@@ -90,6 +100,7 @@ impl History {
         let mut random = Random(!self.seed);
         let mut model = Model::new();
         for life in 0..=random.below(3) {
+            disk.set_sector_bytes(self.sector_bytes[usize::from(life > 0)]);
             if let Some(cut) = cut {
                 disk.cut_power_after(cut.saturating_sub(disk.calls()));
             }

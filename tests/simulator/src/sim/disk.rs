@@ -29,7 +29,7 @@ use wal::Io;
 
 use self::{inode::Inode, io::SimIo, random::Random, volume::Volume};
 
-/// The unit of atomic writes.
+/// The default unit of atomic writes, and the unit in which sectors are numbered and corrupted.
 pub const SECTOR_BYTES: usize = 512;
 
 /// A simulated disk. Clones refer to the same disk.
@@ -160,6 +160,16 @@ impl SimDisk {
     /// Sets whether a crash may leave garbage in unsynced sectors. Off by default.
     pub fn set_garbage(&self, garbage: bool) {
         self.lock().garbage = garbage;
+    }
+
+    /// Sets the logical sector size, which files report to the log. A write then rewrites whole sectors of this
+    /// size, and a crash keeps, loses or destroys each as a unit.
+    ///
+    /// # Panics
+    /// If `bytes` is not a multiple of [`SECTOR_BYTES`].
+    pub fn set_sector_bytes(&self, bytes: usize) {
+        assert!(bytes > 0 && bytes.is_multiple_of(SECTOR_BYTES), "{bytes}");
+        self.lock().sector_span = (bytes / SECTOR_BYTES) as u64;
     }
 
     /// Sets the total capacity, unlimited by default. Writes beyond it fail with `ENOSPC`.

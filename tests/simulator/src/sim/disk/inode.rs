@@ -116,18 +116,34 @@ impl Inode {
         Ok(())
     }
 
-    pub(super) fn write(&mut self, bytes: &[u8], offset: u64) {
+    /// Writes to a disk whose logical sectors consist of `span` sectors each.
+    pub(super) fn write(&mut self, bytes: &[u8], offset: u64, span: u64) {
         self.grow(offset + bytes.len() as u64);
         if is_zero(bytes) && self.is_hole(offset, bytes.len()) {
             return;
         }
-        for (sector, new) in self.overlaid(bytes, offset) {
-            let is_same = same(self.current(sector), new.as_ref());
-            let was_cache_only = self.cache_only.remove(&sector).is_some();
-            let was_unreadable = self.unreadable.remove(&sector);
-            if !is_same || was_cache_only || was_unreadable {
-                self.unsynced.entry(sector).or_default().push(new);
+        let written = self.overlaid(bytes, offset);
+        for parts in written.chunk_by(|one, next| one.0 / span == next.0 / span) {
+            let mut is_changed = false;
+            for (sector, new) in parts {
+                is_changed |= !same(self.current(*sector), new.as_ref());
+                is_changed |= self.cache_only.remove(sector).is_some();
+                is_changed |= self.unreadable.remove(sector);
             }
+            if is_changed {
+                self.rewrite(parts, span);
+            }
+        }
+    }
+
+    /// Adds a version of the whole logical sector that contains `parts`.
+    fn rewrite(&mut self, parts: &[(u64, Option<Sector>)], span: u64) {
+        let first = parts[0].0 / span * span;
+        for sector in first..first + span {
+            let part = parts.iter().find(|part| part.0 == sector);
+            let new = part.map_or_else(|| self.current(sector).cloned(), |part| part.1.clone());
+            self.cache_only.remove(&sector);
+            self.unsynced.entry(sector).or_default().push(new);
         }
     }
 
@@ -203,22 +219,40 @@ impl Inode {
         }
     }
 
-    /// Returns the unsynced sectors with their version counts, and the number of unsynced lengths.
-    pub(super) fn unsynced_items(&self) -> (impl Iterator<Item = (u64, usize)>, usize) {
-        let sectors = self.unsynced.iter().map(|(&sector, versions)| (sector, versions.len()));
+    /// Returns the start and the version count of each unsynced logical sector, and the number of unsynced lengths.
+    pub(super) fn unsynced_items(&self, span: u64) -> (BTreeMap<u64, usize>, usize) {
+        let mut sectors = BTreeMap::new();
+        for (sector, versions) in &self.unsynced {
+            let count = sectors.entry(sector / span * span).or_insert(0);
+            *count = versions.len().max(*count);
+        }
         (sectors, self.unsynced_lens.len())
     }
 
-    /// Simulates a power failure. Calls `keep` with the version count of each unsynced sector in order, and then of
-    /// the length if it is unsynced.
-    pub(super) fn crash(&mut self, keep: &mut impl FnMut(Unsynced, usize) -> CrashVersion) {
+    /// Simulates a power failure. Calls `keep` with the version count of each unsynced logical sector in order, and
+    /// then of the length if it is unsynced.
+    pub(super) fn crash(
+        &mut self,
+        span: u64,
+        keep: &mut impl FnMut(Unsynced, usize) -> CrashVersion,
+    ) {
         self.cache_only.clear();
-        for (sector, versions) in std::mem::take(&mut self.unsynced) {
-            match keep(Unsynced::Sector, versions.len()) {
+        let (sectors, _) = self.unsynced_items(span);
+        let unsynced = std::mem::take(&mut self.unsynced);
+        for (first, count) in sectors {
+            match keep(Unsynced::Sector, count) {
                 CrashVersion::Old => {}
-                CrashVersion::Version(number) => self.set_durable(sector, versions[number].clone()),
+                CrashVersion::Version(number) => {
+                    for (&sector, versions) in unsynced.range(first..first + span) {
+                        // A lost write or a new length can leave a part with fewer versions.
+                        self.set_durable(sector, versions[number.min(versions.len() - 1)].clone());
+                    }
+                }
                 CrashVersion::Garbage(seed) => {
-                    self.set_durable(sector, block(Random(seed).sector()));
+                    let mut random = Random(seed);
+                    for sector in first..first + span {
+                        self.set_durable(sector, block(random.sector()));
+                    }
                 }
             }
         }

@@ -148,12 +148,13 @@ impl File for SimFile {
         if end > allocated && !disk.has_space(Some(self.inode), end) {
             return Err(ErrorKind::StorageFull.into());
         }
+        let span = disk.sector_span;
         let file = disk.file_mut(self.inode)?;
         match outcome {
             CallOutcome::Succeeds
             | CallOutcome::PowerCut
             | CallOutcome::Fails(Fault::Eio | Fault::Stale) => {
-                file.write(bytes, offset);
+                file.write(bytes, offset, span);
                 outcome.into_result()
             }
             CallOutcome::Fails(Fault::Full) => outcome.into_result(),
@@ -163,10 +164,14 @@ impl File for SimFile {
             }
             CallOutcome::Fails(Fault::Misdirected { sectors }) => {
                 file.lose(bytes, offset);
-                file.write(bytes, offset + sectors * SECTOR);
+                file.write(bytes, offset + sectors * SECTOR, span);
                 Ok(())
             }
         }
+    }
+
+    fn sector_bytes(&self) -> Option<usize> {
+        Some(to_usize(self.io.disk.lock().sector_span * SECTOR))
     }
 
     fn sync_data(&self) -> io::Result<()> {

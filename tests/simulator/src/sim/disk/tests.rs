@@ -325,3 +325,19 @@ fn all_calls_fail_after_a_power_cut() {
     file.write_at(&[3], 0).unwrap_err();
     assert_eq!(first_bytes(&disk), [2, 1, 1, 1], "a dead process cannot write");
 }
+
+#[test]
+fn a_large_sector_is_kept_lost_or_destroyed_as_a_unit() {
+    let disk = with_file();
+    disk.set_sector_bytes(2 * SECTOR_BYTES);
+    disk.set_garbage(true);
+    write(&disk, 2, 1, 1);
+    let [UnsyncedItem { states: 3, .. }] = disk.unsynced_items()[..] else { panic!("one sector") };
+    let [old, new, garbage] = [0, 1, 2].map(|choice| {
+        let disk = disk.fork(1);
+        disk.crash_with(&[choice]);
+        first_bytes(&disk)
+    });
+    assert_eq!((old, new), (vec![1, 1, 1, 1], vec![1, 2, 1, 1]));
+    assert!(garbage[0] != 1 && garbage[2..] == [1, 1], "{garbage:?}");
+}

@@ -28,6 +28,8 @@ pub(super) struct Volume {
     pub(super) locks: BTreeSet<String>,
     pub(super) calls: u64,
     pub(super) garbage: bool,
+    /// The size of a logical sector, in sectors of 512 bytes.
+    pub(super) sector_span: u64,
     pub(super) capacity: Option<u64>,
     pub(super) power_cut: Option<u64>,
     /// For each kind of call, the pending fault and the number of calls that succeed before it.
@@ -56,6 +58,7 @@ impl Volume {
             locks: BTreeSet::new(),
             calls: 0,
             garbage: false,
+            sector_span: 1,
             capacity: None,
             power_cut: None,
             pending_faults: BTreeMap::new(),
@@ -120,8 +123,8 @@ impl Volume {
         let mut all: Vec<_> = named.collect();
         let garbage = usize::from(self.garbage);
         for (&file, inode) in &self.files {
-            let (sectors, lens) = inode.unsynced_items();
-            all.extend(sectors.map(|(number, versions)| UnsyncedItem {
+            let (sectors, lens) = inode.unsynced_items(self.sector_span);
+            all.extend(sectors.into_iter().map(|(number, versions)| UnsyncedItem {
                 what: ItemKind::Sector { file, number },
                 states: 1 + versions + garbage,
             }));
@@ -149,7 +152,7 @@ impl Volume {
         for file in
             self.files.values_mut().filter(|file| !(file.is_synced() && file.has_no_lost_writes()))
         {
-            Arc::make_mut(file).crash(keep);
+            Arc::make_mut(file).crash(self.sector_span, keep);
         }
     }
 
