@@ -13,6 +13,8 @@ use wal::{
 
 const LARGE: usize = 4096;
 const SEGMENT: &str = "seg-00000000000000000001.wal";
+/// The offset of the sparse index in a small segment's footer.
+const INDEX_OFFSET: u64 = 56 * 1024;
 /// Payload lengths, including those whose batches end around the last 512 bytes of a large sector.
 const LENGTHS: [usize; 8] = [10, 700, 3472, 3480, 3984, 3992, 8000, 0];
 
@@ -181,10 +183,29 @@ fn a_torn_tail_that_stays_in_place_does_not_hide_entries_from_a_rebuilt_index() 
     assert_eq!(recovery.tail, TailVerdict::Torn { cut_bytes: 0 });
     drop(log);
     work(&disk.io(), &mut 1).unwrap();
-    let data_end = small().segment_bytes - 8192;
-    disk.corrupt(SEGMENT, data_end, 1);
+    disk.corrupt(SEGMENT, INDEX_OFFSET, 1);
     let (log, _) = open(&disk, &small()).unwrap();
     assert_eq!(log.reader().read(1, 2, usize::MAX).unwrap(), [entry(1), entry(2)]);
+}
+
+/// At least one stride of the index lies between the truncation and the next entry, on either kind of disk.
+#[test]
+fn a_rebuilt_index_finds_an_entry_that_is_far_from_its_truncation() {
+    for disk in [large_disk(), SimDisk::new(1)] {
+        let (mut log, _) = open(&disk, &small()).unwrap();
+        let entries = || (1..=5).map(|index| entry_of(index, 10));
+        let votes = (1..=7).map(|term| Op::HardState(HardState { term, voted_for: None }));
+        let checkpoint = Entry::new(6, 1, EntryKind::Checkpoint, "".into());
+        let last = entries().skip(3).chain([checkpoint, entry(7)]);
+        let ops = [Op::Append(entries().collect()), Op::TruncateAfter(3)].into_iter();
+        for (ticket, op) in (1..).zip(ops.chain(votes).chain([Op::Append(last.collect())])) {
+            commit(&mut log, ticket, op).unwrap();
+        }
+        log.close().unwrap();
+        disk.corrupt(SEGMENT, INDEX_OFFSET, 1);
+        let (log, _) = open(&disk, &small()).unwrap();
+        assert_eq!(log.reader().read(1, 5, usize::MAX).unwrap(), Vec::from_iter(entries()));
+    }
 }
 
 #[test]

@@ -266,6 +266,9 @@ impl Rebuilt {
         let Ok(offset) = u32::try_from(offset) else { return };
         self.truncate_after(index.saturating_sub(1));
         if offset >= self.due || index != self.next {
+            // A truncation lists the next index before that entry is written. Keeping both items would leave an
+            // empty stride, in which a sequential read would look for the entry.
+            self.index.pop_if(|last| last.index == index);
             self.index.push(Sparse { index, term, offset });
             self.due = offset.saturating_add(STRIDE_BYTES);
         }
