@@ -123,7 +123,11 @@ impl Service {
 
     /// Checks that the cluster supports `level`. A new or restored cluster is ready a moment before its leader has
     /// raised the level from 1, so this waits for that. Any other upgrade waits for an operator.
-    async fn await_level(&self, level: u16, deadline: Instant) -> Result<(), SubmitError> {
+    pub(super) async fn await_level(
+        &self,
+        level: u16,
+        deadline: Instant,
+    ) -> Result<(), SubmitError> {
         let mut core = self.inner.core.clone();
         let time_left = deadline.saturating_duration_since(Instant::now() + ATTEMPT_MIN);
         drop(timeout(time_left.min(FIRST_LEVEL_WAIT), core.wait_for(|core| core.level > 1)).await);

@@ -21,7 +21,7 @@ use super::{session::random, users::lookup_username};
 use crate::{
     genesis::token_hash,
     seal::Purpose,
-    service::{Caller, RequestContext, ServiceError, SubmitError},
+    service::{Caller, RequestContext, ServiceError},
 };
 
 /// The 160 bits that RFC 4226 recommends.
@@ -93,9 +93,7 @@ impl RequestContext {
     ) -> Result<Provisioning, ServiceError> {
         let (password_generation, check) = self.check_proof(caller, request, proof).await?;
         // Nodes of an older version may have no seal key, which would be a misleading error.
-        if self.service.inner.core.borrow().level < SIGN_IN_LEVEL {
-            return Err(SubmitError::UpgradeUnderWay.into());
-        }
+        self.service.await_level(SIGN_IN_LEVEL, self.deadline).await?;
         let purpose = Purpose::TotpSeed(caller.account);
         let seed = self.service.seal(purpose, &random::<SEED_BYTES>()?)?;
         let action = AccountAction::BeginEnrollment { password_generation, check, seed };

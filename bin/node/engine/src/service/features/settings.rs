@@ -73,9 +73,7 @@ impl RequestContext {
         let name = name.map(|name| name.trim().to_owned());
         if let Some(name) = &name {
             limits::team_name(name)?;
-            if self.service.inner.core.borrow().level < limits::FOLLOW_LEVEL {
-                return Err(SubmitError::UpgradeUnderWay.into());
-            }
+            self.service.await_level(limits::FOLLOW_LEVEL, self.deadline).await?;
         }
         let rename = name.map(|name| Action::Team(TeamAction::SetTeamName { name }));
         // Apply the changes that may be rejected first, so that a rejection changes nothing.
@@ -91,7 +89,7 @@ impl RequestContext {
         let retention = retain.into_iter().map(|setting| Action::Team(TeamAction::Set(setting)));
         let actions = erase.into_iter().chain(retention).chain(register).chain(rename);
         let needs_push_key = policies.push == Some(true);
-        let policies = (FIRST_POLICY_NUMBER..).zip(self.policy_actions(caller, &policies)?);
+        let policies = (FIRST_POLICY_NUMBER..).zip(self.policy_actions(caller, &policies).await?);
         if needs_push_key {
             self.service.ensure_push_key().await?;
         }

@@ -40,8 +40,7 @@ use crate::{
     config,
     genesis::token_hash,
     service::{
-        Caller, Kind, RequestContext, Service, ServiceError, SubmitError,
-        admission::rate_limit::FixedWindows,
+        Caller, Kind, RequestContext, Service, ServiceError, admission::rate_limit::FixedWindows,
     },
 };
 
@@ -168,9 +167,7 @@ impl RequestContext {
     ) -> Result<Redirect, ServiceError> {
         let sso = self.service.sso()?;
         drop(sso.admission.admit(from)?);
-        if self.service.inner.core.borrow().level < SIGN_IN_LEVEL {
-            return Err(SubmitError::UpgradeUnderWay.into());
-        }
+        self.service.await_level(SIGN_IN_LEVEL, self.deadline).await?;
         let goal = self.sso_goal(purpose).await?;
         let origin = self.service.inner.public.clone().or(origin);
         let origin = origin.unwrap_or_else(|| self.service.address());

@@ -5,7 +5,7 @@ use chat::{
     sso::SsoSignup,
 };
 
-use crate::service::{Caller, RequestContext, ServiceError, SubmitError};
+use crate::service::{Caller, RequestContext, ServiceError};
 
 /// The current values.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -64,7 +64,7 @@ impl Policies {
 impl RequestContext {
     /// Validates the changes, and returns an action for each setting that differs. A setting keeps its position, so
     /// that a retry derives the same request id for it.
-    pub(super) fn policy_actions(
+    pub(super) async fn policy_actions(
         &self,
         caller: Caller,
         change: &ChangePolicies,
@@ -76,9 +76,7 @@ impl RequestContext {
             state.check_permission(caller.account, Permission::SetSignInPolicy)?;
             Ok::<_, Rejection>((Policies::of(state), state.second_factor(caller.account).is_some()))
         })?;
-        if self.service.inner.core.borrow().level < limits::SIGN_IN_LEVEL {
-            return Err(SubmitError::UpgradeUnderWay.into());
-        }
+        self.service.await_level(limits::SIGN_IN_LEVEL, self.deadline).await?;
         let changed = |new: Option<bool>, old: bool| new.filter(|new| *new != old);
         let push = changed(change.push, current.push);
         let required = changed(change.require_second_factor, current.require_second_factor);
