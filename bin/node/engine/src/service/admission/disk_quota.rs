@@ -18,8 +18,8 @@ use crate::{
 const DAY: Duration = Duration::from_secs(24 * 3_600);
 const HOUR: Duration = Duration::from_secs(3_600);
 
-/// An account's daily share of the remaining room is one part in this many.
-const SHARES: u64 = 32;
+/// The daily share that a small disk allows if it can: enough for a few photos.
+const SHARE_BYTES_USUAL: u64 = 8 << 20;
 /// The smallest daily share, which is more than a person types.
 const SHARE_BYTES_MIN: u64 = 256 << 10;
 /// The reserve that one account may use per hour. Checkpoints free it again.
@@ -48,6 +48,11 @@ struct Demand {
     file_bytes: u64,
 }
 
+/// An account's daily share of the remaining room.
+fn daily_share(room: u64) -> u64 {
+    SHARE_BYTES_USUAL.clamp(room / 32, room / 8).max(SHARE_BYTES_MIN)
+}
+
 impl DiskQuota {
     pub(crate) const fn new() -> Self {
         Self {
@@ -67,7 +72,7 @@ impl DiskQuota {
         match (may_use_reserve, storage.is_full, storage.room_under_pressure) {
             (false, true, _) => Err(SubmitError::NoSpace),
             (false, false, Some(room)) => {
-                let share = SHARE_BYTES_MIN.max(room / SHARES);
+                let share = daily_share(room);
                 let taken =
                     self.content.take_within(share.saturating_sub(file_bytes), account, bytes, now);
                 taken.or(Err(SubmitError::DiskShareUsed { share }))
@@ -143,7 +148,9 @@ mod tests {
 
     #[test]
     fn under_pressure_each_account_gets_a_daily_share_of_the_room() {
-        for (room, share) in [(320 << 20, 10 << 20), (0, SHARE_BYTES_MIN)] {
+        for (room, share) in
+            [(320 << 20, 10 << 20), (128 << 20, 8 << 20), (16 << 20, 2 << 20), (0, SHARE_BYTES_MIN)]
+        {
             let (quota, now) = (DiskQuota::new(), Instant::now());
             let pressure =
                 ClusterStorage { room_under_pressure: Some(room), ..ClusterStorage::default() };
