@@ -34,6 +34,8 @@ async fn a_node_with_blocked_udp_passes_its_clients_on_and_names_the_cause() {
         .header("Sec-WebSocket-Version", 13)
         .header("Sec-WebSocket-Key", "dGhlIHNhbXBsZSBub25jZQ==");
     let mut socket = events.send().await.unwrap().upgrade().await.unwrap();
+    // The first frame shows that the subscription is established.
+    socket.read_u8().await.unwrap();
 
     wan.relay.set_between(1, &[2, 3], Conditions::CUT);
     wan.wait_until_served_by(&http, &[2, 3]).await;

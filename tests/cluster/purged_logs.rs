@@ -101,6 +101,7 @@ async fn the_status_shows_the_progress_of_a_state_transfer() {
     cluster.configure(SETTINGS);
     let mut wan = Wan::of(cluster, Conditions::new(0, 0)).await;
     let [leader, node, other] = wan.wait_until_all_vote().await[..] else { unreachable!() };
+    let cli = Cli::logged_in(&wan.cluster, "owner");
     wan.cluster.kill(node);
     wan.owner.create_channel("long", false, None).await.unwrap();
     send_until_purged(&wan.owner, "missed").await;
@@ -116,7 +117,7 @@ async fn the_status_shows_the_progress_of_a_state_transfer() {
             .any(|it| it.more.get("copied_bytes").is_some_and(|bytes| bytes.as_u64() > Some(0)))
     })
     .await;
-    let status = Cli::logged_in(&wan.cluster, "owner").expect(0, &["cluster", "status"]);
+    let status = cli.expect(0, &["cluster", "status"]);
     assert!(status.contains(&format!("node {node} is copying the data")), "{status}");
 }
 

@@ -59,9 +59,9 @@ async fn a_longer_route_is_measured_although_uploads_never_stop() {
     status_where(&wan.owner, "all links are short", all_links_are(|ms| ms < 80.0)).await;
 }
 
-/// Kills `at_once` nodes including the leader, `times` times, each as soon as the status tolerates it. Returns the last
-/// mode and the logs.
-async fn lose_leaders(cluster: Cluster, at_once: usize, times: usize) -> (String, String) {
+/// Kills `at_once` nodes including the leader, `times` times, each as soon as the status tolerates it. The cluster must
+/// end in `mode`. Returns the logs.
+async fn lose_leaders(cluster: Cluster, at_once: usize, times: usize, mode: &str) -> String {
     let mut wan = Wan::of(cluster, LOSSY).await;
     let sender = BackgroundSender::start(wan.owner.clone(), general(), "message");
     let with_leader = |status: &chatctl::ClusterStatus| {
@@ -76,19 +76,19 @@ async fn lose_leaders(cluster: Cluster, at_once: usize, times: usize) -> (String
     }
     let sent = sender.stop().await;
     check_delivery_guarantees(&full_history(&wan.owner, &general()).await, &[sent]);
-    let logs = wan.cluster.ids().into_iter().map(|id| wan.cluster.log(id)).collect();
-    (wan.owner.cluster().await.unwrap().mode, logs)
+    // The status is built from periodic reports, so it can be a moment behind the writes.
+    status_where(&wan.owner, &format!("the mode is {mode}"), |status| status.mode == mode).await;
+    wan.cluster.ids().into_iter().map(|id| wan.cluster.log(id)).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn five_nodes_survive_two_failures_at_once() {
-    assert_eq!(lose_leaders(Cluster::init(PROGRAMS, 5), 2, 1).await.0, "majority");
+    lose_leaders(Cluster::init(PROGRAMS, 5), 2, 1, "majority").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn three_nodes_shrink_to_one_and_log_why() {
-    let (mode, logs) = lose_leaders(Cluster::init(PROGRAMS, 3), 1, 2).await;
-    assert_eq!(mode, "solo");
+    let logs = lose_leaders(Cluster::init(PROGRAMS, 3), 1, 2, "solo").await;
     let is_removal =
         |line: &&str| line.contains("removed a voter") && line.contains("it does not respond");
     assert_eq!(logs.lines().filter(is_removal).count(), 2, "{logs}");
@@ -98,6 +98,6 @@ async fn three_nodes_shrink_to_one_and_log_why() {
 async fn a_fence_command_lets_the_last_node_continue() {
     let cluster = Cluster::init(PROGRAMS, 3);
     tests::chaos::install_fence(&cluster, PROGRAMS);
-    let (mode, logs) = lose_leaders(cluster, 1, 2).await;
-    assert!(mode == "solo" && logs.contains("Fenced"), "{mode}: {logs}");
+    let logs = lose_leaders(cluster, 1, 2, "solo").await;
+    assert!(logs.contains("Fenced"), "{logs}");
 }

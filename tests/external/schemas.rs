@@ -15,8 +15,8 @@ for name, good, bad in [
     ("SetCluster", {"auto_shrink": False}, {}),
     ("SetCluster", {"dead_after_ms": 200}, {"dead_after_ms": 199}),
     ("SetWebhook", {"url": "https://a.test", "on": "all"}, {"url": "", "on": "all"}),
-    *[("SetWebhook", {"url": "https://a.test", "on": "word:" + good}, {"url": "https://a.test", "on": "word:" + bad})
-      for good, bad in [("x" * 64, "x" * 65), ("\u044f" * 32, "\u044f" * 33), ("\u969c", "\x01")]],
+    *[("SetWebhook", {"url": "https://a.test", "on": "word:" + valid}, {"url": "https://a.test", "on": "word:" + invalid})
+      for valid, invalid in [("x" * 64, "x" * 65), ("\u044f" * 32, "\u044f" * 33), ("\u969c", "\x01")]],
 ]:
     validator = jsonschema.Draft202012Validator({**document, "$ref": "#/components/schemas/" + name})
     assert validator.is_valid(good) and not validator.is_valid(bad), bad

@@ -119,8 +119,11 @@ async fn an_owner_frees_full_disks_by_deleting_a_channel_that_is_in_history_file
     eventually("the space has returned", async || (0..3).all(|id| history_bytes(id) < MIB)).await;
     status_where(&owner, "all disks have space", |status| disk_states(status) == ["enough"; 3])
         .await;
-    let texts: Vec<_> =
-        full_history(&owner, &general()).await.into_iter().map(|message| message.text).collect();
+    let texts: Vec<_> = full_history(&owner, &general())
+        .await
+        .into_iter()
+        .map(|message| message.text.unwrap())
+        .collect();
     assert_eq!(texts, ["kept 0", "kept 1", "kept 2", "kept 3", "back"]);
 }
 

@@ -22,7 +22,7 @@ const COMMANDS: [(&str, &str); 8] = [
     ("Due", "Message Reminder"),
     ("Message", "MarkAsOf"),
     ("Schedule", "Create Update Cancel"),
-    ("Step", "Account Conversation Message Unlock"),
+    ("Step", "Account Conversation Message"),
     ("System", "HoldOverdue"),
     ("Team", "DropSecrets CreateTitledChannel SetTitledChannel SetAnnouncement Pause SetKeywords"),
     ("UserGroup", "Create SetMembers SetBot Delete"),

@@ -528,8 +528,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         caught: Seeds(300),
         changes: &[(
             "replication",
-            "reported.fold(self.supported_level, u16::min)",
-            "self.supported_level",
+            "reported.fold(self.advertised_level(), u16::min)",
+            "self.advertised_level()",
         )],
     },
     Mutant {

@@ -304,10 +304,12 @@ mod tests {
         let (enough, low, none) = (Some("enough"), Some("low"), Some("none"));
         assert_eq!(full([enough; 3]), None);
         assert_eq!(full([None; 3]), None, "older nodes do not report disk space");
-        assert_eq!(full([enough, low, low]).unwrap(), "the disks of nodes 2 and 3 are full");
+        assert_eq!(full([enough, low, enough]).unwrap(), "the disk of node 2 is full");
         assert_eq!(full([enough, none, enough]).unwrap(), "the disk of node 2 is full");
-        let refused = full([enough, none, none]).unwrap();
-        assert_eq!(refused, "nothing can be sent: the disks of nodes 2 and 3 are full");
+        for most in [low, none] {
+            let refused = full([enough, most, most]).unwrap();
+            assert_eq!(refused, "nothing can be sent: the disks of nodes 2 and 3 are full");
+        }
         let refused = full([low, enough, enough]).unwrap();
         assert_eq!(refused, "nothing can be sent: the disk of node 1 is full");
     }

@@ -35,8 +35,9 @@ impl SpaceMonitor {
 
     /// Checks now, then keeps polling until all receivers are dropped.
     pub fn watch(self) -> watch::Receiver<FreeSpace> {
-        let (sender, receiver) = watch::channel(FreeSpace::UNLIMITED);
+        let (sender, mut receiver) = watch::channel(FreeSpace::UNLIMITED);
         self.publish((self.measure)(), &sender);
+        receiver.mark_unchanged();
         tokio::spawn(self.poll(sender).boxed());
         receiver
     }

@@ -43,7 +43,13 @@ fn reports_are_compatible_across_versions() {
         Some((low.clone(), volatile)),
         "unknown trailing fields are ignored"
     );
-    let before = low.encode(volatile);
+    // Release 0.4.0 ends before the three bytes of the storage report.
+    let of_0_4 = |report: &Report| {
+        let bytes = report.encode(volatile);
+        bytes.slice(..bytes.len() - 3)
+    };
+    let before = of_0_4(&low);
+    assert_eq!(Report::decode(&before), Some((low.clone(), volatile)), "0.4.0");
     let older = Report {
         extension: ReportExtension { spare: None, ..low.extension.clone() },
         ..low.clone()
@@ -52,17 +58,21 @@ fn reports_are_compatible_across_versions() {
     assert_eq!(Report::decode(&before[..before.len() - 8]), Some((older, volatile)));
     assert_eq!(Report::decode(&before[..before.len() - 6]), Some((low.clone(), volatile)), "0.2.0");
     let with_failover = low.clone().with_failover(FailoverReport::default(), None);
-    let level_9 = with_failover.encode(volatile);
+    let level_9 = of_0_4(&with_failover);
     assert_eq!(
         Report::decode(&level_9[..level_9.len() - 3]),
         Some((with_failover.clone(), volatile))
     );
     let sealed = with_failover.with_seal_key(Some([7; 8]));
-    let level_13 = sealed.encode(volatile);
+    let level_13 = of_0_4(&sealed);
     let level_13 = &level_13[..level_13.len() - 2];
     assert_eq!(Report::decode(level_13), Some((sealed.clone(), volatile)), "0.3.0");
     let newest = sealed.with_links(LinksReport { fsync_us: Some(3), ..LinksReport::default() });
     let newest = newest.with_setup(&Reports::new(NodeId(1)));
+    let space =
+        FreeSpace { free_bytes: 40 * SPARE_BYTES + 1, total_bytes: 1 << 40, reserve_bytes: 1 };
+    let newest =
+        newest.with_storage(space, HistoryActivity { is_busy: true, copied_bytes: Some(7) });
     assert!(newest.encode(volatile).starts_with(level_13));
     let timed = VolatileStats { own_clock_us: Some(9), ..volatile };
     assert!(newest.encode(timed).starts_with(&before[..before.len() - 6]));
@@ -106,6 +116,6 @@ fn node_without_space_for_a_file_is_found_while_reachable() {
 impl Report {
     fn with_spare(self, free_bytes: u64) -> Self {
         let space = FreeSpace { free_bytes, total_bytes: 1 << 40, reserve_bytes: 0 };
-        self.with_storage(space, HistoryActivity { is_busy: true, copied_bytes: Some(7) })
+        self.with_storage(space, HistoryActivity::default())
     }
 }
