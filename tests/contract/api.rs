@@ -123,7 +123,11 @@ fn nested_shape(document: &Value, schema: &Value, outer: &[&Value]) -> Shape {
             merged = Some(choice);
         }
     }
-    merged.into_iter().for_each(|merged| shape.and(merged));
+    if let Some(mut merged) = merged {
+        // Alternatives that only require one of the declared fields do not redefine them.
+        merged.parts.retain(|name, _| !shape.parts.contains_key(name));
+        shape.and(merged);
+    }
     shape
 }
 

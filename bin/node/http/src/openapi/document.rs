@@ -58,8 +58,7 @@ pub(crate) fn document() -> Value {
     components["headers"] = headers();
     components["parameters"] = parameters();
     components["responses"] = error::STATUSES.iter().map(error_response).collect();
-    // At least one setting must have a value.
-    components["schemas"]["SetCluster"]["not"] = json!({"additionalProperties": {"type": "null"}});
+    require_one_value(&mut components["schemas"]["SetCluster"]);
     let code = &mut components["schemas"]["ErrorObject"]["properties"]["code"];
     code["enum"] = error::CODES.iter().copied().collect();
     code["x-statuses"] =
@@ -225,4 +224,16 @@ impl RouteKind {
         .into_iter()
         .filter_map(|(status, expected)| expected.then_some(status))
     }
+}
+
+/// Requires that at least one of an object's optional fields is not null. Generators of requests handle these
+/// alternatives, but not the shorter form with `not`.
+fn require_one_value(schema: &mut Value) {
+    let fields = schema["properties"].as_object().into_iter().flatten();
+    let choices = fields.map(|(name, field)| {
+        let kind = if field["type"][0] == "boolean" { "boolean" } else { "integer" };
+        json!({"required": [name], "properties": {name: {"type": kind}}})
+    });
+    schema["anyOf"] = choices.collect();
+    schema["minProperties"] = 1.into();
 }
