@@ -22,7 +22,7 @@ export const SCHEDULED = {
   'scheduled.alert.reminder': 'Erinnerung',
   'scheduled.alert.message': 'Nachricht nicht gesendet',
   'scheduled.failed': 'Nicht gesendet. {why}',
-  'scheduled.held': 'Angehalten, weil ihre Sitzung beendet oder eine Sicherung wiederhergestellt wurde. Prüfe, ob sie von dir stammt und noch nicht gesendet wurde. Bearbeite sie, um sie neu zu planen.',
+  'scheduled.held': 'Angehalten, weil ihre Sitzung widerrufen oder eine Sicherung wiederhergestellt wurde. Bevor du sie neu planst, prüfe, ob sie von dir stammt und noch nicht gesendet wurde.',
   'scheduled.open': 'Nachricht öffnen',
   'scheduled.edit': 'Bearbeiten',
   'scheduled.again': 'Neu planen',

@@ -22,7 +22,7 @@ export const SCHEDULED = {
   'scheduled.alert.reminder': 'Reminder',
   'scheduled.alert.message': 'Message not sent',
   'scheduled.failed': 'Not sent. {why}',
-  'scheduled.held': 'On hold, because its session was signed out or a backup was restored. Check that you wrote it and that it was not sent before. Edit it to schedule it again.',
+  'scheduled.held': 'On hold, because its session was revoked or a backup was restored. Before you reschedule it, check that you wrote it and that it was not sent already.',
   'scheduled.open': 'Open message',
   'scheduled.edit': 'Edit',
   'scheduled.again': 'Reschedule',
