@@ -68,7 +68,7 @@ async fn one_member_cannot_stop_the_others_from_chatting() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_owner_frees_full_disks_by_deleting_a_channel_that_is_in_history_files() {
-    let (cluster, disks, owner) = start_on_disks(2_000 * MIB).await;
+    let (mut cluster, disks, owner) = start_on_disks(2_000 * MIB).await;
     cluster.client(&[1]).register("mallory", PASSWORD, None).await.unwrap();
     owner.create_channel("dump", false, None).await.unwrap();
     let uploader = Uploader::new(&cluster, &[1], &owner.token().unwrap());
@@ -113,7 +113,11 @@ async fn an_owner_frees_full_disks_by_deleting_a_channel_that_is_in_history_file
     let refused = request.json(&json!({"to": "#general", "text": "refused"})).send().await.unwrap();
     assert!(refused.text().await.unwrap().contains("disk_full"));
     owner.change_user("mallory", json!({"suspended": true})).await.unwrap();
+    let leader = cluster.leader(&owner).await;
     owner.delete_channel("dump").await.unwrap();
+    // The next leader takes over the checkpoints, and the old one starts on its full disk.
+    cluster.kill(leader);
+    cluster.spawn(leader);
     let is_back = async { while try_send(&owner, "#general", "back".to_owned()).await.is_err() {} };
     timeout(Duration::from_secs(120), is_back).await.expect("the cluster accepts messages again");
     eventually("the space has returned", async || (0..3).all(|id| history_bytes(id) < MIB)).await;
