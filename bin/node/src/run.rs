@@ -5,8 +5,10 @@
 //! - if a core thread panics or fails, the process exits, because a half-dead node is worse than a dead one;
 //! - on SIGTERM the node transfers leadership, then finishes in-flight requests, then closes the log.
 
+#[path = "../../../replication/runtime/src/boot.rs"]
 mod boot;
 mod bot_client;
+#[path = "../../../replication/runtime/src/threads/fsync_check.rs"]
 mod fsync_check;
 mod http_options;
 mod join;
@@ -16,7 +18,9 @@ mod port;
 mod push_client;
 mod reload;
 mod restore_clock;
+#[path = "../../../replication/runtime/src/threads/resync.rs"]
 mod resync;
+#[path = "../../../replication/runtime/src/scrub.rs"]
 mod scrub;
 mod signals;
 mod sso_client;

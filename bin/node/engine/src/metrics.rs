@@ -16,6 +16,7 @@ mod disk;
 mod fold;
 mod health;
 mod jobs;
+#[path = "../../../../replication/runtime/src/threads/latency_window.rs"]
 mod latency_window;
 mod process;
 mod push;

@@ -369,4 +369,5 @@ fn is_superset(set: &[u64], part: &[u64]) -> bool {
 }
 
 #[cfg(test)]
+#[path = "../../../../bin/node/engine/src/peers/health/tests.rs"]
 mod tests;

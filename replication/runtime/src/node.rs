@@ -14,27 +14,49 @@
 //!           └────────────────────────────────────────────────────────────────────┘
 //! ```
 
+#[path = "node/background.rs"]
 mod background;
+#[path = "node/checkpoint.rs"]
 mod checkpoint;
+#[path = "node/commit_notify.rs"]
 mod commit_notify;
+#[path = "node/commit_rate.rs"]
 mod commit_rate;
+#[path = "node/corruption.rs"]
 pub(crate) mod corruption;
+#[path = "threads/disk_space.rs"]
 pub mod disk_space;
+#[path = "error.rs"]
 mod error;
+#[path = "threads/fence_command.rs"]
 pub mod fence_command;
+#[path = "threads/fencing.rs"]
 pub mod fencing;
+#[path = "threads/fetch.rs"]
 pub mod fetch;
+#[path = "node/fork.rs"]
 mod fork;
+#[path = "node/gather.rs"]
 mod gather;
+#[path = "node/housekeeping.rs"]
 mod housekeeping;
+#[path = "node/level_hold.rs"]
 mod level_hold;
+#[path = "node/links.rs"]
 mod links;
+#[path = "threads/broadcast.rs"]
 pub mod presence;
+#[path = "node/request.rs"]
 mod request;
+#[path = "node/stats.rs"]
 mod stats;
+#[path = "node/stuck.rs"]
 mod stuck;
+#[path = "node/voter_changes.rs"]
 mod voter_changes;
+#[path = "node/wal_queue.rs"]
 pub mod wal_queue;
+#[path = "node/watermarks.rs"]
 pub mod watermarks;
 
 use std::{collections::BTreeMap, pin::pin, sync::Arc, time::Duration};

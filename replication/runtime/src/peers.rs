@@ -3,20 +3,35 @@
 //! Reports are informational: no write or commit depends on them. Each also carries the sender's durable watermark,
 //! which the other nodes persist (`driver/watermarks.rs`).
 
+#[path = "../../../bin/node/engine/src/peers/acme.rs"]
 pub(crate) mod acme;
+#[path = "../../../bin/node/engine/src/peers/backup.rs"]
 pub(crate) mod backup;
+#[path = "../../../bin/node/engine/src/peers/certificate.rs"]
 pub(crate) mod certificate;
+#[path = "peers/core_status.rs"]
 mod core_status;
+#[path = "peers/divergence.rs"]
 mod divergence;
+#[path = "peers/failover.rs"]
 pub(crate) mod failover;
+#[path = "peers/forks.rs"]
 mod forks;
+#[path = "peers/health.rs"]
 pub(crate) mod health;
+#[path = "../../../bin/node/engine/src/peers/health_summary.rs"]
 mod health_summary;
+#[path = "peers/links.rs"]
 pub(crate) mod links;
+#[path = "peers/problems.rs"]
 pub(crate) mod problems;
+#[path = "peers/setup.rs"]
 mod setup;
+#[path = "peers/storage.rs"]
 pub(crate) mod storage;
+#[path = "../../../bin/node/engine/src/peers/view.rs"]
 mod view;
+#[path = "peers/voter_view.rs"]
 mod voter_view;
 
 use std::{
@@ -565,4 +580,5 @@ fn reported(nodes: &BTreeMap<NodeId, PeerRecord>, predicate: impl Fn(&Report) ->
 }
 
 #[cfg(test)]
+#[path = "peers/tests.rs"]
 mod tests;

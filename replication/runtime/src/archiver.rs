@@ -13,12 +13,19 @@
 //! - compaction runs at most half of the time;
 //! - a compaction that lacks disk space never delays the next checkpoint, which may be the one that frees space.
 
+#[path = "archiver/compaction.rs"]
 mod compaction;
+#[path = "error/state.rs"]
 mod error;
+#[path = "start.rs"]
 mod load_checkpoint;
+#[path = "archiver/repair.rs"]
 mod repair;
+#[path = "archiver/transfer_client.rs"]
 mod transfer_client;
+#[path = "threads/transfer_server.rs"]
 pub mod transfer_server;
+#[path = "../../../bin/node/engine/src/history/unreadable.rs"]
 mod unreadable;
 
 use std::{

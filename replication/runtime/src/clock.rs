@@ -10,7 +10,9 @@
 //!   still accepts request ids made with the correct time;
 //! - a jump of more than seven days is not trusted until it is confirmed (`clock/gap.rs`).
 
+#[path = "clock/gap.rs"]
 mod gap;
+#[path = "../../../bin/node/engine/src/clock/utc.rs"]
 pub mod utc;
 
 use std::{
