@@ -22,33 +22,82 @@ pub fn repair_archive(
     part: RottenPart,
     mut fetch: impl FnMut(TransferRequest) -> Option<TransferResponse>,
 ) -> Result<usize, wal::Error> {
-    match part {
-        RottenPart::Chunk { id, offset } => match fetch(TransferRequest::Chunk { id, offset }) {
-            Some(TransferResponse::Chunk { bytes, .. }) => {
-                let chunk = bytes.get(..CHUNK_BYTES).unwrap_or(&bytes);
-                archive.put_back_chunk(&id, offset, chunk).map(usize::from)
+    let mut repair = ArchiveRepair::new(part);
+    while let Some(response) = repair.next_request().and_then(&mut fetch) {
+        repair.take(archive, response)?;
+    }
+    Ok(repair.repaired())
+}
+
+/// [`repair_archive`] in steps, for a caller that cannot block until a response arrives.
+#[derive(Debug)]
+pub struct ArchiveRepair {
+    next: Option<TransferRequest>,
+    repaired: usize,
+}
+
+impl ArchiveRepair {
+    /// Starts the repair of a part.
+    #[must_use]
+    pub fn new(part: RottenPart) -> Self {
+        let next = match part {
+            RottenPart::Chunk { id, offset } => Some(TransferRequest::Chunk { id, offset }),
+            RottenPart::Entries { first, last } => {
+                history_request(Index(first.saturating_sub(1)), Index(last))
             }
-            Some(_) | None => Ok(0),
-        },
-        RottenPart::Entries { first, last } => {
-            let (mut after, last) = (Index(first.saturating_sub(1)), Index(last));
-            let mut repaired = 0_usize;
-            while after < last
-                && let Some(TransferResponse::History { upto, entries, .. }) =
-                    fetch(TransferRequest::History { after, upto: last })
-                && upto > after
-            {
+        };
+        Self { next, repaired: 0 }
+    }
+
+    /// Returns the request to send, or `None` once the repair has ended.
+    #[must_use]
+    pub const fn next_request(&self) -> Option<TransferRequest> {
+        self.next
+    }
+
+    /// Stores the response to the last request.
+    ///
+    /// # Errors
+    /// If the disk cannot be written.
+    pub fn take(
+        &mut self,
+        archive: &Archive,
+        response: TransferResponse,
+    ) -> Result<(), wal::Error> {
+        match (self.next.take(), response) {
+            (
+                Some(TransferRequest::Chunk { id, offset }),
+                TransferResponse::Chunk { bytes, .. },
+            ) => {
+                let chunk = bytes.get(..CHUNK_BYTES).unwrap_or(&bytes);
+                self.repaired = usize::from(archive.put_back_chunk(&id, offset, chunk)?);
+            }
+            (
+                Some(TransferRequest::History { after, upto: last }),
+                TransferResponse::History { upto, entries, .. },
+            ) if upto > after => {
                 for entry in entries {
                     if !archive.put_back(entry) {
-                        return Ok(repaired);
+                        return Ok(());
                     }
-                    repaired = repaired.saturating_add(1);
+                    self.repaired = self.repaired.saturating_add(1);
                 }
-                after = upto;
+                self.next = history_request(upto, last);
             }
-            Ok(repaired)
+            _ => {}
         }
+        Ok(())
     }
+
+    /// The number of chunks or entries repaired so far.
+    #[must_use]
+    pub const fn repaired(&self) -> usize {
+        self.repaired
+    }
+}
+
+fn history_request(after: Index, upto: Index) -> Option<TransferRequest> {
+    (after < upto).then_some(TransferRequest::History { after, upto })
 }
 
 /// Groups nearby lost entries into inclusive ranges, each of which is one request.

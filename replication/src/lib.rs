@@ -49,7 +49,7 @@ mod status;
 mod steady_clock;
 mod watermarks;
 
-pub use archive_repair::{repair_archive, repair_ranges};
+pub use archive_repair::{ArchiveRepair, repair_archive, repair_ranges};
 pub use boot::{Boot, Limits, Timing};
 pub use checkpoint::{CheckpointHeader, read_chunks};
 pub use codec::ENTRY_OVERHEAD_BYTES;

@@ -25,6 +25,10 @@ const REQUIRED_COUNTERS: &[&str] = &[
     "a follower reported a log conflict",
     "a crash lost unsynced writes",
     "a leader fetched old entries",
+    // The node's steps.
+    "a node handled several inputs at once",
+    "a request waited for the previous round",
+    "the log's queue overflowed",
     // Clients.
     "a request took effect",
     "a retry was answered by the first outcome",
@@ -129,6 +133,9 @@ const REQUIRED_COUNTERS: &[&str] = &[
     "a checkpoint was written",
     "a node started from a checkpoint",
     "a checkpoint waited for the log",
+    "a checkpoint was skipped",
+    "a checkpoint was retried after a full disk",
+    "a node without a checkpoint was resynchronized",
     "a log was purged",
     "a checkpoint was fetched from peers",
     "disks were searched for deleted data",

@@ -15,6 +15,7 @@ mod mutant;
 mod run_crash_tests;
 mod run_scenarios;
 mod run_seeds;
+mod runtime;
 mod scheduled;
 mod survival;
 mod wan;
@@ -93,6 +94,7 @@ fn all() -> impl Iterator<Item = &'static Mutant> {
         .chain(survival::MUTANTS)
         .chain(forks::MUTANTS)
         .chain(wan::MUTANTS)
+        .chain(runtime::MUTANTS)
         .chain(scheduled::MUTANTS)
         .chain(log::MUTANTS)
 }

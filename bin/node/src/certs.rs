@@ -1,8 +1,6 @@
 //! The cluster's certificate authority, node certificates, and their validation at startup.
 //!
-//! A node certificate contains the cluster and node ids (URI), the name that peers dial (`node-N.holdfast`) and the
-//! host. It allows both server and client authentication. Keys are P-256, which every TLS client supports. A CA is
-//! valid for ten years, a node certificate for one.
+//! A CA is valid for ten years, and a node certificate for one. `replicated_log::certificates` has their contents.
 
 mod chain;
 mod check;
@@ -11,7 +9,6 @@ mod tests;
 mod x509;
 
 use std::{
-    net::IpAddr,
     path::{Path, PathBuf},
     time::{Duration, SystemTime},
 };
@@ -20,13 +17,10 @@ use election::NodeId;
 use engine::{
     clock::utc,
     config::Config,
-    genesis::{ClusterId, Genesis, random_u128},
+    genesis::{ClusterId, Genesis},
 };
-use rcgen::{
-    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
-    Issuer, KeyPair, KeyUsagePurpose, PublicKeyData, SanType, SubjectPublicKeyInfo,
-    string::Ia5String,
-};
+use rcgen::{Issuer, KeyPair, PublicKeyData, SubjectPublicKeyInfo};
+use replicated_log::certificates::{self, authority_params, node_params};
 use replication::quic::identity;
 use rustls_pki_types::{
     CertificateDer, PrivateKeyDer,
@@ -37,12 +31,8 @@ pub(crate) use self::chain::{ca_expiry, check_order, read_chain, summarize};
 use self::{check::check_at, x509::Certificate};
 use crate::NodeError;
 
-/// Validity of a CA.
-const CA_DAYS: u64 = 3_653;
 /// Validity of a node certificate.
 const NODE_DAYS: u64 = 365;
-/// Certificates are backdated to allow for clock skew.
-const BACKDATED_DAYS: u64 = 1;
 pub(crate) const DAY_SECONDS: u64 = 86_400;
 
 /// The contents of a validated node certificate.
@@ -146,22 +136,8 @@ impl Authority {
         hosts: &[String],
         key: &dyn PublicKeyData,
     ) -> Result<String, NodeError> {
-        let mut params = params(&format!("Holdfast node {node}"), self.from, NODE_DAYS);
-        params.is_ca = IsCa::ExplicitNoCa;
-        params.use_authority_key_identifier_extension = true;
-        params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-        params.extended_key_usages =
-            vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-        params.subject_alt_names = vec![
-            SanType::URI(ascii(&identity::san_uri(cluster.0, node))?),
-            SanType::DnsName(ascii(&identity::server_name(node))?),
-        ];
-        for host in hosts {
-            params.subject_alt_names.push(match host.parse::<IpAddr>() {
-                Ok(address) => SanType::IpAddress(address),
-                Err(_) => SanType::DnsName(ascii(host)?),
-            });
-        }
+        let params = node_params(cluster.0, node, hosts, self.from, NODE_DAYS)
+            .map_err(|error| generation_error("name", &error))?;
         let certificate = params
             .signed_by(&key, &self.issuer)
             .map_err(|error| generation_error("sign", &error))?;
@@ -174,10 +150,7 @@ impl Authority {
         from: SystemTime,
     ) -> Result<(Self, Issued), NodeError> {
         let key = new_key()?;
-        let common_name = format!("Holdfast cluster {name} {cluster}");
-        let mut params = params(&common_name, from, CA_DAYS);
-        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-        params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+        let params = authority_params(cluster.0, name, from);
         let certificate =
             params.self_signed(&key).map_err(|error| generation_error("sign", &error))?;
         let issued = Issued { cert_pem: certificate.pem(), key_pem: key.serialize_pem() };
@@ -211,26 +184,8 @@ pub(crate) fn describe(certificate: &Certificate) -> Result<NodeCertificate, Str
     Ok(NodeCertificate { cluster, node, hosts, not_after_s: *not_after_s })
 }
 
-fn params(common_name: &str, from: SystemTime, days: u64) -> CertificateParams {
-    // A serial number must be positive and unique per CA. It is random, because a renewed certificate has the
-    // same key and names.
-    let serial = random_u128() >> 1;
-    let mut name = DistinguishedName::new();
-    name.push(DnType::CommonName, common_name);
-    let from_s = u64::try_from(unix_seconds(from)).unwrap_or(0);
-    let from_s = from_s.saturating_sub(BACKDATED_DAYS * DAY_SECONDS);
-    let date = |seconds: u64| rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(seconds);
-    let mut params = CertificateParams::default();
-    params.serial_number = Some(serial.to_be_bytes().to_vec().into());
-    params.distinguished_name = name;
-    params.not_before = date(from_s);
-    params.not_after = date(from_s + (BACKDATED_DAYS + days) * DAY_SECONDS);
-    params
-}
-
 fn new_key() -> Result<KeyPair, NodeError> {
-    KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
-        .map_err(|error| generation_error("make", &error))
+    certificates::new_key().map_err(|error| generation_error("make", &error))
 }
 
 fn read_key(path: &Path) -> Result<KeyPair, NodeError> {
@@ -275,10 +230,6 @@ pub(crate) fn parse(path: &Path, der: &CertificateDer<'_>) -> Result<Certificate
         path: path.to_path_buf(),
         problem: "not an X.509 certificate".to_owned(),
     })
-}
-
-fn ascii(text: &str) -> Result<Ia5String, NodeError> {
-    Ia5String::try_from(text).map_err(|error| generation_error("name", &error))
 }
 
 fn unusable(path: &Path, error: &rcgen::Error) -> NodeError {

@@ -1,14 +1,18 @@
 //! Fatal errors and their exit codes.
 //!
-//! `Display` states what failed and how to fix it. It omits the source, because `main` prints the whole chain.
+//! `Display` states what failed and how to fix it. It omits what `source` returns, because `main` prints the whole chain.
 
-use std::{io, net::SocketAddr, path::PathBuf};
+use std::{error::Error as _, io, net::SocketAddr, path::PathBuf};
 
 use engine::{
-    config::ConfigError, driver::CoreError, file_error::FileError, history::StateError,
+    config::ConfigError,
+    file_error::{FileError, chain},
+    history::StateError,
     service::GatewayError,
+    wording,
 };
 use http_api::HttpError;
+use replicated_log::error::{CoreError, StartError};
 use replication::quic;
 
 const REPLACE_HINT: &str =
@@ -24,8 +28,8 @@ pub enum NodeError {
     #[error("{0}")]
     Usage(String),
     /// A file cannot be used.
-    #[error(transparent)]
-    File(#[from] FileError),
+    #[error("{}{}", chain(.0), if matches!(.0, FileError::ForeignData { .. }) { ": check node.data_dir" } else { "" })]
+    File(FileError),
     /// A system call unrelated to files failed.
     #[error("cannot {action}")]
     System {
@@ -95,11 +99,43 @@ pub enum NodeError {
         reason: String,
     },
     /// The replication core failed.
-    #[error(transparent)]
-    Core(#[from] CoreError),
+    #[error("{}", core_text(.0))]
+    Core(CoreError),
     /// The node had to stop.
     #[error("the node stopped: {0}")]
     Stopped(String),
+}
+
+fn core_text(error: &CoreError) -> String {
+    let causes = error.source().map(|source| format!(": {}", chain(source)));
+    wording::core_error(error) + &causes.unwrap_or_default()
+}
+
+impl From<FileError> for NodeError {
+    fn from(error: FileError) -> Self {
+        Self::File(error)
+    }
+}
+
+impl From<CoreError> for NodeError {
+    fn from(error: CoreError) -> Self {
+        Self::Core(error)
+    }
+}
+
+impl From<StartError> for NodeError {
+    fn from(error: StartError) -> Self {
+        match error {
+            StartError::Log(error) => Self::Log(error),
+            StartError::Core(error) => Self::Core(error),
+            StartError::File(error) => Self::File(error),
+            StartError::UnreadableConfig { index, reason } => {
+                Self::UnreadableConfig { index, reason }
+            }
+            StartError::Transport(error) => Self::Transport(error),
+            StartError::Thread(source) => Self::System { action: "start a thread", source },
+        }
+    }
 }
 
 impl From<StateError> for NodeError {

@@ -5,11 +5,9 @@
 //! - if a core thread panics or fails, the process exits, because a half-dead node is worse than a dead one;
 //! - on SIGTERM the node transfers leadership, then finishes in-flight requests, then closes the log.
 
-#[path = "../../../replication/runtime/src/boot.rs"]
 mod boot;
 mod bot_client;
-#[path = "../../../replication/runtime/src/threads/fsync_check.rs"]
-mod fsync_check;
+
 mod http_options;
 mod join;
 mod nofile_limit;
@@ -17,73 +15,48 @@ pub(crate) mod outbound_clients;
 mod port;
 mod push_client;
 mod reload;
-mod restore_clock;
-#[path = "../../../replication/runtime/src/threads/resync.rs"]
+
 mod resync;
-#[path = "../../../replication/runtime/src/scrub.rs"]
-mod scrub;
+
 mod signals;
 mod sso_client;
 pub(crate) mod systemd;
 pub(crate) mod telemetry;
 
-use std::{
-    num::NonZeroUsize,
-    sync::{Arc, Mutex},
-    thread,
-    time::Duration,
-};
+use std::{num::NonZeroUsize, sync::Arc, thread, time::Duration};
 
 use engine::{
     clock::Clock,
-    config::{ClientUrl, Config, size},
-    datadir::{
-        fork_marker, fork_marker::Marker, free_space::DataDisk, liveness_lock::LivenessLock,
-        peer_addresses,
-    },
-    driver::{
-        CoreError, Driver, Durability, PEER_EVENTS_MAX, Parts, Request,
-        disk_space::SpaceMonitor,
-        fence_command::Fencer,
-        fencing::Fencing,
-        fetch::{Fetched, Fetches},
-        presence::PresenceRelay,
-        wal_queue::WalQueue,
-        watermarks::WatermarkStore,
-    },
-    file_error::chain,
-    fold::{ApplyContext, ApplyLock, Fold},
-    history,
-    history::{CheckpointWorker, History, StateError, Store, transfer_server::TransferServer},
-    metrics::{Disk, Metrics},
-    peers::{CoreStatus, Reports},
+    config::{ClientUrl, Config},
+    fold::{Fold, Publisher},
+    genesis::Genesis,
+    metrics::Metrics,
     search::IndexThread,
     service,
     service::{Gateway, GatewayError, Service, webhooks::WebhookSender},
 };
 use futures_util::FutureExt as _;
-use replication::quic::{self, Transport};
+use machine::Chat;
+use replicated_log::{
+    datadir::fork_marker::{self, Marker},
+    error::CoreError,
+    threads::{Booted, Ended, Running, broadcast::BroadcastChannels, wait_until_free},
+};
 use tokio::{
     runtime::{Handle, Runtime},
-    sync::{mpsc, watch},
-    task::{JoinHandle, JoinSet},
+    sync::watch,
+    task::JoinSet,
     time::{MissedTickBehavior, timeout},
 };
 
 use self::{
-    boot::Boot,
     reload::Reload,
-    scrub::ScrubThread,
     signals::{SignalAction, Signals},
 };
 use crate::{acme::Acme, error::NodeError};
 
-/// Time to wait for the writer's error after the log has stopped.
-const FAILURE_REASON_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time to wait for a runtime's blocking tasks at exit.
 const RUNTIME_STOP_TIMEOUT: Duration = Duration::from_millis(200);
-/// Timeout for closing peer connections gracefully.
-const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Creates the gateways that run in addition to HTTP. Called at every start, including in-process restarts.
 pub type Gateways<'a> = &'a dyn Fn(&Config) -> Result<Vec<Box<dyn Gateway>>, NodeError>;
@@ -100,7 +73,7 @@ pub fn run(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError> {
     clients.shutdown_timeout(RUNTIME_STOP_TIMEOUT);
     consensus.shutdown_timeout(RUNTIME_STOP_TIMEOUT);
     if let Err(NodeError::Core(CoreError::Halted { halt, .. })) = &result {
-        fork_marker::write_if_forked(&config.node.data_dir, halt);
+        fork_marker::write_if_forked(&config.node.data_dir, halt, "See `node salvage --help`.");
     }
     result
 }
@@ -142,23 +115,22 @@ async fn serve(
     reload_ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
-            _ = reload_ticks.tick() => node.reload.poll(&node.core.service),
+            _ = reload_ticks.tick() => node.reload.poll(&node.service),
             _ = reminder.tick() => {
-                if let Some(waiting) = node.core.service.awaits_admission() {
+                if let Some(waiting) = node.service.awaits_admission() {
                     tracing::warn!("{waiting}");
                 }
             }
-            () = node.core.history.transfer_installed() => {
+            ended = node.log.ended() => {
+                if let Ended::Failed(error) = ended {
+                    // In-flight requests must not get a response.
+                    return Err(node.log.with_reason(error).await.into());
+                }
                 node.stop().await?;
                 tracing::info!("starting again from the checkpoint");
-                port::wait_until_free(config.listen.peer).await;
+                wait_until_free(config.listen.peer).await;
                 let Some(restarted) = start(config, gateways, consensus, &mut signals).await? else { return Ok(()) };
                 node = restarted;
-            }
-            // The core has failed, so in-flight requests must not get a response.
-            result = node.core.work.ended.recv() => {
-                let ended = result.unwrap_or(CoreError::Ended("core"));
-                return Err(node.core.with_reason(ended).await.into());
             }
             Some(ended) = node.gateways.join_next() => {
                 if let Err(error) = ended.unwrap_or_else(|panic| Err(panic.into())) {
@@ -167,7 +139,7 @@ async fn serve(
             }
             action = signals.next() => match action {
                 SignalAction::Stop => break,
-                SignalAction::Reload => node.reload.run(&node.core.service),
+                SignalAction::Reload => node.reload.run(&node.service),
             },
         }
     }
@@ -220,36 +192,13 @@ fn start_or_exit(
 struct Node {
     drain: Duration,
     reload: Reload,
-    transport: Arc<Transport>,
-    core: Core,
+    log: Running<Chat>,
+    service: Service,
     /// The thread of the search index, which ends when this is dropped.
     index: IndexThread,
     draining: watch::Sender<bool>,
     close: watch::Sender<bool>,
     gateways: JoinSet<Result<(), GatewayError>>,
-}
-
-/// The log, consensus, fold and history, with their handles.
-struct Core {
-    service: Service,
-    fold: Arc<Fold>,
-    requests: mpsc::Sender<Request>,
-    view: watch::Receiver<CoreStatus>,
-    work: CoreTasks,
-    /// The scrub's thread, which ends when this is dropped.
-    scrub: Option<ScrubThread>,
-    history: History,
-    durability: watch::Receiver<Durability>,
-    store_id: election::StoreId,
-    /// The liveness lock, released last.
-    _liveness_lock: Option<LivenessLock>,
-}
-
-/// The peer transport and the events that it produces.
-struct PeerLinks {
-    transport: Arc<Transport>,
-    peer_events: mpsc::Receiver<quic::Event>,
-    presence: PresenceRelay,
 }
 
 impl Node {
@@ -260,180 +209,99 @@ impl Node {
     ) -> Result<Self, NodeError> {
         let clock = Arc::new(Clock::start());
         let metrics = Metrics::new();
-        let boot = boot::open(config, &clock, &metrics.disk)?;
-        restore_clock::restore_clock(&clock, &boot);
+        let booted = boot::open(config, &clock, &metrics)?;
         let listener = http_api::bind(&http_options::build(config)?)?;
         let others = gateways(config)?;
         let outbound_client = outbound_clients::build(config, None)?;
-        let (events_in, events) = mpsc::channel(PEER_EVENTS_MAX);
-        let options = boot.transport_options(config.listen.peer, events_in);
-        // QUIC and the driver have a thread of their own. Tokio has no priorities, so heartbeats would otherwise wait
+        let draining = watch::Sender::new(false);
+        // The replicated log has a thread of its own. Tokio has no priorities, so heartbeats would otherwise wait
         // behind thousands of clients, and a reconnect storm would cause elections.
         let on_consensus = consensus.enter();
-        let transport = Arc::new(Transport::start(options)?);
-        peer_addresses::restore_and_track(&config.node.data_dir, &transport);
-        let reload = Reload::new(config, &transport, listener.certificate());
-        let log = boot.me.store.0;
-        let (presence, presence_peers) = PresenceRelay::new();
-        let links = PeerLinks { transport: Arc::clone(&transport), peer_events: events, presence };
-        let draining = watch::Sender::new(false);
-        let core = Core::start(config, boot, links, clock, metrics, draining.subscribe())?;
+        let (log, service, presence_peers) =
+            start_service(config, booted, clock, metrics, draining.subscribe())?;
         drop(on_consensus);
-        let index = core.service.start_index(config.node.data_dir.clone(), log);
+        let reload = Reload::new(config, &log.transport, listener.certificate());
+        let index = service.start_index(config.node.data_dir.clone(), log.me.store.0);
         let index =
             index.map_err(|source| NodeError::System { action: "start a thread", source })?;
-        reload.check_at_startup(&core.service);
-        outbound_clients::install(outbound_client, config, &core.service)?;
-        let acme = Acme::new(config, &core.service, &listener.certificate())?;
+        reload.check_at_startup(&service);
+        outbound_clients::install(outbound_client, config, &service)?;
+        let acme = Acme::new(config, &service, &listener.certificate())?;
         let (close, close_out) = watch::channel(false);
         let mut gateways = JoinSet::new();
-        let http: Box<dyn Gateway> = Box::new(listener.with_peers(&transport));
+        let http: Box<dyn Gateway> = Box::new(listener.with_peers(&log.transport));
         for gateway in others.into_iter().chain([http]) {
-            gateways.spawn(gateway.serve(core.service.clone(), close_out.clone()));
+            gateways.spawn(gateway.serve(service.clone(), close_out.clone()));
         }
         if let Some(acme) = acme {
             gateways.spawn(acme.run(close_out.clone()).map(Ok));
         }
-        gateways.spawn(core.service.clone().pace_fan_out(close_out.clone()).map(Ok));
-        gateways.spawn(core.service.clone().delete_expired(close_out.clone()));
-        gateways.spawn(core.service.clone().deliver(WebhookSender, close_out.clone()).map(Ok));
-        gateways.spawn(core.service.clone().post_scheduled(close_out.clone()).map(Ok));
-        let pushes = core.service.clone().send_pushes(config.push.delay, close_out.clone());
+        gateways.spawn(service.clone().pace_fan_out(close_out.clone()).map(Ok));
+        gateways.spawn(service.clone().delete_expired(close_out.clone()));
+        gateways.spawn(service.clone().deliver(WebhookSender, close_out.clone()).map(Ok));
+        gateways.spawn(service.clone().post_scheduled(close_out.clone()).map(Ok));
+        let pushes = service.clone().send_pushes(config.push.delay, close_out.clone());
         gateways.spawn(pushes.map(Ok));
-        let backups = core.service.clone().take_scheduled_backups(
-            config.clone(),
-            core.store_id,
-            close_out.clone(),
-        );
+        let backups =
+            service.clone().take_scheduled_backups(config.clone(), log.me.store, close_out.clone());
         gateways.spawn(backups.map(Ok));
-        gateways.spawn(core.service.clone().exchange_presence(presence_peers, close_out).map(Ok));
+        gateways.spawn(service.clone().exchange_presence(presence_peers, close_out).map(Ok));
         log_started(config);
         let drain = Duration::from_millis(config.timing.drain_ms);
-        Ok(Self { drain, reload, transport, core, index, draining, close, gateways })
+        Ok(Self { drain, reload, log, service, index, draining, close, gateways })
     }
 
     /// Transfers leadership, finishes in-flight requests and closes the log.
     async fn stop(mut self) -> Result<(), NodeError> {
         self.draining.send_replace(true);
-        drop(self.core.scrub.take());
         drop(self.index);
-        let transferred = transfer_leadership(&self.core.requests, self.core.view.clone());
-        if timeout(self.drain, transferred).await.is_err() {
-            tracing::warn!("leadership transfer timed out");
-        }
+        self.log.leave(self.drain).await;
         self.close.send_replace(true);
         let drained = async { while self.gateways.join_next().await.is_some() {} };
         if timeout(self.drain, drained).await.is_err() {
             tracing::warn!("some requests did not finish before the drain timeout");
         }
-        self.transport.close(true);
-        let closed = timeout(CLOSE_TIMEOUT, self.transport.closed()).await;
-        tracing::debug!(told = closed.is_ok(), "transport closed");
-        self.core.stop().await?;
+        self.log.close().await?;
         tracing::info!("stopped");
         Ok(())
     }
 }
 
-impl Core {
-    fn start(
-        config: &Config,
-        boot: Boot,
-        PeerLinks { transport, peer_events, presence }: PeerLinks,
-        clock: Arc<Clock>,
-        metrics: Metrics,
-        draining: watch::Receiver<bool>,
-    ) -> Result<Self, NodeError> {
-        let fold = Arc::new(Fold::new(&boot.start, Arc::clone(&clock), metrics.fold.clone()));
-        let (reports, fencer) = (Arc::new(Reports::of_node(config)), Fencer::new(config));
-        let store = Store { archive: boot.archive, reader: boot.log.reader() };
-        let (requests, requests_in) = mpsc::channel(size(config.limits.queued_requests));
-        let (view, view_out) = watch::channel(CoreStatus::of(&boot.replica));
-        let (fetches, fetched) = start_fetches(&store.reader)?;
-        let (writer, durability) = spawn_writer(boot.log, metrics.disk.clone())?;
-        let parts = history_parts(&store, &writer, &transport, &reports, config);
-        let (history, checkpoint_worker, turn) = start_history(parts, boot.start);
-        let scrub = ScrubThread::start(&store, &history, &config.storage, &metrics.disk)?;
-        let driver = Driver::new(Parts {
-            me: boot.me,
-            replica: boot.replica,
-            wal_queue: WalQueue::new(writer),
-            reader: store.reader.clone(),
-            fetches,
-            fetched,
-            durability: durability.clone(),
-            space: SpaceMonitor::of(data_disk(config), metrics.disk.clone()).watch(),
-            transfer_server: start_transfer_server(&store, &transport)?,
-            transport,
-            seeds: join::others(config).collect(),
-            genesis: boot.genesis,
-            peer_events,
-            presence,
-            requests: requests_in,
-            watermarks: WatermarkStore::new(boot.peer_watermarks.0, boot.peer_watermarks.1),
-            fencing: Fencing::new(config, fencer.clone()),
-            fold: Arc::clone(&fold),
-            apply_lock: Arc::clone(&turn),
-            history: history.clone(),
-            checkpoint_bytes: config.storage.checkpoint_bytes,
-            view,
-            reports: Arc::clone(&reports),
-            clock: Arc::clone(&clock),
-            metrics: metrics.clone(),
-        });
-        let service = Service::new(service::Parts {
-            requests: requests.clone(),
-            fold: Arc::clone(&fold),
-            store,
-            history: history.clone(),
-            core: view_out.clone(),
-            reports,
-            clock,
-            fencer,
-            me: boot.me.node,
-            admission: join::admission(config),
-            cluster_name: config.cluster.name.clone(),
-            public: config.cluster.public.as_ref().map(ClientUrl::origin),
-            client_urls: config.forwarded_client_urls(),
-            draining,
-            metrics,
-            genesis: boot.chat,
-            limits: nofile_limit::fit(config.limits),
-        });
-        Ok(Self {
-            work: CoreTasks::start(driver, Arc::clone(&fold), turn, checkpoint_worker)?,
-            service,
-            fold,
-            history,
-            requests,
-            view: view_out,
-            scrub,
-            durability,
-            store_id: boot.me.store,
-            _liveness_lock: boot.lock,
-        })
-    }
-
-    /// A reader may notice the stopped log before the cause is known. Waits for the cause, so that the final error
-    /// names the file and the failure.
-    async fn with_reason(mut self, ended: CoreError) -> CoreError {
-        let CoreError::State(StateError::Log(wal::Error::Poisoned)) = ended else { return ended };
-        let is_failed = |durability: &Durability| matches!(durability, Durability::Failed(_));
-        let reason = timeout(FAILURE_REASON_TIMEOUT, self.durability.wait_for(is_failed)).await;
-        match reason.ok().and_then(Result::ok).as_deref() {
-            Some(Durability::Failed(reason)) => CoreError::LogFailed(reason.clone()),
-            Some(Durability::Upto(_)) | None => ended,
-        }
-    }
-
-    /// Closes the log and waits for the driver and the threads to exit.
-    async fn stop(self) -> Result<(), NodeError> {
-        self.history.stop();
-        // The send fails only if the driver has already exited.
-        drop(self.requests.send(Request::Stop).await);
-        self.fold.stop();
-        Ok(self.work.stop().await?)
-    }
+/// Starts the replicated log on the current runtime, and the service layer on top of it.
+fn start_service(
+    config: &Config,
+    (genesis, booted): (Genesis, Booted<Chat>),
+    clock: Arc<Clock>,
+    metrics: Metrics,
+    draining: watch::Receiver<bool>,
+) -> Result<(Running<Chat>, Service, BroadcastChannels), NodeError> {
+    let publisher = Arc::new(Publisher::new(
+        &booted.loaded.start.state,
+        Arc::clone(&clock),
+        metrics.fold.clone(),
+    ));
+    let observer = Arc::clone(&publisher);
+    let (log, broadcasts) = Running::start(booted, observer)?;
+    let service = Service::new(service::Parts {
+        requests: log.requests.clone(),
+        fold: Arc::new(Fold::new(Arc::clone(&log.shared.applier), publisher)),
+        store: log.shared.store.clone(),
+        history: log.shared.history.clone().into(),
+        core: log.status.clone(),
+        reports: Arc::clone(&log.shared.reports),
+        clock,
+        fencer: log.fencer.clone(),
+        me: config.node.id,
+        admission: join::admission(config),
+        cluster_name: config.cluster.name.clone(),
+        public: config.cluster.public.as_ref().map(ClientUrl::origin),
+        client_urls: config.forwarded_client_urls(),
+        draining,
+        metrics,
+        genesis: genesis.chat(),
+        limits: nofile_limit::fit(config.limits),
+    });
+    Ok((log, service, broadcasts))
 }
 
 fn log_started(config: &Config) {
@@ -444,148 +312,4 @@ fn log_started(config: &Config) {
         client = %config.listen.client,
         "started"
     );
-}
-
-/// Requests a leadership transfer and waits until the cluster no longer needs this node.
-async fn transfer_leadership(
-    requests: &mpsc::Sender<Request>,
-    mut view: watch::Receiver<CoreStatus>,
-) {
-    if requests.send(Request::Leave).await.is_ok() {
-        // An error means that the driver has exited, so it is no longer the leader.
-        drop(view.wait_for(|view| view.may_shut_down).await);
-    }
-}
-
-fn history_parts(
-    store: &Store,
-    writer: &wal::Writer,
-    transport: &Arc<Transport>,
-    reports: &Arc<Reports>,
-    config: &Config,
-) -> history::Parts {
-    history::Parts {
-        store: store.clone(),
-        purger: writer.purger(),
-        transport: Arc::clone(transport),
-        reports: Arc::clone(reports),
-        disk: data_disk(config),
-    }
-}
-
-fn data_disk(config: &Config) -> DataDisk {
-    DataDisk::new(config.node.data_dir.clone(), config.storage.reserve_bytes)
-}
-
-fn spawn_writer(
-    log: wal::Log,
-    metrics: Disk,
-) -> Result<(wal::Writer, watch::Receiver<Durability>), NodeError> {
-    let (sender, receiver) = watch::channel(Durability::Upto(0));
-    let notify = move |result: Result<u64, wal::Error>| {
-        sender.send_replace(match result {
-            Ok(ticket) => {
-                metrics.record_sync(ticket);
-                Durability::Upto(ticket)
-            }
-            Err(error) => Durability::Failed(chain(&error)),
-        });
-    };
-    Ok((wal::Writer::spawn(log, Box::new(notify))?, receiver))
-}
-
-/// Creates the history, its worker, and the lock that serializes folding and holds the fold's inputs.
-fn start_history(
-    parts: history::Parts,
-    start: history::Start,
-) -> (History, CheckpointWorker, ApplyLock) {
-    let (reader, head) = (parts.store.reader.clone(), start.head.clone());
-    let (history, worker) = History::new(parts, start);
-    let context = ApplyContext { reader, history: history.clone(), head };
-    (history, worker, Arc::new(Mutex::new(context)))
-}
-
-fn start_fetches(reader: &wal::Reader) -> Result<(Fetches, mpsc::Receiver<Fetched>), NodeError> {
-    Fetches::start(reader.clone())
-        .map_err(|source| NodeError::System { action: "start a thread", source })
-}
-
-fn start_transfer_server(
-    store: &Store,
-    transport: &Arc<Transport>,
-) -> Result<TransferServer, NodeError> {
-    TransferServer::start(store.clone(), Arc::clone(transport))
-        .map_err(|source| NodeError::System { action: "start a thread", source })
-}
-
-/// The driver task and the core's threads. Each reports its fatal error.
-struct CoreTasks {
-    driver: JoinHandle<()>,
-    threads: Vec<thread::JoinHandle<()>>,
-    ended: mpsc::Receiver<CoreError>,
-}
-
-impl CoreTasks {
-    fn start(
-        driver: Driver,
-        fold: Arc<Fold>,
-        turn: ApplyLock,
-        checkpoint_worker: CheckpointWorker,
-    ) -> Result<Self, NodeError> {
-        let (ended_in, ended) = mpsc::channel(3);
-        let threads = vec![
-            spawn("fold", ended_in.clone(), move || fold.run(&turn))?,
-            spawn("history", ended_in.clone(), move || checkpoint_worker.run())?,
-        ];
-        let driver = tokio::spawn(async move {
-            let _guard = AbortOnPanic;
-            if let Err(error) = driver.run().await {
-                // The receiver is gone during shutdown.
-                drop(ended_in.send(error).await);
-            }
-        });
-        Ok(Self { driver, threads, ended })
-    }
-
-    /// Waits for all of them to exit after a stop request.
-    async fn stop(mut self) -> Result<(), CoreError> {
-        self.driver.await.map_err(|_panic| CoreError::Ended("core"))?;
-        tokio::task::spawn_blocking(move || {
-            self.threads
-                .into_iter()
-                .try_for_each(|thread| thread.join().map_err(|_panic| CoreError::Ended("core")))
-        })
-        .await
-        .map_err(|_panic| CoreError::Ended("core"))??;
-        self.ended.try_recv().map_or(Ok(()), Err)
-    }
-}
-
-/// A guard that aborts the process if its thread or task panics.
-struct AbortOnPanic;
-
-impl Drop for AbortOnPanic {
-    fn drop(&mut self) {
-        if thread::panicking() {
-            std::process::abort();
-        }
-    }
-}
-
-/// Spawns a core thread that reports its fatal error and aborts the process if it panics.
-fn spawn(
-    name: &str,
-    ended: mpsc::Sender<CoreError>,
-    work: impl FnOnce() -> Result<(), StateError> + Send + 'static,
-) -> Result<thread::JoinHandle<()>, NodeError> {
-    thread::Builder::new()
-        .name(name.to_owned())
-        .spawn(move || {
-            let _guard = AbortOnPanic;
-            if let Err(error) = work() {
-                // The receiver is gone during shutdown.
-                drop(ended.blocking_send(error.into()));
-            }
-        })
-        .map_err(|source| NodeError::System { action: "start a thread", source })
 }

@@ -4,38 +4,43 @@
 //!
 //! Invariants:
 //! - a jump of this host's wall clock is accepted only after it has persisted ([`SteadyClock`]);
-//! - clients get the median of the cluster's clocks once a leader has published it, because this host's clock may
-//!   be wrong;
-//! - clients never get a time before log time. The exception: log time is far ahead of the clocks, and the fold
-//!   still accepts request ids made with the correct time;
+//! - the cluster's time is the median of its clocks once a leader has published it, because this host's clock may be
+//!   wrong;
 //! - a jump of more than seven days is not trusted until it is confirmed (`clock/gap.rs`).
 
-#[path = "clock/gap.rs"]
 mod gap;
-#[path = "../../../bin/node/engine/src/clock/utc.rs"]
-pub mod utc;
 
 use std::{
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
+    fmt,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use chat::limits::{REQUEST_AHEAD_US_MAX, SECOND_US};
 use election::Micros;
 use replication::{Now, SteadyClock};
-use rustix::time::{ClockId, clock_gettime};
-use serde::Serialize;
 
 pub use self::gap::ClockGap;
 use self::gap::GapDetector;
 
+const SECOND_US: u64 = 1_000_000;
 /// The fewest clocks among which a wrong one can be identified.
 const CLOCKS_MIN: usize = 3;
 
-/// Monotonic time since the process started, the wall clock, and an estimate of the cluster's time.
+/// A host's clocks. This is the only way in which the time reaches the step machines.
+pub trait TimeSource: fmt::Debug + Send + Sync {
+    /// The time since the node started.
+    fn monotonic(&self) -> Micros;
+    /// A monotonic clock that keeps counting while the host is suspended.
+    fn boot_time(&self) -> Micros;
+    /// The uncorrected wall clock, in microseconds since 1970.
+    fn host_us(&self) -> u64;
+    /// Formats a wall-clock time for people.
+    fn format(&self, time_us: u64) -> String;
+}
+
+/// Monotonic time since the node started, the wall clock, and an estimate of the cluster's time.
 #[derive(Debug)]
 pub struct Clock {
-    start: Instant,
+    source: Arc<dyn TimeSource>,
     inner: Mutex<ClockState>,
 }
 
@@ -50,10 +55,6 @@ struct ClockState {
     is_shrunk: bool,
     /// The median is from an earlier run of this node.
     is_restored: bool,
-    /// Request ids newer than this have not expired. `None` if they are checked against log time.
-    floor_us: Option<u64>,
-    /// The cluster time at which log time was first seen to be far ahead.
-    frozen_since_us: Option<u64>,
     voters: usize,
     /// The cluster has other nodes, whether they vote or not.
     has_peers: bool,
@@ -72,44 +73,40 @@ struct Readings {
     extrapolated_us: Option<u64>,
 }
 
-/// Log time is ahead of the cluster's clocks, so the timestamps of new messages are frozen until the clocks catch
-/// up.
-#[derive(Clone, Debug, Eq, PartialEq, Serialize)]
-#[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
-#[cfg_attr(feature = "testkit", schema(as = TimesStand))]
-pub struct FrozenTimestamps {
-    /// The time since which this node has seen correct clocks.
-    pub since: String,
-    /// The time at which the clocks catch up. New messages have this timestamp until then.
-    pub until: String,
-}
-
 impl Clock {
-    /// A clock that starts now.
-    pub fn start() -> Self {
-        Self { start: Instant::now(), inner: Mutex::default() }
+    #[must_use]
+    pub fn new(source: Arc<dyn TimeSource>) -> Self {
+        Self { source, inner: Mutex::default() }
+    }
+
+    /// Returns the time since the node started.
+    pub fn monotonic(&self) -> Micros {
+        self.source.monotonic()
     }
 
     /// Returns the current monotonic and wall time.
     pub fn now(&self) -> Now {
-        let monotonic = Micros(whole_micros(self.start.elapsed()));
+        let monotonic = self.monotonic();
         let mut inner = self.inner();
-        let readings = inner.read();
+        let readings = inner.read(&*self.source);
         Now { monotonic, wall: Micros(readings.extrapolated_us.unwrap_or(readings.stamp_us)) }
     }
 
     /// Records the current and target number of voters. One or two remaining clocks cannot correct each other.
-    pub(crate) fn set_voters(&self, voters: usize, target: usize) {
+    pub fn set_voters(&self, voters: usize, target: usize) {
         let mut inner = self.inner();
         (inner.voters, inner.is_shrunk) = (voters, voters < CLOCKS_MIN && target >= CLOCKS_MIN);
     }
 
     /// Seconds by which the cluster's median is ahead of this host, to store for the next start. `None` if the host
     /// clock has just jumped, because it may be corrected by then.
-    pub(crate) fn median_ahead_s(&self) -> Option<i64> {
+    pub fn median_ahead_s(&self) -> Option<i64> {
         let inner = self.inner();
-        let median_us = time_at_offset_us(inner.median_ahead_us.filter(|_| !inner.has_jumped)?)?;
-        i64::try_from(i128::from(median_us) - i128::from(host_us())).ok().map(|us| us / 1_000_000)
+        let median_us =
+            time_at_offset_us(&*self.source, inner.median_ahead_us.filter(|_| !inner.has_jumped)?)?;
+        i64::try_from(i128::from(median_us) - i128::from(self.source.host_us()))
+            .ok()
+            .map(|us| us / 1_000_000)
     }
 
     /// Restores the median from an earlier run. It is discarded if log time is later, which means that the host
@@ -118,72 +115,40 @@ impl Clock {
         if ahead_s == 0 {
             return;
         }
-        let median_us = host_us().saturating_add_signed(ahead_s.saturating_mul(1_000_000));
+        let median_us =
+            self.source.host_us().saturating_add_signed(ahead_s.saturating_mul(1_000_000));
         let mut inner = self.inner();
-        inner.median_ahead_us = Some(i128::from(median_us) - i128::from(boot_time().0));
+        inner.median_ahead_us = Some(i128::from(median_us) - i128::from(self.source.boot_time().0));
         inner.is_restored = true;
     }
 
-    /// Converts a monotonic time to an `Instant`.
-    pub(crate) fn instant(&self, moment: Micros) -> Instant {
-        // One day ahead means "never": nothing in the cores waits longer.
-        const FAR_US: u64 = 86_400_000_000;
-        let elapsed_us = whole_micros(self.start.elapsed());
-        self.start + Duration::from_micros(moment.0.min(elapsed_us.saturating_add(FAR_US)))
-    }
-
-    /// Records the fold's current log time and request id floor.
-    pub(crate) fn on_applied(&self, state: &chat::State) {
+    /// Records the state machine's newest time.
+    pub fn on_applied(&self, log_time_us: u64) {
         let mut inner = self.inner();
-        inner.log_time_us = inner.log_time_us.max(state.time_us());
-        inner.floor_us = state.floor_us();
-        inner.discard_stale_median();
+        inner.log_time_us = inner.log_time_us.max(log_time_us);
+        inner.discard_stale_median(&*self.source);
     }
 
     /// Records the median published by a leader.
-    pub(crate) fn on_leader_median(&self, median_us: u64) {
+    pub fn on_leader_median(&self, median_us: u64) {
         let mut inner = self.inner();
         if !inner.is_shrunk || inner.median_ahead_us.is_none() {
-            inner.set_median(median_us);
+            inner.set_median(&*self.source, median_us);
         }
         // A leader publishes no median while it has a gap itself.
-        let clock_us = inner.read().unconfirmed_us;
-        inner.gap.close_if_agreed(clock_us, median_us);
+        let clock_us = inner.read(&*self.source).unconfirmed_us;
+        inner.gap.close_if_agreed(self.monotonic(), clock_us, median_us);
     }
 
     /// Returns the cluster's time, or this host's while that is unknown, in microseconds since 1970.
-    pub(crate) fn cluster_time_us(&self) -> u64 {
-        self.inner().cluster_time_us()
+    pub fn cluster_time_us(&self) -> u64 {
+        self.inner().cluster_time_us(&*self.source)
     }
 
-    /// The time reported to clients, which they use for request ids, in microseconds since 1970.
-    pub(crate) fn client_us(&self) -> u64 {
+    /// Logs clock jumps.
+    pub fn log_changes(&self) {
         let mut inner = self.inner();
-        let cluster_time_us = inner.cluster_time_us();
-        let accepts_correct_ids = inner.floor_us.is_some_and(|floor_us| floor_us < cluster_time_us);
-        if inner.is_log_ahead_of(cluster_time_us) && accepts_correct_ids {
-            cluster_time_us
-        } else {
-            cluster_time_us.max(inner.log_time_us)
-        }
-    }
-
-    /// Returns the period for which message timestamps are frozen, if they are.
-    pub(crate) fn frozen_timestamps(&self) -> Option<FrozenTimestamps> {
-        let mut inner = self.inner();
-        let cluster_time_us = inner.cluster_time_us();
-        // Log time still advances, but too slowly to notice.
-        let until_us = inner.log_time_us.next_multiple_of(SECOND_US);
-        inner.is_log_ahead_of(cluster_time_us).then(|| FrozenTimestamps {
-            since: format_time(inner.frozen_since_us.unwrap_or(cluster_time_us)),
-            until: format_time(until_us),
-        })
-    }
-
-    /// Logs clock jumps, and the start and end of frozen timestamps.
-    pub(crate) fn log_changes(&self) {
-        let mut inner = self.inner();
-        let cluster_time_us = inner.cluster_time_us();
+        inner.read(&*self.source);
         let jump_us = inner.wall.jump_us();
         if jump_us.is_some() != inner.has_jumped {
             inner.has_jumped = jump_us.is_some();
@@ -195,20 +160,6 @@ impl Clock {
                 None => tracing::info!("this host's clock is stable again"),
             }
         }
-        let is_ahead = inner.is_log_ahead_of(cluster_time_us);
-        if is_ahead == inner.frozen_since_us.is_some() {
-            return;
-        }
-        inner.frozen_since_us = is_ahead.then_some(cluster_time_us);
-        if is_ahead {
-            tracing::warn!(
-                until = format_time(inner.log_time_us),
-                "log time is ahead of the clocks, which were wrong earlier: timestamps of new messages are \
-                 frozen until the clocks catch up"
-            );
-        } else {
-            tracing::info!("the clocks have caught up with log time");
-        }
     }
 
     fn inner(&self) -> MutexGuard<'_, ClockState> {
@@ -218,73 +169,47 @@ impl Clock {
 
 impl ClockState {
     /// Discards a median from an earlier run if log time is already past it.
-    fn discard_stale_median(&mut self) {
-        let median_us = self.median_ahead_us.and_then(time_at_offset_us);
+    fn discard_stale_median(&mut self, source: &dyn TimeSource) {
+        let median_us = self.median_ahead_us.and_then(|us| time_at_offset_us(source, us));
         let latest_us = median_us.map_or(0, |us| us.saturating_add(SECOND_US));
         if self.is_restored && self.log_time_us > latest_us {
             (self.median_ahead_us, self.is_restored) = (None, false);
         }
     }
 
-    fn cluster_time_us(&mut self) -> u64 {
-        let readings = self.read();
+    fn cluster_time_us(&mut self, source: &dyn TimeSource) -> u64 {
+        let readings = self.read(source);
         readings.extrapolated_us.unwrap_or(readings.cluster_us)
     }
 
     /// Reads the clocks and checks them for a gap.
-    fn read(&mut self) -> Readings {
-        let host_us = self.wall.read(boot_time(), Micros(host_us())).0;
-        let cluster_us = self.median_ahead_us.and_then(time_at_offset_us).unwrap_or(host_us);
+    fn read(&mut self, source: &dyn TimeSource) -> Readings {
+        let host_us = self.wall.read(source.boot_time(), Micros(source.host_us())).0;
+        let cluster_us =
+            self.median_ahead_us.and_then(|us| time_at_offset_us(source, us)).unwrap_or(host_us);
         let stamp_us = if self.is_shrunk { cluster_us } else { host_us };
         // No other clock outvotes that of a sole voter.
         let unconfirmed_us = if self.voters == 1 { stamp_us } else { cluster_us };
-        let extrapolated_us = self.gap.check(Instant::now(), unconfirmed_us);
+        let extrapolated_us = self.gap.check(source, source.monotonic(), unconfirmed_us);
         let extrapolated_us = extrapolated_us.filter(|_| self.has_peers);
         Readings { cluster_us, stamp_us, unconfirmed_us, extrapolated_us }
     }
 
-    fn set_median(&mut self, median_us: u64) {
+    fn set_median(&mut self, source: &dyn TimeSource, median_us: u64) {
         self.is_restored = false;
-        self.median_ahead_us = Some(i128::from(median_us) - i128::from(boot_time().0));
-    }
-
-    /// Whether log time is ahead by more than normal clock skew.
-    const fn is_log_ahead_of(&self, cluster_time_us: u64) -> bool {
-        self.log_time_us > cluster_time_us.saturating_add(REQUEST_AHEAD_US_MAX)
+        self.median_ahead_us = Some(i128::from(median_us) - i128::from(source.boot_time().0));
     }
 }
 
-/// Returns this host's uncorrected wall clock, in microseconds since 1970.
-pub fn host_us() -> u64 {
-    // A clock before 1970 reads as 1970: the median of the voters' clocks outvotes it.
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, whole_micros)
-}
-
-/// Reads a monotonic clock that keeps counting while the host is suspended.
-fn boot_time() -> Micros {
-    let now = clock_gettime(ClockId::Boottime);
-    let seconds = u64::try_from(now.tv_sec).unwrap_or_default();
-    Micros(seconds * 1_000_000 + u64::try_from(now.tv_nsec).unwrap_or_default() / 1_000)
-}
-
-/// The time on a clock that is `ahead_us` ahead of [`boot_time`].
-fn time_at_offset_us(ahead_us: i128) -> Option<u64> {
-    u64::try_from(i128::from(boot_time().0) + ahead_us).ok()
-}
-
-/// Formats a time to the second.
-fn format_time(time_us: u64) -> String {
-    let seconds = i64::try_from(time_us / SECOND_US).unwrap_or(i64::MAX);
-    utc::rfc3339_seconds(seconds).unwrap_or_else(|| utc::rfc3339(time_us))
-}
-
-fn whole_micros(span: Duration) -> u64 {
-    u64::try_from(span.as_micros()).unwrap_or(u64::MAX)
+/// The time on a clock that is `ahead_us` ahead of the boot time.
+fn time_at_offset_us(source: &dyn TimeSource, ahead_us: i128) -> Option<u64> {
+    u64::try_from(i128::from(source.boot_time().0) + ahead_us).ok()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::threads::system_time::host_us;
 
     const DAY_US: u64 = 86_400 * SECOND_US;
 
@@ -295,35 +220,10 @@ mod tests {
     #[test]
     fn the_cluster_median_overrides_a_wrong_host_clock() {
         let clock = Clock::start();
-        assert!(near(clock.client_us(), host_us()), "no median has been received");
+        assert!(near(clock.cluster_time_us(), host_us()), "no median has been received");
         clock.on_leader_median(host_us() - 2 * DAY_US);
-        assert!(near(clock.client_us(), host_us() - 2 * DAY_US));
+        assert!(near(clock.cluster_time_us(), host_us() - 2 * DAY_US));
         assert!(near(clock.now().wall.0, host_us()), "the cores get the host clock");
-    }
-
-    #[test]
-    fn clients_get_log_time_unless_ids_from_correct_clocks_are_accepted() {
-        let clock = Clock::start();
-        let ahead_us = host_us() + 2 * DAY_US;
-        clock.inner().log_time_us = ahead_us;
-        for (floor_us, expected_us) in [
-            (None, ahead_us),
-            (Some(host_us() - DAY_US), host_us()),
-            // Request ids up to this floor were forgotten.
-            (Some(host_us() + DAY_US), ahead_us),
-        ] {
-            clock.inner().floor_us = floor_us;
-            assert!(near(clock.client_us(), expected_us), "{floor_us:?}");
-        }
-        assert!(clock.frozen_timestamps().is_some());
-        clock.log_changes();
-        let since = clock.frozen_timestamps().unwrap();
-        assert_eq!(clock.frozen_timestamps(), Some(since), "the start time does not change");
-
-        // Within normal clock skew, log time wins.
-        clock.inner().log_time_us = host_us() + 5 * SECOND_US;
-        assert!(clock.client_us() >= clock.inner().log_time_us);
-        assert_eq!(clock.frozen_timestamps(), None);
     }
 
     #[test]
@@ -334,7 +234,10 @@ mod tests {
         clock.set_voters(1, 3);
         assert!(near(clock.now().wall.0, host_us() - 2 * DAY_US), "this host is two days ahead");
         clock.on_leader_median(host_us());
-        assert!(near(clock.client_us(), host_us() - 2 * DAY_US), "its own clock is no median");
+        assert!(
+            near(clock.cluster_time_us(), host_us() - 2 * DAY_US),
+            "its own clock is no median"
+        );
         let ahead_s = clock.median_ahead_s().unwrap();
         clock.inner().has_jumped = true;
         assert_eq!(clock.median_ahead_s(), None, "it may be corrected before the next start");
@@ -343,8 +246,7 @@ mod tests {
             let clock = Clock::start();
             clock.restore_median(ahead_s);
             clock.set_voters(1, 3);
-            clock.inner().log_time_us = log_time_us;
-            clock.inner().discard_stale_median();
+            clock.on_applied(log_time_us);
             clock.now().wall.0
         };
         assert!(near(restarted(host_us() - 2 * DAY_US), host_us() - 2 * DAY_US));

@@ -1,11 +1,16 @@
-//! Fatal errors of the core. The node must not respond to anything after one.
+//! Fatal errors. The node must not respond to anything after one.
+
+mod state;
+
+use std::io;
 
 use election::NodeId;
 use replication::{Fork, Halt};
 
-use crate::{feature_level, history::StateError};
+pub use self::state::StateError;
+use crate::file_error::FileError;
 
-/// A fatal error of the node's core.
+/// A fatal error of a running node.
 #[derive(Debug, thiserror::Error)]
 pub enum CoreError {
     /// The state cannot be brought up to date.
@@ -17,31 +22,19 @@ pub enum CoreError {
     /// This node's state differs from the majority's at the same index.
     #[error(
         "state diverged from the majority of voters at index {index}; this node has stopped. Its log is kept \
-         and replayed at the next start. If this happens again, keep a copy of its data directory and \
-         re-admit it with `chatctl cluster replace N`"
+         and replayed at the next start. If this happens again, check that the state machine is deterministic"
     )]
-    DivergedState {
-        /// The index at which the states differ.
-        index: u64,
-    },
+    DivergedState { index: u64 },
     /// Nodes have different states at the same index, and no state has a majority.
     #[error(
         "the nodes have different states at index {index} and none has a majority; all nodes stop serving. \
          Their logs are kept and replayed at the next start. If this happens again, keep a copy of every data \
          directory"
     )]
-    SplitState {
-        /// The index at which the states differ.
-        index: u64,
-    },
-    /// Consensus halted.
+    SplitState { index: u64 },
+    /// Consensus halted on this node.
     #[error("{}", describe(*.node, .halt))]
-    Halted {
-        /// This node.
-        node: NodeId,
-        /// The reason.
-        halt: Halt,
-    },
+    Halted { node: NodeId, halt: Halt },
     /// A component exited without reporting an error.
     #[error("the {0} ended unexpectedly")]
     Ended(&'static str),
@@ -53,45 +46,74 @@ impl From<wal::Error> for CoreError {
     }
 }
 
+/// The reason why a node does not start.
+#[derive(Debug, thiserror::Error)]
+pub enum StartError {
+    /// The log cannot be opened, read or written.
+    #[error("write-ahead log")]
+    Log(#[from] wal::Error),
+    #[error(transparent)]
+    Core(#[from] CoreError),
+    #[error(transparent)]
+    File(#[from] FileError),
+    /// A configuration entry that this version cannot read.
+    #[error(
+        "cannot decode the configuration in log entry {index} ({reason}): run the same version as the other \
+         nodes"
+    )]
+    UnreadableConfig { index: u64, reason: String },
+    #[cfg(feature = "tokio")]
+    #[error("peer transport")]
+    Transport(#[from] replication::quic::StartError),
+    #[error("cannot start a thread")]
+    Thread(#[source] io::Error),
+}
+
+impl From<StateError> for StartError {
+    fn from(error: StateError) -> Self {
+        Self::Core(error.into())
+    }
+}
+
+impl StartError {
+    /// Whether the node has a log but no state, which a resynchronization from a peer can fix.
+    #[must_use]
+    pub const fn needs_resync(&self) -> bool {
+        matches!(self, Self::Core(CoreError::State(StateError::NoState)))
+    }
+}
+
 /// Describes the cause of a halt and the fix.
 fn describe(node: NodeId, halt: &Halt) -> String {
+    let rejoin = format!(
+        "To rejoin, keep this directory aside, give node {node} a new one (`create_node`), and admit it with \
+         `Change::Replace`"
+    );
     match halt {
         Halt::BoundElsewhere { by, bound } => format!(
-            "node {by} knows this node with another disk ({bound}): this node was started elsewhere before, \
-             or its data directory was wiped. Nothing was changed. If the other disk is lost or no longer \
-             needed, admit this one with `chatctl cluster replace {node}` and start it again"
+            "node {by} knows this node with another disk ({bound}): this node was started elsewhere before, or its \
+             log was deleted. Nothing was changed. {rejoin}"
         ),
         Halt::Removed => format!(
-            "this node was removed from the cluster: do not start it with this data directory again. To \
-             rejoin, use a new node id (`node certs issue`). If the node was replaced, start it as node \
-             {node} with a new, empty data directory, and keep this one until it has caught up"
+            "node {node} was removed from the cluster or replaced: do not start it with this directory again"
         ),
         Halt::TooOld { level } => format!(
-            "the cluster is at feature level {level}, but this version supports only {}: nothing was \
-             changed; run the version that the other nodes run",
-            feature_level::supported()
+            "the cluster is at feature level {level}, which this version does not support: nothing was changed; run \
+             the version that the other nodes run"
         ),
         Halt::Diverged { by, at } | Halt::Forked { by, fork: Fork { differs_at: at, .. } } => {
             format!(
-                "forked history: this node and node {by} have committed different entries at index {at}. A disk was \
-             restored from a snapshot, or a fence command reported a running node as off. This node has stopped \
-             and keeps its data unchanged. Save the messages that only it has with `node salvage --config FILE \
-             --out FILE`. To rejoin, move its data directory aside and keep it, create an empty one, run \
-             `chatctl cluster replace {node}` and start it again. To keep this node's history instead, see \
-             `node clear-fork --help`"
+                "forked history: this node and node {by} have committed different entries at index {at}, probably because \
+             a disk was restored from a snapshot. This node has stopped and keeps its data unchanged. {rejoin}"
             )
         }
         Halt::DuplicateProcess { by } => format!(
-            "node {by} is connected to another process that runs as node {node} with the same disk: one data \
-             directory is a copy of the other. This process stops so that acknowledgements are not counted \
-             twice. To move a node, stop it before copying its data directory. To add a node, use `node certs \
-             issue`"
+            "node {by} is connected to another process that runs as node {node} with the same disk: one directory is \
+             a copy of the other. To move a node, stop it before copying its directory"
         ),
         Halt::RolledBack { by, held } => format!(
-            "node {by} saw entry {} on this disk, but it is missing: the data directory was restored from a \
-             copy made while this node was the sole voter, and the other nodes have moved on. Nothing was \
-             changed. Run `chatctl cluster replace {node}` against one of them, move this data directory aside \
-             and keep it, and start this node with an empty one",
+            "node {by} saw entry {} on this disk, but it is missing: the directory was restored from an older copy. \
+             Nothing was changed. {rejoin}",
             held.index
         ),
     }

@@ -24,7 +24,7 @@ pub enum FileError {
         problem: String,
     },
     /// The data directory belongs to another node or cluster. It was not modified.
-    #[error("{} belongs to {found}, but this is {expected}: check node.data_dir", path.display())]
+    #[error("{} belongs to {found}, but this is {expected}", path.display())]
     ForeignData {
         /// The data directory.
         path: PathBuf,

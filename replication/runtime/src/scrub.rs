@@ -1,25 +1,15 @@
-//! The scrub thread: rereads sealed segments, checkpoints and history at a limited rate, to find corruption while
+//! The scrub: rereads sealed segments, checkpoints and history at a limited rate, to find corruption while
 //! other nodes still have the data.
 //!
 //! Invariants:
 //! - in any period it reads at most one step more than the rate allows;
-//! - a pass begins at most once per [`PASS_INTERVAL`];
-//! - it runs at the lowest priority, and exits before the next step once its handle is dropped.
+//! - a pass begins at most once per hour.
 
-use std::{
-    sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel},
-    thread,
-    time::{Duration, Instant},
-};
+use std::time::Duration;
 
-use engine::{
-    config::Storage,
-    history::{History, Store},
-    metrics::Disk,
-};
-use wal::{ArchiveScrub, Finding, RottenPart, Scrub, ScrubStep};
+use wal::{ArchiveScrub, Finding, RottenPart, Scrub, ScrubStep, Store};
 
-use crate::error::NodeError;
+use crate::history::History;
 
 /// The shortest time from the beginning of one pass to that of the next.
 const PASS_INTERVAL: Duration = Duration::from_secs(60 * 60);
@@ -30,73 +20,9 @@ const STEP_BYTES_MAX: u64 = 256 * 1024;
 /// Steps per second, unless [`STEP_BYTES_MAX`] requires more.
 const STEPS_PER_S: u64 = 10;
 
-/// A handle that stops the scrub thread when dropped.
-#[derive(Debug)]
-pub(super) struct ScrubThread {
-    stop: Option<SyncSender<()>>,
-}
-
-impl ScrubThread {
-    /// Starts the thread, unless the rate is 0.
-    pub(super) fn start(
-        store: &Store,
-        history: &History,
-        storage: &Storage,
-        metrics: &Disk,
-    ) -> Result<Option<Self>, NodeError> {
-        let bytes_per_s = storage.scrub_bytes_per_s;
-        if bytes_per_s == 0 {
-            return Ok(None);
-        }
-        let metrics = metrics.scrub.clone();
-        let mut pass = ScrubPass {
-            log: Scrub::new(&store.reader),
-            archive: store.archive.scrub(),
-            in_archive: false,
-            has_read: false,
-            history: history.clone(),
-        };
-        let (stop, stopped) = sync_channel::<()>(0);
-        let run = move || {
-            // This affects only the current thread. If it fails, the rate limit still applies.
-            if let Err(error) = rustix::process::setpriority_process(None, 19) {
-                tracing::debug!(%error, "cannot lower the scrub's priority");
-            }
-            let started = Instant::now();
-            let mut pacer = ScrubPacer::new(bytes_per_s);
-            let mut is_cached = false;
-            loop {
-                let step = pass.step(pacer.step_bytes());
-                metrics.record_step(&step);
-                if step.is_cached && !std::mem::replace(&mut is_cached, true) {
-                    tracing::warn!(
-                        "the data directory's file system does not support O_DIRECT: the scrub may read \
-                         cached data and find corruption late"
-                    );
-                }
-                log_findings(&step);
-                let wait = pacer.after(started.elapsed(), &step);
-                if stopped.recv_timeout(wait) != Err(RecvTimeoutError::Timeout) {
-                    return;
-                }
-            }
-        };
-        let thread = thread::Builder::new().name("scrub".to_owned()).spawn(run);
-        thread.map_err(|source| NodeError::System { action: "start a thread", source })?;
-        Ok(Some(Self { stop: Some(stop) }))
-    }
-}
-
-impl Drop for ScrubThread {
-    fn drop(&mut self) {
-        // The thread is not joined: it only reads, and a read from a failing disk may take long.
-        drop(self.stop.take());
-    }
-}
-
 /// One pass over the log and then the archive.
 #[derive(Debug)]
-struct ScrubPass {
+pub struct ScrubPass {
     log: Scrub,
     archive: ArchiveScrub,
     in_archive: bool,
@@ -106,7 +32,19 @@ struct ScrubPass {
 }
 
 impl ScrubPass {
-    fn step(&mut self, bytes_max: u64) -> ScrubStep {
+    #[must_use]
+    pub fn new(store: &Store, history: History) -> Self {
+        Self {
+            log: Scrub::new(&store.reader),
+            archive: store.archive.scrub(),
+            in_archive: false,
+            has_read: false,
+            history,
+        }
+    }
+
+    /// Verifies about `bytes_max` bytes, and queues damaged parts of the archive for repair.
+    pub fn step(&mut self, bytes_max: u64) -> ScrubStep {
         if !self.in_archive {
             let step = self.log.step(bytes_max);
             self.in_archive = step.is_pass_over || step.read_bytes == 0;
@@ -135,24 +73,9 @@ impl ScrubPass {
     }
 }
 
-/// Logs each finding once.
-fn log_findings(step: &ScrubStep) {
-    for found in &step.findings {
-        let (file, byte) = (found.path.display(), found.offset);
-        let entries = found.entries.map(|(first, last)| format!("{first} to {last}"));
-        tracing::error!(
-            %file,
-            byte,
-            entries = entries.unwrap_or_else(|| "none".to_owned()),
-            "damage was found: {}; run `node wal verify` when this node is stopped",
-            found.damage
-        );
-    }
-}
-
 /// The scrub's rate limiter.
 #[derive(Debug)]
-struct ScrubPacer {
+pub struct ScrubPacer {
     bytes_per_s: u64,
     /// The earliest start of the next step that keeps the reads within the rate.
     next_step_at: Duration,
@@ -161,16 +84,18 @@ struct ScrubPacer {
 }
 
 impl ScrubPacer {
-    const fn new(bytes_per_s: u64) -> Self {
+    #[must_use]
+    pub const fn new(bytes_per_s: u64) -> Self {
         Self { bytes_per_s, next_step_at: Duration::ZERO, next_pass_at: PASS_INTERVAL }
     }
 
-    fn step_bytes(&self) -> u64 {
+    #[must_use]
+    pub fn step_bytes(&self) -> u64 {
         (self.bytes_per_s / STEPS_PER_S).clamp(1, STEP_BYTES_MAX)
     }
 
     /// Returns the delay after a step that ended at `now`.
-    fn after(&mut self, now: Duration, step: &ScrubStep) -> Duration {
+    pub fn after(&mut self, now: Duration, step: &ScrubStep) -> Duration {
         if step.read_bytes == 0 && !step.is_pass_over {
             self.next_pass_at = now.saturating_add(IDLE_INTERVAL).saturating_add(PASS_INTERVAL);
             return IDLE_INTERVAL;

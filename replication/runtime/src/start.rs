@@ -1,28 +1,27 @@
-//! Loads the fold's initial state from the newest readable checkpoint.
+//! Loads the initial state from the newest readable checkpoint.
 
-use std::{ops::RangeInclusive, time::Instant};
+use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 use election::{EntryId, Index, Term};
-use replication::{CheckpointHeader, read_chunks};
-use wal::{Archive, CheckpointId};
+use replication::{CheckpointHeader, ClusterConfig, read_chunks};
+use wal::{Archive, CheckpointId, Entry};
 
-use super::{StateError, level_of};
-use crate::feature_level;
+use crate::{CheckpointError, Chunks, StateMachine, error::StateError};
 
-/// A starting point for the fold: a state and the log metadata up to it.
+/// A starting point for applying: a state and the log metadata up to it.
 #[derive(Debug)]
-pub struct Start {
-    /// The last entry that is folded into the state.
+pub struct Start<S> {
+    /// The last entry that is applied to the state.
     pub at: EntryId,
-    /// The chat state to start from.
-    pub state: chat::State,
+    pub state: S,
     /// The configurations and the lineage up to that entry.
     pub head: CheckpointHeader,
 }
 
-impl Start {
-    /// Loads the newest readable checkpoint. Without one, starts from genesis if `log` begins at the first entry.
+impl<S: StateMachine> Start<S> {
+    /// Loads the newest readable checkpoint. Without one, starts from `initial` if `log` begins at the first entry.
+    /// `supported` is the highest feature level of this version.
     ///
     /// # Errors
     /// [`StateError::NoState`] if no checkpoint is readable and the log was purged. Also fails if this version is
@@ -30,14 +29,14 @@ impl Start {
     pub fn read(
         archive: &Archive,
         log: RangeInclusive<u64>,
-        genesis: chat::Genesis,
+        initial: S,
+        supported: u16,
     ) -> Result<Self, StateError> {
         let mut failure = StateError::NoState;
         for id in archive.checkpoints_before(*log.start()) {
-            let started = Instant::now();
-            match Self::from_checkpoint(archive, id) {
+            match Self::from_checkpoint(archive, id, supported) {
                 Ok(start) => {
-                    tracing::info!(index = id.index, took = ?started.elapsed(), "checkpoint read");
+                    tracing::info!(index = id.index, "checkpoint read");
                     return Ok(start);
                 }
                 Err(StateError::Log(error @ wal::Error::Rotten { .. })) => {
@@ -56,21 +55,24 @@ impl Start {
             return Err(failure);
         }
         archive.drop_checkpoints()?;
-        Ok(Self::from_genesis(genesis))
+        Ok(Self::new(initial))
     }
 
-    /// Returns the state before the first entry.
-    pub(crate) fn from_genesis(genesis: chat::Genesis) -> Self {
-        let (at, state) = (EntryId::default(), chat::State::new(genesis));
-        Self { at, state, head: CheckpointHeader::default() }
+    /// Starts before the first entry.
+    pub fn new(state: S) -> Self {
+        Self { at: EntryId::default(), state, head: CheckpointHeader::default() }
     }
 
     /// Loads the given checkpoint.
     ///
     /// # Errors
     /// The checkpoint is unreadable, or this version does not support it.
-    pub(crate) fn from_checkpoint(archive: &Archive, id: CheckpointId) -> Result<Self, StateError> {
-        let (head, state) = read_state(|offset, bytes_max| {
+    pub fn from_checkpoint(
+        archive: &Archive,
+        id: CheckpointId,
+        supported: u16,
+    ) -> Result<Self, StateError> {
+        let (head, state) = read_state(supported, |offset, bytes_max| {
             let read = archive.read_checkpoint(&id, offset, bytes_max);
             read.map(Option::unwrap_or_default)
         })?;
@@ -82,19 +84,28 @@ impl Start {
 ///
 /// # Errors
 /// `read` fails, or the bytes are not a checkpoint that this version supports.
-pub(super) fn read_state(
+pub(crate) fn read_state<S: StateMachine>(
+    supported: u16,
     read: impl Fn(u64, usize) -> Result<Bytes, wal::Error> + Copy,
-) -> Result<(CheckpointHeader, chat::State), StateError> {
+) -> Result<(CheckpointHeader, S), StateError> {
     let (head, state_at) = CheckpointHeader::read(read)?
         .map_err(|error| StateError::UnreadableCheckpoint(error.to_string()))?;
     let level = head.configs.last().map_or(0, level_of);
-    match chat::State::read_checkpoint(read_chunks(read, state_at)) {
+    match S::read_checkpoint(Chunks(&mut read_chunks(read, state_at)), level) {
+        Ok(state) => Ok((head, state)),
+        Err(CheckpointError::Read(error)) => Err(error.into()),
         // A newer version's values look malformed too.
-        Err(error @ chat::CheckpointError::Malformed { .. })
-            if level <= feature_level::supported() =>
-        {
-            Err(StateError::InvalidCheckpoint(error.to_string()))
+        Err(CheckpointError::Malformed(reason)) if level <= supported => {
+            Err(StateError::InvalidCheckpoint(reason))
         }
-        state => Ok((head, state?.at_level(level))),
+        Err(CheckpointError::Malformed(reason) | CheckpointError::Unsupported(reason)) => {
+            Err(StateError::UnreadableCheckpoint(reason))
+        }
     }
+}
+
+/// Returns the feature level of a configuration entry. A version that cannot decode it has already halted.
+#[must_use]
+pub fn level_of(entry: &Entry) -> u16 {
+    ClusterConfig::decode(&entry.payload).map_or(0, |config| config.level)
 }

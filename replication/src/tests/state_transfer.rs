@@ -7,7 +7,7 @@ use election::{Index, Random};
 use tempfile::{TempDir, tempdir};
 use wal::{
     Archive, CheckpointId, Entry, EntryKind, Identity, IndexSet, Io, Log, Op, Options, RealIo,
-    Sieve, Store,
+    RetainFilter, Store,
 };
 
 use crate::{
@@ -74,8 +74,9 @@ fn source() -> (Disk, CheckpointId) {
     let mut writer = disk.archive.begin_checkpoint(LAST - 100, 1).unwrap();
     writer.write(&vec![7; STATE_BYTES]).unwrap();
     let id = writer.finish().unwrap();
-    let sieve = Sieve { live: Arc::new(live()), live_at: id.index, upto: LAST / 2, erases: false };
-    let mut compaction = disk.archive.compact(&disk.log.reader(), sieve);
+    let filter =
+        RetainFilter { live: Arc::new(live()), live_at: id.index, upto: LAST / 2, erases: false };
+    let mut compaction = disk.archive.compact(&disk.log.reader(), filter);
     while compaction.step(1 << 20).unwrap() {}
     (disk, id)
 }

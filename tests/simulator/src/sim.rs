@@ -1,18 +1,18 @@
-//! Deterministic simulation: the real `Replica`, `wal` and `chat` on a virtual clock, network and disk.
+//! Deterministic simulation: the real replicated log, `wal` and `chat` on a virtual clock, network and disk.
 //!
-//! Only the driver, transport, clock and disk are simulated. A seed fully determines a run: there are no threads,
+//! Only threads, transport, clock and disk are simulated. A seed fully determines a run: there are no threads,
 //! real clocks or hash-order dependencies, and all randomness comes from one generator.
 //! `cargo sim --seed N --trace` prints every event.
 
 pub mod disk;
 mod scheduled;
 
-mod checkpoint_worker;
+mod archive_checks;
 mod clock;
 mod corruption;
 mod coverage;
 mod disk_space;
-mod driver;
+mod effects;
 mod erasure;
 mod event_loop;
 mod fault_mix;
@@ -23,6 +23,7 @@ mod forks;
 mod generated;
 mod import;
 mod invariants;
+mod lifecycle;
 pub mod linearizability;
 mod liveness;
 mod membership;
@@ -37,8 +38,8 @@ mod push;
 mod request_ledger;
 mod requests;
 pub mod rng;
+mod runtime;
 mod shadow_log;
-mod state_transfer;
 mod trace;
 mod wan;
 mod workload;

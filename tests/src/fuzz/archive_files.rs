@@ -11,7 +11,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use wal::{Archive, Entry, EntryKind, Error, IndexSet, Log, Op, Options, Sieve};
+use wal::{Archive, Entry, EntryKind, Error, IndexSet, Log, Op, Options, RetainFilter};
 
 use super::{
     Target,
@@ -108,8 +108,8 @@ fn live() -> Arc<IndexSet> {
 }
 
 fn compact(archive: &Archive, log: &Log, upto: u64) -> Result<(), Error> {
-    let sieve = Sieve { live: live(), live_at: upto, upto, erases: true };
-    let mut compaction = archive.compact(&log.reader(), sieve);
+    let filter = RetainFilter { live: live(), live_at: upto, upto, erases: true };
+    let mut compaction = archive.compact(&log.reader(), filter);
     while compaction.step(4000)? {}
     Ok(())
 }

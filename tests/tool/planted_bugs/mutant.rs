@@ -35,7 +35,7 @@ impl Mutant {
 }
 
 /// The mutants that `--gate` runs: one of each kind, each caught quickly.
-pub(super) const GATE_MUTANTS: [&str; 15] = [
+pub(super) const GATE_MUTANTS: [&str; 16] = [
     // Votes, durability, the log, membership and corruption.
     "vote-before-fsync",
     "acknowledge-before-fsync",
@@ -51,6 +51,8 @@ pub(super) const GATE_MUTANTS: [&str; 15] = [
     "paused-counts-as-fenced",
     // Forks.
     "fork-undetected",
+    // The step machines around the core.
+    "send-before-fsync",
     // Storage: checksums, write order, corruption and the archive.
     "crc-seed",
     "directory-fsync",

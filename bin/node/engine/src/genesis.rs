@@ -17,6 +17,7 @@ use std::{
 
 use chat::Registration;
 use election::NodeId;
+pub use replicated_log::threads::random_u128;
 use replication::{ClusterConfig, Member, Settings, SettingsV1};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -89,16 +90,6 @@ pub enum GenesisError {
 #[must_use]
 pub fn token_hash(token: &str) -> [u8; 32] {
     Sha256::digest(token.as_bytes()).into()
-}
-
-/// Returns a random number for an id or a secret.
-///
-/// # Panics
-/// The OS random number generator fails.
-pub fn random_u128() -> u128 {
-    let mut bytes = [0; 16];
-    getrandom::fill(&mut bytes).expect("ids and secrets require the OS random number generator");
-    u128::from_le_bytes(bytes)
 }
 
 impl Genesis {

@@ -16,8 +16,7 @@ mod disk;
 mod fold;
 mod health;
 mod jobs;
-#[path = "../../../../replication/runtime/src/threads/latency_window.rs"]
-mod latency_window;
+
 mod process;
 mod push;
 
@@ -29,15 +28,13 @@ use prometheus_client::{
     registry::{Registry, Unit},
 };
 
-pub(crate) use self::consensus::Leadership;
 pub use self::{
     certificates::{Certificates, ChainSummary},
     clients::{Clients, InUse, Open},
-    consensus::{Core, QueueLengths},
-    disk::{Disk, ScrubMetrics, TimedIo},
+    consensus::Core,
+    disk::{Disk, ScrubMetrics},
     fold::FoldMetrics,
     health::HealthMetrics,
-    latency_window::LatencyWindow,
 };
 use self::{jobs::Jobs, process::Process, push::PushMetrics};
 

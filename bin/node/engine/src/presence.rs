@@ -18,13 +18,10 @@ use std::{
     time::Instant,
 };
 
-use bytes::Bytes;
 use chat::{AccountId, ConversationId};
+use replicated_log::{node::Broadcast, threads::broadcast::BroadcastChannels};
 use serde::{Deserialize, Serialize};
-use tokio::{
-    sync::{Notify, mpsc},
-    time::sleep_until,
-};
+use tokio::{sync::Notify, time::sleep_until};
 
 pub(crate) use self::subscribers::{Pending, SocketId};
 use self::{packet::Packet, roster::Roster, subscribers::Subscribers};
@@ -70,23 +67,6 @@ pub(crate) struct Typing {
     pub(crate) conversation: ConversationKey,
     /// The `seq` of the thread's root.
     pub(crate) thread: Option<u64>,
-}
-
-/// An event from the driver.
-#[derive(Debug)]
-pub(crate) enum PeerEvent {
-    /// A peer's packet.
-    Packet(Bytes),
-    /// A peer has connected.
-    Connected,
-}
-
-/// The presence task's end of the queues to the driver.
-#[derive(Debug)]
-pub struct PeerChannels {
-    pub(crate) incoming: mpsc::Receiver<PeerEvent>,
-    /// Packets for all peers.
-    pub(crate) outgoing: mpsc::Sender<Bytes>,
 }
 
 /// The signal that a socket has pending updates.
@@ -147,7 +127,7 @@ impl Hub {
     }
 
     /// Exchanges packets with the peers and delivers changes to the sockets. Never returns.
-    pub(crate) async fn run(&self, mut peers: PeerChannels) {
+    pub(crate) async fn run(&self, mut peers: BroadcastChannels) {
         loop {
             let deadline = self.lock().deadline();
             tokio::select! {
@@ -162,10 +142,10 @@ impl Hub {
         }
     }
 
-    fn on_peer(&self, event: PeerEvent) {
+    fn on_peer(&self, event: Broadcast) {
         match event {
-            PeerEvent::Connected => self.lock().roster.announce(now()),
-            PeerEvent::Packet(bytes) => {
+            Broadcast::Connected => self.lock().roster.announce(now()),
+            Broadcast::Packet(bytes) => {
                 // A packet that cannot be decoded may come from a newer version.
                 if let Some(packet) = Packet::decode(&bytes) {
                     self.lock().roster.receive(packet, now());

@@ -1,7 +1,7 @@
 //! The service layer: all user and operator actions, independent of the client protocol.
 //!
 //! ```text
-//! gateway ──RequestContext──► register, log in, send, read, subscribe, change the cluster … ──► driver, fold, history
+//! gateway ──RequestContext──► register, log in, send, read, subscribe, change the cluster … ──► replicated log
 //!         ◄──ServiceError───
 //! ```
 //!
@@ -42,6 +42,17 @@ use std::{
 };
 
 use election::NodeId;
+pub use replicated_log::peers::{
+    ForkView,
+    failover::{FenceDrill, FenceFailure, FenceStatus},
+    links::{Cause, LinkView},
+    problems::NodeProblem,
+};
+use replicated_log::{
+    ChangeError,
+    peers::{CoreStatus, Reports},
+    threads::fence_command::Fencer,
+};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 
 pub use self::{
@@ -85,18 +96,15 @@ pub use self::{
 use self::{
     admission::{rate_limit::FixedWindows, upload_pacing},
     features::{password, search},
-    operations::membership::ChangeError,
     read::ReadError,
     staleness::Staleness,
 };
 use crate::{
     clock::Clock,
     config::{Limits, size},
-    driver::{Request, fence_command::Fencer},
     fold::Fold,
     history::{History, Store},
     metrics::{InUse, Metrics},
-    peers::{CoreStatus, Reports},
     presence::Hub,
     seal::SealKey,
     search::TextIndex,
@@ -105,13 +113,8 @@ pub use crate::{
     clock::{ClockGap, FrozenTimestamps},
     fold::{BufferedEvent, Lagged},
     peers::{
-        ClusterView, ForkView, NodeView,
-        acme::AcmeStatus,
-        backup::BackupStatus,
+        ClusterView, NodeView, acme::AcmeStatus, backup::BackupStatus,
         certificate::PublicCertificate,
-        failover::{FenceDrill, FenceFailure, FenceStatus},
-        links::{Cause, LinkView},
-        problems::NodeProblem,
     },
 };
 
@@ -128,6 +131,9 @@ const UPLOADS_MAX: usize = 64;
 /// Maximum concurrent uploads per account: more than a message can attach, but too few to starve other accounts.
 pub const UPLOADS_PER_ACCOUNT_MAX: usize = 16;
 
+/// A request to the replicated log.
+pub type Request = replicated_log::node::Request<chat::Outcome>;
+
 /// The node's interface for gateways.
 #[derive(Clone, Debug)]
 pub struct Service {
@@ -138,7 +144,7 @@ pub struct Service {
 /// The dependencies of a [`Service`].
 #[derive(Debug)]
 pub struct Parts {
-    /// The queue to the driver.
+    /// The queue to the replicated log.
     pub requests: mpsc::Sender<Request>,
     /// The chat state and the requests that wait for it.
     pub fold: Arc<Fold>,

@@ -24,6 +24,7 @@ pub mod preferences;
 #[cfg(test)]
 mod tests;
 mod wanted;
+mod worker;
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -35,8 +36,11 @@ use chat::{
     push::{GONE_PER_REPORT_MAX, Pushed, Subscription, SubscriptionId, due::IndexRange},
 };
 
-pub use self::wanted::{Subject, Topic};
 use self::{ages::Ages, device::Device, wanted::Wanted};
+pub use self::{
+    wanted::{Subject, Topic},
+    worker::{Activity, Worker},
+};
 
 /// The age at which a message no longer notifies.
 pub const EXPIRY: Duration = Duration::from_mins(15);

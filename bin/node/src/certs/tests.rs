@@ -3,6 +3,8 @@
 use std::{fs, sync::Arc, time::UNIX_EPOCH};
 
 use engine::config::HostPort;
+use rcgen::{BasicConstraints, IsCa, KeyUsagePurpose};
+use replicated_log::certificates::{CA_DAYS, params};
 
 use super::*;
 use crate::cli::{

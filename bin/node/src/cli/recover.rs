@@ -25,12 +25,12 @@ use std::{
 use engine::{
     backup::contents::Contents,
     config::{Config, METRICS_TOKEN_FILE, TlsClient},
-    datadir::level_hold,
     durable_fs,
     durable_fs::Access,
     genesis::{ClusterId, Genesis, GenesisNode, random_u128, token_hash},
     seal::{SealKey, key_path},
 };
+use replicated_log::datadir::level_hold;
 use replication::Settings;
 use toml::{Table, Value};
 

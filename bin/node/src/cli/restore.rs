@@ -19,11 +19,11 @@ use engine::{
         copy_reduced,
     },
     config::{CLUSTER_NAME_ALLOWED, is_cluster_name},
-    datadir::level_hold,
     durable_fs, feature_level,
     file_error::FileError,
     genesis::Genesis,
 };
+use replicated_log::datadir::level_hold;
 use replication::{CheckpointHeader, Settings, Timing};
 use wal::{Archive, Entry};
 

@@ -4,31 +4,18 @@
 //! the node's certificate, and is made durable first. The node then starts normally, as a non-member, and waits to
 //! be added. An empty directory never bootstraps a cluster, and a directory with a log but no genesis is not empty.
 
-use std::{collections::BTreeMap, fs, net::SocketAddr, path::Path, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, fs, path::Path, sync::Arc, time::Duration};
 
-use election::{NodeId, StoreId, VoterId};
-use engine::{
-    config::Config,
-    durable_fs,
-    durable_fs::Access,
-    genesis::{ClusterId, Genesis, random_u128},
-    metrics::Metrics,
-};
-use replication::{
-    Lane, LinkEvent,
-    codec::Packet,
-    quic::{EVENTS_MAX, Event, Options, Transport},
-};
+use election::NodeId;
+use engine::{config::Config, durable_fs, durable_fs::Access, genesis::Genesis, metrics::Metrics};
+use replication::{Lane, LinkEvent, codec::Packet, quic::Event};
 use tokio::{
-    sync::{mpsc, watch},
+    sync::watch,
     time::{MissedTickBehavior, interval},
 };
 
 use super::{SignalAction, Signals, boot, http_options};
 use crate::{certs, certs::NodeCertificate, error::NodeError, run::systemd};
-
-/// Events from the peer transport.
-pub(super) type PeerEvents = mpsc::Receiver<Event>;
 
 /// Interval at which a waiting node logs a reminder and retries.
 pub(super) const REMINDER_INTERVAL: Duration = Duration::from_secs(5);
@@ -87,27 +74,6 @@ pub(super) async fn serve_not_ready<T>(
     result
 }
 
-/// Connects to the nodes in `node.toml` before this node has joined.
-pub(super) fn dial(
-    config: &Config,
-    cluster: ClusterId,
-) -> Result<(Transport, PeerEvents), NodeError> {
-    let (events, peer_events) = mpsc::channel(EVENTS_MAX);
-    // This transport only dials. It uses an ephemeral port, so that the peer port is free when the node starts.
-    let transport = Transport::start(Options {
-        me: VoterId { node: config.node.id, store: StoreId(random_u128()) },
-        cluster: cluster.0,
-        listen: SocketAddr::new(config.listen.peer.ip(), 0),
-        tls: boot::read_tls(config)?,
-        // Epoch 0 is lower than any log's epoch, so the node's later connections replace these.
-        epoch: 0,
-        events,
-        queues: boot::QUEUES,
-    })?;
-    transport.set_peers(others(config).collect());
-    Ok((transport, peer_events))
-}
-
 /// Requests the genesis until a valid one or a stop signal arrives.
 async fn request_genesis(
     config: &Config,
@@ -115,7 +81,11 @@ async fn request_genesis(
     waiting: &str,
     signals: &mut Signals,
 ) -> Result<Option<Genesis>, NodeError> {
-    let (transport, mut peer_events) = dial(config, certificate.cluster)?;
+    let (transport, mut peer_events) = boot::deployment(config)?.dial(
+        config.node.id,
+        certificate.cluster.0,
+        others(config).collect(),
+    )?;
     let mut up = BTreeMap::new();
     let mut reminder = interval(REMINDER_INTERVAL);
     reminder.set_missed_tick_behavior(MissedTickBehavior::Delay);

@@ -20,8 +20,8 @@ use tracing_subscriber::{
 use crate::program_name;
 
 /// Our own crates, whose events contain no secrets.
-const OWN_CRATES: [&str; 7] =
-    ["chat", "election", "engine", "http_api", "node", "replication", "wal"];
+const OWN_CRATES: [&str; 8] =
+    ["chat", "election", "engine", "http_api", "node", "replicated_log", "replication", "wal"];
 /// The most verbose level for dependencies, regardless of `log.level`.
 const DEPENDENCY_LEVEL: LevelFilter = LevelFilter::INFO;
 

@@ -1,24 +1,18 @@
 //! Compaction after a checkpoint: moves live entries to history files, purges the log, and erases dead entries by
 //! their deadline.
 
-use std::time::{Duration, Instant};
+use election::Micros;
+use wal::{IndexSet, RetainFilter, Store};
 
-use wal::{IndexSet, Sieve};
-
-use super::{
-    CheckpointWorker, DISK_FULL_RETRY, REPAIR_BACKOFF_MIN, StateError, Store, warn_of_full_disk,
-};
-use crate::datadir::free_space::FreeSpace;
-
-/// Bytes that are read and written in one step.
-const STEP_BYTES: usize = 1 << 20;
+use super::{Step, Work, Worker, warn_of_full_disk};
+use crate::{datadir::free_space::FreeSpace, error::StateError, history::PendingCheckpoint};
 
 /// The entries that are live as of the newest checkpoint, and the erasure deadline.
 #[derive(Debug)]
 pub(super) struct CompactionPlan {
-    sieve: Sieve,
+    filter: RetainFilter,
     /// Deadline for erasing all dead entries, or `None` if none remain.
-    pub(super) erase_at: Option<Instant>,
+    pub(super) erase_at: Option<Micros>,
 }
 
 /// The extent to which a compaction has done its work.
@@ -32,45 +26,52 @@ enum Compacted {
 
 impl CompactionPlan {
     pub(super) fn live(&self) -> &IndexSet {
-        &self.sieve.live
+        &self.filter.live
     }
 }
 
-impl CheckpointWorker {
+impl Worker {
     /// Compacts according to `state`, which is that of the newest readable checkpoint.
-    pub(super) fn plan_compaction(&mut self, state: &chat::State) -> Result<(), StateError> {
-        let live = || state.live().collect();
-        let Store { archive, reader } = &self.parts.store;
-        let Some(sieve) = archive.sieve(reader, state.applied(), live) else { return Ok(()) };
-        self.backoff = REPAIR_BACKOFF_MIN;
+    pub(super) async fn plan_compaction(
+        &mut self,
+        state: &dyn PendingCheckpoint,
+    ) -> Result<(), StateError> {
+        let Store { archive, reader } = &self.store;
+        let Some(filter) = archive.sieve(reader, state.at().index.0, || state.live()) else {
+            return Ok(());
+        };
+        self.backoff = self.context.tuning.repair_backoff.0;
         // Erasure needs two checkpoints, each of which may already have taken a quarter of the erasure period.
-        let within = Duration::from_micros(state.erase_within_us() / 4);
+        let within =
+            Micros(state.times().erase_within_us / 4).min(self.context.tuning.erase_delay_max);
         let before = self.plan.as_ref().and_then(|plan| plan.erase_at);
-        let erase_at = Some(earliest(before, Instant::now() + within));
-        self.plan = Some(CompactionPlan { sieve, erase_at });
-        self.compact_again()
+        let erase_at = Some(earliest(before, self.context.now().plus(within)));
+        self.plan = Some(CompactionPlan { filter, erase_at });
+        self.compact_again().await
     }
 
     /// Purges corrupt entries before the newest checkpoint, fetching the live ones from other nodes. Returns false
     /// if that failed and a newer checkpoint, with fewer live entries, is needed.
-    pub(super) fn purge_corrupt(&mut self) -> Result<bool, StateError> {
-        let Some(CompactionPlan { sieve, .. }) = &self.plan else { return Ok(false) };
-        let live_at = sieve.live_at;
-        let lost = self.parts.store.reader.faulty();
+    pub(super) async fn purge_corrupt(&mut self) -> Result<bool, StateError> {
+        let Some(CompactionPlan { filter, .. }) = &self.plan else { return Ok(false) };
+        let live_at = filter.live_at;
+        let lost = self.store.reader.faulty();
         if lost.first().is_none_or(|range| range.last > live_at) {
             return Ok(false);
         }
-        self.compact(live_at, false)?;
-        Ok(self.parts.store.reader.bounds().0 > live_at)
+        self.compact(live_at, false).await?;
+        Ok(self.store.reader.bounds().0 > live_at)
     }
 
     /// Erases all dead entries from the disk.
-    pub(super) fn erase(&mut self) -> Result<(), StateError> {
-        let Some(CompactionPlan { sieve, .. }) = &self.plan else { return Ok(()) };
-        let retry_at = match self.compact(sieve.upto, true)? {
+    pub(super) async fn erase(&mut self) -> Result<(), StateError> {
+        let Some(CompactionPlan { filter, .. }) = &self.plan else { return Ok(()) };
+        let retry_at = match self.compact(filter.upto, true).await? {
             Compacted::All => None,
             Compacted::Partly => Some(self.next_retry_at()),
-            Compacted::OutOfSpace => Some(Instant::now() + DISK_FULL_RETRY),
+            Compacted::OutOfSpace => {
+                Some(self.context.now().plus(self.context.tuning.disk_full_retry))
+            }
         };
         if let Some(CompactionPlan { erase_at, .. }) = &mut self.plan {
             *erase_at = retry_at;
@@ -79,9 +80,9 @@ impl CheckpointWorker {
     }
 
     /// Compacts again according to the newest checkpoint, and schedules a retry if that is incomplete.
-    pub(super) fn compact_again(&mut self) -> Result<(), StateError> {
-        let Some(CompactionPlan { sieve, .. }) = &self.plan else { return Ok(()) };
-        match self.compact(sieve.upto, false)? {
+    pub(super) async fn compact_again(&mut self) -> Result<(), StateError> {
+        let Some(CompactionPlan { filter, .. }) = &self.plan else { return Ok(()) };
+        match self.compact(filter.upto, false).await? {
             Compacted::All => {}
             Compacted::Partly => {
                 let retry_at = self.next_retry_at();
@@ -90,17 +91,18 @@ impl CheckpointWorker {
                 }
             }
             Compacted::OutOfSpace => {
-                self.shared.queue().compact_at = Some(Instant::now() + DISK_FULL_RETRY);
+                self.context.history.queue().compact_at =
+                    Some(self.context.now().plus(self.context.tuning.disk_full_retry));
             }
         }
         Ok(())
     }
 
     /// Moves entries up to `upto` into the history and purges them from the log.
-    fn compact(&mut self, upto: u64, erases: bool) -> Result<Compacted, StateError> {
-        self.shared.queue().is_compacting = true;
-        let compacted = self.rewrite_history(upto, erases);
-        self.shared.queue().is_compacting = false;
+    async fn compact(&mut self, upto: u64, erases: bool) -> Result<Compacted, StateError> {
+        self.context.history.queue().is_compacting = true;
+        let compacted = self.rewrite_history(upto, erases).await;
+        self.context.history.queue().is_compacting = false;
         let compacted = match compacted {
             // Nothing is lost: the log keeps every entry that was not moved to the history.
             Err(StateError::Log(error)) if error.is_full() => {
@@ -109,39 +111,45 @@ impl CheckpointWorker {
             }
             compacted => compacted?,
         };
-        let history = self.parts.store.archive.upto();
+        let history = self.store.archive.upto();
         // Purging the part that was moved makes room for the rest.
         if history >= upto || compacted == Compacted::OutOfSpace {
-            let first = self.parts.purger.purge(history)?;
+            let first = self.context.purge(history).await?;
             tracing::debug!(upto, first, "the log is purged");
         }
         Ok(compacted)
     }
 
-    fn rewrite_history(&mut self, upto: u64, erases: bool) -> Result<Compacted, StateError> {
-        let Store { archive, reader } = self.parts.store.clone();
+    async fn rewrite_history(&mut self, upto: u64, erases: bool) -> Result<Compacted, StateError> {
+        let Store { archive, reader } = self.store.clone();
         loop {
-            let Some(CompactionPlan { sieve, .. }) = &self.plan else { return Ok(Compacted::All) };
-            let mut compaction = archive.compact(&reader, Sieve { upto, erases, ..sieve.clone() });
-            if let Some(room) = self.parts.disk.measure().ok().and_then(FreeSpace::compaction_room)
+            let Some(CompactionPlan { filter, .. }) = &self.plan else { return Ok(Compacted::All) };
+            let mut compaction =
+                archive.compact(&reader, RetainFilter { upto, erases, ..filter.clone() });
+            if let Some(room) = self.context.host.free_space().and_then(FreeSpace::compaction_room)
             {
                 compaction = compaction.within(room);
             }
-            let mut started = Instant::now();
-            while compaction.step(STEP_BYTES)? {
+            let mut started = self.context.now();
+            while compaction.step(self.context.tuning.compaction_step_bytes)? {
                 // Sleep as long as the step took, to leave disk time for other work.
-                self.sleep(started.elapsed());
-                if self.is_stopping() {
+                let took = self.context.now().since(started);
+                self.context.pause(Step::Worked(Work::Compaction)).await;
+                self.context.sleep(took).await;
+                if self.context.is_stopping() {
                     return Ok(Compacted::Partly);
                 }
-                started = Instant::now();
+                started = self.context.now();
             }
             let lost = compaction.lost();
+            self.context
+                .pause(Step::Worked(Work::Compacted { lost: lost.count(0, u64::MAX) }))
+                .await;
             if compaction.is_out_of_room() {
                 return Ok(Compacted::OutOfSpace);
             } else if lost.next(0).is_none() {
                 return Ok(Compacted::All);
-            } else if !self.repair_lost(lost)? {
+            } else if !self.repair_lost(lost).await? {
                 return Ok(Compacted::Partly);
             }
         }
@@ -149,7 +157,7 @@ impl CheckpointWorker {
 }
 
 /// A new checkpoint can bring the erasure deadline forward, but never postpones it.
-fn earliest(before: Option<Instant>, now: Instant) -> Instant {
+fn earliest(before: Option<Micros>, now: Micros) -> Micros {
     before.map_or(now, |before| before.min(now))
 }
 
@@ -159,9 +167,7 @@ mod tests {
 
     #[test]
     fn erasure_deadline_only_moves_earlier() {
-        let hour = Duration::from_secs(3_600);
-        let soon = Instant::now() + hour;
-        let late = soon + hour;
+        let (soon, late) = (Micros(1), Micros(2));
         assert_eq!(earliest(None, late), late);
         assert_eq!(earliest(Some(late), soon), soon);
         assert_eq!(earliest(Some(soon), late), soon);

@@ -1,23 +1,25 @@
 //! Repairs corrupt parts of checkpoints and history files from other nodes.
 //!
 //! Invariant: live entries are never abandoned. An entry that no node can provide blocks compaction until a node
-//! that has it returns or the message is deleted. It is requested again with exponential backoff.
+//! that has it returns or the entry dies. It is requested again with exponential backoff.
 
-use replication::TransferResponse;
+use replication::{ArchiveRepair, TransferResponse};
 use wal::{IndexSet, RottenPart};
 
-use super::{CheckpointWorker, StateError};
+use super::{Step, Work, Worker};
+use crate::error::StateError;
 
 /// Largest corrupt range that is fetched immediately. Larger ranges are fetched when their file is rewritten.
 const IMMEDIATE_REPAIR_MAX: u64 = 4096;
 
-impl CheckpointWorker {
+impl Worker {
     /// Repairs a part from a connected node, or schedules a retry.
-    pub(super) fn repair(&mut self, part: RottenPart) -> Result<(), StateError> {
-        let archive = &self.parts.store.archive;
+    pub(super) async fn repair(&mut self, part: RottenPart) -> Result<(), StateError> {
+        let archive = &self.store.archive;
         let is_resolved = match part {
             RottenPart::Chunk { id, .. } => {
-                !archive.checkpoints().contains(&id) || self.fetch(part, &IndexSet::default())?
+                !archive.checkpoints().contains(&id)
+                    || self.fetch(part, &IndexSet::default()).await?
             }
             RottenPart::Entries { first, last } => {
                 let known =
@@ -25,10 +27,10 @@ impl CheckpointWorker {
                 let live: IndexSet =
                     known.flat_map(|plan| plan.live().range(first, last)).collect();
                 // Fetch small ranges immediately, because a client may be waiting for them.
-                let is_resolved = live.next(0).is_none() || self.fetch(part, &live)?;
+                let is_resolved = live.next(0).is_none() || self.fetch(part, &live).await?;
                 if is_resolved {
                     // Compaction rewrites the corrupt file and finds the missing live entries.
-                    self.compact_again()?;
+                    self.compact_again().await?;
                 }
                 is_resolved
             }
@@ -36,23 +38,23 @@ impl CheckpointWorker {
         if !is_resolved {
             tracing::error!(?part, "no node can repair the corrupt data now; retrying later");
             self.repair_at = self.next_retry_at();
-            self.shared.queue().unrepaired.push_back(part);
+            self.context.history.queue().unrepaired.push_back(part);
         }
         Ok(())
     }
 
     /// Fetches live entries that compaction could not read. Returns whether any were repaired.
-    pub(super) fn repair_lost(&self, lost: &IndexSet) -> Result<bool, StateError> {
+    pub(super) async fn repair_lost(&self, lost: &IndexSet) -> Result<bool, StateError> {
         let mut is_repaired = false;
         for (first, last) in replication::repair_ranges(lost) {
-            if self.fetch(RottenPart::Entries { first, last }, lost)? {
+            if self.fetch(RottenPart::Entries { first, last }, lost).await? {
                 is_repaired = true;
             } else {
                 tracing::error!(
                     first,
                     last,
-                    "no node can repair these corrupt messages now; deleted messages stay on disk until the \
-                     corrupt ones are repaired or deleted"
+                    "no node can repair these corrupt entries now; dead entries stay on disk until the corrupt ones are \
+                     repaired or deleted"
                 );
             }
         }
@@ -61,16 +63,19 @@ impl CheckpointWorker {
 
     /// Repairs a checkpoint chunk, or the `lost` entries in a range, from the first connected node that has any of
     /// it. Returns whether one did.
-    fn fetch(&self, part: RottenPart, lost: &IndexSet) -> Result<bool, StateError> {
-        for peer in self.parts.reports.connected_peers() {
-            let send_request = |request| {
-                let mut response = self.send_request(peer, request)?;
+    async fn fetch(&self, part: RottenPart, lost: &IndexSet) -> Result<bool, StateError> {
+        for peer in self.context.reports.connected_peers() {
+            let mut repair = ArchiveRepair::new(part);
+            while let Some(request) = repair.next_request()
+                && let Some(mut response) = self.context.request(peer, request).await
+            {
                 if let TransferResponse::History { entries, .. } = &mut response {
                     entries.retain(|entry| lost.contains(entry.index));
                 }
-                Some(response)
-            };
-            if replication::repair_archive(&self.parts.store.archive, part, send_request)? > 0 {
+                repair.take(&self.store.archive, response)?;
+            }
+            if repair.repaired() > 0 {
+                self.context.pause(Step::Worked(Work::Repair)).await;
                 tracing::info!(?part, %peer, "repaired corrupt data");
                 return Ok(true);
             }

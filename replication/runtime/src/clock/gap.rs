@@ -7,23 +7,21 @@
 //! A gap ends when a peer's clock agrees, an owner confirms it, the node has run for 24 hours, or the clock returns
 //! to the extrapolated time. Only trusted or extrapolated times are stored, so a restart finds the gap again.
 
-use std::time::{Duration, Instant};
-
-use chat::limits::SECOND_US;
+use election::Micros;
 use serde::{Deserialize, Serialize};
 
-use super::{CLOCKS_MIN, Clock, format_time, whole_micros};
+use super::{CLOCKS_MIN, Clock, SECOND_US, TimeSource};
 
 /// The longest forward jump that is trusted at once.
 const JUMP_US_MAX: u64 = 7 * 86_400 * SECOND_US;
 /// A node trusts its clock after running with it for this long.
-const TRUSTED_AFTER: Duration = Duration::from_hours(24);
+const TRUSTED_AFTER: Micros = Micros(86_400 * SECOND_US);
 /// Two clocks agree if they differ by at most this much.
 const AGREEMENT_US: u64 = 3_600 * SECOND_US;
 
 /// An unconfirmed jump of a node's clock by more than seven days. Retention is paused while the leader has one.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-#[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ClockGap {
     /// The last trusted time before the jump.
     pub from: String,
@@ -34,30 +32,30 @@ pub struct ClockGap {
 #[derive(Debug, Default)]
 pub(super) struct GapDetector {
     /// The last trusted time, and when it was read. None before the first reading of a new node.
-    trusted: Option<(u64, Instant)>,
+    trusted: Option<(u64, Micros)>,
     /// The open gap, and when it was found.
-    open: Option<(ClockGap, Instant)>,
+    open: Option<(ClockGap, Micros)>,
 }
 
 impl GapDetector {
     /// Checks a clock reading. During a gap, returns the time extrapolated from the last trusted one.
-    pub(super) fn check(&mut self, now: Instant, clock_us: u64) -> Option<u64> {
+    pub(super) fn check(
+        &mut self,
+        source: &dyn TimeSource,
+        now: Micros,
+        clock_us: u64,
+    ) -> Option<u64> {
         let extrapolated_us = self.extrapolated_us(now).unwrap_or(clock_us);
         if clock_us.saturating_sub(extrapolated_us) <= JUMP_US_MAX {
             self.close("the clock was corrected");
         } else if let Some((_, found)) = &self.open {
-            if now.saturating_duration_since(*found) < TRUSTED_AFTER {
+            if now.since(*found) < TRUSTED_AFTER {
                 return Some(extrapolated_us);
             }
             self.close("the node has run for 24 hours");
         } else {
-            let gap = ClockGap { from: format_time(extrapolated_us), to: format_time(clock_us) };
-            tracing::warn!(
-                from = gap.from,
-                to = gap.to,
-                "the clock is more than 7 days ahead of the time when this node last ran: retention is paused \
-                 until a peer agrees, an owner runs `chatctl cluster confirm-time`, or 24 hours have passed"
-            );
+            let gap =
+                ClockGap { from: source.format(extrapolated_us), to: source.format(clock_us) };
             self.open = Some((gap, now));
             return Some(extrapolated_us);
         }
@@ -66,27 +64,27 @@ impl GapDetector {
     }
 
     /// Ends the gap if another node's clock agrees with this one.
-    pub(super) fn close_if_agreed(&mut self, clock_us: u64, other_us: u64) {
+    pub(super) fn close_if_agreed(&mut self, now: Micros, clock_us: u64, other_us: u64) {
         if clock_us.abs_diff(other_us) <= AGREEMENT_US {
-            self.accept(clock_us, "a peer's clock agrees");
+            self.accept(now, clock_us, "a peer's clock agrees");
         }
     }
 
-    fn extrapolated_us(&self, now: Instant) -> Option<u64> {
+    fn extrapolated_us(&self, now: Micros) -> Option<u64> {
         let (time_us, read) = self.trusted?;
-        Some(time_us.saturating_add(whole_micros(now.saturating_duration_since(read))))
+        Some(time_us.saturating_add(now.since(read).0))
     }
 
     /// Trusts the clock from now on. Returns whether there was a gap.
-    fn accept(&mut self, clock_us: u64, reason: &str) -> bool {
-        self.trusted = Some((clock_us, Instant::now()));
+    fn accept(&mut self, now: Micros, clock_us: u64, reason: &str) -> bool {
+        self.trusted = Some((clock_us, now));
         self.close(reason)
     }
 
     fn close(&mut self, reason: &str) -> bool {
         let was_open = self.open.take().is_some();
         if was_open {
-            tracing::info!(reason, "the clock is trusted again: retention resumes");
+            tracing::info!(reason, "the clock is trusted again");
         }
         was_open
     }
@@ -99,69 +97,69 @@ impl Clock {
         // The log of a single node may hold timestamps from an unconfirmed clock.
         let is_plausible = stored_us == 0 || log_time_us.saturating_sub(stored_us) <= JUMP_US_MAX;
         let last_ran_us = if is_plausible { stored_us.max(log_time_us) } else { stored_us };
-        self.inner().gap.trusted = (last_ran_us > 0).then(|| (last_ran_us, Instant::now()));
+        self.inner().gap.trusted = (last_ran_us > 0).then(|| (last_ran_us, self.monotonic()));
     }
 
-    pub(crate) fn set_has_peers(&self, has_peers: bool) {
+    pub fn set_has_peers(&self, has_peers: bool) {
         self.inner().has_peers = has_peers;
     }
 
     /// The open gap, if there is one.
-    pub(crate) fn gap(&self) -> Option<ClockGap> {
+    pub fn gap(&self) -> Option<ClockGap> {
         let mut inner = self.inner();
-        inner.read();
+        inner.read(&*self.source);
         inner.gap.open.as_ref().map(|(gap, _)| gap.clone())
     }
 
     /// The time to store for the next start.
-    pub(crate) fn trusted_us(&self) -> u64 {
+    pub fn trusted_us(&self) -> u64 {
         let mut inner = self.inner();
-        let clock_us = inner.read().unconfirmed_us;
-        inner.gap.extrapolated_us(Instant::now()).unwrap_or(clock_us)
+        let clock_us = inner.read(&*self.source).unconfirmed_us;
+        inner.gap.extrapolated_us(self.monotonic()).unwrap_or(clock_us)
     }
 
     /// The time that this node reports to its peers, whether it is confirmed or not.
-    pub(crate) fn unconfirmed_us(&self) -> u64 {
-        self.inner().read().unconfirmed_us
+    pub fn unconfirmed_us(&self) -> u64 {
+        self.inner().read(&*self.source).unconfirmed_us
     }
 
     /// Returns the time for retention, or `None` during a gap. Unlike the time for clients, it ignores log time.
-    pub(crate) fn retention_us(&self) -> Option<u64> {
+    pub fn retention_us(&self) -> Option<u64> {
         let mut inner = self.inner();
-        let readings = inner.read();
+        let readings = inner.read(&*self.source);
         inner.gap.open.is_none().then_some(readings.cluster_us)
     }
 
     /// Ends a gap on an owner's request. Returns whether there was one.
-    pub(crate) fn confirm(&self) -> bool {
+    pub fn confirm(&self) -> bool {
         let mut inner = self.inner();
-        let clock_us = inner.read().unconfirmed_us;
-        inner.gap.accept(clock_us, "an owner confirmed it")
+        let clock_us = inner.read(&*self.source).unconfirmed_us;
+        inner.gap.accept(self.monotonic(), clock_us, "an owner confirmed it")
     }
 
     /// Compares a peer's clock with this node's during a gap. If the peer sees no gap, its time is adopted.
-    pub(crate) fn on_peer_time(&self, peer_us: u64) {
+    pub fn on_peer_time(&self, peer_us: u64) {
         let mut inner = self.inner();
-        let readings = inner.read();
+        let readings = inner.read(&*self.source);
         let Some(extrapolated_us) = readings.extrapolated_us else { return };
         let plausible = extrapolated_us.saturating_sub(AGREEMENT_US)
             ..=extrapolated_us.saturating_add(JUMP_US_MAX);
         if readings.unconfirmed_us.abs_diff(peer_us) > AGREEMENT_US && plausible.contains(&peer_us)
         {
-            inner.set_median(peer_us);
+            inner.set_median(&*self.source, peer_us);
         } else {
-            inner.gap.close_if_agreed(readings.unconfirmed_us, peer_us);
+            inner.gap.close_if_agreed(self.monotonic(), readings.unconfirmed_us, peer_us);
         }
     }
 
     /// Records the median that this node computed as the leader, and returns whether it may be published. During a
     /// gap, the median of one or two voters is only an extrapolation and must not be.
-    pub(crate) fn on_own_median(&self, median_us: u64) -> bool {
+    pub fn on_own_median(&self, median_us: u64) -> bool {
         let mut inner = self.inner();
-        inner.read();
+        inner.read(&*self.source);
         if !inner.has_peers {
             // A single node follows its clock, but cannot confirm it.
-            inner.set_median(median_us);
+            inner.set_median(&*self.source, median_us);
             return true;
         }
         let is_usable = inner.gap.open.is_none() || inner.voters >= CLOCKS_MIN;
@@ -175,7 +173,8 @@ impl Clock {
 
 #[cfg(test)]
 mod tests {
-    use super::{super::host_us, *};
+    use super::*;
+    use crate::threads::system_time::{SystemTime, host_us};
 
     const DAY_US: u64 = 86_400 * SECOND_US;
 
@@ -194,30 +193,35 @@ mod tests {
 
     #[test]
     fn a_gap_starts_above_seven_days_and_ends_after_24_hours() {
-        let (start, time_us) = (Instant::now(), 20_000 * DAY_US);
+        let (start, time_us) = (Micros(7), 20_000 * DAY_US);
         let detector = || GapDetector { trusted: Some((time_us, start)), open: None };
-        assert_eq!(detector().check(start, time_us + JUMP_US_MAX), None);
-        assert_eq!(detector().check(start, time_us - 90 * DAY_US), None);
+        assert_eq!(detector().check(&SystemTime::start(), start, time_us + JUMP_US_MAX), None);
+        assert_eq!(detector().check(&SystemTime::start(), start, time_us - 90 * DAY_US), None);
 
         let (mut detector, jumped_us) = (detector(), time_us + JUMP_US_MAX + 1);
-        assert_eq!(detector.check(start, jumped_us), Some(time_us));
-        let almost = TRUSTED_AFTER - Duration::from_secs(1);
-        let almost_us = whole_micros(almost);
+        assert_eq!(detector.check(&SystemTime::start(), start, jumped_us), Some(time_us));
+        let almost = Micros(TRUSTED_AFTER.0 - SECOND_US);
+        let almost_us = almost.0;
         assert_eq!(
-            detector.check(start + almost, jumped_us + almost_us),
+            detector.check(&SystemTime::start(), start.plus(almost), jumped_us + almost_us),
             Some(time_us + almost_us)
         );
-        assert_eq!(detector.check(start + TRUSTED_AFTER, jumped_us + DAY_US), None);
-        assert_eq!(detector.check(start + TRUSTED_AFTER, jumped_us + DAY_US), None);
+        assert_eq!(
+            detector.check(&SystemTime::start(), start.plus(TRUSTED_AFTER), jumped_us + DAY_US),
+            None
+        );
+        assert_eq!(
+            detector.check(&SystemTime::start(), start.plus(TRUSTED_AFTER), jumped_us + DAY_US),
+            None
+        );
     }
 
     #[test]
     fn a_jump_while_running_is_a_gap_until_the_clock_is_corrected() {
-        let (mut detector, now, time_us) =
-            (GapDetector::default(), Instant::now(), 20_000 * DAY_US);
-        assert_eq!(detector.check(now, time_us), None);
-        assert_eq!(detector.check(now, time_us + 90 * DAY_US), Some(time_us));
-        assert_eq!(detector.check(now, time_us + SECOND_US), None);
+        let (mut detector, now, time_us) = (GapDetector::default(), Micros(7), 20_000 * DAY_US);
+        assert_eq!(detector.check(&SystemTime::start(), now, time_us), None);
+        assert_eq!(detector.check(&SystemTime::start(), now, time_us + 90 * DAY_US), Some(time_us));
+        assert_eq!(detector.check(&SystemTime::start(), now, time_us + SECOND_US), None);
         assert!(detector.open.is_none());
     }
 
@@ -225,7 +229,7 @@ mod tests {
     fn a_survivor_continues_from_the_stored_time_until_an_owner_confirms() {
         let (clock, last_ran_us) = restarted(3);
         assert!(!clock.on_own_median(clock.now().wall.0));
-        for time_us in [clock.now().wall.0, clock.client_us(), clock.trusted_us()] {
+        for time_us in [clock.now().wall.0, clock.cluster_time_us(), clock.trusted_us()] {
             assert!(near(time_us, last_ran_us));
         }
         assert_eq!((clock.retention_us(), clock.median_ahead_s()), (None, None));
@@ -239,7 +243,7 @@ mod tests {
     fn a_single_node_follows_its_clock_and_finds_the_gap_again_after_a_restart() {
         let (clock, last_ran_us) = restarted(1);
         clock.on_own_median(clock.now().wall.0);
-        assert!(clock.gap().is_some() && near(clock.client_us(), host_us()));
+        assert!(clock.gap().is_some() && near(clock.cluster_time_us(), host_us()));
         assert!(near(clock.now().wall.0, host_us()) && near(clock.trusted_us(), last_ran_us));
         let again = Clock::start();
         again.resume(clock.trusted_us(), host_us());
@@ -276,7 +280,6 @@ mod tests {
     fn retention_ignores_a_log_time_that_is_ahead() {
         let clock = Clock::start();
         clock.inner().log_time_us = host_us() + 90 * DAY_US;
-        assert!(near(clock.client_us(), host_us() + 90 * DAY_US));
         assert!(near(clock.retention_us().unwrap(), host_us()));
     }
 }

@@ -24,9 +24,9 @@ const FILE: &str = "FORKED";
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Marker {
     /// The node that served the other history.
-    pub(crate) peer: u64,
+    pub peer: u64,
     /// An index at which the histories differ.
-    pub(crate) differs_at: u64,
+    pub differs_at: u64,
     /// The histories are equal up to this index; 0 if that is not known.
     pub common: u64,
 }
@@ -45,13 +45,13 @@ pub fn path(data_dir: &Path) -> PathBuf {
 }
 
 /// Writes the marker if the node halted because of a fork. A failure is only logged, so that the process still exits
-/// with the fork error.
-pub fn write_if_forked(data_dir: &Path, halt: &Halt) {
+/// with the fork error. `advice` becomes a comment in the file.
+pub fn write_if_forked(data_dir: &Path, halt: &Halt, advice: &str) {
     let path = path(data_dir);
     let Some((peer, fork)) = halt.fork().filter(|_| !path.exists()) else { return };
     let marker = Marker { peer: peer.0, differs_at: fork.differs_at.0, common: fork.common.0 };
     let text = format!(
-        "# This node's history has forked from the cluster's. See `node salvage --help`.\n{}",
+        "# This node's history has forked from the cluster's. {advice}\n{}",
         toml::to_string(&marker).unwrap_or_default()
     );
     if let Err(error) = durable_fs::replace_file(&path, text.as_bytes(), Access::Private) {
@@ -83,11 +83,11 @@ mod tests {
     #[test]
     fn only_a_fork_writes_the_marker_and_damage_does_not_remove_it() {
         let dir = tempfile::tempdir().unwrap();
-        write_if_forked(dir.path(), &Halt::Removed);
+        write_if_forked(dir.path(), &Halt::Removed, "");
         assert_eq!(read(dir.path()).unwrap(), None);
         let marker = Marker { peer: 2, differs_at: 41, common: 40 };
-        write_if_forked(dir.path(), &marker.halt());
-        write_if_forked(dir.path(), &Halt::Diverged { by: NodeId(3), at: Index(9) });
+        write_if_forked(dir.path(), &marker.halt(), "");
+        write_if_forked(dir.path(), &Halt::Diverged { by: NodeId(3), at: Index(9) }, "");
         assert_eq!(read(dir.path()).unwrap(), Some(marker), "the first marker stays");
         fs::write(path(dir.path()), b"\xff\0").unwrap();
         assert_eq!(read(dir.path()).unwrap(), Some(Marker::default()));

@@ -2,7 +2,7 @@
 //!
 //! | Free space below | Effect |
 //! |---|---|
-//! | four reserves, or a tenth of the disk | Pressure: each account may add only a share of the remaining room. |
+//! | four reserves, or a tenth of the disk | Pressure: the application may ration the remaining room. |
 //! | the reserve | A leader refuses new content, and dead entries are compacted away at once. |
 //! | half of the reserve | A follower refuses new content too. |
 //! | 1/16 of the reserve | Compaction only deletes whole files. |
@@ -10,49 +10,22 @@
 //!
 //! Followers stop later than the leader, so that disks that fill at the same rate can store what it has accepted.
 
-use std::{io, path::PathBuf};
-
 use replication::DiskSpace;
 
-/// The file system that holds the data directory.
-#[derive(Clone, Debug)]
-pub struct DataDisk {
-    directory: PathBuf,
-    reserve_bytes: u64,
-}
-
-/// One measurement of a [`DataDisk`].
+/// One measurement of a file system.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct FreeSpace {
-    pub(crate) free_bytes: u64,
-    pub(crate) total_bytes: u64,
-    pub(crate) reserve_bytes: u64,
-}
-
-impl DataDisk {
-    /// The disk that contains `directory`, with this `storage.reserve_bytes`.
-    #[must_use]
-    pub const fn new(directory: PathBuf, reserve_bytes: u64) -> Self {
-        Self { directory, reserve_bytes }
-    }
-
-    /// Measures the free space. This blocks on a hung disk.
-    pub(crate) fn measure(&self) -> io::Result<FreeSpace> {
-        let found = rustix::fs::statvfs(&self.directory)?;
-        Ok(FreeSpace {
-            free_bytes: found.f_bavail.saturating_mul(found.f_frsize),
-            total_bytes: found.f_blocks.saturating_mul(found.f_frsize),
-            reserve_bytes: self.reserve_bytes,
-        })
-    }
+    pub free_bytes: u64,
+    pub total_bytes: u64,
+    pub reserve_bytes: u64,
 }
 
 impl FreeSpace {
     /// The assumption for a disk that has never been measured.
-    pub(crate) const UNLIMITED: Self =
+    pub const UNLIMITED: Self =
         Self { free_bytes: u64::MAX, total_bytes: u64::MAX, reserve_bytes: 0 };
 
-    pub(crate) const fn level(self) -> DiskSpace {
+    pub const fn level(self) -> DiskSpace {
         if self.free_bytes >= self.reserve_bytes {
             DiskSpace::Enough
         } else if self.free_bytes >= self.reserve_bytes / 2 {
@@ -63,24 +36,24 @@ impl FreeSpace {
     }
 
     /// The bytes above the reserve.
-    pub(crate) const fn spare_bytes(self) -> u64 {
+    pub const fn spare_bytes(self) -> u64 {
         self.free_bytes.saturating_sub(self.reserve_bytes)
     }
 
     /// An operator who has turned the reserve off gets no quotas either.
-    pub(crate) fn is_under_pressure(self) -> bool {
+    pub fn is_under_pressure(self) -> bool {
         let threshold = self.reserve_bytes.saturating_mul(4).max(self.total_bytes / 10);
         self.reserve_bytes > 0 && self.free_bytes < threshold
     }
 
     /// The bytes that a compaction may use, if space is short.
-    pub(crate) fn compaction_room(self) -> Option<u64> {
+    pub fn compaction_room(self) -> Option<u64> {
         (self.level() != DiskSpace::Enough)
             .then(|| self.free_bytes.saturating_sub(self.reserve_bytes / 16))
     }
 
     /// Whether commands may still use the reserve.
-    pub(crate) const fn has_reserve_left(self) -> bool {
+    pub const fn has_reserve_left(self) -> bool {
         self.free_bytes >= self.reserve_bytes / 32
     }
 }

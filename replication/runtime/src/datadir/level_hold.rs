@@ -1,6 +1,6 @@
 //! The file `HOLD_LEVEL` in the data directory: whether the operator keeps the feature level from rising.
 //!
-//! A hold cannot be a log entry or a key of `node.toml`, which the previous release would refuse. The file has one
+//! A hold cannot be a log entry or a configuration key, which the previous release would refuse. The file has one
 //! line, `held GENERATION` or `released GENERATION LEVEL`. Anything else, such as an empty file, is a hold.
 //!
 //! A cluster that is made from a backup starts at level 1. The file `RESTORED_LEVEL` has the level of that backup, to
@@ -51,11 +51,11 @@ pub fn record_restored_level(data_dir: &Path, level: u16) -> Result<(), FileErro
 
 /// An operator's decision. The greatest one counts, so a hold wins over a release of the same generation.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
-pub(crate) struct Hold {
-    pub(crate) generation: u64,
-    pub(crate) is_held: bool,
+pub struct Hold {
+    pub generation: u64,
+    pub is_held: bool,
     /// The level that the operator has released the cluster to, or 0.
-    pub(crate) released_to: u16,
+    pub released_to: u16,
 }
 
 impl Hold {
@@ -85,16 +85,16 @@ impl Hold {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct HoldFile {
+pub struct HoldFile {
     /// Locked while the file is written, so that readers never wait for the disk. `None` in tests without one.
     path: Mutex<Option<PathBuf>>,
     stored: Mutex<Hold>,
     /// The level of the backup that the cluster was made from, or 0.
-    pub(crate) floor: u16,
+    pub floor: u16,
 }
 
 impl HoldFile {
-    pub(crate) fn open(data_dir: &Path) -> Self {
+    pub fn open(data_dir: &Path) -> Self {
         let path = data_dir.join(FILE);
         let stored = match fs::read_to_string(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Hold::default(),
@@ -105,12 +105,12 @@ impl HoldFile {
         Self { path: Mutex::new(Some(path)), stored: Mutex::new(stored), floor }
     }
 
-    pub(crate) fn stored(&self) -> Hold {
+    pub fn stored(&self) -> Hold {
         *self.stored.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Writes and fsyncs `hold`, unless a greater one is stored.
-    pub(crate) fn store(&self, hold: Hold) -> Result<(), FileError> {
+    pub fn store(&self, hold: Hold) -> Result<(), FileError> {
         let path = self.path.lock().unwrap_or_else(PoisonError::into_inner);
         if hold > self.stored() {
             if let Some(path) = &*path {

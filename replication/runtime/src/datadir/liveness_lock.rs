@@ -28,7 +28,7 @@ pub struct LivenessLock {
 
 /// Another node's lock file, opened while that node was running.
 #[derive(Debug)]
-pub(crate) struct PeerLock {
+pub struct PeerLock {
     file: File,
 }
 
@@ -62,7 +62,7 @@ impl LivenessLock {
 impl PeerLock {
     /// Opens the lock of the process that runs on this store. Returns `None` if it is unlocked or belongs to
     /// another store.
-    pub(crate) fn open(data_dir: &Path, store: StoreId) -> io::Result<Option<Self>> {
+    pub fn open(data_dir: &Path, store: StoreId) -> io::Result<Option<Self>> {
         let mut file = File::open(data_dir.join(FILE))?;
         let mut contents = String::new();
         (&mut file).take(64).read_to_string(&mut contents)?;
@@ -78,7 +78,7 @@ impl PeerLock {
     }
 
     /// Acquires the lock if the process has exited. The node then cannot start until [`Self::release`].
-    pub(crate) fn try_acquire(&self) -> io::Result<bool> {
+    pub fn try_acquire(&self) -> io::Result<bool> {
         match self.file.try_lock() {
             Ok(()) => Ok(true),
             Err(TryLockError::WouldBlock) => Ok(false),
@@ -86,7 +86,7 @@ impl PeerLock {
         }
     }
 
-    pub(crate) fn release(&self) -> io::Result<()> {
+    pub fn release(&self) -> io::Result<()> {
         self.file.unlock()
     }
 }

@@ -43,7 +43,7 @@ impl WatermarkFile {
     }
 
     /// Writes and syncs the watermarks.
-    pub(crate) fn write(&mut self, watermarks: &Watermarks) -> io::Result<()> {
+    pub fn write(&mut self, watermarks: &Watermarks) -> io::Result<()> {
         self.sequence += 1;
         let body = watermarks.encode();
         let mut slot = Vec::with_capacity(HEADER_BYTES + body.len());

@@ -17,11 +17,10 @@ pub enum StateError {
         /// The decoding error.
         reason: String,
     },
-    /// A bug in the fold.
+    /// A bug in the state machine.
     #[error(
-        "a bug in this version stops it at log entry {index} ({kind}); no data was changed. Report it, and install a \
-         version that fixes it. To go on without that entry instead, stop all nodes and run `node recover --config \
-         FILE --skip-entry {index}`"
+        "the state machine panicked at log entry {index} ({kind}); no data was changed. Every node stops there until it \
+         runs a version that fixes the bug"
     )]
     Panicked {
         /// The entry's index.
@@ -43,16 +42,4 @@ pub enum StateError {
          another node or a backup"
     )]
     NoState,
-}
-
-impl From<chat::CheckpointError<wal::Error>> for StateError {
-    fn from(error: chat::CheckpointError<wal::Error>) -> Self {
-        match error {
-            chat::CheckpointError::Source(error) => Self::Log(error),
-            error @ (chat::CheckpointError::UpgradeNeeded
-            | chat::CheckpointError::Malformed { .. }) => {
-                Self::UnreadableCheckpoint(error.to_string())
-            }
-        }
-    }
 }

@@ -1,15 +1,11 @@
 //! Tracks the commit rate.
 //!
-//! A driver iteration costs about the same for one input or many. Under high load the driver gathers proposals
+//! A node's step costs about the same for one input or many. Under high load the node gathers proposals
 //! and yields to other tasks. With a single client that would only add latency.
 
 use election::Index;
 
-/// Commits per 50 ms sample above which the load is high. 64 clients cause several times as many, one client half
-/// as many.
-const HIGH_ENTRIES: u64 = 200;
-/// Commits per sample above which writes are back to back, which takes a bot rather than people typing.
-const STEADY_ENTRIES: u64 = 25;
+use crate::setup::Tuning;
 
 /// The load at the last sample.
 #[derive(Debug)]
@@ -17,11 +13,18 @@ pub(super) struct Load {
     commit: Index,
     /// Entries committed since the previous sample.
     entries: u64,
+    high_entries: u64,
+    steady_entries: u64,
 }
 
 impl Load {
-    pub(super) const fn new(commit: Index) -> Self {
-        Self { commit, entries: 0 }
+    pub(super) const fn new(commit: Index, tuning: &Tuning) -> Self {
+        Self {
+            commit,
+            entries: 0,
+            high_entries: tuning.high_load_entries,
+            steady_entries: tuning.steady_load_entries,
+        }
     }
 
     /// Samples the commit index.
@@ -31,11 +34,11 @@ impl Load {
     }
 
     pub(super) const fn is_high(&self) -> bool {
-        self.entries > HIGH_ENTRIES
+        self.entries > self.high_entries
     }
 
     pub(super) const fn is_steady(&self) -> bool {
-        self.entries > STEADY_ENTRIES
+        self.entries > self.steady_entries
     }
 }
 
@@ -45,7 +48,7 @@ mod tests {
 
     #[test]
     fn load_is_high_only_while_above_the_threshold() {
-        let mut load = Load::new(Index(7));
+        let mut load = Load::new(Index(7), &Tuning::default());
         for (commit, is_high) in [(207, false), (408, true), (608, false), (608, false)] {
             load.sample(Index(commit));
             assert_eq!(load.is_high(), is_high, "at {commit}");

@@ -4,17 +4,15 @@
 //! - the core learns of corruption found by a reader or the scrub before anything relies on those entries;
 //! - a node stops if it has no peer to repair from, or if its state at some index differs from the majority's.
 
-use std::time::{Duration, Instant};
-
-use election::Index;
+use election::{Index, Micros};
 use replication::{Input, LostRange, Status};
 use wal::{FaultyKind, FaultyRange};
 
-use super::{CoreError, Driver};
-use crate::peers::HashComparison;
+use super::{Host, Node};
+use crate::{clock::ClockGap, error::CoreError, notice::Notice, peers::HashComparison};
 
 /// Time that nodes may disagree without a majority for any state before they all stop.
-const SPLIT_MAX: Duration = Duration::from_secs(5);
+const SPLIT_MAX: Micros = Micros::from_millis(5_000);
 
 /// Problems that were already logged, so that each is logged once.
 #[derive(Debug, Default)]
@@ -25,17 +23,24 @@ pub(super) struct LoggedProblems {
     /// The first entry that was abandoned.
     abandoned_from: Option<Index>,
     /// Start of the period without a majority for any state.
-    split: Option<Instant>,
+    split: Option<Micros>,
+    has_clock_gap: bool,
 }
 
 impl LoggedProblems {
     pub(super) const fn new(faulty: Vec<FaultyRange>) -> Self {
-        Self { faulty, unreadable: Vec::new(), abandoned_from: None, split: None }
+        Self {
+            faulty,
+            unreadable: Vec::new(),
+            abandoned_from: None,
+            split: None,
+            has_clock_gap: false,
+        }
     }
 }
 
 /// Counts unreadable entries. An uncertain log tail counts as one.
-pub(crate) fn count(ranges: &[FaultyRange]) -> u64 {
+pub fn count(ranges: &[FaultyRange]) -> u64 {
     let entries = ranges.iter().map(|range| match range.kind {
         FaultyKind::EndUnknown => 1,
         FaultyKind::Corrupt | FaultyKind::Suspect => range.last - range.first + 1,
@@ -43,14 +48,14 @@ pub(crate) fn count(ranges: &[FaultyRange]) -> u64 {
     entries.sum()
 }
 
-impl Driver {
+impl<H: Host> Node<H> {
     /// Reports newly found corruption to the core.
     pub(super) fn check_corruption(&mut self) -> Result<(), CoreError> {
         // With operations in the overflow queue the core is ahead of the log, so the two cannot be compared.
-        if !self.parts.wal_queue.is_drained() {
+        if !self.wal_queue.is_drained() {
             return Ok(());
         }
-        let ranges = self.parts.reader.faulty();
+        let ranges = self.shared.store.reader.faulty();
         if ranges == self.logged.faulty {
             return Ok(());
         }
@@ -76,7 +81,7 @@ impl Driver {
         if status.unrecoverable != self.logged.unreadable {
             let is_sole_voter = status.config.voters.len() == 1;
             for lost in &status.unrecoverable {
-                tracing::error!("{}", describe_unreadable(lost, is_sole_voter));
+                self.host.notice(Notice::EntriesLost { lost, is_sole_voter });
             }
             self.logged.unreadable.clone_from(&status.unrecoverable);
         }
@@ -91,73 +96,29 @@ impl Driver {
         }
     }
 
+    /// Returns the clock's gap, and reports it when it is new.
+    pub(super) fn check_clock_gap(&mut self) -> Option<ClockGap> {
+        let gap = self.shared.clock.gap();
+        let had_gap = std::mem::replace(&mut self.logged.has_clock_gap, gap.is_some());
+        if let Some(gap) = gap.as_ref().filter(|_| !had_gap) {
+            self.host.notice(Notice::ClockGap(gap));
+        }
+        gap
+    }
+
     /// Checks this node's state hashes against those of its peers.
     pub(super) fn compare_hashes(&mut self) -> Result<(), CoreError> {
         let voters: Vec<_> = self.view.config.voters.iter().map(|member| member.node).collect();
-        match self.parts.reports.compare_hashes(&self.parts.fold.hash_samples(), &voters) {
+        match self.shared.reports.compare_hashes(&self.shared.applier.hash_samples(), &voters) {
             HashComparison::Agrees => self.logged.split = None,
             HashComparison::Diverged { index } => return Err(CoreError::DivergedState { index }),
             HashComparison::Split { index } => {
-                let since = self.logged.split.get_or_insert_with(Instant::now);
-                if since.elapsed() >= SPLIT_MAX {
+                let now = self.shared.clock.monotonic();
+                if now.since(*self.logged.split.get_or_insert(now)) >= SPLIT_MAX {
                     return Err(CoreError::SplitState { index });
                 }
             }
         }
         Ok(())
-    }
-}
-
-/// Describes entries that no node can read, and the fix. A sole voter cannot lead until its log is repaired.
-fn describe_unreadable(
-    LostRange { first, last, queried: peers }: &LostRange,
-    is_sole_voter: bool,
-) -> String {
-    let what = match last {
-        Some(last) if last == first => format!("entry {first}"),
-        Some(last) => format!("entries {first} to {last}"),
-        None => format!("entries from {first} on, if there were any,"),
-    };
-    let nodes: Vec<String> = peers.iter().map(ToString::to_string).collect();
-    let (others, or) = if is_sole_voter {
-        (
-            "any node",
-            ". Chat is down until then; `node recover` creates a new cluster from the remaining data",
-        )
-    } else {
-        ("any voter", "")
-    };
-    format!(
-        "{what} cannot be read here, nor by {others} that responds (asked: {}): start the nodes that are \
-         down, or restore the disk of a node that had them{or}",
-        nodes.join(", ")
-    )
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn message_names_entries_that_no_voter_can_read() {
-        let lost = |first, last| LostRange {
-            first: Index(first),
-            last,
-            queried: vec![election::NodeId(2), election::NodeId(3)],
-        };
-        for (lost, start) in [
-            (lost(7, Some(Index(9))), "entries 7 to 9 cannot be read here, nor by any voter"),
-            (lost(7, Some(Index(7))), "entry 7 cannot be read here"),
-            (lost(7, None), "entries from 7 on, if there were any, cannot be read here"),
-        ] {
-            let message = describe_unreadable(&lost, false);
-            assert!(message.starts_with(start) && message.contains("(asked: 2, 3)"), "{message}");
-            let message = describe_unreadable(&lost, true);
-            assert!(message.contains("nor by any node that responds (asked: 2, 3)"), "{message}");
-            assert!(
-                message.ends_with("`node recover` creates a new cluster from the remaining data"),
-                "{message}"
-            );
-        }
     }
 }

@@ -1,15 +1,15 @@
-//! The driver's part in fork detection: random bits for epoch ids, and the record of forked peers.
+//! The node's part in fork detection: random bits for epoch ids, and the record of forked peers.
 
 use election::VoterId;
 use replication::Input;
 
-use super::Driver;
-use crate::genesis::random_u128;
+use super::{Host, Node};
 
-impl Driver {
+impl<H: Host> Node<H> {
     /// Gives the core fresh random bits for the next epoch id.
     pub(super) fn renew_entropy(&mut self) {
-        self.push_input(Input::Entropy(random_u128()));
+        let bits = self.host.random();
+        self.push_input(Input::Entropy(bits));
     }
 
     /// Whether this peer's history was found to agree on the current link. The core may not have seen the latest
@@ -17,25 +17,25 @@ impl Driver {
     pub(super) fn trusts(&self, peer: VoterId) -> bool {
         let is_link_event =
             |input: &Input| matches!(input, Input::Link { peer: node, .. } if *node == peer.node);
-        self.parts.replica.trusts(peer) && !self.inputs.iter().any(is_link_event)
+        self.replica.trusts(peer) && !self.inputs.iter().any(is_link_event)
     }
 
     /// Whether this peer's store is known to have a forked history.
     pub(super) fn is_forked(&self, peer: VoterId) -> bool {
-        self.parts.watermarks.forks().any(|(store, _)| store == peer)
+        self.watermarks.forks().any(|(store, _)| store == peer)
     }
 
     /// Stores the forks that the core has found, so that the status names them after a restart too, and forgets
     /// those that no longer exist.
     pub(super) fn record_forks(&mut self) {
-        if let Some((from, fork)) = self.parts.history.take_fork() {
+        if let Some((from, fork)) = self.shared.history.take_fork() {
             self.push_input(Input::ForkedCheckpoint { from, fork });
         }
-        for (store, fork) in self.parts.replica.forks() {
+        for (store, fork) in self.replica.forks() {
             // The peer's reports describe another history, and it must not be asked for repairs.
-            self.parts.reports.lost(store.node);
+            self.shared.reports.lost(store.node);
             let is_known = self.is_forked(store);
-            if self.parts.watermarks.set_fork(store, Some(fork.differs_at)) && !is_known {
+            if self.watermarks.set_fork(store, Some(fork.differs_at)) && !is_known {
                 tracing::error!(
                     peer = %store.node,
                     index = %fork.differs_at,
@@ -43,13 +43,12 @@ impl Driver {
                 );
             }
         }
-        let forked = self.parts.watermarks.forks().map(|(store, _)| store);
+        let forked = self.watermarks.forks().map(|(store, _)| store);
         let resolved: Vec<VoterId> = forked.filter(|store| self.trusts(*store)).collect();
         for store in resolved {
-            self.parts.watermarks.set_fork(store, None);
-            self.parts.reports.connected(store);
+            self.watermarks.set_fork(store, None);
+            self.shared.reports.connected(store);
         }
-        self.parts.metrics.health.forks.set(self.parts.reports.fork_count(&self.view.config));
     }
 }
 

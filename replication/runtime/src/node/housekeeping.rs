@@ -1,10 +1,11 @@
-//! The driver's periodic work. It runs together with a heartbeat where there is one, so that an idle node wakes once
+//! The node's periodic work. It runs together with a heartbeat where there is one, so that an idle node wakes once
 //! for both, and its status report shares the heartbeat's datagram.
 
 use election::Micros;
 use replication::{Message, NO_ROUND};
 
-use super::{CoreError, Driver};
+use super::{Host, Node};
+use crate::error::CoreError;
 
 /// The limits of the interval, on both sides of the default heartbeat's.
 const INTERVAL_MIN: Micros = Micros::from_millis(40);
@@ -41,7 +42,7 @@ impl Schedule {
     }
 }
 
-impl Driver {
+impl<H: Host> Node<H> {
     pub(super) fn do_housekeeping(&mut self) -> Result<(), CoreError> {
         self.check_corruption()?;
         self.compare_hashes()?;
@@ -50,10 +51,11 @@ impl Driver {
         self.record_forks();
         self.request_ready_index();
         self.report();
-        self.update_presence_peers();
-        let clock_ahead_s = self.parts.clock.median_ahead_s();
-        self.parts.watermarks.record_time(self.parts.clock.trusted_us());
-        self.parts.watermarks.record_own(self.parts.replica.watermark(), clock_ahead_s);
+        self.update_broadcast_peers();
+        let clock_ahead_s = self.shared.clock.median_ahead_s();
+        self.watermarks.record_time(self.shared.clock.trusted_us());
+        self.watermarks.record_own(self.replica.watermark(), clock_ahead_s);
+        self.watermarks.store_if_due(|watermarks| self.host.store_watermarks(watermarks));
         self.load.sample(self.view.commit);
         self.commit_notifier.sample(self.load.is_steady());
         self.process_inputs()

@@ -1,12 +1,12 @@
-//! The driver's links: the peers to dial, and the measurements for the core and for the status.
+//! The node's links: the peers to dial, and the measurements for the core and for the status.
 
 use std::time::Duration;
 
 use election::{Latency, Micros, NodeId};
-use replication::{ClusterConfig, Input, LinkMeter, Role, Status, quic::DialFailure};
+use replication::{ClusterConfig, Input, LinkMeter, Role, Status};
 
-use super::Driver;
-use crate::peers::links::{Cause, LinkState, LinksReport};
+use super::{Host, Node};
+use crate::peers::links::{LinkState, LinksReport};
 
 /// The interval at which fsync times and the placement of the leader are evaluated.
 const SLOW_INTERVAL: Micros = Micros::from_millis(1_000);
@@ -20,13 +20,13 @@ pub(super) struct Measurements {
     slow_at: Micros,
 }
 
-impl Driver {
-    pub(super) fn connect(&self, config: &ClusterConfig) {
-        let me = self.parts.me.node;
+impl<H: Host> Node<H> {
+    pub(super) fn connect(&mut self, config: &ClusterConfig) {
+        let me = self.shared.setup.node;
         // The voters in a joining node's configuration may have been removed long ago.
         let unknown = |seed: &&(NodeId, String)| config.member(seed.0).is_none();
         let is_member = config.member(me).is_some();
-        let seeds = self.parts.seeds.iter().filter(unknown).filter(|_| !is_member).cloned();
+        let seeds = self.shared.setup.seeds.iter().filter(unknown).filter(|_| !is_member).cloned();
         let peers = config
             .voters
             .iter()
@@ -36,13 +36,13 @@ impl Driver {
             .map(|member| (member.node, member.peer.clone()))
             .chain(seeds)
             .collect();
-        self.parts.transport.set_peers(peers);
+        self.host.set_peers(peers);
     }
 
     /// Samples the links, and passes their latency to the core as soon as it changes: a queue can build up within a
     /// few heartbeats.
     pub(super) fn measure_links(&mut self, status: &Status) -> LinksReport {
-        let (now, config) = (self.parts.clock.now().monotonic, &status.config);
+        let (now, config) = (self.shared.clock.monotonic(), &status.config);
         self.links.meter.advance(now, |node| config.member(node).is_some());
         let members = config.voters.iter().chain(&config.learners).chain(&config.known);
         let peers = members.map(|member| member.node).filter(|node| *node != status.me.node);
@@ -50,16 +50,16 @@ impl Driver {
         let mut fsync = self.links.latency.fsync;
         if now >= self.links.slow_at {
             self.links.slow_at = now.plus(SLOW_INTERVAL);
-            fsync = micros(self.parts.metrics.disk.sync_p99());
-            self.links.fsync_median = self.parts.metrics.disk.sync_median().map(micros);
+            let (p99, median) = self.host.fsync_times();
+            (fsync, self.links.fsync_median) = (micros(p99), median.map(micros));
             if status.role == Role::Leader {
-                self.push_input(Input::QuorumRtts(self.parts.reports.quorum_rtts(config)));
+                self.push_input(Input::QuorumRtts(self.shared.reports.quorum_rtts(config)));
             }
         }
         let worst = self.links.meter.latency(fsync, None);
-        let is_lossy = worst.is_lossy || self.parts.reports.has_inbound_loss();
+        let is_lossy = worst.is_lossy || self.shared.reports.has_inbound_loss();
         // Status reports arrive on every link.
-        self.parts.reports.set_slack(Latency { is_lossy, ..worst }.slack());
+        self.shared.reports.set_slack(Latency { is_lossy, ..worst }.slack());
         let latency = Latency { is_lossy, ..self.links.meter.latency(fsync, status.leader) };
         if std::mem::replace(&mut self.links.latency, latency) != latency {
             self.push_input(Input::Latency(latency));
@@ -69,14 +69,12 @@ impl Driver {
     }
 
     fn measure_link(&mut self, peer: NodeId) -> LinkState {
-        let Some(sample) = self.parts.transport.sample(peer) else {
-            return LinkState::Down(match self.parts.transport.dial_failure(peer) {
-                Some(DialFailure::Dns) => Some(Cause::Dns),
-                Some(DialFailure::Refused) => Some(Cause::Refused),
-                None => self.parts.reports.probed(peer),
-            });
+        let (sample, rtts) = match self.host.measure_link(peer) {
+            Ok(measured) => measured,
+            Err(cause) => {
+                return LinkState::Down(cause.or_else(|| self.shared.reports.probed(peer)));
+            }
         };
-        let rtts = self.parts.transport.take_rtt_samples(peer).unwrap_or_default();
         let quality = self.links.meter.record_with(peer, sample, rtts);
         LinkState::Up { rtt_us: quality.base_rtt.0, loss_per_mille: quality.loss_per_mille }
     }

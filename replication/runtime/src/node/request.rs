@@ -1,12 +1,12 @@
-//! The requests that the service layer sends to the driver, and their responses.
+//! The requests that clients send to the node, and their responses.
 
 use bytes::Bytes;
 use election::{Index, NodeId};
 use replication::{Change, Input, Outcome, ProposalId, ReadId};
 use tokio::sync::oneshot;
 
-use super::Driver;
-use crate::fold::{Responder, SubmitFailure, deliver};
+use super::{Host, Node, OutcomeOf};
+use crate::applier::{ProposeFailure, Responder, deliver};
 
 /// The urgency of a proposal or a read.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -17,15 +17,15 @@ pub enum Pace {
     Background,
 }
 
-/// A request from a gateway to the driver.
+/// A request to the node. `O` is the outcome of a command.
 #[derive(Debug)]
-pub enum Request {
+pub enum Request<O> {
     /// Appends a command to the log. Responds once it is applied or refused.
     Propose {
         /// The encoded command.
         body: Bytes,
         /// Receives the outcome.
-        responder: Responder,
+        responder: Responder<O>,
         /// Its urgency.
         pace: Pace,
     },
@@ -50,15 +50,16 @@ pub enum Request {
         /// Whether to end the drain instead.
         undo: bool,
     },
+    /// Makes a leader append a checkpoint entry now.
+    Checkpoint,
     /// Transfers leadership and stops accepting proposals.
     Leave,
     /// Stops the event loop.
     Stop,
 }
 
-impl Driver {
-    /// Handles a gateway's request. Returns whether to stop.
-    pub(super) fn on_request(&mut self, request: Request) -> bool {
+impl<H: Host> Node<H> {
+    pub fn on_request(&mut self, request: Request<OutcomeOf<H>>) {
         match request {
             Request::Propose { body, responder, pace } => {
                 let id = ProposalId(self.allocate_id());
@@ -79,9 +80,9 @@ impl Driver {
             Request::Leave => {
                 self.held_proposals.push(Input::Shutdown, Pace::Now, &mut self.inputs);
             }
-            Request::Stop => return true,
+            Request::Checkpoint => self.push_input(Input::Checkpoint),
+            Request::Stop => self.is_stopping = true,
         }
-        false
     }
 
     fn allocate_id(&mut self) -> u64 {
@@ -118,14 +119,14 @@ impl Driver {
             return deliver(responder, outcome);
         }
         let Some(responder) = self.proposals.remove(&id) else { return };
-        self.parts.metrics.core.record_outcome(outcome);
+        self.host.proposal_ended(outcome);
         let failure = match outcome {
             Outcome::Committed(index) => {
                 self.committed.push((index.0, responder));
                 return;
             }
-            Outcome::NotAccepted(failure) => SubmitFailure::NotAccepted(failure),
-            Outcome::Unknown => SubmitFailure::Unknown,
+            Outcome::NotAccepted(failure) => ProposeFailure::NotAccepted(failure),
+            Outcome::Unknown => ProposeFailure::Unknown,
         };
         deliver(responder, Err(failure));
     }

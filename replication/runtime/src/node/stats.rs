@@ -1,87 +1,99 @@
-//! Driver statistics for metrics, and the reports exchanged with peers.
+//! The reports that a node exchanges with its peers.
 
 use std::sync::Arc;
 
 use election::{Index, VoterId};
 use replication::{Lane, Status, codec::Packet};
 
-use super::{Driver, corruption};
+use super::{Host, Node, Sample, corruption};
 use crate::{
-    metrics::QueueLengths,
-    peers::{Report, VolatileStats, Votes},
+    notice::Notice,
+    peers::{Report, VolatileStats, Votes, failover::FailoverReport},
 };
 
 /// Intervals after which an unchanged report is sent as a keepalive.
 const KEEPALIVE_INTERVALS: u32 = 4;
 
-impl Driver {
+impl<H: Host> Node<H> {
     /// Handles a peer's report.
     pub(super) fn on_report(&mut self, from: VoterId, bytes: &[u8]) {
-        let Some(volatile) = self.parts.reports.on_report(from.node, bytes) else { return };
+        let Some(volatile) = self.shared.reports.on_report(from.node, bytes) else { return };
         let VolatileStats { clock_us, disk, own_clock_us } = volatile;
-        let timeout_ms = self.parts.reports.fence_timeout_ms(from.node);
-        if let Some(input) = self.parts.fencing.peer_timeout(from.node, timeout_ms) {
-            self.push_input(input);
-        }
+        self.update_fence_timeout(from.node);
         if let Some(peer_us) = own_clock_us {
-            self.parts.clock.on_peer_time(peer_us);
+            self.shared.clock.on_peer_time(peer_us);
         }
         if let Some(clock_us) = clock_us.filter(|_| self.view.leader == Some(from.node)) {
-            self.parts.clock.on_leader_median(clock_us);
+            self.shared.clock.on_leader_median(clock_us);
         }
         if let Some(disk) = disk {
-            self.parts.watermarks.merge(from, disk);
+            self.watermarks.merge(from, disk);
         }
     }
 
     pub(super) fn report(&mut self) {
-        let status = self.parts.replica.status();
-        let clock_us = self.parts.replica.clock_us(self.parts.clock.now());
-        let clock_us = clock_us.filter(|median_us| self.parts.clock.on_own_median(*median_us));
-        self.parts.clock.log_changes();
-        self.sample(&status);
+        let status = self.replica.status();
+        let clock_us = self.replica.clock_us(self.shared.clock.now());
+        let clock_us = clock_us.filter(|median_us| self.shared.clock.on_own_median(*median_us));
+        self.shared.clock.log_changes();
+
         let links = self.measure_links(&status);
         self.detect_stuck(links.is_disk_stalled);
         self.update_level_hold(&status.config);
         self.log_lost_entries(&status);
         let (applied_and_hash, hash_sample) =
-            (self.parts.fold.applied_and_hash(), self.parts.fold.newest_hash_sample());
+            (self.shared.applier.applied_and_hash(), self.shared.applier.newest_hash_sample());
         let votes = self.votes(&status);
-        let unreachable = self.parts.reports.unreachable(&votes, &status);
-        let report =
-            Report::of(&self.view, status.durable, status.draining, applied_and_hash, hash_sample)
-                .with_faulty(corruption::count(&status.faulty))
-                .with_seal_key(self.parts.reports.seal_key(self.parts.me.node))
-                .with_storage(*self.parts.space.borrow(), self.parts.history.activity())
-                .with_forks(self.parts.watermarks.forks())
-                .with_links(links)
-                .with_setup(&self.parts.reports)
-                .with_votes(votes, unreachable)
-                .with_failover(self.parts.fencing.report(), self.parts.clock.gap());
+        let unreachable = self.shared.reports.unreachable(&votes, &status);
+        let failover = FailoverReport {
+            heartbeat_ms: self.shared.setup.timing.heartbeat.0 / 1_000,
+            ..self.host.failover()
+        };
+        let clock_gap = self.check_clock_gap();
+        let report = self
+            .shared
+            .reports
+            .report(&self.view, status.durable, status.draining, applied_and_hash, hash_sample)
+            .with_faulty(corruption::count(&status.faulty))
+            .with_key_id(self.shared.reports.key_id(status.me.node))
+            .with_storage(self.space, self.shared.history.activity())
+            .with_forks(self.watermarks.forks())
+            .with_links(links)
+            .with_setup(&self.shared.reports)
+            .with_votes(votes, unreachable)
+            .with_failover(failover, clock_gap);
         self.intervals_since_report += 1;
         if self.intervals_since_report >= KEEPALIVE_INTERVALS
-            || self.parts.reports.has_changed(&report)
+            || self.shared.reports.has_changed(&report)
         {
             self.intervals_since_report = 0;
-            self.broadcast(report, clock_us);
+            self.send_report(report, clock_us);
         }
-        self.publish_health();
-        self.view.storage = self.parts.reports.storage(&self.view);
+        self.publish_outage();
+        self.view.storage = self.shared.reports.storage(&self.view);
+        let (overflow, proposals) = (self.wal_queue.len(), self.proposals.len());
+        self.host.sample(Sample {
+            status: &status,
+            view: &self.view,
+            reports: &self.shared.reports,
+            overflow,
+            proposals,
+        });
     }
 
-    fn broadcast(&self, report: Report, clock_us: Option<u64>) {
-        let disk = Some(self.parts.replica.watermark());
-        let own_clock_us = Some(self.parts.clock.unconfirmed_us());
+    fn send_report(&mut self, report: Report, clock_us: Option<u64>) {
+        let disk = Some(self.replica.watermark());
+        let own_clock_us = Some(self.shared.clock.unconfirmed_us());
         let bytes = report.encode(VolatileStats { clock_us, disk, own_clock_us });
-        let connected_peers = self.parts.reports.connected_peers().into_iter();
-        for member in connected_peers.filter(|member| self.parts.replica.trusts(*member)) {
-            self.parts.transport.send(member, Lane::Control, Packet::Report(bytes.clone()));
+        let connected_peers = self.shared.reports.connected_peers().into_iter();
+        for member in connected_peers.filter(|member| self.replica.trusts(*member)) {
+            self.host.send(member, Lane::Control, Packet::Report(bytes.clone()));
         }
-        self.parts.reports.set_own(report);
+        self.shared.reports.set_own(report);
     }
 
     fn votes(&self, status: &Status) -> Votes {
-        let reader = &self.parts.reader;
+        let reader = &self.shared.store.reader;
         let (first, _) = reader.bounds();
         // Purged entries have at most the term of the log's base. Entries that are not yet readable have the
         // current term.
@@ -90,31 +102,22 @@ impl Driver {
             let other = if index.0 < first { oldest } else { status.term.0 };
             reader.term_of(index.0).unwrap_or(other)
         };
-        self.parts.reports.votes(
+        self.shared.reports.votes(
             status,
             term(status.config_index),
             term(status.commit),
-            self.parts.clock.now().monotonic,
+            self.shared.clock.monotonic(),
         )
     }
 
-    /// Publishes whether chat is available, so that clients immediately get an error with the fix when it is not.
-    fn publish_health(&mut self) {
-        let health = self.parts.reports.health(&self.view);
-        self.parts.metrics.health.sample(&health, self.view.config.target_size);
-        let down = (!health.needs.is_empty()).then_some(health.summary.as_str());
-        if self.view.down.as_deref() != down {
-            match down {
-                Some(down) => tracing::warn!("{down}"),
-                None => tracing::info!("chat is available again, or will be shortly"),
-            }
+    /// Publishes whether the cluster is down, so that clients immediately get an error with the fix when it is.
+    fn publish_outage(&mut self) {
+        let voters = self.shared.reports.voters(&self.view);
+        let down = (!voters.needs().is_empty())
+            .then(|| self.host.describe_outage(&voters.health(), &voters));
+        if self.view.down.as_deref() != down.as_deref() {
+            self.host.notice(Notice::Outage(down.as_deref()));
             self.view.down = down.map(Arc::from);
         }
-    }
-
-    pub(super) fn sample(&self, status: &Status) {
-        let (queue_bytes, queue_ops) = self.parts.wal_queue.queued();
-        let waiting = QueueLengths { queue_bytes, queue_ops, proposals: self.proposals.len() };
-        self.parts.metrics.core.sample(status, waiting, |peer| self.parts.transport.rtt(peer));
     }
 }

@@ -6,7 +6,7 @@
 use election::Micros;
 use replication::DiskSpace;
 
-use super::Driver;
+use super::{Host, Node};
 
 /// The time without progress after which a node counts as stuck. Committed entries normally arrive much sooner.
 const STUCK_AFTER: Micros = Micros::from_millis(500);
@@ -26,14 +26,14 @@ impl StuckDetector {
     }
 }
 
-impl Driver {
+impl<H: Host> Node<H> {
     pub(super) fn detect_stuck(&mut self, is_disk_stalled: bool) {
         let is_full = self.view.disk_space == DiskSpace::None;
-        let applied = self.parts.fold.applied();
+        let applied = self.shared.applier.applied();
         let is_behind =
-            (is_full || is_disk_stalled) && applied < self.parts.reports.highest_commit();
+            (is_full || is_disk_stalled) && applied < self.shared.reports.highest_commit();
         let is_stuck =
-            self.stuck.sample(self.parts.clock.now().monotonic, is_behind.then_some(applied));
+            self.stuck.sample(self.shared.clock.monotonic(), is_behind.then_some(applied));
         self.view.stuck = is_stuck.then_some(if is_full {
             "this node cannot follow the log, because its disk is full"
         } else {

@@ -2,9 +2,9 @@
 
 use replication::{ClusterConfig, RemovalReason, Role};
 
-use super::Driver;
+use super::{Host, Node};
 
-impl Driver {
+impl<H: Host> Node<H> {
     /// Compares the configuration that is about to become active with the current one.
     pub(super) fn log_voter_changes(&self, next: &ClusterConfig) {
         // A learner replays the changes of the past, which would read as new failures.
@@ -41,7 +41,7 @@ impl Driver {
         if !others.any(|member| member.node.0 == node && member.store.is_some()) {
             return "an operator removed or replaced it";
         }
-        match self.parts.replica.status().removal.filter(|_| self.view.role == Role::Leader) {
+        match self.replica.status().removal.filter(|_| self.view.role == Role::Leader) {
             Some(RemovalReason::Shutdown) => "it was shut down",
             Some(RemovalReason::Silent) => "it does not respond",
             Some(RemovalReason::DiskStalled) => "its disk is stalled",

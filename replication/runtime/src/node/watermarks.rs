@@ -1,33 +1,18 @@
 //! Tracks the peers' watermarks and this node's commit index, and persists them periodically.
 
-use std::{
-    io,
-    sync::mpsc::{SyncSender, sync_channel},
-    thread,
-    time::Duration,
-};
-
 use election::{Index, NodeId, VoterId};
 use replication::{Message, Watermark, Watermarks};
-use tokio::{task::spawn_blocking, time::sleep};
-
-use super::CoreError;
-use crate::datadir::peer_watermarks::WatermarkFile;
 
 /// Minimum report intervals between writes. The file's contents can be this stale.
 const WRITE_EVERY: u32 = 4;
 const CLOCKS_DIFFER_S: u64 = 2;
 /// An idle node stores the time at this interval.
 const STORE_TIME_EVERY_US: u64 = 600_000_000;
-/// Time allowed for sent messages to leave the process.
-const HALT_FLUSH_DELAY: Duration = Duration::from_millis(50);
 
-/// The watermarks and the thread that persists them.
+/// The watermarks, and the schedule of their writes.
 #[derive(Debug)]
-pub struct WatermarkStore {
+pub(super) struct WatermarkStore {
     watermarks: Watermarks,
-    /// `None` if there is no file or a write failed. Writing is not retried until the next start.
-    writer: Option<Writer>,
     has_changed: bool,
     /// Report intervals since the file was last written.
     intervals_since_write: u32,
@@ -35,18 +20,9 @@ pub struct WatermarkStore {
     stored_time_us: u64,
 }
 
-/// The thread that writes the file, one state at a time.
-#[derive(Debug)]
-struct Writer {
-    states: SyncSender<Watermarks>,
-    thread: thread::JoinHandle<()>,
-}
-
 impl WatermarkStore {
-    /// Starts from the opened file and the watermarks that it held.
-    pub fn new(file: Option<WatermarkFile>, watermarks: Watermarks) -> Self {
-        let writer = file.and_then(|file| Writer::start(file).map_err(log_write_failure).ok());
-        Self { watermarks, writer, has_changed: false, intervals_since_write: 0, stored_time_us: 0 }
+    pub(super) const fn new(watermarks: Watermarks) -> Self {
+        Self { watermarks, has_changed: false, intervals_since_write: 0, stored_time_us: 0 }
     }
 
     /// Returns the greeting for a peer: the last known watermark of its store.
@@ -77,7 +53,7 @@ impl WatermarkStore {
         self.watermarks.forks()
     }
 
-    /// Records this node's watermark. Called once per report interval.
+    /// Records this node's watermark.
     pub(super) fn record_own(&mut self, own: Watermark, clock_ahead_s: Option<i64>) {
         let clock_ahead_s = clock_ahead_s.unwrap_or(self.watermarks.clock_ahead_s);
         // Correct clocks differ by less than this, so smaller changes are ignored.
@@ -89,56 +65,21 @@ impl WatermarkStore {
             self.watermarks.committed = own.held;
             self.has_changed = true;
         }
+    }
+
+    /// Passes changed watermarks to `store`. Called once per report interval.
+    pub(super) fn store_if_due(&mut self, store: impl FnOnce(&Watermarks) -> bool) {
         self.intervals_since_write += 1;
-        if self.has_changed && self.intervals_since_write >= WRITE_EVERY {
-            let writer = self.writer.as_ref();
-            // While the disk is busy, the next report tries again.
-            if writer.is_none_or(|writer| writer.states.try_send(self.watermarks.clone()).is_ok()) {
-                (self.has_changed, self.intervals_since_write) = (false, 0);
-            }
+        // While the disk is busy, the next report tries again.
+        if self.has_changed && self.intervals_since_write >= WRITE_EVERY && store(&self.watermarks)
+        {
+            (self.has_changed, self.intervals_since_write) = (false, 0);
         }
     }
 
-    /// Writes the file a final time before the process exits.
-    pub(super) async fn close(mut self, own: Watermark) {
-        self.record_own(own, None);
-        let Some(Writer { states, thread }) = self.writer else { return };
-        let last = move || {
-            // A failed writer has already logged its error.
-            drop(states.send(self.watermarks));
-            drop(states);
-            drop(thread.join());
-        };
-        drop(spawn_blocking(last).await);
+    pub(super) fn into_inner(self) -> Watermarks {
+        self.watermarks
     }
-}
-
-impl Writer {
-    fn start(mut file: WatermarkFile) -> io::Result<Self> {
-        let (states, updates) = sync_channel::<Watermarks>(1);
-        let write = move || {
-            if let Some(error) = updates.iter().find_map(|watermarks| file.write(&watermarks).err())
-            {
-                log_write_failure(error);
-            }
-        };
-        let thread = thread::Builder::new().name("seen".to_owned()).spawn(write)?;
-        Ok(Self { states, thread })
-    }
-}
-
-/// Logs a write failure. The WAL is on the same disk, and its error explains the fix.
-#[expect(clippy::needless_pass_by_value, reason = "the error is consumed here")]
-fn log_write_failure(error: io::Error) {
-    tracing::warn!(%error, "cannot save the peers' watermarks; not retrying until the next start");
-}
-
-/// After a consensus halt, waits for the messages that explain it to reach the peers.
-pub(super) async fn on_fatal(error: CoreError) -> CoreError {
-    if matches!(error, CoreError::Halted { .. }) {
-        sleep(HALT_FLUSH_DELAY).await;
-    }
-    error
 }
 
 /// Logs an error if the message shows that this node's store was rolled back.

@@ -10,26 +10,26 @@ use super::storage::ClusterStorage;
 /// The core's status, published whenever it changes.
 #[derive(Clone, Debug, PartialEq)]
 pub struct CoreStatus {
-    pub(crate) role: Role,
-    pub(crate) term: Term,
-    pub(crate) leader: Option<NodeId>,
-    pub(crate) commit: Index,
-    pub(crate) config: Arc<ClusterConfig>,
+    pub role: Role,
+    pub term: Term,
+    pub leader: Option<NodeId>,
+    pub commit: Index,
+    pub config: Arc<ClusterConfig>,
     /// The node is joining a running cluster and has not been admitted yet.
-    pub(crate) is_joining: bool,
+    pub is_joining: bool,
     /// The cluster's feature level: commands that need a higher one must not be proposed.
-    pub(crate) level: u16,
+    pub level: u16,
     /// The node has caught up with the others once it has applied this index.
-    pub(crate) ready_index: Option<Index>,
-    pub(crate) disk_space: DiskSpace,
+    pub ready_index: Option<Index>,
+    pub disk_space: DiskSpace,
     /// The disk space of the cluster as a whole.
-    pub(crate) storage: ClusterStorage,
+    pub storage: ClusterStorage,
     /// The reason why this node's disk keeps it from following the log, if it does.
-    pub(crate) stuck: Option<&'static str>,
+    pub stuck: Option<&'static str>,
     /// The node is shutting down, and the others can continue without it.
     pub may_shut_down: bool,
-    /// Set while chat is down, with instructions for restoring it.
-    pub(crate) down: Option<Arc<str>>,
+    /// Set while the cluster is down, with instructions for restoring it.
+    pub down: Option<Arc<str>>,
 }
 
 impl CoreStatus {
@@ -53,8 +53,13 @@ impl CoreStatus {
         }
     }
 
+    /// Whether this node is the leader and has caught up. A leader that loses its quorum steps down.
+    pub fn leads(&self, me: NodeId, applied: u64) -> bool {
+        self.leader == Some(me) && self.ready_index.is_some_and(|ready| applied >= ready.0)
+    }
+
     /// The reason why this node can serve neither writes nor linearizable reads, if it knows one.
-    pub(crate) fn outage(&self) -> Option<Arc<str>> {
+    pub fn outage(&self) -> Option<Arc<str>> {
         self.down.clone().or_else(|| self.stuck.map(Arc::from))
     }
 }

@@ -19,7 +19,7 @@ pub enum HashComparison {
 
 impl HashComparison {
     /// Ranks results, so that the worst of several can be selected.
-    pub(crate) const fn severity(&self) -> u8 {
+    pub const fn severity(&self) -> u8 {
         match self {
             Self::Agrees => 0,
             Self::Split { .. } => 1,
@@ -30,7 +30,7 @@ impl HashComparison {
 
 /// Compares this node's hash at `index` with those that voters reported. `reported` includes this node's own if it
 /// is a voter.
-pub(crate) fn compare_hashes(
+pub(super) fn compare_hashes(
     index: u64,
     own: u64,
     reported: &[u64],

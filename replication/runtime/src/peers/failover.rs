@@ -2,9 +2,9 @@
 //!
 //! These types are sent between nodes as postcard, which is positional. Do not add, reorder or skip fields.
 
-use std::{collections::BTreeMap, time::Instant};
+use std::collections::BTreeMap;
 
-use election::NodeId;
+use election::{Micros, NodeId};
 use replication::ClusterConfig;
 use serde::{Deserialize, Serialize};
 
@@ -12,17 +12,17 @@ use super::{PeerRecord, Report, Reports};
 use crate::clock::ClockGap;
 
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
-pub(crate) struct FailoverReport {
-    pub(crate) heartbeat_ms: u64,
-    pub(crate) fence: Option<FenceStatus>,
+pub struct FailoverReport {
+    pub heartbeat_ms: u64,
+    pub fence: Option<FenceStatus>,
     /// The peers on the same host. Their locks replace the fence command.
-    pub(crate) locks: Vec<u64>,
-    pub(crate) clock_gap: Option<ClockGap>,
+    pub locks: Vec<u64>,
+    pub clock_gap: Option<ClockGap>,
 }
 
 /// The state of a node's fence command since the node started.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-#[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct FenceStatus {
     /// `[cluster] fence_timeout_ms`; null if it is not set.
     pub timeout_ms: Option<u64>,
@@ -34,7 +34,7 @@ pub struct FenceStatus {
 
 /// A failed run of a fence command.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-#[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct FenceFailure {
     /// The node that was to be switched off.
     pub node: u64,
@@ -44,7 +44,7 @@ pub struct FenceFailure {
 
 /// A run of a fence command that an operator requested.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-#[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct FenceDrill {
     /// The drill's number, counted from 1 at each start of the node that runs it.
     pub number: u64,
@@ -58,20 +58,16 @@ pub struct FenceDrill {
 
 /// A fence failure as the cluster status uses it.
 #[derive(Clone, Debug)]
-pub(super) struct FailedFence {
-    pub(super) by: u64,
-    pub(super) node: u64,
-    pub(super) error: String,
+pub struct FailedFence {
+    pub by: u64,
+    pub node: u64,
+    pub error: String,
     /// A failover between these two nodes uses a lock, not the command.
-    pub(super) has_lock: bool,
+    pub has_lock: bool,
 }
 
 impl Report {
-    pub(crate) fn with_failover(
-        mut self,
-        failover: FailoverReport,
-        clock_gap: Option<ClockGap>,
-    ) -> Self {
+    pub fn with_failover(mut self, failover: FailoverReport, clock_gap: Option<ClockGap>) -> Self {
         self.extension.failover = Some(FailoverReport { clock_gap, ..failover });
         self
     }
@@ -85,12 +81,12 @@ impl PeerRecord {
 
 impl Reports {
     /// The fence timeout in a peer's last report.
-    pub(crate) fn fence_timeout_ms(&self, node: NodeId) -> Option<u64> {
+    pub fn fence_timeout_ms(&self, node: NodeId) -> Option<u64> {
         self.nodes().get(&node)?.failover()?.fence.as_ref()?.timeout_ms
     }
 
     /// The longest heartbeat interval of the connected nodes, including this one.
-    pub(crate) fn slowest_heartbeat_ms(&self) -> Option<u64> {
+    pub fn slowest_heartbeat_ms(&self) -> Option<u64> {
         self.nodes()
             .values()
             .filter_map(PeerRecord::failover)
@@ -99,7 +95,7 @@ impl Reports {
     }
 
     /// Whether a peer reported after `until` over a link that was up at `since`, so that it has not restarted.
-    pub(crate) fn stayed_up(&self, node: NodeId, since: Instant, until: Instant) -> bool {
+    pub fn stayed_up(&self, node: NodeId, since: Micros, until: Micros) -> bool {
         self.nodes().get(&node).is_some_and(|record| {
             record.linked.is_some_and(|linked| linked <= since) && record.last > Some(until)
         })

@@ -10,7 +10,7 @@ use super::{PeerRecord, Report, Reports};
 
 /// A store that the reporting node found to have a forked history.
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Serialize)]
-pub(super) struct ReportedFork {
+pub struct ReportedFork {
     node: u64,
     store: u128,
     index: u64,
@@ -18,7 +18,7 @@ pub(super) struct ReportedFork {
 
 /// A member whose disk holds another history.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize)]
-#[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ForkView {
     /// The member's node id.
     pub node: u64,
@@ -28,7 +28,7 @@ pub struct ForkView {
 
 impl Report {
     /// Adds the stores that the node found to have a forked history.
-    pub(crate) fn with_forks(mut self, forks: impl Iterator<Item = (VoterId, Index)>) -> Self {
+    pub fn with_forks(mut self, forks: impl Iterator<Item = (VoterId, Index)>) -> Self {
         let reported = |(store, index): (VoterId, Index)| ReportedFork {
             node: store.node.0,
             store: store.store.0,
@@ -41,7 +41,7 @@ impl Report {
 
 impl Reports {
     /// The number of members whose history has forked.
-    pub(crate) fn fork_count(&self, config: &ClusterConfig) -> u64 {
+    pub fn fork_count(&self, config: &ClusterConfig) -> u64 {
         reported_forks(&self.nodes(), config).len() as u64
     }
 }
@@ -59,12 +59,4 @@ pub(super) fn reported_forks(
     let forks = reports.flat_map(|(report, _)| &report.extension.forks).filter(is_member);
     let by_node: BTreeMap<u64, u64> = forks.map(|fork| (fork.node, fork.index)).collect();
     by_node.into_iter().map(|(node, index)| ForkView { node, index }).collect()
-}
-
-/// The status summary, preceded by a warning for each fork.
-pub(super) fn with_warning(summary: String, forks: &[ForkView]) -> String {
-    let warnings = forks.iter().map(|ForkView { node, index }| {
-        format!("node {node} has a forked history (it differs at index {index})")
-    });
-    warnings.chain([summary]).collect::<Vec<_>>().join("; ")
 }

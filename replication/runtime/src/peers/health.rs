@@ -1,20 +1,20 @@
 //! Cluster health: the number of copies of a write, the failures that are currently tolerated, and the nodes to
-//! start when chat is down.
+//! start when the cluster is down.
 //!
 //! Invariant: fault tolerance is never overstated. A failure here means that the process exits.
-//! While one of the last two voters is paused or partitioned, chat is unavailable.
+//! While one of the last two voters is paused or partitioned, the cluster is unavailable.
 
 use std::collections::BTreeMap;
 
 use replication::{ClusterConfig, Mode};
 use serde::{Deserialize, Serialize};
 
-use super::{failover::FailedFence, health_summary, links::Cause, problems::NodeProblem};
+use super::{failover::FailedFence, links::Cause, problems::NodeProblem};
 
 /// Silence after which a voter may be down. It normally responds every 50 ms.
-pub(super) const SILENT_MS: u64 = 200;
+pub const SILENT_MS: u64 = 200;
 /// Silence after which a voter is not expected back soon.
-pub(super) const DOWN_MS: u64 = 1_000;
+pub const DOWN_MS: u64 = 1_000;
 /// Time from removing an unresponsive voter until the next failure is tolerated.
 const REMOVAL_MS: u64 = 300;
 /// If removing an unresponsive voter is overdue by this much, something else is blocking it.
@@ -22,20 +22,20 @@ const OVERDUE_MS: u64 = 2_000;
 
 /// The voters and quorum rules of a node's current configuration, as it reports them.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
-pub(super) struct Voting {
+pub struct Voting {
     /// Term and index of the configuration entry. Configurations are ordered by this pair.
-    pub(super) at: (u64, u64),
-    mode: VotingMode,
-    pub(super) voters: Vec<u64>,
-    auto_shrink: bool,
-    pub(super) dead_after_ms: u64,
-    solo_after_ms: u64,
+    pub at: (u64, u64),
+    pub mode: VotingMode,
+    pub voters: Vec<u64>,
+    pub auto_shrink: bool,
+    pub dead_after_ms: u64,
+    pub solo_after_ms: u64,
     /// The configured minimum number of copies. If it is 2, a sole voter rejects writes.
-    min_copies: u8,
+    pub min_copies: u8,
 }
 
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Serialize)]
-enum VotingMode {
+pub enum VotingMode {
     Majority,
     Pair,
     Armed { survivor: u64 },
@@ -45,59 +45,75 @@ enum VotingMode {
 
 /// This node's current view of the voters.
 #[derive(Clone, Debug)]
-pub(super) struct VoterView {
-    pub(super) voting: Voting,
+pub struct VoterView {
+    pub voting: Voting,
     /// The leader, if it is reachable.
-    pub(super) leader: Option<u64>,
+    pub leader: Option<u64>,
     /// The leader's configuration is committed, so it can propose another.
-    pub(super) is_settled: bool,
+    pub is_settled: bool,
     /// Duration of each voter's silence. Unlisted voters are responsive.
-    pub(super) silent_ms: BTreeMap<u64, u64>,
+    pub silent_ms: BTreeMap<u64, u64>,
     /// The voters of a fenced pair that may continue as sole voter with proof that the other is down.
-    pub(super) may_go_solo: Vec<u64>,
+    pub may_go_solo: Vec<u64>,
     /// The voters that make nothing durable because their disks are full.
-    pub(super) full: Vec<u64>,
+    pub full: Vec<u64>,
     /// The voters that cannot become sole voter, because their log is corrupt or they are draining.
-    pub(super) cannot_go_solo: Vec<u64>,
+    pub cannot_go_solo: Vec<u64>,
     /// The voters that cannot read all of their logs.
-    pub(super) corrupt: Vec<u64>,
+    pub corrupt: Vec<u64>,
     /// Pairs of nodes in which the first receives nothing from the second.
-    pub(super) unreachable: Vec<(u64, u64)>,
+    pub unreachable: Vec<(u64, u64)>,
     /// Unreachable members, including non-voters.
-    pub(super) down: Vec<u64>,
+    pub down: Vec<u64>,
     /// Whether this node is a member or in contact with the cluster. Otherwise the others may be serving without
     /// its knowledge.
-    pub(super) is_informed: bool,
+    pub is_informed: bool,
     /// The voters that run on a different store than the configuration names. They count as unresponsive.
-    pub(super) lost_disks: Vec<u64>,
+    pub lost_disks: Vec<u64>,
     /// The reachable node with the most data.
-    pub(super) best_copy: Option<u64>,
+    pub best_copy: Option<u64>,
     /// Fence commands whose last run failed.
-    pub(super) failed_fences: Vec<FailedFence>,
-    pub(super) problems: Vec<NodeProblem>,
+    pub failed_fences: Vec<FailedFence>,
+    pub problems: Vec<NodeProblem>,
 }
 
 /// The cluster's current availability and fault tolerance.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(crate) struct ClusterHealth {
-    pub(crate) voters: Vec<u64>,
-    pub(crate) serves: bool,
+pub struct ClusterHealth {
+    pub voters: Vec<u64>,
+    pub serves: bool,
     /// The minimum number of disks that hold an acknowledged write.
-    pub(crate) copies: usize,
+    pub copies: usize,
     /// The maximal sets of voters whose simultaneous failure is tolerated.
-    pub(crate) survives: Vec<Vec<u64>>,
+    pub survives: Vec<Vec<u64>>,
     /// Seconds until another failure is tolerated, if none is now.
-    pub(crate) ready_in_s: Option<u64>,
-    /// The minimal sets of nodes that restore chat when started.
-    pub(crate) needs: Vec<Vec<u64>>,
+    pub ready_in_s: Option<u64>,
+    /// The minimal sets of nodes that restore service when started.
+    pub needs: Vec<Vec<u64>>,
     /// No leader can be elected without a disk that is lost.
-    pub(crate) needs_recovery: bool,
-    /// A one-sentence description.
-    pub(crate) summary: String,
+    pub needs_recovery: bool,
+}
+
+impl ClusterHealth {
+    /// Says in general words how to restore a cluster that is down.
+    #[must_use]
+    pub fn describe_outage(&self) -> String {
+        if self.needs_recovery {
+            return "the cluster is down: no leader can be elected without a disk that is lost"
+                .to_owned();
+        }
+        let set = |nodes: &Vec<u64>| {
+            Vec::from_iter(nodes.iter().map(|node| format!("node {node}"))).join(" and ")
+        };
+        format!(
+            "the cluster is down: start {}",
+            Vec::from_iter(self.needs.iter().map(set)).join(", or ")
+        )
+    }
 }
 
 impl Voting {
-    pub(super) fn new(config: &ClusterConfig, at: (u64, u64)) -> Self {
+    pub fn new(config: &ClusterConfig, at: (u64, u64)) -> Self {
         let settings = config.settings;
         Self {
             at,
@@ -116,7 +132,7 @@ impl Voting {
         }
     }
 
-    pub(super) const fn mode_name(&self) -> &'static str {
+    pub const fn mode_name(&self) -> &'static str {
         match self.mode {
             VotingMode::Majority => "majority",
             VotingMode::Pair => "pair",
@@ -137,7 +153,7 @@ impl Voting {
 }
 
 impl VoterView {
-    pub(super) fn health(&self) -> ClusterHealth {
+    pub fn health(&self) -> ClusterHealth {
         let mut health = ClusterHealth {
             voters: self.voting.voters.clone(),
             serves: self.serves(),
@@ -146,7 +162,6 @@ impl VoterView {
             ready_in_s: None,
             needs: self.needs(),
             needs_recovery: false,
-            summary: String::new(),
         };
         // Starting a node does not bring its lost disk back.
         let is_intact = |set: &Vec<u64>| !set.iter().any(|node| self.lost_disks.contains(node));
@@ -156,7 +171,7 @@ impl VoterView {
             health.needs_recovery = !health.needs.is_empty() && self.fences_lost_disk().is_none();
         }
         health.ready_in_s = self.ready_in_s(&health);
-        health.summary = health_summary::summary(&health, self);
+
         health
     }
 
@@ -165,7 +180,7 @@ impl VoterView {
     }
 
     /// Voters that have been silent for less than this.
-    pub(super) fn responsive_within(&self, ms: u64) -> Vec<u64> {
+    pub fn responsive_within(&self, ms: u64) -> Vec<u64> {
         self.voting.voters.iter().copied().filter(|node| self.silence(*node) < ms).collect()
     }
 
@@ -186,7 +201,7 @@ impl VoterView {
     }
 
     /// The reason why this node cannot be reached, if it may be running.
-    pub(super) fn network_problem(&self, node: u64) -> Option<&NodeProblem> {
+    pub fn network_problem(&self, node: u64) -> Option<&NodeProblem> {
         let mut problems = self.problems.iter();
         problems.find(|it| it.node == node && !matches!(it.cause, Cause::Process | Cause::Disk))
     }
@@ -240,7 +255,7 @@ impl VoterView {
 
     /// Returns `(voter, peer)` if the peer in a fenced pair has lost its disk, and the voter can continue alone once
     /// the peer is down.
-    pub(super) fn fences_lost_disk(&self) -> Option<(u64, u64)> {
+    pub fn fences_lost_disk(&self) -> Option<(u64, u64)> {
         let [lost] = *self.lost_disks else { return None };
         let voter = self.other(lost).filter(|_| self.voting.mode == VotingMode::Fenced)?;
         let is_able = self.may_go_solo.contains(&voter)
@@ -270,7 +285,7 @@ impl VoterView {
     }
 
     /// Returns the sets of nodes to start. Empty if the running nodes can recover by themselves.
-    fn needs(&self) -> Vec<Vec<u64>> {
+    pub fn needs(&self) -> Vec<Vec<u64>> {
         let responsive = self.responsive_within(DOWN_MS);
         let down_voters =
             self.voting.voters.iter().copied().filter(|node| !responsive.contains(node));
@@ -315,19 +330,19 @@ impl VoterView {
     }
 
     /// Whether a sole voter rejects writes because of `min_copies`. It still serves reads.
-    pub(super) fn rejects_writes(&self) -> bool {
+    pub fn rejects_writes(&self) -> bool {
         self.voting.mode == VotingMode::Solo && self.voting.min_copies > 1
     }
 
     /// Returns the sole voter if it cannot lead until its log is repaired.
-    pub(super) fn awaits_repair(&self) -> Option<u64> {
+    pub fn awaits_repair(&self) -> Option<u64> {
         let [only] = *self.voting.voters else { return None };
         (self.leader.is_none() && self.corrupt.contains(&only)).then_some(only)
     }
 
     /// Whether the cluster is waiting for a voter that may be running but unreachable. If it were known to be down,
     /// the other voter would have continued alone.
-    pub(super) fn awaits_voter(&self) -> bool {
+    pub fn awaits_voter(&self) -> bool {
         let responsive = self.responsive_within(DOWN_MS);
         self.voting.mode != VotingMode::Majority
             && (self.leader.is_some() || self.can_continue(&responsive))
@@ -367,7 +382,3 @@ fn smallest(nodes: &[u64], is_enough: impl Fn(&[u64]) -> bool) -> Vec<Vec<u64>> 
 fn is_superset(set: &[u64], part: &[u64]) -> bool {
     part.iter().all(|node| set.contains(node))
 }
-
-#[cfg(test)]
-#[path = "../../../../bin/node/engine/src/peers/health/tests.rs"]
-mod tests;

@@ -13,15 +13,15 @@ use super::{CoreStatus, PeerRecord, Report, Reports};
 
 /// A node's measurements.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
-pub(crate) struct LinksReport {
-    pub(crate) links: Vec<(u64, LinkState)>,
+pub struct LinksReport {
+    pub links: Vec<(u64, LinkState)>,
     /// The median of the recent fsync times.
-    pub(crate) fsync_us: Option<u64>,
-    pub(crate) is_disk_stalled: bool,
+    pub fsync_us: Option<u64>,
+    pub is_disk_stalled: bool,
 }
 
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Serialize)]
-pub(crate) enum LinkState {
+pub enum LinkState {
     Up { rtt_us: u64, loss_per_mille: u64 },
     Down(Option<Cause>),
 }
@@ -29,7 +29,7 @@ pub(crate) enum LinkState {
 /// The reason why a node takes no part, or a link is down.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
-#[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum Cause {
     /// Its host refuses connections to the client port, so the process is not running.
     Process,
@@ -49,7 +49,7 @@ pub enum Cause {
 
 /// The link from one node to another.
 #[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct LinkView {
     /// The node at the other end.
     pub node: u64,
@@ -64,7 +64,7 @@ pub struct LinkView {
 }
 
 impl LinksReport {
-    pub(super) fn views(&self) -> Vec<LinkView> {
+    pub fn views(&self) -> Vec<LinkView> {
         let view = |&(node, state)| match state {
             LinkState::Up { rtt_us, loss_per_mille } => LinkView {
                 node,
@@ -96,7 +96,7 @@ impl LinksReport {
 }
 
 impl Report {
-    pub(crate) fn with_links(mut self, links: LinksReport) -> Self {
+    pub fn with_links(mut self, links: LinksReport) -> Self {
         self.extension.links = Some(links);
         self
     }
@@ -110,16 +110,16 @@ impl PeerRecord {
 
 impl Reports {
     /// Sets the time for which a working link may deliver nothing.
-    pub(crate) fn set_slack(&self, slack: Micros) {
+    pub fn set_slack(&self, slack: Micros) {
         self.slack_us.store(slack.0, Ordering::Relaxed);
     }
 
-    pub(crate) fn slack(&self) -> Duration {
-        Duration::from_micros(self.slack_us.load(Ordering::Relaxed))
+    pub fn slack(&self) -> Micros {
+        Micros(self.slack_us.load(Ordering::Relaxed))
     }
 
     /// Whether a peer reports the loss of packets to this node, which only the sender can count.
-    pub(crate) fn has_inbound_loss(&self) -> bool {
+    pub fn has_inbound_loss(&self) -> bool {
         let is_lossy = |links: &LinksReport| {
             matches!(links.link(self.me.0), Some(LinkState::Up { loss_per_mille: 1.., .. }))
         };
@@ -127,7 +127,7 @@ impl Reports {
     }
 
     /// Each voter's round trip to a majority, for those that reach all other voters.
-    pub(crate) fn quorum_rtts(&self, config: &ClusterConfig) -> Vec<(NodeId, Micros)> {
+    pub fn quorum_rtts(&self, config: &ClusterConfig) -> Vec<(NodeId, Micros)> {
         let nodes = self.nodes();
         let reaches_all = |links: &&LinksReport| {
             links.voter_rtts(config).flatten().count() + 1 == config.voters.len()
@@ -140,7 +140,7 @@ impl Reports {
     }
 
     /// The longer of the two round trips in a commit: from this node to the leader, and from there to a quorum.
-    pub(crate) fn commit_rtt(&self, view: &CoreStatus) -> Duration {
+    pub fn commit_rtt(&self, view: &CoreStatus) -> Duration {
         let (nodes, leader) = (self.nodes(), view.leader.unwrap_or(self.me));
         let voters = view.config.voters.iter().map(|member| member.node).collect::<Vec<_>>();
         let rtt = commit_rtt(self.me, leader, &voters, |node| nodes.get(&node)?.links());
@@ -148,17 +148,17 @@ impl Reports {
     }
 
     /// Whether a peer's reports have stopped.
-    pub(crate) fn is_silent(&self, node: NodeId) -> bool {
+    pub fn is_silent(&self, node: NodeId) -> bool {
         let last = self.nodes().get(&node).and_then(|record| record.last);
         last.is_some_and(|last| !self.is_recent(last))
     }
 
     /// Records the result of connecting to the client port of a peer whose link is down.
-    pub(crate) fn set_probed(&self, node: NodeId, cause: Option<Cause>) {
+    pub fn set_probed(&self, node: NodeId, cause: Option<Cause>) {
         self.nodes().entry(node).or_default().probed = cause;
     }
 
-    pub(crate) fn probed(&self, node: NodeId) -> Option<Cause> {
+    pub fn probed(&self, node: NodeId) -> Option<Cause> {
         self.nodes().get(&node)?.probed
     }
 }

@@ -9,7 +9,7 @@ use super::links::{Cause, LinkState, LinksReport};
 
 /// A fault whose cause is known.
 #[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct NodeProblem {
     /// The affected node.
     pub node: u64,

@@ -1,33 +1,19 @@
-//! The part of a report that the operator controls: the hold of the feature level, and the sections of `node.toml`
+//! The part of a report that the operator controls: the hold of the feature level, and the application's settings
 //! that should be the same on all nodes.
-
-use std::collections::{BTreeMap, BTreeSet};
 
 use election::NodeId;
 use replication::ClusterConfig;
 use serde::{Deserialize, Serialize};
 
 use super::{Report, Reports};
-use crate::{
-    config::{Config, Sso},
-    datadir::level_hold::{Hold, HoldFile},
-    feature_level,
-};
-
-const SECTIONS: [&str; 3] = ["sso", "outbound", "push"];
+use crate::datadir::level_hold::{Hold, HoldFile};
 
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Serialize)]
-pub(super) struct SetupReport {
+pub struct SetupReport {
     /// The hold that the node has stored.
     hold: Hold,
-    /// A checksum of each of [`SECTIONS`].
-    sections: [u32; 3],
-}
-
-impl SetupReport {
-    pub(super) fn section_checksums(self) -> BTreeMap<&'static str, String> {
-        SECTIONS.into_iter().zip(self.sections.map(|sum| format!("{sum:08x}"))).collect()
-    }
+    /// Checksums of three groups of settings.
+    pub checksums: [u32; 3],
 }
 
 /// The part of a peer's last report that still counts when its link is lost.
@@ -45,29 +31,28 @@ impl LastKnown {
 }
 
 impl Report {
-    pub(crate) fn with_setup(mut self, reports: &Reports) -> Self {
+    pub fn with_setup(mut self, reports: &Reports) -> Self {
         self.extension.setup =
-            Some(SetupReport { hold: reports.hold.stored(), sections: reports.sections });
+            Some(SetupReport { hold: reports.hold.stored(), checksums: reports.checksums });
         self
     }
 }
 
 impl Reports {
-    /// Creates the reports of a node, with the hold that its data directory has.
+    /// Adds the hold that the data directory has, and the checksums of the application's settings.
     #[must_use]
-    pub fn of_node(config: &Config) -> Self {
-        let hold = HoldFile::open(&config.node.data_dir);
-        Self { hold, sections: checksums(config), ..Self::new(config.node.id) }
+    pub fn with_setup(self, hold: HoldFile, checksums: [u32; 3]) -> Self {
+        Self { hold, checksums, ..self }
     }
 
     /// The newest hold that this node has heard of.
-    pub(crate) fn newest_hold(&self) -> Hold {
+    pub fn newest_hold(&self) -> Hold {
         let nodes = self.nodes();
         nodes.values().filter_map(|it| Some(it.known?.hold)).fold(self.hold.stored(), Hold::max)
     }
 
     /// A reachable peer that supports holds, and has yet to store this one.
-    pub(crate) fn lacks_hold(&self, hold: Hold) -> Option<NodeId> {
+    pub fn lacks_hold(&self, hold: Hold) -> Option<NodeId> {
         self.nodes().iter().find_map(|(node, record)| {
             let (report, when) = record.report.as_ref()?;
             (self.is_recent(*when) && report.extension.setup?.hold < hold).then_some(*node)
@@ -76,9 +61,9 @@ impl Reports {
 
     /// The members that may have a hold that nobody else knows of, because they have not reported since this node
     /// started. An upgrade waits for them, unless the operator has released it. A new cluster is at level 1.
-    pub(crate) fn level_awaits(&self, config: &ClusterConfig) -> Vec<u64> {
+    pub fn level_awaits(&self, config: &ClusterConfig) -> Vec<u64> {
         let agreed = config.level.max(self.hold.stored().released_to);
-        if config.level <= 1 || agreed >= feature_level::supported() {
+        if config.level <= 1 || agreed >= self.level {
             return Vec::new();
         }
         let nodes = self.nodes();
@@ -89,23 +74,4 @@ impl Reports {
             .map(|node| node.0)
             .collect()
     }
-}
-
-/// Leaves out the order of lists, and the paths and proxy addresses, which may differ between hosts.
-fn checksums(Config { sso, outbound, push, .. }: &Config) -> [u32; 3] {
-    let sso = sso.iter().flat_map(|Sso { client, required_group, .. }| {
-        [&client.issuer, &client.client_id, &client.groups_claim]
-            .into_iter()
-            .chain(&client.scopes)
-            .chain(&client.trusted_audiences)
-            .chain(required_group)
-    });
-    let networks = outbound.allowed_networks.iter().map(ToString::to_string);
-    let options = format!("{} {}", outbound.proxy.is_some(), outbound.ca_file.is_some());
-    let sections: [BTreeSet<String>; 3] = [
-        sso.cloned().collect(),
-        networks.chain(outbound.allowed_hosts.iter().cloned()).chain([options]).collect(),
-        push.hosts.iter().cloned().chain([push.delay.as_millis().to_string()]).collect(),
-    ];
-    sections.map(|values| crc32fast::hash(Vec::from_iter(values).join("\n").as_bytes()))
 }

@@ -15,35 +15,35 @@ pub(super) const SPARE_BYTES: u64 = 16 << 20;
 const COPIES_OF_FILE: u64 = 3;
 
 #[derive(Clone, Copy, Debug, Default, Deserialize, PartialEq, Serialize)]
-pub(super) struct StorageReport {
+pub struct StorageReport {
     is_under_pressure: bool,
-    pub(super) activity: HistoryActivity,
+    pub activity: HistoryActivity,
 }
 
-/// The current work of a node's history worker.
+/// The current work of a node's archiver.
 #[derive(Clone, Copy, Debug, Default, Deserialize, PartialEq, Serialize)]
-pub(crate) struct HistoryActivity {
+pub struct HistoryActivity {
     /// A checkpoint has yet to be written, or a compaction is running.
-    pub(crate) is_busy: bool,
+    pub is_busy: bool,
     /// The progress of a state transfer.
-    pub(crate) copied_bytes: Option<u64>,
+    pub copied_bytes: Option<u64>,
 }
 
 /// The disk space of the voters that have reported recently.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(crate) struct ClusterStorage {
+pub struct ClusterStorage {
     /// The leader or most voters are below their reserve, so new content is refused.
-    pub(crate) is_full: bool,
+    pub is_full: bool,
     /// The least room above the reserve among the voters that are under pressure. A voter that is already below its
     /// reserve does not count, because the others can continue without it.
-    pub(crate) room_under_pressure: Option<u64>,
+    pub room_under_pressure: Option<u64>,
     /// A voter is below its reserve, and all are ready for a checkpoint. Each checkpoint starts a segment, so one that
     /// a node cannot process yet would only take more of its space.
-    pub(crate) wants_checkpoint: bool,
+    pub wants_checkpoint: bool,
 }
 
 impl Report {
-    pub(crate) fn with_storage(mut self, space: FreeSpace, activity: HistoryActivity) -> Self {
+    pub fn with_storage(mut self, space: FreeSpace, activity: HistoryActivity) -> Self {
         self.extension.spare = Some(space.spare_bytes() / SPARE_BYTES);
         self.extension.storage =
             StorageReport { is_under_pressure: space.is_under_pressure(), activity };
@@ -56,7 +56,7 @@ impl Report {
 }
 
 impl Reports {
-    pub(crate) fn storage(&self, view: &CoreStatus) -> ClusterStorage {
+    pub fn storage(&self, view: &CoreStatus) -> ClusterStorage {
         let nodes = self.nodes();
         let (mut storage, mut short, mut is_busy) = (ClusterStorage::default(), 0, false);
         for voter in &view.config.voters {
@@ -80,7 +80,7 @@ impl Reports {
     }
 
     /// The highest commit index that a node has reported.
-    pub(crate) fn highest_commit(&self) -> u64 {
+    pub fn highest_commit(&self) -> u64 {
         self.nodes()
             .values()
             .filter_map(|record| Some(record.report.as_ref()?.0.commit))
@@ -89,7 +89,7 @@ impl Reports {
     }
 
     /// Returns a reachable node that lacks the disk space for a file of this size, if any.
-    pub(crate) fn lacks_space_for(&self, bytes: u64, config: &ClusterConfig) -> Option<NodeId> {
+    pub fn lacks_space_for(&self, bytes: u64, config: &ClusterConfig) -> Option<NodeId> {
         let nodes = self.nodes();
         let lacks_space = |member: &&Member| {
             let report = nodes.get(&member.node).and_then(|record| record.report.as_ref());

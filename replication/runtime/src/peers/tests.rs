@@ -4,7 +4,7 @@ use super::{
     storage::{HistoryActivity, SPARE_BYTES},
     *,
 };
-use crate::datadir::free_space::FreeSpace;
+use crate::{datadir::free_space::FreeSpace, testkit};
 
 fn report() -> Report {
     Report {
@@ -63,12 +63,12 @@ fn reports_are_compatible_across_versions() {
         Report::decode(&level_9[..level_9.len() - 3]),
         Some((with_failover.clone(), volatile))
     );
-    let sealed = with_failover.with_seal_key(Some([7; 8]));
+    let sealed = with_failover.with_key_id(Some([7; 8]));
     let level_13 = of_0_4(&sealed);
     let level_13 = &level_13[..level_13.len() - 2];
     assert_eq!(Report::decode(level_13), Some((sealed.clone(), volatile)), "0.3.0");
     let newest = sealed.with_links(LinksReport { fsync_us: Some(3), ..LinksReport::default() });
-    let newest = newest.with_setup(&Reports::new(NodeId(1)));
+    let newest = newest.with_setup(&testkit::reports());
     let space =
         FreeSpace { free_bytes: 40 * SPARE_BYTES + 1, total_bytes: 1 << 40, reserve_bytes: 1 };
     let newest =
@@ -78,7 +78,7 @@ fn reports_are_compatible_across_versions() {
     assert!(newest.encode(timed).starts_with(&before[..before.len() - 6]));
     assert_eq!(Report::decode(&newest.encode(timed)), Some((newest, timed)));
     // This is what the first release sends, and how it reads today's report.
-    let first = postcard::to_allocvec(&report()).unwrap();
+    let first = report().encode(VolatileStats::default()).slice(..23);
     assert_eq!(
         Report::decode(&first),
         Some((report(), VolatileStats::default())),
@@ -88,9 +88,71 @@ fn reports_are_compatible_across_versions() {
     assert_eq!(Report::decode(&first[..first.len() - 1]), None);
 }
 
+/// Released nodes decode these bytes, so they never change. New fields are appended.
+#[test]
+fn a_report_has_its_released_bytes() {
+    let config = ClusterConfig::genesis(vec![testkit::member(1)], replication::Settings::default());
+    let settings = config.settings;
+    let fence = failover::FenceStatus { timeout_ms: Some(9), failures: Vec::new(), drill: None };
+    let links = vec![
+        (2, links::LinkState::Up { rtt_us: 4, loss_per_mille: 5 }),
+        (3, links::LinkState::Down(Some(Cause::Dns))),
+    ];
+    let space = FreeSpace { free_bytes: 40 * SPARE_BYTES, total_bytes: 1 << 40, reserve_bytes: 0 };
+    let mut report = report()
+        .with_storage(space, HistoryActivity { is_busy: true, copied_bytes: Some(7) })
+        .with_failover(
+            FailoverReport {
+                heartbeat_ms: 50,
+                fence: Some(fence),
+                locks: vec![2],
+                clock_gap: None,
+            },
+            None,
+        )
+        .with_forks([(VoterId { node: NodeId(3), store: StoreId(4) }, Index(5))].into_iter())
+        .with_key_id(Some([7; 8]))
+        .with_links(LinksReport { links, fsync_us: Some(3), is_disk_stalled: true })
+        .with_setup(&testkit::reports().with_setup(HoldFile::default(), [1, 2, 3]));
+    report.extension.disk_space = Some(ReportedDiskSpace::Low);
+    report.extension.unreachable = vec![3];
+    let volatile = VolatileStats {
+        clock_us: Some(8),
+        disk: Some(Watermark { run: 6, ..Watermark::default() }),
+        own_clock_us: Some(9),
+    };
+    let expected: [&[u8]; 14] = [
+        b"\x02\x07\x01\x01\xac\x02\xab\x02\xac\x02\x05\x050.1.0\x00\x01\x00\x80\x02\x09",
+        &[1, 1],                                  // Disk space.
+        &[0],                                     // Votes.
+        &[1, 8],                                  // The median clock.
+        &[6, 0, 0, 0],                            // The watermark.
+        &[1, 3],                                  // Unreachable voters.
+        &[1, 40],                                 // Spare space.
+        &[1, 50, 1, 1, 9, 0, 0, 1, 2, 0],         // Failover.
+        &[1, 9],                                  // The sender's clock.
+        &[1, 3, 4, 5],                            // Forks.
+        &[1, 7, 7, 7, 7, 7, 7, 7, 7],             // The key id.
+        &[1, 2, 2, 0, 4, 5, 3, 1, 1, 2, 1, 3, 1], // Links.
+        &[1, 0, 0, 0, 1, 2, 3],                   // Setup.
+        &[0, 1, 1, 7],                            // Storage.
+    ];
+    assert_eq!(report.encode(volatile), expected.concat());
+    assert_eq!(Report::decode(&expected.concat()), Some((report, volatile)));
+
+    let settings = replication::Settings {
+        auto_shrink: true,
+        dead_after: Micros(5_000),
+        solo_after: Micros(6_000),
+        ..settings
+    };
+    let voting = health::Voting::new(&ClusterConfig { settings, ..config }, (2, 3));
+    assert_eq!(postcard::to_allocvec(&voting).unwrap(), [2, 3, 4, 1, 1, 1, 5, 6, 1]);
+}
+
 #[test]
 fn node_without_space_for_a_file_is_found_while_reachable() {
-    let reports = Reports::new(NodeId(1));
+    let reports = testkit::reports();
     let member = |node| Member {
         node: NodeId(node),
         store: None,

@@ -1,10 +1,7 @@
 //! Builds this node's view of the voters. It comes from the leader, which is in constant contact with them, or from
 //! the nodes' own reports while there is no leader.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Instant,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use election::{Micros, NodeId};
 use replication::{Role, Status};
@@ -47,13 +44,7 @@ struct LeaderInfo {
 impl Reports {
     /// Builds this node's voter information. The terms are those of the configuration entry and of the newest
     /// committed entry.
-    pub(crate) fn votes(
-        &self,
-        status: &Status,
-        config_term: u64,
-        commit_term: u64,
-        now: Micros,
-    ) -> Votes {
+    pub fn votes(&self, status: &Status, config_term: u64, commit_term: u64, now: Micros) -> Votes {
         let voting = Voting::new(&status.config, (config_term, status.config_index.0));
         let own = status.has_solo_right.then_some(status.me.node);
         let others = status.peers.iter().filter(|peer| peer.has_solo_right).map(|peer| peer.node);
@@ -67,7 +58,7 @@ impl Reports {
 
     /// Returns the voters that may be running but that this node receives nothing from, or that have not responded
     /// since it became leader.
-    pub(crate) fn unreachable(&self, votes: &Votes, status: &Status) -> Vec<u64> {
+    pub fn unreachable(&self, votes: &Votes, status: &Status) -> Vec<u64> {
         let silent = self.silences(&self.nodes(), &votes.voting, REPORTS_SILENT_MS);
         let leads = status.role == Role::Leader;
         let no_response =
@@ -97,12 +88,16 @@ impl Reports {
             return 0;
         }
         let last = nodes.get(&NodeId(node)).and_then(|record| record.last);
-        self.without_slack(ms_since(last.unwrap_or(self.started)))
+        self.without_slack(self.ms_since(last.unwrap_or(self.started)))
     }
 
     /// The part of a silence that a slow link does not explain.
     fn without_slack(&self, ms: u64) -> u64 {
-        ms.saturating_sub(u64::try_from(self.slack().as_millis()).unwrap_or(u64::MAX))
+        ms.saturating_sub(self.slack().0 / 1_000)
+    }
+
+    fn ms_since(&self, moment: Micros) -> u64 {
+        self.age(moment).0 / 1_000
     }
 
     fn problems(&self, nodes: &BTreeMap<NodeId, PeerRecord>) -> Vec<NodeProblem> {
@@ -123,7 +118,8 @@ impl Reports {
         let is_lost = lost_disks.iter().any(|(node, _)| *node == self.me.0);
         let is_voter = newest.voters.contains(&self.me.0) && !is_lost;
         // A non-voter may just have returned and not know its leader yet.
-        let leader = view.leader.or_else(|| leader_of(nodes).filter(|_| !is_voter));
+        let leader =
+            view.leader.or_else(|| leader_of(nodes, self.clock.monotonic()).filter(|_| !is_voter));
         let mut voter_view = VoterView {
             voting: newest,
             leader: None,
@@ -150,10 +146,10 @@ impl Reports {
         match leader.map(|leader| (leader, votes_of(&leader))) {
             Some((
                 leader,
-                Some((Votes { voting, leader_info: Some(leader_info), may_go_solo }, age_ms)),
+                Some((Votes { voting, leader_info: Some(leader_info), may_go_solo }, when)),
             )) => {
                 voter_view.leader = Some(leader.0);
-                let age_ms = self.without_slack(age_ms);
+                let age_ms = self.without_slack(self.ms_since(when));
                 voter_view.is_settled = leader_info.is_settled;
                 voter_view.voting = voting.clone();
                 voter_view.may_go_solo.clone_from(may_go_solo);
@@ -197,12 +193,16 @@ impl Reports {
         let silence = |node: u64| {
             if node == self.me.0 {
                 // A joining node knows only the genesis until a peer reports the current voters.
-                return (view.is_joining && voting.at > (0, 0)).then(|| ms_since(self.started));
+                return (view.is_joining && voting.at > (0, 0))
+                    .then(|| self.ms_since(self.started));
             }
             let record = nodes.get(&NodeId(node))?;
             let is_other_store =
                 is_other_store(view.config.member(NodeId(node))?, record.voter?.store);
-            record.linked.filter(|_| is_other_store && joiners.contains(&node)).map(ms_since)
+            record
+                .linked
+                .filter(|_| is_other_store && joiners.contains(&node))
+                .map(|linked| self.ms_since(linked))
         };
         voting.voters.iter().filter_map(|node| Some((*node, DOWN_MS + silence(*node)?))).collect()
     }
@@ -243,10 +243,10 @@ impl Reports {
 }
 
 impl PeerRecord {
-    /// Returns the node's last voter information and its age.
-    fn votes(&self) -> Option<(&Votes, u64)> {
+    /// Returns the node's last voter information and when it arrived.
+    fn votes(&self) -> Option<(&Votes, Micros)> {
         let (report, when) = self.report.as_ref()?;
-        Some((report.extension.votes.as_ref()?, ms_since(*when)))
+        Some((report.extension.votes.as_ref()?, *when))
     }
 }
 
@@ -272,16 +272,13 @@ fn best_copy(nodes: &BTreeMap<NodeId, PeerRecord>, lost_disks: &[u64]) -> Option
 }
 
 /// Returns the node that reports itself as leader in the highest term.
-fn leader_of(nodes: &BTreeMap<NodeId, PeerRecord>) -> Option<NodeId> {
+fn leader_of(nodes: &BTreeMap<NodeId, PeerRecord>, now: Micros) -> Option<NodeId> {
     let leads = |record: &PeerRecord| {
-        let (votes, age_ms) = record.votes()?;
+        let (votes, when) = record.votes()?;
+        let age_ms = now.since(when).0 / 1_000;
         let (report, _) = record.report.as_ref()?;
         (votes.leader_info.is_some() && age_ms < REPORTS_SILENT_MS).then_some(report.term)
     };
     let leaders = nodes.iter().filter_map(|(node, record)| Some((leads(record)?, *node)));
     leaders.max().map(|(_, node)| node)
-}
-
-fn ms_since(when: Instant) -> u64 {
-    u64::try_from(when.elapsed().as_millis()).unwrap_or(u64::MAX)
 }

@@ -1,35 +1,38 @@
-//! Relays presence packets between the service layer and the peers. They pass through the driver because it knows
-//! which peers share this node's history: in a forked one, the same account id may be another person.
-//!
-//! The driver never decodes a packet and never waits for the presence task.
+//! The queues of the broadcast channel, between the node and the application. Neither waits for the other.
 
 use bytes::Bytes;
-use election::VoterId;
 use tokio::sync::mpsc;
 
-use super::Driver;
-use crate::presence::{PeerChannels, PeerEvent};
+use crate::node::Broadcast;
 
 /// Capacity of the queue in each direction. Further packets are dropped.
 const QUEUED_PACKETS_MAX: usize = 64;
 
-/// The driver's end of the queues to the presence task.
+/// The application's end.
 #[derive(Debug)]
-pub struct PresenceRelay {
-    incoming: mpsc::Sender<PeerEvent>,
-    outgoing: mpsc::Receiver<Bytes>,
-    /// The connected peers that shared this node's history at the last check.
-    peers: Vec<VoterId>,
+pub struct BroadcastChannels {
+    pub incoming: mpsc::Receiver<Broadcast>,
+    /// Packets for all peers.
+    pub outgoing: mpsc::Sender<Bytes>,
 }
 
-impl PresenceRelay {
-    /// Creates the driver's end and the presence task's end.
+/// The node's end.
+#[derive(Debug)]
+pub struct BroadcastRelay {
+    incoming: mpsc::Sender<Broadcast>,
+    outgoing: mpsc::Receiver<Bytes>,
+}
+
+impl BroadcastRelay {
+    /// Creates both ends.
     #[must_use]
-    pub fn new() -> (Self, PeerChannels) {
+    pub fn new() -> (Self, BroadcastChannels) {
         let (incoming, incoming_receiver) = mpsc::channel(QUEUED_PACKETS_MAX);
         let (outgoing_sender, outgoing) = mpsc::channel(QUEUED_PACKETS_MAX);
-        let channels = PeerChannels { incoming: incoming_receiver, outgoing: outgoing_sender };
-        (Self { incoming, outgoing, peers: Vec::new() }, channels)
+        (
+            Self { incoming, outgoing },
+            BroadcastChannels { incoming: incoming_receiver, outgoing: outgoing_sender },
+        )
     }
 
     /// Waits for a packet to broadcast. Cancel safe.
@@ -37,28 +40,9 @@ impl PresenceRelay {
         self.outgoing.recv().await
     }
 
-    /// Passes on a peer's packet, or drops it if the queue is full.
-    pub(super) fn on_packet(&self, packet: Bytes) {
-        drop(self.incoming.try_send(PeerEvent::Packet(packet)));
-    }
-}
-
-impl Driver {
-    pub(super) fn broadcast_presence(&self, packet: &Bytes) {
-        for peer in self.parts.presence.peers.iter().filter(|peer| self.trusts(**peer)) {
-            self.parts.transport.send_presence(*peer, packet.clone());
-        }
-    }
-
-    /// Updates the recipients of broadcasts, and notifies the presence task of new ones.
-    pub(super) fn update_presence_peers(&mut self) {
-        let mut peers = self.parts.reports.connected_peers();
-        peers.retain(|peer| self.trusts(*peer));
-        let relay = &mut self.parts.presence;
-        if peers.iter().any(|peer| !relay.peers.contains(peer)) {
-            drop(relay.incoming.try_send(PeerEvent::Connected));
-        }
-        relay.peers = peers;
+    /// Passes on an event, or drops it if the queue is full.
+    pub(super) fn deliver(&self, broadcast: Broadcast) {
+        drop(self.incoming.try_send(broadcast));
     }
 }
 
@@ -68,9 +52,9 @@ mod tests {
 
     #[test]
     fn packets_beyond_the_queue_limit_are_dropped() {
-        let (relay, channels) = PresenceRelay::new();
+        let (relay, channels) = BroadcastRelay::new();
         for _ in 0..=QUEUED_PACKETS_MAX {
-            relay.on_packet(Bytes::new());
+            relay.deliver(Broadcast::Packet(Bytes::new()));
         }
         assert_eq!(channels.incoming.len(), QUEUED_PACKETS_MAX);
     }

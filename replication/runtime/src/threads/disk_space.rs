@@ -1,44 +1,63 @@
-//! Monitors free disk space, off the driver's thread, and passes it to the core. `datadir/free_space.rs` has the
+//! Monitors free disk space, off the node's thread. `datadir/free_space.rs` has the
 //! thresholds. Writes resume automatically once space is freed.
 
-use std::{io, sync::Arc, time::Duration};
+use std::{io, path::PathBuf, sync::Arc, time::Duration};
 
-use futures_util::FutureExt as _;
-use replication::{DiskSpace, Input, ReserveFilter};
 use tokio::{
     sync::watch,
     time::{MissedTickBehavior, interval},
 };
 
-use super::Driver;
-use crate::{
-    datadir::free_space::{DataDisk, FreeSpace},
-    metrics::Disk,
-};
+use super::Monitor;
+use crate::{datadir::free_space::FreeSpace, notice::Notice};
 
 /// Polling interval. The reserve is far larger than what the log writes in this time.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
+/// The file system that holds the data directory.
+#[derive(Clone, Debug)]
+pub(super) struct DataDisk {
+    directory: PathBuf,
+    reserve_bytes: u64,
+}
+
+impl DataDisk {
+    /// The disk that contains `directory`, with this reserve.
+    #[must_use]
+    pub(super) const fn new(directory: PathBuf, reserve_bytes: u64) -> Self {
+        Self { directory, reserve_bytes }
+    }
+
+    /// Measures the free space. This blocks on a hung disk.
+    pub(super) fn measure(&self) -> io::Result<FreeSpace> {
+        let found = rustix::fs::statvfs(&self.directory)?;
+        Ok(FreeSpace {
+            free_bytes: found.f_bavail.saturating_mul(found.f_frsize),
+            total_bytes: found.f_blocks.saturating_mul(found.f_frsize),
+            reserve_bytes: self.reserve_bytes,
+        })
+    }
+}
+
 /// The free space monitor.
-#[expect(missing_debug_implementations, reason = "it holds handles that cannot be printed")]
-pub struct SpaceMonitor {
+pub(super) struct SpaceMonitor {
     measure: Arc<dyn Fn() -> io::Result<FreeSpace> + Send + Sync>,
-    metrics: Disk,
+    monitor: Arc<dyn Monitor>,
     poll_interval: Duration,
 }
 
 impl SpaceMonitor {
     /// Creates a monitor for this disk.
-    pub fn of(disk: DataDisk, metrics: Disk) -> Self {
-        Self { measure: Arc::new(move || disk.measure()), metrics, poll_interval: POLL_INTERVAL }
+    pub(super) fn of(disk: DataDisk, monitor: Arc<dyn Monitor>) -> Self {
+        Self { measure: Arc::new(move || disk.measure()), monitor, poll_interval: POLL_INTERVAL }
     }
 
     /// Checks now, then keeps polling until all receivers are dropped.
-    pub fn watch(self) -> watch::Receiver<FreeSpace> {
+    pub(super) fn watch(self) -> watch::Receiver<FreeSpace> {
         let (sender, mut receiver) = watch::channel(FreeSpace::UNLIMITED);
         self.publish((self.measure)(), &sender);
         receiver.mark_unchanged();
-        tokio::spawn(self.poll(sender).boxed());
+        tokio::spawn(self.poll(sender));
         receiver
     }
 
@@ -63,45 +82,13 @@ impl SpaceMonitor {
             // Keep the last known value.
             Err(error) => return tracing::warn!(%error, "cannot determine the free disk space"),
         };
-        self.metrics.free.set(space.free_bytes);
+        self.monitor.free_space(space.free_bytes);
         sender.send_if_modified(|before| {
-            log_change(*before, space);
+            if space.level() != before.level() {
+                self.monitor.notice(Notice::Space(space));
+            }
             std::mem::replace(before, space) != space
         });
-    }
-}
-
-fn log_change(before: FreeSpace, space: FreeSpace) {
-    let FreeSpace { free_bytes, reserve_bytes, .. } = space;
-    if space.level() == before.level() {
-        return;
-    }
-    match space.level() {
-        DiskSpace::Enough => {
-            tracing::info!(free_bytes, "enough free space again: accepting writes");
-        }
-        level @ (DiskSpace::Low | DiskSpace::None) => tracing::warn!(
-            free_bytes,
-            reserve_bytes,
-            room = ?level,
-            "too little free space: new content is refused until there is more (storage.reserve_bytes)"
-        ),
-    }
-}
-
-impl Driver {
-    pub(super) fn on_space(&mut self) {
-        let space = *self.parts.space.borrow_and_update();
-        let filter: ReserveFilter =
-            |body| chat::Command::decode(body).is_ok_and(|it| it.may_use_reserve());
-        self.parts.replica.set_reserve_filter(space.has_reserve_left().then_some(filter));
-        let before = std::mem::replace(&mut self.view.disk_space, space.level());
-        if before != space.level() {
-            self.push_input(Input::Space(space.level()));
-            if before == DiskSpace::Enough {
-                self.parts.history.compact_soon();
-            }
-        }
     }
 }
 
@@ -109,10 +96,10 @@ impl Driver {
 mod tests {
     use std::sync::atomic::{AtomicU64, Ordering};
 
+    use replication::DiskSpace;
     use tokio::time::timeout;
 
     use super::*;
-    use crate::metrics::Metrics;
 
     const RESERVE_BYTES: u64 = 1_000;
     /// Simulates a failing `statvfs`.
@@ -128,7 +115,7 @@ mod tests {
         };
         SpaceMonitor {
             measure: Arc::new(measure),
-            metrics: Metrics::new().disk,
+            monitor: Arc::new(()),
             poll_interval: Duration::from_millis(1),
         }
         .watch()
@@ -179,12 +166,10 @@ mod tests {
 
     #[tokio::test]
     async fn real_directory_has_free_space() {
-        let metrics = Metrics::new();
         let dir = tempfile::tempdir().unwrap();
         let space =
-            SpaceMonitor::of(DataDisk::new(dir.path().to_path_buf(), 1), metrics.disk.clone())
-                .watch();
+            SpaceMonitor::of(DataDisk::new(dir.path().to_path_buf(), 1), Arc::new(())).watch();
         assert_eq!(space.borrow().level(), DiskSpace::Enough);
-        assert!(metrics.disk.free.get() > 1);
+        assert!(space.borrow().free_bytes > 1);
     }
 }

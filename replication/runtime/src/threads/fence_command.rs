@@ -1,4 +1,4 @@
-//! Runs `[cluster] fence`, for failovers and for drills, and remembers its failures.
+//! Runs the fence command, for failovers and for drills, and remembers its failures.
 //!
 //! The command runs in a process group of its own. The whole group is killed when the command fails, times out or
 //! is cancelled, and when this node dies: a command that outlived its purpose would switch off a healthy node.
@@ -8,11 +8,10 @@ use std::{
     io,
     process::{ExitStatus, Stdio},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
-use chat::RequestId;
-use election::NodeId;
+use election::{Micros, NodeId};
 use replication::MEMBERS_MAX;
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::{
@@ -21,20 +20,17 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::{
-    config::Config,
-    peers::{
-        Reports,
-        failover::{FenceDrill, FenceFailure, FenceStatus},
-    },
+use crate::peers::{
+    Reports,
+    failover::{FenceDrill, FenceFailure, FenceStatus},
 };
 
-/// The timeout if `fence_timeout_ms` is not set.
+/// The timeout if none is set.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 /// The watchdog's timer runs this much longer than the node's, so that normally the node reports the timeout.
 const WATCHDOG_DELAY: Duration = Duration::from_millis(200);
 /// Reports that a fenced node sent before it went down arrive within this time.
-const IN_FLIGHT: Duration = Duration::from_millis(500);
+const IN_FLIGHT: Micros = Micros::from_millis(500);
 /// After that, a drill listens this long for reports that prove the command wrong.
 const VERIFY_FOR: Duration = Duration::from_millis(750);
 
@@ -56,29 +52,16 @@ struct Results {
     /// The error of the last run against each node, if that run failed.
     failures: BTreeMap<NodeId, String>,
     /// The last drill, with the request that started it.
-    drill: Option<(RequestId, FenceDrill)>,
+    drill: Option<(u128, FenceDrill)>,
 }
 
 /// Another drill is running on this node.
 #[derive(Debug)]
-pub(crate) struct DrillRunning;
+pub struct DrillRunning;
 
 impl Fencer {
-    /// Returns `None` if no fence command is configured.
-    pub fn new(config: &Config) -> Option<Arc<Self>> {
-        let (command, timeout_ms) =
-            (config.cluster.fence.clone()?, config.cluster.fence_timeout_ms);
-        if timeout_ms.is_none() {
-            tracing::warn!(
-                "cluster.fence_timeout_ms is not set: a fence command that takes longer than 2 s can switch off \
-                 both nodes of a partitioned pair"
-            );
-        }
-        Some(Arc::new(Self { command, timeout_ms, results: Mutex::default() }))
-    }
-
-    pub(super) const fn timeout_ms(&self) -> Option<u64> {
-        self.timeout_ms
+    pub(super) fn new(command: String, timeout_ms: Option<u64>) -> Arc<Self> {
+        Arc::new(Self { command, timeout_ms, results: Mutex::default() })
     }
 
     pub(super) fn status(&self) -> FenceStatus {
@@ -102,10 +85,10 @@ impl Fencer {
 
     /// Starts a drill in the background and returns its number. A retry of the last request starts nothing. The
     /// result is never used as a proof: the failover that follows obtains its own.
-    pub(crate) fn start_drill(
+    pub fn start_drill(
         self: &Arc<Self>,
         node: NodeId,
-        request: RequestId,
+        request: u128,
         reports: Arc<Reports>,
     ) -> Result<u64, DrillRunning> {
         let mut results = self.results();
@@ -132,10 +115,10 @@ impl Fencer {
 
     async fn drill(&self, node: NodeId, reports: &Reports) -> Result<(), String> {
         tracing::warn!(%node, command = self.command, "fence drill: switching the node off");
-        let started = Instant::now();
+        let started = reports.now();
         self.run(node).await?;
-        let silent_from = Instant::now() + IN_FLIGHT;
-        sleep(IN_FLIGHT + VERIFY_FOR).await;
+        let silent_from = reports.now().plus(IN_FLIGHT);
+        sleep(Duration::from_micros(IN_FLIGHT.0) + VERIFY_FOR).await;
         if reports.stayed_up(node, started, silent_from) {
             return Err("exit status 0, but the node kept running".to_owned());
         }
@@ -158,7 +141,7 @@ impl Fencer {
         let failures = &mut self.results().failures;
         failures.remove(&node);
         if let Some(error) = error {
-            tracing::error!(%node, error, "cluster.fence did not switch the other node off");
+            tracing::error!(%node, error, "the fence command did not switch the other node off");
             // Reports have a size limit, and removed nodes would pile up.
             if failures.len() >= MEMBERS_MAX {
                 failures.pop_first();

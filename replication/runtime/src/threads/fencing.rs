@@ -6,19 +6,18 @@
 //! - the lock is released as soon as the proof is no longer needed.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     path::PathBuf,
     sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
 
-use election::{Micros, NodeId, VoterId};
-use futures_util::FutureExt as _;
+use election::{NodeId, VoterId};
 use replication::{FenceMethod, Input};
 use tokio::{sync::mpsc, task::JoinHandle};
 
 use super::fence_command::Fencer;
-use crate::{config::Config, datadir::liveness_lock::PeerLock, peers::failover::FailoverReport};
+use crate::{datadir::liveness_lock::PeerLock, peers::failover::FailoverReport};
 
 /// Lock polling interval. A lock is freed a few milliseconds after its process is killed.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -27,16 +26,12 @@ const RESULTS_MAX: usize = 1;
 
 /// The available fencing methods and the pending fence request.
 #[derive(Debug)]
-pub struct Fencing {
+pub(super) struct Fencing {
     /// Data directories of nodes on this machine.
     directories: BTreeMap<NodeId, PathBuf>,
     fencer: Option<Arc<Fencer>>,
-    heartbeat_ms: u64,
-    /// The fence timeout that the core was last given for each peer.
-    timeouts_ms: BTreeMap<NodeId, u64>,
     peer_locks: BTreeMap<NodeId, Arc<PeerLock>>,
-    /// Nodes that have been connected at least once.
-    seen_peers: BTreeSet<NodeId>,
+
     pending: Option<FenceRequest>,
     result_sender: mpsc::Sender<Input>,
     result_receiver: mpsc::Receiver<Input>,
@@ -64,16 +59,14 @@ struct HeldLock {
 
 impl Fencing {
     /// Sets up the fencing methods that the configuration allows.
-    pub fn new(config: &Config, fencer: Option<Arc<Fencer>>) -> Self {
-        let nodes = config.cluster.nodes.iter().filter(|node| node.id != config.node.id);
+    pub(super) fn new(directories: BTreeMap<NodeId, PathBuf>, fencer: Option<Arc<Fencer>>) -> Self {
         let (result_sender, result_receiver) = mpsc::channel(RESULTS_MAX);
         Self {
-            directories: nodes.filter_map(|node| Some((node.id, node.data_dir.clone()?))).collect(),
+            directories,
             fencer,
-            heartbeat_ms: config.timing.heartbeat_ms,
-            timeouts_ms: BTreeMap::new(),
+
             peer_locks: BTreeMap::new(),
-            seen_peers: BTreeSet::new(),
+
             pending: None,
             result_sender,
             result_receiver,
@@ -85,9 +78,8 @@ impl Fencing {
         self.result_receiver.recv().await
     }
 
-    /// Checks that a newly connected peer holds its lock. Returns the fencing methods now available.
-    pub(super) fn on_connected(&mut self, peer: VoterId) -> Input {
-        self.seen_peers.insert(peer.node);
+    /// Checks that a newly connected peer holds its lock.
+    pub(super) fn find_lock(&mut self, peer: VoterId) {
         if let Some(directory) = self.directories.get(&peer.node) {
             match PeerLock::open(directory, peer.store) {
                 Ok(Some(lock)) => {
@@ -97,7 +89,7 @@ impl Fencing {
                     self.peer_locks.remove(&peer.node);
                     tracing::warn!(
                         node = %peer.node, directory = %directory.display(),
-                        "this is not the data directory that the node runs on: see data_dir in [[cluster.nodes]]"
+                        "this is not the data directory that the node runs on: correct its data_dir in the configuration"
                     );
                 }
                 Err(error) => {
@@ -107,30 +99,19 @@ impl Fencing {
                 }
             }
         }
-        let proof = |node: &NodeId| {
-            let by_command = self.fencer.as_ref().map(|_| FenceMethod::Command);
-            let by = self.peer_locks.get(node).map(|_| FenceMethod::Lock).or(by_command);
-            by.map(|by| (*node, by))
-        };
-        Input::FenceMethods(self.seen_peers.iter().filter_map(proof).collect())
     }
 
-    /// Takes the fence timeout from a peer's report. Returns an input for the core if the pair's timeout changed.
-    pub(super) fn peer_timeout(&mut self, peer: NodeId, reported_ms: Option<u64>) -> Option<Input> {
-        let own_ms = self.fencer.as_ref()?.timeout_ms()?;
-        let timeout_ms = own_ms.max(reported_ms.unwrap_or(0));
-        let has_changed = self.timeouts_ms.insert(peer, timeout_ms) != Some(timeout_ms);
-        let timeout = Micros(timeout_ms.saturating_mul(1_000));
-        has_changed.then_some(Input::FenceTimeout { peer, timeout })
+    pub(super) fn method(&self, peer: NodeId) -> Option<FenceMethod> {
+        let by_command = self.fencer.as_ref().map(|_| FenceMethod::Command);
+        self.peer_locks.get(&peer).map(|_| FenceMethod::Lock).or(by_command)
     }
 
-    /// This node's failover settings and fence results, for its peers.
+    /// This node's locks and fence results, for its peers.
     pub(super) fn report(&self) -> FailoverReport {
         FailoverReport {
-            heartbeat_ms: self.heartbeat_ms,
             fence: self.fencer.as_ref().map(|fencer| fencer.status()),
             locks: self.peer_locks.keys().map(|node| node.0).collect(),
-            clock_gap: None,
+            ..FailoverReport::default()
         }
     }
 
@@ -147,13 +128,11 @@ impl Fencing {
             (Some(lock), _) => {
                 let held =
                     Arc::new(HeldLock { lock: Arc::clone(lock), is_needed: Mutex::new(true) });
-                let task = tokio::spawn(Arc::clone(&held).watch(node, result_sender).boxed());
+                let task = tokio::spawn(Arc::clone(&held).watch(node, result_sender));
                 Some(FenceRequest { task, held: Some(held) })
             }
             (None, Some(fencer)) => {
-                let task = tokio::spawn(
-                    run_fence_command(Arc::clone(fencer), node, result_sender).boxed(),
-                );
+                let task = tokio::spawn(run_fence_command(Arc::clone(fencer), node, result_sender));
                 Some(FenceRequest { task, held: None })
             }
             (None, None) => None,

@@ -1,4 +1,4 @@
-//! Reads old entries for lagging peers on a separate thread, so that the driver never blocks on the disk.
+//! Reads old entries for lagging peers on a separate thread, so that the node never blocks on the disk.
 //!
 //! Invariants: at most `FETCHES_MAX` reads are queued, and each accepted read gets exactly one result.
 
@@ -7,33 +7,25 @@ use std::{
     thread,
 };
 
-use election::Index;
 use replication::{FetchId, MEMBERS_MAX};
 use tokio::sync::mpsc;
 use wal::Entry;
 
+use crate::node::Fetch;
+
 /// Maximum queued reads: one per peer, plus those left over from this leader's previous term.
 const FETCHES_MAX: usize = 2 * MEMBERS_MAX;
 
-/// A request for entries `[first, last]`, limited to `bytes_max`.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) struct Fetch {
-    pub(crate) id: FetchId,
-    pub(crate) first: Index,
-    pub(crate) last: Index,
-    pub(crate) bytes_max: u32,
-}
-
 /// The result of a `Fetch`.
-pub type Fetched = (FetchId, Result<Vec<Entry>, wal::Error>);
+pub(super) type Fetched = (FetchId, Result<Vec<Entry>, wal::Error>);
 
 /// Handle to the reader thread, which exits when this is dropped.
 #[derive(Debug)]
-pub struct Fetches(SyncSender<Fetch>);
+pub(super) struct Fetches(SyncSender<Fetch>);
 
 impl Fetches {
     /// Starts the thread and returns the channel that receives its results.
-    pub fn start(reader: wal::Reader) -> std::io::Result<(Self, mpsc::Receiver<Fetched>)> {
+    pub(super) fn start(reader: wal::Reader) -> std::io::Result<(Self, mpsc::Receiver<Fetched>)> {
         let (request_sender, requests) = sync_channel(FETCHES_MAX);
         let (result_sender, results) = mpsc::channel(FETCHES_MAX);
         thread::Builder::new()
@@ -43,16 +35,14 @@ impl Fetches {
     }
 
     /// Queues a read. Returns false if the queue is full.
-    pub(crate) fn enqueue(&self, fetch: Fetch) -> bool {
+    pub(super) fn enqueue(&self, fetch: Fetch) -> bool {
         self.0.try_send(fetch).is_ok()
     }
 }
 
 fn run(reader: &wal::Reader, requests: &Receiver<Fetch>, result_sender: &mpsc::Sender<Fetched>) {
-    while let Ok(Fetch { id, first, last, bytes_max }) = requests.recv() {
-        let bytes_max = usize::try_from(bytes_max).unwrap_or(usize::MAX);
-        let read = reader.read(first.0, last.0, bytes_max);
-        if result_sender.blocking_send((id, read)).is_err() {
+    while let Ok(fetch) = requests.recv() {
+        if result_sender.blocking_send((fetch.id, fetch.read(reader))).is_err() {
             return;
         }
     }
@@ -61,6 +51,7 @@ fn run(reader: &wal::Reader, requests: &Receiver<Fetch>, result_sender: &mpsc::S
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
+    use election::Index;
     use wal::{EntryKind, Op};
 
     use super::*;
@@ -74,7 +65,7 @@ mod tests {
     #[tokio::test]
     async fn reads_complete_in_order_and_the_queue_is_bounded() {
         let dir = tempfile::tempdir().unwrap();
-        let mut log = testkit::log::create(dir.path(), testkit::log::options());
+        let mut log = testkit::log(dir.path());
         let entry = |index| Entry::new(index, 1, EntryKind::Command, Bytes::from_static(b"x"));
         log.stage(1, Op::Append((1..=9).map(entry).collect()));
         log.write().unwrap();

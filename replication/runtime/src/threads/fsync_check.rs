@@ -42,11 +42,11 @@ pub(super) fn check(data_dir: &Path) {
 fn durability_warning(kind: i64, sync: Duration) -> Option<&'static str> {
     match kind {
         TMPFS | RAMFS => Some(
-            "the data directory is in memory and will be lost on power failure. Put node.data_dir on a disk",
+            "the data directory is in memory and will be lost on power failure. Put it on a disk",
         ),
         OVERLAYFS => Some(
             "the data directory is in a container's writable layer and will be lost with the container. Put \
-             node.data_dir on a volume",
+             it on a volume",
         ),
         _ if sync < SYNC_MIN => Some(
             "fsync returns faster than any disk can write: acknowledged data may be lost on power failure. \

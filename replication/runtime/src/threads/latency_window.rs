@@ -16,11 +16,11 @@ const AGE_MAX: Duration = Duration::from_secs(60);
 
 /// The newest samples of one kind.
 #[derive(Debug, Default)]
-pub struct LatencyWindow(VecDeque<(Instant, Duration)>);
+pub(super) struct LatencyWindow(VecDeque<(Instant, Duration)>);
 
 impl LatencyWindow {
     /// Adds a sample.
-    pub(crate) fn add(&mut self, now: Instant, span: Duration) {
+    pub(super) fn add(&mut self, now: Instant, span: Duration) {
         if self.0.len() == SAMPLES_MAX {
             self.0.pop_front();
         }
@@ -28,7 +28,7 @@ impl LatencyWindow {
     }
 
     /// The median of the newest samples, however old they are, because an idle node does not sync.
-    pub(crate) fn recent_median(&self) -> Option<Duration> {
+    pub(super) fn recent_median(&self) -> Option<Duration> {
         let mut spans: Vec<_> =
             self.0.iter().rev().take(MEDIAN_SAMPLES).map(|(_, span)| *span).collect();
         spans.sort_unstable();
@@ -36,7 +36,7 @@ impl LatencyWindow {
     }
 
     /// The 99th percentile of the samples that are not too old; 0 when there are too few.
-    pub(crate) fn p99(&self, now: Instant) -> Duration {
+    pub(super) fn p99(&self, now: Instant) -> Duration {
         let fresh = self.0.iter().filter(|(at, _)| now.saturating_duration_since(*at) <= AGE_MAX);
         let mut spans: Vec<Duration> = fresh.map(|(_, span)| *span).collect();
         if spans.len() < SAMPLES_MIN {

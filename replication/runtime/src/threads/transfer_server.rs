@@ -1,4 +1,4 @@
-//! Serves state transfer requests on a separate thread, so that the driver never blocks on the disk.
+//! Serves state transfer requests on a separate thread, so that the node never blocks on the disk.
 //!
 //! Invariants:
 //! - at most `REQUESTS_MAX` requests are queued, and a peer whose request is dropped retries;
@@ -18,19 +18,18 @@ use election::VoterId;
 use replication::{
     Lane, MEMBERS_MAX, TransferRequest, codec::Packet, quic::Transport, serve_transfer,
 };
-
-use super::Store;
+use wal::Store;
 
 /// Maximum queued requests: one per peer.
 const REQUESTS_MAX: usize = MEMBERS_MAX;
 
 /// Handle to the server thread, which exits when this is dropped.
 #[derive(Debug)]
-pub struct TransferServer(SyncSender<(VoterId, TransferRequest)>);
+pub(super) struct TransferServer(SyncSender<(VoterId, TransferRequest)>);
 
 impl TransferServer {
     /// Starts the thread.
-    pub fn start(store: Store, transport: Arc<Transport>) -> std::io::Result<Self> {
+    pub(super) fn start(store: Store, transport: Arc<Transport>) -> std::io::Result<Self> {
         let (sender, requests) = sync_channel(REQUESTS_MAX);
         thread::Builder::new()
             .name("answers".to_owned())
@@ -39,7 +38,7 @@ impl TransferServer {
     }
 
     /// Queues a peer's request.
-    pub(crate) fn enqueue(&self, from: VoterId, request: TransferRequest) {
+    pub(super) fn enqueue(&self, from: VoterId, request: TransferRequest) {
         let _queue_full = self.0.try_send((from, request));
     }
 }

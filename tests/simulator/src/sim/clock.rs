@@ -2,12 +2,18 @@
 //!
 //! Events are ordered by time, then by insertion. Time advances only when an event is popped.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+};
 
 use election::Micros;
-use replication::{Now, SteadyClock};
+use replicated_log::clock::TimeSource;
 
-use super::rng::Rng;
+use super::{rng::Rng, runtime::Moment};
 
 /// The initial wall-clock time, 2026-01-01T00:00:00Z, in microseconds.
 pub(crate) const WALL_EPOCH_US: u64 = 1_767_225_600_000_000;
@@ -79,18 +85,60 @@ pub(crate) struct Clocks {
     wall_start_us: u64,
     /// Whether the wall clock is faulty, that is, off by minutes to days.
     is_wrong: bool,
-    /// The process's filtered view of the wall clock.
-    steady: SteadyClock,
-    /// The offset of the cluster's median clock from this one, as last reported by a leader.
-    median_ahead_us: Option<i64>,
-    /// Whether too few voters remain to compute a median. The last known offset is then used instead.
-    is_shrunk: bool,
+    has_jumps: bool,
 }
 
-/// Minimum number of clocks needed to identify a wrong one.
-const CLOCKS_MIN: usize = 3;
+/// The clocks of a process, which stand still while it runs.
+#[derive(Debug, Default)]
+pub(crate) struct SimTime {
+    monotonic: AtomicU64,
+    boot_time: AtomicU64,
+    wall: AtomicU64,
+}
+
+impl SimTime {
+    pub(crate) fn at(now: &Moment) -> Arc<Self> {
+        let time = Self::default();
+        time.set(now);
+        Arc::new(time)
+    }
+
+    pub(crate) fn set(&self, Moment { at, clocks, .. }: &Moment) {
+        self.monotonic.store(clocks.monotonic(*at).0, Ordering::Relaxed);
+        self.boot_time.store(clocks.boot_time_us(*at), Ordering::Relaxed);
+        self.wall.store(clocks.wall_us(*at), Ordering::Relaxed);
+    }
+}
+
+impl TimeSource for SimTime {
+    fn monotonic(&self) -> Micros {
+        Micros(self.monotonic.load(Ordering::Relaxed))
+    }
+
+    fn boot_time(&self) -> Micros {
+        Micros(self.boot_time.load(Ordering::Relaxed))
+    }
+
+    fn host_us(&self) -> u64 {
+        self.wall.load(Ordering::Relaxed)
+    }
+
+    fn format(&self, time_us: u64) -> String {
+        time_us.to_string()
+    }
+}
 
 impl Clocks {
+    /// Clocks that show the virtual time.
+    pub(crate) const EXACT: Self = Self {
+        rate: 1_000_000,
+        booted_at: Micros(0),
+        monotonic_at_boot: Micros(0),
+        wall_start_us: WALL_EPOCH_US,
+        is_wrong: false,
+        has_jumps: false,
+    };
+
     pub(crate) fn new(rng: &mut Rng) -> Self {
         Self {
             rate: *rng.pick(&[900_000, 990_000, 999_000, 1_000_000, 1_010_000, 1_100_000]),
@@ -98,21 +146,7 @@ impl Clocks {
             monotonic_at_boot: Micros(0),
             wall_start_us: WALL_EPOCH_US + rng.below(WALL_SET_US_MAX),
             is_wrong: false,
-            steady: SteadyClock::default(),
-            median_ahead_us: None,
-            is_shrunk: false,
-        }
-    }
-
-    /// Records the current and target number of voters.
-    pub(crate) const fn set_voter_count(&mut self, voters: usize, wanted: usize) {
-        self.is_shrunk = voters < CLOCKS_MIN && wanted >= CLOCKS_MIN;
-    }
-
-    /// Records the median clock reported by a leader.
-    pub(crate) fn record_median(&mut self, at: Micros, median_us: u64) {
-        if !self.is_shrunk || self.median_ahead_us.is_none() {
-            self.median_ahead_us = Some(median_us.cast_signed() - self.wall_us(at).cast_signed());
+            has_jumps: true,
         }
     }
 
@@ -129,13 +163,6 @@ impl Clocks {
 
     /// Steps the wall clock forwards or backwards: a correct one by a few seconds, and a faulty one by up to days.
     pub(crate) fn jump(&mut self, rng: &mut Rng) {
-        let before_us = self.wall_start_us;
-        self.set(rng);
-        let by_us = self.wall_start_us.cast_signed() - before_us.cast_signed();
-        self.median_ahead_us = self.median_ahead_us.map(|ahead_us| ahead_us - by_us);
-    }
-
-    fn set(&mut self, rng: &mut Rng) {
         self.wall_start_us = WALL_EPOCH_US + rng.below(WALL_SET_US_MAX);
         if self.is_wrong {
             let off_us = rng.log_uniform(60_000_000, 200_000_000_000);
@@ -149,31 +176,28 @@ impl Clocks {
     pub(crate) fn boot(&mut self, at: Micros, rng: &mut Rng) {
         self.booted_at = at;
         self.monotonic_at_boot = Micros(rng.below(1_000_000_000));
-        self.steady = SteadyClock::default();
     }
 
-    /// Returns the time as the process sees it.
-    pub(crate) fn now(&mut self, at: Micros) -> Now {
-        let elapsed = at.since(self.booted_at).0 * self.rate / 1_000_000;
-        let monotonic = self.monotonic_at_boot.plus(Micros(elapsed));
-        let wall_us = self.wall_us(at);
-        let jump_us = if self.is_in_jump(at) { JUMP_US } else { 0 };
-        let wall = self.steady.read(monotonic, Micros(wall_us + jump_us));
-        let median = self.median_ahead_us.filter(|_| self.is_shrunk);
-        let median = median.map(|ahead_us| Micros(wall_us.saturating_add_signed(ahead_us)));
-        Now { monotonic, wall: median.unwrap_or(wall) }
+    fn monotonic(&self, at: Micros) -> Micros {
+        self.monotonic_at_boot.plus(Micros(at.since(self.booted_at).0 * self.rate / 1_000_000))
     }
 
-    /// Returns the wall-clock time. It drifts less than the monotonic clock, because log time is checked against
-    /// it.
+    /// Returns the time on a clock that drifts less than the monotonic one, because log time is checked against it.
+    const fn boot_time_us(&self, at: Micros) -> u64 {
+        at.0 + at.0 * (self.rate / 100_000) / 1_000
+    }
+
     const fn wall_us(&self, at: Micros) -> u64 {
-        self.wall_start_us + at.0 + at.0 * (self.rate / 100_000) / 1_000
+        self.wall_start_us + self.boot_time_us(at) + if self.is_in_jump(at) { JUMP_US } else { 0 }
     }
 
     /// Whether all wall clocks are currently days ahead, in a jump that began after this node booted.
     const fn is_in_jump(&self, at: Micros) -> bool {
         let since_us = at.0 % JUMP_INTERVAL_US;
-        at.0 > JUMP_INTERVAL_US && since_us < JUMP_DURATION_US && self.booted_at.0 < at.0 - since_us
+        self.has_jumps
+            && at.0 > JUMP_INTERVAL_US
+            && since_us < JUMP_DURATION_US
+            && self.booted_at.0 < at.0 - since_us
     }
 
     /// Returns the virtual time at which the monotonic clock reaches `monotonic`.
@@ -209,9 +233,9 @@ mod tests {
             clocks.boot(Micros(rng.below(60_000_000)), &mut rng);
             let deadline = clocks.monotonic_at_boot.plus(Micros(rng.below(10_000_000)));
             let moment = clocks.when(deadline);
-            assert!(clocks.now(moment).monotonic >= deadline);
+            assert!(clocks.monotonic(moment) >= deadline);
             assert!(
-                moment == clocks.booted_at || clocks.now(Micros(moment.0 - 1)).monotonic < deadline
+                moment == clocks.booted_at || clocks.monotonic(Micros(moment.0 - 1)) < deadline
             );
         }
     }

@@ -32,6 +32,9 @@ const LAST_SECTORS: usize = 16;
 /// Per-mille probability of corrupting a checkpoint or history file.
 const ARCHIVE_PER_MILLE: u64 = 300;
 
+/// Per-mille probability of corrupting all checkpoints of a node that is down, so that it must resynchronize.
+const ALL_CHECKPOINTS_PER_MILLE: u64 = 150;
+
 impl World {
     /// Corrupts the disk of a running or crashing node.
     pub(super) fn inject_corruption(&mut self) -> bool {
@@ -53,7 +56,12 @@ impl World {
             }
         }
         let hits = self.rng.within(1, HITS_MAX);
-        let was_hit = (0..hits).filter(|_| self.damage_sector(node)).count() > 0;
+        let was_hit =
+            if !self.nodes[&node].has_process() && self.rng.chance(ALL_CHECKPOINTS_PER_MILLE) {
+                self.damage_checkpoints(node)
+            } else {
+                (0..hits).filter(|_| self.damage_sector(node)).count() > 0
+            };
         if was_hit {
             let now = self.queue.now();
             self.node_mut(node).mark_damaged(now);
@@ -171,6 +179,19 @@ impl World {
         garbles
     }
 
+    /// Corrupts one sector of every checkpoint, if there are any.
+    fn damage_checkpoints(&mut self, node: NodeId) -> bool {
+        let disk = self.nodes[&node].disk.clone();
+        let mut sectors = used_sectors(&disk, |name| name.starts_with("checkpoint-"));
+        sectors.reverse();
+        sectors.dedup_by(|one, other| one.0 == other.0);
+        for (name, sector) in &sectors {
+            self.trace_event("damage", node, 0, *sector);
+            disk.zero_sector(name, *sector);
+        }
+        !sectors.is_empty()
+    }
+
     /// Corrupts one sector of the log or archive, if there is one.
     fn damage_sector(&mut self, node: NodeId) -> bool {
         let disk = self.nodes[&node].disk.clone();
@@ -218,12 +239,13 @@ fn used_sectors(disk: &SimDisk, is_wanted: impl Fn(&str) -> bool) -> Vec<(String
 /// Whether the node reports no faulty entries and its disk confirms that.
 fn is_whole(node: &Node) -> bool {
     let process = node.process.as_ref();
-    let reports_intact = process.is_some_and(|process| process.replica.status().faulty.is_empty());
+    let reports_intact =
+        process.is_some_and(|process| process.runtime.replica().status().faulty.is_empty());
     reports_intact && node.shadow.durable.is_whole() && node.is_readable()
 }
 
 /// Whether this process has discarded a tail that no voter could read.
 fn has_discarded_tail(node: &Node) -> bool {
     let process = node.process.as_ref();
-    process.is_some_and(|process| process.replica.status().discarded_from.is_some())
+    process.is_some_and(|process| process.runtime.replica().status().discarded_from.is_some())
 }

@@ -61,6 +61,15 @@ impl World {
         }
     }
 
+    /// Counts a leader whose election timeout has adapted to the measured latency.
+    pub(super) fn count_adapted_timing(&mut self, id: NodeId) {
+        if self.running(id).runtime.replica().status().election_timeout
+            != self.nodes[&id].timing().election_timeout
+        {
+            self.trace.count("the timing changed");
+        }
+    }
+
     /// Counts a truncation that undoes a configuration.
     pub(super) fn count_truncation(&mut self, id: NodeId, last: u64) {
         let log = &self.nodes[&id].shadow.requested;
@@ -92,7 +101,8 @@ impl World {
         after: &ClusterConfig,
     ) {
         let process = self.nodes[&id].process.as_ref();
-        let is_stopping = process.is_some_and(|process| process.replica.status().draining);
+        let is_stopping =
+            process.is_some_and(|process| process.runtime.replica().status().draining);
         if is_stopping && (before.voters.len(), after.voters.len()) == (1, 2) {
             self.trace.count("a stopping sole voter added a successor");
         }
@@ -120,7 +130,8 @@ impl World {
         let both = voter.process.as_ref().zip(candidate.process.as_ref());
         voter.may_need_repair()
             && both.is_some_and(|(voter, candidate)| {
-                let (voter, candidate) = (voter.replica.status(), candidate.replica.status());
+                let (voter, candidate) =
+                    (voter.runtime.replica().status(), candidate.runtime.replica().status());
                 !voter.faulty.is_empty() && voter.leader.is_none() && candidate.last >= voter.last
             })
     }

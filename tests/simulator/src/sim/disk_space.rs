@@ -4,16 +4,14 @@
 //! which ends the process.
 
 use election::NodeId;
-use replication::{DiskSpace, Input};
+use replication::DiskSpace;
 
 use super::{
     event_loop::{Event, World},
     invariants::Checked,
+    node::Process,
+    runtime::RESERVE_BYTES,
 };
-
-/// Free space below this counts as low, and below half of it as none. Like the reserve of a real node, it is large
-/// enough for several segments.
-const RESERVE_BYTES: u64 = 1024 * 1024;
 
 impl World {
     /// Temporarily fills a random node's disk, either completely or so that little space remains.
@@ -40,28 +38,20 @@ impl World {
         self.trace_event("emptied", id, 0, 0);
     }
 
-    /// Reports a change in free space to the core.
+    /// Lets a node measure its free space.
     pub(super) fn report_disk_space(&mut self, id: NodeId) -> Checked {
-        let disk_space = match self.nodes[&id].disk.free_bytes() {
-            Some(free) if free < RESERVE_BYTES / 2 => DiskSpace::None,
-            Some(free) if free < RESERVE_BYTES => DiskSpace::Low,
-            Some(_) | None => DiskSpace::Enough,
-        };
-        let reported = std::mem::replace(&mut self.running(id).disk_space, disk_space);
-        if reported == disk_space {
-            return Ok(());
+        let (now, node) = (self.moment(id), self.node_mut(id));
+        let Some(Process { runtime, .. }) = &mut node.process else { return Ok(()) };
+        let before = runtime.node.status().disk_space;
+        runtime.on_space(&now, &node.disk);
+        let disk_space = runtime.node.status().disk_space;
+        if disk_space != before {
+            self.trace.count(match disk_space {
+                DiskSpace::None => "a disk was full",
+                DiskSpace::Low => "a disk was low on space",
+                DiskSpace::Enough => "a disk had free space again",
+            });
         }
-        self.trace.count(match disk_space {
-            DiskSpace::None => "a disk was full",
-            DiskSpace::Low => "a disk was low on space",
-            DiskSpace::Enough => "a disk had free space again",
-        });
-        self.trace_event(
-            "space",
-            id,
-            u64::from(disk_space == DiskSpace::Enough),
-            u64::from(disk_space == DiskSpace::None),
-        );
-        self.input(id, Input::Space(disk_space))
+        self.handle_outputs(id)
     }
 }

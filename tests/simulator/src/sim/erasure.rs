@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use election::NodeId;
-use replication::Input;
+use replicated_log::node::Request;
 
 use super::{
     event_loop::{Event, World},
@@ -47,7 +47,7 @@ impl World {
         }
         let is_idle = members.iter().all(|node| node.is_idle());
         if let Some(leader) = self.leader().filter(|_| is_idle) {
-            self.input(leader, Input::Checkpoint)?;
+            self.request(leader, Request::Checkpoint)?;
         }
         self.queue.after(WATCH_US, Event::CheckProgress);
         Ok(false)
@@ -77,13 +77,13 @@ impl World {
 
 impl Node {
     fn is_idle(&self) -> bool {
-        self.process.as_ref().is_some_and(|process| process.checkpoint_worker.is_idle())
+        self.process.as_ref().is_some_and(|process| process.runtime.is_archiver_idle())
     }
 
     /// Whether the node has written two checkpoints after index `since`, and finished the compaction for the newer
     /// one.
     fn has_compacted_since(&self, since: u64) -> bool {
-        let archive = self.process.as_ref().map(|process| &process.checkpoint_worker.store.archive);
+        let archive = self.process.as_ref().map(|process| &process.runtime.store().archive);
         self.is_idle()
             && archive.is_some_and(|archive| match archive.checkpoints()[..] {
                 [newest, older] => older.index > since && archive.live_at() == newest.index,
@@ -95,9 +95,10 @@ impl Node {
     /// log.
     fn live_tags(&self) -> Result<BTreeSet<Vec<u8>>, Failure> {
         let process = self.process.as_ref().expect("all members are running");
-        let (store, mut live) = (&process.checkpoint_worker.store, BTreeSet::new());
+        let (store, mut live) = (process.runtime.store(), BTreeSet::new());
         let (first, last) = store.reader.bounds();
-        for index in process.state.live().chain(first..=last) {
+        let indexes: Vec<u64> = process.runtime.state().0.live().chain(first..=last).collect();
+        for index in indexes {
             let entry = store.pick(&[index])?.pop();
             let payload = entry.map(|entry| entry.payload).unwrap_or_default();
             live.extend(tags(&payload).map(<[u8]>::to_vec));

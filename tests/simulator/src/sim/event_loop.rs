@@ -6,7 +6,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use bytes::Bytes;
 use election::{Micros, NodeId};
+use replicated_log::node::PeerEvent;
+use replication::LinkEvent;
 
 use super::{
     Options, Report,
@@ -23,9 +26,10 @@ use super::{
     panics,
     push::Pushes,
     rng::Rng,
+    runtime::Timer,
     scheduled::Planner,
     trace::{self, Trace},
-    workload::{ClientEvent, Workload},
+    workload::{ClientEvent, Workload, initial_state},
 };
 
 /// Minimum duration of the storm, the phase in which faults are injected.
@@ -51,26 +55,11 @@ const EVENTS_MAX: u64 = 20_000_000;
 #[derive(Debug)]
 pub(crate) enum Event {
     Net(NetEvent),
-    /// A node's timer fires.
-    Wake {
+    /// The next turn of one of a node's threads.
+    Timer {
         node: NodeId,
         incarnation: u64,
-        number: u64,
-    },
-    /// A node's fsync completes.
-    Synced {
-        node: NodeId,
-        incarnation: u64,
-    },
-    /// A node folds its next batch of committed entries.
-    Fold {
-        node: NodeId,
-        incarnation: u64,
-    },
-    /// The next step of a node's checkpoint worker.
-    CheckpointStep {
-        node: NodeId,
-        incarnation: u64,
+        timer: Timer,
     },
     /// A node's periodic work.
     Tick {
@@ -117,6 +106,10 @@ pub(crate) struct World {
     pub(super) network: Network,
     pub(super) workload: Workload,
     pub(super) checkers: Checkers,
+    /// The state after every entry that any node has applied. It is folded here, without the replicated log.
+    pub(super) reference: chat::State,
+    /// The commands among those entries, with their outcomes.
+    pub(super) commands: BTreeMap<u64, (Bytes, chat::Outcome)>,
     pub(super) levels: Levels,
     /// Only in the push scenario.
     pub(super) pushes: Option<Pushes>,
@@ -140,6 +133,8 @@ pub(crate) struct World {
     /// The start of the recovery time limit. Every later disturbance resets it.
     pub(super) calm_since: Micros,
     begun_in_storm: u64,
+    /// Extra time for the recovery, because the storm has lengthened the timeouts.
+    slowed_us: u64,
     /// The highest committed index at the time when the clients finished.
     pub(super) quiet_since: Option<u64>,
     is_over: bool,
@@ -174,6 +169,8 @@ impl World {
             network,
             workload,
             checkers: Checkers::new(&genesis),
+            reference: initial_state().0,
+            commands: BTreeMap::new(),
             levels: Levels::default(),
             pushes: None,
             importer: None,
@@ -191,6 +188,7 @@ impl World {
             healed_at: Micros(0),
             calm_since: Micros(0),
             begun_in_storm: 0,
+            slowed_us: 0,
             quiet_since: None,
             is_over: false,
             without: options.without.clone(),
@@ -278,10 +276,7 @@ impl World {
         }
         match event {
             Event::Net(event) => self.network_event(event),
-            Event::Wake { node, incarnation, number } => self.wake(node, incarnation, number),
-            Event::Synced { node, incarnation } => self.synced(node, incarnation),
-            Event::Fold { node, incarnation } => self.fold(node, incarnation),
-            Event::CheckpointStep { node, incarnation } => self.checkpoint_step(node, incarnation),
+            Event::Timer { node, incarnation, timer } => self.on_timer(node, incarnation, timer),
             Event::Tick { node, incarnation } => self.tick(node, incarnation),
             Event::Restart { node } => self.start(node),
             Event::ShutdownComplete { node, incarnation } => {
@@ -319,10 +314,7 @@ impl World {
     /// Returns when the event's node resumes, if it is paused.
     fn paused(&self, event: &Event) -> Option<Micros> {
         let node = match event {
-            Event::Wake { node, .. }
-            | Event::Synced { node, .. }
-            | Event::Fold { node, .. }
-            | Event::CheckpointStep { node, .. }
+            Event::Timer { node, .. }
             | Event::Tick { node, .. }
             | Event::ShutdownComplete { node, .. } => *node,
             Event::Net(NetEvent::Up { at, .. } | NetEvent::Lost { at, .. }) => *at,
@@ -351,7 +343,9 @@ impl World {
             NetEvent::Up { at, peer, epoch } => self.link_up(at, peer, epoch),
             NetEvent::Lost { at, peer, epoch, stepped_down } => {
                 if self.network.learn_lost(at, peer, epoch) {
-                    self.link_lost(at, peer, stepped_down)?;
+                    self.trace_event("link lost", at, peer.0, u64::from(stepped_down));
+                    let event = if stepped_down { LinkEvent::SteppedDown } else { LinkEvent::Lost };
+                    self.on_peer(at, PeerEvent::Link(peer, event))?;
                 }
                 Ok(())
             }
@@ -366,14 +360,16 @@ impl World {
     fn dial(&mut self, pair: Pair) {
         let now = self.queue.now();
         let mut ends = pair.nodes().into_iter().map(|id| &self.nodes[&id]);
-        let reachable = ends.all(|node| node.is_up() && node.paused_until <= now);
+        let reachable = ends.all(|node| node.has_process() && node.paused_until <= now);
         self.network.dial(pair, reachable, &mut self.queue);
     }
 
     fn link_up(&mut self, at: NodeId, peer: NodeId, epoch: u64) -> Checked {
-        if self.nodes[&at].is_up() && self.network.learn_up(at, peer, epoch) {
-            let identity = self.nodes[&peer].identity().expect("a connected peer has started");
-            self.connected(at, identity)?;
+        if self.nodes[&at].has_process() && self.network.learn_up(at, peer, epoch) {
+            let identity = self.nodes[&peer].link_identity().expect("a connected peer has started");
+            self.trace_event("link up", at, peer.0, 0);
+            self.record_peer(at, identity);
+            self.on_peer(at, PeerEvent::Link(peer, LinkEvent::Up(identity)))?;
         }
         Ok(())
     }
@@ -381,10 +377,10 @@ impl World {
     fn arrive(&mut self, packet: Packet) -> Checked {
         match self.network.admit(&packet) {
             Admission::Drop => Ok(()),
-            Admission::Deliver => self.receive(&packet),
+            Admission::Deliver => self.receive(packet),
             Admission::UpFirst(epoch) => {
                 self.link_up(packet.to.node, packet.from.node, epoch)?;
-                self.receive(&packet)
+                self.receive(packet)
             }
         }
     }
@@ -419,6 +415,7 @@ impl World {
             if enough || now.0 >= self.storm_us.unwrap_or(STORM_US_MAX) {
                 self.heal();
                 (self.healed_at, self.calm_since) = (now, now);
+                self.slowed_us = self.slow_measurements_us();
                 self.begun_in_storm = self.workload.begun();
                 let missing = OPERATIONS_MIN.saturating_sub(self.workload.acknowledged());
                 self.workload.finish(self.workload.begun() + missing.max(RECOVERY_OPERATIONS));
@@ -452,7 +449,7 @@ impl World {
             self.calm_since = now;
         }
         let growth_us = if self.survival == Survival::Never { 0 } else { GROWTH_US_MAX };
-        if now.since(self.calm_since).0 > RECOVERY_US_MAX + growth_us {
+        if now.since(self.calm_since).0 > RECOVERY_US_MAX + growth_us + self.slowed_us {
             self.clear_repaired();
             if !self.has_quorum() {
                 self.trace.count("no quorum survived the faults");

@@ -1,6 +1,7 @@
 //! Fault injection and healing: crashes, partitions, pauses, resets and slow disks.
 
 use election::{Micros, NodeId};
+use replicated_log::node::Request;
 use replication::Lane;
 
 use super::{
@@ -295,6 +296,11 @@ impl World {
     /// Steps a random node's wall clock.
     fn jump_clock(&mut self) -> bool {
         let node = self.draw_node();
+        // A node stores by how much its clock is wrong. If that changes before it restarts as one of the last two voters,
+        // no other clock can outvote it.
+        if self.survival != Survival::Never && self.nodes[&node].clocks.is_wrong() {
+            return false;
+        }
         let mut rng = self.rng.fork();
         self.node_mut(node).clocks.jump(&mut rng);
         true
@@ -311,7 +317,8 @@ impl World {
         let drains_us = self.rng.within(10_000, longest_us);
         let incarnation = self.nodes[&node].incarnation;
         self.queue.after(drains_us, Event::ShutdownComplete { node, incarnation });
-        self.drain(node)?;
+        self.trace_event("leave", node, 0, 0);
+        self.request(node, Request::Leave)?;
         Ok(true)
     }
 

@@ -139,24 +139,17 @@ impl FenceEvent {
 
 impl World {
     /// Records a connected peer, which can be fenced from now on.
-    pub(super) fn record_peer(&mut self, id: NodeId, peer: VoterId) -> Checked {
-        let Some(by) = self.survival.proof() else { return Ok(()) };
-        let runs = self.runs(peer);
-        let known_peers = &mut self.running(id).fencing.known_peers;
-        if runs || by == FenceMethod::Command {
-            known_peers.insert(peer.node, peer.store);
+    pub(super) fn record_peer(&mut self, id: NodeId, peer: VoterId) {
+        let (method, runs) = (self.survival.proof(), self.runs(peer));
+        let Some(process) = &mut self.node_mut(id).process else { return };
+        let methods = &mut process.runtime.node.host.fence_methods;
+        if let Some(method) = method.filter(|method| runs || *method == FenceMethod::Command) {
+            process.fencing.known_peers.insert(peer.node, peer.store);
+            methods.insert(peer.node, method);
         } else {
-            known_peers.remove(&peer.node);
+            process.fencing.known_peers.remove(&peer.node);
+            methods.remove(&peer.node);
         }
-        let proves = known_peers.keys().map(|node| (*node, by)).collect();
-        self.input(id, Input::FenceMethods(proves))?;
-        // Only every second process has a fence timeout, so that pairs with and without one are both tested.
-        let node = &self.nodes[&id];
-        if by == FenceMethod::Command && node.is_up() && node.incarnation.is_multiple_of(2) {
-            let timeout = Micros(2 * COMMAND_US_MAX);
-            self.input(id, Input::FenceTimeout { peer: peer.node, timeout })?;
-        }
-        Ok(())
     }
 
     /// Starts or cancels a fence request.
@@ -207,7 +200,9 @@ impl World {
             return Ok(());
         }
         self.trace_event("proof", request.by, request.peer_id.0, request.number);
-        self.input(request.by, input)
+        let now = self.moment(request.by);
+        self.running(request.by).runtime.on_proof(&now, input);
+        self.handle_outputs(request.by)
     }
 
     fn try_lock(&mut self, request: FenceRequest) -> Checked {
@@ -254,36 +249,13 @@ impl World {
         let FenceRequest { peer_id, .. } = request;
         let is_conclusive = self.is_healed || !self.rng.chance(INCONCLUSIVE_PER_MILLE);
         let only_checks = self.rng.chance(CHECK_ONLY_PER_MILLE);
-        if self.nodes[&peer_id].is_up() && is_conclusive && !only_checks {
+        if self.nodes[&peer_id].has_process() && is_conclusive && !only_checks {
             self.trace.count("a fence command powered a node off");
             self.crash(peer_id);
         }
         let is_off = is_conclusive && !self.nodes[&peer_id].is_up();
         let takes_us = self.rng.within(1_000, COMMAND_US_MAX);
         self.queue.after(takes_us, Event::Fence(FenceEvent::Report(request, is_off)));
-    }
-
-    /// Distributes the leader's median clock to itself and its followers.
-    pub(super) fn distribute_median(&mut self, id: NodeId) {
-        if self.survival == Survival::Never {
-            return;
-        }
-        let at = self.queue.now();
-        let node = self.node_mut(id);
-        let now = node.clocks.now(at);
-        let Some(process) = node.process.as_ref() else { return };
-        let Some(median_us) = process.replica.clock_us(now) else { return };
-        let term = process.term;
-        let follows = |node: &&mut Node| {
-            node.paused_until <= at
-                && node.process.as_ref().is_some_and(|process| {
-                    let status = process.replica.status();
-                    status.leader == Some(id) && status.term.0 == term
-                })
-        };
-        for node in self.nodes.values_mut().filter(follows) {
-            node.clocks.record_median(at, median_us);
-        }
     }
 
     /// Completes the shutdown of a node that the cluster no longer needs.
@@ -337,7 +309,7 @@ impl World {
             && others.shadow.durable.entries.starts_with(all)
     }
 
-    /// Whether this node is the sole voter of a shrunk cluster. No peer could then resolve a garbled log tail.
+    /// Whether this node is the sole voter. No peer could then resolve a garbled log tail.
     pub(super) fn is_sole_voter(&self, id: NodeId) -> bool {
         let logs =
             self.nodes.values().flat_map(|node| [&node.shadow.requested, &node.shadow.durable]);
@@ -345,7 +317,7 @@ impl World {
         let is_alone = |config: &ClusterConfig| {
             config.mode == Mode::Solo && config.voters.iter().any(|voter| voter.node == id)
         };
-        self.survival != Survival::Never && configs.any(is_alone)
+        configs.any(is_alone)
     }
 
     /// Returns the non-voting members whose disks are lost.
@@ -376,6 +348,11 @@ impl World {
         let is_off = self.survival != Survival::Never && !settings.auto_shrink;
         is_off.then_some(Change::Set(Setting::AutoShrink(true)))
     }
+}
+
+/// Returns a process's fence timeout. Only every second one has any, so that pairs with and without one are tested.
+pub(super) fn timeout_ms(incarnation: u64) -> Option<u64> {
+    incarnation.is_multiple_of(2).then_some(2 * COMMAND_US_MAX / 1_000)
 }
 
 /// Returns the coverage counter for a configuration change in an auto-shrinking cluster.

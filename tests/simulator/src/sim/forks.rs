@@ -7,19 +7,23 @@
 //!   that it reports as the last common one;
 //! - once the network has healed, every running node knows which other nodes have a different history.
 //!
-//! `Replica`, `wal`, checkpoints and state transfer are the production code. The state is a running hash and the
+//! The nodes run the production code of the replicated log. The state is a running hash and the
 //! list of live entries, because a chat client could not follow two histories.
 
-mod driver;
 mod histories;
-mod storage;
+mod process;
+mod state;
 
 use std::collections::BTreeMap;
 
 use election::{Micros, NodeId};
-use replication::{ClusterConfig, Input, LINEAGE_LEVEL, LinkEvent, Settings, Watermarks, codec};
+use replicated_log::node::PeerEvent;
+use replication::{ClusterConfig, LINEAGE_LEVEL, LinkEvent, Settings, Watermarks, codec};
 
-use self::{driver::Process, histories::Histories};
+use self::{
+    histories::{Histories, Tip},
+    process::Process,
+};
 use super::{
     Options, Report,
     clock::Queue,
@@ -48,7 +52,7 @@ enum Event {
     Process {
         node: NodeId,
         incarnation: u64,
-        event: driver::ProcessEvent,
+        event: process::ProcessEvent,
     },
     Fault,
     Reconnect(NodeId),
@@ -87,6 +91,8 @@ struct ForkWorld {
     machines: BTreeMap<NodeId, Machine>,
     network: Network,
     histories: Histories,
+    /// The end of the history in each checkpoint, by its index and checksum.
+    checkpoints: BTreeMap<(u64, u32), Tip>,
     /// Whether nodes have a fence command that reports success without powering anything off.
     fence_lies: bool,
     /// Whether nodes write the file `SEEN`. Without it, a restarted node regards all entries after its newest
@@ -154,6 +160,7 @@ impl ForkWorld {
             machines,
             network: Network::new(&ids, conditions, rng.fork()),
             histories: Histories::default(),
+            checkpoints: BTreeMap::new(),
             fence_lies: rng.chance(400),
             writes_watermarks: rng.chance(700),
             faults: 0,
@@ -240,7 +247,7 @@ impl ForkWorld {
     fn take_snapshots(&mut self) {
         for machine in self.machines.values_mut() {
             let Some(process) = &machine.process else { continue };
-            if process.replica.status().config.voters.len() <= 2 || self.rng.chance(200) {
+            if process.runtime.replica().status().config.voters.len() <= 2 || self.rng.chance(200) {
                 machine.snapshot = Some(machine.data.copy(&mut self.rng));
             }
         }
@@ -270,7 +277,7 @@ impl ForkWorld {
             }
             NetEvent::Up { at, peer, epoch } => self.link_up(at, peer, epoch),
             NetEvent::Lost { at, peer, epoch, .. } if self.network.learn_lost(at, peer, epoch) => {
-                self.input(at, Input::Link { peer, event: LinkEvent::Lost })
+                self.on_peer(at, PeerEvent::Link(peer, LinkEvent::Lost))
             }
             NetEvent::Lost { .. } => Ok(()),
             NetEvent::Idle { pair, epoch } => {
@@ -288,10 +295,10 @@ impl ForkWorld {
             Admission::UpFirst(epoch) => self.link_up(to, from.node, epoch)?,
             Admission::Deliver => {}
         }
-        let Ok(codec::Packet::Core(message)) = codec::decode(packet.bytes) else {
+        let Ok(packet) = codec::decode(packet.bytes) else {
             return violated(format!("{from} sent an unreadable message"));
         };
-        self.input(to, Input::Message { from, message })
+        self.on_peer(to, PeerEvent::Packet(from, packet))
     }
 
     fn check_forks_are_known(&mut self) -> Checked {
@@ -319,12 +326,15 @@ impl ForkWorld {
         for ((one, incarnation), (other, other_incarnation)) in
             running().flat_map(|one| running().map(move |other| (one, other)))
         {
-            if !self.histories.differ(one.state.tip, other.state.tip) {
+            if !self.histories.differ(one.applied, other.applied) {
                 continue;
             }
-            if !one.replica.forks().iter().any(|(peer, _)| *peer == other.me) {
-                unnoticed.push([(one.me.node, incarnation), (other.me.node, other_incarnation)]);
-            } else if one.replica.status().leader.is_some() {
+            if !one.runtime.replica().forks().iter().any(|(peer, _)| *peer == other.runtime.me) {
+                unnoticed.push([
+                    (one.runtime.me.node, incarnation),
+                    (other.runtime.me.node, other_incarnation),
+                ]);
+            } else if one.runtime.replica().status().leader.is_some() {
                 self.trace.count("a node kept serving despite a fork");
             }
         }

@@ -37,7 +37,7 @@ impl World {
             return Ok(());
         };
         let seed = generated.rng.next_u64();
-        let body = generated.members.draw(&process.state, now_us, seed);
+        let body = generated.members.draw(&process.runtime.state(), now_us, seed);
         let command = Command::new(RequestId::new(now_us / 1_000, seed.into()), body);
         // The push scenario owns the cursors and the devices.
         let is_reserved = matches!(
@@ -46,7 +46,7 @@ impl World {
                 | Body::Act { action: Action::Account(AccountAction::Subscribe(_)), .. }
         );
         if is_reserved
-            || command.level() > process.replica.level()
+            || command.level() > process.runtime.replica().level()
             || command.encode().len() > COMMAND_BYTES_MAX
         {
             return Ok(());
@@ -60,14 +60,13 @@ impl World {
         self.generated.as_ref().is_some_and(|generated| generated.requests.contains(&request))
     }
 
-    /// Follows a command that node `id` is the first to fold.
-    pub(super) fn record_generated(&mut self, id: NodeId, command: &Command, outcome: Outcome) {
+    /// Follows a command that the reference state has just applied.
+    pub(super) fn record_generated(&mut self, command: &Command, outcome: Outcome) {
         if outcome.is_ok()
             && self.is_generated(command.request())
-            && let (Some(generated), Some(process)) =
-                (&mut self.generated, &self.nodes[&id].process)
+            && let Some(generated) = &mut self.generated
         {
-            generated.members.applied(&process.state);
+            generated.members.applied(&self.reference);
             self.trace.count("a generated command was accepted");
         }
     }

@@ -191,7 +191,9 @@ impl Importer {
 
     /// Compares a node's history with the plan, if the import has finished.
     pub(super) fn check(&self, process: &Process) -> Result<(), Failure> {
-        let (Some(owner), state) = (self.finished_by, &process.state) else { return Ok(()) };
+        let (Some(owner), state) = (self.finished_by, &process.runtime.state()) else {
+            return Ok(());
+        };
         for (at, (kind, name)) in CONVERSATIONS.into_iter().enumerate() {
             let is_direct = kind == ConversationKind::Direct;
             let target = if is_direct { Target::user(PEOPLE[0]) } else { Target::channel(name) };
@@ -221,7 +223,7 @@ fn read_history(
     owner: AccountId,
     id: ConversationId,
 ) -> Result<Vec<Planned>, Failure> {
-    let (state, mut found) = (&process.state, Vec::new());
+    let (state, mut found) = (process.runtime.state(), Vec::new());
     for meta in (1..).map_while(|seq| state.message_at(owner, id, seq)) {
         let body = meta.body.map(|index| command_at(process, index)).transpose()?.flatten();
         let view = state.view(owner, &meta, body.as_ref()).filter(|view| view.details.imported);
@@ -246,10 +248,10 @@ impl World {
         let (Some(importer), Some(process)) = (&mut self.importer, &self.nodes[&id].process) else {
             return Ok(());
         };
-        let (state, now) = (&process.state, self.queue.now());
+        let (state, now) = (process.runtime.state(), self.queue.now());
         let is_due = importer.finished_by.is_none()
             && (self.is_healed || importer.next_window_us <= now.0)
-            && process.replica.status().config.level >= IMPORT_LEVEL;
+            && process.runtime.replica().status().config.level >= IMPORT_LEVEL;
         let is_owner = |account| state.account(account).is_some_and(|it| it.role == Role::Owner);
         let owner =
             self.workload.sessions().filter(|_| is_due).find(|(account, _)| is_owner(*account));
@@ -258,11 +260,12 @@ impl World {
         let pause_us = if importer.rng.chance(300) { 0 } else { importer.rng.below(3 * PAUSE_US) };
         importer.next_window_us = now.0 + pause_us;
         let mut commands = Vec::new();
-        for body in importer.window(state, owner) {
+        for body in importer.window(&state, owner) {
             let request = request_id(now, &mut importer.rng);
             importer.requests.insert(request);
             commands.push(Command::new(request, body));
         }
+        drop(state);
         commands.iter().try_for_each(|command| self.propose_unawaited(id, command))
     }
 

@@ -21,6 +21,9 @@ const OPERATIONS: u64 = 30;
 /// before the election ends.
 const WATCH_US: u64 = 100;
 
+/// The time for which a node remembers a peak of the round-trip time.
+const PEAK_MEMORY_US: u64 = 10_000_000;
+
 /// The persistent fault.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum PersistentFault {
@@ -109,7 +112,8 @@ impl World {
     fn stall_one_of_pair(&mut self, pair: [NodeId; 2], term: Term) -> bool {
         let is_whole = |node: &Node| {
             let process = node.process.as_ref();
-            let has_solo_right = process.is_some_and(|it| it.replica.status().has_solo_right);
+            let has_solo_right =
+                process.is_some_and(|it| it.runtime.replica().status().has_solo_right);
             has_solo_right && !node.may_need_repair()
         };
         let is_calm = self.queue.now() >= self.commands_until;
@@ -254,12 +258,12 @@ impl World {
         let follows = |member: &replication::Member| {
             let process = self.nodes.get(&member.node).and_then(|node| node.process.as_ref());
             process.is_some_and(|process| {
-                let status = process.replica.status();
+                let status = process.runtime.replica().status();
                 status.leader == Some(leader)
                     && status.term == term
                     && status.bound
                     && !status.draining
-                    && process.disk_space == DiskSpace::Enough
+                    && process.runtime.node.status().disk_space == DiskSpace::Enough
                     && status.faulty.is_empty()
                     && status.config == *config
             })
@@ -286,6 +290,16 @@ impl World {
             + timing.quorum_timeout.0
             + timing.disk_stall.0 * 2
             + solo_us
+            + self.slow_measurements_us()
+    }
+
+    /// The time until the nodes have forgotten the latency of the storm, if that still lengthens their timeouts.
+    pub(super) fn slow_measurements_us(&self) -> u64 {
+        let is_slowed = |node: &Node| {
+            let status = node.process.as_ref().map(|process| process.runtime.replica().status());
+            status.is_some_and(|status| status.election_timeout > node.timing().election_timeout)
+        };
+        if self.nodes.values().any(is_slowed) { PEAK_MEMORY_US } else { 0 }
     }
 
     fn block_directions(&mut self, directions: Vec<(NodeId, NodeId)>) {

@@ -6,7 +6,9 @@
 //! - a removed node returns, if at all, with an empty disk and thus a new identity.
 
 use election::{NodeId, VoterId};
-use replication::{Change, ClusterConfig, Halt, Input, Mode, Outcome, ProposalId, ProposeError};
+use replicated_log::node::Request;
+use replication::{Change, ClusterConfig, Halt, Mode, Outcome, ProposeError};
+use tokio::sync::oneshot;
 
 use super::{
     event_loop::{Event, World},
@@ -73,7 +75,7 @@ impl World {
             return Ok(false);
         };
         self.trace_event("drain", at, node.0, 0);
-        self.input(at, Input::Drain { node, undo: false })?;
+        self.request(at, Request::Drain { node, undo: false })?;
         Ok(true)
     }
 
@@ -107,7 +109,7 @@ impl World {
     pub(super) fn end_drains(&mut self) -> Checked {
         let drained = |node: &&Node| {
             let process = node.process.as_ref();
-            process.is_some_and(|process| process.replica.status().draining)
+            process.is_some_and(|process| process.runtime.replica().status().draining)
         };
         let drained: Vec<NodeId> =
             self.nodes.values().filter(drained).map(|node| node.id).collect();
@@ -115,22 +117,14 @@ impl World {
             if id.0 % 2 == 0 {
                 self.crash(id);
             } else {
-                self.input(id, Input::Drain { node: id, undo: true })?;
+                self.request(id, Request::Drain { node: id, undo: true })?;
             }
         }
         Ok(())
     }
 
-    /// Counts the outcome of a configuration change. Returns false if the proposal was not one.
-    pub(super) fn count_change_outcome(
-        &mut self,
-        id: NodeId,
-        proposal: ProposalId,
-        outcome: Outcome,
-    ) -> bool {
-        if !self.running(id).calls.changes.remove(&proposal) {
-            return false;
-        }
+    /// Counts the outcome of a configuration change.
+    pub(super) fn count_change_outcome(&mut self, outcome: Outcome) {
         self.trace.count(match outcome {
             Outcome::Committed(_) => "a configuration change was committed",
             Outcome::NotAccepted(ProposeError::ConfigPending) => {
@@ -148,7 +142,6 @@ impl World {
             Outcome::NotAccepted(_) => "a configuration change was rejected",
             Outcome::Unknown => "a configuration change had an unknown outcome",
         });
-        true
     }
 
     /// Checks that a replica halts only for a valid reason, and never while the cluster depends on it.
@@ -234,12 +227,11 @@ impl World {
 
     /// Requests a change on this running node.
     pub(super) fn request_change_at(&mut self, at: NodeId, change: Change) -> Checked {
-        let calls = &mut self.running(at).calls;
-        let id = ProposalId(calls.number());
-        calls.changes.insert(id);
-        self.trace_event("change", at, id.0, 0);
+        let (responder, response) = oneshot::channel();
+        self.running(at).calls.changes.push(((), response));
+        self.trace_event("change", at, 0, 0);
         self.trace.detail(&change);
-        self.input(at, Input::Reconfigure { id, change })
+        self.request(at, Request::Reconfigure { change, responder })
     }
 
     /// Whether this node is a member, and so must converge at the end.

@@ -31,7 +31,7 @@ impl World {
         for account in self.workload.accounts() {
             let mut cursor = 0;
             loop {
-                let page = process.state.messages_after(account, cursor, PAGE);
+                let page = process.runtime.state().messages_after(account, cursor, PAGE);
                 let Some(last) = page.last() else {
                     break;
                 };
@@ -85,14 +85,14 @@ impl World {
         if node.may_find_corruption(true) {
             return Ok(());
         }
-        let archive = &process.checkpoint_worker.store.archive;
+        let archive = &process.runtime.store().archive;
         let found = match archive.entries(0, archive.upto(), usize::MAX) {
             Ok(found) => found,
             Err(error) => return self.disk_failed(id, &error),
         };
         let marks = self.checkers.marks(archive.upto())?;
         let mut found = found.iter().peekable();
-        let live: IndexSet = process.state.live().collect();
+        let live: IndexSet = process.runtime.state().0.live().collect();
         for index in live.range(0, archive.upto()) {
             while found.next_if(|entry| entry.index < index).is_some() {}
             let slot = usize::try_from(index - 1).expect("an index fits in `usize`");
@@ -120,7 +120,7 @@ impl World {
             return invariant_failure(format!("{reader} reads the deleted message {at:?}"));
         }
         let command = command_at(process, index)?;
-        match process.state.view(reader, at, command.as_ref()) {
+        match process.runtime.state().view(reader, at, command.as_ref()) {
             Some(_) => Ok(()),
             None => invariant_failure(format!("{reader} finds no body for {at:?} at {index}")),
         }
@@ -133,7 +133,7 @@ fn invariant_failure<T>(reason: String) -> Result<T, Failure> {
 
 /// Reads the command at `index` from the log or the history files. Returns `None` if it has been erased.
 pub(super) fn command_at(process: &Process, index: u64) -> Result<Option<Command>, Failure> {
-    let Some(entry) = process.checkpoint_worker.store.pick(&[index])?.pop() else {
+    let Some(entry) = process.runtime.store().pick(&[index])?.pop() else {
         return Ok(None);
     };
     let (_, body) = split_stamp(&entry.payload)

@@ -2,25 +2,33 @@
 
 mod boot;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 
-use chat::{AccountId, RequestId, State};
-use election::{Micros, NodeId, StoreId, Term, Ticket, VoterId};
-use replication::{
-    ClusterConfig, DiskSpace, Lane, Limits, Member, Message, ProposalId, ReadId, Replica, Role,
-    SETTINGS_LEVEL, Settings, Timing,
+use bytes::Bytes;
+use chat::{AccountId, RequestId};
+use election::{Micros, NodeId, StoreId, Term, VoterId};
+use machine::Chat;
+use replicated_log::{
+    ProposeFailure, Submitted,
+    error::{CoreError, StartError, StateError},
+    scrub::ScrubPass,
+    setup::Tuning,
 };
-use wal::{Archive, FaultyRange, Log, Options, Reader, Scrub, TailVerdict};
+use replication::{
+    ClusterConfig, Limits, Member, Outcome, Role, SETTINGS_LEVEL, Settings, Timing, Watermarks,
+};
+use tokio::sync::oneshot::Receiver;
+use wal::{Archive, CheckpointId, FaultyRange, Log, Options, TailVerdict};
 
-pub(super) use self::boot::boot_record;
 use self::boot::marks;
 use super::{
-    checkpoint_worker::CheckpointWorker,
     clock::Clocks,
     disk::SimDisk,
     fencing::FencingState,
     invariants::Violation,
     rng::Rng,
+    runtime::{Resync, Runtime, Threads},
+    scheduled::PosterTask,
     shadow_log::{Image, Mark, Shadow, UNREADABLE},
     workload::AttemptId,
 };
@@ -46,13 +54,17 @@ pub(crate) struct Node {
     /// Earlier contents of this node's lost or damaged disks. The commit check needs them, because they counted
     /// towards a quorum at the time.
     former_disks: Vec<Image>,
-    /// The log's contents once a pending rebase to a checkpoint completes.
-    rebased: Option<Image>,
+    /// The checkpoints to which an unfinished start may have rebased the log.
+    rebased: Vec<CheckpointId>,
+    /// The file `SEEN`.
+    pub(super) watermarks: Watermarks,
     /// Whether the node's disk was created after the cluster was initialized.
     was_wiped: bool,
     /// The number of starts so far. Events carry it, so that those of an earlier process can be ignored.
     pub(super) incarnation: u64,
     pub(super) process: Option<Process>,
+    /// The process, while it has no state and only fetches one.
+    pub(super) resync: Option<Resync<chat::Outcome>>,
     /// The node receives no inputs before this time.
     pub(super) paused_until: Micros,
     /// An injected disk fault, whose error is expected and ends the process.
@@ -79,48 +91,63 @@ pub(super) struct Setup {
     pub(super) timing: Timing,
     limits: Limits,
     pub(super) options: Options,
+    checkpoint_bytes: u64,
+    tuning: Tuning,
+    pub(super) threads: Threads,
 }
 
 impl Setup {
     /// Draws timing, limits and storage options for a cluster whose machines run this build.
     pub(super) fn draw(build: u16, genesis: &ClusterConfig, rng: &mut Rng) -> Self {
         let (timing, limits) = (draw_timing(rng), draw_limits(rng));
-        Self { build, genesis: genesis.clone(), timing, limits, options: draw_options(rng) }
+        let threads = Threads {
+            queued_ops_max: *rng.pick(&[1, 4, usize::MAX]),
+            batch_per_mille: *rng.pick(&[0, 100, 700]),
+        };
+        Self {
+            build,
+            genesis: genesis.clone(),
+            timing,
+            limits,
+            options: draw_options(rng),
+            checkpoint_bytes: *rng.pick(&[16 << 10, 64 << 10, 48 << 20]),
+            tuning: draw_tuning(rng),
+            threads,
+        }
+    }
+
+    /// Returns the parameters of a node with this build.
+    pub(super) fn of_node(&self, node: NodeId, level: u16) -> replicated_log::setup::Setup {
+        let Self { timing, limits, checkpoint_bytes, tuning, .. } = *self;
+        replicated_log::setup::Setup {
+            level,
+            timing,
+            limits,
+            log: self.options.clone(),
+            checkpoint_bytes,
+            tuning,
+            ..default_setup(node, &self.genesis)
+        }
     }
 }
 
-/// The volatile state of a running node.
+/// A running node, and what its outputs have shown so far.
 #[derive(Debug)]
 pub(crate) struct Process {
-    pub(super) replica: Replica,
-    pub(super) log: Log,
-    pub(super) reader: Reader,
-    pub(super) scrub: Scrub,
-    /// The faulty ranges last reported to the core.
-    pub(super) known: Vec<FaultyRange>,
-    /// The disk space last reported to the core.
-    pub(super) disk_space: DiskSpace,
-    /// The checkpoint worker.
-    pub(super) checkpoint_worker: CheckpointWorker,
-    pub(super) state: State,
+    pub(super) runtime: Runtime<Chat>,
+    pub(super) scrub: ScrubPass,
     pub(super) commit: u64,
     pub(super) folded: u64,
-    pub(super) is_folding: bool,
     pub(super) role: Role,
     /// The term of the last role change.
     pub(super) term: u64,
-    pub(super) durable: Ticket,
-    /// Operations staged since the last write.
-    pub(super) staged: usize,
-    /// Whether an fsync is in progress.
-    pub(super) is_syncing: bool,
-    /// Outgoing messages that wait for their ticket to become durable.
-    pub(super) held: VecDeque<HeldSend>,
-    /// The time of the current timer. `wakes` is its sequence number, which identifies outdated timer events.
-    pub(super) wake_at: Option<Micros>,
-    pub(super) wakes: u64,
+    /// The applied checkpoint entries whose checkpoints are not written yet.
+    pub(super) unwritten: Vec<u64>,
+    /// The disk was too full for one of them.
+    pub(super) lacked_space: bool,
     pub(super) calls: PendingRequests,
     pub(super) fencing: FencingState,
+    pub(super) poster: PosterTask,
 }
 
 /// An injected disk failure.
@@ -152,32 +179,20 @@ pub(crate) enum Failure {
     Invariant(Violation),
 }
 
-/// An outgoing message that waits for its ticket to become durable.
-#[derive(Debug)]
-pub(crate) struct HeldSend {
-    pub(super) to: VoterId,
-    pub(super) lane: Lane,
-    pub(super) message: Message,
-    pub(super) after: Ticket,
-}
+/// The response to a proposal.
+pub(crate) type Response = Receiver<Result<Submitted<chat::Outcome>, ProposeFailure>>;
 
 /// Pending client requests.
 #[derive(Debug, Default)]
 pub(crate) struct PendingRequests {
-    next: u64,
-    pub(super) proposals: BTreeMap<ProposalId, Proposal>,
-    pub(super) reads: BTreeMap<ReadId, PendingRead>,
+    pub(super) proposals: Vec<(Proposal, Response)>,
+    pub(super) reads: Vec<(PendingRead, Receiver<Option<u64>>)>,
     /// Pending configuration changes.
-    pub(super) changes: BTreeSet<ProposalId>,
-    /// Pending proposals whose outcome nobody waits for.
-    pub(super) unawaited: BTreeSet<ProposalId>,
-    /// Committed writes by index. Each gets its response once that index is folded.
-    pub(super) committed: BTreeMap<u64, Vec<Proposal>>,
+    pub(super) changes: Vec<((), Receiver<Outcome>)>,
     /// Confirmed reads by read index. Each gets its response once that index is folded.
     pub(super) confirmed: BTreeMap<u64, Vec<PendingRead>>,
-    /// Each folded command and its outcome. They are kept because a node may fold a forwarded write before the
-    /// leader reports its index.
-    pub(super) outcomes: BTreeMap<u64, (bytes::Bytes, chat::Outcome)>,
+    /// The ids of the proposals and reads that the core has responded to.
+    pub(super) answered: BTreeSet<u64>,
 }
 
 /// A pending client read.
@@ -195,7 +210,7 @@ pub(crate) struct Proposal {
     pub(super) term: u64,
     pub(super) key: AttemptId,
     pub(super) request: RequestId,
-    pub(super) body: bytes::Bytes,
+    pub(super) body: Bytes,
 }
 
 impl Node {
@@ -232,10 +247,12 @@ impl Node {
             clocks: Clocks::new(rng),
             shadow: Shadow::default(),
             former_disks: Vec::new(),
-            rebased: None,
+            rebased: Vec::new(),
+            watermarks: Watermarks::default(),
             was_wiped: false,
             incarnation: 0,
             process: None,
+            resync: None,
             paused_until: Micros(0),
             disk_fault: None,
             damaged_at: None,
@@ -259,7 +276,7 @@ impl Node {
         assert!(self.process.is_none(), "node {} is up", self.id);
         self.disk = SimDisk::new(seed);
         self.former_disks.push(std::mem::take(&mut self.shadow).durable);
-        self.rebased = None;
+        (self.rebased, self.watermarks) = (Vec::new(), Watermarks::default());
         self.was_wiped = true;
         self.store = None;
         self.promised_term = 0;
@@ -337,6 +354,16 @@ impl Node {
         self.process.is_some()
     }
 
+    /// Whether the node has a process, even one that only resynchronizes.
+    pub(super) const fn has_process(&self) -> bool {
+        self.is_up() || self.resync.is_some()
+    }
+
+    /// Returns the identity that the node's peers see.
+    pub(super) fn link_identity(&self) -> Option<VoterId> {
+        self.resync.as_ref().map(|resync| resync.me).or_else(|| self.identity())
+    }
+
     /// Returns the node id and store id, or `None` before the first start.
     pub(super) fn identity(&self) -> Option<VoterId> {
         Some(VoterId { node: self.id, store: self.store? })
@@ -350,7 +377,7 @@ impl Node {
 
     /// Returns the node's current term if it is running.
     pub(super) fn term(&self) -> Option<Term> {
-        self.process.as_ref().map(|process| process.replica.status().term)
+        self.process.as_ref().map(|process| process.runtime.replica().status().term)
     }
 
     /// Returns the node's timeouts.
@@ -366,9 +393,13 @@ impl Node {
     /// Returns a one-line summary for a violation report.
     pub(super) fn describe(&self) -> String {
         let Some(process) = &self.process else {
-            return format!("node {} is down", self.id);
+            return format!(
+                "node {} {}",
+                self.id,
+                if self.has_process() { "resynchronizes" } else { "is down" }
+            );
         };
-        let status = process.replica.status();
+        let status = process.runtime.replica().status();
         format!(
             "node {} is {:?} of term {} under {:?}, last {}, durable {}, commit {}, folded {}, \
              bound {}",
@@ -403,17 +434,46 @@ impl From<wal::Error> for Failure {
     }
 }
 
+impl From<StateError> for Failure {
+    fn from(error: StateError) -> Self {
+        StartError::from(error).into()
+    }
+}
+
+impl From<StartError> for Failure {
+    fn from(error: StartError) -> Self {
+        if let StartError::Log(error) | StartError::Core(CoreError::State(StateError::Log(error))) =
+            error
+        {
+            Self::Disk(error)
+        } else {
+            Self::Invariant(Violation(format!("a node does not start: {error:?}")))
+        }
+    }
+}
+
 impl From<Violation> for Failure {
     fn from(violation: Violation) -> Self {
         Self::Invariant(violation)
     }
 }
 
-impl PendingRequests {
-    /// Returns a new id for a proposal or read.
-    pub(super) fn number(&mut self) -> u64 {
-        self.next += 1;
-        self.next
+/// Returns the parameters of a node with production's defaults.
+pub(super) fn default_setup(node: NodeId, genesis: &ClusterConfig) -> replicated_log::setup::Setup {
+    replicated_log::setup::Setup {
+        node,
+        cluster: CLUSTER,
+        genesis: genesis.clone(),
+        genesis_bytes: Bytes::new(),
+        joined: false,
+        seeds: Vec::new(),
+        level: replication::LINEAGE_LEVEL,
+        timing: Timing::default(),
+        limits: Limits::default(),
+        log: Options::default(),
+        checkpoint_bytes: 48 << 20,
+        fence_timeout_ms: None,
+        tuning: Tuning::default(),
     }
 }
 
@@ -459,6 +519,19 @@ fn draw_limits(rng: &mut Rng) -> Limits {
         pending_proposals_max: *rng.pick(&[4, 16_384]),
         tail_bytes_max: *rng.pick(&[1 << 10, 16 << 20]),
         ..Limits::default()
+    }
+}
+
+fn draw_tuning(rng: &mut Rng) -> Tuning {
+    Tuning {
+        high_load_entries: *rng.pick(&[1, 200, 200]),
+        steady_load_entries: *rng.pick(&[0, 25, 25]),
+        inline_entries_max: *rng.pick(&[0, 2, 256]),
+        compaction_step_bytes: *rng.pick(&[4 << 10, 32 << 10, 1 << 20]),
+        response_timeout: Micros::from_millis(500),
+        disk_full_retry: Micros::from_millis(500),
+        repair_backoff: (Micros::from_millis(100), Micros::from_millis(1_000)),
+        erase_delay_max: Micros::from_millis(*rng.pick(&[10, 300])),
     }
 }
 

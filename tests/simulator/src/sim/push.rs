@@ -1,5 +1,5 @@
 //! The push scenario: the main scenario at a feature level with Web Push, in which every leader runs the production
-//! [`Schedule`] against a push service that is slow, fails and forgets subscriptions. An [`Importer`] runs meanwhile.
+//! [`Worker`] against a push service that is slow, fails and forgets subscriptions. An [`Importer`] runs meanwhile.
 //!
 //! Invariants:
 //! - no notification is lost: when the cursor passes a message, each device that it was for has received a push of it
@@ -20,9 +20,10 @@ use chat::{
     push::{PUBLIC_KEY_BYTES, PushTarget, VapidKey},
     sealed::Sealed,
 };
-use election::{NodeId, Term};
-use push_schedule::{DeviceId, EXPIRY, Now, Outcome, Outside, Push, Schedule, Subject};
-use replication::{Input, ProposalId};
+use election::NodeId;
+use push_schedule::{Activity, DeviceId, EXPIRY, Now, Outcome, Outside, Push, Subject, Worker};
+use replicated_log::{Pace, node::Request};
+use tokio::sync::oneshot;
 
 use super::{
     Options, Report,
@@ -30,7 +31,8 @@ use super::{
     event_loop::{World, run_world},
     generated::Generated,
     import::Importer,
-    invariants::{Checked, violated},
+    invariants::{Checked, Violation, violated},
+    node::Response,
     rng::Rng,
     scheduled::Planner,
     workload::{LOBBY, request_id, token_hash},
@@ -51,7 +53,7 @@ const GONE_PER_MILLE: u64 = 10;
 #[derive(Debug)]
 pub(super) struct Pushes {
     rng: Rng,
-    workers: BTreeMap<NodeId, Worker>,
+    workers: BTreeMap<NodeId, Sender>,
     /// The requests of this module, which the clients' ledger does not track.
     requests: BTreeSet<RequestId>,
     /// The notifications that are owed, by message id, with the message's conversation and `seq`.
@@ -64,11 +66,11 @@ pub(super) struct Pushes {
     reports_early: bool,
 }
 
-/// The worker of one leader in one term.
+/// The worker of one process.
 #[derive(Debug)]
-struct Worker {
-    term: Term,
-    schedule: Schedule,
+struct Sender {
+    incarnation: u64,
+    worker: Worker,
     /// Pushes with their time of arrival. They are lost with the worker.
     in_flight: Vec<(u64, Push)>,
 }
@@ -112,12 +114,10 @@ impl Pushes {
         state: &State,
         (account, session): (AccountId, SessionId),
     ) -> Option<Body> {
-        let sealed = Sealed { key: [0; 8], nonce: [0; 12], ciphertext: Vec::new() };
         let lobby = state.resolve(account, &Target::channel(LOBBY)).ok()??;
         let key = format!("notify:{lobby}");
         let action = if state.push_key().is_none() {
-            let key = VapidKey { public: vec![4; PUBLIC_KEY_BYTES], private: sealed };
-            return Some(Body::System(SystemAction::PushKey(key)));
+            return Some(new_key());
         } else if !state.settings().push {
             // Only the owner succeeds.
             Action::Team(TeamAction::Set(Setting::Push(true)))
@@ -127,7 +127,7 @@ impl Pushes {
             let endpoint_hash = token_hash(&mut self.rng);
             Action::Account(AccountAction::Subscribe(PushTarget {
                 endpoint_hash,
-                sealed,
+                sealed: sealed(),
                 utc_offset_minutes: 0,
             }))
         } else {
@@ -174,6 +174,17 @@ impl Pushes {
     }
 }
 
+const fn sealed() -> Sealed {
+    Sealed { key: [0; 8], nonce: [0; 12], ciphertext: Vec::new() }
+}
+
+fn new_key() -> Body {
+    Body::System(SystemAction::PushKey(VapidKey {
+        public: vec![4; PUBLIC_KEY_BYTES],
+        private: sealed(),
+    }))
+}
+
 /// No subscriber has keywords, and nobody writes `@here` to one.
 impl Outside for Pushes {
     fn text(&self, _: &State, _: &MessageMeta) -> Option<String> {
@@ -186,40 +197,52 @@ impl Outside for Pushes {
 }
 
 impl World {
-    /// Runs a node's push worker, if it leads.
+    /// Runs a node's push worker, and lets the clients subscribe through a leader.
     pub(super) fn push_tick(&mut self, id: NodeId) -> Checked {
         let (Some(pushes), node) = (&mut self.pushes, &self.nodes[&id]) else { return Ok(()) };
-        let (worker, term) = (pushes.workers.remove(&id), node.leads());
-        let (Some(term), Some(process)) = (term, &node.process) else { return Ok(()) };
-        if process.replica.status().config.level < SIGN_IN_LEVEL {
-            return Ok(());
-        }
-        let fresh = || Worker {
-            term,
-            schedule: Schedule::new(Duration::from_micros(DELAY_US)),
+        let (Some(process), incarnation) = (&node.process, node.incarnation) else { return Ok(()) };
+        let fresh = || Sender {
+            incarnation,
+            worker: Worker::new(Duration::from_micros(DELAY_US)),
             in_flight: Vec::new(),
         };
-        let mut worker = worker.filter(|worker| worker.term == term).unwrap_or_else(fresh);
-        let (state, now_us) = (&process.state, self.queue.now().0);
+        let mut sender = pushes
+            .workers
+            .remove(&id)
+            .filter(|it| it.incarnation == incarnation)
+            .unwrap_or_else(fresh);
+        let (state, status, now_us) =
+            (process.runtime.state(), process.runtime.node.status(), self.queue.now().0);
         let now = Now { monotonic: Duration::from_micros(now_us), wall_us: WALL_EPOCH_US + now_us };
-        for (_, push) in worker.in_flight.extract_if(.., |(at_us, _)| *at_us <= now_us) {
+        let (is_leader, mut bodies) = (status.leads(id, state.applied()), Vec::new());
+        for (_, push) in sender.in_flight.extract_if(.., |(at_us, _)| *at_us <= now_us) {
             let (outcome, counter) = pushes.receive(&push);
-            worker.schedule.finish(&push, outcome, now);
+            sender.worker.finish(&push, outcome, now);
             self.trace.count(counter);
         }
-        worker.schedule.plan(state, now, pushes);
-        while let Some(push) = worker.schedule.start(state, now) {
-            worker.in_flight.push((now_us + pushes.rng.below(LATENCY_US_MAX), push));
+        match sender.worker.tick(is_leader, &state) {
+            Activity::Active => {
+                let mut report = sender.worker.plan(&state, now, pushes);
+                if let Some(report) = report.as_mut().filter(|_| pushes.reports_early) {
+                    report.upto = state.last_message_by(0, now.wall_us - DELAY_US);
+                }
+                bodies.extend(report.map(|report| Body::System(SystemAction::Pushed(report))));
+            }
+            activity @ (Activity::Idle | Activity::NeedsKey) => {
+                sender.in_flight.clear();
+                bodies.extend((activity == Activity::NeedsKey).then(new_key));
+            }
         }
-        let mut report = worker.schedule.report(state, now);
-        if let Some(report) = report.as_mut().filter(|_| pushes.reports_early) {
-            report.upto = state.last_message_by(0, now.wall_us - DELAY_US);
+        while let Some(push) = sender.worker.start(is_leader, &state, now) {
+            sender.in_flight.push((now_us + pushes.rng.below(LATENCY_US_MAX), push));
         }
-        pushes.workers.insert(id, worker);
-        let sessions = self.workload.sessions().filter(|_| !self.is_healed);
-        let mut bodies: Vec<_> =
-            sessions.filter_map(|session| pushes.setup_step(state, session)).collect();
-        bodies.extend(report.map(|report| Body::System(SystemAction::Pushed(report))));
+        pushes.workers.insert(id, sender);
+        let sessions = self
+            .workload
+            .sessions()
+            .filter(|_| !self.is_healed && is_leader && status.level >= SIGN_IN_LEVEL);
+        bodies.extend(sessions.filter_map(|session| pushes.setup_step(&state, session)));
+        drop(state);
         bodies.into_iter().try_for_each(|body| self.propose_for_push(id, body))
     }
 
@@ -232,23 +255,25 @@ impl World {
 
     /// Proposes a command whose outcome no client waits for, if the node is running.
     pub(super) fn propose_unawaited(&mut self, id: NodeId, command: &Command) -> Checked {
-        let process = self.nodes.get_mut(&id).and_then(|node| node.process.as_mut());
-        let Some(process) = process else { return Ok(()) };
-        let proposal = ProposalId(process.calls.number());
-        process.calls.unawaited.insert(proposal);
-        self.input(id, Input::Propose { id: proposal, body: command.encode().into() })
+        self.propose(id, command).map(drop)
+    }
+
+    pub(super) fn propose(&mut self, id: NodeId, command: &Command) -> Result<Response, Violation> {
+        let (responder, response) = oneshot::channel();
+        self.request(
+            id,
+            Request::Propose { body: command.encode().into(), responder, pace: Pace::Now },
+        )?;
+        Ok(response)
     }
 
     pub(super) fn is_push_request(&self, request: RequestId) -> bool {
         self.pushes.as_ref().is_some_and(|pushes| pushes.requests.contains(&request))
     }
 
-    /// Checks a command that node `id` is the first to fold.
-    pub(super) fn check_pushes(&mut self, id: NodeId, outcome: chat::Outcome) -> Checked {
-        let (Some(pushes), Some(process)) = (&mut self.pushes, &self.nodes[&id].process) else {
-            return Ok(());
-        };
-        let state = &process.state;
+    /// Checks a command that the reference state has just applied.
+    pub(super) fn check_pushes(&mut self, outcome: chat::Outcome) -> Checked {
+        let (Some(pushes), state) = (&mut self.pushes, &self.reference) else { return Ok(()) };
         if let Ok(Accepted {
             response: CommandResponse::Sent { conversation, seq, .. },
             repeated: false,
@@ -268,13 +293,8 @@ impl World {
 
     /// Whether no notification is owed.
     pub(super) fn is_pushed(&mut self) -> bool {
-        let mut newest =
-            self.nodes.values().filter(|node| node.folded() == Some(self.checkers.newest()));
-        let process = newest.find_map(|node| node.process.as_ref());
         let Some(pushes) = &mut self.pushes else { return true };
-        if let Some(process) = process {
-            pushes.settle(&process.state, WALL_EPOCH_US + self.queue.now().0);
-        }
+        pushes.settle(&self.reference, WALL_EPOCH_US + self.queue.now().0);
         pushes.owed.is_empty()
     }
 }

@@ -1,17 +1,17 @@
-//! Client requests on a simulated node: proposals, reads, folding committed entries, and responses.
+//! Client requests on a simulated node: proposals, reads and responses, and the check of applied entries against a
+//! reference state.
 //!
 //! A write gets its response only after its own entry has been folded on this node.
 
 use chat::{Accepted, AccountId, Command, CommandResponse, RequestId, Target, Window};
 use election::NodeId;
-use replication::{
-    ClusterConfig, Input, Outcome, ProposalId, ProposeError, ReadId, Role, split_stamp,
-};
+use replicated_log::{Pace, ProposeFailure, Submitted, node::Request, start::level_of};
+use replication::{ProposeError, Role, split_stamp};
+use tokio::sync::oneshot::{self, Receiver, error::TryRecvError};
 use wal::{Entry, EntryKind};
 
 use super::{
     clock::wall_max_us,
-    driver::responded_twice,
     event_loop::{Event, World},
     invariants::{Checked, Violation, violated},
     linearizability::ReadResult,
@@ -21,8 +21,8 @@ use super::{
     workload::{AttemptId, ClientEvent, ClientRequest, LOBBY, Reply, uploads},
 };
 
-/// Approximate number of bytes that one fold step reads.
-const FOLD_BYTES: usize = 16 * 1024;
+/// Per-mille probability that a request may wait to share a round with others.
+const BACKGROUND_PER_MILLE: u64 = 30;
 
 impl World {
     /// Delivers a client request to a node.
@@ -32,103 +32,107 @@ impl World {
         key: AttemptId,
         client_request: ClientRequest,
     ) -> Checked {
+        let pace = if self.rng.chance(BACKGROUND_PER_MILLE) { Pace::Background } else { Pace::Now };
         let Some(process) = self.node_mut(id).process.as_mut() else {
             self.respond(key, Reply::Retry);
             return Ok(());
         };
-        let number = process.calls.number();
-        let input = match client_request {
+        let request = match client_request {
             ClientRequest::Write { request, body } => {
-                let id = ProposalId(number);
-                let term = process.term;
-                let proposal = Proposal { term, key, request, body: body.clone() };
-                process.calls.proposals.insert(id, proposal);
+                let (responder, response) = oneshot::channel();
+                process.calls.proposals.push((
+                    Proposal { term: process.term, key, request, body: body.clone() },
+                    response,
+                ));
                 self.workload.ledger.proposed(request);
-                Input::Propose { id, body }
+                Request::Propose { body, responder, pace }
             }
             ClientRequest::Read { reader } => {
-                let id = ReadId(number);
-                process.calls.reads.insert(id, PendingRead { key, reader });
-                Input::Read { id }
+                let (responder, response) = oneshot::channel();
+                process.calls.reads.push((PendingRead { key, reader }, response));
+                Request::Read { responder, pace }
             }
         };
-        self.trace_event(
-            "ask",
-            id,
-            number,
-            u64::try_from(key.client).expect("the number is small"),
+        self.trace_event("ask", id, key.operation, key.client as u64);
+        self.request(id, request)
+    }
+
+    /// Passes a node's responses on to the clients.
+    pub(super) fn poll_responses(&mut self, id: NodeId) -> Checked {
+        let process = self.running(id);
+        let (calls, leads) = (&mut process.calls, process.role == Role::Leader);
+        let (writes, reads, changes) = (
+            take_responses(&mut calls.proposals),
+            take_responses(&mut calls.reads),
+            take_responses(&mut calls.changes),
         );
-        self.input(id, input)
+        for (call, response) in writes {
+            self.respond_to_write(id, &call, response.unwrap_or(Err(ProposeFailure::Unknown)))?;
+        }
+        for (read, index) in reads {
+            let Some(index) = index.flatten() else {
+                self.respond(read.key, Reply::Retry);
+                continue;
+            };
+            self.running(id).calls.confirmed.entry(index).or_default().push(read);
+            self.trace.count("a read was confirmed");
+            self.trace.add("a follower served a read", u64::from(!leads));
+        }
+        changes
+            .into_iter()
+            .filter_map(|((), outcome)| outcome)
+            .for_each(|outcome| self.count_change_outcome(outcome));
+        self.respond_to_reads(id)
     }
 
-    /// Folds the next batch of committed entries.
-    pub(super) fn fold(&mut self, id: NodeId, incarnation: u64) -> Checked {
-        let Some(process) = self.process(id, incarnation) else {
-            return Ok(());
-        };
-        process.is_folding = false;
-        let (first, last) = (process.folded + 1, process.commit);
-        let entries = match process.reader.read(first, last, FOLD_BYTES) {
-            Ok(entries) => entries,
-            Err(error @ wal::Error::Faulty { .. }) => {
-                self.retry_fold_later(id);
-                return self.detected_corruption(id, &error);
-            }
-            Err(error) => return self.disk_failed(id, &error),
-        };
-        if first <= last && entries.is_empty() {
-            return violated(format!("node {id} committed {last} and cannot read {first}"));
-        }
-        for entry in entries {
-            self.fold_entry(id, &entry)?;
-        }
-        self.trace_event("fold", id, self.nodes[&id].folded().unwrap_or(0), 0);
-        self.schedule_checkpoint_worker(id);
-        self.schedule_work(id)
-    }
-
-    /// Handles the core's outcome for a proposal.
-    pub(super) fn reply(&mut self, id: NodeId, proposal: ProposalId, outcome: Outcome) -> Checked {
-        if self.count_change_outcome(id, proposal, outcome) {
-            return Ok(());
-        }
-        let calls = &mut self.running(id).calls;
-        if calls.unawaited.remove(&proposal) {
-            return Ok(());
-        }
-        let call =
-            calls.proposals.remove(&proposal).ok_or_else(|| responded_twice(id, proposal.0))?;
-        match outcome {
-            Outcome::Committed(index) => {
-                self.count_committed(id, &call);
-                let folded = self.running(id).folded;
-                if index.0 <= folded {
-                    // Lanes are not ordered relative to each other: the entry arrived before its index was
-                    // reported.
-                    self.trace.count("a write was folded before its index was known");
-                    return self.respond_to_write(id, index.0, call);
+    fn respond_to_write(
+        &mut self,
+        id: NodeId,
+        call: &Proposal,
+        response: Result<Submitted<chat::Outcome>, ProposeFailure>,
+    ) -> Checked {
+        let reply = match response {
+            Ok(Submitted { index, outcome, .. }) => {
+                let is_own = self
+                    .commands
+                    .get(&index)
+                    .is_some_and(|known| known.0 == call.body && known.1 == outcome);
+                if !is_own || self.running(id).folded < index {
+                    return violated(format!(
+                        "node {id} reports {:?} at {index}, where it has not applied that command",
+                        call.key
+                    ));
                 }
-                self.running(id).calls.committed.entry(index.0).or_default().push(call);
+                self.count_committed(id, call);
+                Reply::Outcome { index, outcome }
             }
-            Outcome::NotAccepted(error) => {
+            Err(ProposeFailure::NotAccepted(error)) => {
                 self.trace.count("a write was rejected");
-                if error == ProposeError::NoSpace {
-                    self.trace.count("a write was rejected for lack of space");
-                }
+                self.trace.add(
+                    "a write was rejected for lack of space",
+                    u64::from(error == ProposeError::NoSpace),
+                );
                 self.workload.ledger.not_appended(call.request)?;
-                self.respond(call.key, Reply::Retry);
+                Reply::Retry
             }
-            Outcome::Unknown => {
+            Err(ProposeFailure::Unknown) => {
                 self.trace.count("a write had an unknown outcome");
-                self.respond(call.key, Reply::Retry);
+                Reply::Retry
             }
-        }
+        };
+        self.respond(call.key, reply);
         Ok(())
     }
 
-    fn fold_entry(&mut self, id: NodeId, entry: &Entry) -> Checked {
-        let index = entry.index;
-        let mark = Mark { term: entry.term, checksum: entry.checksum };
+    /// Checks an entry that a node has applied.
+    pub(super) fn check_applied(
+        &mut self,
+        id: NodeId,
+        entry: &Entry,
+        outcome: Option<chat::Outcome>,
+        hash: u64,
+    ) -> Checked {
+        let (index, mark) = (entry.index, Mark { term: entry.term, checksum: entry.checksum });
         let written = self.nodes[&id].shadow.requested.at(index);
         if written != Some(mark) || !entry.is_intact() {
             return violated(format!(
@@ -136,64 +140,66 @@ impl World {
             ));
         }
         let process = self.running(id);
-        if index != process.folded + 1 {
-            return violated(format!("node {id} reads {index} after {}", process.folded));
+        if index != process.folded + 1 || index > process.commit {
+            return violated(format!(
+                "node {id} applies {index} after {}, with {} committed",
+                process.folded, process.commit
+            ));
         }
         process.folded = index;
-        let applied = match entry.kind {
-            EntryKind::Command => {
-                let (stamp, body) = split_stamp(&entry.payload)
-                    .ok_or_else(|| Violation(format!("the command at {index} has no stamp")))?;
-                let command = Command::decode(&body)
-                    .map_err(|error| Violation(format!("the command at {index}: {error}")))?;
-                let files = process.state.file_usage().files;
-                let applied = process.state.apply(index, stamp, &command);
-                process.calls.outcomes.insert(index, (body, applied.outcome));
-                let has_lost_files = process.state.file_usage().files < files;
-                Some((command, applied.outcome, has_lost_files))
-            }
-            EntryKind::Checkpoint => {
-                process.state.pass_checkpoint(index);
-                process.checkpoint_worker.queue_checkpoint(entry, &process.state);
-                None
-            }
-            EntryKind::Config => {
-                process.checkpoint_worker.record(entry);
-                process.state.pass_level(index, level_of(entry));
-                None
-            }
-            EntryKind::NoOp => {
-                process.checkpoint_worker.record(entry);
-                process.state.skip(index);
-                None
-            }
-        };
-        let (hash, time_us) = (process.state.hash(), process.state.time_us());
-        let calls = process.calls.committed.remove(&index).unwrap_or_default();
-        let is_first = self.checkers.folded(id, index, hash)?;
-        let latest_us = wall_max_us(self.queue.now());
-        if time_us > latest_us {
+        process.unwritten.extend((entry.kind == EntryKind::Checkpoint).then_some(index));
+        self.trace_event("fold", id, index, 0);
+        if self.checkers.folded(id, index, hash)? {
+            self.fold_reference(entry)?;
+            self.checkers.folded(NodeId(0), index, self.reference.hash())?;
+        }
+        let expected = self.commands.get(&index).map(|(_, outcome)| *outcome);
+        if outcome != expected {
+            return violated(format!(
+                "node {id} has the outcome {outcome:?} at {index}, not {expected:?}"
+            ));
+        }
+        Ok(())
+    }
+
+    /// Applies an entry to the reference state, and checks its effect there.
+    fn fold_reference(&mut self, entry: &Entry) -> Checked {
+        let (index, state) = (entry.index, &mut self.reference);
+        match entry.kind {
+            EntryKind::Command => {}
+            EntryKind::Checkpoint => state.pass_checkpoint(index),
+            EntryKind::Config => state.pass_level(index, level_of(entry)),
+            EntryKind::NoOp => state.skip(index),
+        }
+        if entry.kind != EntryKind::Command {
+            return Ok(());
+        }
+        let (stamp, body) = split_stamp(&entry.payload)
+            .ok_or_else(|| Violation(format!("the command at {index} has no stamp")))?;
+        let command = Command::decode(&body)
+            .map_err(|error| Violation(format!("the command at {index}: {error}")))?;
+        let files = state.file_usage().files;
+        let outcome = state.apply(index, stamp, &command).outcome;
+        let (has_lost_files, time_us) = (state.file_usage().files < files, state.time_us());
+        self.commands.insert(index, (body, outcome));
+        if time_us > wall_max_us(self.queue.now()) {
             return violated(format!(
                 "log time {time_us} us is ahead of every correct clock at {index}"
             ));
         }
-        if let (true, Some((command, outcome, _))) = (is_first, &applied) {
-            self.check_pushes(id, *outcome)?;
-            self.check_scheduled(entry, command, *outcome)?;
-            self.check_import_step(command, *outcome)?;
-            self.record_generated(id, command, *outcome);
+        self.check_pushes(outcome)?;
+        self.check_scheduled(entry, &command, outcome)?;
+        self.check_import_step(&command, outcome)?;
+        self.record_generated(&command, outcome);
+        let request = command.request();
+        if self.is_push_request(request)
+            || self.is_import_request(request)
+            || self.is_generated(request)
+            || self.is_planned(request)
+        {
+            return Ok(());
         }
-        let is_clients = |request| {
-            !self.is_push_request(request)
-                && !self.is_import_request(request)
-                && !self.is_generated(request)
-                && !self.is_planned(request)
-        };
-        let applied = applied.filter(|(command, ..)| is_clients(command.request()));
-        if let (true, Some((command, outcome, has_lost_files))) = (is_first, applied) {
-            self.record_effect(index, &command, outcome, has_lost_files)?;
-        }
-        calls.into_iter().try_for_each(|call| self.respond_to_write(id, index, call))
+        self.record_effect(index, &command, outcome, has_lost_files)
     }
 
     /// Checks and counts a command when the first node has folded it.
@@ -224,56 +230,21 @@ impl World {
         Ok(())
     }
 
-    /// Responds to a write whose index has been folded.
-    fn respond_to_write(&mut self, id: NodeId, index: u64, call: Proposal) -> Checked {
-        let Proposal { key, body, .. } = call;
-        match self.running(id).calls.outcomes.get(&index) {
-            Some(&(ref found, outcome)) if *found == body => {
-                self.respond(key, Reply::Outcome { index, outcome });
-                Ok(())
-            }
-            Some(_) | None => violated(format!(
-                "node {id} reports {key:?} at {index}, which holds another command"
-            )),
-        }
-    }
-
-    /// Queues a confirmed read, which gets its response once `index` is folded.
-    pub(super) fn read_ready(&mut self, id: NodeId, read: ReadId, index: u64) -> Checked {
-        let process = self.running(id);
-        let leads = process.role == Role::Leader;
-        let pending = process.calls.reads.remove(&read);
-        let pending = pending.ok_or_else(|| responded_twice(id, read.0))?;
-        process.calls.confirmed.entry(index).or_default().push(pending);
-        self.trace.count("a read was confirmed");
-        if !leads {
-            self.trace.count("a follower served a read");
-        }
-        Ok(())
-    }
-
-    /// Makes the client retry a read that the core could not confirm.
-    pub(super) fn read_failed(&mut self, id: NodeId, read: ReadId) -> Checked {
-        let pending = self.running(id).calls.reads.remove(&read);
-        let PendingRead { key, reader: _ } = pending.ok_or_else(|| responded_twice(id, read.0))?;
-        self.respond(key, Reply::Retry);
-        Ok(())
-    }
-
     /// Responds to the confirmed reads whose index has been folded.
-    pub(super) fn respond_to_reads(&mut self, id: NodeId) -> Checked {
+    fn respond_to_reads(&mut self, id: NodeId) -> Checked {
         let process = self.running(id);
         let folded = process.folded;
+        if process.calls.confirmed.first_key_value().is_none_or(|(index, _)| *index > folded) {
+            return Ok(());
+        }
         let later = process.calls.confirmed.split_off(&(folded + 1));
         let due = std::mem::replace(&mut process.calls.confirmed, later);
         for PendingRead { key, reader } in due.into_values().flatten() {
             let lobby = match reader.map(|reader| self.lobby(id, reader)).transpose() {
                 Ok(lobby) => lobby.flatten(),
                 Err(Failure::Invariant(violation)) => return Err(violation),
-                Err(Failure::Disk(
-                    error @ (wal::Error::Faulty { .. } | wal::Error::Rotten { .. }),
-                )) => {
-                    self.detected_corruption(id, &error)?;
+                Err(Failure::Disk(wal::Error::Faulty { .. } | wal::Error::Rotten { .. })) => {
+                    self.detected_corruption(id)?;
                     self.respond(key, Reply::Retry);
                     continue;
                 }
@@ -292,10 +263,13 @@ impl World {
     ) -> Result<Option<ReadResult<RequestId>>, Failure> {
         let process =
             self.nodes[&id].process.as_ref().expect("only a running process serves reads");
-        let Ok(Some(conversation)) = process.state.resolve(reader, &Target::channel(LOBBY)) else {
+        let Ok(Some(conversation)) =
+            process.runtime.state().resolve(reader, &Target::channel(LOBBY))
+        else {
             return Ok(None);
         };
-        let Ok(page) = process.state.history(reader, conversation, Window::Newest, 1) else {
+        let Ok(page) = process.runtime.state().history(reader, conversation, Window::Newest, 1)
+        else {
             return Ok(None);
         };
         let Some(last) = page.items.last() else {
@@ -333,7 +307,14 @@ fn change(accepted: Accepted) -> Option<&'static str> {
     matches!(response, CommandResponse::AccountDeleted { .. }).then_some("an account was deleted")
 }
 
-/// Returns the feature level in a configuration entry.
-pub(super) fn level_of(entry: &Entry) -> u16 {
-    ClusterConfig::decode(&entry.payload).expect("a node wrote valid data").level
+/// Removes the requests whose channels have a response, or `None` if the node has dropped them.
+pub(super) fn take_responses<R, T>(pending: &mut Vec<(R, Receiver<T>)>) -> Vec<(R, Option<T>)> {
+    let (mut responses, mut position) = (Vec::new(), 0);
+    while let Some((_, receiver)) = pending.get_mut(position) {
+        match receiver.try_recv() {
+            Err(TryRecvError::Empty) => position += 1,
+            response => responses.push((pending.remove(position).0, response.ok())),
+        }
+    }
+    responses
 }

@@ -1,5 +1,5 @@
-//! Scheduled messages in the push scenario. One account schedules, edits and cancels them, and every leader proposes
-//! what is due. It repeats itself, and is sometimes early or late, as deposed leaders are.
+//! Scheduled messages in the push scenario. One account schedules, edits and cancels them, and every node runs the
+//! production [`Poster`]. Proposals are also repeated and made early, as by deposed leaders.
 //!
 //! Invariants:
 //! - a message is posted at most once, with its last text, not before its time, and not after it was canceled;
@@ -10,25 +10,27 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use chat::{
     AccountId, Action, Body, Command, CommandResponse, Outcome, Register, RequestId, SessionId,
-    State, Target,
+    State, SystemAction, Target,
     limits::{SCHEDULE_LEVEL, SECOND_US},
     scheduled::{Due, ScheduleAction},
 };
 use election::{NodeId, Term};
+use machine::scheduled::{POLL_INTERVAL, Poster, Step, Surroundings};
 
 use super::{
     event_loop::World,
     invariants::{Checked, violated},
     liveness::LivenessCheck,
     message_check::command_at,
+    node::{Process, Response},
+    requests::take_responses,
     rng::Rng,
     workload::{request_id, token_hash},
 };
 
 const AUTHOR: &str = "planner";
 const LATE_US_MAX: u64 = 2 * SECOND_US;
-/// As in the engine's worker.
-const POLL_US: u64 = 200_000;
+const POLL_US: u64 = POLL_INTERVAL.subsec_micros() as u64;
 const AHEAD_US_MAX: u64 = 4 * SECOND_US;
 const PENDING_MAX: usize = 6;
 
@@ -46,6 +48,14 @@ pub(super) struct Planner {
     calm: Option<Term>,
     /// The virtual time since which each message is due. The cluster's clock may step, so it cannot measure a delay.
     due_since: BTreeMap<u64, u64>,
+}
+
+/// The poster of one process, and the proposals that it waits for, with the lengths of their texts.
+#[derive(Debug, Default)]
+pub(crate) struct PosterTask {
+    poster: Poster,
+    in_flight: Vec<(usize, Response)>,
+    sleeps_until_us: u64,
 }
 
 impl Planner {
@@ -122,47 +132,121 @@ fn create(text: String, due_us: u64) -> ScheduleAction {
     }
 }
 
+/// Reads the text of a scheduled message, unless the entry is damaged.
+fn text_of(process: &Process, (account, revision): (AccountId, u64)) -> Option<String> {
+    Some(command_at(process, revision).ok()??.scheduled_text(account)?.into())
+}
+
 impl World {
     pub(super) fn schedule_tick(&mut self, id: NodeId) -> Checked {
+        if self.planner.is_some() {
+            self.run_poster(id)?;
+        }
+        self.plan_messages(id)
+    }
+
+    /// Takes the poster's steps until it must wait.
+    fn run_poster(&mut self, id: NodeId) -> Checked {
+        let now = self.queue.now();
+        while let Some(process) =
+            self.node_mut(id).process.as_mut().filter(|it| it.poster.sleeps_until_us <= now.0)
+        {
+            let task = &mut process.poster;
+            for (bytes, response) in take_responses(&mut task.in_flight) {
+                let Some(Ok(submitted)) = response else {
+                    *task =
+                        PosterTask { sleeps_until_us: now.0 + POLL_US, ..PosterTask::default() };
+                    return Ok(());
+                };
+                task.poster.finish(bytes, submitted.outcome.is_ok());
+            }
+            let (status, clock) = (process.runtime.node.status(), &process.runtime.shared.clock);
+            let step = task.poster.step(Surroundings {
+                me: id,
+                status,
+                state: &process.runtime.state(),
+                clock,
+            });
+            let (bytes, body) = match step {
+                Step::AwaitOutcome => break,
+                Step::Sleep => {
+                    task.sleeps_until_us = now.0 + POLL_US;
+                    break;
+                }
+                Step::ReadTexts(revisions) => {
+                    let texts: Option<_> = revisions
+                        .into_iter()
+                        .map(|revision| text_of(process, revision).map(Some))
+                        .collect();
+                    match texts {
+                        Some(texts) => process.poster.poster.set_texts(texts),
+                        None => {
+                            process.poster = PosterTask {
+                                sleeps_until_us: now.0 + POLL_US,
+                                ..PosterTask::default()
+                            }
+                        }
+                    }
+                    continue;
+                }
+                Step::Propose(due) => (due.text.len(), Body::Due(due)),
+                Step::HoldOverdue => (0, Body::System(SystemAction::HoldOverdue)),
+            };
+            let Some(planner) = &mut self.planner else { break };
+            let command = Command::new(request_id(now, &mut planner.rng), body);
+            planner.requests.insert(command.request());
+            let response = self.propose(id, &command)?;
+            if let Some(process) = &mut self.node_mut(id).process {
+                process.poster.in_flight.push((bytes, response));
+            }
+        }
+        Ok(())
+    }
+
+    /// Acts as the author through a leader, and as a deposed leader.
+    fn plan_messages(&mut self, id: NodeId) -> Checked {
         let (now, node) = (self.queue.now(), &self.nodes[&id]);
         let (Some(planner), Some(term), Some(process)) =
             (&mut self.planner, node.leads(), &node.process)
         else {
             return Ok(());
         };
-        if now.0 < planner.next_us || process.replica.level() < SCHEDULE_LEVEL {
+        if now.0 < planner.next_us || process.runtime.replica().level() < SCHEDULE_LEVEL {
             return Ok(());
         }
         planner.next_us = now.0 + POLL_US;
-        // Reading a copy leaves the node's clock as it is.
-        let (state, time) = (&process.state, { node.clocks }.now(now));
-        // Like the engine's worker, it prefers the cluster's median to its own clock.
-        let wall_us = process.replica.clock_us(time).unwrap_or(time.wall.0);
+        let (state, wall_us) =
+            (process.runtime.state(), process.runtime.shared.clock.cluster_time_us());
         let is_calm = self.is_healed
             && self.liveness == LivenessCheck::NotStarted
             && self.network.is_calm(now)
             && !node.may_find_corruption(true);
         let was_calm = planner.calm.is_some();
-        if is_calm && state.applied() == process.reader.bounds().1 && planner.calm != Some(term) {
+        if is_calm
+            && state.applied() == process.runtime.store().reader.bounds().1
+            && planner.calm != Some(term)
+        {
             planner.calm = Some(term);
             planner.due_since.clear();
         }
         planner.start_timers(wall_us, now.0);
-        let early_us = if !self.is_healed && planner.rng.chance(200) { SECOND_US } else { 0 };
-        let with_text = |due: Due| {
-            let text = command_at(process, due.revision).ok()??.scheduled_text(due.account)?.into();
-            Some(Body::Due(Box::new(Due { text, ..due })))
-        };
-        let mut bodies: Vec<_> =
-            state.due_scheduled(wall_us + early_us).into_iter().filter_map(with_text).collect();
+        let mut bodies = Vec::new();
         if !self.is_healed {
-            if let Some(first) = bodies.first()
-                && let Some(old) = planner.delayed.replace(first.clone())
+            let with_text = |due: Due| {
+                Some(Body::Due(Box::new(Due {
+                    text: text_of(process, (due.account, due.revision))?,
+                    ..due
+                })))
+            };
+            if let Some(early) =
+                state.due_scheduled(wall_us + SECOND_US).into_iter().find_map(with_text)
+                && planner.rng.chance(300)
             {
-                bodies.insert(0, old);
+                bodies.extend(planner.delayed.replace(early.clone()));
+                bodies.push(early);
             }
             // A wrong clock would schedule a message for long after the run.
-            bodies.extend(planner.step(state, wall_us.min(super::clock::wall_max_us(now))));
+            bodies.extend(planner.step(&state, wall_us.min(super::clock::wall_max_us(now))));
         } else if !was_calm
             && planner.calm.is_some()
             && let Some((account, session)) = planner.author
@@ -171,6 +255,7 @@ impl World {
             let action = Action::Schedule(create("timed".into(), wall_us + POLL_US));
             bodies.push(Body::Act { account, session, action });
         }
+        drop(state);
         let commands: Vec<_> = bodies
             .into_iter()
             .map(|body| Command::new(request_id(now, &mut planner.rng), body))

@@ -187,11 +187,6 @@ impl Shadow {
         }
     }
 
-    /// Marks everything as durable after a clean close.
-    pub(crate) fn mark_all_durable(&mut self) {
-        self.mark_durable(self.newest);
-    }
-
     /// Records a purge. The purged prefix is replaced with the committed entries, which also clears any unreadable
     /// entries in it.
     pub(crate) fn purged(&mut self, committed: &[Mark]) {

@@ -8,18 +8,23 @@
 //!   just after a route change;
 //! - the measured distance follows a route change within a few round trips.
 
-mod driver;
 mod links;
+mod nodes;
 
-use std::collections::BTreeMap;
+use std::{cell::RefCell, collections::BTreeMap, rc::Rc};
 
 use bytes::Bytes;
 use election::{Index, Micros, NodeId, Term};
-use replication::{Input, LinkEvent, Mode, ProposalId, Role, Settings};
+use replicated_log::{
+    Pace, ProposeFailure, Submitted,
+    node::{PeerEvent, Request},
+};
+use replication::{LinkEvent, Mode, Role, Settings};
+use tokio::sync::oneshot::{self, Receiver};
 
 use self::{
-    driver::{Event, Node, identity},
     links::Links,
+    nodes::{Event, Stateless, identity, measured_rtt, moment},
 };
 use super::{
     Options, Report,
@@ -28,6 +33,7 @@ use super::{
     node::genesis,
     panics,
     rng::Rng,
+    runtime::Runtime,
     trace::Trace,
 };
 
@@ -44,15 +50,15 @@ struct WanWorld {
     queue: Queue<(NodeId, Event)>,
     rng: Rng,
     trace: Trace,
-    nodes: BTreeMap<NodeId, Node>,
-    links: Links,
+    nodes: BTreeMap<NodeId, Runtime<Stateless>>,
+    links: Rc<RefCell<Links>>,
     fsync_us: u64,
     /// The term that must last while all nodes are healthy.
     stable_term: Option<Term>,
     /// The newest term and index that are queued on each stream.
     queued: BTreeMap<(NodeId, NodeId), (Term, u64)>,
-    /// The proposals that have no outcome yet.
-    pending: u64,
+    /// The responses to the load.
+    responses: Vec<Receiver<Result<Submitted<()>, ProposeFailure>>>,
 }
 
 pub(super) fn run(seed: u64, options: &Options) -> Report {
@@ -60,7 +66,7 @@ pub(super) fn run(seed: u64, options: &Options) -> Report {
     let violation = match panics::caught(|| world.run()) {
         Ok(Ok(())) => None,
         Ok(Err(Violation(reason))) | Err(reason) => {
-            Some(format!("{reason}; {:?}", world.links.profile))
+            Some(format!("{reason}; {:?}", world.links.borrow_mut().profile))
         }
     };
     Report {
@@ -74,22 +80,26 @@ impl WanWorld {
         let mut rng = Rng::new(!seed);
         let ids: Vec<NodeId> = (1..=*rng.pick(&[3, 3, 5])).map(NodeId).collect();
         let genesis = genesis(&ids, Settings { auto_shrink: true, ..Settings::default() });
+        let (links, fsync_us) =
+            (Rc::new(RefCell::new(Links::new(&ids, rng.fork()))), *rng.pick(&[500, 5_000, 50_000]));
+        let start = |id: &NodeId| {
+            (*id, nodes::start(*id, &genesis, &links, &moment(Micros(0), fsync_us), rng.fork()))
+        };
         Self {
             queue: Queue::new(),
             trace: Trace::new(seed, options.print_events),
-            nodes: ids.iter().map(|id| (*id, Node::new(*id, &genesis, rng.next_u64()))).collect(),
-            links: Links::new(&ids, rng.fork()),
-            fsync_us: *rng.pick(&[500, 5_000, 50_000]),
+            nodes: ids.iter().map(start).collect(),
+            links,
+            fsync_us,
             stable_term: None,
             queued: BTreeMap::new(),
-            pending: 0,
+            responses: Vec::new(),
             rng,
         }
     }
 
     fn run(&mut self) -> Checked {
         for node in self.ids() {
-            self.queue.after(self.rng.below(STEP_US), (node, Event::Tick));
             self.connect(node)?;
         }
         self.run_until("the cluster starts", Self::is_whole)?;
@@ -122,19 +132,21 @@ impl WanWorld {
             let node = *self.rng.pick(&self.ids());
             let chunks = if step % 20 == 0 { self.rng.log_uniform(1, 50) } else { 0 };
             for body in (0..chunks).map(|_| bytes.clone()).chain([bytes.slice(..200)]) {
-                self.pending += 1;
-                let id = ProposalId(self.rng.next_u64());
-                self.input(node, Input::Propose { id, body })?;
+                let (responder, response) = oneshot::channel();
+                self.responses.push(response);
+                self.request(node, Request::Propose { body, responder, pace: Pace::Now })?;
             }
             self.run_for(STEP_US)?;
         }
-        self.run_until("the load is committed", |world| world.pending == 0 && world.is_whole())?;
+        self.run_until("the load is committed", |world| {
+            world.responses.iter().all(|it| !it.is_empty()) && world.is_whole()
+        })?;
         self.stable_term = None;
         Ok(())
     }
 
     fn change_routes(&mut self) {
-        let is_longer = self.links.change_routes();
+        let is_longer = self.links.borrow_mut().change_routes();
         self.trace.count(if is_longer {
             "a route became longer"
         } else {
@@ -147,8 +159,8 @@ impl WanWorld {
         self.change_routes();
         self.run_for(ROUTE_MEASURED_US)?;
         for (id, node) in &self.nodes {
-            let actual = self.links.longest_rtt(*id);
-            let measured = node.meter.latency(Micros(0), None).base_rtt;
+            let actual = self.links.borrow_mut().longest_rtt(*id);
+            let measured = measured_rtt(node);
             if measured.0.abs_diff(actual.0) > actual.0 / 4 + 2_000 {
                 return violated(format!(
                     "node {id} measures an RTT of {} us on a route of {} us",
@@ -172,19 +184,19 @@ impl WanWorld {
     fn degrade_a_follower(&mut self) -> Checked {
         let (leader, mut followers) = (self.leader(), self.ids());
         followers.retain(|id| *id != leader);
-        self.links.lossy = Some(*self.rng.pick(&followers));
+        self.links.borrow_mut().lossy = Some(*self.rng.pick(&followers));
         self.run_for(1_000_000)
     }
 
     /// Silences the leader, and returns the number of terms until another one commits.
     fn fail_over(&mut self) -> Result<u64, Violation> {
         let (term, commit, leader) = (self.term(), self.commit(), self.leader());
-        self.links.cut_off(leader);
+        self.links.borrow_mut().cut_off(leader);
         self.run_until("a new leader commits", |world| {
             world.term() > term && world.commit() > commit
         })?;
         let terms = self.term().0 - term.0;
-        self.links.lossy = None;
+        self.links.borrow_mut().lossy = None;
         self.connect(leader)?;
         self.run_until("the old leader is back", Self::is_whole)?;
         Ok(terms)
@@ -192,9 +204,10 @@ impl WanWorld {
 
     /// Opens the connections of a node that are down.
     fn connect(&mut self, node: NodeId) -> Checked {
-        for (from, to) in self.links.connect(node) {
+        let opened = self.links.borrow_mut().connect(node);
+        for (from, to) in opened {
             self.queued.remove(&(from, to));
-            self.input(from, Input::Link { peer: to, event: LinkEvent::Up(identity(to)) })?;
+            self.on_peer(from, PeerEvent::Link(to, LinkEvent::Up(identity(to))))?;
         }
         Ok(())
     }
@@ -221,7 +234,7 @@ impl WanWorld {
     /// Whether every node votes, has a leader, and has committed everything.
     fn is_whole(&self) -> bool {
         let commit = self.commit();
-        self.nodes.values().map(|node| node.replica.status()).all(|status| {
+        self.nodes.values().map(|node| node.replica().status()).all(|status| {
             status.leader.is_some()
                 && status.config_index > Index(0)
                 && (status.commit, status.last.index) == (commit, commit)
@@ -231,7 +244,7 @@ impl WanWorld {
     }
 
     fn leader(&self) -> NodeId {
-        let leads = |id: &NodeId| self.nodes[id].replica.status().role == Role::Leader;
+        let leads = |id: &NodeId| self.nodes[id].replica().status().role == Role::Leader;
         self.ids().into_iter().find(leads).expect("a healthy quorum keeps its leader")
     }
 
@@ -240,10 +253,10 @@ impl WanWorld {
     }
 
     fn term(&self) -> Term {
-        self.nodes.values().map(|node| node.replica.status().term).max().unwrap_or_default()
+        self.nodes.values().map(|node| node.replica().status().term).max().unwrap_or_default()
     }
 
     fn commit(&self) -> Index {
-        self.nodes.values().map(|node| node.replica.status().commit).max().unwrap_or_default()
+        self.nodes.values().map(|node| node.replica().status().commit).max().unwrap_or_default()
     }
 }

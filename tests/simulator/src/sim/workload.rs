@@ -581,3 +581,11 @@ pub(super) fn token_hash(rng: &mut Rng) -> [u8; 32] {
     }
     hash
 }
+
+/// Returns the state before the first entry.
+pub(super) fn initial_state() -> machine::Chat {
+    machine::Chat::new(chat::Genesis {
+        owner_token_hash: Some(OWNER_TOKEN),
+        ..chat::Genesis::default()
+    })
+}

@@ -1,12 +1,13 @@
 //! Reads live message bodies from the log and the history files: by index, for pagination and subscriber replay, or
 //! everything after a cursor, for backups.
 //!
-//! Invariant: a live body is either returned or reported as lost. Reads by index report it to the history worker,
+//! Invariant: a live body is either returned or reported as lost. Reads by index report it to the archiver,
 //! which repairs it from other nodes. Full scans return an error.
 
 use chat::{Command, State};
 use election::{EntryId, Index, Term};
-use wal::{Entry, IndexSet, RottenPart, Snapshot};
+use replicated_log::history::LiveEntries;
+use wal::{Entry, IndexSet, Snapshot};
 
 use super::{Fold, command_of};
 use crate::history::{History, StateError, Store};
@@ -57,34 +58,11 @@ pub enum BodyError {
 pub(crate) fn bodies_at(
     store: &Store,
     history: &History,
-    mut indexes: Vec<u64>,
+    indexes: Vec<u64>,
 ) -> Result<Vec<(u64, Command)>, StateError> {
-    indexes.sort_unstable();
-    let entries = match store.pick(&indexes) {
-        Err(error @ (wal::Error::Rotten { .. } | wal::Error::Faulty { .. })) => {
-            let mut readable = Vec::new();
-            let is_damaged = |index: &mut u64| {
-                store.pick(&[*index]).map(|entry| readable.extend(entry)).is_err()
-            };
-            let damaged = Vec::from_iter(indexes.extract_if(.., is_damaged));
-            // The driver repairs the log's own entries.
-            if matches!(error, wal::Error::Rotten { .. }) {
-                for &index in &damaged {
-                    history.repair(RottenPart::Entries { first: index, last: index });
-                }
-            }
-            if !history.gives_up_on(&damaged) {
-                return Err(error.into());
-            }
-            readable
-        }
-        entries => entries?,
-    };
-    for &index in &indexes {
-        // This body was live, so it is lost unless it was just deleted.
-        if entries.binary_search_by_key(&index, |entry| entry.index).is_err() {
-            history.repair(RottenPart::Entries { first: index, last: index });
-        }
+    let LiveEntries { entries, damaged } = history.read_live(store, indexes)?;
+    if let Some((_, error)) = damaged.filter(|(indexes, _)| !history.gives_up_on(indexes)) {
+        return Err(error.into());
     }
     let commands = entries.iter().filter(|entry| entry.kind == wal::EntryKind::Command);
     commands.map(|entry| Ok((entry.index, command_of(entry)?.1))).collect()
@@ -183,12 +161,11 @@ mod tests {
     use std::sync::Arc;
 
     use chat::{AccountId, Action, Body, Register, RequestId, SessionId, Target};
-    use replication::CheckpointHeader;
     use tempfile::TempDir;
-    use wal::{EntryKind, Log, Op, Sieve};
+    use wal::{EntryKind, Log, Op, RetainFilter};
 
     use super::*;
-    use crate::{clock::Clock, fold::fold_into, history::Start, metrics::Metrics, testkit};
+    use crate::{clock::Clock, fold::fold_into, testkit};
 
     const CHECKPOINT: u64 = 7;
 
@@ -240,13 +217,11 @@ mod tests {
         }
         log.sync().unwrap();
         let live = Arc::new(in_history.iter().copied().collect());
-        let sieve = Sieve { live, live_at: CHECKPOINT, upto: CHECKPOINT, erases: true };
-        let mut compaction = store.archive.compact(&store.reader, sieve);
+        let filter = RetainFilter { live, live_at: CHECKPOINT, upto: CHECKPOINT, erases: true };
+        let mut compaction = store.archive.compact(&store.reader, filter);
         while compaction.step(1 << 20).unwrap() {}
         assert_eq!(log.purge(CHECKPOINT).unwrap(), CHECKPOINT + 1);
-        let at = EntryId { term: Term(1), index: Index(state.applied()) };
-        let start = Start { at, state, head: CheckpointHeader::default() };
-        (Fold::new(&start, clock, Metrics::new().fold), store, log, dir)
+        (testkit::log::fold_at(state), store, log, dir)
     }
 
     #[test]
@@ -286,7 +261,7 @@ mod tests {
     #[test]
     fn bodies_by_index_come_from_history_and_log() {
         let (_fold, store, _log, _dir) = chat(&[3, 5]);
-        let found = bodies_at(&store, &History::without_worker(), vec![9, 3, 4]).unwrap();
+        let found = bodies_at(&store, &History::default(), vec![9, 3, 4]).unwrap();
         let indexes: Vec<u64> = found.iter().map(|(index, _)| *index).collect();
         assert_eq!(indexes, [3, 9], "4 was deleted");
     }

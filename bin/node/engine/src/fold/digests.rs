@@ -14,12 +14,11 @@ use std::{
     time::Duration,
 };
 
-use chat::{AccountId, Action, Command, ConversationId, Event, MessageAction, State};
+use chat::State;
+pub use machine::SMALL_AUDIENCE_MAX;
+pub(crate) use machine::{Change, Topic};
 use tokio::time::Instant;
 
-/// Events for more accounts than this are deferred. Nodes must agree on it: a client that resumes on a node with a
-/// higher value would miss the events that its previous node had deferred.
-pub const SMALL_AUDIENCE_MAX: usize = 100;
 /// Maximum changes in a digest, which keeps its frame within the smallest write buffer. A full batch is sealed at once.
 const DIGEST_CHANGES_MAX: usize = 256;
 /// Maximum changes in all buffered digests. A subscriber that misses an evicted digest must reload its state.
@@ -30,26 +29,6 @@ const TOPICS_MAX: usize = 1_024;
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 /// The longest pause. A topic that has no change for this long after a pause starts over.
 const PAUSE_MAX: Duration = Duration::from_secs(16);
-
-/// The subject of a digest.
-#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub(crate) enum Topic {
-    /// The reactions to a message.
-    Reactions { conversation: ConversationId, seq: u64 },
-    /// The members of a channel.
-    Members(ConversationId),
-    /// The profiles and roles of all accounts.
-    People,
-}
-
-/// An entry of a topic that has changed.
-#[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub(crate) struct Change {
-    /// The account that reacted, joined, left or changed. Its own devices get the event without delay.
-    pub(crate) account: AccountId,
-    /// The emoji of a reaction, and otherwise empty.
-    pub(crate) emoji: String,
-}
 
 /// The changes to one topic over some time.
 #[derive(Debug)]
@@ -94,28 +73,6 @@ struct Batch {
     first: u64,
     last: u64,
     changes: BTreeSet<Change>,
-}
-
-/// Returns the topic and change of an event that is to be deferred. `state` must be the one right after the event.
-pub(super) fn deferred(state: &State, command: &Command, event: &Event) -> Option<(Topic, Change)> {
-    let is_large = |conversation| state.member_count(conversation) > SMALL_AUDIENCE_MAX;
-    let (topic, account, emoji) = if let Event::Reaction { conversation, seq, account, .. } = *event
-        && is_large(conversation)
-        && let (_, Action::Message(MessageAction::React { emoji, .. })) = command.body().action()?
-    {
-        (Topic::Reactions { conversation, seq }, account, emoji.clone())
-    } else if let Event::Member { conversation, account, .. } = *event
-        && is_large(conversation)
-    {
-        (Topic::Members(conversation), account, String::new())
-    } else if let Event::AccountChanged { account, .. } = *event
-        && state.account_count() > SMALL_AUDIENCE_MAX
-    {
-        (Topic::People, account, String::new())
-    } else {
-        return None;
-    };
-    Some((topic, Change { account, emoji }))
 }
 
 impl Digests {
@@ -204,6 +161,8 @@ impl Digests {
 
 #[cfg(test)]
 mod tests {
+    use chat::{AccountId, ConversationId};
+
     use super::*;
 
     const TICK: Duration = Duration::from_millis(250);

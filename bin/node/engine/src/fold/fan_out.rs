@@ -110,7 +110,7 @@ impl Fold {
         loop {
             let slice = self.progress().backlog.take(SLICE);
             if slice.is_empty() {
-                self.postponed.notified().await;
+                self.publisher.postponed.notified().await;
             }
             slice.iter().for_each(|wakeup| wakeup.wake());
             yield_now().await;
@@ -129,7 +129,7 @@ impl Fold {
             first = newest + 1;
             sleep(SEAL_INTERVAL).await;
             if self.progress().digests.is_idle() {
-                self.deferred.notified().await;
+                self.publisher.deferred.notified().await;
             }
         }
     }
@@ -160,15 +160,12 @@ impl Fold {
 mod tests {
     use super::*;
     use crate::{
-        clock::Clock,
         fold::digests::{BUFFERED_CHANGES_MAX, Change},
-        history::Start,
-        metrics::Metrics,
+        testkit,
     };
 
     fn fold() -> Fold {
-        let start = Start::from_genesis(chat::Genesis::default());
-        Fold::new(&start, Arc::new(Clock::start()), Metrics::new().fold)
+        testkit::log::fold_at(chat::State::new(chat::Genesis::default()))
     }
 
     /// Defers one change for each index up to `last`, seals them, and returns the subscribers to wake.

@@ -32,7 +32,7 @@ impl Unreadable {
 impl History {
     /// Records that these live entries cannot be read. Returns whether reads should go on without them.
     pub(crate) fn gives_up_on(&self, indexes: &[u64]) -> bool {
-        let unreadable = || self.shared.unreadable.lock().unwrap_or_else(PoisonError::into_inner);
+        let unreadable = || self.unreadable.lock().unwrap_or_else(PoisonError::into_inner);
         indexes.is_empty() || unreadable().are_overdue(indexes, Instant::now())
     }
 }

@@ -6,12 +6,13 @@ use std::{
     time::Duration,
 };
 
-use election::{NodeId, Term};
+use election::NodeId;
 use prometheus_client::{
     encoding::EncodeLabelSet,
     metrics::{counter::Counter, family::Family},
     registry::{Registry, Unit},
 };
+use replicated_log::threads::{Leadership, QueueLengths};
 use replication::{Lane, Outcome, PeerStatus, ProposeError, Role, Status};
 
 use super::{IntGauge, SecondsGauge, bytes, count, counter, gauge};
@@ -45,25 +46,6 @@ struct Peers {
     connected: Family<PeerLabel, IntGauge>,
     round_trip: Family<PeerLabel, SecondsGauge>,
     lag: Family<PeerLabel, IntGauge>,
-}
-
-/// This node's role and its view of the leader in one term.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Leadership {
-    pub(crate) role: Role,
-    pub(crate) term: Term,
-    pub(crate) leader: Option<NodeId>,
-}
-
-/// The driver's queue lengths.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct QueueLengths {
-    /// Bytes queued for the WAL writer.
-    pub(crate) queue_bytes: usize,
-    /// Operations in the writer's queue and the overflow queue.
-    pub(crate) queue_ops: usize,
-    /// Proposals without an outcome.
-    pub(crate) proposals: usize,
 }
 
 #[derive(Clone, Debug, EncodeLabelSet, Eq, Hash, PartialEq)]

@@ -1,14 +1,9 @@
-//! WAL metrics, such as fsync latency and batch size. `wal` has no clock, so it is given an I/O layer that measures
-//! time.
+//! WAL metrics, such as fsync latency and batch size.
 
 use std::{
     collections::VecDeque,
-    io,
-    sync::{
-        Arc, Mutex, OnceLock, PoisonError,
-        atomic::{AtomicBool, AtomicU64, Ordering},
-    },
-    time::{Duration, Instant},
+    sync::{Arc, Mutex, OnceLock, PoisonError},
+    time::Duration,
 };
 
 use prometheus_client::{
@@ -16,9 +11,10 @@ use prometheus_client::{
     metrics::{counter::Counter, family::Family, histogram::Histogram},
     registry::{Registry, Unit},
 };
-use wal::{File, FileLayer, Io, IoLayer, Op, Reader, ScrubStep};
+use replicated_log::threads::timed_io::FileKind;
+use wal::{Op, Reader, ScrubStep};
 
-use super::{IntGauge, LatencyWindow, SECONDS, SecondsGauge, bytes, count, counter, float, gauge};
+use super::{IntGauge, SECONDS, SecondsGauge, bytes, count, counter, float, gauge};
 
 /// Buckets for bytes per write, from one sector to the largest batch.
 const WRITE_BYTES: [f64; 8] =
@@ -34,7 +30,6 @@ pub struct Disk {
     write: Histogram,
     entries: Histogram,
     submitted: Arc<Mutex<VecDeque<(u64, usize)>>>,
-    recent: Arc<Mutex<LatencyWindow>>,
     /// Free space on the data directory's file system.
     pub(crate) free: IntGauge,
     /// The scrub.
@@ -67,13 +62,6 @@ struct Segments {
     log: Arc<OnceLock<Reader>>,
 }
 
-/// File label of the active segment. Acknowledgements wait for its syncs.
-const SEGMENT: &str = "segment";
-/// File label of a preallocated segment. Nothing waits for its syncs.
-const SPARE: &str = "spare";
-/// File label of a full segment's footer. Nothing waits for its syncs.
-const FOOTER: &str = "footer";
-
 #[derive(Clone, Debug, EncodeLabelSet, Eq, Hash, PartialEq)]
 struct FileLabel {
     file: &'static str,
@@ -96,7 +84,6 @@ impl Disk {
             write,
             entries,
             submitted: Arc::default(),
-            recent: Arc::default(),
             free,
             scrub: ScrubMetrics::register(registry),
             recovery: RecoveryMetrics::register(registry),
@@ -138,17 +125,19 @@ impl Disk {
         }
     }
 
-    /// Returns the 99th percentile of recent log syncs.
-    pub(crate) fn sync_p99(&self) -> Duration {
-        self.recent().p99(Instant::now())
-    }
-
-    pub(crate) fn sync_median(&self) -> Option<Duration> {
-        self.recent().recent_median()
-    }
-
-    fn recent(&self) -> std::sync::MutexGuard<'_, LatencyWindow> {
-        self.recent.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Records a file's sync, with the bytes written since its last one.
+    pub(crate) fn record_file_sync(&self, kind: FileKind, took: Duration, written: u64) {
+        let file = match kind {
+            FileKind::Vote => "vote",
+            FileKind::Manifest => "manifest",
+            FileKind::Segment => "segment",
+            FileKind::Spare => "spare",
+            FileKind::Footer => "footer",
+        };
+        self.sync.get_or_create(&FileLabel { file }).observe(took.as_secs_f64());
+        if kind == FileKind::Segment {
+            self.write.observe(float(written));
+        }
     }
 
     fn waiting(&self) -> std::sync::MutexGuard<'_, VecDeque<(u64, usize)>> {
@@ -206,109 +195,5 @@ impl Segments {
         self.used.set(count(found.segments));
         self.spare.set(count(found.spare_segments));
         self.faulty.set(found.faulty_entries);
-    }
-}
-
-/// A directory whose syncs are timed.
-#[derive(Debug)]
-pub struct TimedIo<I> {
-    io: I,
-    disk: Disk,
-}
-
-impl<I: Io> TimedIo<I> {
-    /// Wraps `io`.
-    pub const fn new(io: I, disk: Disk) -> Self {
-        Self { io, disk }
-    }
-
-    fn timed(&self, name: &str, file: Box<dyn File>, existing_len: Option<u64>) -> Box<dyn File> {
-        let kind = match name {
-            "VOTE" => "vote",
-            "MANIFEST" => "manifest",
-            _segment => SEGMENT,
-        };
-        Box::new(TimedFile {
-            file,
-            kind,
-            disk: self.disk.clone(),
-            is_created: AtomicBool::new(existing_len.is_some()),
-            len: AtomicU64::new(existing_len.unwrap_or(0)),
-            written: AtomicU64::new(0),
-            is_footer: AtomicBool::new(false),
-        })
-    }
-}
-
-impl<I: Io> IoLayer for TimedIo<I> {
-    fn below(&self) -> &dyn Io {
-        &self.io
-    }
-
-    fn create(&self, name: &str) -> io::Result<Box<dyn File>> {
-        Ok(self.timed(name, self.io.create(name)?, None))
-    }
-
-    fn open(&self, name: &str) -> io::Result<Box<dyn File>> {
-        let file = self.io.open(name)?;
-        let len = file.len()?;
-        Ok(self.timed(name, file, Some(len)))
-    }
-}
-
-#[derive(Debug)]
-struct TimedFile {
-    file: Box<dyn File>,
-    kind: &'static str,
-    disk: Disk,
-    /// Whether the file is fully created. Creation ends with a full sync.
-    is_created: AtomicBool,
-    /// The file's length, which is fixed after creation.
-    len: AtomicU64,
-    /// Bytes since the last sync.
-    written: AtomicU64,
-    /// Whether a write since the last sync reached the end of the segment, which only a footer does.
-    is_footer: AtomicBool,
-}
-
-impl FileLayer for TimedFile {
-    fn below(&self) -> &dyn File {
-        &*self.file
-    }
-
-    fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        self.written.fetch_add(count(bytes.len()), Ordering::Relaxed);
-        let end = offset.saturating_add(count(bytes.len()));
-        if self.len.fetch_max(end, Ordering::Relaxed) <= end && self.kind == SEGMENT {
-            self.is_footer.store(true, Ordering::Relaxed);
-        }
-        self.file.write_at(bytes, offset)
-    }
-
-    fn sync_data(&self) -> io::Result<()> {
-        let started = Instant::now();
-        self.file.sync_data()?;
-        let span = started.elapsed();
-        let written = self.written.swap(0, Ordering::Relaxed);
-        let is_footer = self.is_footer.swap(false, Ordering::Relaxed);
-        let file = match self.is_created.load(Ordering::Relaxed) {
-            false => SPARE,
-            true if is_footer => FOOTER,
-            true => self.kind,
-        };
-        self.disk.sync.get_or_create(&FileLabel { file }).observe(span.as_secs_f64());
-        if file == SEGMENT {
-            self.disk.write.observe(float(written));
-            self.disk.recent().add(Instant::now(), span);
-        }
-        Ok(())
-    }
-
-    fn sync_all(&self) -> io::Result<()> {
-        self.file.sync_all()?;
-        self.written.store(0, Ordering::Relaxed);
-        self.is_footer.store(false, Ordering::Relaxed);
-        self.is_created.store(true, Ordering::Relaxed);
-        Ok(())
     }
 }

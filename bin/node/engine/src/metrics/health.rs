@@ -6,9 +6,9 @@ use std::{
 };
 
 use prometheus_client::{encoding::EncodeLabelSet, metrics::family::Family, registry::Registry};
+use replicated_log::peers::health::ClusterHealth;
 
 use super::{IntGauge, count, gauge};
-use crate::peers::health::ClusterHealth;
 
 /// Availability and fault tolerance metrics.
 #[derive(Clone, Debug)]

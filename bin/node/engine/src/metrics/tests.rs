@@ -3,11 +3,25 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use election::{EntryId, Index, Micros, NodeId, StoreId, Term, VoterId};
+use replicated_log::{
+    peers::health::ClusterHealth,
+    threads::{
+        Leadership, QueueLengths,
+        timed_io::{SyncTimes, TimedIo},
+    },
+};
 use replication::{ClusterConfig, Mode, Outcome, PeerStatus, ProposeError, Role, Status};
 use wal::{Entry, EntryKind, Io, Log, Op, Options, RealIo};
 
-use super::{Leadership, Metrics, QueueLengths, TimedIo};
-use crate::peers::health::ClusterHealth;
+use super::Metrics;
+use crate::{clock::Clock, monitor::NodeMonitor};
+
+fn sync_times(metrics: &Metrics) -> SyncTimes {
+    SyncTimes::new(Arc::new(NodeMonitor {
+        metrics: metrics.clone(),
+        clock: Arc::new(Clock::start()),
+    }))
+}
 
 /// The value of a sample, by its whole name and labels.
 fn sample(text: &str, name: &str) -> f64 {
@@ -102,7 +116,7 @@ fn log_syncs_are_timed_separately_from_preallocation() {
     let dir = tempfile::tempdir().unwrap();
     let metrics = Metrics::new();
     let disk = RealIo::new(dir.path()).unwrap();
-    let io: Arc<dyn Io> = Arc::new(TimedIo::new(disk, metrics.disk.clone()));
+    let io: Arc<dyn Io> = Arc::new(TimedIo::new(disk, sync_times(&metrics)));
     let options = Options { segment_bytes: 32 << 20, spare_segments: 1, ..Options::default() };
     let identity = wal::Identity { cluster: 1, node: 1, store: 1 };
     Log::create(&io, identity, &options).unwrap();
@@ -286,7 +300,7 @@ fn shipped_alerts_use_existing_metrics() {
     metrics.certificates.set_public(super::ChainSummary { expires_s: 1, is_complete: true });
     metrics.clients.record_request("GET", "/v1/me", 503, Duration::ZERO);
     let dir = tempfile::tempdir().unwrap();
-    let io = TimedIo::new(RealIo::new(dir.path()).unwrap(), metrics.disk.clone());
+    let io = TimedIo::new(RealIo::new(dir.path()).unwrap(), sync_times(&metrics));
     drop(io.create("seg").unwrap());
     io.open("seg").unwrap().sync_data().unwrap();
     let text = metrics.text();

@@ -1,13 +1,13 @@
 //! Formats cluster health as one sentence.
 
-use super::{
+use replicated_log::peers::{
     failover::FailedFence,
     health::{ClusterHealth, SILENT_MS, VoterView},
     problems::NodeProblem,
 };
 
 /// Describes the failures that are tolerated, or how to restore chat while it is down.
-pub(super) fn summary(health: &ClusterHealth, voter_view: &VoterView) -> String {
+pub(crate) fn summary(health: &ClusterHealth, voter_view: &VoterView) -> String {
     let mut text = availability(health, voter_view);
     for FailedFence { by, node, error, .. } in &voter_view.failed_fences {
         text.push_str(&format!(
@@ -178,3 +178,6 @@ fn list(ids: &[u64], conjunction: &str) -> String {
         None => String::new(),
     }
 }
+
+#[cfg(test)]
+mod tests;

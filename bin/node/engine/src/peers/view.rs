@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use replicated_log::peers::{
+    ForkView, failover::FenceStatus, links::LinkView, problems::NodeProblem,
+};
 use serde::Serialize;
 
-use super::{
-    ForkView, acme::AcmeStatus, backup::BackupStatus, certificate::PublicCertificate,
-    failover::FenceStatus, links::LinkView, problems::NodeProblem,
-};
+use super::{acme::AcmeStatus, backup::BackupStatus, certificate::PublicCertificate};
 use crate::clock::{ClockGap, FrozenTimestamps};
 
 /// The cluster status as one node sees it: the response of `GET /v1/cluster`.

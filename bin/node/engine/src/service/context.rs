@@ -11,10 +11,10 @@ use std::{
 
 use chat::{Accepted, Action, Body, Command, RequestId, State, TeamAction, TokenHash, limits};
 use futures_util::FutureExt as _;
+use replicated_log::Pace;
 use tokio::time::Instant;
 
 use super::{Caller, Service, ServiceError, point_in_time::EarlierState};
-use crate::driver::Pace;
 
 /// Sentinel for "no index".
 const NO_INDEX: u64 = u64::MAX;

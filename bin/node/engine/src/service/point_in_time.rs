@@ -7,6 +7,7 @@ use tokio::time::timeout_at;
 
 use super::{ReadError, RequestContext, Service, admission::shares::FairGuard};
 use crate::{
+    feature_level,
     fold::fold_into,
     history::{Start, StateError, Store},
 };
@@ -86,11 +87,13 @@ fn state_at(
 ) -> Result<Option<State>, StateError> {
     let checkpoints = store.archive.checkpoints();
     let mut state = match checkpoints.iter().find(|checkpoint| checkpoint.index <= index) {
-        Some(checkpoint) => match Start::from_checkpoint(&store.archive, *checkpoint) {
-            // The checkpoint was replaced by newer ones meanwhile.
-            Err(_) if !store.archive.checkpoints().contains(checkpoint) => return Ok(None),
-            start => start?.state,
-        },
+        Some(checkpoint) => {
+            match Start::from_checkpoint(&store.archive, *checkpoint, feature_level::supported()) {
+                // The checkpoint was replaced by newer ones meanwhile.
+                Err(_) if !store.archive.checkpoints().contains(checkpoint) => return Ok(None),
+                start => start?.state.0,
+            }
+        }
         None => State::new(genesis),
     };
     while state.applied() < index {

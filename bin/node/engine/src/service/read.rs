@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, future::pending, sync::Arc, time::Duration};
 
 use chat::{AccountId, Command};
 use futures_util::FutureExt as _;
+use replicated_log::Pace;
 use replication::DiskSpace;
 use tokio::{
     sync::oneshot,
@@ -11,9 +12,8 @@ use tokio::{
     time::{Instant, sleep, timeout_at},
 };
 
-use super::{RETRY_PAUSE, Service};
+use super::{RETRY_PAUSE, Request, Service};
 use crate::{
-    driver::{Pace, Request},
     file_error::chain,
     fold::{bodies_at, command_of},
 };
@@ -93,7 +93,7 @@ impl Service {
     /// Waits until `index` is applied and returns the applied index. Fails at `deadline`, or if the disk is too
     /// full to store the entry.
     pub(super) async fn applied(&self, index: u64, deadline: Instant) -> Result<u64, ReadError> {
-        let mut applied = self.inner.fold.applied_watch();
+        let mut applied = self.inner.fold.applier.applied_watch();
         let reached = async {
             let reached = applied.wait_for(|applied| *applied >= index);
             timeout_at(deadline, reached).await.ok()?.ok().map(|applied| *applied)

@@ -10,7 +10,7 @@ use crate::seal::{Purpose, SealError, SealKey};
 impl Service {
     /// Sets this node's key and reports its id to the other nodes.
     pub fn set_seal_key(&self, key: Option<SealKey>) {
-        self.inner.reports.set_seal_key(key.as_ref().map(SealKey::id));
+        self.inner.reports.set_key_id(key.as_ref().map(SealKey::id));
         *self.shared.seal_key.lock().unwrap_or_else(PoisonError::into_inner) = key;
     }
 
@@ -30,7 +30,7 @@ impl Service {
         let key = self.seal_key()?;
         let id = Some(key.id());
         let voters = self.inner.core.borrow().config.voters.clone();
-        match voters.iter().find(|voter| self.inner.reports.seal_key(voter.node) != id) {
+        match voters.iter().find(|voter| self.inner.reports.key_id(voter.node) != id) {
             Some(voter) => Err(SealError::Disagreement(voter.node.0)),
             None => Ok(key),
         }

@@ -4,19 +4,15 @@ use std::{future::Future, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use chat::Command;
+use replicated_log::{Pace, ProposeFailure, peers::CoreStatus};
 use replication::ProposeError;
 use tokio::{
     sync::{mpsc::error::TrySendError, oneshot, watch},
     time::{Instant, timeout, timeout_at},
 };
 
-use super::{RETRY_PAUSE, Service};
-use crate::{
-    driver::{Pace, Request},
-    fold::{SubmitFailure, Submitted},
-    peers::CoreStatus,
-    units::format_size,
-};
+use super::{RETRY_PAUSE, Request, Service};
+use crate::{fold::Submitted, units::format_size};
 
 /// No attempt starts with less time left than this, because its outcome would be unknown.
 const ATTEMPT_MIN: Duration = Duration::from_millis(100);
@@ -74,7 +70,7 @@ enum Attempt {
 struct QueuedProposal {
     /// Signals status changes since the command was queued.
     core: watch::Receiver<CoreStatus>,
-    receiver: Result<oneshot::Receiver<Result<Submitted, SubmitFailure>>, Attempt>,
+    receiver: Result<oneshot::Receiver<Result<Submitted, ProposeFailure>>, Attempt>,
 }
 
 impl Service {
@@ -188,7 +184,7 @@ impl Service {
 }
 
 async fn outcome(
-    receiver: Result<oneshot::Receiver<Result<Submitted, SubmitFailure>>, Attempt>,
+    receiver: Result<oneshot::Receiver<Result<Submitted, ProposeFailure>>, Attempt>,
 ) -> Attempt {
     let response = match receiver {
         Ok(response) => response,
@@ -196,9 +192,9 @@ async fn outcome(
     };
     match response.await {
         Ok(Ok(submitted)) => Attempt::Done(submitted),
-        Ok(Err(SubmitFailure::NotAccepted(reason))) => classify_error(reason),
+        Ok(Err(ProposeFailure::NotAccepted(reason))) => classify_error(reason),
         // The driver dropped the proposal, perhaps because the node is shutting down.
-        Ok(Err(SubmitFailure::Unknown)) | Err(_) => {
+        Ok(Err(ProposeFailure::Unknown)) | Err(_) => {
             Attempt::Retry { unknown: true, error: SubmitError::OutcomeUnknown }
         }
     }

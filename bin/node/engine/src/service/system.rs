@@ -26,8 +26,7 @@ impl Service {
     #[must_use]
     pub fn is_leader(&self) -> bool {
         let core = self.inner.core.borrow().clone();
-        core.leader == Some(self.inner.me)
-            && core.ready_index.is_some_and(|ready| self.applied_index() >= ready.0)
+        core.leads(self.inner.me, self.applied_index())
     }
 
     /// Commits an action of this node and applies it here. Returns its log index.

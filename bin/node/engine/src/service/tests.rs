@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use election::{Index, NodeId, Term};
+use replicated_log::ProposeFailure;
 use replication::{ClusterConfig, DiskSpace, Role};
 use tempfile::TempDir;
 use tokio::time::Instant;
 
 use super::*;
-use crate::{feature_level::FEATURE_LEVEL, fold::SubmitFailure, history::Start, testkit};
+use crate::{feature_level::FEATURE_LEVEL, testkit};
 
 /// Returns a service whose driver requests go to the test.
 fn service() -> (Service, mpsc::Receiver<Request>, TempDir) {
@@ -46,15 +47,11 @@ fn service_at_level(level: u16) -> (Service, mpsc::Receiver<Request>, TempDir) {
     let (requests, inbox) = mpsc::channel(4);
     let service = Service::new(Parts {
         requests,
-        fold: Arc::new(Fold::new(
-            &Start::from_genesis(chat::Genesis::default()),
-            Arc::clone(&clock),
-            metrics.fold.clone(),
-        )),
+        fold: Arc::new(testkit::log::fold_at(chat::State::new(chat::Genesis::default()))),
         store: testkit::log::store(dir.path(), &log),
-        history: History::without_worker(),
+        history: History::default(),
         core: watch::channel(status).1,
-        reports: Arc::new(Reports::new(NodeId(1))),
+        reports: Arc::new(Reports::new(NodeId(1), FEATURE_LEVEL, clock.log_clock())),
         clock,
         fencer: None,
         me: NodeId(1),
@@ -121,8 +118,8 @@ async fn unknown_outcome_is_never_reported_as_refused() {
     let (service, mut inbox, _dir) = service();
     let core = async {
         for error in [
-            SubmitFailure::Unknown,
-            SubmitFailure::NotAccepted(replication::ProposeError::TooLarge),
+            ProposeFailure::Unknown,
+            ProposeFailure::NotAccepted(replication::ProposeError::TooLarge),
         ] {
             let Request::Propose { responder, .. } = inbox.recv().await.unwrap() else {
                 return;

@@ -3,7 +3,7 @@
 
 use std::{
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     thread,
@@ -11,9 +11,12 @@ use std::{
 
 use bytes::Bytes;
 use election::{Index, NodeId, StoreId, Term};
-use replication::{
-    Change, CheckpointHeader, ClusterConfig, DiskSpace, Member, Outcome, ProposeError, Role,
+use replicated_log::{
+    ProposeFailure,
+    peers::{CoreStatus, Reports, storage::ClusterStorage},
+    threads::broadcast::BroadcastRelay,
 };
+use replication::{Change, ClusterConfig, DiskSpace, Member, Outcome, ProposeError, Role};
 use tempfile::TempDir;
 use tokio::sync::{mpsc, watch};
 use wal::{Entry, EntryKind, Log, Op};
@@ -21,13 +24,11 @@ use wal::{Entry, EntryKind, Log, Op};
 use crate::{
     clock::Clock,
     config::Limits,
-    driver::{Request, presence::PresenceRelay},
-    fold::{ApplyContext, ApplyLock, Fold, SubmitFailure},
+    fold::Fold,
     genesis::token_hash,
-    history::{History, Start},
+    history::History,
     metrics::Metrics,
-    peers::{CoreStatus, Report, Reports, storage::ClusterStorage},
-    service::{Parts, Service},
+    service::{Parts, Request, Service},
     testkit,
 };
 
@@ -63,34 +64,34 @@ pub fn start(limits: &Limits, has_level: bool) -> (Service, FakeCore) {
     let metrics = Metrics::new();
     let owner_token_hash = Some(token_hash(OWNER_TOKEN));
     let genesis = chat::Genesis { owner_token_hash, ..chat::Genesis::default() };
-    let start = Start::from_genesis(genesis);
-    let fold = Arc::new(Fold::new(&start, Arc::clone(&clock), metrics.fold.clone()));
+
+    let fold = Arc::new(testkit::log::fold(
+        chat::State::new(genesis),
+        log.reader(),
+        &clock,
+        metrics.fold.clone(),
+    ));
     let (requests, inbox) = mpsc::channel(crate::config::size(Limits::DEFAULT.queued_requests));
     let (status, status_receiver) = watch::channel(leader_status());
     let (_, draining) = watch::channel(false);
     let (paused, paused_receiver) = watch::channel(false);
     let leaderless = Arc::new(AtomicBool::new(false));
-    let source = ApplyContext {
-        reader: store.reader.clone(),
-        history: History::without_worker(),
-        head: CheckpointHeader::default(),
-    };
-    let turn = Arc::new(Mutex::new(source));
     let parts = LeaderState {
         fold: Arc::clone(&fold),
-        turn: Arc::clone(&turn),
+
         clock: Arc::clone(&clock),
         leaderless: Arc::clone(&leaderless),
     };
     tokio::spawn(run_leader(log, inbox, paused_receiver, parts));
     let fold_thread = Arc::clone(&fold);
-    let fold_thread = thread::spawn(move || fold_thread.run(&turn).unwrap());
-    let reports = Arc::new(Reports::new(NodeId(1)));
+    let fold_thread = thread::spawn(move || fold_thread.applier.run().unwrap());
+    let reports =
+        Arc::new(Reports::new(NodeId(1), crate::feature_level::supported(), clock.log_clock()));
     let service = Service::new(Parts {
         requests: requests.clone(),
         fold: Arc::clone(&fold),
         store,
-        history: History::without_worker(),
+        history: History::default(),
         core: status_receiver,
         reports: Arc::clone(&reports),
         clock,
@@ -121,7 +122,7 @@ pub fn start(limits: &Limits, has_level: bool) -> (Service, FakeCore) {
 
 /// Starts the presence task of a node without peers.
 fn start_presence(service: &Service) -> watch::Sender<bool> {
-    let ((_, peers), (stop, stopped)) = (PresenceRelay::new(), watch::channel(false));
+    let ((_, peers), (stop, stopped)) = (BroadcastRelay::new(), watch::channel(false));
     tokio::spawn(service.clone().exchange_presence(peers, stopped));
     stop
 }
@@ -134,8 +135,14 @@ impl FakeCore {
 
     /// Publishes a status report, as a real node does periodically.
     pub fn report(&self) {
-        let folded = self.fold.applied_and_hash();
-        self.reports.set_own(Report::of(&leader_status(), Index(folded.0), false, folded, (0, 0)));
+        let folded = self.fold.applier.applied_and_hash();
+        self.reports.set_own(self.reports.report(
+            &leader_status(),
+            Index(folded.0),
+            false,
+            folded,
+            (0, 0),
+        ));
     }
 
     /// Sets whether the cluster has no leader.
@@ -161,7 +168,7 @@ impl FakeCore {
 
 impl Drop for FakeCore {
     fn drop(&mut self) {
-        self.fold.stop();
+        self.fold.applier.stop();
         if let Some(fold_thread) = self.fold_thread.take() {
             fold_thread.join().unwrap();
         }
@@ -208,7 +215,7 @@ fn leader_status() -> CoreStatus {
 /// State that the fake leader shares with the service.
 struct LeaderState {
     fold: Arc<Fold>,
-    turn: ApplyLock,
+
     clock: Arc<Clock>,
     leaderless: Arc<AtomicBool>,
 }
@@ -217,14 +224,14 @@ async fn run_leader(
     mut log: Log,
     mut inbox: mpsc::Receiver<Request>,
     mut paused: watch::Receiver<bool>,
-    LeaderState { fold, turn, clock, leaderless }: LeaderState,
+    LeaderState { fold, clock, leaderless }: LeaderState,
 ) {
     let mut last = 1;
-    fold.commit(last, [], &turn).unwrap();
+    fold.applier.commit(last, []).unwrap();
     while let Some(request) = next(&mut inbox, &mut paused).await {
         match request {
             Request::Propose { responder, .. } if leaderless.load(Ordering::Relaxed) => {
-                responder.send(Err(SubmitFailure::NotAccepted(ProposeError::NoLeader))).ok();
+                responder.send(Err(ProposeFailure::NotAccepted(ProposeError::NoLeader))).ok();
             }
             Request::Read { responder, .. } if leaderless.load(Ordering::Relaxed) => {
                 responder.send(None).ok();
@@ -234,7 +241,7 @@ async fn run_leader(
                 let mut payload = clock.client_us().to_le_bytes().to_vec();
                 payload.extend_from_slice(&body);
                 append(&mut log, Entry::new(last, TERM, EntryKind::Command, payload.into()));
-                fold.commit(last, [(last, responder)], &turn).unwrap();
+                fold.applier.commit(last, [(last, responder)]).unwrap();
             }
             Request::Read { responder, .. } => drop(responder.send(Some(last))),
             Request::Reconfigure { change, responder } => {
@@ -254,14 +261,14 @@ async fn run_leader(
                     Change::Add(_) | Change::Set(_) => {
                         last += 1;
                         append(&mut log, Entry::new(last, TERM, EntryKind::NoOp, Bytes::new()));
-                        fold.commit(last, [], &turn).unwrap();
+                        fold.applier.commit(last, []).unwrap();
                         responder.send(Outcome::Committed(Index(last))).ok();
                         continue;
                     }
                 };
                 responder.send(Outcome::NotAccepted(reason)).ok();
             }
-            Request::Drain { .. } | Request::Leave => {}
+            Request::Drain { .. } | Request::Checkpoint | Request::Leave => {}
             Request::Stop => break,
         }
     }

@@ -2,9 +2,15 @@
 
 use std::{path::Path, sync::Arc};
 
+use replicated_log::{applier::Applier, history::History, setup::Tuning};
 use wal::{Archive, Identity, Io, Log, Options, RealIo};
 
-use crate::history::Store;
+use crate::{
+    clock::Clock,
+    fold::{Fold, Publisher},
+    history::{Start, Store},
+    metrics::FoldMetrics,
+};
 
 const IDENTITY: Identity = Identity { cluster: 1, node: 1, store: 1 };
 
@@ -29,4 +35,38 @@ pub(crate) fn create(dir: &Path, options: Options) -> Log {
 pub(crate) fn store(dir: &Path, log: &Log) -> Store {
     let io: Arc<dyn Io> = Arc::new(RealIo::new(dir).unwrap());
     Store { archive: Archive::open(io, IDENTITY, &options()).unwrap(), reader: log.reader() }
+}
+
+/// Returns a fold that applies the entries of `reader` after `state`, and writes no checkpoints.
+pub(crate) fn fold(
+    state: chat::State,
+    reader: wal::Reader,
+    clock: &Arc<Clock>,
+    metrics: FoldMetrics,
+) -> Fold {
+    let publisher = Arc::new(Publisher::new(&state, Arc::clone(clock), metrics));
+    let mut start = Start::new(machine::Chat(state));
+    start.at.index = election::Index(start.state.applied());
+    let observer = Arc::clone(&publisher);
+    let applier = Applier::new(
+        &start,
+        reader,
+        History::default(),
+        clock.log_clock(),
+        observer,
+        &Tuning::default(),
+    );
+    Fold::new(Arc::new(applier), publisher)
+}
+
+/// Returns a fold that stays at this state.
+#[cfg(test)]
+pub(crate) fn fold_at(state: chat::State) -> Fold {
+    let dir = tempfile::tempdir().unwrap();
+    fold(
+        state,
+        create(dir.path(), options()).reader(),
+        &Arc::new(Clock::start()),
+        crate::metrics::Metrics::new().fold,
+    )
 }

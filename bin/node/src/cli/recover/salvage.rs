@@ -11,13 +11,9 @@ use std::{
 
 use chat::{Body, FileView, MessageMeta};
 use engine::{
-    clock::utc::rfc3339,
-    config::Config,
-    datadir::{fork_marker, fork_marker::Marker},
-    durable_fs,
-    durable_fs::Access,
-    fold::command_of,
+    clock::utc::rfc3339, config::Config, durable_fs, durable_fs::Access, fold::command_of,
 };
+use replicated_log::datadir::{fork_marker, fork_marker::Marker};
 use serde::Serialize;
 use wal::Entry;
 

@@ -91,11 +91,16 @@ impl Survey {
         let (log, recovery) = opened.map_err(|error| log_error(dir, error))?;
         let archive = archive(&io, &recovery, &options)?;
         let chat = genesis.chat();
-        let start = Start::read(&archive, recovery.first_index..=recovery.last.0, chat)?;
+        let start = Start::read(
+            &archive,
+            recovery.first_index..=recovery.last.0,
+            machine::Chat::new(chat),
+            engine::feature_level::supported(),
+        )?;
         let members = members(&genesis, &start, &recovery)?;
         let store = Store { archive, reader: log.reader() };
         let mut skipper = Skipper::new(skipped, start.at.index.0, recovery.last.0)?;
-        let (state, lost) = fold(&store, start.state, recovery.last.0, &mut skipper)?;
+        let (state, lost) = fold(&store, start.state.0, recovery.last.0, &mut skipper)?;
         // A log that lost its end can end before the newest checkpoint.
         let (index, term) = recovery.last.max((start.at.index.0, start.at.term.0));
         let live: IndexSet = state.live().collect();
@@ -104,7 +109,7 @@ impl Survey {
         let findings = Findings {
             last: EntryId { term: Term(term), index: Index(index) },
             members,
-            watermarks: engine::datadir::peer_watermarks::read_stopped(dir),
+            watermarks: replicated_log::datadir::peer_watermarks::read_stopped(dir),
             time_us: state.time_us(),
             accounts: state.stats().accounts,
             lost,

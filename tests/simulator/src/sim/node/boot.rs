@@ -1,100 +1,83 @@
-//! Startup of a simulated node: recovers from its disk like a real node, and checks the result against the shadow
-//! log.
+//! Starts a simulated node with production's startup code, and checks the recovered log against the shadow log.
 
-use std::collections::VecDeque;
+use std::sync::Arc;
 
-use chat::{Genesis, State};
-use election::{EntryId, HardState, Index, Micros, NodeId, StoreId, Term, Ticket, VoterId};
-use replication::{Boot, CheckpointHeader, DiskSpace, Lineage, Replica, Role, read_chunks};
-use wal::{Archive, CheckpointId, FaultyKind, Identity, Log, Reader, Recovery, Scrub, Store};
+use election::StoreId;
+use machine::Chat;
+use replicated_log::{
+    boot::{Disk, Loaded},
+    error::StartError,
+    scrub::ScrubPass,
+    setup::Setup,
+};
+use replication::Role;
+use wal::{CheckpointId, FaultyKind, Reader, Recovery};
 
-use super::{BootSummary, CLUSTER, Failure, Node, PendingRequests, Process, Setup};
+use super::{BootSummary, CLUSTER, Failure, Node, PendingRequests, Process};
 use crate::sim::{
-    checkpoint_worker::CheckpointWorker,
-    fencing::FencingState,
+    fencing::{FencingState, timeout_ms},
     invariants::{Checkers, Violation},
-    requests::level_of,
     rng::Rng,
+    runtime::{Moment, Resync, Runtime},
+    scheduled::PosterTask,
     shadow_log::{DiskDamage, Image, Mark, UNREADABLE},
+    workload::initial_state,
 };
 
-/// The starting point of the fold.
-#[derive(Debug)]
-struct Start {
-    at: EntryId,
-    state: State,
-    head: CheckpointHeader,
-}
-
 impl Node {
-    /// Starts the process: recovers the log, checks it against the shadow log, and loads the newest checkpoint.
+    /// Starts the process. Returns `None` if it has no state, and resynchronizes instead.
     pub(in super::super) fn boot(
         &mut self,
-        at: Micros,
+        now: &Moment,
         checkers: &Checkers,
-        rng: &mut Rng,
-    ) -> Result<BootSummary, Failure> {
-        assert!(self.process.is_none(), "node {} is up", self.id);
+        mut rng: Rng,
+    ) -> Result<Option<BootSummary>, Failure> {
+        assert!(!self.has_process(), "node {} is up", self.id);
         self.incarnation += 1;
-        self.clocks.boot(at, rng);
-        let io = self.disk.io();
-        if !Log::exists(&io)? {
-            let identity = Identity { cluster: CLUSTER, node: self.id.0, store: rng.next_u128() };
-            Log::create(&io, identity, &self.setup.options)?;
-        }
-        let (log, recovery) = Log::open(io, self.setup.options.clone())?;
-        let (me, tail) = (recovery.identity, recovery.tail);
-        let lost = self.check_recovered(&log.reader(), &recovery, checkers)?;
-        self.store = Some(StoreId(me.store));
-        let archive = Archive::open(self.disk.io(), me, &self.setup.options)?;
-        let start = Start::read(&archive, recovery.first_index)?;
-        checkers.starts(self.id, start.at.index.0, start.state.hash())?;
-        let held = recovery.base;
-        let (log, recovery, lineage) =
-            self.continue_from_checkpoint(log, recovery, &start, checkers)?;
-        if recovery.base != held && archive.upto() < start.at.index.0 && !self.was_damaged {
-            return invariant_failure(format!(
-                "node {} discards its log for the checkpoint at {:?}, but its history files end at {}",
-                self.id,
-                start.at,
-                archive.upto()
-            ));
-        }
-        let reader = log.reader();
-        let known = reader.faulty();
-        let boot = boot_record(&self.setup, &recovery, start.at, &start.head, rng)?;
-        let boot = Boot {
-            faulty: known.clone(),
-            lineage,
-            joined: self.was_wiped(),
-            level: self.build,
-            ..boot
+        let (joined, fence_timeout_ms) = (self.was_wiped(), timeout_ms(self.incarnation));
+        let setup =
+            Arc::new(Setup { joined, fence_timeout_ms, ..self.setup.of_node(self.id, self.build) });
+        let disk = Disk::open(self.disk.io(), Arc::clone(&setup), rng.next_u128())?;
+        let (held, tail) = (disk.recovery.base, disk.recovery.tail);
+        let lost = self.check_recovered(&disk.log.reader(), &disk.recovery, checkers)?;
+        self.store = Some(StoreId(disk.recovery.identity.store));
+        let loaded = match self.load(disk) {
+            Err(error) if error.needs_resync() && self.may_find_corruption(false) => {
+                let disk = Disk::open(self.disk.io(), Arc::clone(&setup), 0)?;
+                self.resync = Some(Resync::start::<Chat>(&setup, (disk, &self.disk), now, rng));
+                return Ok(None);
+            }
+            loaded => loaded?,
         };
-        let store = Store { archive, reader: reader.clone() };
+        self.check_loaded(&loaded, held, checkers)?;
+        let (at, term) = (loaded.start.at.index.0, loaded.recovery.hard_state.term);
+        let runtime = Runtime::start(
+            loaded,
+            (&self.disk, self.watermarks.clone()),
+            self.setup.threads,
+            now,
+            rng,
+        );
         self.process = Some(Process {
-            replica: Replica::new(self.clocks.now(at), boot),
-            log,
-            scrub: Scrub::new(&reader),
-            known,
-            checkpoint_worker: CheckpointWorker::new(store, start.head, &start.state),
-            reader,
-            disk_space: DiskSpace::Enough,
-            state: start.state,
-            commit: start.at.index.0,
-            folded: start.at.index.0,
-            is_folding: false,
+            scrub: ScrubPass::new(runtime.store(), runtime.shared.history.clone()),
+            runtime,
+            commit: at,
+            folded: at,
             role: Role::Follower,
-            term: recovery.hard_state.term,
-            durable: Ticket(0),
-            staged: 0,
-            is_syncing: false,
-            held: VecDeque::new(),
-            wake_at: None,
-            wakes: 0,
+            term,
+            unwritten: Vec::new(),
+            lacked_space: false,
             calls: PendingRequests::default(),
             fencing: FencingState::default(),
+            poster: PosterTask::default(),
         });
-        Ok(BootSummary { lost, tail, at: start.at.index.0 })
+        Ok(Some(BootSummary { lost, tail, at }))
+    }
+
+    fn load(&mut self, disk: Disk) -> Result<Loaded<Chat>, StartError> {
+        let archive = disk.archive()?;
+        self.rebased = archive.checkpoints();
+        disk.load(archive, initial_state())
     }
 
     /// Checks that the recovered log matches the shadow log, and that the node's term and identity are unchanged.
@@ -109,10 +92,7 @@ impl Node {
         let (first, last) = reader.bounds();
         // Purged entries are committed, so the checkers know them.
         let mut entries = checkers.marks(first - 1)?;
-        if let Some(rebased) = self.rebased.take_if(|rebased| rebased.last() == first - 1) {
-            // The crash interrupted a rebase after the log had already discarded its entries.
-            self.shadow.reset_to(rebased);
-        }
+        self.follow_rebase(recovery, checkers)?;
         self.shadow.purged(&entries);
         entries.extend(marks(reader)?);
         let bindings = recovery.bindings.clone();
@@ -152,123 +132,50 @@ impl Node {
             .or_else(|Violation(reason)| invariant_failure(format!("node {node}: {reason}")))
     }
 
-    /// Makes the log continue from the checkpoint `at`, rebasing it if necessary, and updates the shadow log to
-    /// match.
-    fn continue_from_checkpoint(
+    /// Checks that the log continues the checkpoint. `held` is the log's base before it was loaded.
+    fn check_loaded(
         &mut self,
-        log: Log,
-        recovery: Recovery,
-        Start { at, head, .. }: &Start,
+        loaded: &Loaded<Chat>,
+        held: (u64, u64),
         checkers: &Checkers,
-    ) -> Result<(Log, Recovery, Lineage), Failure> {
-        let (index, term) = (at.index.0, at.term.0);
-        let before = self.shadow.durable.clone();
-        let hard_state = match before.hard_state {
-            state if state.term < term => wal::HardState { term, voted_for: None },
-            state => state,
-        };
-        let rebased = Image { entries: checkers.marks(index)?, hard_state, ..before };
-        self.rebased = Some(rebased.clone());
-        let held = recovery.base;
-        let (log, recovery, lineage) = head.continue_log(log, recovery, *at)?;
-        self.rebased = None;
-        if recovery.base != held {
-            self.shadow.reset_to(rebased);
-        }
-        if recovery.first_index > index + 1 || recovery.last.0 < index {
+    ) -> Result<(), Failure> {
+        let (Loaded { recovery, archive, start, .. }, node) = (loaded, self.id);
+        let index = start.at.index.0;
+        checkers.starts(node, index, start.state.0.hash())?;
+        if recovery.base == held {
+            self.rebased.clear();
+        } else if archive.upto() < index && !self.was_damaged {
             return invariant_failure(format!(
-                "node {} starts from the checkpoint at {index}, and its log holds {}..={}",
-                self.id, recovery.first_index, recovery.last.0
+                "node {node} discards its log for the checkpoint at {index}, but its history files end at {}",
+                archive.upto()
             ));
         }
-        Ok((log, recovery, lineage))
-    }
-}
-
-/// Builds the `Boot` parameters of a replica from its recovered log and the checkpoint at `at`.
-pub(in super::super) fn boot_record(
-    setup: &Setup,
-    recovery: &Recovery,
-    at: EntryId,
-    head: &CheckpointHeader,
-    rng: &mut Rng,
-) -> Result<Boot, Violation> {
-    let vote = |vote: wal::Vote| VoterId { node: NodeId(vote.node), store: StoreId(vote.store) };
-    let configs = head.configs_with(at.index, &recovery.configs);
-    let configs =
-        configs.map_err(|(at, error)| Violation(format!("the configuration {at}: {error}")))?;
-    Ok(Boot {
-        me: VoterId {
-            node: NodeId(recovery.identity.node),
-            store: StoreId(recovery.identity.store),
-        },
-        genesis: setup.genesis.clone(),
-        hard_state: HardState {
-            term: Term(recovery.hard_state.term),
-            voted_for: recovery.hard_state.voted_for.map(vote),
-        },
-        bindings: recovery
-            .bindings
-            .iter()
-            .map(|(&node, &store)| (NodeId(node), StoreId(store)))
-            .collect(),
-        joined: false,
-        first: Index(recovery.first_index),
-        commit: at.index,
-        committed: EntryId::default(),
-        run: 0,
-        last: EntryId { term: Term(recovery.last.1), index: Index(recovery.last.0) },
-        term_runs: recovery
-            .term_runs
-            .iter()
-            .map(|&(index, term)| (Index(index), Term(term)))
-            .collect(),
-        configs,
-        lineage: head.lineage.clone(),
-        faulty: recovery.faulty.clone(),
-        ticket: Ticket(0),
-        seed: rng.next_u64(),
-        level: setup.build,
-        timing: setup.timing,
-        limits: setup.limits,
-    })
-}
-
-impl Start {
-    /// Loads the newest readable checkpoint, or the empty state if there is none.
-    fn read(archive: &Archive, log_first: u64) -> Result<Self, Failure> {
-        let mut failed = None;
-        for id in archive.checkpoints_before(log_first) {
-            match Self::from_checkpoint(archive, id) {
-                Ok(start) => return Ok(start),
-                Err(error @ wal::Error::Rotten { .. }) => failed = Some(error),
-                Err(error) => return Err(error.into()),
-            }
+        self.follow_rebase(recovery, checkers)?;
+        if recovery.first_index > index + 1 || recovery.last.0 < index {
+            return invariant_failure(format!(
+                "node {node} starts from the checkpoint at {index}, and its log holds {}..={}",
+                recovery.first_index, recovery.last.0
+            ));
         }
-        let (at, head) = (EntryId::default(), CheckpointHeader::default());
-        let state = State::new(Genesis {
-            owner_token_hash: Some(crate::sim::workload::OWNER_TOKEN),
-            ..Genesis::default()
-        });
-        failed.map_or(Ok(Self { at, state, head }), |error| Err(error.into()))
+        Ok(())
     }
 
-    fn from_checkpoint(archive: &Archive, id: CheckpointId) -> Result<Self, wal::Error> {
-        let read = |offset, bytes_max| {
-            let read = archive.read_checkpoint(&id, offset, bytes_max);
-            read.map(Option::unwrap_or_default)
+    /// Resets the shadow log if the last start has emptied the log to continue a checkpoint, even if it failed later.
+    fn follow_rebase(&mut self, recovery: &Recovery, checkers: &Checkers) -> Result<(), Failure> {
+        let is_base = |id: &CheckpointId| {
+            recovery.base == (id.index, id.term) && recovery.last == recovery.base
         };
-        let (head, state_at) = CheckpointHeader::read(read)?.expect("a node wrote valid data");
-        let state = State::read_checkpoint(read_chunks(read, state_at));
-        let state = state.map_err(|error| match error {
-            chat::CheckpointError::Source(error) => error,
-            error @ (chat::CheckpointError::UpgradeNeeded
-            | chat::CheckpointError::Malformed { .. }) => {
-                panic!("a node wrote an unreadable checkpoint: {error:?}")
-            }
-        })?;
-        let state = state.at_level(head.configs.last().map_or(0, level_of));
-        Ok(Self { at: EntryId { term: Term(id.term), index: Index(id.index) }, state, head })
+        if let Some(CheckpointId { index, term, .. }) =
+            std::mem::take(&mut self.rebased).into_iter().find(is_base)
+        {
+            let before = self.shadow.durable.clone();
+            let hard_state = match before.hard_state {
+                state if state.term < term => wal::HardState { term, voted_for: None },
+                state => state,
+            };
+            self.shadow.reset_to(Image { entries: checkers.marks(index)?, hard_state, ..before });
+        }
+        Ok(())
     }
 }
 

@@ -18,8 +18,6 @@ const LOSS_DETECTION_US: u64 = 25_000;
 const HEAVY_LOSS_PER_MILLE: u64 = 300;
 /// The longest round trips of the routes to which the links change.
 const ROUTE_RTTS_US: [u64; 5] = [1_000, 20_000, 100_000, 250_000, 300_000];
-/// The interval of status reports, which are the only traffic between idle followers.
-const REPORT_INTERVAL_US: u64 = 200_000;
 /// A sender with less data than this to send, in time, causes no queue.
 const LIGHT_BACKLOG_US: u64 = 5_000;
 
@@ -54,13 +52,12 @@ struct Direction {
     sample: LinkSample,
     /// The round-trip times of the packets in flight, by the time at which their ACK arrives.
     acks: BTreeMap<Micros, Micros>,
-    last_sent: Micros,
+
     rtts: RttSamples,
 }
 
 impl Direction {
     fn expect_ack(&mut self, now: Micros, rtt_us: u64) {
-        self.last_sent = now;
         self.acks.insert(now.plus(Micros(rtt_us)), Micros(rtt_us));
     }
 }
@@ -178,9 +175,6 @@ impl Links {
         let factor = if self.is_lossy(ends) { self.rng.within(1, 3) } else { 1 };
         let rtt_us = self.loaded_rtt_us(now, ends);
         let direction = self.directions.get_mut(&ends)?;
-        if now.since(direction.last_sent).0 >= REPORT_INTERVAL_US {
-            direction.expect_ack(now, rtt_us);
-        }
         direction.sample.rtt = Micros((7 * direction.sample.rtt.0 + rtt_us * factor) / 8);
         for (at, rtt) in direction.acks.extract_if(..=now, |_, _| true) {
             direction.rtts.add(rtt.times(factor), direction.busy.1.since(at).0 > LIGHT_BACKLOG_US);

@@ -4,18 +4,13 @@ use chat::{
     AccountId, Action, Body, ChunkPosition, Command, FileAction, FileChunk, FileId, ImageAction,
     MessageId, NewFile, Register, RequestId, SessionId, State, Target,
 };
-use election::{EntryId, Index, Term};
 use proptest::prelude::*;
-use replication::CheckpointHeader;
 use tempfile::TempDir;
 use wal::{Entry, EntryKind, Op};
 
 use super::*;
 use crate::{
-    clock::Clock,
     fold::fold_into,
-    history::Start,
-    metrics::Metrics,
     search::{Filters, Query, Words, postings::put_varint},
     testkit,
 };
@@ -70,9 +65,7 @@ fn sources_of(dir: &TempDir, commands: impl Iterator<Item = Body>) -> (Sources, 
     log.stage(1, Op::Append(all));
     log.write().unwrap();
     log.sync().unwrap();
-    let at = EntryId { term: Term(1), index: Index(state.applied()) };
-    let start = Start { at, state, head: CheckpointHeader::default() };
-    let fold = Fold::new(&start, Arc::new(Clock::start()), Metrics::new().fold);
+    let fold = testkit::log::fold_at(state);
     let data_dir = dir.path().to_owned();
     let (has_space, is_ready) = (Box::new(|| true), Box::new(|| true));
     (Sources { data_dir, log: 5, fold: Arc::new(fold), store, has_space, is_ready }, log)

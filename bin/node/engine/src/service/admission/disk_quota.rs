@@ -8,12 +8,10 @@
 use std::time::{Duration, Instant};
 
 use chat::{AccountId, Action, Body, Command, FileAction, Role};
+use replicated_log::peers::storage::ClusterStorage;
 
 use super::rate_limit::FixedWindows;
-use crate::{
-    peers::storage::ClusterStorage,
-    service::{Service, SubmitError},
-};
+use crate::service::{Service, SubmitError};
 
 const DAY: Duration = Duration::from_secs(24 * 3_600);
 const HOUR: Duration = Duration::from_secs(3_600);

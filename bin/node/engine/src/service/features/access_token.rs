@@ -9,11 +9,11 @@
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use chat::{Action, CommandResponse, RequestId, TokenHash, limits::SCALE_LEVEL};
+use replicated_log::Pace;
 use ring::aead::{Aad, NONCE_LEN, Nonce};
 
 use super::session::{generate_token, random};
 use crate::{
-    driver::Pace,
     genesis::token_hash,
     seal::SealKey,
     service::{
@@ -41,7 +41,7 @@ impl Service {
     fn access_token_key(&self, is_renewal: bool) -> Option<SealKey> {
         let key = if is_renewal { self.seal_key() } else { self.agreed_key() }.ok()?;
         let is_supported = self.inner.core.borrow().level >= SCALE_LEVEL;
-        (is_supported && !self.inner.reports.disputes_seal_key(key.id())).then_some(key)
+        (is_supported && !self.inner.reports.disputes_key_id(key.id())).then_some(key)
     }
 }
 

@@ -6,12 +6,13 @@
 use std::time::{Duration, Instant};
 
 use chat::{AccountId, State, Target};
+use replicated_log::threads::broadcast::BroadcastChannels;
 use tokio::sync::watch;
 
 use super::users::lookup_username;
 pub use crate::presence::Presence;
 use crate::{
-    presence::{ConversationKey, Hub, PeerChannels, Pending, SocketId, Typing, Wakeup},
+    presence::{ConversationKey, Hub, Pending, SocketId, Typing, Wakeup},
     service::{Caller, RequestContext, Service, ServiceError},
 };
 
@@ -55,7 +56,11 @@ pub struct TypingView {
 
 impl Service {
     /// Exchanges presence with the other nodes and delivers it to the connections, until `stop` is true.
-    pub async fn exchange_presence(self, peers: PeerChannels, mut stop: watch::Receiver<bool>) {
+    pub async fn exchange_presence(
+        self,
+        peers: BroadcastChannels,
+        mut stop: watch::Receiver<bool>,
+    ) {
         tokio::select! {
             () = self.shared.presence.run(peers) => {}
             _ = stop.wait_for(|stop| *stop) => {}

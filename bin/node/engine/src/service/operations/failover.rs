@@ -4,12 +4,10 @@ use std::sync::Arc;
 
 use chat::{RequestId, Role};
 use election::{Micros, NodeId};
+use replicated_log::threads::fence_command::DrillRunning;
 use replication::{Setting, Settings, Timing};
 
-use crate::{
-    driver::fence_command::DrillRunning,
-    service::{Caller, ChangeError, Kind, RequestContext, Service, ServiceError},
-};
+use crate::service::{Caller, ChangeError, Kind, RequestContext, Service, ServiceError};
 
 impl Service {
     /// The shortest `dead_after` or `solo_after` that the nodes' heartbeats support.
@@ -85,7 +83,11 @@ impl RequestContext {
             let hint = "set `fence` under [cluster] in its node.toml, and restart it";
             ServiceError::new(Kind::Conflict, "fence_not_configured", message, hint)
         })?;
-        let drill = fencer.start_drill(node, request, Arc::clone(&parts.reports));
+        let drill = fencer.start_drill(
+            node,
+            u128::from_be_bytes(request.bytes()),
+            Arc::clone(&parts.reports),
+        );
         let drill = drill.map_err(|DrillRunning| {
             let message = format!("node {me} is already running a fence drill");
             ServiceError::new(Kind::Conflict, "fence_running", message, "wait until it has ended")

@@ -3,12 +3,12 @@
 use std::sync::{MutexGuard, PoisonError};
 
 use election::{Index, NodeId};
+use replicated_log::{node::corruption, peers::links::Cause};
 
 use crate::{
     clock::utc::rfc3339_seconds,
     config::ClientUrl,
-    driver::corruption,
-    peers::{ClusterView, certificate::PublicCertificate, links::Cause},
+    peers::{ClusterView, certificate::PublicCertificate, cluster_status},
     seal::key_name,
     service::{Parts, RequestContext, Service, ServiceError, error::Kind},
 };
@@ -30,7 +30,8 @@ impl Service {
         let seal_keys: Vec<_> = self.inner.fold.state().seal_keys().iter().map(key_name).collect();
         let overdue_h = self.metrics().jobs.retention_overdue.get() / 3_600;
         let certificates = &self.metrics().certificates;
-        let mut view = self.inner.reports.cluster_status(&self.inner.cluster_name, &core);
+        let mut view =
+            cluster_status(&self.inner.cluster_name, self.inner.me.0, &self.inner.reports, &core);
         for node in &mut view.nodes {
             node.client = self.client_url(NodeId(node.id), &node.client);
         }
@@ -180,7 +181,7 @@ impl RequestContext {
     /// The entry is not applied in time, or its hash is no longer kept.
     pub async fn hash_at(&self, index: u64) -> Result<u64, ServiceError> {
         self.service.applied(index, self.deadline).await?;
-        self.service.inner.fold.hash_at(index).ok_or_else(|| {
+        self.service.inner.fold.applier.hash_at(index).ok_or_else(|| {
             ServiceError::new(
                 Kind::NotFound,
                 "hash_gone",

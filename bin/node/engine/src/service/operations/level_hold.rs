@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use chat::Role;
+use replicated_log::datadir::level_hold::Hold;
 use tokio::{
     task::spawn_blocking,
     time::{Instant, sleep},
 };
 
 use crate::{
-    datadir::level_hold::Hold,
     feature_level,
     file_error::chain,
     service::{Caller, Kind, RETRY_PAUSE, RequestContext, ServiceError},

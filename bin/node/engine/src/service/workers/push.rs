@@ -1,13 +1,13 @@
-//! The push worker: runs the [`Schedule`] on the leader and sends what is due.
+//! The push worker: runs the [`Worker`] and sends what is due.
 
 use std::{iter, panic::resume_unwind, time::Duration};
 
 use chat::{AccountId, MessageMeta, State};
-use push_schedule::{Now, Outcome, Outside, Push, Schedule, Subject};
+use push_schedule::{Activity, Now, Outcome, Outside, Push, Subject, Worker};
 use tokio::{
     sync::watch,
     task::{JoinError, JoinSet, spawn_blocking},
-    time::{Instant, MissedTickBehavior, interval, sleep},
+    time::{Instant, MissedTickBehavior, interval},
 };
 
 use crate::{
@@ -20,8 +20,6 @@ use crate::{
     },
 };
 
-/// Maximum time between searches for due messages, and between checks for leadership.
-const POLL_INTERVAL_MAX: Duration = Duration::from_secs(1);
 /// Minimum time between warnings. An outage of a push service would otherwise cause one per device.
 const WARNING_INTERVAL: Duration = Duration::from_secs(30);
 
@@ -54,29 +52,10 @@ impl Service {
     /// Sends push notifications whenever this node is the leader and push is on, until `shutdown` is true. `delay` is
     /// `[push] delay`.
     pub async fn send_pushes(self, delay: Duration, mut shutdown: watch::Receiver<bool>) {
-        let poll_interval = POLL_INTERVAL_MAX.min(delay / 4);
-        let work = async {
-            let warnings = Warnings(FixedWindows::new(1, WARNING_INTERVAL));
-            loop {
-                if self.is_pushing() {
-                    // Dropping sealed secrets leaves push on and removes the key.
-                    match self.ensure_push_key().await {
-                        Ok(()) => self.push_while_leader(delay, poll_interval, &warnings).await,
-                        Err(error) => warnings.log(&error.message),
-                    }
-                    self.metrics().push.set_waiting(0);
-                }
-                sleep(poll_interval).await;
-            }
-        };
         tokio::select! {
-            () = work => {}
+            () = self.run_push_worker(Worker::new(delay)) => {}
             _ = shutdown.wait_for(|is_shutting_down| *is_shutting_down) => {}
         }
-    }
-
-    fn is_pushing(&self) -> bool {
-        self.is_leader() && self.inner.fold.state().settings().push
     }
 
     /// A copy of the state that shares its memory, so that a long search does not block the fold.
@@ -84,37 +63,38 @@ impl Service {
         self.inner.fold.state().clone()
     }
 
-    async fn push_while_leader(
-        &self,
-        delay: Duration,
-        poll_interval: Duration,
-        warnings: &Warnings,
-    ) {
-        let (mut schedule, started) = (Schedule::new(delay), Instant::now());
+    async fn run_push_worker(&self, mut worker: Worker) {
+        let (warnings, started) =
+            (Warnings(FixedWindows::new(1, WARNING_INTERVAL)), Instant::now());
         let now =
             || Now { monotonic: started.elapsed(), wall_us: self.inner.clock.cluster_time_us() };
         let (mut attempts, mut reports) = (JoinSet::new(), JoinSet::new());
-        let mut ticks = interval(poll_interval);
+        let mut ticks = interval(worker.poll_interval());
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        while self.is_pushing() && self.inner.fold.state().push_key().is_some() {
+        loop {
             tokio::select! {
                 _ = ticks.tick() => {
-                    let (state, now, service) = (self.state_snapshot(), now(), self.clone());
-                    let planned = spawn_blocking(move || {
-                        schedule.plan(&state, now, &service);
-                        (schedule.report(&state, now), schedule)
-                    });
-                    let Some((report, planned)) = joined(planned.await) else { return };
-                    schedule = planned;
-                    self.metrics().push.set_waiting(schedule.waiting());
-                    if let Some(report) = report {
-                        let service = self.clone();
-                        reports.spawn(async move { service.report_pushed(report).await });
+                    let activity = worker.tick(self.is_leader(), &self.inner.fold.state());
+                    if activity == Activity::Active {
+                        let (state, now, service) = (self.state_snapshot(), now(), self.clone());
+                        let planned = spawn_blocking(move || (worker.plan(&state, now, &service), worker));
+                        let Some((report, planned)) = joined(planned.await) else { return };
+                        worker = planned;
+                        if let Some(report) = report {
+                            let service = self.clone();
+                            reports.spawn(async move { service.report_pushed(report).await });
+                        }
+                    } else {
+                        (attempts, reports) = (JoinSet::new(), JoinSet::new());
+                    }
+                    self.metrics().push.set_waiting(worker.waiting());
+                    if activity == Activity::NeedsKey && let Err(error) = self.ensure_push_key().await {
+                        warnings.log(&error.message);
                     }
                 }
                 Some(result) = attempts.join_next() => {
                     let Some((push, Attempt { outcome, problem })) = joined(result) else { return };
-                    schedule.finish(&push, outcome, now());
+                    worker.finish(&push, outcome, now());
                     self.metrics().push.count_attempt(outcome);
                     if let Some(problem) = problem.filter(|_| outcome != Outcome::Gone) {
                         warnings.log(&problem);
@@ -122,8 +102,8 @@ impl Service {
                 }
                 Some(result) = reports.join_next() => joined(result).unwrap_or_default(),
             }
-            let now = now();
-            for push in iter::from_fn(|| schedule.start(&self.inner.fold.state(), now)) {
+            let (now, is_leader) = (now(), self.is_leader());
+            for push in iter::from_fn(|| worker.start(is_leader, &self.inner.fold.state(), now)) {
                 let service = self.clone();
                 attempts.spawn(async move {
                     let attempt = service.attempt_push(&push, now).await;

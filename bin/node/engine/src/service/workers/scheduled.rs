@@ -1,12 +1,13 @@
-//! The leader proposes the scheduled messages and reminders that are due. It keeps no state, because the fold rejects
-//! every repetition. Nothing is proposed while the clock has an unconfirmed gap.
+//! Runs the [`Poster`], with which the leader proposes the scheduled messages and reminders that are due.
 
-use std::time::Duration;
+use std::{convert::Infallible, time::Duration};
 
-use chat::{AccountId, Body, Command, SystemAction, limits::SCHEDULE_LEVEL, scheduled::Due};
+use chat::{AccountId, Body, Command, SystemAction};
 use futures_util::{
-    TryFutureExt as _, TryStreamExt as _, future::BoxFuture, stream::FuturesUnordered,
+    FutureExt as _, TryFutureExt as _, TryStreamExt as _, future::BoxFuture,
+    stream::FuturesUnordered,
 };
+use machine::scheduled::{POLL_INTERVAL, Poster, Step, Surroundings};
 use tokio::{
     sync::watch,
     time::{Instant, sleep},
@@ -14,13 +15,6 @@ use tokio::{
 
 use crate::service::{Service, ServiceError, SubmitError};
 
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// Items whose texts are read together.
-const READ_ITEMS: usize = 64;
-/// Proposals in flight. With this many, 1,000 items need two round trips.
-const IN_FLIGHT_MAX: usize = 512;
-/// Text in flight, behind which other people's messages wait.
-const IN_FLIGHT_BYTES_MAX: usize = 256 << 10;
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Service {
@@ -28,14 +22,8 @@ impl Service {
     pub async fn post_scheduled(self, mut shutdown: watch::Receiver<bool>) {
         let work = async {
             loop {
-                match self.post_round().await {
-                    Ok(true) => continue,
-                    Ok(false) => {}
-                    Err(error) => tracing::debug!(
-                        code = error.code,
-                        "a scheduled item was not posted; retrying"
-                    ),
-                }
+                let Err(error) = self.run_poster().await;
+                tracing::debug!(code = error.code, "a scheduled item was not posted; retrying");
                 sleep(POLL_INTERVAL).await;
             }
         };
@@ -45,43 +33,44 @@ impl Service {
         }
     }
 
-    /// Returns whether anything took effect.
-    async fn post_round(&self) -> Result<bool, ServiceError> {
-        if !self.is_leader() || self.inner.core.borrow().level < SCHEDULE_LEVEL {
-            return Ok(false);
-        }
-        let Some(now_us) = self.inner.clock.retention_us() else { return Ok(false) };
-        if self.inner.fold.state().must_hold_overdue() {
-            return Ok(self.submit_system(SystemAction::HoldOverdue).await.is_ok());
-        }
-        let round = self.inner.fold.state().due_scheduled(now_us);
-        let (mut in_flight, mut bytes, mut has_progress) = (
-            FuturesUnordered::<BoxFuture<'_, Result<(usize, bool), SubmitError>>>::new(),
-            0,
-            false,
-        );
-        for part in round.chunks(READ_ITEMS) {
-            let revisions = part.iter().map(|due| (due.account, due.revision)).collect();
-            for (due, text) in part.iter().zip(self.scheduled_texts(AccountId(0), revisions).await?)
-            {
-                while (in_flight.len() >= IN_FLIGHT_MAX || bytes >= IN_FLIGHT_BYTES_MAX)
-                    && let Some((size, is_accepted)) = in_flight.try_next().await?
-                {
-                    bytes -= size;
-                    has_progress |= is_accepted;
+    async fn run_poster(&self) -> Result<Infallible, ServiceError> {
+        let mut poster = Poster::default();
+        let mut in_flight =
+            FuturesUnordered::<BoxFuture<'_, Result<(usize, bool), SubmitError>>>::new();
+        loop {
+            let (me, status, clock) =
+                (self.inner.me, self.inner.core.borrow().clone(), &self.inner.clock);
+            let step = poster.step(Surroundings {
+                me,
+                status: &status,
+                state: &self.inner.fold.state(),
+                clock,
+            });
+            match step {
+                Step::Sleep => sleep(POLL_INTERVAL).await,
+                Step::ReadTexts(revisions) => {
+                    poster.set_texts(self.scheduled_texts(AccountId(0), revisions).await?)
                 }
-                let text = text.filter(|_| due.to.is_some()).unwrap_or_default();
-                let (size, (mentions, everyone)) = (text.len(), self.mentions_in(&text));
-                let body = Body::Due(Box::new(Due { text, mentions, everyone, ..*due }));
-                let submitted =
-                    self.submit(&Command::new(self.request_id()?, body), Instant::now() + TIMEOUT);
-                in_flight.push(Box::pin(submitted.map_ok(move |it| (size, it.outcome.is_ok()))));
-                bytes += size;
+                Step::Propose(mut due) => {
+                    (due.mentions, due.everyone) = self.mentions_in(&due.text);
+                    let (size, command) =
+                        (due.text.len(), Command::new(self.request_id()?, Body::Due(due)));
+                    let submitted = self.submit(&command, Instant::now() + TIMEOUT);
+                    in_flight
+                        .push(Box::pin(submitted.map_ok(move |it| (size, it.outcome.is_ok()))));
+                }
+                Step::HoldOverdue => {
+                    in_flight.push(Box::pin(
+                        self.submit_system(SystemAction::HoldOverdue)
+                            .map(|held| Ok((0, held.is_ok()))),
+                    ));
+                }
+                Step::AwaitOutcome => {
+                    if let Some((size, is_accepted)) = in_flight.try_next().await? {
+                        poster.finish(size, is_accepted);
+                    }
+                }
             }
         }
-        while let Some((_, is_accepted)) = in_flight.try_next().await? {
-            has_progress |= is_accepted;
-        }
-        Ok(has_progress)
     }
 }

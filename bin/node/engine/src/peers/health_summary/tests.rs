@@ -1,5 +1,9 @@
 //! Tests of cluster health in each quorum mode.
 
+use std::{collections::BTreeMap, ops::Deref};
+
+use replicated_log::peers::health::{DOWN_MS, Voting, VotingMode};
+
 use super::*;
 
 const BOTH: &[u64] = &[2, 3];
@@ -49,7 +53,26 @@ fn silent(voter_view: VoterView, silent_ms: &[(u64, u64)]) -> VoterView {
 }
 
 fn summary(voter_view: &VoterView) -> String {
-    voter_view.health().summary
+    super::summary(&voter_view.health(), voter_view)
+}
+
+/// A cluster's health with its summary.
+#[derive(Debug)]
+struct Described {
+    health: ClusterHealth,
+    summary: String,
+}
+
+impl Deref for Described {
+    type Target = ClusterHealth;
+
+    fn deref(&self) -> &ClusterHealth {
+        &self.health
+    }
+}
+
+fn described(voter_view: &VoterView) -> Described {
+    Described { health: voter_view.health(), summary: summary(voter_view) }
 }
 
 const ARMED: VotingMode = VotingMode::Armed { survivor: 3 };
@@ -71,15 +94,15 @@ fn majority_tolerance_counts_only_responsive_voters() {
 #[test]
 fn voters_connected_only_through_the_leader_cannot_lose_it() {
     let partitioned = |voters, unreachable: &[(u64, u64)]| {
-        VoterView { unreachable: unreachable.to_vec(), ..majority(voters, &[]) }.health()
+        described(&VoterView { unreachable: unreachable.to_vec(), ..majority(voters, &[]) })
     };
     let three = partitioned(3, &[(3, 2)]);
     assert_eq!(three.survives, [[2], [3]], "a one-way link counts as no link");
     assert_eq!(three.summary, "survives the loss of any one of 2 and 3; not of node 1");
-    let one_way = partitioned(3, &[(1, 2)]).survives;
+    let one_way = partitioned(3, &[(1, 2)]).health.survives;
     assert_eq!(one_way, [[2]], "a node that has not responded may be unable to receive");
     assert!(partitioned(5, &[(2, 3)]).survives.contains(&vec![1, 2]));
-    let four = partitioned(5, &[(2, 3), (2, 4), (3, 4)]).survives;
+    let four = partitioned(5, &[(2, 3), (2, 4), (3, 4)]).health.survives;
     assert!(!four.contains(&vec![1, 5]) && four.contains(&vec![4, 5]), "{four:?}");
 }
 
@@ -121,12 +144,12 @@ fn pair_tolerates_a_failure_if_the_other_voter_may_go_solo() {
         (VotingMode::Fenced, &[], &[], "has no redundancy left"),
     ] {
         let voter_view = two(mode, may_go_solo);
-        let health = voter_view.health();
+        let health = described(&voter_view);
         assert_eq!(health.survives.concat(), tolerated_failures, "{mode:?}");
         assert_eq!((health.copies, health.serves), (2, true));
         assert_eq!(health.summary, text);
         // An unresponsive voter may be paused: chat is unavailable and no failure is tolerated.
-        let health = silent(voter_view, &[(3, SILENT_MS)]).health();
+        let health = described(&silent(voter_view, &[(3, SILENT_MS)]));
         assert!(!health.serves && health.survives.is_empty(), "{mode:?}");
         assert!(health.summary.starts_with("chat is temporarily unavailable: node 3"));
     }
@@ -164,7 +187,8 @@ fn sole_voter_with_a_corrupt_log_names_the_nodes_that_can_repair_it() {
 #[test]
 fn summary_names_the_nodes_to_start() {
     let dead = |nodes: &[u64]| nodes.iter().map(|node| (*node, DOWN_MS)).collect::<Vec<_>>();
-    let without = |voter_view: VoterView, nodes: &[u64]| silent(voter_view, &dead(nodes)).health();
+    let without =
+        |voter_view: VoterView, nodes: &[u64]| described(&silent(voter_view, &dead(nodes)));
     for (health, text) in [
         (without(two(ARMED, &[]), &[3]), "node 3"),
         (without(two(VotingMode::Pair, &[]), &[2]), "node 2"),

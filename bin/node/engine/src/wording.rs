@@ -1,0 +1,79 @@
+//! Words the replicated log's errors for an operator of a chat node, with the commands that fix them.
+
+use election::NodeId;
+use replicated_log::error::{CoreError, StateError};
+use replication::{Fork, Halt};
+
+use crate::feature_level;
+
+/// Describes a fatal error, without its source.
+#[must_use]
+pub fn core_error(error: &CoreError) -> String {
+    match error {
+        CoreError::State(error) => state_error(error),
+        CoreError::DivergedState { index } => format!(
+            "state diverged from the majority of voters at index {index}; this node has stopped. Its log is kept \
+             and replayed at the next start. If this happens again, keep a copy of its data directory and \
+             re-admit it with `chatctl cluster replace N`"
+        ),
+        CoreError::Halted { node, halt } => describe(*node, halt),
+        CoreError::LogFailed(_) | CoreError::SplitState { .. } | CoreError::Ended(_) => {
+            error.to_string()
+        }
+    }
+}
+
+/// Describes an error in building the state, without its source.
+#[must_use]
+pub fn state_error(error: &StateError) -> String {
+    let StateError::Panicked { index, kind } = error else { return error.to_string() };
+    format!(
+        "a bug in this version stops it at log entry {index} ({kind}); no data was changed. Report it, and install a \
+         version that fixes it. To go on without that entry instead, stop all nodes and run `node recover --config \
+         FILE --skip-entry {index}`"
+    )
+}
+
+/// Describes the cause of a halt and the fix.
+fn describe(node: NodeId, halt: &Halt) -> String {
+    match halt {
+        Halt::BoundElsewhere { by, bound } => format!(
+            "node {by} knows this node with another disk ({bound}): this node was started elsewhere before, \
+             or its data directory was wiped. Nothing was changed. If the other disk is lost or no longer \
+             needed, admit this one with `chatctl cluster replace {node}` and start it again"
+        ),
+        Halt::Removed => format!(
+            "this node was removed from the cluster: do not start it with this data directory again. To \
+             rejoin, use a new node id (`node certs issue`). If the node was replaced, start it as node \
+             {node} with a new, empty data directory, and keep this one until it has caught up"
+        ),
+        Halt::TooOld { level } => format!(
+            "the cluster is at feature level {level}, but this version supports only {}: nothing was \
+             changed; run the version that the other nodes run",
+            feature_level::supported()
+        ),
+        Halt::Diverged { by, at } | Halt::Forked { by, fork: Fork { differs_at: at, .. } } => {
+            format!(
+                "forked history: this node and node {by} have committed different entries at index {at}. A disk was \
+             restored from a snapshot, or a fence command reported a running node as off. This node has stopped \
+             and keeps its data unchanged. Save the messages that only it has with `node salvage --config FILE \
+             --out FILE`. To rejoin, move its data directory aside and keep it, create an empty one, run \
+             `chatctl cluster replace {node}` and start it again. To keep this node's history instead, see \
+             `node clear-fork --help`"
+            )
+        }
+        Halt::DuplicateProcess { by } => format!(
+            "node {by} is connected to another process that runs as node {node} with the same disk: one data \
+             directory is a copy of the other. This process stops so that acknowledgements are not counted \
+             twice. To move a node, stop it before copying its data directory. To add a node, use `node certs \
+             issue`"
+        ),
+        Halt::RolledBack { by, held } => format!(
+            "node {by} saw entry {} on this disk, but it is missing: the data directory was restored from a \
+             copy made while this node was the sole voter, and the other nodes have moved on. Nothing was \
+             changed. Run `chatctl cluster replace {node}` against one of them, move this data directory aside \
+             and keep it, and start this node with an empty one",
+            held.index
+        ),
+    }
+}

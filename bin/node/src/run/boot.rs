@@ -1,0 +1,113 @@
+//! Turns a node's configuration and genesis into the parameters of its replicated log, and loads its data.
+
+use std::{path::Path, sync::Arc};
+
+use engine::{
+    clock::Clock,
+    config::{Config, size},
+    feature_level,
+    genesis::Genesis,
+    metrics::Metrics,
+    monitor::NodeMonitor,
+    peers::checksums,
+};
+use machine::Chat;
+use replicated_log::{
+    setup::{Setup, Tuning, timing},
+    threads::{Booted, Deployment, Opened},
+};
+use replication::{Limits, quic::TlsOptions};
+
+use super::join;
+use crate::{certs, cli::restore, error::NodeError};
+
+/// Opens the data directory in `config` and loads the startup state.
+pub(super) fn open(
+    config: &Config,
+    clock: &Arc<Clock>,
+    metrics: &Metrics,
+) -> Result<(Genesis, Booted<Chat>), NodeError> {
+    let monitor = Arc::new(NodeMonitor { metrics: metrics.clone(), clock: Arc::clone(clock) });
+    let deployment = Deployment { monitor, ..deployment(config)? };
+    let genesis = own_genesis(config)?;
+    let opened = Opened::new(setup(config, &genesis), deployment)?;
+    let archive = opened.disk.archive()?;
+    restore::import_backup(
+        &config.node.data_dir,
+        &genesis,
+        opened.disk.recovery.last.0 == 0,
+        &archive,
+    )?;
+    let booted = opened.load(archive, Chat::new(genesis.chat()), clock.log_clock())?;
+    if config.cluster.fence.is_some() && config.cluster.fence_timeout_ms.is_none() {
+        tracing::warn!(
+            "cluster.fence_timeout_ms is not set: a fence command that takes longer than 2 s can switch off both \
+             nodes of a partitioned pair"
+        );
+    }
+    Ok((genesis, booted))
+}
+
+/// Reads the genesis, and checks that it and the certificate belong to this node.
+pub(super) fn own_genesis(config: &Config) -> Result<Genesis, NodeError> {
+    let data_dir = &config.node.data_dir;
+    let genesis = Genesis::load(data_dir)?.ok_or_else(|| NodeError::NoGenesis(data_dir.clone()))?;
+    genesis.check_owner(config)?;
+    certs::check_node_certificate(config, Some(&genesis))?;
+    Ok(genesis)
+}
+
+pub(super) fn setup(config: &Config, genesis: &Genesis) -> Arc<Setup> {
+    let Config { storage, cluster, .. } = config;
+    // A node that is alone in its genesis, but whose `node.toml` names others, may be an old copy: the cluster may
+    // have grown since.
+    let may_be_stale_copy = genesis.nodes.len() == 1 && cluster.nodes.len() > 1;
+    Arc::new(Setup {
+        node: config.node.id,
+        cluster: genesis.cluster.0,
+        genesis: genesis.config(),
+        genesis_bytes: genesis.encode().into(),
+        joined: genesis.joined || may_be_stale_copy,
+        seeds: join::others(config).collect(),
+        level: feature_level::supported(),
+        timing: timing(config.timing.heartbeat_ms, config.timing.election_ms),
+        limits: Limits::default(),
+        log: wal::Options {
+            segment_bytes: storage.segment_bytes,
+            spare_segments: size(storage.spare_segments),
+            ..wal::Options::default()
+        },
+        checkpoint_bytes: storage.checkpoint_bytes,
+        fence_timeout_ms: cluster.fence.as_ref().and(cluster.fence_timeout_ms),
+        tuning: Tuning::default(),
+    })
+}
+
+/// Describes the node's place on this host, without metrics.
+pub(super) fn deployment(config: &Config) -> Result<Deployment, NodeError> {
+    let others = config.cluster.nodes.iter().filter(|node| node.id != config.node.id);
+    Ok(Deployment {
+        data_dir: config.node.data_dir.clone(),
+        listen: config.listen.peer,
+        tls: read_tls(config)?,
+        reserve_bytes: config.storage.reserve_bytes,
+        scrub_bytes_per_s: config.storage.scrub_bytes_per_s,
+        queued_requests: size(config.limits.queued_requests),
+        fence: config.cluster.fence.clone(),
+        peer_directories: others
+            .filter_map(|node| Some((node.id, node.data_dir.clone()?)))
+            .collect(),
+        checksums: checksums(config),
+        monitor: Arc::new(()),
+    })
+}
+
+/// Reads the CA, certificate and key for peer connections.
+pub(super) fn read_tls(config: &Config) -> Result<TlsOptions, NodeError> {
+    let read = |path: &Path| engine::pem::read(path).map_err(NodeError::io("read", path));
+    Ok(TlsOptions {
+        ca_pem: read(&config.tls.ca)?,
+        cert_pem: read(&config.tls.cert)?,
+        key_pem: read(&config.tls.key)?,
+    })
+}

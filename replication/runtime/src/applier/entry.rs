@@ -1,0 +1,96 @@
+//! Applies one log entry, and names the entry at which a bug makes the state machine panic.
+//!
+//! Every node would stop there, at every start. The entry is never skipped automatically, because a node with another
+//! version may have applied it.
+
+use std::{
+    fmt,
+    panic::{self, AssertUnwindSafe},
+};
+
+use replication::{ENTRY_OVERHEAD_BYTES, STAMP_BYTES};
+use wal::{Entry, EntryKind};
+
+use crate::{Applied, Marker, StateMachine, Unsupported, error::StateError, start::level_of};
+
+/// Minimum weight of an entry toward the next checkpoint. A restart replays everything after the newest checkpoint,
+/// and small entries take as long as large ones.
+const WEIGHT_MIN: usize = 256;
+
+/// The result of applying one entry.
+pub struct AppliedEntry<S: StateMachine> {
+    /// The outcome, or `None` if the entry is not a command.
+    pub outcome: Option<S::Outcome>,
+    /// The event, which the observer may take.
+    pub event: Option<S::Event>,
+    /// The state's hash after the entry.
+    pub hash: Option<u64>,
+    pub(super) weight: usize,
+}
+
+impl<S: StateMachine> fmt::Debug for AppliedEntry<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("AppliedEntry").field("hash", &self.hash).finish_non_exhaustive()
+    }
+}
+
+/// Applies the next entry.
+///
+/// # Errors
+/// The command is not supported, or the state machine panicked. After a panic the state must not be used.
+pub fn apply_entry<S: StateMachine>(
+    state: &mut S,
+    entry: &Entry,
+) -> Result<AppliedEntry<S>, StateError> {
+    let index = entry.index;
+    match panic::catch_unwind(AssertUnwindSafe(|| apply(state, entry))) {
+        Ok(applied) => {
+            applied.map_err(|Unsupported(reason)| StateError::UnreadableCommand { index, reason })
+        }
+        Err(_panic) => {
+            let command =
+                entry.payload.get(STAMP_BYTES..).filter(|_| entry.kind == EntryKind::Command);
+            let kind = command.map_or_else(|| format!("{:?}", entry.kind), S::describe);
+            Err(StateError::Panicked { index, kind })
+        }
+    }
+}
+
+fn apply<S: StateMachine>(state: &mut S, entry: &Entry) -> Result<AppliedEntry<S>, Unsupported> {
+    let size = entry.payload.len() + ENTRY_OVERHEAD_BYTES;
+    let marker = match entry.kind {
+        EntryKind::NoOp => Marker::NoOp,
+        EntryKind::Config => Marker::Level(level_of(entry)),
+        EntryKind::Checkpoint => Marker::Checkpoint,
+        EntryKind::Command => {
+            let stamped = entry.payload.split_first_chunk::<STAMP_BYTES>();
+            let (stamp, command) = stamped.ok_or_else(|| Unsupported("no timestamp".to_owned()))?;
+            let Applied { outcome, event, weight } =
+                state.apply(entry.index, u64::from_le_bytes(*stamp), command)?;
+            let weight = weight.unwrap_or(size).max(WEIGHT_MIN);
+            return Ok(AppliedEntry { outcome: Some(outcome), event, hash: state.hash(), weight });
+        }
+    };
+    state.pass(entry.index, marker);
+    Ok(AppliedEntry {
+        outcome: None,
+        event: None,
+        hash: state.hash(),
+        weight: size.max(WEIGHT_MIN),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testkit::Weights;
+
+    #[test]
+    fn an_entry_has_the_weight_that_the_state_machine_gives_it_but_at_least_the_minimum() {
+        for (command, weight) in [(&[100][..], 1_000), (&[1], WEIGHT_MIN), (&[], WEIGHT_MIN)] {
+            let entry =
+                Entry::new(1, 1, EntryKind::Command, [&[0; STAMP_BYTES], command].concat().into());
+            assert_eq!(apply_entry(&mut Weights, &entry).unwrap().weight, weight);
+        }
+    }
+}

@@ -1,0 +1,48 @@
+//! The application's view of entries as they are applied.
+
+use std::{error::Error, fmt, time::Duration};
+
+use wal::Entry;
+
+use super::AppliedEntry;
+use crate::StateMachine;
+
+/// Receives every applied entry on this node, in order. After a restart it receives the entries after the newest
+/// checkpoint again. Its methods can run on the thread that sends heartbeats, so they must not block.
+pub trait Observer<S: StateMachine>: Send + Sync + 'static {
+    /// Receives a batch before its proposers get their outcomes.
+    fn applied(&self, batch: Batch<'_, S>);
+
+    /// Called once the proposers of the last batch have their outcomes. Work that should not delay them belongs here.
+    fn responded(&self) {}
+
+    /// Called if the state machine has panicked and left its state half changed. The default aborts the process.
+    fn panicked(&self, error: &(dyn Error + 'static)) -> ! {
+        tracing::error!("{error}");
+        std::process::abort()
+    }
+}
+
+/// The observer of an application that needs none.
+impl<S: StateMachine> Observer<S> for () {
+    fn applied(&self, _: Batch<'_, S>) {}
+}
+
+/// Consecutive entries that were applied together.
+#[non_exhaustive]
+pub struct Batch<'a, S: StateMachine> {
+    /// The state after the last entry.
+    pub state: &'a S,
+    /// The log entries.
+    pub entries: &'a [Entry],
+    /// The result of each entry.
+    pub results: &'a mut [AppliedEntry<S>],
+    /// The time for which the state was locked.
+    pub took: Duration,
+}
+
+impl<S: StateMachine> fmt::Debug for Batch<'_, S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Batch").field("entries", &self.entries.len()).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,99 @@
+//! The points at which the archiver's jobs pause, and what they need to reach the outside.
+
+use std::{cell::Cell, future::poll_fn, rc::Rc, sync::Arc, task::Poll};
+
+use election::Micros;
+use replication::Transfer;
+
+use super::{ArchiverHost, Step};
+use crate::{
+    StateMachine,
+    clock::Clock,
+    error::StateError,
+    history::History,
+    peers::Reports,
+    setup::{Setup, Tuning},
+    start::read_state,
+};
+
+/// The values that pass between a paused job and the caller of [`Archiver::step`](super::Archiver::step).
+#[derive(Default)]
+pub(super) struct Mailbox {
+    pub(super) step: Cell<Option<Step>>,
+    pub(super) purged: Cell<Option<Result<u64, wal::Error>>>,
+}
+
+pub(super) struct Context {
+    pub(super) mailbox: Rc<Mailbox>,
+    pub(super) history: History,
+    pub(super) reports: Arc<Reports>,
+    pub(super) host: Box<dyn ArchiverHost>,
+    pub(super) tuning: Tuning,
+    clock: Arc<Clock>,
+    level: u16,
+    scan: fn(&mut Transfer, u16) -> Result<(), StateError>,
+}
+
+impl Context {
+    pub(super) fn new<S: StateMachine>(
+        setup: &Setup,
+        history: History,
+        reports: Arc<Reports>,
+        clock: Arc<Clock>,
+        host: Box<dyn ArchiverHost>,
+    ) -> Self {
+        let scan = |transfer: &mut Transfer, level| {
+            let (head, state) =
+                read_state::<S>(level, |offset, bytes_max| transfer.checkpoint(offset, bytes_max))?;
+            transfer.scanned(&head, state.live());
+            Ok(())
+        };
+        Self {
+            mailbox: Rc::default(),
+            history,
+            reports,
+            host,
+            tuning: setup.tuning,
+            clock,
+            level: setup.level,
+            scan,
+        }
+    }
+
+    pub(super) fn now(&self) -> Micros {
+        self.clock.monotonic()
+    }
+
+    pub(super) fn is_stopping(&self) -> bool {
+        self.history.queue().is_stopping
+    }
+
+    /// Passes the live entries of the downloaded checkpoint to the transfer.
+    pub(super) fn scan_live_entries(&self, transfer: &mut Transfer) -> Result<(), StateError> {
+        (self.scan)(transfer, self.level)
+    }
+
+    /// Ends the current step with this result.
+    pub(super) async fn pause(&self, step: Step) {
+        self.mailbox.step.set(Some(step));
+        // The archiver takes the step out of the mailbox before it polls again.
+        poll_fn(
+            |_| if self.mailbox.step.get().is_some() { Poll::Pending } else { Poll::Ready(()) },
+        )
+        .await;
+    }
+
+    /// Waits for `span` or until stopped.
+    pub(super) async fn sleep(&self, span: Micros) {
+        let until = self.now().plus(span);
+        while self.now() < until && !self.is_stopping() {
+            self.pause(Step::Wait(until)).await;
+        }
+    }
+
+    /// Makes the log durable and purges it. Returns its first index.
+    pub(super) async fn purge(&self, upto: u64) -> Result<u64, wal::Error> {
+        self.pause(Step::Purge(upto)).await;
+        self.mailbox.purged.take().expect("the caller purges before the next step")
+    }
+}

@@ -1,0 +1,248 @@
+//! The work queue of the [`Archiver`](crate::archiver::Archiver), through which the other parts of a node reach it.
+//!
+//! Invariant: nothing that uses this handle waits for the archiver.
+
+use std::{
+    collections::VecDeque,
+    fmt,
+    sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError},
+};
+
+use election::{EntryId, Micros, VoterId};
+use replication::{Committed, Fork, TransferRequest, TransferResponse};
+use wal::{CheckpointWriter, Entry, IndexSet, RottenPart, Store};
+
+use crate::{Sink, StateMachine, Times, peers::storage::HistoryActivity, start::Start};
+
+/// Maximum states queued for checkpointing. Erasing a dead entry needs two of them, however long the disk stays full.
+const STATES_MAX: usize = 4;
+/// Maximum corrupt parts queued for repair.
+const CORRUPT_PARTS_MAX: usize = 64;
+
+/// A handle to the queue.
+#[derive(Clone, Debug, Default)]
+pub struct History(Arc<(Mutex<JobQueue>, Condvar)>);
+
+/// The archiver's pending jobs.
+#[derive(Debug, Default)]
+pub(crate) struct JobQueue {
+    /// Somebody else has changed the queue since the archiver last waited.
+    has_changed: bool,
+    pub(crate) is_stopping: bool,
+    /// States to checkpoint, oldest first. Each stays queued until it is written.
+    pub(crate) states: VecDeque<Arc<dyn PendingCheckpoint>>,
+    /// The size of the newest checkpoint.
+    pub(crate) checkpoint_bytes: u64,
+    /// The time at which to compact again without a new checkpoint.
+    pub(crate) compact_at: Option<Micros>,
+    pub(crate) is_compacting: bool,
+    /// The bytes that the pending state transfer has received.
+    pub(crate) copied_bytes: u64,
+    /// A pending state transfer: the preferred peer, and the committed position that the checkpoint must be newer
+    /// than. Stays set until the transfer ends.
+    pub(crate) transfer: Option<(VoterId, Committed)>,
+    /// A peer whose checkpoint belongs to a forked history, until the node collects it.
+    pub(crate) fork: Option<(VoterId, Fork)>,
+    pub(crate) corrupt: VecDeque<RottenPart>,
+    /// Corrupt parts that no node could repair at the last attempt.
+    pub(crate) unrepaired: VecDeque<RottenPart>,
+    /// The request in flight. `response` receives its response.
+    pub(crate) in_flight: Option<TransferRequest>,
+    pub(crate) response: Option<TransferResponse>,
+}
+
+/// A state at a checkpoint entry. The trait keeps the archiver independent of the state's type.
+pub(crate) trait PendingCheckpoint: Send + Sync {
+    fn at(&self) -> EntryId;
+    fn write(&self, writer: &mut CheckpointWriter) -> Result<(), wal::Error>;
+    fn live(&self) -> IndexSet;
+    fn times(&self) -> Times;
+}
+
+impl<S: StateMachine> PendingCheckpoint for Start<S> {
+    fn at(&self) -> EntryId {
+        self.at
+    }
+
+    fn write(&self, writer: &mut CheckpointWriter) -> Result<(), wal::Error> {
+        writer.write(&self.head.encode())?;
+        self.state.write_checkpoint(&mut Sink(writer))
+    }
+
+    fn live(&self) -> IndexSet {
+        self.state.live()
+    }
+
+    fn times(&self) -> Times {
+        self.state.times()
+    }
+}
+
+impl fmt::Debug for dyn PendingCheckpoint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.at().fmt(f)
+    }
+}
+
+/// The result of [`History::read_live`].
+#[derive(Debug)]
+pub struct LiveEntries {
+    pub entries: Vec<Entry>,
+    /// The indexes of the entries that are damaged, and the first error.
+    pub damaged: Option<(Vec<u64>, wal::Error)>,
+}
+
+impl History {
+    /// Queues a state for checkpointing. It must be newer than all earlier ones.
+    pub(crate) fn queue_checkpoint<S: StateMachine>(&self, state: Start<S>) {
+        self.change(|queue| {
+            if queue.states.len() == STATES_MAX
+                // The first state may be in progress. Of the rest, keep the newest, which drive erasure.
+                && let Some(older) = queue.states.remove(1)
+            {
+                let index = older.at().index;
+                tracing::warn!(%index, "skipping a checkpoint because the disk is too slow");
+            }
+            queue.states.push_back(Arc::new(state));
+        });
+    }
+
+    /// Compacts again, because disk space has become short.
+    pub(crate) fn compact_soon(&self) {
+        self.change(|queue| queue.compact_at = Some(Micros(0)));
+    }
+
+    /// The archiver's current work, for this node's report.
+    #[must_use]
+    pub fn activity(&self) -> HistoryActivity {
+        let queue = self.queue();
+        HistoryActivity {
+            is_busy: queue.is_compacting || !queue.states.is_empty(),
+            copied_bytes: queue.transfer.as_ref().map(|_| queue.copied_bytes),
+        }
+    }
+
+    /// Starts a state transfer, preferably from `from`, unless one is in progress.
+    pub(crate) fn transfer(&self, from: VoterId, committed: impl FnOnce() -> Committed) {
+        self.change(|queue| {
+            queue.transfer.get_or_insert_with(|| (from, committed()));
+        });
+    }
+
+    /// Takes the record of a peer whose checkpoint belongs to a forked history.
+    pub(crate) fn take_fork(&self) -> Option<(VoterId, Fork)> {
+        self.queue().fork.take()
+    }
+
+    /// Delivers a peer's response. Stale responses are dropped.
+    pub(crate) fn on_response(&self, response: TransferResponse) {
+        self.change(|queue| {
+            if queue.in_flight.take_if(|request| request.accepts_response(&response)).is_some() {
+                queue.response = Some(response);
+            }
+        });
+    }
+
+    /// Queues a corrupt part for repair. If the queue is full the part is dropped, and the scrub finds it again.
+    pub fn repair(&self, part: RottenPart) {
+        self.change(|queue| {
+            let has_capacity = queue.corrupt.len() + queue.unrepaired.len() < CORRUPT_PARTS_MAX;
+            if has_capacity && !queue.corrupt.contains(&part) && !queue.unrepaired.contains(&part) {
+                queue.corrupt.push_back(part);
+            }
+        });
+    }
+
+    /// Reads live entries from the log and the history files, in ascending order. Starts the repair of those that are
+    /// damaged or missing.
+    ///
+    /// # Errors
+    /// The disk has failed.
+    pub fn read_live(
+        &self,
+        store: &Store,
+        mut indexes: Vec<u64>,
+    ) -> Result<LiveEntries, wal::Error> {
+        indexes.sort_unstable();
+        let repair = |index: u64| self.repair(RottenPart::Entries { first: index, last: index });
+        let (entries, damaged) = match store.pick(&indexes) {
+            Err(error @ (wal::Error::Rotten { .. } | wal::Error::Faulty { .. })) => {
+                let mut readable = Vec::new();
+                let is_damaged = |index: &mut u64| {
+                    store.pick(&[*index]).map(|entry| readable.extend(entry)).is_err()
+                };
+                let damaged = Vec::from_iter(indexes.extract_if(.., is_damaged));
+                // The node repairs the log's own entries.
+                if matches!(error, wal::Error::Rotten { .. }) {
+                    damaged.iter().copied().for_each(repair);
+                }
+                (readable, Some((damaged, error)))
+            }
+            entries => (entries?, None),
+        };
+        // These entries were live, so they are lost unless they have just died.
+        indexes.retain(|index| entries.binary_search_by_key(index, |entry| entry.index).is_err());
+        indexes.into_iter().for_each(repair);
+        Ok(LiveEntries { entries, damaged })
+    }
+
+    /// Whether a state transfer is in progress.
+    #[must_use]
+    pub fn is_transferring(&self) -> bool {
+        self.queue().transfer.is_some()
+    }
+
+    /// Returns the size of the newest checkpoint.
+    pub(crate) fn checkpoint_bytes(&self) -> u64 {
+        self.queue().checkpoint_bytes
+    }
+
+    /// Stops the archiver after its current step.
+    pub fn stop(&self) {
+        self.change(|queue| queue.is_stopping = true);
+    }
+
+    /// Returns whether the queue has changed since the last call, so that a waiting archiver must take a step.
+    #[must_use]
+    pub fn take_change(&self) -> bool {
+        std::mem::take(&mut self.queue().has_changed)
+    }
+
+    /// Blocks until the queue has changed, for at most `span`.
+    #[cfg(feature = "tokio")]
+    pub(crate) fn wait_for_change(&self, span: std::time::Duration) {
+        let waited = self.0.1.wait_timeout_while(self.queue(), span, |queue| !queue.has_changed);
+        waited.unwrap_or_else(PoisonError::into_inner).0.has_changed = false;
+    }
+
+    pub(crate) fn queue(&self) -> MutexGuard<'_, JobQueue> {
+        self.0.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn change(&self, change: impl FnOnce(&mut JobQueue)) {
+        let mut queue = self.queue();
+        change(&mut queue);
+        queue.has_changed = true;
+        self.0.1.notify_all();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testkit::Weights;
+
+    /// The first state may be in progress, and erasure needs the newest two.
+    #[test]
+    fn full_queue_keeps_the_first_and_the_newest_states() {
+        let history = History::default();
+        for index in 1..=9 {
+            let mut state = Start::new(Weights);
+            state.at.index = election::Index(index);
+            history.queue_checkpoint(state);
+        }
+        let waiting: Vec<u64> =
+            history.queue().states.iter().map(|state| state.at().index.0).collect();
+        assert_eq!(waiting, [1, 7, 8, 9]);
+    }
+}

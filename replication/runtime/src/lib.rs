@@ -1,0 +1,72 @@
+//! A replicated log for your own state machine. Implement [`StateMachine`], then start with `ReplicatedLog`.
+//!
+#![cfg_attr(feature = "tokio", doc = include_str!("../README.md"))]
+
+mod machine;
+#[cfg(feature = "tokio")]
+mod replicated_log;
+
+// The modules below are public for the Holdfast node and its simulator. They are not part of the stable API.
+
+// The step machines. They have no threads or sockets, and get the time from a `TimeSource`.
+#[doc(hidden)]
+pub mod applier;
+#[doc(hidden)]
+pub mod archiver;
+#[doc(hidden)]
+pub mod boot;
+#[doc(hidden)]
+pub mod node;
+#[doc(hidden)]
+pub mod scrub;
+
+// The state that they share.
+#[doc(hidden)]
+pub mod clock;
+#[doc(hidden)]
+pub mod error;
+#[doc(hidden)]
+pub mod history;
+#[doc(hidden)]
+pub mod notice;
+#[doc(hidden)]
+pub mod peers;
+#[doc(hidden)]
+pub mod setup;
+#[doc(hidden)]
+pub mod start;
+
+// The operating system.
+#[doc(hidden)]
+#[cfg(feature = "tokio")]
+pub mod certificates;
+#[doc(hidden)]
+pub mod datadir;
+#[doc(hidden)]
+pub mod durable_fs;
+#[doc(hidden)]
+pub mod file_error;
+#[doc(hidden)]
+#[cfg(feature = "tokio")]
+pub mod threads;
+
+#[cfg(test)]
+mod testkit;
+
+pub use election::NodeId;
+pub use replication::{Change, Member, ProposeError, Role, Setting};
+pub use wal::{Error as LogError, IndexSet};
+
+pub use self::{
+    applier::{AppliedEntry, Batch, Observer, ProposeFailure, StateGuard, Submitted},
+    machine::{Applied, CheckpointError, Chunks, Marker, Sink, StateMachine, Times, Unsupported},
+    node::Pace,
+};
+#[cfg(feature = "tokio")]
+pub use self::{
+    replicated_log::{
+        Command, Consistency, Error, ErrorKind, LEVEL_MIN, Options, ReadError, ReplicatedLog,
+        Status, Stopped, Subscription, create_cluster, create_node, member,
+    },
+    threads::membership::ChangeError,
+};

@@ -1,0 +1,193 @@
+//! The trait that an application implements, and the types in its signatures.
+
+use std::fmt;
+
+use bytes::Bytes;
+use wal::{CheckpointWriter, IndexSet};
+
+/// A deterministic state machine, which every node builds from the same commands in the same order.
+///
+/// The same commands must give the same state, outcomes and checkpoint bytes on every node. An implementation
+/// therefore uses no clock, randomness, file or hash order. `clone` and `apply` must be fast, because both can run on
+/// the thread that sends heartbeats.
+pub trait StateMachine: Clone + Send + Sync + 'static {
+    /// The result of a command, which its proposer receives.
+    type Outcome: Clone + Send;
+    /// A description of a command's effect, for the [`Observer`](crate::Observer). Use `()` if you have none.
+    type Event: Send;
+
+    /// Applies a committed command. `time_us` is the leader's estimate of the time, in microseconds since 1970.
+    ///
+    /// # Errors
+    /// Only for a command that a newer version of the application understands. The node then stops. To refuse a
+    /// command, return an outcome that says so.
+    fn apply(
+        &mut self,
+        index: u64,
+        time_us: u64,
+        command: &[u8],
+    ) -> Result<Applied<Self>, Unsupported>;
+
+    /// Writes the whole state. This runs on a clone, on a background thread.
+    ///
+    /// # Errors
+    /// Any error from `out`.
+    fn write_checkpoint(&self, out: &mut Sink<'_>) -> Result<(), wal::Error>;
+
+    /// Reads what [`write_checkpoint`](Self::write_checkpoint) wrote. `level` is the cluster's feature level at that
+    /// point.
+    ///
+    /// # Errors
+    /// Any error from `chunks`, or bytes that are not a state.
+    fn read_checkpoint(chunks: Chunks<'_>, level: u16) -> Result<Self, CheckpointError>;
+
+    /// Receives an entry that is not a command.
+    fn pass(&mut self, _index: u64, _marker: Marker) {}
+
+    /// Returns a hash of the state. Nodes compare their hashes, and one that differs from the majority stops. It is
+    /// called after every entry, so keep a running hash.
+    fn hash(&self) -> Option<u64> {
+        None
+    }
+
+    /// Returns the indexes of the commands that must stay readable after the log is compacted. An index that has left
+    /// the set must never return to it.
+    fn live(&self) -> IndexSet {
+        IndexSet::default()
+    }
+
+    /// Returns the times that the state has reached or is waiting for.
+    fn times(&self) -> Times {
+        Times::default()
+    }
+
+    /// Names the kind of a command, for the report of a panic in `apply`. It must contain no confidential data.
+    #[must_use]
+    fn describe(command: &[u8]) -> String {
+        format!("a command of {} bytes", command.len())
+    }
+
+    /// Whether a command is still accepted when the disks are nearly full, because it frees space.
+    #[must_use]
+    fn may_use_reserve(_command: &[u8]) -> bool {
+        false
+    }
+}
+
+/// The result of [`StateMachine::apply`].
+#[non_exhaustive]
+pub struct Applied<S: StateMachine> {
+    /// The outcome for the proposer.
+    pub outcome: S::Outcome,
+    /// The event for the observer.
+    pub event: Option<S::Event>,
+    /// The bytes that the entry counts toward the next checkpoint. The default is its size.
+    pub weight: Option<usize>,
+}
+
+impl<S: StateMachine> Applied<S> {
+    /// Creates a result without an event.
+    pub const fn new(outcome: S::Outcome) -> Self {
+        Self { outcome, event: None, weight: None }
+    }
+}
+
+impl<S: StateMachine> fmt::Debug for Applied<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Applied").field("weight", &self.weight).finish_non_exhaustive()
+    }
+}
+
+/// A command that this version of the application cannot decode, with the reason.
+#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
+#[error("{0}")]
+pub struct Unsupported(pub String);
+
+/// A log entry that is not a command.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Marker {
+    /// The first entry of a new leader.
+    NoOp,
+    /// A new configuration of the cluster, with its feature level.
+    Level(u16),
+    /// Every node writes a checkpoint of the state after this entry.
+    Checkpoint,
+}
+
+/// The result of [`StateMachine::times`], in microseconds.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[non_exhaustive]
+pub struct Times {
+    /// The newest time in the state, since 1970, or 0 if it keeps none.
+    pub log_time_us: u64,
+    /// The time by which the next checkpoint is due, since 1970. Commands are erased only after checkpoints.
+    pub checkpoint_due_us: Option<u64>,
+    /// The period within which commands that are no longer live should leave the disks. The default is a day.
+    pub erase_within_us: u64,
+}
+
+impl Default for Times {
+    fn default() -> Self {
+        Self { log_time_us: 0, checkpoint_due_us: None, erase_within_us: 86_400_000_000 }
+    }
+}
+
+/// The destination of a checkpoint.
+#[derive(Debug)]
+pub struct Sink<'a>(pub(crate) &'a mut CheckpointWriter);
+
+impl Sink<'_> {
+    /// Appends bytes to the checkpoint.
+    ///
+    /// # Errors
+    /// The disk is full or has failed.
+    pub fn write(&mut self, bytes: &[u8]) -> Result<(), wal::Error> {
+        self.0.write(bytes)
+    }
+}
+
+/// The bytes of a checkpoint, with verified checksums. Chunks do not end where the writes did.
+pub struct Chunks<'a>(pub(crate) &'a mut dyn Iterator<Item = Result<Bytes, wal::Error>>);
+
+impl Chunks<'_> {
+    /// Reads all remaining chunks into memory.
+    ///
+    /// # Errors
+    /// The checkpoint is damaged, or the disk has failed.
+    pub fn concat(self) -> Result<Vec<u8>, wal::Error> {
+        let mut bytes = Vec::new();
+        for chunk in self {
+            bytes.extend_from_slice(&chunk?);
+        }
+        Ok(bytes)
+    }
+}
+
+impl Iterator for Chunks<'_> {
+    type Item = Result<Bytes, wal::Error>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        self.0.next()
+    }
+}
+
+impl fmt::Debug for Chunks<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Chunks").finish_non_exhaustive()
+    }
+}
+
+/// An error of [`StateMachine::read_checkpoint`].
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum CheckpointError {
+    /// The bytes could not be read. If they are damaged, the node uses another copy.
+    #[error(transparent)]
+    Read(#[from] wal::Error),
+    /// A newer version of the application wrote the checkpoint.
+    #[error("{0}")]
+    Unsupported(String),
+    /// The bytes are not a valid state. The node tries its older checkpoint.
+    #[error("{0}")]
+    Malformed(String),
+}

@@ -1,0 +1,111 @@
+//! Packets and link changes from the peers.
+//!
+//! The application's broadcasts pass through the node because it knows which peers share its history. In a forked one,
+//! the same id may mean something else.
+
+use bytes::Bytes;
+use election::{Micros, NodeId, VoterId};
+use replication::{Halt, Input, Lane, LinkEvent, Message, codec::Packet};
+
+use super::{Broadcast, Host, Node, PeerEvent, watermarks::log_rollback};
+
+impl<H: Host> Node<H> {
+    pub fn on_peer(&mut self, event: PeerEvent) {
+        match event {
+            PeerEvent::Packet(from, packet) => self.on_packet(from, packet),
+            PeerEvent::Link(peer, event) => self.on_link(peer, event),
+            PeerEvent::OldProtocol(from) => self.push_input(Input::OldProtocol(from)),
+            PeerEvent::DuplicateProcess(by) => self.halted = Some(Halt::DuplicateProcess { by }),
+        }
+    }
+
+    /// Sends the application's packet to the connected peers that share this node's history.
+    pub fn broadcast(&mut self, packet: &Bytes) {
+        for peer in &self.broadcast_peers {
+            if self.trusts(*peer) {
+                self.host.send(*peer, Lane::Bulk, Packet::Presence(packet.clone()));
+            }
+        }
+    }
+
+    /// Updates the recipients of broadcasts, and notifies the application of new ones.
+    pub(super) fn update_broadcast_peers(&mut self) {
+        let mut peers = self.shared.reports.connected_peers();
+        peers.retain(|peer| self.trusts(*peer));
+        if peers.iter().any(|peer| !self.broadcast_peers.contains(peer)) {
+            self.host.deliver(Broadcast::Connected);
+        }
+        self.broadcast_peers = peers;
+    }
+
+    /// Passes the longer of a pair's fence timeouts to the core, if it has changed.
+    pub(super) fn update_fence_timeout(&mut self, peer: NodeId) {
+        let Some(own_ms) = self.shared.setup.fence_timeout_ms else { return };
+        let timeout_ms = own_ms.max(self.shared.reports.fence_timeout_ms(peer).unwrap_or(0));
+        if self.fence_timeouts_ms.insert(peer, timeout_ms) != Some(timeout_ms) {
+            self.push_input(Input::FenceTimeout {
+                peer,
+                timeout: Micros(timeout_ms.saturating_mul(1_000)),
+            });
+        }
+    }
+
+    fn on_packet(&mut self, from: VoterId, packet: Packet) {
+        match packet {
+            Packet::Core(message) => self.on_message(from, message),
+            Packet::Report(_) | Packet::Presence(_) | Packet::TransferResponse(_)
+                if !self.trusts(from) => {}
+            Packet::Report(bytes) => self.on_report(from, &bytes),
+            Packet::Presence(bytes) => self.host.deliver(Broadcast::Packet(bytes)),
+            Packet::TransferResponse(response) => self.shared.history.on_response(response),
+            // A node that has lost its checkpoints skips the history comparison and verifies what it receives.
+            Packet::TransferRequest(_) if self.is_forked(from) => {}
+            Packet::TransferRequest(request) => self.host.serve_transfer(from, request),
+            Packet::GenesisRequest => {
+                self.host.send(
+                    from,
+                    Lane::Bulk,
+                    Packet::Genesis(self.shared.setup.genesis_bytes.clone()),
+                );
+            }
+            // This node already has a genesis, and the transport handles the greeting.
+            Packet::Genesis(_) | Packet::Hello(_) => {}
+        }
+    }
+
+    fn on_message(&mut self, from: VoterId, message: Message) {
+        if matches!(message, Message::Bind { .. }) {
+            self.shared.reports.join_requested(from);
+        }
+        log_rollback(from.node, &message);
+        self.commit_notifier.on_message(from, &message);
+        if matches!(message, Message::Forward { .. }) {
+            self.gather.push(Input::Message { from, message }, &mut self.inputs);
+        } else {
+            self.push_input(Input::Message { from, message });
+        }
+    }
+
+    fn on_link(&mut self, peer: NodeId, event: LinkEvent) {
+        match event {
+            LinkEvent::Up(voter) => {
+                // The greeting must precede any vote request to this peer.
+                if let Some(greeting) = self.watermarks.greeting(voter) {
+                    self.host.send(voter, Lane::Control, Packet::Core(greeting));
+                }
+                self.shared.reports.connected(voter);
+                self.seen_peers.insert(peer);
+                self.host.find_lock(voter);
+                let method = |node: &NodeId| Some((*node, self.host.fence_method(*node)?));
+                self.push_input(Input::FenceMethods(
+                    self.seen_peers.iter().filter_map(method).collect(),
+                ));
+            }
+            LinkEvent::Lost | LinkEvent::SteppedDown => self.shared.reports.lost(peer),
+        }
+        tracing::debug!(%peer, ?event, "link");
+        // The core relies on no message outliving its link.
+        self.gather.release(&mut self.inputs);
+        self.push_input(Input::Link { peer, event });
+    }
+}

@@ -1,0 +1,143 @@
+//! The errors of the public interface.
+
+use std::{error, fmt, sync::Arc};
+
+use replication::Halt;
+
+use crate::{
+    error::{CoreError, StartError, StateError},
+    file_error::{FileError, chain},
+};
+
+/// The reason why a node does not start, or has stopped. Its text says what failed, where, and how to fix it.
+#[derive(Clone, Debug)]
+#[expect(clippy::error_impl_error, reason = "it is the crate's main error, like `io::Error`")]
+pub struct Error {
+    kind: ErrorKind,
+    text: String,
+}
+
+/// The kind of an [`Error`].
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[non_exhaustive]
+pub enum ErrorKind {
+    /// An option, an address or an identity is wrong. Nothing was changed.
+    Invalid,
+    /// Another process runs as this node, or uses its directory.
+    InUse,
+    /// The disk or the operating system has failed. Starting the node again may help.
+    Io,
+    /// The data is damaged, and no peer can repair it.
+    Damaged,
+    /// The data or the cluster needs a newer version of the application.
+    TooOld,
+    /// The cluster has removed this node, or knows it with another directory.
+    NotMember,
+    /// This node has committed other entries than the cluster, or has lost entries that it acknowledged.
+    Forked,
+    /// The state machine is not deterministic, or cannot read its own checkpoint.
+    StateMachine,
+}
+
+/// The reason why a read has failed.
+#[derive(Clone, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ReadError {
+    /// No leader confirmed that this node's state is current. Try again, or try another node.
+    #[error("no leader could be confirmed")]
+    NoLeader,
+    /// The log no longer has the next command. Read the state, and subscribe after its index.
+    #[error("the log was compacted, and no longer has that command")]
+    Compacted,
+    /// The entry cannot be read from this node's disk. If it is damaged, the node is fetching it from a peer.
+    #[error("the entry cannot be read")]
+    Damaged(#[source] Arc<wal::Error>),
+    /// The node has stopped.
+    #[error("the node has stopped")]
+    Stopped,
+}
+
+impl Error {
+    /// Returns the kind of the error.
+    #[must_use]
+    pub const fn kind(&self) -> ErrorKind {
+        self.kind
+    }
+
+    pub(super) fn invalid(text: impl Into<String>) -> Self {
+        Self { kind: ErrorKind::Invalid, text: text.into() }
+    }
+
+    pub(super) fn of(error: impl Into<StartError>) -> Self {
+        let error = error.into();
+        let kind = match &error {
+            StartError::Log(error) => kind_of_log(error),
+            StartError::Core(error) => kind_of_core(error),
+            StartError::File(FileError::Io { .. }) | StartError::Thread(_) => ErrorKind::Io,
+            StartError::File(FileError::Other { .. } | FileError::ForeignData { .. })
+            | StartError::Transport(_) => ErrorKind::Invalid,
+            StartError::File(FileError::Damaged { .. }) => ErrorKind::Damaged,
+            StartError::File(FileError::Newer { .. }) | StartError::UnreadableConfig { .. } => {
+                ErrorKind::TooOld
+            }
+        };
+        Self { kind, text: chain(&error) }
+    }
+}
+
+const fn kind_of_core(error: &CoreError) -> ErrorKind {
+    match error {
+        CoreError::State(StateError::Log(error)) => kind_of_log(error),
+        CoreError::State(
+            StateError::UnreadableCommand { .. } | StateError::UnreadableCheckpoint(_),
+        ) => ErrorKind::TooOld,
+        CoreError::State(StateError::NoState) => ErrorKind::Damaged,
+        CoreError::State(StateError::Panicked { .. } | StateError::InvalidCheckpoint(_))
+        | CoreError::DivergedState { .. }
+        | CoreError::SplitState { .. } => ErrorKind::StateMachine,
+        CoreError::LogFailed(_) | CoreError::Ended(_) => ErrorKind::Io,
+        CoreError::Halted { halt, .. } => match halt {
+            Halt::BoundElsewhere { .. } | Halt::Removed => ErrorKind::NotMember,
+            Halt::TooOld { .. } => ErrorKind::TooOld,
+            Halt::Diverged { .. } | Halt::Forked { .. } | Halt::RolledBack { .. } => {
+                ErrorKind::Forked
+            }
+            Halt::DuplicateProcess { .. } => ErrorKind::InUse,
+        },
+    }
+}
+
+const fn kind_of_log(error: &wal::Error) -> ErrorKind {
+    if matches!(error, wal::Error::Locked { .. }) {
+        ErrorKind::InUse
+    } else if matches!(error, wal::Error::Options { .. }) {
+        ErrorKind::Invalid
+    } else if matches!(
+        error,
+        wal::Error::Damaged { .. } | wal::Error::Faulty { .. } | wal::Error::Rotten { .. }
+    ) {
+        ErrorKind::Damaged
+    } else {
+        ErrorKind::Io
+    }
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)
+    }
+}
+
+impl error::Error for Error {}
+
+impl From<wal::Error> for ReadError {
+    fn from(error: wal::Error) -> Self {
+        if matches!(error, wal::Error::Purged { .. }) {
+            Self::Compacted
+        } else if matches!(error, wal::Error::Poisoned) {
+            Self::Stopped
+        } else {
+            Self::Damaged(Arc::new(error))
+        }
+    }
+}

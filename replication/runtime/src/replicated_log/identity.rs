@@ -1,0 +1,234 @@
+//! The identities of a cluster and its nodes: a certificate authority, and one directory per node.
+//!
+//! A node's directory has `identity.toml`, which names its cluster, the founders and itself, and holds its
+//! certificates and key. The node adds its log to the same directory. `authority.toml` has the key of the CA.
+
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+    time::SystemTime,
+};
+
+use election::NodeId;
+use rcgen::{Issuer, KeyPair};
+use replication::{ADDRESS_BYTES_MAX, MEMBERS_MAX, Member, quic::TlsOptions};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+use super::Error;
+use crate::{
+    certificates::{CA_DAYS, authority_params, new_key, node_params},
+    durable_fs::{self, Access},
+    file_error::FileError,
+    threads::random_u128,
+};
+
+const AUTHORITY_FILE: &str = "authority.toml";
+const IDENTITY_FILE: &str = "identity.toml";
+/// The name in the CA's subject. Certificates that are issued later must repeat it.
+const CLUSTER_NAME: &str = "replicated-log";
+
+/// The part that all files of a cluster share. Later versions may only add keys.
+#[derive(Clone, Deserialize, Serialize)]
+pub(super) struct Cluster {
+    /// The random id, in hex.
+    id: String,
+    /// The first voters with their addresses, ascending.
+    pub(super) founders: Vec<(u64, String)>,
+    ca_certificate: String,
+}
+
+#[derive(Deserialize, Serialize)]
+struct Authority {
+    key: String,
+    cluster: Cluster,
+}
+
+#[derive(Deserialize, Serialize)]
+pub(super) struct Identity {
+    pub(super) node: u64,
+    pub(super) address: String,
+    /// The node was created after the cluster, so it waits to be admitted.
+    pub(super) joined: bool,
+    certificate: String,
+    key: String,
+    pub(super) cluster: Cluster,
+}
+
+/// Creates the identities of a new cluster in `directory`, which must not exist. `nodes` has the id of each node, and
+/// the `HOST:PORT` at which the others reach it over UDP.
+///
+/// Returns one directory per node, named `node-ID`. Move each to its host, and never run two copies of one. Keep the
+/// file `authority.toml` secret: [`create_node`] needs it, and anybody who has it can join the cluster.
+///
+/// # Errors
+/// The nodes are invalid, or the files cannot be written.
+pub fn create_cluster(
+    directory: impl AsRef<Path>,
+    nodes: &[(u64, &str)],
+) -> Result<Vec<PathBuf>, Error> {
+    let directory = directory.as_ref();
+    let mut founders =
+        Vec::from_iter(nodes.iter().map(|(node, address)| (*node, (*address).to_owned())));
+    founders.sort_unstable();
+    if !(1..=MEMBERS_MAX).contains(&nodes.len()) {
+        return Err(Error::invalid(format!(
+            "a cluster has 1 to {MEMBERS_MAX} nodes, not {}",
+            nodes.len()
+        )));
+    }
+    for (position, (node, address)) in nodes.iter().enumerate() {
+        check_node(*node, address)?;
+        if nodes[..position].iter().any(|other| other.0 == *node || other.1 == *address) {
+            return Err(Error::invalid(format!(
+                "node {node} has the id or the address of another node"
+            )));
+        }
+    }
+    let (id, key) = (random_u128(), new_key().map_err(cannot_issue)?);
+    let ca = authority_params(id, CLUSTER_NAME, SystemTime::now())
+        .self_signed(&key)
+        .map_err(cannot_issue)?;
+    let cluster = Cluster { id: format!("{id:032x}"), founders, ca_certificate: ca.pem() };
+    let authority = Authority { key: key.serialize_pem(), cluster };
+    create(directory, AUTHORITY_FILE, &authority)?;
+    nodes.iter().map(|(node, address)| authority.issue(directory, *node, address, false)).collect()
+}
+
+/// Creates the directory of a node that joins the cluster which [`create_cluster`] made in `directory`, and returns it.
+///
+/// Start the node, and admit it with [`Change::Add`](crate::Change::Add). For a node that has lost its directory, use
+/// its old id and address, and [`Change::Replace`](crate::Change::Replace).
+///
+/// # Errors
+/// The node is invalid, `directory` already has one with this id, or the files cannot be read or written.
+pub fn create_node(
+    directory: impl AsRef<Path>,
+    node: u64,
+    address: &str,
+) -> Result<PathBuf, Error> {
+    check_node(node, address)?;
+    read::<Authority>(directory.as_ref(), AUTHORITY_FILE)?.issue(
+        directory.as_ref(),
+        node,
+        address,
+        true,
+    )
+}
+
+/// Describes a node for [`Change::Add`](crate::Change::Add).
+#[must_use]
+pub fn member(node: u64, address: &str) -> Member {
+    Member { node: NodeId(node), store: None, peer: address.to_owned(), client: String::new() }
+}
+
+impl Authority {
+    fn issue(
+        &self,
+        directory: &Path,
+        node: u64,
+        address: &str,
+        joined: bool,
+    ) -> Result<PathBuf, Error> {
+        let (id, now) = (self.cluster.id()?, SystemTime::now());
+        let issuer = Issuer::new(
+            authority_params(id, CLUSTER_NAME, now),
+            KeyPair::from_pem(&self.key).map_err(cannot_issue)?,
+        );
+        let key = new_key().map_err(cannot_issue)?;
+        let params = node_params(id, NodeId(node), &[], now, CA_DAYS).map_err(cannot_issue)?;
+        let certificate = params.signed_by(&key, &issuer).map_err(cannot_issue)?.pem();
+        let (address, cluster) = (address.to_owned(), self.cluster.clone());
+        let path = directory.join(format!("node-{node}"));
+        create(
+            &path,
+            IDENTITY_FILE,
+            &Identity { node, address, joined, certificate, key: key.serialize_pem(), cluster },
+        )?;
+        Ok(path)
+    }
+}
+
+impl Cluster {
+    pub(super) fn id(&self) -> Result<u128, Error> {
+        u128::from_str_radix(&self.id, 16)
+            .map_err(|error| Error::invalid(format!("the cluster id is invalid: {error}")))
+    }
+}
+
+impl Identity {
+    pub(super) fn read(directory: &Path) -> Result<Self, Error> {
+        let identity: Self = read(directory, IDENTITY_FILE)?;
+        let founders = &identity.cluster.founders;
+        if !(1..=MEMBERS_MAX).contains(&founders.len()) || !founders.is_sorted_by(|a, b| a.0 < b.0)
+        {
+            let path = directory.join(IDENTITY_FILE);
+            return Err(Error::invalid(format!(
+                "the founders in {} were changed: restore the file",
+                path.display()
+            )));
+        }
+        founders.iter().try_for_each(|(node, address)| check_node(*node, address))?;
+        check_node(identity.node, &identity.address)?;
+        Ok(identity)
+    }
+
+    pub(super) fn tls(&self) -> TlsOptions {
+        let [ca_pem, cert_pem, key_pem] =
+            [&self.cluster.ca_certificate, &self.certificate, &self.key]
+                .map(|pem| pem.clone().into_bytes());
+        TlsOptions { ca_pem, cert_pem, key_pem }
+    }
+}
+
+/// The port of `HOST:PORT`, if the address has that form.
+pub(super) fn port(address: &str) -> Option<u16> {
+    let (host, port) = address.rsplit_once(':')?;
+    let is_host =
+        !host.is_empty() && !host.contains(['/', ' ']) && address.len() <= ADDRESS_BYTES_MAX;
+    port.parse().ok().filter(|port| is_host && *port > 0)
+}
+
+fn check_node(node: u64, address: &str) -> Result<(), Error> {
+    match (node, port(address)) {
+        (0, _) => Err(Error::invalid("node ids start at 1")),
+        (_, None) => Err(Error::invalid(format!(
+            "the address of node {node} must be HOST:PORT, not {address:?}"
+        ))),
+        (_, Some(_)) => Ok(()),
+    }
+}
+
+/// Creates a directory with one private file.
+fn create(directory: &Path, name: &str, contents: &impl Serialize) -> Result<(), Error> {
+    if directory.exists() {
+        return Err(Error::invalid(format!(
+            "{} already exists: move it away, or choose another",
+            directory.display()
+        )));
+    }
+    let text = toml::to_string(contents)
+        .map_err(|error| Error::invalid(format!("cannot write {name}: {error}")))?;
+    durable_fs::create_dir(directory).map_err(Error::of)?;
+    durable_fs::create_file(&directory.join(name), text.as_bytes(), Access::Private)
+        .map_err(Error::of)
+}
+
+fn read<T: DeserializeOwned>(directory: &Path, name: &str) -> Result<T, Error> {
+    let path = directory.join(name);
+    match fs::read(&path) {
+        // The whole error would quote a line of the file, which may be the key.
+        Ok(bytes) => toml::from_slice(&bytes).map_err(|error| {
+            Error::of(FileError::Damaged { path, problem: error.message().to_owned() })
+        }),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Err(Error::invalid(format!(
+            "{} does not exist: use a directory that `create_cluster` or `create_node` has made",
+            path.display()
+        ))),
+        Err(error) => Err(Error::of(FileError::io("read", path)(error))),
+    }
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
+fn cannot_issue(error: rcgen::Error) -> Error {
+    Error::invalid(format!("cannot issue a certificate: {error}"))
+}

@@ -1,0 +1,142 @@
+//! The options of one node, and their validation.
+
+use std::{
+    collections::BTreeMap,
+    net::{Ipv4Addr, SocketAddr},
+    path::PathBuf,
+    sync::Arc,
+    time::Duration,
+};
+
+use bytes::Bytes;
+use election::NodeId;
+use replication::{ClusterConfig, LINEAGE_LEVEL, Limits, Settings};
+
+use super::{
+    Error,
+    identity::{Identity, member, port},
+};
+use crate::{
+    setup::{Setup, Tuning, timing},
+    threads::Deployment,
+};
+
+/// The lowest feature level. The levels below it lack fork detection.
+pub const LEVEL_MIN: u16 = LINEAGE_LEVEL;
+/// The requests that may wait for the node. Further callers wait for a place.
+const QUEUED_REQUESTS_MAX: usize = 4_096;
+
+/// The options of one node. Start with [`Options::new`], and change the fields that you need.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Options {
+    /// The directory from [`create_cluster`](super::create_cluster) or [`create_node`](super::create_node).
+    pub directory: PathBuf,
+    /// The UDP address to listen on. The default is the node's address if that is an IP address, and otherwise its port
+    /// on all IPv4 interfaces.
+    pub listen: Option<SocketAddr>,
+    /// Current members with their addresses, in addition to the founders. A node needs one that is running when it
+    /// joins, and when it has lost its checkpoints.
+    pub seeds: Vec<(u64, String)>,
+    /// The highest feature level that this version of the application supports. The default is [`LEVEL_MIN`].
+    pub level: u16,
+    /// The interval between heartbeats. The default is 50 ms.
+    pub heartbeat: Duration,
+    /// The shortest silence of a leader that starts an election. It grows with the measured round-trip and fsync
+    /// times. The default is 150 ms.
+    pub election_timeout: Duration,
+    /// The bytes of log between two checkpoints. The default is 48 MiB. A larger state is written less often.
+    pub checkpoint_bytes: u64,
+    /// The size of a log file. The default is that of [`wal::Options`].
+    pub segment_bytes: u64,
+    /// The free disk space below which commands are refused. The default is 256 MiB.
+    pub reserve_bytes: u64,
+    /// The rate at which stored data is verified in the background, or 0 for never. The default is 8 MiB per second.
+    pub scrub_bytes_per_s: u64,
+}
+
+impl Options {
+    /// Returns the default options for the node in this directory.
+    pub fn new(directory: impl Into<PathBuf>) -> Self {
+        Self {
+            directory: directory.into(),
+            listen: None,
+            seeds: Vec::new(),
+            level: LEVEL_MIN,
+            heartbeat: Duration::from_millis(50),
+            election_timeout: Duration::from_millis(150),
+            checkpoint_bytes: 48 << 20,
+            segment_bytes: wal::Options::default().segment_bytes,
+            reserve_bytes: 256 << 20,
+            scrub_bytes_per_s: 8 << 20,
+        }
+    }
+
+    /// Checks the options, and combines them with the node's identity.
+    pub(super) fn resolve(self) -> Result<(Arc<Setup>, Deployment), Error> {
+        let [heartbeat_ms, election_ms] = [self.heartbeat, self.election_timeout]
+            .map(|span| u64::try_from(span.as_millis()).unwrap_or(u64::MAX));
+        if heartbeat_ms < 5 || election_ms > 60_000 || election_ms / 2 < heartbeat_ms {
+            return Err(Error::invalid(
+                "`heartbeat` must be at least 5 ms, and `election_timeout` at least twice that and at most a minute",
+            ));
+        } else if self.level < LEVEL_MIN {
+            return Err(Error::invalid(format!("`level` must be at least {LEVEL_MIN}")));
+        } else if self.checkpoint_bytes < 4_096 {
+            return Err(Error::invalid("`checkpoint_bytes` must be at least 4096"));
+        } else if let Some((node, address)) =
+            self.seeds.iter().find(|(_, address)| port(address).is_none())
+        {
+            return Err(Error::invalid(format!(
+                "the address of seed {node} must be HOST:PORT, not {address:?}"
+            )));
+        }
+        let identity = Identity::read(&self.directory)?;
+        let founders = &identity.cluster.founders;
+        let seeds: BTreeMap<_, _> = founders
+            .iter()
+            .chain(&self.seeds)
+            .filter(|(node, _)| *node != identity.node)
+            .map(|(node, address)| (NodeId(*node), address.clone()))
+            .collect();
+        let log = wal::Options::default();
+        let setup = Setup {
+            node: NodeId(identity.node),
+            cluster: identity.cluster.id()?,
+            genesis: ClusterConfig::genesis(
+                founders.iter().map(|(node, address)| member(*node, address)).collect(),
+                Settings::default(),
+            ),
+            genesis_bytes: Bytes::new(),
+            // A sole founder that knows of other nodes may be an old copy: the cluster has grown since.
+            joined: identity.joined || founders.len() == 1 && !seeds.is_empty(),
+            seeds: seeds.into_iter().collect(),
+            level: self.level,
+            timing: timing(heartbeat_ms, election_ms),
+            limits: Limits::default(),
+            log: wal::Options {
+                segment_bytes: self.segment_bytes,
+                small_segment_bytes: log.small_segment_bytes.min(self.segment_bytes),
+                ..log
+            },
+            checkpoint_bytes: self.checkpoint_bytes,
+            fence_timeout_ms: None,
+            tuning: Tuning::default(),
+        };
+        let any =
+            || SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), port(&identity.address).unwrap_or(0));
+        let deployment = Deployment {
+            data_dir: self.directory,
+            listen: self.listen.or_else(|| identity.address.parse().ok()).unwrap_or_else(any),
+            tls: identity.tls(),
+            reserve_bytes: self.reserve_bytes,
+            scrub_bytes_per_s: self.scrub_bytes_per_s,
+            queued_requests: QUEUED_REQUESTS_MAX,
+            fence: None,
+            peer_directories: BTreeMap::new(),
+            checksums: [0; 3],
+            monitor: Arc::new(()),
+        };
+        Ok((Arc::new(setup), deployment))
+    }
+}

@@ -1,0 +1,96 @@
+//! The parameters of a node's step machines.
+
+use bytes::Bytes;
+use election::{Micros, NodeId};
+use replication::{ClusterConfig, Limits, Timing};
+
+/// The parameters of one node.
+#[derive(Clone, Debug)]
+pub struct Setup {
+    pub node: NodeId,
+    pub cluster: u128,
+    /// The configuration at index 0.
+    pub genesis: ClusterConfig,
+    /// The application's description of the cluster, which a joining node can request.
+    pub genesis_bytes: Bytes,
+    /// The node did not found the cluster, or may be an old copy of one that did. It never bootstraps a cluster.
+    pub joined: bool,
+    /// The nodes to contact while this one is not in the configuration.
+    pub seeds: Vec<(NodeId, String)>,
+    /// The highest feature level that this node supports.
+    pub level: u16,
+    pub timing: Timing,
+    pub limits: Limits,
+    pub log: wal::Options,
+    /// Log bytes between checkpoints.
+    pub checkpoint_bytes: u64,
+    /// The time limit of this node's fence command, if it has one with a limit.
+    pub fence_timeout_ms: Option<u64>,
+    pub tuning: Tuning,
+}
+
+/// Thresholds and pauses that are fixed in production. A simulator shrinks them, so that a short run with little load
+/// reaches every path.
+#[derive(Clone, Copy, Debug)]
+pub struct Tuning {
+    /// Commits per 50 ms above which the load is high. 64 clients cause several times as many, one client half as many.
+    pub high_load_entries: u64,
+    /// Commits per 50 ms above which writes are back to back, which takes a program rather than people typing.
+    pub steady_load_entries: u64,
+    /// The largest batch that the consensus thread applies itself.
+    pub inline_entries_max: u64,
+    /// The bytes that one step of a compaction reads and writes.
+    pub compaction_step_bytes: usize,
+    /// The time without progress after which a state transfer or a repair tries another node.
+    pub response_timeout: Micros,
+    /// The delay before a checkpoint or a compaction that lacked disk space is retried.
+    pub disk_full_retry: Micros,
+    /// The first and the longest backoff after no connected node could repair a part.
+    pub repair_backoff: (Micros, Micros),
+    /// The longest delay between a checkpoint and the erasure of dead entries, whatever the state machine allows.
+    pub erase_delay_max: Micros,
+}
+
+impl Default for Tuning {
+    fn default() -> Self {
+        Self {
+            high_load_entries: 200,
+            steady_load_entries: 25,
+            inline_entries_max: 256,
+            compaction_step_bytes: 1 << 20,
+            response_timeout: Micros::from_millis(10_000),
+            disk_full_retry: Micros::from_millis(5_000),
+            repair_backoff: (Micros::from_millis(10_000), Micros::from_millis(300_000)),
+            erase_delay_max: Micros(u64::MAX),
+        }
+    }
+}
+
+/// Derives the timers from the two settings. The quorum timeout always spans several heartbeats, however slow they
+/// are.
+#[must_use]
+pub fn timing(heartbeat_ms: u64, election_ms: u64) -> Timing {
+    let default = Timing::default();
+    let election_timeout = Micros::from_millis(election_ms);
+    Timing {
+        heartbeat: Micros::from_millis(heartbeat_ms),
+        election_timeout,
+        quorum_timeout: default.quorum_timeout.max(election_timeout.plus(election_timeout)),
+        ..default
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_quorum_timeout_spans_several_slow_heartbeats() {
+        assert_eq!(timing(50, 150), Timing::default());
+        for (heartbeat_ms, election_ms) in [(5, 10), (150, 300), (5_000, 10_000), (5_000, 60_000)] {
+            let timing = timing(heartbeat_ms, election_ms);
+            assert!(timing.quorum_timeout >= Micros::from_millis(4 * heartbeat_ms));
+            assert!(timing.quorum_timeout > timing.election_timeout);
+        }
+    }
+}

@@ -1,0 +1,57 @@
+//! Fixtures for this crate's unit tests.
+
+use std::{path::Path, sync::Arc};
+
+use election::NodeId;
+use replication::Member;
+use wal::{Identity, Io, Log, Options, RealIo};
+
+use crate::{
+    Applied, CheckpointError, Chunks, Sink, StateMachine, Unsupported, clock::Clock, peers::Reports,
+};
+
+/// A state machine without a state, whose commands weigh ten times their first byte.
+#[derive(Clone, Debug)]
+pub(crate) struct Weights;
+
+impl StateMachine for Weights {
+    type Outcome = ();
+    type Event = ();
+
+    fn apply(&mut self, _: u64, _: u64, command: &[u8]) -> Result<Applied<Self>, Unsupported> {
+        Ok(Applied {
+            weight: command.first().map(|byte| usize::from(*byte) * 10),
+            ..Applied::new(())
+        })
+    }
+
+    fn write_checkpoint(&self, _: &mut Sink<'_>) -> Result<(), wal::Error> {
+        Ok(())
+    }
+
+    fn read_checkpoint(_: Chunks<'_>, _: u16) -> Result<Self, CheckpointError> {
+        Ok(Self)
+    }
+}
+
+pub(crate) fn reports() -> Reports {
+    Reports::new(NodeId(1), 7, Arc::new(Clock::start()))
+}
+
+pub(crate) fn member(node: u64) -> Member {
+    Member { node: NodeId(node), store: None, peer: String::new(), client: String::new() }
+}
+
+/// Creates and opens a small log in `dir`, whose writer queues at most 4 KiB.
+pub(crate) fn log(dir: &Path) -> Log {
+    let options = Options {
+        segment_bytes: 1 << 20,
+        small_segment_bytes: 1 << 20,
+        spare_segments: 0,
+        queue_bytes_max: 4_096,
+        ..Options::default()
+    };
+    let io: Arc<dyn Io> = Arc::new(RealIo::new(dir).unwrap());
+    Log::create(&io, Identity { cluster: 1, node: 1, store: 1 }, &options).unwrap();
+    Log::open(io, options).unwrap().0
+}

@@ -1,0 +1,321 @@
+//! The threads, sockets, files and clocks around the step machines.
+//!
+//! Invariants:
+//! - identity and ownership of the data are verified before the first message is sent;
+//! - if one of these threads panics, the process aborts, because a half-dead node is worse than a dead one.
+
+pub mod broadcast;
+mod disk_space;
+mod event_loop;
+pub mod fence_command;
+mod fencing;
+mod fetch;
+mod fsync_check;
+mod host;
+mod latency_window;
+pub mod membership;
+mod monitor;
+mod open;
+pub mod resync;
+mod scrub;
+pub mod system_time;
+mod tasks;
+pub mod timed_io;
+mod transfer_server;
+mod watermark_writer;
+
+use std::{
+    collections::BTreeMap,
+    net::{SocketAddr, UdpSocket},
+    path::PathBuf,
+    sync::Arc,
+    time::Duration,
+};
+
+use election::{NodeId, VoterId};
+use replication::{
+    Replica,
+    quic::{self, QueueLimits, TlsOptions, Transport},
+};
+use tokio::{
+    sync::{mpsc, watch},
+    time::{Instant, sleep, timeout},
+};
+
+use self::{
+    broadcast::{BroadcastChannels, BroadcastRelay},
+    disk_space::{DataDisk, SpaceMonitor},
+    fence_command::Fencer,
+    fencing::Fencing,
+    fetch::Fetches,
+    host::{Durability, ThreadHost},
+    scrub::ScrubThread,
+    tasks::Tasks,
+    transfer_server::TransferServer,
+    watermark_writer::WatermarkWriter,
+};
+pub use self::{
+    monitor::{Leadership, Monitor, QueueLengths},
+    open::{Booted, Opened},
+    tasks::Ended,
+};
+use crate::{
+    Observer, StateMachine,
+    boot::Shared,
+    datadir::{level_hold::HoldFile, liveness_lock::LivenessLock, peer_addresses},
+    error::{CoreError, StartError, StateError},
+    node::{Node, Request},
+    peers::{CoreStatus, Reports},
+};
+
+/// Queue limits per peer: several maximum-size appends, and a few control messages.
+const QUEUES: QueueLimits =
+    QueueLimits { control_bytes: 1 << 20, log_bytes: 16 << 20, bulk_bytes: 4 << 20 };
+/// Time to wait for the writer's error after the log has stopped.
+const FAILURE_REASON_TIMEOUT: Duration = Duration::from_secs(1);
+/// Timeout for closing peer connections gracefully.
+const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
+/// The longest wait for the peer port at a restart. After this time, startup reports the bind error.
+const PORT_WAIT_MAX: Duration = Duration::from_secs(5);
+const PORT_POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// A node's place on its host.
+#[derive(Clone, Debug)]
+pub struct Deployment {
+    pub data_dir: PathBuf,
+    /// The UDP address for peers.
+    pub listen: SocketAddr,
+    pub tls: TlsOptions,
+    /// The free disk space below which commands are refused.
+    pub reserve_bytes: u64,
+    /// The scrub's rate, or 0 for no scrub.
+    pub scrub_bytes_per_s: u64,
+    /// The capacity of the request queue.
+    pub queued_requests: usize,
+    /// A shell command that switches off the node whose id is its argument.
+    pub fence: Option<String>,
+    /// The data directories of the other nodes on this host.
+    pub peer_directories: BTreeMap<NodeId, PathBuf>,
+    /// Checksums of the application's settings that should be the same on all nodes.
+    pub checksums: [u32; 3],
+    pub monitor: Arc<dyn Monitor>,
+}
+
+/// A running node.
+#[derive(Debug)]
+pub struct Running<S: StateMachine> {
+    pub me: VoterId,
+    pub shared: Shared<S>,
+    pub requests: mpsc::Sender<Request<S::Outcome>>,
+    pub status: watch::Receiver<CoreStatus>,
+    pub transport: Arc<Transport>,
+    pub fencer: Option<Arc<Fencer>>,
+    tasks: Tasks,
+    /// The scrub's thread, which ends when this is dropped.
+    scrub: Option<ScrubThread>,
+    durability: watch::Receiver<Durability>,
+    /// The liveness lock, released last.
+    _liveness_lock: Option<LivenessLock>,
+}
+
+impl<S: StateMachine> Running<S> {
+    /// Starts the threads, and the transport and the node on the current runtime. That runtime should have nothing else
+    /// to do: tokio has no priorities, so heartbeats would wait behind thousands of clients.
+    ///
+    /// # Errors
+    /// The peer port or the certificates cannot be used, or a thread cannot be started.
+    pub fn start(
+        booted: Booted<S>,
+        observer: Arc<dyn Observer<S>>,
+    ) -> Result<(Self, BroadcastChannels), StartError> {
+        let Booted { loaded, clock, deployment, sync_times, lock, watermarks: (file, watermarks) } =
+            booted;
+        let Deployment { data_dir, monitor, .. } = &deployment;
+        let (me, boot) = (loaded.me(), loaded.boot(watermarks.committed, random_u128()));
+        let (transport, peer_events) =
+            deployment.listen(me, loaded.setup.cluster, deployment.listen, boot.run)?;
+        peer_addresses::restore_and_track(data_dir, &transport);
+        // Read the clock now: a sole voter's wait for other nodes starts once they can reach it, however long startup
+        // took.
+        let replica = Replica::new(clock.now(), boot);
+        let reports = Reports::new(me.node, loaded.setup.level, Arc::clone(&clock));
+        let reports = reports.with_setup(HoldFile::open(data_dir), deployment.checksums);
+        let (shared, log) = loaded.share(clock, reports, observer);
+        let fencer = deployment
+            .fence
+            .clone()
+            .map(|command| Fencer::new(command, shared.setup.fence_timeout_ms));
+        let (requests, request_queue) = mpsc::channel(deployment.queued_requests);
+        let (status_sender, status) = watch::channel(CoreStatus::of(&replica));
+        let (fetches, fetched) =
+            Fetches::start(shared.store.reader.clone()).map_err(StartError::Thread)?;
+        let (writer, durability) = host::spawn_writer(log, Arc::clone(monitor))?;
+        let (relay, channels) = BroadcastRelay::new();
+        let disk = DataDisk::new(data_dir.clone(), deployment.reserve_bytes);
+        let scrub = ScrubThread::start(&shared.store, &shared.history, &deployment)
+            .map_err(StartError::Thread)?;
+        let host = ThreadHost {
+            writer,
+            durability: durability.clone(),
+            fetches,
+            fetched,
+            sync_times,
+            space: SpaceMonitor::of(disk.clone(), Arc::clone(monitor)).watch(),
+            watermarks: WatermarkWriter::start(file),
+            storing_hold: None,
+            transfer_server: TransferServer::start(shared.store.clone(), Arc::clone(&transport))
+                .map_err(StartError::Thread)?,
+            transport: Arc::clone(&transport),
+            peer_events,
+            relay,
+            requests: request_queue,
+            fencing: Fencing::new(deployment.peer_directories.clone(), fencer.clone()),
+            leadership: Leadership {
+                role: status.borrow().role,
+                term: status.borrow().term,
+                leader: status.borrow().leader,
+            },
+            status: status_sender,
+            reports: Arc::clone(&shared.reports),
+            monitor: Arc::clone(monitor),
+        };
+        let node = Node::new(shared.clone(), replica, watermarks, host);
+        let tasks = Tasks::start(node, &shared, disk).map_err(StartError::Thread)?;
+        let running = Self {
+            me,
+            shared,
+            requests,
+            status,
+            transport,
+            fencer,
+            tasks,
+            scrub,
+            durability,
+            _liveness_lock: lock,
+        };
+        Ok((running, channels))
+    }
+
+    /// Waits until the node must restart or has failed. Cancel safe.
+    pub async fn ended(&mut self) -> Ended {
+        self.tasks.ended().await
+    }
+
+    /// A reader may notice the stopped log before the cause is known. Waits for the cause, so that the final error
+    /// names the file and the failure.
+    pub async fn with_reason(&mut self, ended: CoreError) -> CoreError {
+        let CoreError::State(StateError::Log(wal::Error::Poisoned)) = ended else { return ended };
+        let reason =
+            timeout(FAILURE_REASON_TIMEOUT, self.durability.wait_for(Result::is_err)).await;
+        match reason.ok().and_then(Result::ok).as_deref() {
+            Some(Err(reason)) => CoreError::LogFailed(reason.clone()),
+            Some(Ok(_)) | None => ended,
+        }
+    }
+
+    /// Transfers leadership, and waits for at most `within` until the cluster no longer needs this node.
+    pub async fn leave(&mut self, within: Duration) {
+        drop(self.scrub.take());
+        let left = async {
+            if self.requests.send(Request::Leave).await.is_ok() {
+                // An error means that the node has exited, so it is no longer the leader.
+                drop(self.status.wait_for(|status| status.may_shut_down).await);
+            }
+        };
+        if timeout(within, left).await.is_err() {
+            tracing::warn!("leadership transfer timed out");
+        }
+    }
+
+    /// Closes the connections and the log, and waits for the threads to exit.
+    ///
+    /// # Errors
+    /// A part of the node has failed.
+    pub async fn close(self) -> Result<(), CoreError> {
+        self.transport.close(true);
+        let closed = timeout(CLOSE_TIMEOUT, self.transport.closed()).await;
+        tracing::debug!(told = closed.is_ok(), "transport closed");
+        self.shared.history.stop();
+        // The send fails only if the node has already exited.
+        drop(self.requests.send(Request::Stop).await);
+        self.shared.applier.stop();
+        self.tasks.join().await
+    }
+}
+
+impl Deployment {
+    fn listen(
+        &self,
+        me: VoterId,
+        cluster: u128,
+        listen: SocketAddr,
+        epoch: u64,
+    ) -> Result<(Arc<Transport>, mpsc::Receiver<quic::Event>), StartError> {
+        let (events, peer_events) = mpsc::channel(quic::EVENTS_MAX);
+        let options = quic::Options {
+            me,
+            cluster,
+            listen,
+            tls: self.tls.clone(),
+            epoch,
+            events,
+            queues: QUEUES,
+        };
+        Ok((Arc::new(Transport::start(options)?), peer_events))
+    }
+
+    /// Connects to these peers without taking part in the cluster.
+    ///
+    /// # Errors
+    /// The certificates cannot be used.
+    pub fn dial(
+        &self,
+        node: NodeId,
+        cluster: u128,
+        peers: Vec<(NodeId, String)>,
+    ) -> Result<(Arc<Transport>, mpsc::Receiver<quic::Event>), StartError> {
+        let me = VoterId { node, store: election::StoreId(random_u128()) };
+        // The port is ephemeral, so that the peer port is free when the node starts. Epoch 0 is lower than any log's
+        // epoch, so the node's later connections replace these.
+        let (transport, peer_events) =
+            self.listen(me, cluster, SocketAddr::new(self.listen.ip(), 0), 0)?;
+        transport.set_peers(peers);
+        Ok((transport, peer_events))
+    }
+}
+
+/// Waits for the peer port during an in-process restart. The old socket closes only when the last task that holds it
+/// ends, which can be slow on a busy machine.
+pub async fn wait_until_free(listen: SocketAddr) {
+    let deadline = Instant::now() + PORT_WAIT_MAX;
+    while UdpSocket::bind(listen).is_err() && Instant::now() < deadline {
+        sleep(PORT_POLL_INTERVAL).await;
+    }
+}
+
+/// Returns a random number for an id or a secret.
+///
+/// # Panics
+/// The OS random number generator fails.
+pub fn random_u128() -> u128 {
+    let mut bytes = [0; 16];
+    getrandom::fill(&mut bytes).expect("ids and secrets require the OS random number generator");
+    u128::from_le_bytes(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn waits_until_the_port_is_released() {
+        let held = UdpSocket::bind("127.0.0.1:0").unwrap();
+        let listen = held.local_addr().unwrap();
+        let waiting = tokio::spawn(wait_until_free(listen));
+        sleep(5 * PORT_POLL_INTERVAL).await;
+        assert!(!waiting.is_finished());
+        drop(held);
+        waiting.await.unwrap();
+        UdpSocket::bind(listen).unwrap();
+    }
+}

@@ -1,0 +1,158 @@
+//! The node's task, and the threads of the applier and the archiver.
+
+use std::{io, sync::Arc, thread};
+
+use election::{NodeId, VoterId};
+use replication::{Lane, TransferRequest, codec::Packet, quic::Transport};
+use tokio::{
+    sync::mpsc,
+    task::{JoinHandle, spawn_blocking},
+};
+use wal::Purger;
+
+use super::{disk_space::DataDisk, event_loop, host::ThreadHost, system_time::time_until};
+use crate::{
+    StateMachine,
+    archiver::{Archiver, ArchiverHost, Step},
+    boot::Shared,
+    clock::Clock,
+    datadir::free_space::FreeSpace,
+    error::{CoreError, StateError},
+    history::History,
+    node::Node,
+};
+
+/// The reason why a node cannot go on.
+#[derive(Debug)]
+pub enum Ended {
+    /// A transferred checkpoint is ahead of the log. The node must be closed and started again.
+    Transferred,
+    /// The node must not respond to anything.
+    Failed(CoreError),
+}
+
+#[derive(Debug)]
+pub(super) struct Tasks {
+    node: JoinHandle<()>,
+    threads: [thread::JoinHandle<()>; 2],
+    ended: mpsc::Receiver<Ended>,
+}
+
+/// The archiver's access to the peers and the disk.
+pub(super) struct Surroundings {
+    pub(super) transport: Arc<Transport>,
+    pub(super) disk: Option<DataDisk>,
+}
+
+impl Tasks {
+    pub(super) fn start<S: StateMachine>(
+        node: Node<ThreadHost<S>>,
+        shared: &Shared<S>,
+        disk: DataDisk,
+    ) -> io::Result<Self> {
+        // Each of the three sends at most once.
+        let (sender, ended) = mpsc::channel(3);
+        let (applier, clock, shared) =
+            (Arc::clone(&shared.applier), Arc::clone(&shared.clock), shared.clone());
+        let (purger, transport) = (node.host.writer.purger(), Arc::clone(&node.host.transport));
+        let archive = move || {
+            let archiver =
+                Archiver::new(&shared, Box::new(Surroundings { transport, disk: Some(disk) }));
+            run_archiver(archiver, &shared.history, &shared.clock, Some(&purger))
+        };
+        let threads = [
+            spawn("fold", sender.clone(), move || applier.run().map(|()| false))?,
+            spawn("history", sender.clone(), archive)?,
+        ];
+        let node = tokio::spawn(async move {
+            let _guard = AbortOnPanic;
+            if let Err(error) = event_loop::run(node, &clock).await {
+                // The receiver is gone during shutdown.
+                drop(sender.try_send(Ended::Failed(error)));
+            }
+        });
+        Ok(Self { node, threads, ended })
+    }
+
+    pub(super) async fn ended(&mut self) -> Ended {
+        self.ended.recv().await.unwrap_or(Ended::Failed(CoreError::Ended("core")))
+    }
+
+    /// Waits for all of them to exit after a stop request.
+    pub(super) async fn join(mut self) -> Result<(), CoreError> {
+        self.node.await.map_err(|_panic| CoreError::Ended("core"))?;
+        let joined =
+            spawn_blocking(move || self.threads.into_iter().all(|thread| thread.join().is_ok()));
+        if !joined.await.unwrap_or(false) {
+            return Err(CoreError::Ended("core"));
+        }
+        while let Ok(ended) = self.ended.try_recv() {
+            if let Ended::Failed(error) = ended {
+                return Err(error);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl ArchiverHost for Surroundings {
+    fn send(&self, to: VoterId, request: TransferRequest) {
+        self.transport.send(to, Lane::Bulk, Packet::TransferRequest(request));
+    }
+
+    fn bytes_received(&self, peer: NodeId) -> Option<u64> {
+        self.transport.bulk_bytes_received(peer)
+    }
+
+    fn free_space(&self) -> Option<FreeSpace> {
+        self.disk.as_ref()?.measure().ok()
+    }
+}
+
+/// Takes an archiver's steps on this thread. Returns whether it ended with a state transfer.
+pub(super) fn run_archiver(
+    mut archiver: Archiver,
+    history: &History,
+    clock: &Clock,
+    purger: Option<&Purger>,
+) -> Result<bool, StateError> {
+    loop {
+        match archiver.step()? {
+            Step::Worked(_) => {}
+            Step::Wait(until) => history.wait_for_change(time_until(clock, until)),
+            Step::Purge(upto) => {
+                archiver.purged(purger.map_or(Err(wal::Error::Poisoned), |it| it.purge(upto)))
+            }
+            Step::Transferred => return Ok(true),
+            Step::Stopped => return Ok(false),
+        }
+    }
+}
+
+/// A guard that aborts the process if its thread or task panics.
+struct AbortOnPanic;
+
+impl Drop for AbortOnPanic {
+    fn drop(&mut self) {
+        if thread::panicking() {
+            std::process::abort();
+        }
+    }
+}
+
+/// Spawns a thread whose `work` returns whether it has installed a state transfer.
+fn spawn(
+    name: &str,
+    ended: mpsc::Sender<Ended>,
+    work: impl FnOnce() -> Result<bool, StateError> + Send + 'static,
+) -> io::Result<thread::JoinHandle<()>> {
+    thread::Builder::new().name(name.to_owned()).spawn(move || {
+        let _guard = AbortOnPanic;
+        // The receiver is gone during shutdown.
+        match work() {
+            Ok(false) => {}
+            Ok(true) => drop(ended.try_send(Ended::Transferred)),
+            Err(error) => drop(ended.try_send(Ended::Failed(error.into()))),
+        }
+    })
+}

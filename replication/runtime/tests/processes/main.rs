@@ -1,0 +1,27 @@
+//! Tests of the public interface, with real sockets and disks.
+#![expect(clippy::unwrap_used, reason = "a test fails loudly")]
+
+mod interface;
+mod key_value;
+mod linearizability;
+
+use std::{
+    net::{TcpListener, UdpSocket},
+    sync::atomic::{AtomicU16, Ordering},
+    time::Duration,
+};
+
+/// The limit of every wait. It only ends a test that would otherwise hang.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// Returns a loopback address whose TCP and UDP ports are free. They are below the range from which the system assigns
+/// ports, so they stay free while a node restarts.
+fn free_address() -> String {
+    static NEXT: AtomicU16 = AtomicU16::new(0);
+    let first = 10_000 + u16::try_from(std::process::id() % 100).unwrap() * 100;
+    let mut addresses =
+        (0..1_000).map(|_| format!("127.0.0.1:{}", first + NEXT.fetch_add(1, Ordering::Relaxed)));
+    addresses
+        .find(|address| UdpSocket::bind(address).is_ok() && TcpListener::bind(address).is_ok())
+        .unwrap()
+}

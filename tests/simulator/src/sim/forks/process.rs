@@ -1,0 +1,315 @@
+//! A process of the fork scenario: checks its outputs against the tree of histories, and simulates the files `SEEN` and
+//! `FORKED`.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use bytes::Bytes;
+use election::{Micros, NodeId, Term};
+use replicated_log::{
+    Pace,
+    archiver::Work,
+    boot::Disk,
+    error::{CoreError, StartError},
+    node::{PeerEvent, Request},
+};
+use replication::{Effect, FenceMethod, Halt, Input, LINEAGE_LEVEL, LinkEvent, Role, codec};
+use tokio::sync::oneshot;
+use wal::Op;
+
+use super::{Event, ForkWorld, histories::Tip, state::State};
+use crate::sim::{
+    clock::Clocks,
+    invariants::{Checked, Violation, violated},
+    network::Route,
+    runtime::{Delays, Moment, Output, Runtime, Timer},
+};
+
+/// The interval at which a node may receive a write.
+const TICK_US: u64 = 50_000;
+const DELAYS: Delays =
+    Delays { sync_us: (200, 3_000), thread_us: 100, archive_us: 20_000, measured_us: (0, 0) };
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum ProcessEvent {
+    Timer(Timer),
+    Tick,
+    /// The fence command reports that this node is off.
+    FenceReports(NodeId),
+}
+
+/// A running node, and what its outputs have shown so far.
+#[derive(Debug)]
+pub(super) struct Process {
+    pub(super) runtime: Runtime<State>,
+    /// The end of the history that it has applied.
+    pub(super) applied: Tip,
+    /// The running hash of the log at each index, starting at the checkpoint.
+    tips: BTreeMap<u64, Tip>,
+    role: Role,
+    term: Term,
+}
+
+impl Process {
+    fn log_tip(&self) -> Tip {
+        self.tips.values().next_back().copied().unwrap_or_default()
+    }
+}
+
+impl From<wal::Error> for Violation {
+    fn from(error: wal::Error) -> Self {
+        Self(format!("a healthy disk failed: {error:?}"))
+    }
+}
+
+impl ForkWorld {
+    fn running(&mut self, node: NodeId) -> &mut Process {
+        self.machine(node).process.as_mut().expect("only a running process has effects")
+    }
+
+    const fn moment(&self) -> Moment {
+        Moment { at: self.queue.now(), clocks: Clocks::EXACT, delays: DELAYS }
+    }
+
+    fn schedule(&mut self, node: NodeId, at: Micros, event: ProcessEvent) {
+        self.queue
+            .at(at, Event::Process { node, incarnation: self.machines[&node].incarnation, event });
+    }
+
+    pub(super) fn start(&mut self, node: NodeId) -> Checked {
+        let (now, machine) = (self.moment(), &self.machines[&node]);
+        if machine.process.is_some() || machine.data.has_fork_marker || now.at < machine.off_until {
+            return Ok(());
+        }
+        let setup = Arc::new(self.setup.of_node(node, LINEAGE_LEVEL));
+        let loaded =
+            Disk::open(machine.data.disk.io(), setup, self.rng.next_u128()).and_then(|disk| {
+                let archive = disk.archive()?;
+                disk.load(archive, State::default())
+            });
+        // A sole voter whose restored log is in doubt does not let a checkpoint replace it. It needs an operator.
+        if matches!(loaded, Err(StartError::Log(wal::Error::Faulty { .. }))) {
+            self.trace.count("a restored sole voter refused to start");
+            return Ok(());
+        }
+        let loaded =
+            loaded.map_err(|error| Violation(format!("node {node} does not start: {error:?}")))?;
+        let newest = loaded.archive.checkpoints().first().map(|id| (id.index, id.checksum));
+        let applied = newest.map_or_else(Tip::default, |id| self.checkpoints[&id]);
+        let (last, term) = (loaded.recovery.last.0, Term(loaded.recovery.hard_state.term));
+        let files = (&machine.data.disk, machine.data.watermarks.clone());
+        let mut runtime = Runtime::start(loaded, files, self.setup.threads, &now, self.rng.fork());
+        let methods = self
+            .ids()
+            .into_iter()
+            .filter(|_| self.fence_lies)
+            .map(|peer| (peer, FenceMethod::Command));
+        runtime.node.host.fence_methods = methods.collect();
+        let (mut tip, mut tips) = (applied, BTreeMap::from([(applied.index, applied)]));
+        for entry in runtime.store().pick(&Vec::from_iter(applied.index + 1..=last))? {
+            tip = tip.then(&entry);
+            tips.insert(entry.index, tip);
+        }
+        self.machine(node).incarnation += 1;
+        self.machine(node).process =
+            Some(Process { runtime, applied, tips, role: Role::Follower, term });
+        self.trace_event("start", node, tip.index, 0);
+        self.schedule(node, now.at.plus(Micros(TICK_US)), ProcessEvent::Tick);
+        self.handle_outputs(node)?;
+        self.check_reads(node)
+    }
+
+    /// Switches a machine off, and on again after `off_us`.
+    pub(super) fn stop(&mut self, node: NodeId, off_us: u64) {
+        self.trace_event("stop", node, off_us, 0);
+        self.machine(node).off_until = self.queue.now().plus(Micros(off_us));
+        self.queue.after(off_us, Event::Start(node));
+        if let Some(process) = self.machine(node).process.take() {
+            self.histories.remember(node, process.log_tip());
+            drop(process);
+            self.machine(node).data.disk.crash();
+            self.network.node_down(node, &mut self.queue);
+        }
+    }
+
+    pub(super) fn link_up(&mut self, node: NodeId, peer: NodeId, epoch: u64) -> Checked {
+        let ends = [node, peer]
+            .map(|end| self.machines[&end].process.as_ref().map(|process| process.runtime.me));
+        match ends {
+            [Some(_), Some(voter)] if self.network.learn_up(node, peer, epoch) => {
+                self.on_peer(node, PeerEvent::Link(peer, LinkEvent::Up(voter)))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn on_peer(&mut self, node: NodeId, event: PeerEvent) -> Checked {
+        let now = self.moment();
+        if let Some(process) = &mut self.machine(node).process {
+            process.runtime.on_peer(&now, event);
+        }
+        self.handle_outputs(node)
+    }
+
+    pub(super) fn process_event(
+        &mut self,
+        node: NodeId,
+        incarnation: u64,
+        event: ProcessEvent,
+    ) -> Checked {
+        let (now, machine) = (self.moment(), &self.machines[&node]);
+        if machine.process.is_none() || machine.incarnation != incarnation {
+            return Ok(());
+        }
+        match event {
+            ProcessEvent::Timer(timer) => self.running(node).runtime.on_timer(&now, timer),
+            ProcessEvent::Tick => {
+                self.schedule(node, now.at.plus(Micros(TICK_US)), ProcessEvent::Tick);
+                let (body, responder) = (
+                    Bytes::copy_from_slice(&self.rng.next_u64().to_le_bytes()),
+                    oneshot::channel().0,
+                );
+                let write = self.rng.chance(500).then_some(Request::Propose {
+                    body,
+                    responder,
+                    pace: Pace::Now,
+                });
+                for request in
+                    write.into_iter().chain(self.rng.chance(30).then_some(Request::Checkpoint))
+                {
+                    self.running(node).runtime.on_request(&now, request);
+                }
+            }
+            ProcessEvent::FenceReports(other) => {
+                self.trace.add(
+                    "a fence command lied",
+                    u64::from(self.machines[&other].process.is_some()),
+                );
+                self.running(node).runtime.on_proof(&now, Input::Fenced(other));
+            }
+        }
+        self.handle_outputs(node)
+    }
+
+    fn handle_outputs(&mut self, node: NodeId) -> Checked {
+        while let Some(output) =
+            self.machines[&node].process.as_ref().and_then(|it| it.runtime.next_output())
+        {
+            match output {
+                Output::Timer(at, timer) => self.schedule(node, at, ProcessEvent::Timer(timer)),
+                Output::Send(to, lane, packet) => {
+                    self.trace.detail(&(node, to.node, &packet));
+                    let (from, bytes) = (
+                        self.running(node).runtime.me,
+                        codec::encode(&packet).expect("a node keeps to the limits"),
+                    );
+                    self.network.send(Route { from, to, lane }, bytes, &mut self.queue);
+                }
+                Output::Effect(effect) => self.record_effect(node, &effect),
+                Output::Applied { entry, .. } => {
+                    let process = self.running(node);
+                    process.applied = process.applied.then(&entry);
+                    let (tip, term) = (process.applied, process.term);
+                    self.histories.commit(tip, term);
+                    self.trace_event("commit", node, tip.index, tip.hash);
+                    self.histories.check_state(node, tip)?;
+                }
+                Output::Archived(Work::Checkpoint(id)) => {
+                    let tip = self.running(node).tips[&id.index];
+                    self.checkpoints.insert((id.index, id.checksum), tip);
+                }
+                Output::Purged(_) => self.check_reads(node)?,
+                Output::Transferred => {
+                    self.trace.count("a checkpoint was transferred in the fork scenario");
+                    self.stop(node, 1_000);
+                }
+                Output::Watermarks(watermarks) if self.writes_watermarks => {
+                    self.machine(node).data.watermarks = watermarks
+                }
+                Output::Fence(Some(other)) => {
+                    self.schedule(
+                        node,
+                        self.queue.now().plus(Micros(100_000)),
+                        ProcessEvent::FenceReports(other),
+                    );
+                }
+                Output::Failed(CoreError::Halted { halt, .. }) => self.halted(node, &halt)?,
+                Output::Failed(_) | Output::Unreadable => {
+                    return violated(format!("node {node} fails: {output:?}"));
+                }
+                Output::Durable(_)
+                | Output::Archived(_)
+                | Output::Watermarks(_)
+                | Output::Fence(None)
+                | Output::Count(_) => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn record_effect(&mut self, node: NodeId, effect: &Effect) {
+        self.trace.detail(&(node, effect));
+        let machine = self.machines.get_mut(&node).expect("machines are never removed");
+        let process = machine.process.as_mut().expect("only a running process has effects");
+        if let Effect::Persist { op: Op::Append(entries), .. } = effect {
+            for entry in entries {
+                let (parent, tip) = (process.log_tip(), process.log_tip().then(entry));
+                process.tips.insert(entry.index, tip);
+                if process.role == Role::Leader {
+                    self.histories.extend(parent, tip);
+                }
+            }
+        } else if let Effect::Persist { op: Op::TruncateAfter(last), .. } = effect {
+            self.histories.remember(node, process.log_tip());
+            process.tips.retain(|index, _| index <= last);
+        } else if let Effect::Role { role, term, leader } = *effect {
+            (process.role, process.term) = (role, term);
+            self.trace_event("role", node, term.0, leader.map_or(0, |leader| leader.0));
+        }
+    }
+
+    /// Checks that all live entries on this node are readable and belong to its own history.
+    fn check_reads(&self, node: NodeId) -> Checked {
+        let Some(Process { runtime, applied, .. }) = &self.machines[&node].process else {
+            return Ok(());
+        };
+        let mut live = runtime.state().live.clone();
+        live.retain(|index| *index <= applied.index);
+        let entries = runtime.store().pick(&live)?;
+        self.histories.check_state(node, *applied)?;
+        self.histories.check_entries(node, *applied, &entries)?;
+        if entries.len() < live.len() {
+            return violated(format!(
+                "one history: node {node} lacks entries that are live in its state"
+            ));
+        }
+        Ok(())
+    }
+
+    fn halted(&mut self, node: NodeId, halt: &Halt) -> Checked {
+        self.trace.detail(halt);
+        if let Some((peer, fork)) = halt.fork() {
+            let process = self.running(node);
+            let own = process.log_tip();
+            let last_term =
+                process.runtime.store().reader.term_of(own.index).map_or(process.term, Term);
+            let current = self.machines[&peer].process.as_ref().map(Process::log_tip);
+            let common = |tip| self.histories.ancestor(tip, fork.common.0);
+            let is_true = |tip: Tip| {
+                self.histories.is_fork(own, last_term, tip) && common(own) == common(tip)
+            };
+            if !self.histories.former_tips(peer).chain(current).any(is_true) {
+                return violated(format!(
+                    "node {node} stops for a fork that does not exist: {halt:?}"
+                ));
+            }
+            self.trace.count("a forked node stopped");
+            if fork.common.next() == fork.differs_at {
+                self.trace.count("the start of a fork was found exactly");
+            }
+            self.machine(node).data.has_fork_marker = true;
+        }
+        // Without a marker the node is started again, as a service manager would do.
+        self.stop(node, 1_000_000);
+        Ok(())
+    }
+}
