@@ -9,7 +9,6 @@ use core::fmt;
 
 pub use self::table::Rejection;
 
-
 /// The class of a rejection, which determines the HTTP status.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Kind {

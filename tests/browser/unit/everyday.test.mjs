@@ -26,8 +26,8 @@ test("sizes have the figures of the nodes and chatctl", () => {
 });
 
 test("every rejection of the fold is translated", () => {
-  const source = readFileSync(new URL("../../../chat/src/rejection/code.rs", import.meta.url), "utf8");
-  const codes = [...source.matchAll(/\(\s*[A-Z]\w+,\s*"([a-z_]+)"/g)].map(([, code]) => code);
+  const source = readFileSync(new URL("../../../chat/src/rejection/table.rs", import.meta.url), "utf8");
+  const codes = [...source.matchAll(/^ {4}\w+: [A-Z]\w+, "([a-z_]+)"/gm)].map(([, code]) => code);
   assert.ok(codes.length > 100);
   assert.deepEqual(codes.filter((code) => (LANGUAGES.get("de")[`error.${code}`] ?? "{said}") === "{said}"), []);
 });
