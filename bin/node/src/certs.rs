@@ -18,6 +18,7 @@ use engine::{
     clock::utc,
     config::Config,
     genesis::{ClusterId, Genesis},
+    program_name::PROGRAM,
 };
 use rcgen::{Issuer, KeyPair, PublicKeyData, SubjectPublicKeyInfo};
 use replicated_log::certificates::{self, authority_params, node_params};
@@ -166,14 +167,16 @@ pub(crate) fn describe(certificate: &Certificate) -> Result<NodeCertificate, Str
     let identities: Vec<_> = uris.iter().filter_map(|uri| identity::parse_san_uri(uri)).collect();
     let [(cluster, node)] = identities[..] else {
         return Err(format!(
-            "it contains {} node ids instead of one: create a certificate with `node certs issue`",
+            "it contains {} node ids instead of one: create a certificate with `{PROGRAM} certs issue`",
             identities.len()
         ));
     };
     let cluster = ClusterId(cluster);
     let own_name = identity::server_name(node);
     if !hosts.contains(&own_name) {
-        return Err(format!("it lacks the name {own_name}: reissue it with `node certs renew`"));
+        return Err(format!(
+            "it lacks the name {own_name}: reissue it with `{PROGRAM} certs renew`"
+        ));
     }
     let hosts = hosts.iter().filter(|host| **host != own_name).cloned().collect();
     if !certificate.allows_server_and_client {

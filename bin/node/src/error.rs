@@ -8,6 +8,7 @@ use engine::{
     config::ConfigError,
     file_error::{FileError, chain},
     history::StateError,
+    program_name::PROGRAM,
     service::GatewayError,
     wording,
 };
@@ -70,7 +71,7 @@ pub enum NodeError {
     NotReady(String),
     /// The data directory has no genesis and cannot join a cluster.
     #[error(
-        "{} has no genesis: create the data directory with `node init`, or, to join a running cluster, list \
+        "{} has no genesis: create the data directory with `{PROGRAM} init`, or, to join a running cluster, list \
          one of its nodes in node.toml",
         .0.display()
     )]

@@ -8,7 +8,7 @@ pub mod certs;
 mod cli;
 mod error;
 mod program;
-mod program_name;
+
 pub mod run;
 
 pub use engine::allocator::Allocator;

@@ -9,7 +9,7 @@ use std::{
 
 use engine::{
     backup::BACKUP_VERSION, config::Config, feature_level, file_error::chain,
-    genesis::GENESIS_VERSION,
+    genesis::GENESIS_VERSION, program_name::PROGRAM,
 };
 
 use crate::{
@@ -21,7 +21,7 @@ use crate::{
         output::print,
         recover, restore,
     },
-    program_name, run,
+    run,
     run::{Gateways, telemetry},
 };
 
@@ -46,7 +46,7 @@ pub fn main_with(gateways: Gateways<'_>) -> ExitCode {
     match command(cli, gateways) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            drop(writeln!(io::stderr(), "error: {}", program_name::text(&chain(&error))));
+            drop(writeln!(io::stderr(), "error: {}", chain(&error)));
             ExitCode::from(error.exit_code())
         }
     }
@@ -89,7 +89,7 @@ fn command(cli: Cli, gateways: Gateways<'_>) -> Result<(), NodeError> {
         (None, Some(Command::Container(args))) => container::command(&args, gateways),
         (None, Some(Command::Health(args))) => print(&health::command(&args)?),
         (None, Some(Command::Docs(command))) => man::command(&command),
-        (None, None) => Err(NodeError::Usage("nothing to do: see `node --help`".to_owned())),
+        (None, None) => Err(NodeError::Usage(format!("nothing to do: see `{PROGRAM} --help`"))),
     }
 }
 

@@ -31,6 +31,7 @@ use engine::{
     fold::{Fold, Publisher},
     genesis::Genesis,
     metrics::Metrics,
+    program_name::PROGRAM,
     search::IndexThread,
     service,
     service::{Gateway, GatewayError, Service, webhooks::WebhookSender},
@@ -73,7 +74,11 @@ pub fn run(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError> {
     clients.shutdown_timeout(RUNTIME_STOP_TIMEOUT);
     consensus.shutdown_timeout(RUNTIME_STOP_TIMEOUT);
     if let Err(NodeError::Core(CoreError::Halted { halt, .. })) = &result {
-        fork_marker::write_if_forked(&config.node.data_dir, halt, "See `node salvage --help`.");
+        fork_marker::write_if_forked(
+            &config.node.data_dir,
+            halt,
+            &format!("See `{PROGRAM} salvage --help`."),
+        );
     }
     result
 }

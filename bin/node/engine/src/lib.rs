@@ -27,6 +27,7 @@ pub mod clock;
 pub mod feature_level;
 
 pub mod pem;
+pub mod program_name;
 #[cfg(any(test, feature = "testkit"))]
 pub mod testkit;
 pub mod units;

@@ -14,7 +14,9 @@ use replicated_log::{
 use replication::{DiskSpace, Lane, Outcome};
 use wal::{Finding, Op, Reader, ScrubStep};
 
-use crate::{clock::Clock, metrics::Metrics, peers::health_summary::summary};
+use crate::{
+    clock::Clock, metrics::Metrics, peers::health_summary::summary, program_name::PROGRAM,
+};
 
 /// The monitor of one node.
 #[derive(Debug)]
@@ -78,7 +80,7 @@ impl Monitor for NodeMonitor {
     fn notice(&self, notice: Notice<'_>) {
         match notice {
             Notice::EntriesLost { lost, is_sole_voter: true } => tracing::error!(
-                "{}. Chat is down until then; `node recover` creates a new cluster from the remaining data",
+                "{}. Chat is down until then; `{PROGRAM} recover` creates a new cluster from the remaining data",
                 describe_unreadable(lost, true)
             ),
             Notice::ClockGap(ClockGap { from, to }) => tracing::warn!(
@@ -97,7 +99,7 @@ impl Monitor for NodeMonitor {
                     reserve_bytes,
                     room = ?space.level(),
                     "too little free space: new content is refused until there is more (storage.reserve_bytes)"
-                )
+                );
             }
             Notice::EntriesLost { .. } | Notice::Outage(Some(_)) | Notice::Space(_) => notice.log(),
         }
@@ -113,5 +115,5 @@ fn log_finding(found: &Finding) {
     let entries = found
         .entries
         .map_or_else(|| "none".to_owned(), |(first, last)| format!("{first} to {last}"));
-    tracing::error!(%file, byte, entries, "damage was found: {}; run `node wal verify` when this node is stopped", found.damage);
+    tracing::error!(%file, byte, entries, "damage was found: {}; run `{PROGRAM} wal verify` when this node is stopped", found.damage);
 }

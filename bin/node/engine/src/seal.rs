@@ -19,7 +19,9 @@ use ring::{
 };
 use sha2::{Digest as _, Sha256};
 
-use crate::{config::Config, durable_fs, durable_fs::Access, file_error::FileError};
+use crate::{
+    config::Config, durable_fs, durable_fs::Access, file_error::FileError, program_name::PROGRAM,
+};
 
 /// The key's file name in a node's directory.
 pub const SEAL_KEY_FILE: &str = "seal.key";
@@ -58,7 +60,7 @@ pub enum Purpose {
 pub enum SealError {
     /// This node has no key.
     #[error(
-        "this node has no seal.key: copy it from another node, or create one with `node certs seal`, and put it \
+        "this node has no seal.key: copy it from another node, or create one with `{PROGRAM} certs seal`, and put it \
          beside node.key on every node"
     )]
     NoKey,

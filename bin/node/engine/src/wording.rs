@@ -4,7 +4,7 @@ use election::NodeId;
 use replicated_log::error::{CoreError, StateError};
 use replication::{Fork, Halt};
 
-use crate::feature_level;
+use crate::{feature_level, program_name::PROGRAM};
 
 /// Describes a fatal error, without its source.
 #[must_use]
@@ -29,7 +29,7 @@ pub fn state_error(error: &StateError) -> String {
     let StateError::Panicked { index, kind } = error else { return error.to_string() };
     format!(
         "a bug in this version stops it at log entry {index} ({kind}); no data was changed. Report it, and install a \
-         version that fixes it. To go on without that entry instead, stop all nodes and run `node recover --config \
+         version that fixes it. To go on without that entry instead, stop all nodes and run `{PROGRAM} recover --config \
          FILE --skip-entry {index}`"
     )
 }
@@ -44,7 +44,7 @@ fn describe(node: NodeId, halt: &Halt) -> String {
         ),
         Halt::Removed => format!(
             "this node was removed from the cluster: do not start it with this data directory again. To \
-             rejoin, use a new node id (`node certs issue`). If the node was replaced, start it as node \
+             rejoin, use a new node id (`{PROGRAM} certs issue`). If the node was replaced, start it as node \
              {node} with a new, empty data directory, and keep this one until it has caught up"
         ),
         Halt::TooOld { level } => format!(
@@ -56,16 +56,16 @@ fn describe(node: NodeId, halt: &Halt) -> String {
             format!(
                 "forked history: this node and node {by} have committed different entries at index {at}. A disk was \
              restored from a snapshot, or a fence command reported a running node as off. This node has stopped \
-             and keeps its data unchanged. Save the messages that only it has with `node salvage --config FILE \
+             and keeps its data unchanged. Save the messages that only it has with `{PROGRAM} salvage --config FILE \
              --out FILE`. To rejoin, move its data directory aside and keep it, create an empty one, run \
              `chatctl cluster replace {node}` and start it again. To keep this node's history instead, see \
-             `node clear-fork --help`"
+             `{PROGRAM} clear-fork --help`"
             )
         }
         Halt::DuplicateProcess { by } => format!(
             "node {by} is connected to another process that runs as node {node} with the same disk: one data \
              directory is a copy of the other. This process stops so that acknowledgements are not counted \
-             twice. To move a node, stop it before copying its data directory. To add a node, use `node certs \
+             twice. To move a node, stop it before copying its data directory. To add a node, use `{PROGRAM} certs \
              issue`"
         ),
         Halt::RolledBack { by, held } => format!(

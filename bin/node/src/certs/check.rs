@@ -3,7 +3,7 @@
 
 use std::{path::Path, sync::Arc, time::Duration};
 
-use engine::{config::Config, genesis::Genesis};
+use engine::{config::Config, genesis::Genesis, program_name::PROGRAM};
 use replication::quic::identity;
 use rustls::{
     CertificateError, RootCertStore,
@@ -50,7 +50,7 @@ pub(super) fn check_at(
         );
         return Err(certificate_error(path, problem));
     }
-    let fix = format!("issue a new one with `node certs renew --node {}`", config.node.id);
+    let fix = format!("issue a new one with `{PROGRAM} certs renew --node {}`", config.node.id);
     check_dates(path, &certificate, now_s, &fix)?;
     check_chain(config, authorities, &chain, now_s)?;
     check_key(&config.tls.key, chain)?;

@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
-use engine::config::{HostPort, PEER_PORT_DEFAULT, is_cluster_name};
-
-use crate::{
-    cli::{container::VOLUME, manifests::PlatformArgs, public::PublicArgs},
-    program_name,
+use engine::{
+    config::{HostPort, PEER_PORT_DEFAULT, is_cluster_name},
+    program_name::PROGRAM,
 };
+
+use crate::cli::{container::VOLUME, manifests::PlatformArgs, public::PublicArgs};
 
 /// Run a Holdfast chat server node, or set up and maintain a cluster.
 #[derive(Clone, Debug, Parser)]
@@ -17,11 +17,11 @@ use crate::{
     disable_version_flag = true,
     args_conflicts_with_subcommands = true,
     arg_required_else_help = true,
-    after_help = "Examples:\n  node dev                          run a local cluster\n  \
-                  node init --dir chat --nodes a.example.org,b.example.org,c.example.org\n  \
-                  node --config chat/node-1/node.toml\n\n\
+    after_help = format!("Examples:\n  {PROGRAM} dev                          run a local cluster\n  \
+                  {PROGRAM} init --dir chat --nodes a.example.org,b.example.org,c.example.org\n  \
+                  {PROGRAM} --config chat/node-1/node.toml\n\n\
                   Exit codes: 0 success, 1 failure, 2 invalid usage or configuration, 3 cluster \
-                  unreachable, 4 corrupt or forked data."
+                  unreachable, 4 corrupt or forked data.")
 )]
 pub(crate) struct Cli {
     /// Run a node in the foreground with this configuration file.
@@ -73,11 +73,11 @@ pub(crate) enum Command {
 /// `node container`
 #[derive(Args, Clone, Debug)]
 #[command(
-    after_help = "Without --config, this runs a single node. It creates itself in an empty volume, renews its own \
+    after_help = format!("Without --config, this runs a single node. It creates itself in an empty volume, renews its own \
                   certificate, and prints the owner link until the team has an owner. It listens on port 7411, so \
                   map the port of --public to that one.\n\n\
-                  Examples:\n  node container --public https://chat.example.org --acme\n  \
-                  node container --config /etc/holdfast/node.toml"
+                  Examples:\n  {PROGRAM} container --public https://chat.example.org --acme\n  \
+                  {PROGRAM} container --config /etc/holdfast/node.toml")
 )]
 pub(crate) struct ContainerArgs {
     /// The node.toml of a cluster's node, from `init --for`. An empty volume gets the genesis from its directory.
@@ -92,8 +92,8 @@ pub(crate) struct ContainerArgs {
 
 /// `node health`
 #[derive(Args, Clone, Debug)]
-#[command(after_help = "Example:\n  node health --config node-1/node.toml\n\n\
-                        Exit codes: 0 ready, 2 invalid configuration, 3 not ready or not running.")]
+#[command(after_help = format!("Example:\n  {PROGRAM} health --config node-1/node.toml\n\n\
+                        Exit codes: 0 ready, 2 invalid configuration, 3 not ready or not running."))]
 pub(crate) struct HealthArgs {
     /// The node's configuration file (default: /etc/holdfast/node.toml, or that of a container's single node).
     #[arg(long, value_name = "FILE")]
@@ -103,11 +103,11 @@ pub(crate) struct HealthArgs {
 /// `node salvage`
 #[derive(Args, Clone, Debug)]
 #[command(
-    after_help = "A node stops with exit code 4 when its history has forked from the one that the cluster serves. This \
+    after_help = format!("A node stops with exit code 4 when its history has forked from the one that the cluster serves. This \
                   command reads its data directory without changing it, and writes one JSON object for each message \
                   that was sent or edited after the fork. The file contains private messages, and only its owner \
                   can read it.\n\n\
-                  Example:\n  node salvage --config node-2/node.toml --out salvaged.jsonl"
+                  Example:\n  {PROGRAM} salvage --config node-2/node.toml --out salvaged.jsonl")
 )]
 pub(crate) struct SalvageArgs {
     /// The configuration file of the stopped node.
@@ -121,10 +121,10 @@ pub(crate) struct SalvageArgs {
 /// `node clear-fork`
 #[derive(Args, Clone, Debug)]
 #[command(
-    after_help = "Use this to keep the history of the stopped node instead of the one that is being served. First \
+    after_help = format!("Use this to keep the history of the stopped node instead of the one that is being served. First \
                   stop every node of the other history: otherwise this node stops again. If too few nodes of this \
-                  history are left to elect a leader, use `node recover` instead.\n\n\
-                  Example:\n  node clear-fork --config node-2/node.toml"
+                  history are left to elect a leader, use `{PROGRAM} recover` instead.\n\n\
+                  Example:\n  {PROGRAM} clear-fork --config node-2/node.toml")
 )]
 pub(crate) struct ClearForkArgs {
     /// The configuration file of the stopped node.
@@ -135,9 +135,9 @@ pub(crate) struct ClearForkArgs {
 /// `node install`
 #[derive(Args, Clone, Debug)]
 #[command(
-    after_help = "Copies the configuration and certificates, and moves the data, because a copy of a data directory must \
+    after_help = format!("Copies the configuration and certificates, and moves the data, because a copy of a data directory must \
      never be started. Stop the node first. The files get the same owner as the --state \
-     directory.\n\nExample:\n  node install node-1\n  systemctl enable --now holdfast"
+     directory.\n\nExample:\n  {PROGRAM} install node-1\n  systemctl enable --now holdfast")
 )]
 pub(crate) struct InstallArgs {
     /// The node directory that `node init`, `node certs issue` or `node restore` created for this host.
@@ -156,14 +156,14 @@ pub(crate) struct InstallArgs {
 pub(crate) enum DocsCommand {
     /// Print a shell completion script.
     #[command(
-        after_help = "Example:\n  node completions bash > ~/.local/share/bash-completion/completions/node"
+        after_help = format!("Example:\n  {PROGRAM} completions bash > ~/.local/share/bash-completion/completions/node")
     )]
     Completions {
         /// The shell to generate completions for.
         shell: clap_complete::Shell,
     },
     /// Print the manual page, or write one page per command into a directory.
-    #[command(after_help = "Example:\n  node man | man -l -")]
+    #[command(after_help = format!("Example:\n  {PROGRAM} man | man -l -"))]
     Man {
         /// The output directory.
         dir: Option<PathBuf>,
@@ -172,17 +172,7 @@ pub(crate) enum DocsCommand {
 
 /// Returns the command definition, using the name that the program was invoked as.
 pub(crate) fn command() -> clap::Command {
-    with_program_name(Cli::command().name(program_name::name()))
-}
-
-fn with_program_name(command: clap::Command) -> clap::Command {
-    let help =
-        command.get_after_help().map(|help| program_name::text(&help.to_string()).into_owned());
-    let command = match help {
-        Some(help) => command.after_help(help),
-        None => command,
-    };
-    command.mut_subcommands(with_program_name)
+    Cli::command().name(PROGRAM.as_str())
 }
 
 /// Parses the process's arguments.
@@ -193,9 +183,9 @@ pub(crate) fn parse() -> Result<Cli, clap::Error> {
 /// `node dev`
 #[derive(Args, Clone, Debug)]
 #[command(
-    after_help = "While it runs, type `k` to kill the leader, `k N` to kill node N (SIGKILL), `r N` to restart node N, or \
-     `q` to quit. Ctrl-C stops all nodes gracefully.\n\nExample:\n  node dev --nodes 3 --dir /tmp/chat \
-     --fresh"
+    after_help = format!("While it runs, type `k` to kill the leader, `k N` to kill node N (SIGKILL), `r N` to restart node N, or \
+     `q` to quit. Ctrl-C stops all nodes gracefully.\n\nExample:\n  {PROGRAM} dev --nodes 3 --dir /tmp/chat \
+     --fresh")
 )]
 pub(crate) struct DevArgs {
     /// Number of nodes, 1 to 7 (default 5, or the size of the cluster in DIR).
@@ -214,11 +204,11 @@ pub(crate) struct DevArgs {
 
 /// `node init`
 #[derive(Args, Clone, Debug)]
-#[command(after_help = "Example:\n  node init --dir chat --name team --nodes \
+#[command(after_help = format!("Example:\n  {PROGRAM} init --dir chat --name team --nodes \
  chat1.example.org,chat2.example.org:7500,192.0.2.7\n\nThen copy chat/node-1 to chat1.example.org, and so on, \
- and run `node --config node.toml` in each copy.\n\nWith a certificate from Let's Encrypt:\n  node init --dir chat \
+ and run `{PROGRAM} --config node.toml` in each copy.\n\nWith a certificate from Let's Encrypt:\n  {PROGRAM} init --dir chat \
  --nodes a.example.org,b.example.org,c.example.org --public https://chat.example.org --acme\n\nIn \
- containers:\n  node init --dir chat --for compose")]
+ containers:\n  {PROGRAM} init --dir chat --for compose"))]
 pub(crate) struct InitArgs {
     /// The output directory. It must be empty or not exist.
     #[arg(long, value_name = "DIR")]
@@ -279,11 +269,11 @@ impl From<RegistrationPolicy> for chat::Registration {
 /// `node restore`
 #[derive(Args, Clone, Debug)]
 #[command(
-    after_help = "Example:\n  chatctl backup friday.backup\n  node restore friday.backup --dir chat --nodes \
+    after_help = format!("Example:\n  chatctl backup friday.backup\n  {PROGRAM} restore friday.backup --dir chat --nodes \
      chat1.example.org,chat2.example.org,chat3.example.org\n\nThe whole backup is verified before anything is \
-     created. Then continue as after `node init`: copy each node directory to its host and start it. Users \
+     created. Then continue as after `{PROGRAM} init`: copy each node directory to its host and start it. Users \
      must sign in again, with their existing passwords.\n\nExit codes: 0 success, 2 not a backup or invalid \
-     usage, 4 corrupt backup."
+     usage, 4 corrupt backup.")
 )]
 pub(crate) struct RestoreArgs {
     /// A file written by `chatctl backup`.
@@ -327,12 +317,12 @@ pub(crate) struct RestoreArgs {
 /// `node recover`
 #[derive(Args, Clone, Debug)]
 #[command(
-    after_help = "Without --force, this only reports what the data directory contains, what may be missing, and the \
-     alternatives. The data directory is never modified.\n\nExamples:\n  node recover --config \
-     node-3/node.toml\n  node recover --force --config node-3/node.toml\n\nThe new cluster has one node, with \
+    after_help = format!("Without --force, this only reports what the data directory contains, what may be missing, and the \
+     alternatives. The data directory is never modified.\n\nExamples:\n  {PROGRAM} recover --config \
+     node-3/node.toml\n  {PROGRAM} recover --force --config node-3/node.toml\n\nThe new cluster has one node, with \
      the addresses and settings of that node.toml. Accounts and messages keep their ids. Users must sign in \
      again. The old nodes can never join it.\n\nExit codes: 0 success, 2 nothing was done (no --force, not \
-     confirmed, node still running, invalid usage), 4 the data is too corrupt to recover."
+     confirmed, node still running, invalid usage), 4 the data is too corrupt to recover.")
 )]
 pub(crate) struct RecoverArgs {
     /// The node.toml of the surviving node. Stop the node first.
@@ -356,7 +346,7 @@ pub(crate) struct RecoverArgs {
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum CertsCommand {
     /// Create the directory for a new node: certificate, node.toml and an empty data directory.
-    #[command(after_help = "Example:\n  node certs issue --dir chat --node 4 d.example.org")]
+    #[command(after_help = format!("Example:\n  {PROGRAM} certs issue --dir chat --node 4 d.example.org"))]
     Issue {
         /// The directory created by `node init`.
         #[arg(long, value_name = "DIR")]
@@ -369,7 +359,7 @@ pub(crate) enum CertsCommand {
         at: HostPort,
     },
     /// Renew node certificates for one year, keeping their keys and host names.
-    #[command(after_help = "Example:\n  node certs renew --dir chat --node 2")]
+    #[command(after_help = format!("Example:\n  {PROGRAM} certs renew --dir chat --node 2"))]
     Renew {
         /// The directory created by `node init`.
         #[arg(long, value_name = "DIR")]
@@ -380,8 +370,8 @@ pub(crate) enum CertsCommand {
     },
     /// Replace the cluster's CA, and the key and certificate of every node, after a key has leaked.
     #[command(
-        after_help = "All nodes must then be stopped and get their new files.\n\nExample:\n  node certs replace-ca \
-        --dir chat"
+        after_help = format!("All nodes must then be stopped and get their new files.\n\nExample:\n  {PROGRAM} certs replace-ca \
+        --dir chat")
     )]
     ReplaceCa {
         /// The directory created by `node init`.
@@ -390,8 +380,8 @@ pub(crate) enum CertsCommand {
     },
     /// Create seal.key, which encrypts the secrets that the cluster stores, for nodes that lack it.
     #[command(
-        after_help = "An existing key is reused and never replaced. Run this once per cluster, and copy the \
-        key to the other hosts.\n\nExamples:\n  node certs seal --dir chat\n  node certs seal --dir /etc/holdfast"
+        after_help = format!("An existing key is reused and never replaced. Run this once per cluster, and copy the \
+        key to the other hosts.\n\nExamples:\n  {PROGRAM} certs seal --dir chat\n  {PROGRAM} certs seal --dir /etc/holdfast")
     )]
     Seal {
         /// The directory created by `node init`, or a directory with one node's node.toml.
@@ -399,7 +389,7 @@ pub(crate) enum CertsCommand {
         dir: PathBuf,
     },
     /// List the node certificates and their expiry dates.
-    #[command(after_help = "Example:\n  node certs show --dir chat")]
+    #[command(after_help = format!("Example:\n  {PROGRAM} certs show --dir chat"))]
     Show {
         /// The directory created by `node init`.
         #[arg(long, value_name = "DIR")]
@@ -432,13 +422,13 @@ pub(crate) enum SecondFactorCommand {
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum WalCommand {
     /// Show a log's contents, file by file. Read-only; also works while the node is running.
-    #[command(after_help = INSPECT_HELP)]
+    #[command(after_help = inspect_help())]
     Inspect(WalArgs),
     /// Check every byte of a stopped node's log. Read-only.
-    #[command(after_help = VERIFY_HELP)]
+    #[command(after_help = verify_help())]
     Verify(WalArgs),
     /// Run startup repairs on a stopped node's log: truncate unacknowledged writes and write missing footers.
-    #[command(after_help = REPAIR_HELP)]
+    #[command(after_help = repair_help())]
     Repair(WalRepairArgs),
 }
 
@@ -464,62 +454,70 @@ pub(crate) struct WalArgs {
     pub(crate) json: bool,
 }
 
-const INSPECT_HELP: &str = "\
+fn inspect_help() -> String {
+    format!("\
 Example:
-  node wal inspect chat/node-1/data
+  {PROGRAM} wal inspect chat/node-1/data
 
 JSON fields (null if unknown):
   path          the data directory
   verdict       \"whole\" (intact) or \"damaged\"
-  faults        [{file, byte, what}]: corrupt regions. In an intact log they lost no data, or were
+  faults        [{{file, byte, what}}]: corrupt regions. In an intact log they lost no data, or were
                 repaired from other nodes
-  lost          [{first_index, last_index, lowest_term, highest_term, kind}]: unreadable entries.
+  lost          [{{first_index, last_index, lowest_term, highest_term, kind}}]: unreadable entries.
                 kind is \"corrupt\" (acknowledged), \"suspect\" (possibly acknowledged) or
                 \"end_unknown\" (an unknown number of entries from first_index on)
   end           \"stopped\" (clean shutdown), \"clean\" (no shutdown record and no partial write),
                 \"torn\" (partial write) or \"unknown\"
   torn_bytes    unacknowledged bytes that the next start truncates
-  identity      {node, cluster, store}
+  identity      {{node, cluster, store}}
   epoch         the number of times the log has been opened
-  contents      {first_index, last_index, last_term, hard_state: {term, voted_for: {node, store}},
-                terms: [{term, first_index}], bindings: [{node, store}], configs: [index]}
-  manifest      {exists, slots: [{state, seq}]}. state is \"readable\", \"empty\", \"unreadable\"
+  contents      {{first_index, last_index, last_term, hard_state: {{term, voted_for: {{node, store}}}},
+                terms: [{{term, first_index}}], bindings: [{{node, store}}], configs: [index]}}
+  manifest      {{exists, slots: [{{state, seq}}]}}. state is \"readable\", \"empty\", \"unreadable\"
                 or \"newer\"
   vote          the same as manifest, for the VOTE file
-  voted         {term, voted_for} from the VOTE file
-  segments      [{file, state, footer, listed, bytes, data_end, used_bytes, first_batch, last_batch,
-                batches, first_index, last_index, last_term, entries, made_in_epoch}]. state is
+  voted         {{term, voted_for}} from the VOTE file
+  segments      [{{file, state, footer, listed, bytes, data_end, used_bytes, first_batch, last_batch,
+                batches, first_index, last_index, last_term, entries, made_in_epoch}}]. state is
                 \"active\", \"sealed\", \"dropped\", \"spare\", \"missing\" or \"unreadable\". footer is
                 \"good\", \"none\" or \"bad\" (the next start scans the segment and rewrites it)
-  archive       {checkpoints: [index], upto, bytes, faults}: checkpoints and history files. upto is
+  archive       {{checkpoints: [index], upto, bytes, faults}}: checkpoints and history files. upto is
                 the last entry in the history; faults can be repaired from other nodes
 
-Exit codes: 0 intact, 2 no log, 4 damaged.";
+Exit codes: 0 intact, 2 no log, 4 damaged.")
+}
 
-const VERIFY_HELP: &str = "\
+fn verify_help() -> String {
+    format!("\
 Example:
-  node wal verify chat/node-1/data
+  {PROGRAM} wal verify chat/node-1/data
 
-The JSON output is the same as for `node wal inspect`, but its faults cover every byte of the log,
+The JSON output is the same as for `{PROGRAM} wal inspect`, but its faults cover every byte of the log,
 the checkpoints and the history.
 
-Exit codes: 0 intact, 2 in use or no log, 4 damaged.";
+Exit codes: 0 intact, 2 in use or no log, 4 damaged.")
+}
 
-const REPAIR_HELP: &str = "\
+fn repair_help() -> String {
+    format!(
+        "\
 Data that may have been acknowledged is never modified, so a log that has lost such entries stays
 damaged. In a cluster, start the node: it fetches them from the other nodes. If it does not start,
 move its data directory aside, keep it, create an empty one and run `chatctl cluster replace N`.
 
 Examples:
-  node wal repair --dry-run chat/node-1/data
-  node wal repair chat/node-1/data
+  {PROGRAM} wal repair --dry-run chat/node-1/data
+  {PROGRAM} wal repair chat/node-1/data
 
-The JSON output is that of `node wal inspect` after the repair, plus:
+The JSON output is that of `{PROGRAM} wal inspect` after the repair, plus:
   dry_run       true with --dry-run
-  changes       [{file, action, first_byte, last_byte}]. action is \"cut\" (zeroed), \"written\",
+  changes       [{{file, action, first_byte, last_byte}}]. action is \"cut\" (zeroed), \"written\",
                 \"made\" (file created) or \"removed\" (file deleted)
 
-Exit codes: 0 intact, 2 in use or no log, 4 still damaged.";
+Exit codes: 0 intact, 2 in use or no log, 4 still damaged."
+    )
+}
 
 fn parse_node_address(text: &str) -> Result<HostPort, String> {
     match HostPort::parse_or_port(chat::normalize::word(text), PEER_PORT_DEFAULT) {

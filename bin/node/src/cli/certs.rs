@@ -13,6 +13,7 @@ use engine::{
     durable_fs::Access,
     genesis::{ClusterId, Genesis},
     pem,
+    program_name::PROGRAM,
 };
 
 use crate::{
@@ -102,7 +103,7 @@ fn issue(dir: &Path, node: NodeId, at: &HostPort) -> Result<String, NodeError> {
         "Add a container for it to the manifest, start it".to_owned()
     } else {
         format!(
-            "Copy it to {}, run `node --config {}/node.toml` there",
+            "Copy it to {}, run `{PROGRAM} --config {}/node.toml` there",
             at.host,
             node_dir.display()
         )
@@ -244,7 +245,7 @@ fn founding_node(layout: &Layout) -> Result<(Config, ClusterId), NodeError> {
         }
     }
     Err(NodeError::Usage(format!(
-        "{} contains no node with a genesis: pass the directory created by `node init`",
+        "{} contains no node with a genesis: pass the directory created by `{PROGRAM} init`",
         layout.dir().display()
     )))
 }

@@ -29,7 +29,7 @@ use std::{
 };
 
 use election::NodeId;
-use engine::file_error::chain;
+use engine::{file_error::chain, program_name::PROGRAM};
 use futures_util::FutureExt as _;
 use rustix::process::Signal;
 use tokio::{
@@ -110,7 +110,7 @@ pub(crate) fn exit_with_parent() -> Result<(), NodeError> {
         return Ok(());
     }
     Err(NodeError::Stopped(format!(
-        "the `node dev` that started this node has ended ({PARENT_VARIABLE})"
+        "the `{PROGRAM} dev` that started this node has ended ({PARENT_VARIABLE})"
     )))
 }
 

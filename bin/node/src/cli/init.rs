@@ -25,6 +25,7 @@ use engine::{
     durable_fs,
     durable_fs::Access,
     genesis::{ClusterId, Genesis, GenesisNode, VOTERS_MAX, random_u128, token_hash},
+    program_name::PROGRAM,
     seal::{SEAL_KEY_FILE, SealKey},
 };
 use replication::Settings;
@@ -120,8 +121,8 @@ pub(crate) fn start_instructions(dir: &Path, plan: &Plan) -> String {
     let public = plan.public().map(Public::instructions).unwrap_or_default();
     format!(
         "{public}Copy each node to its host:     scp -r {}/node-1 {first}:\n\
-         Start it there:                 node --config node-1/node.toml\n\
-         Or install it as a service:     node install node-1\n",
+         Start it there:                 {PROGRAM} --config node-1/node.toml\n\
+         Or install it as a service:     {PROGRAM} install node-1\n",
         dir.display()
     )
 }

@@ -3,12 +3,11 @@
 use std::path::Path;
 
 use clap::Command;
-use engine::{durable_fs, durable_fs::Access};
+use engine::{durable_fs, durable_fs::Access, program_name::PROGRAM};
 
 use crate::{
     NodeError,
     cli::{args, args::DocsCommand, output::print},
-    program_name,
 };
 
 /// Runs the command.
@@ -16,12 +15,7 @@ pub(crate) fn command(command: &DocsCommand) -> Result<(), NodeError> {
     match command {
         DocsCommand::Completions { shell } => {
             let mut script = Vec::new();
-            clap_complete::generate(
-                *shell,
-                &mut args::command(),
-                program_name::name(),
-                &mut script,
-            );
+            clap_complete::generate(*shell, &mut args::command(), PROGRAM.as_str(), &mut script);
             print(&String::from_utf8_lossy(&script))
         }
         DocsCommand::Man { dir } => {

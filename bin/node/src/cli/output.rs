@@ -2,11 +2,10 @@
 
 use std::io::{self, Write};
 
-use crate::{NodeError, program_name};
+use crate::NodeError;
 
 /// Prints to stdout. A closed pipe is not an error.
 pub(crate) fn print(text: &str) -> Result<(), NodeError> {
-    let text = program_name::text(text);
     let mut out = io::stdout().lock();
     match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {

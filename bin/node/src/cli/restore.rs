@@ -22,6 +22,7 @@ use engine::{
     durable_fs, feature_level,
     file_error::FileError,
     genesis::Genesis,
+    program_name::PROGRAM,
 };
 use replicated_log::datadir::level_hold;
 use replication::{CheckpointHeader, Settings, Timing};
@@ -188,9 +189,8 @@ pub(crate) fn import_backup(
 fn missing_backup(path: &Path) -> NodeError {
     FileError::Damaged {
         path: path.to_path_buf(),
-        problem: "the backup that this cluster was restored from is missing or different: copy this node's whole \
-         directory again from the output of `node restore`"
-            .to_owned(),
+        problem: format!("the backup that this cluster was restored from is missing or different: copy this node's whole \
+         directory again from the output of `{PROGRAM} restore`"),
     }
     .into()
 }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use chat::sealed::SealKeyId;
 use engine::{
     config::Config,
+    program_name::PROGRAM,
     seal::{SEAL_KEY_FILE, SealKey, key_name, key_path},
 };
 
@@ -33,7 +34,7 @@ pub(crate) fn command(dir: &Path) -> Result<String, NodeError> {
     Ok(format!(
         "{text}\nThe key's id is {}. Copy this same file to every host, beside node.key:\n  \
          sudo install -o holdfast -g holdfast -m 600 {SEAL_KEY_FILE} /etc/holdfast/\n\
-         Running nodes load it within 10 seconds. Keep a copy apart from your backups: `node restore` needs it.\n",
+         Running nodes load it within 10 seconds. Keep a copy apart from your backups: `{PROGRAM} restore` needs it.\n",
         key_name(&key.id())
     ))
 }
@@ -79,7 +80,7 @@ fn nodes(dir: &Path) -> Result<Vec<Config>, NodeError> {
     let dirs = if is_node { vec![dir.to_path_buf()] } else { Layout::new(dir).node_dirs()? };
     if dirs.is_empty() {
         return Err(NodeError::Usage(format!(
-            "{} contains no node: pass the directory created by `node init`, or one with a node.toml, such as \
+            "{} contains no node: pass the directory created by `{PROGRAM} init`, or one with a node.toml, such as \
              /etc/holdfast",
             dir.display()
         )));

@@ -4,7 +4,7 @@
 //! and `trace` events of dependencies, which may contain raw data, are dropped.
 
 use std::{
-    io::{self, IsTerminal, Write},
+    io::{self, IsTerminal},
     sync::OnceLock,
 };
 
@@ -16,8 +16,6 @@ use tracing_subscriber::{
     reload,
     util::SubscriberInitExt,
 };
-
-use crate::program_name;
 
 /// Our own crates, whose events contain no secrets.
 const OWN_CRATES: [&str; 8] =
@@ -44,27 +42,10 @@ impl<S: Subscriber> Layer<S> for LogFilter {
     }
 }
 
-/// Writes each line to stderr in one call, with commands rewritten to the invoked program name.
-struct StderrWriter;
-
-impl Write for StderrWriter {
-    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        match str::from_utf8(line) {
-            Ok(text) => io::stderr().write_all(program_name::text(text).as_bytes())?,
-            Err(_) => io::stderr().write_all(line)?,
-        }
-        Ok(line.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        io::stderr().flush()
-    }
-}
-
 /// Starts logging to stderr. A second call has no effect.
 pub(crate) fn start(log: Log) {
     let (level, handle) = reload::Layer::new(filter(log.level));
-    let lines = fmt::layer().with_writer(|| StderrWriter).with_target(true);
+    let lines = fmt::layer().with_writer(io::stderr).with_target(true);
     let lines = match log.format {
         LogFormat::Text => lines.with_ansi(io::stderr().is_terminal()).boxed(),
         LogFormat::Json => lines.json().flatten_event(true).boxed(),

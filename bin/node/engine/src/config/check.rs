@@ -17,6 +17,7 @@ use super::{
     raw::{RawClusterNode, RawConfig, RawLog, RawMetrics, RawStorage, RawTiming, RawTlsClient},
     sso,
 };
+use crate::program_name::PROGRAM;
 
 pub(super) fn check(source: &Source<'_>, raw: &RawConfig) -> Result<Config, ConfigError> {
     let base_dir = source.file.parent().unwrap_or_else(|| Path::new(""));
@@ -106,8 +107,9 @@ pub(super) fn files_present(
     }
     if !config.node.data_dir.is_dir() {
         let problem = format!("there is no directory {}", config.node.data_dir.display());
-        let allowed = "the data directory created by `node init` or `node certs issue`";
-        return Err(source.at(&raw.node.data_dir, "node.data_dir", problem, allowed));
+        let allowed =
+            format!("the data directory created by `{PROGRAM} init` or `{PROGRAM} certs issue`");
+        return Err(source.at(&raw.node.data_dir, "node.data_dir", problem, &allowed));
     }
     backup::check_dir(source, &raw.backup, config)
 }

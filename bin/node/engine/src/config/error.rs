@@ -7,6 +7,8 @@ use std::{
 
 use toml::Spanned;
 
+use crate::program_name::PROGRAM;
+
 /// An invalid configuration: the location, the problem and the allowed values.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct ConfigError {
@@ -121,7 +123,7 @@ impl ConfigError {
             line: None,
             key: None,
             problem: format!("cannot read it: {problem}"),
-            allowed: Some("a node.toml as written by `node init`".to_owned()),
+            allowed: Some(format!("a node.toml as written by `{PROGRAM} init`")),
         }
     }
 }

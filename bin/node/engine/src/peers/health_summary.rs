@@ -6,6 +6,8 @@ use replicated_log::peers::{
     problems::NodeProblem,
 };
 
+use crate::program_name::PROGRAM;
+
 /// Describes the failures that are tolerated, or how to restore chat while it is down.
 pub(crate) fn summary(health: &ClusterHealth, voter_view: &VoterView) -> String {
     let mut text = availability(health, voter_view);
@@ -33,7 +35,7 @@ fn recovery(voter_view: &VoterView) -> String {
         .map_or_else(|| "another node".to_owned(), |node| format!("node {node}"));
     format!(
         "chat is down: the disk of {lost} is lost, and no leader can be elected without it. Restore the \
-         original data directory if it still exists. Otherwise {start}stop all nodes and run `node recover \
+         original data directory if it still exists. Otherwise {start}stop all nodes and run `{PROGRAM} recover \
          --force --config node.toml` on {best}"
     )
 }

@@ -9,6 +9,7 @@ use std::{
 use election::NodeId;
 use engine::{
     config::{Config, HostPort, TlsClient},
+    program_name::PROGRAM,
     seal::SealKey,
 };
 
@@ -96,7 +97,7 @@ fn load(layout: &Layout) -> Result<Cluster, NodeError> {
     let dir = layout.dir();
     let Ok(owner_token) = fs::read_to_string(layout.owner_token()) else {
         return Err(NodeError::Usage(format!(
-            "{} holds an incomplete cluster (owner-token is missing): recreate it with `node dev --fresh`",
+            "{} holds an incomplete cluster (owner-token is missing): recreate it with `{PROGRAM} dev --fresh`",
             dir.display()
         )));
     };
@@ -115,7 +116,7 @@ fn check_is_dev_node(config: &Config) -> Result<(), NodeError> {
         return Ok(());
     }
     Err(NodeError::Usage(format!(
-        "{} was not made by `node dev`: choose another --dir",
+        "{} was not made by `{PROGRAM} dev`: choose another --dir",
         config.file.display()
     )))
 }
@@ -175,7 +176,7 @@ fn clear(layout: &Layout) -> Result<(), NodeError> {
     let found = entries(dir)?;
     if let Some(other) = found.iter().find(|path| !is_ours(path)) {
         return Err(NodeError::Usage(format!(
-            "{} does not belong to `node dev`: nothing was deleted; choose another --dir",
+            "{} does not belong to `{PROGRAM} dev`: nothing was deleted; choose another --dir",
             other.display()
         )));
     }

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt::Write as _, path::Path};
 
 use election::{Mode, NodeId};
-use engine::{clock::utc, config::Config};
+use engine::{clock::utc, config::Config, program_name::PROGRAM};
 
 use super::survey::Findings;
 use crate::cli::init::Layout;
@@ -40,7 +40,7 @@ pub(super) fn summary(findings: &Findings, config: &Config, dir: &Path) -> Strin
         ),
         ("What may be missing", missing(findings, id)),
         ("Alternatives that lose less data", alternatives(findings, id)),
-        ("What `node recover --force` does", effects),
+        (&format!("What `{PROGRAM} recover --force` does"), effects),
     ];
     for (heading, points) in sections.iter().filter(|(_, points)| !points.is_empty()) {
         line(&mut text, format_args!("\n{heading}:"));
@@ -73,9 +73,9 @@ pub(super) fn next_steps(
     format!(
         "Created cluster \"{}\" of node {id} in {dir}, with the old cluster's data up to entry {}.\n\n\
          {access}\
-         Start it:                       node --config {node}/node.toml\n\
+         Start it:                       {PROGRAM} --config {node}/node.toml\n\
          Sign in as before:              chatctl --config {dir}/chatctl.toml login NAME\n\
-         Add two more nodes, each with:  node certs issue --dir {dir} --node {next} HOST\n\n\
+         Add two more nodes, each with:  {PROGRAM} certs issue --dir {dir} --node {next} HOST\n\n\
          If a service such as systemd starts {file}, point it at the new file.\n\
          Do not start the old nodes: a quorum of them would resume the old cluster alongside this one.\n\
          {copies}{}",
@@ -166,12 +166,11 @@ fn alternatives(findings: &Findings, me: NodeId) -> Vec<String> {
             .push(format!("recover from the disk of node {node}, if it exists: its log is longer"));
     } else if !other_nodes(findings, me).is_empty() && (is_damaged || !is_alone(findings, me)) {
         points.push(
-            "recover from another node's disk, if its log is longer: check with `node wal inspect DATA_DIR`"
-                .to_owned(),
+            format!("recover from another node's disk, if its log is longer: check with `{PROGRAM} wal inspect DATA_DIR`"),
         );
     }
     if is_damaged {
-        points.push("restore a recent backup: `node restore`".to_owned());
+        points.push(format!("restore a recent backup: `{PROGRAM} restore`"));
     }
     points
 }

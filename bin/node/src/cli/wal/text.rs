@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use engine::units::format_size;
+use engine::{program_name::PROGRAM, units::format_size};
 
 use super::report::{Archive, Contents, End, Lost, Owner, Report, Slots, Term, Verdict};
 
@@ -22,7 +22,9 @@ pub(super) fn inspected(report: &Report) -> String {
         }
         line(
             &mut text,
-            format_args!("\nThe log can be opened. To check every byte: node wal verify {dir}"),
+            format_args!(
+                "\nThe log can be opened. To check every byte: {PROGRAM} wal verify {dir}"
+            ),
         );
     }
     text
@@ -55,7 +57,7 @@ pub(super) fn verified(report: &Report) -> String {
         bad_footers => line(
             &mut text,
             format_args!(
-                "  footers   {bad_footers} missing or bad: nothing is lost; the next start or `node wal repair` \
+                "  footers   {bad_footers} missing or bad: nothing is lost; the next start or `{PROGRAM} wal repair` \
                  scans these segments and rewrites their footers"
             ),
         ),
@@ -242,10 +244,11 @@ fn lost_range(lost: &Lost) -> String {
 fn advice(report: &Report) -> String {
     let loses_nothing = report.lost.is_empty() && report.contents.is_some();
     if loses_nothing && !report.archive.faults.is_empty() {
-        return "\nStart this node to repair the damage from the other nodes.\nA single-node cluster starts if one \
-         checkpoint is readable. Anything else must come from a backup:\n   node restore FILE --dir DIR \
+        return format!(
+            "\nStart this node to repair the damage from the other nodes.\nA single-node cluster starts if one \
+         checkpoint is readable. Anything else must come from a backup:\n   {PROGRAM} restore FILE --dir DIR \
          --nodes HOST"
-            .to_owned();
+        );
     }
     if loses_nothing {
         return "\nNothing is lost, and the node starts. However, the disk returned corrupt data: check or replace it."
@@ -260,7 +263,7 @@ fn advice(report: &Report) -> String {
          If it does not start, give it an empty data directory and re-admit it:\n   \
          chatctl cluster replace {node}\n\
          3. A single-node cluster must be restored from a backup:\n   \
-         node restore FILE --dir DIR --nodes HOST",
+         {PROGRAM} restore FILE --dir DIR --nodes HOST",
         report.path.display()
     )
 }

@@ -49,7 +49,7 @@ impl Service {
             match step {
                 Step::Sleep => sleep(POLL_INTERVAL).await,
                 Step::ReadTexts(revisions) => {
-                    poster.set_texts(self.scheduled_texts(AccountId(0), revisions).await?)
+                    poster.set_texts(self.scheduled_texts(AccountId(0), revisions).await?);
                 }
                 Step::Propose(mut due) => {
                     (due.mentions, due.everyone) = self.mentions_in(&due.text);
