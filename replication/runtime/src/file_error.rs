@@ -59,7 +59,8 @@ impl FileError {
         move |source| Self::Io { action, path, source }
     }
 
-    /// The process exit code for this error, as listed in `node --help`.
+    /// An exit code for a program that ends with this error: 1 for a failure, 2 for the wrong directory and 4 for
+    /// damage.
     #[must_use]
     pub const fn exit_code(&self) -> u8 {
         match self {

@@ -180,6 +180,7 @@ impl<H: Host> Node<H> {
     pub fn start(&mut self, space: FreeSpace) -> Result<(), CoreError> {
         self.replica.set_level_floor(self.shared.reports.hold.floor);
         self.update_level_hold(&self.replica.status().config);
+        self.check_corruption()?;
         self.renew_entropy();
         self.push_input(Input::Wake);
         self.on_space(space);

@@ -35,13 +35,13 @@ impl Notice<'_> {
             ),
             Self::Outage(Some(reason)) => tracing::warn!("{reason}"),
             Self::Outage(None) => {
-                tracing::info!("the cluster is available again, or will be shortly")
+                tracing::info!("the cluster is available again, or will be shortly");
             }
             Self::Damage(found) => tracing::error!("damage was found: {found}"),
             Self::Space(space @ FreeSpace { free_bytes, reserve_bytes, .. }) => match space.level()
             {
                 DiskSpace::Enough => {
-                    tracing::info!(free_bytes, "enough free space again: accepting writes")
+                    tracing::info!(free_bytes, "enough free space again: accepting writes");
                 }
                 DiskSpace::Low | DiskSpace::None => tracing::warn!(
                     free_bytes,

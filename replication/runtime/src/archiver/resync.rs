@@ -37,10 +37,10 @@ impl ResyncPeers {
         match event {
             PeerEvent::Link(_, LinkEvent::Up(voter)) => self.reports.connected(voter),
             PeerEvent::Link(peer, LinkEvent::Lost | LinkEvent::SteppedDown) => {
-                self.reports.lost(peer)
+                self.reports.lost(peer);
             }
             PeerEvent::Packet(_, Packet::TransferResponse(response)) => {
-                self.history.on_response(response)
+                self.history.on_response(response);
             }
             PeerEvent::Packet(..) | PeerEvent::OldProtocol(_) | PeerEvent::DuplicateProcess(_) => {}
         }

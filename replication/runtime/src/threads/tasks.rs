@@ -121,7 +121,7 @@ pub(super) fn run_archiver(
             Step::Worked(_) => {}
             Step::Wait(until) => history.wait_for_change(time_until(clock, until)),
             Step::Purge(upto) => {
-                archiver.purged(purger.map_or(Err(wal::Error::Poisoned), |it| it.purge(upto)))
+                archiver.purged(purger.map_or(Err(wal::Error::Poisoned), |it| it.purge(upto)));
             }
             Step::Transferred => return Ok(true),
             Step::Stopped => return Ok(false),

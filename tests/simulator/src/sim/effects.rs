@@ -44,7 +44,7 @@ impl World {
                 self.check_vote(id)?;
             }
             Output::Applied { entry, outcome, hash } => {
-                self.check_applied(id, &entry, outcome, hash)?
+                self.check_applied(id, &entry, outcome, hash)?;
             }
             Output::Archived(work) => self.check_archived(id, work)?,
             Output::Purged(first) => self.check_purged(id, first)?,
@@ -207,10 +207,10 @@ impl World {
         }
         match message {
             Message::Election(election::Message::VoteResponse { term, granted: true }) => {
-                self.checkers.votes(from, term.0, to)?
+                self.checkers.votes(from, term.0, to)?;
             }
             Message::HeartbeatResponse { term, level, .. } => {
-                self.levels.record_report(from, term.0, *level)
+                self.levels.record_report(from, term.0, *level);
             }
             Message::Conflict { .. } => self.trace.count("a follower reported a log conflict"),
             Message::Forward { .. } => self.trace.count("a write was forwarded"),

@@ -223,7 +223,7 @@ impl ForkWorld {
                     self.stop(node, 1_000);
                 }
                 Output::Watermarks(watermarks) if self.writes_watermarks => {
-                    self.machine(node).data.watermarks = watermarks
+                    self.machine(node).data.watermarks = watermarks;
                 }
                 Output::Fence(Some(other)) => {
                     self.schedule(
