@@ -1,4 +1,4 @@
-//! Contract of the public API of `wal` and the client library: function signatures, fields and variants. Parsed
+//! Contract of the public API of `wal`, the replicated log and the client library: function signatures, fields and variants. Parsed
 //! from the sources, as formatted by `cargo xfmt`.
 //!
 //! Parameter names and file locations are not part of the contract. A type that `lib.rs` exports with

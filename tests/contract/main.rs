@@ -87,6 +87,7 @@ async fn json_output_exit_codes_and_metrics_are_compatible() {
 #[test]
 fn the_library_api_is_compatible() {
     let mut offered = library::facts("wal", &root().join("wal/src"));
+    offered.extend(library::facts("replicated_log", &root().join("replication/runtime/src")));
     offered.extend(library::chatctl_facts(&root().join("bin/chatctl")));
     assert_compatible("library.txt", &offered);
 }

@@ -5,17 +5,18 @@ use std::collections::BTreeSet;
 use super::{all_sources, sources};
 
 /// The layers, from top to bottom. Modules in the same layer do not use each other.
-const LAYERS: [&[&str]; 10] = [
+const LAYERS: [&[&str]; 11] = [
     &["lib", "testkit"],
     &["service"],
-    &["driver", "search"],
+    &["monitor", "search"],
     &["delivery", "fold", "presence"],
-    &["history"],
+    &["history", "wording"],
     &["metrics"],
     &["peers"],
     &["backup", "datadir", "genesis", "seal"],
     &["durable_fs"],
     &["allocator", "clock", "config", "file_error", "feature_level", "markdown", "pem", "units"],
+    &["program_name"],
 ];
 
 /// Returns every path under `root` that a source names, with groups expanded: `a::{b, c::d}` gives `a::b` and
@@ -125,7 +126,7 @@ fn modules_use_only_lower_layers() {
 }
 
 /// Strips comments and the inline test module. A `mod tests;` declaration does not end the code.
-fn code_of(text: &str) -> String {
+pub(super) fn code_of(text: &str) -> String {
     without_comments(text.split("\n#[cfg(test)]\nmod tests {").next().unwrap_or_default())
 }
 

@@ -119,6 +119,7 @@ fn manual() -> Vec<(String, String)> {
         "CHANGELOG.md",
         "wal/FORMAT.md",
         "wal/README.md",
+        "replication/runtime/README.md",
         "SECURITY.md",
     ];
     let top = top.map(|name| (name.to_owned(), fs::read_to_string(root().join(name)).unwrap()));
@@ -181,8 +182,10 @@ fn nothing_depends_on_tests_or_benches() {
         "wal",
         "election",
         "replication",
+        "replication/runtime",
         "chat",
         "bin/node",
+        "bin/node/machine",
         "bin/node/engine",
         "bin/node/http",
         "bin/node/push-schedule",
@@ -247,6 +250,42 @@ fn cores_read_no_clock_and_no_hash_order() {
                 let code = line.split("//").next().unwrap();
                 assert!(!code.contains(word), "{path}:{}: `{word}` in a core", number + 1);
             }
+        }
+    }
+}
+
+/// The simulator runs the step machines, so only the layer around them may use threads, clocks or randomness.
+#[test]
+fn step_machines_read_no_clock_and_start_no_thread() {
+    let outside =
+        ["threads", "replicated_log", "certificates", "datadir", "applier/thread", "testkit"];
+    for (path, text) in sources("replication/runtime/src") {
+        let module = path.trim_start_matches("replication/runtime/src/");
+        let code = layers::code_of(&text);
+        let named = [layers::named_paths("std", &code), layers::named_paths("tokio", &code)];
+        let is_impure = |name: &&String| {
+            let mut words =
+                ["Instant", "SystemTime", "HashMap", "HashSet", "std::thread", "std::net"]
+                    .into_iter();
+            words.any(|word| name.contains(word))
+                || name.starts_with("tokio") && !name.starts_with("tokio::sync")
+        };
+        let found = named.iter().flatten().find(is_impure);
+        assert!(
+            found.is_none() || outside.iter().any(|it| module.starts_with(it)),
+            "{path}: {found:?}"
+        );
+    }
+}
+
+#[test]
+fn the_replicated_log_knows_nothing_of_chat() {
+    for dependency in dependencies("replication/runtime/Cargo.toml") {
+        assert!(!["chat", "machine", "engine"].contains(&dependency.as_str()), "{dependency}");
+    }
+    for (path, text) in sources("replication/runtime/src") {
+        for word in ["chat", "node.toml", "`node "] {
+            assert!(!text.to_lowercase().contains(word), "{path}: {word}");
         }
     }
 }
