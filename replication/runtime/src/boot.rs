@@ -121,8 +121,9 @@ impl Disk {
         if sole_voter_config.is_some() && held < base.0 && archive.upto() < held {
             archive.take_over(&log.reader(), start.state.live(), base.0)?;
         }
-        let (log, recovery, lineage) = start.head.continue_log(log, recovery, start.at)?;
-        // Reading the lineage can find damage that opening the log did not.
+        let (log, mut recovery, lineage) = start.head.continue_log(log, recovery, start.at)?;
+        // The reads so far can find damage that opening the log did not.
+        recovery.faulty = log.reader().faulty();
         if sole_voter_config.is_some_and(|config| config.is_single_node()) {
             recovery.check_whole()?;
         }
