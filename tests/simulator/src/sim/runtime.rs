@@ -220,8 +220,10 @@ impl<S: StateMachine> Runtime<S> {
     }
 
     pub(crate) fn on_timer(&mut self, now: &Moment, timer: Timer) {
+        if matches!(timer, Timer::Node(number) if number != self.wake.1) {
+            return;
+        }
         self.run(now, |it| match timer {
-            Timer::Node(number) if number != it.wake.1 => Ok(()),
             Timer::Node(_) => {
                 (it.wake.0, it.is_batching) = (None, false);
                 it.step_node()
