@@ -39,7 +39,7 @@ use engine::{
 use futures_util::FutureExt as _;
 use machine::Chat;
 use replicated_log::{
-    datadir::fork_marker::{self, Marker},
+    datadir::fork_marker::{self, ForkMarker},
     error::CoreError,
     threads::{Booted, Ended, Running, broadcast::BroadcastChannels, wait_until_free},
 };
@@ -100,7 +100,8 @@ async fn serve(
     gateways: Gateways<'_>,
     consensus: &Handle,
 ) -> Result<(), NodeError> {
-    if let Some(halt) = fork_marker::read(&config.node.data_dir)?.map(Marker::halt) {
+    tracing::debug!(data_dir = %config.node.data_dir.display(), "starting");
+    if let Some(halt) = fork_marker::read(&config.node.data_dir)?.map(ForkMarker::halt) {
         return Err(CoreError::Halted { node: config.node.id, halt }.into());
     }
     let mut signals = Signals::listen()?;

@@ -55,7 +55,7 @@ mod testkit;
 
 pub use election::NodeId;
 pub use replication::{Change, Member, ProposeError, Role, Setting};
-pub use wal::{Error as LogError, IndexSet};
+pub use wal::IndexSet;
 
 pub use self::{
     applier::{AppliedEntry, Batch, Observer, ProposeFailure, StateGuard, Submitted},
@@ -70,3 +70,6 @@ pub use self::{
     },
     threads::membership::ChangeError,
 };
+
+/// A failure of the log's files, or of a checkpoint.
+pub type LogError = wal::Error;

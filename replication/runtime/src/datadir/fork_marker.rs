@@ -22,7 +22,7 @@ const FILE: &str = "FORKED";
 
 /// The contents of the file, as TOML. Frozen: later versions may only add keys.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
-pub struct Marker {
+pub struct ForkMarker {
     /// The node that served the other history.
     pub peer: u64,
     /// An index at which the histories differ.
@@ -31,7 +31,7 @@ pub struct Marker {
     pub common: u64,
 }
 
-impl Marker {
+impl ForkMarker {
     /// The reason for which the node stopped.
     pub const fn halt(self) -> Halt {
         let fork = Fork { differs_at: Index(self.differs_at), common: Index(self.common) };
@@ -49,7 +49,7 @@ pub fn path(data_dir: &Path) -> PathBuf {
 pub fn write_if_forked(data_dir: &Path, halt: &Halt, advice: &str) {
     let path = path(data_dir);
     let Some((peer, fork)) = halt.fork().filter(|_| !path.exists()) else { return };
-    let marker = Marker { peer: peer.0, differs_at: fork.differs_at.0, common: fork.common.0 };
+    let marker = ForkMarker { peer: peer.0, differs_at: fork.differs_at.0, common: fork.common.0 };
     let text = format!(
         "# This node's history has forked from the cluster's. {advice}\n{}",
         toml::to_string(&marker).unwrap_or_default()
@@ -63,7 +63,7 @@ pub fn write_if_forked(data_dir: &Path, halt: &Halt, advice: &str) {
 }
 
 /// Reads the marker. A damaged one still marks the directory, without the details.
-pub fn read(data_dir: &Path) -> Result<Option<Marker>, FileError> {
+pub fn read(data_dir: &Path) -> Result<Option<ForkMarker>, FileError> {
     let path = path(data_dir);
     match fs::read(&path) {
         Ok(bytes) => Ok(Some(toml::from_slice(&bytes).unwrap_or_default())),
@@ -85,11 +85,11 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         write_if_forked(dir.path(), &Halt::Removed, "");
         assert_eq!(read(dir.path()).unwrap(), None);
-        let marker = Marker { peer: 2, differs_at: 41, common: 40 };
+        let marker = ForkMarker { peer: 2, differs_at: 41, common: 40 };
         write_if_forked(dir.path(), &marker.halt(), "");
         write_if_forked(dir.path(), &Halt::Diverged { by: NodeId(3), at: Index(9) }, "");
         assert_eq!(read(dir.path()).unwrap(), Some(marker), "the first marker stays");
         fs::write(path(dir.path()), b"\xff\0").unwrap();
-        assert_eq!(read(dir.path()).unwrap(), Some(Marker::default()));
+        assert_eq!(read(dir.path()).unwrap(), Some(ForkMarker::default()));
     }
 }

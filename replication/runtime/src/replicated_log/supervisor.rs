@@ -11,7 +11,7 @@ use super::{Error, Options, ReplicatedLog};
 use crate::{
     Observer, StateMachine,
     clock::Clock,
-    datadir::fork_marker::{self, Marker},
+    datadir::fork_marker::{self, ForkMarker},
     error::{CoreError, StartError},
     file_error::chain,
     setup::Setup,
@@ -107,7 +107,7 @@ async fn open<S: StateMachine>(
     initial: &S,
     observer: &Arc<dyn Observer<S>>,
 ) -> Result<Running<S>, StartError> {
-    if let Some(halt) = fork_marker::read(&deployment.data_dir)?.map(Marker::halt) {
+    if let Some(halt) = fork_marker::read(&deployment.data_dir)?.map(ForkMarker::halt) {
         return Err(CoreError::Halted { node: setup.node, halt }.into());
     }
     let start = || {

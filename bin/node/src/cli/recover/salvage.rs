@@ -13,7 +13,7 @@ use chat::{Body, FileView, MessageMeta};
 use engine::{
     clock::utc::rfc3339, config::Config, durable_fs, durable_fs::Access, fold::command_of,
 };
-use replicated_log::datadir::{fork_marker, fork_marker::Marker};
+use replicated_log::datadir::{fork_marker, fork_marker::ForkMarker};
 use serde::Serialize;
 use wal::Entry;
 
@@ -91,7 +91,7 @@ pub(crate) fn clear_fork(args: &ClearForkArgs) -> Result<String, NodeError> {
     ))
 }
 
-fn marker(config: &Config) -> Result<Marker, NodeError> {
+fn marker(config: &Config) -> Result<ForkMarker, NodeError> {
     fork_marker::read(&config.node.data_dir)?.ok_or_else(|| {
         NodeError::Usage(format!(
             "{} has no fork marker: this command is for a node that stopped with \"forked history\". If two \
