@@ -170,8 +170,8 @@ async fn a_released_data_directory_opens_intact_and_continues() {
 fn assert_clean_log(cluster: &Cluster) {
     let log = cluster.log(1);
     let is_expected = |line: &str| {
-        line.contains("WARN engine::clock::gap: the clock is more than")
-            || line.contains("WARN node::run::fsync_check")
+        line.contains("WARN engine::monitor: the clock is more than")
+            || line.contains("WARN replicated_log::threads::fsync_check")
     };
     let mut lines = log.lines().filter(|line| !is_expected(line));
     assert!(!lines.any(|line| line.contains("WARN") || line.contains("ERROR")), "{log}");

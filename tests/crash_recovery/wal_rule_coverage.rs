@@ -39,7 +39,7 @@ const RULES: [&str; 24] = [
 ];
 
 /// The directories searched for tests.
-const DIRS: [&str; 3] = ["wal", "tests", "bin/node"];
+const DIRS: [&str; 4] = ["wal", "tests", "replication/runtime", "bin/node"];
 
 #[test]
 fn every_rule_has_a_test_that_names_it() {

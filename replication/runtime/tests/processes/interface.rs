@@ -126,6 +126,7 @@ async fn commands_are_followed_kept_through_compaction_and_recovered() {
     let entries = log.entries(vec![u64::MAX, kept, 0]).await.unwrap();
     assert_eq!(Vec::from_iter(entries.iter().map(|it| &it.bytes[..])), [b"+kept"]);
 
+    commit(&log, b"-").await;
     assert_eq!(log.propose(b"?".to_vec(), Pace::Now).await.unwrap_err(), ProposeFailure::Unknown);
     let Stopped::Failed(error) = log.stopped().await else { panic!("it was not closed") };
     assert!(
