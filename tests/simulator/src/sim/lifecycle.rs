@@ -140,7 +140,7 @@ impl World {
         let (at, node) = (self.queue.now(), &self.nodes[&id]);
         let Mix { conditions, sync_us, slow_sync_us, reported_latency_percent, .. } = &self.mix;
         let slow_us = if node.slow_until > at { *slow_sync_us } else { 0 };
-        // A disk that stalls for good completes no fsync that could be measured.
+        // A disk that stalls permanently completes no fsync that could be measured.
         let measured_us =
             [conditions.latency_us[0] * 2, sync_us + if self.is_healed { 0 } else { slow_us }];
         let delays = Delays {
