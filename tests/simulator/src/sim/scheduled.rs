@@ -220,7 +220,9 @@ impl World {
         let is_calm = self.is_healed
             && self.liveness == LivenessCheck::NotStarted
             && self.network.is_calm(now)
-            && !node.may_find_corruption(true);
+            && !node.may_find_corruption(true)
+            // After a clock jump, nothing is posted until a peer confirms the time.
+            && process.runtime.shared.clock.retention_us().is_some();
         let was_calm = planner.calm.is_some();
         if is_calm
             && state.applied() == process.runtime.store().reader.bounds().1
@@ -280,10 +282,16 @@ impl World {
         outcome: Outcome,
     ) -> Checked {
         let planner = self.planner.as_mut().filter(|it| it.requests.contains(&command.request()));
-        let (Some(planner), Some(accepted)) = (planner, outcome.ok().filter(|it| !it.repeated))
-        else {
-            return Ok(());
-        };
+        let Some(planner) = planner else { return Ok(()) };
+        let (stamp_us, _) =
+            replication::split_stamp(&entry.payload).expect("a command has a timestamp");
+        // While a voter is down, timestamps can lag the cluster's time by the difference between two correct clocks.
+        if let Body::Due(due) = command.body()
+            && planner.owed.get(&due.id).is_some_and(|(due_us, _)| stamp_us < *due_us)
+        {
+            planner.due_since.remove(&due.id);
+        }
+        let Some(accepted) = outcome.ok().filter(|it| !it.repeated) else { return Ok(()) };
         match (command.body(), accepted.response) {
             (_, CommandResponse::Registered { account, session, .. }) => {
                 planner.author = Some((account, session));
@@ -303,8 +311,6 @@ impl World {
             (Body::Due(due), CommandResponse::Sent { .. })
                 if planner.author.is_some_and(|it| it.0 == due.account) =>
             {
-                let (stamp_us, _) =
-                    replication::split_stamp(&entry.payload).expect("a command has a timestamp");
                 match planner.check_post(due, stamp_us, self.queue.now().0, Term(entry.term)) {
                     Ok(counter) => self.trace.count(counter),
                     Err(problem) => {
