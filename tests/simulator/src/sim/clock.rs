@@ -3,7 +3,8 @@
 //! Events are ordered by time, then by insertion. Time advances only when an event is popped.
 
 use std::{
-    collections::BTreeMap,
+    cmp::Reverse,
+    collections::BinaryHeap,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -23,13 +24,22 @@ pub(crate) const WALL_EPOCH_US: u64 = 1_767_225_600_000_000;
 pub(crate) struct Queue<E> {
     now: Micros,
     insertions: u64,
-    /// Pending events, keyed by time and then by insertion order.
-    events: BTreeMap<(Micros, u64), Box<E>>,
+    /// The time, insertion number and slot of each pending event.
+    order: BinaryHeap<Reverse<(Micros, u64, usize)>>,
+    /// The events. They are large, so they stay in place while `order` changes.
+    slots: Vec<Option<E>>,
+    free_slots: Vec<usize>,
 }
 
 impl<E> Queue<E> {
     pub(crate) fn new() -> Self {
-        Self { now: Micros(0), insertions: 0, events: BTreeMap::new() }
+        Self {
+            now: Micros(0),
+            insertions: 0,
+            order: BinaryHeap::new(),
+            slots: Vec::new(),
+            free_slots: Vec::new(),
+        }
     }
 
     /// Returns the current virtual time.
@@ -46,15 +56,21 @@ impl<E> Queue<E> {
     pub(crate) fn at(&mut self, at: Micros, event: E) {
         let at = at.max(self.now);
         self.insertions += 1;
-        self.events.insert((at, self.insertions), Box::new(event));
+        let slot = self.free_slots.pop().unwrap_or_else(|| {
+            self.slots.push(None);
+            self.slots.len() - 1
+        });
+        self.slots[slot] = Some(event);
+        self.order.push(Reverse((at, self.insertions, slot)));
     }
 
     /// Removes the next event and advances the time to it.
     pub(crate) fn next(&mut self) -> Option<E> {
-        let ((at, _), event) = self.events.pop_first()?;
+        let Reverse((at, _, slot)) = self.order.pop()?;
         assert!(at >= self.now, "time went back");
         self.now = at;
-        Some(*event)
+        self.free_slots.push(slot);
+        self.slots[slot].take()
     }
 }
 

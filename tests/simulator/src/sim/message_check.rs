@@ -36,8 +36,9 @@ impl World {
                     break;
                 };
                 cursor = last.id.0;
+                let bodies = commands_at(process, page.iter().filter_map(|at| at.body))?;
                 for at in page {
-                    self.check_body(process, account, &at)?;
+                    self.check_body(process, account, &at, &bodies)?;
                     let MessageMeta { conversation, seq, id, .. } = at;
                     let before = seen.entry(conversation).or_default().insert(seq, id);
                     if before.is_some_and(|before| before != id) {
@@ -49,9 +50,10 @@ impl World {
             }
         }
         let mut expected: BTreeMap<ConversationId, BTreeMap<u64, MessageId>> = BTreeMap::new();
+        let sends = commands_at(process, self.workload.ledger.sent().map(|sent| sent.2))?;
         for (conversation, seq, index, request) in self.workload.ledger.sent() {
             expected.entry(conversation).or_default().insert(seq, MessageId(index));
-            if self.request_at(process, index)? != request || !requests.insert(index) {
+            if self.request_of(sends.get(&index), index)? != request || !requests.insert(index) {
                 return invariant_failure(format!(
                     "node {id}: entry {index} does not belong to request {request}"
                 ));
@@ -71,7 +73,11 @@ impl World {
     /// Returns the id of the request that sent the message at `index`. It is read from the node's disk, or from the
     /// ledger if the entry has been erased.
     pub(super) fn request_at(&self, process: &Process, index: u64) -> Result<RequestId, Failure> {
-        if let Some(command) = command_at(process, index)? {
+        self.request_of(command_at(process, index)?.as_ref(), index)
+    }
+
+    fn request_of(&self, command: Option<&Command>, index: u64) -> Result<RequestId, Failure> {
+        if let Some(command) = command {
             return Ok(command.request());
         }
         let sent = self.workload.ledger.sender(MessageId(index));
@@ -114,13 +120,13 @@ impl World {
         process: &Process,
         reader: AccountId,
         at: &MessageMeta,
+        bodies: &BTreeMap<u64, Command>,
     ) -> Result<(), Failure> {
         let Some(index) = at.body else { return Ok(()) };
         if self.workload.ledger.is_deleted(at.id) {
             return invariant_failure(format!("{reader} reads the deleted message {at:?}"));
         }
-        let command = command_at(process, index)?;
-        match process.runtime.state().view(reader, at, command.as_ref()) {
+        match process.runtime.state().view(reader, at, bodies.get(&index)) {
             Some(_) => Ok(()),
             None => invariant_failure(format!("{reader} finds no body for {at:?} at {index}")),
         }
@@ -133,10 +139,19 @@ fn invariant_failure<T>(reason: String) -> Result<T, Failure> {
 
 /// Reads the command at `index` from the log or the history files. Returns `None` if it has been erased.
 pub(super) fn command_at(process: &Process, index: u64) -> Result<Option<Command>, Failure> {
-    let Some(entry) = process.runtime.store().pick(&[index])?.pop() else {
-        return Ok(None);
+    Ok(commands_at(process, [index].into_iter())?.remove(&index))
+}
+
+/// Like [`command_at`], but reads each history file only once.
+fn commands_at(
+    process: &Process,
+    indexes: impl Iterator<Item = u64>,
+) -> Result<BTreeMap<u64, Command>, Failure> {
+    let indexes = Vec::from_iter(indexes.collect::<BTreeSet<_>>());
+    let decode = |entry: &wal::Entry| {
+        let (_, body) = split_stamp(&entry.payload)
+            .ok_or_else(|| Violation(format!("entry {} is not a command", entry.index)))?;
+        Ok((entry.index, Command::decode(&body).map_err(|error| Violation(error.to_string()))?))
     };
-    let (_, body) = split_stamp(&entry.payload)
-        .ok_or_else(|| Violation(format!("entry {index} is not a command")))?;
-    Ok(Some(Command::decode(&body).map_err(|error| Violation(error.to_string()))?))
+    process.runtime.store().pick(&indexes)?.iter().map(decode).collect()
 }
