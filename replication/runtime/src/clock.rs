@@ -48,7 +48,7 @@ pub struct Clock {
 struct ClockState {
     wall: SteadyClock,
     has_jumped: bool,
-    /// The cluster's median minus [`boot_time`], once a leader has published it.
+    /// The cluster's median minus [`TimeSource::boot_time`], once a leader has published it.
     median_ahead_us: Option<i128>,
     log_time_us: u64,
     /// Too few voters remain for a median, so the last one is extrapolated.
