@@ -8,6 +8,7 @@ use std::{
 };
 
 use chatctl::{Client, ClusterStatus};
+use replicated_log::datadir::peer_watermarks;
 use serde_json::Value;
 use tempfile::TempDir;
 use tests::{
@@ -142,6 +143,13 @@ async fn after_the_survivor_is_killed_the_status_names_it() {
     assert!(cli.run(&["register", "bob"]).0.status.success());
     assert!(cli.run(&["channel", "join", "general"]).0.status.success());
     let first = cluster.leader(&owner).await;
+    // Without a leader, a restarted node knows the owner's session only if it has stored a commit index beyond it.
+    let commit = cluster.converged(&owner).await.nodes[0].commit.unwrap();
+    let data = cluster.node_dir(first).join("data");
+    eventually("the commit index is stored", async || {
+        peer_watermarks::read_stopped(&data).committed.index.0 >= commit
+    })
+    .await;
     cluster.kill(first);
     // There is no fencing here, so one of the two is the designated survivor.
     let armed = status_where(&owner, "the pair is armed", |status| status.mode == "armed").await;
