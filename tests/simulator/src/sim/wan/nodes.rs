@@ -2,7 +2,7 @@
 
 use std::{cell::RefCell, rc::Rc, sync::Arc};
 
-use election::{Micros, NodeId, StoreId, VoterId};
+use election::{Micros, NodeId, StoreId, Term, VoterId};
 use replicated_log::{
     Applied, CheckpointError, Chunks, Sink, StateMachine, Unsupported,
     boot::Disk,
@@ -27,6 +27,8 @@ use crate::sim::{
 
 /// The size of a message without its payload, including the packet's headers.
 const MESSAGE_BYTES: usize = 100;
+/// The earliest time at which a leader hands over because it is far from the others.
+const PLACEMENT_AFTER: Micros = Micros::from_millis(60_000);
 
 pub(super) enum Event {
     Timer(Timer),
@@ -190,6 +192,12 @@ impl WanWorld {
         let mut bytes = MESSAGE_BYTES;
         if let Packet::Core(Message::Forward { body, .. }) | Packet::Report(body) = &packet {
             bytes += body.len();
+        }
+        // On the slowest links the load lasts long enough for the leader to move to a better placed node.
+        if matches!(packet, Packet::Core(Message::TimeoutNow { .. }))
+            && self.queue.now() >= PLACEMENT_AFTER
+        {
+            self.stable_term = self.stable_term.map(|_| Term(self.term().0 + 1));
         }
         // A node drops appends until its peers have confirmed its identity.
         if let Packet::Core(Message::Append { term, entries, .. }) = &packet
