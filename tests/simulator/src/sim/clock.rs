@@ -3,8 +3,7 @@
 //! Events are ordered by time, then by insertion. Time advances only when an event is popped.
 
 use std::{
-    cmp::Reverse,
-    collections::BinaryHeap,
+    collections::BTreeMap,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -24,22 +23,13 @@ pub(crate) const WALL_EPOCH_US: u64 = 1_767_225_600_000_000;
 pub(crate) struct Queue<E> {
     now: Micros,
     insertions: u64,
-    /// The time, insertion number and slot of each pending event.
-    order: BinaryHeap<Reverse<(Micros, u64, usize)>>,
-    /// The events. They are large, so they stay in place while `order` changes.
-    slots: Vec<Option<E>>,
-    free_slots: Vec<usize>,
+    /// Pending events, keyed by time and then by insertion order.
+    events: BTreeMap<(Micros, u64), Box<E>>,
 }
 
 impl<E> Queue<E> {
     pub(crate) fn new() -> Self {
-        Self {
-            now: Micros(0),
-            insertions: 0,
-            order: BinaryHeap::new(),
-            slots: Vec::new(),
-            free_slots: Vec::new(),
-        }
+        Self { now: Micros(0), insertions: 0, events: BTreeMap::new() }
     }
 
     /// Returns the current virtual time.
@@ -56,21 +46,15 @@ impl<E> Queue<E> {
     pub(crate) fn at(&mut self, at: Micros, event: E) {
         let at = at.max(self.now);
         self.insertions += 1;
-        let slot = self.free_slots.pop().unwrap_or_else(|| {
-            self.slots.push(None);
-            self.slots.len() - 1
-        });
-        self.slots[slot] = Some(event);
-        self.order.push(Reverse((at, self.insertions, slot)));
+        self.events.insert((at, self.insertions), Box::new(event));
     }
 
     /// Removes the next event and advances the time to it.
     pub(crate) fn next(&mut self) -> Option<E> {
-        let Reverse((at, _, slot)) = self.order.pop()?;
+        let ((at, _), event) = self.events.pop_first()?;
         assert!(at >= self.now, "time went back");
         self.now = at;
-        self.free_slots.push(slot);
-        self.slots[slot].take()
+        Some(*event)
     }
 }
 
