@@ -46,7 +46,7 @@ struct Direction {
     is_up: bool,
     /// The number of the current connection.
     connection: u64,
-    /// The period in which data has been waiting without a break.
+    /// The time from which the network's queue has grown, and the time at which the last waiting data leaves.
     busy: (Micros, Micros),
     last_arrival: BTreeMap<Lane, Micros>,
     sample: LinkSample,
@@ -57,6 +57,12 @@ struct Direction {
 }
 
 impl Direction {
+    /// The delay that this link's data causes in the network. Slow start fills the queue as fast as the link drains
+    /// it, and the queue holds no more than the data that is waiting.
+    fn queue(&self, now: Micros) -> Micros {
+        now.since(self.busy.0).min(self.busy.1.since(now))
+    }
+
     fn expect_ack(&mut self, now: Micros, rtt_us: u64) {
         self.acks.insert(now.plus(Micros(rtt_us)), Micros(rtt_us));
     }
@@ -102,6 +108,17 @@ impl Links {
         Micros(links.map(|(_, direction)| direction.rtt_us).max().unwrap_or(0))
     }
 
+    /// Whether a node's round trip to a majority is much shorter than another's, without queueing.
+    pub(super) fn is_better_placed(&self, node: NodeId, than: NodeId) -> bool {
+        let quorum_rtt_us = |node: NodeId| {
+            let links = self.directions.iter().filter(|((from, _), _)| *from == node);
+            let mut rtts: Vec<u64> = links.map(|(_, direction)| direction.rtt_us).collect();
+            rtts.sort_unstable();
+            rtts[rtts.len() / 2 - 1]
+        };
+        3 * quorum_rtt_us(node) < 2 * quorum_rtt_us(than)
+    }
+
     /// Opens a node's connections that are down, and returns both directions of each.
     pub(super) fn connect(&mut self, node: NodeId) -> Vec<(NodeId, NodeId)> {
         let down = self.of(node).filter(|(_, direction)| !direction.is_up);
@@ -143,7 +160,8 @@ impl Links {
             let window =
                 PACKET_BYTES * (1_500_000_000 / (loss_per_mille * 1_000_000).max(1)).isqrt();
             let rate = (bytes_per_s / peers).min(window * 1_000_000 / direction.rtt_us);
-            let (since, until) = if direction.busy.1 < now { (now, now) } else { direction.busy };
+            // A queue that has almost drained grows again from its current length, and does not jump.
+            let (since, until) = (now.since(direction.queue(now)), direction.busy.1.max(now));
             direction.busy = (since, until.plus(Micros(bytes * 1_000_000 / rate)));
             departure = departure.max(direction.busy.1);
         }
@@ -190,10 +208,10 @@ impl Links {
         self.directions[&ends].rtt_us + self.queue_us(now, ends.0) + self.queue_us(now, ends.1)
     }
 
-    /// The delay in front of a node's uplink. Slow start fills the queue as fast as the link drains it.
+    /// The delay in front of a node's uplink.
     fn queue_us(&self, now: Micros, node: NodeId) -> u64 {
         let links = self.directions.range((node, NodeId(0))..=(node, NodeId(u64::MAX)));
-        let delays = links.map(|(_, link)| now.since(link.busy.0).min(link.busy.1.since(now)).0);
+        let delays = links.map(|(_, link)| link.queue(now).0);
         delays.max().unwrap_or(0).min(self.profile.queue_us)
     }
 

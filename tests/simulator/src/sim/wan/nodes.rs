@@ -27,8 +27,6 @@ use crate::sim::{
 
 /// The size of a message without its payload, including the packet's headers.
 const MESSAGE_BYTES: usize = 100;
-/// The earliest time at which a leader hands over because it is far from the others.
-const PLACEMENT_AFTER: Micros = Micros::from_millis(60_000);
 
 pub(super) enum Event {
     Timer(Timer),
@@ -195,7 +193,7 @@ impl WanWorld {
         }
         // On the slowest links the load lasts long enough for the leader to move to a better placed node.
         if matches!(packet, Packet::Core(Message::TimeoutNow { .. }))
-            && self.queue.now() >= PLACEMENT_AFTER
+            && self.links.borrow().is_better_placed(to, from)
         {
             self.stable_term = self.stable_term.map(|_| Term(self.term().0 + 1));
         }
