@@ -220,9 +220,7 @@ impl World {
         let is_calm = self.is_healed
             && self.liveness == LivenessCheck::NotStarted
             && self.network.is_calm(now)
-            && !node.may_find_corruption(true)
-            // After a clock jump, nothing is posted until a peer confirms the time.
-            && process.runtime.shared.clock.retention_us().is_some();
+            && !node.may_find_corruption(true);
         let was_calm = planner.calm.is_some();
         if is_calm
             && state.applied() == process.runtime.store().reader.bounds().1
