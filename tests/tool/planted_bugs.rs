@@ -42,7 +42,7 @@ seed or a test fails.
   cargo planted-bugs --gate     run one mutant of each kind, as .ci/extended does
   cargo planted-bugs NAME...    run the named mutants
   cargo planted-bugs --list     list the mutants
-  cargo planted-bugs --check    only check that each mutant still matches the source; takes seconds.
+  cargo planted-bugs --check    only check that each mutant matches the source and compiles.
                                 Run this after changing wal, election, replication or chat";
 
 /// The result of running one mutant.
@@ -104,12 +104,13 @@ fn gate_mutants() -> Vec<&'static Mutant> {
     all().filter(|mutant| GATE_MUTANTS.contains(&mutant.name)).collect()
 }
 
-/// Checks that every mutant's pattern matches the source.
+/// Checks that every mutant's pattern matches the source, and that the result compiles.
 fn check() -> ExitCode {
     let all: Vec<&Mutant> = all().collect();
-    match mutated_sources(&all) {
+    let copy = mutated_sources(&all).and_then(|files| MutatedTree::create("planted-bugs", &files));
+    match copy.and_then(|copy| copy.build(&["check", "-p", "simulator"])) {
         Ok(_) => {
-            println!("all {} mutants match the source", all.len());
+            println!("all {} mutants match the source and compile", all.len());
             ExitCode::SUCCESS
         }
         Err(problems) => {

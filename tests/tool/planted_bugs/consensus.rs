@@ -23,7 +23,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "own-vote-before-fsync",
         removed: "the fsync of a candidate's own vote before it leads",
         caught: Scenario("candidate_requests_votes_during_its_own_write_and_leads_after_it"),
-        changes: &[("election", "if «durable && »self.electorate.elects", "")],
+        changes: &[("election", "if «durable» && self.electorate.elects", "true")],
     },
     Mutant {
         trap: Some(1),

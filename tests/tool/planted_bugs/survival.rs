@@ -36,8 +36,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         caught: Seeds(1_000),
         changes: &[(
             "replication",
-            "let has_right = self.solo.solo_right == at && !self.solo.consent.is_given(at);",
-            "let has_right = !self.solo.consent.is_given(at);",
+            "let has_right = «self.solo.solo_right == at» && !self.solo.consent.is_given(at);",
+            "true",
         )],
     },
     Mutant {
