@@ -154,7 +154,6 @@ impl Links {
         let (queue_us, rtt_us) = (self.queue_us(now, ends.0), self.loaded_rtt_us(now, ends));
         let peers = self.directions.keys().filter(|(from, _)| *from == ends.0).count() as u64;
         let direction = self.directions.get_mut(&ends).expect("both are nodes");
-        let mut departure = now.plus(Micros(queue_us));
         if lane != Lane::Control {
             // Under loss, a plain Cubic sender reaches about this window (Mathis et al., 1997).
             let window =
@@ -163,7 +162,6 @@ impl Links {
             // A queue that has almost drained grows again from its current length, and does not jump.
             let (since, until) = (now.since(direction.queue(now)), direction.busy.1.max(now));
             direction.busy = (since, until.plus(Micros(bytes * 1_000_000 / rate)));
-            departure = departure.max(direction.busy.1);
         }
         let (packets, mut retransmissions) = (bytes.div_ceil(PACKET_BYTES), 0);
         for _ in 0..packets {
@@ -175,11 +173,31 @@ impl Links {
         direction.sample.bytes += bytes;
         direction.expect_ack(now, rtt_us);
         let flight_us = direction.rtt_us * self.rng.within(45, 55) / 100;
-        let arrival =
-            departure.plus(Micros(flight_us + retransmissions * (rtt_us + LOSS_DETECTION_US)));
+        let departure = if lane == Lane::Control {
+            self.control_departure(now, ends, retransmissions)
+        } else {
+            let first = now.plus(Micros(queue_us)).max(direction.busy.1);
+            first.plus(Micros(retransmissions * (rtt_us + LOSS_DETECTION_US)))
+        };
+        let arrival = departure.plus(Micros(flight_us));
+        let direction = self.directions.get_mut(&ends).expect("both are nodes");
         let last = direction.last_arrival.entry(lane).or_default();
         *last = arrival.max(*last);
         *last
+    }
+
+    /// The time at which a control message leaves the network's queue. Each retransmission meets the queue of its own
+    /// time, which may have grown or drained.
+    fn control_departure(
+        &self,
+        now: Micros,
+        ends: (NodeId, NodeId),
+        retransmissions: u64,
+    ) -> Micros {
+        let sent = (0..retransmissions).fold(now, |sent, _| {
+            sent.plus(Micros(self.loaded_rtt_us(sent, ends) + LOSS_DETECTION_US))
+        });
+        sent.plus(Micros(self.queue_us(sent, ends.0)))
     }
 
     /// Returns the transport's measurements. Like QUIC's, the smoothed round-trip time follows a change only gradually.
