@@ -18,6 +18,9 @@ use super::{rng::Rng, runtime::Moment};
 /// The initial wall-clock time, 2026-01-01T00:00:00Z, in microseconds.
 pub(crate) const WALL_EPOCH_US: u64 = 1_767_225_600_000_000;
 
+/// A seed with more events than this is assumed to be in a livelock, such as a node whose deadline stays in the past.
+const EVENTS_MAX: u64 = 20_000_000;
+
 /// The event queue.
 #[derive(Debug)]
 pub(crate) struct Queue<E> {
@@ -46,6 +49,7 @@ impl<E> Queue<E> {
     pub(crate) fn at(&mut self, at: Micros, event: E) {
         let at = at.max(self.now);
         self.insertions += 1;
+        assert!(self.insertions <= EVENTS_MAX, "livelock: no end after {EVENTS_MAX} events");
         self.events.insert((at, self.insertions), Box::new(event));
     }
 

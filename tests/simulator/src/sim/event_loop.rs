@@ -48,8 +48,6 @@ const RECOVERY_US_MAX: u64 = 10_000_000;
 const GROWTH_US_MAX: u64 = 20_000_000;
 /// Minimum number of operations that clients start after the faults heal.
 const RECOVERY_OPERATIONS: u64 = 20;
-/// A seed with more events than this is assumed to be in a livelock.
-const EVENTS_MAX: u64 = 20_000_000;
 
 /// A scheduled event.
 #[derive(Debug)]
@@ -213,11 +211,6 @@ impl World {
                 return violated("the event queue is empty".into());
             };
             self.handle_event(event)?;
-            if self.trace.events() > EVENTS_MAX {
-                return violated(format!(
-                    "livelock: the seed has not finished after {EVENTS_MAX} events"
-                ));
-            }
         }
         self.final_checks()
     }

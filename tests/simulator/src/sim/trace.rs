@@ -26,7 +26,6 @@ pub(crate) struct Event {
 pub(crate) struct Trace {
     print: bool,
     hash: u64,
-    events: u64,
     tail: VecDeque<(Micros, Event)>,
     counters: BTreeMap<&'static str, u64>,
 }
@@ -36,7 +35,6 @@ impl Trace {
         let mut trace = Self {
             print,
             hash: 0xcbf2_9ce4_8422_2325,
-            events: 0,
             tail: VecDeque::with_capacity(TAIL_EVENTS),
             counters: BTreeMap::new(),
         };
@@ -47,7 +45,6 @@ impl Trace {
     /// Adds an event to the hash and to the recent events, and prints it if tracing is on.
     #[expect(clippy::print_stdout, reason = "`--trace` shows every event as it happens")]
     pub(crate) fn event(&mut self, at: Micros, event: Event) {
-        self.events += 1;
         self.mix(at.0);
         self.mix(hash_bytes(event.what.as_bytes()));
         self.mix(event.node);
@@ -82,10 +79,6 @@ impl Trace {
 
     pub(crate) const fn hash(&self) -> u64 {
         self.hash
-    }
-
-    pub(crate) const fn events(&self) -> u64 {
-        self.events
     }
 
     pub(crate) fn counters(&self) -> &BTreeMap<&'static str, u64> {
