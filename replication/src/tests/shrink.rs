@@ -221,8 +221,8 @@ fn node_that_does_not_know_the_leader_rejoins() {
     cluster.run_until_voters(&[1, 2, 3]);
 }
 
-#[test]
-fn message_from_the_peer_cancels_the_fence_proof() {
+/// A fenced pair whose link is cut, and whose leader runs its fence command. Returns the leader and its peer.
+fn fencing_pair() -> (Cluster, NodeId, NodeId) {
     let mut cluster = Cluster::with_auto_shrink(2, 15, false);
     let nodes = [NodeId(1), NodeId(2)];
     for (node, other) in [(nodes[0], nodes[1]), (nodes[1], nodes[0])] {
@@ -233,6 +233,27 @@ fn message_from_the_peer_cancels_the_fence_proof() {
     let (leader, other) = (cluster.leader().unwrap(), cluster.follower());
     cluster.set_link(leader, other, false, false);
     cluster.run_until("the leader fences", |cluster| cluster.fencing.contains_key(&leader));
+    (cluster, leader, other)
+}
+
+/// A message could renew the fenced voter's right to become sole voter, and both could then continue alone.
+#[test]
+fn fenced_voter_hears_nothing_until_the_solo_configuration_is_durable() {
+    let (mut cluster, leader, other) = fencing_pair();
+    cluster.run_until("the peer fences", |cluster| cluster.fencing.contains_key(&other));
+    let term = cluster.replica(leader).status().term;
+    cluster.set_link(leader, other, true, false);
+    cluster.input(other, Input::Fenced(leader));
+    cluster.run_until("the peer commits alone", |cluster| {
+        let status = cluster.replica(other).status();
+        status.config.mode == Mode::Solo && status.commit >= status.config_index
+    });
+    assert_eq!(cluster.replica(leader).status().term, term);
+}
+
+#[test]
+fn message_from_the_peer_cancels_the_fence_proof() {
+    let (mut cluster, leader, other) = fencing_pair();
     cluster.set_link(leader, other, true, false);
     cluster.run_until("the peer responds", |cluster| !cluster.fencing.contains_key(&leader));
     // The peer was briefly down, and the command reports that late.

@@ -44,7 +44,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         trap: Some(21),
         name: "fence-proof-not-cancelled",
         removed: "ignoring the peer between the fence request and becoming sole voter",
-        caught: Scenario("message_from_the_peer_cancels_the_fence_proof"),
+        caught: Scenario("fenced_voter_hears_nothing_until_the_solo_configuration_is_durable"),
         changes: &[
             (
                 "replication",
