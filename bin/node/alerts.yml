@@ -149,6 +149,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }}: scheduled backups fail; `chatctl doctor` shows the reason'
+      - alert: HoldfastRestorePointBroken
+        expr: holdfast_backup_broken_points > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has restore points that cannot be restored; `chatctl doctor` names them'
       - alert: HoldfastBackupOverdue
         expr: >-
           time() - holdfast_backup_last_success_timestamp_seconds > 1.5 * holdfast_backup_interval_seconds + 300

@@ -1,5 +1,6 @@
 //! Takes a backup under write load and restores it into a cluster of another size.
 
+mod incremental;
 mod scheduled;
 
 use std::{fs, path::Path, process::Command};

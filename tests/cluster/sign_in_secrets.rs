@@ -246,7 +246,7 @@ impl World {
     /// Adds the seal key, and the private VAPID key that it unseals from the backup.
     fn add_keys(&mut self, key_file: &Path, backup: &Path) {
         self.secrets.add_bytes("the seal key", &fs::read(key_file).unwrap());
-        let mut reader = engine::backup::contents::open(backup).unwrap();
+        let mut reader = engine::backup::Source::open(backup).unwrap();
         let state = chat::State::read_checkpoint(iter::from_fn(|| reader.state().transpose()));
         let sealed = state.unwrap().push_key().unwrap().private.clone();
         let key = SealKey::load(key_file).unwrap().unwrap();

@@ -11,6 +11,7 @@
 //! - `outgoing`: outgoing webhooks and slash commands work through a failover and a restore, with valid signatures
 //! - `proxies`: the manual's nginx and Caddy configurations work in front of three nodes
 //! - `push`: notifications arrive through a failover and a restore, and `http_ece` decrypts them
+//! - `rsync`: a copy of the backup directory restores, although backups ran while it was made
 //! - `schemas`: `jsonschema` refuses request bodies that the node refuses
 //! - `totp`: two-factor authentication works with `oathtool`, through a failover and a restore
 //! - `uploads`: uploads and downloads with curl and `tus-js-client`, and through nginx
@@ -30,6 +31,7 @@ mod monitoring;
 mod outgoing;
 mod proxies;
 mod push;
+mod rsync;
 mod schemas;
 mod totp;
 mod uploads;

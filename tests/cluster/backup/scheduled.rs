@@ -16,7 +16,7 @@ use super::{back_up, signed_in};
 use crate::{PROGRAMS, metrics::gauge};
 
 /// Runs `chatctl` as the owner and returns its output.
-fn chatctl(cluster: &Cluster, words: &[&str]) -> String {
+pub(super) fn chatctl(cluster: &Cluster, words: &[&str]) -> String {
     let run = |words: &[&str]| {
         chatctl_of(&cluster.dir(), cluster, &cluster.ids()).args(words).output().unwrap()
     };

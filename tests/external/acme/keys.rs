@@ -38,7 +38,7 @@ pub(super) fn assert_none_in_plaintext(cluster: &Cluster, backup: &Path) {
 
 /// The seal key, and the secret numbers of the CA's, the nodes', the account's and the certificate's keys.
 fn secrets(cluster: &Cluster, backup: &Path) -> Vec<Vec<u8>> {
-    let mut reader = engine::backup::contents::open(backup).unwrap();
+    let mut reader = engine::backup::Source::open(backup).unwrap();
     let state = chat::State::read_checkpoint(iter::from_fn(|| reader.state().transpose())).unwrap();
     let seal_file = cluster.node_dir(1).join("seal.key");
     let (seal_key, record) = (SealKey::load(&seal_file).unwrap().unwrap(), state.acme());

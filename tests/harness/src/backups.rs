@@ -16,11 +16,18 @@ pub fn schedule(dir: &Path) -> String {
     format!("[backup]\ndir = '{}'\nevery = '1s'\nkeep = 2\n", dir.display())
 }
 
-/// A node's finished backups, oldest first.
+/// Like [`schedule`], for restore points.
+pub fn incremental_schedule(dir: &Path) -> String {
+    schedule(dir) + "incremental = true\n"
+}
+
+/// A node's finished backups and restore points, oldest first.
 pub fn backups(dir: &Path, id: u64) -> Vec<PathBuf> {
     let is_backup = |path: &PathBuf| {
         path.to_str().unwrap().contains(&format!("-node{id}-"))
-            && path.extension().is_some_and(|extension| extension == "backup")
+            && path
+                .extension()
+                .is_some_and(|extension| extension == "backup" || extension == "point")
     };
     let paths = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
     let mut paths: Vec<_> = paths.filter(is_backup).collect();

@@ -2,7 +2,7 @@
 
 #![expect(clippy::unwrap_used, clippy::missing_panics_doc, reason = "a failed step fails the test")]
 
-use holdfast_client::{Client, Target};
+use holdfast_client::{Client, Outgoing, Target};
 
 use crate::{
     cluster::{Cluster, Programs},
@@ -15,6 +15,12 @@ const ACKS_PER_PHASE: usize = 15;
 /// The test channel.
 pub fn general() -> Target {
     "#general".parse().unwrap()
+}
+
+/// A message to the test channel.
+pub fn to_general(text: &str) -> Outgoing {
+    let text = text.to_owned();
+    Outgoing { to: general(), text, reply_to: None, after_request: None, request_id: None }
 }
 
 /// Starts a cluster with the test channel, and returns it with its owner.

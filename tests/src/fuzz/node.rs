@@ -5,7 +5,7 @@ use std::path::Path;
 use chat::{AccountId, Body, Command, RequestId, SessionId};
 use election::NodeId;
 use engine::{
-    backup::{Head, Reader, Writer},
+    backup::{Head, PieceBuilder, PieceList, Reader, Writer, piece_entries},
     config::Config,
     genesis::{ClusterId, Genesis, GenesisNode},
 };
@@ -81,16 +81,16 @@ fn genesis(voters: u64) -> Genesis {
     }
 }
 
-/// The backup file that `node restore` reads.
+/// The files that `node restore` reads: backups, restore points and their pieces.
 pub(super) const BACKUP: Target = Target {
     name: "backup",
     run: |bytes| {
-        let is_accepted = check_backup(bytes);
+        let is_accepted = check_backup(bytes) || check_piece(bytes);
         let mut bytes = bytes.to_vec();
         fix_backup_checksums(&mut bytes);
         check_backup(&bytes) || is_accepted
     },
-    seeds: || [0, 3].map(backup).to_vec(),
+    seeds: || [[0, 3].map(backup), restore_point()].concat(),
     allocation_max: |len| 16 * len + 65_536,
     rounds: 10_000,
 };
@@ -99,7 +99,10 @@ fn check_backup(bytes: &[u8]) -> bool {
     let Ok(mut reader) = Reader::open(bytes) else { return false };
     let head = reader.head().clone();
     let mut again = Vec::new();
-    let mut writer = Writer::begin(&head, &mut again);
+    let mut writer = match reader.piece_list() {
+        Some(list) => Writer::begin_point(&head, None, list, &mut again),
+        None => Writer::begin(&head, &mut again),
+    };
     loop {
         match reader.state() {
             Ok(Some(chunk)) => writer.state(&chunk, &mut again),
@@ -122,6 +125,14 @@ fn check_backup(bytes: &[u8]) -> bool {
     writer.end(&mut again);
     // The encoding is canonical, except that empty state chunks are dropped when the backup is written again.
     assert!(again == bytes || again.len() < bytes.len());
+    true
+}
+
+fn check_piece(bytes: &[u8]) -> bool {
+    let Some(entries) = piece_entries(&bytes.to_vec().into()) else { return false };
+    let mut builder = PieceBuilder::default();
+    entries.iter().for_each(|entry| builder.add(entry));
+    assert!(builder.finish().is_none_or(|(_, again)| again == bytes));
     true
 }
 
@@ -165,6 +176,23 @@ fn backup(entries: u64) -> Vec<u8> {
     }
     writer.end(&mut bytes);
     bytes
+}
+
+/// A restore point and its piece.
+fn restore_point() -> [Vec<u8>; 2] {
+    let mut builder = PieceBuilder::default();
+    for index in [2, 5] {
+        builder.add(&Entry::new(index, 1, EntryKind::Command, b"hello".to_vec().into()));
+    }
+    let (piece, contents) = builder.finish().expect("it has entries");
+    let head =
+        Head { index: 7, term: 3, time_us: 1 << 50, entries: 2, cluster_name: "office".to_owned() };
+    let list = PieceList { directory: "pieces".to_owned(), pieces: vec![piece] };
+    let mut point = Vec::new();
+    let mut writer = Writer::begin_point(&head, None, &list, &mut point);
+    writer.state(b"a state", &mut point);
+    writer.end(&mut point);
+    [point, contents.to_vec()]
 }
 
 /// JSON in request bodies and WebSocket frames.

@@ -84,6 +84,12 @@ pub struct BackupStatus {
     pub failures: u32,
     /// The reason for the last of these failures.
     pub error: Option<String>,
+    /// The number of missing or damaged pieces that were written again since the node started.
+    #[serde(default)]
+    pub repaired_pieces: u64,
+    /// The file names of restore points that can no longer be restored.
+    #[serde(default)]
+    pub broken_points: Vec<String>,
 }
 
 /// The state of the cluster's ACME certificate.

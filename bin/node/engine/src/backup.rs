@@ -15,6 +15,16 @@
 //! Numbers are little-endian. A CRC covers the record's file offset (u64), length, kind and body. The entries are
 //! the state's live log entries, in ascending order.
 //!
+//! A restore point is an incremental backup. It has the same records, but lists files with its entries, the
+//! [`Piece`]s. The list precedes the state, so that it can be read alone.
+//!
+//! ```text
+//! | HFRPOINT | version u32 | head | settings | directory | piece | piece | ... | state | state | ... | end |
+//!
+//!   6 directory | the name of the directory with the pieces, which is beside the restore point |
+//!   7 piece     | SHA-256 | bytes u64 | first u64 | last u64 | entries u64 | indexes CRC u32 | last checksum u32 |
+//! ```
+//!
 //! Invariants:
 //! - a truncated, modified or reordered file is rejected, with the offset of the problem;
 //! - memory is allocated only for bytes that have been read, whatever length the file claims;
@@ -23,12 +33,23 @@
 
 pub mod contents;
 mod forget;
+mod piece;
 mod read;
+mod source;
 mod write;
 
 use std::io;
 
-pub use self::{forget::copy_reduced, read::Reader, write::Writer};
+use bytes::Bytes;
+use wal::{Entry, EntryKind};
+
+pub use self::{
+    forget::copy_reduced,
+    piece::{Piece, PieceBuilder, PieceList, piece_entries},
+    read::Reader,
+    source::Source,
+    write::Writer,
+};
 
 /// The backup format version. Older versions always remain readable.
 pub const BACKUP_VERSION: u32 = 1;
@@ -36,6 +57,7 @@ pub const BACKUP_VERSION: u32 = 1;
 pub const RECORD_BYTES_MAX: usize = 1 << 20;
 
 const MAGIC: [u8; 8] = *b"HFBACKUP";
+const POINT_MAGIC: [u8; 8] = *b"HFRPOINT";
 /// Size of a record header: length, CRC and kind.
 const RECORD_HEADER_BYTES: usize = 9;
 
@@ -44,6 +66,8 @@ const STATE: u8 = 2;
 const ENTRY: u8 = 3;
 const END: u8 = 4;
 const SETTINGS: u8 = 5;
+const DIRECTORY: u8 = 6;
+const PIECE: u8 = 7;
 
 /// The backup's header.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -110,6 +134,29 @@ fn record_crc(offset: u64, length: [u8; 4], kind: u8, body: &[&[u8]]) -> u32 {
     crc.update(&[kind]);
     body.iter().for_each(|part| crc.update(part));
     crc.finalize()
+}
+
+/// The bytes that precede an entry's payload.
+fn entry_prefix(entry: &Entry) -> Vec<u8> {
+    let Entry { index, term, kind, checksum, payload: _ } = entry;
+    [&index.to_le_bytes()[..], &term.to_le_bytes(), &checksum.to_le_bytes(), &[*kind as u8]]
+        .concat()
+}
+
+/// Decodes an entry, and returns it if its checksum is right.
+fn decode_entry(body: &Bytes) -> Option<Entry> {
+    let (index, rest) = body.split_first_chunk()?;
+    let (term, rest) = rest.split_first_chunk()?;
+    let (checksum, rest) = rest.split_first_chunk()?;
+    let (kind, payload) = rest.split_first()?;
+    let entry = Entry {
+        index: u64::from_le_bytes(*index),
+        term: u64::from_le_bytes(*term),
+        kind: EntryKind::from_u8(*kind)?,
+        checksum: u32::from_le_bytes(*checksum),
+        payload: body.slice_ref(payload),
+    };
+    entry.is_intact().then_some(entry)
 }
 
 #[cfg(test)]

@@ -276,7 +276,7 @@ impl From<RegistrationPolicy> for chat::Registration {
      usage, 4 corrupt backup.")
 )]
 pub(crate) struct RestoreArgs {
-    /// A file written by `chatctl backup`.
+    /// A backup file, or a restore point (`*.point`) with the directory of its pieces beside it.
     #[arg(value_name = "FILE")]
     pub(crate) file: PathBuf,
     /// The output directory. It must be empty or not exist.

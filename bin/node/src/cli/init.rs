@@ -545,7 +545,9 @@ pub(crate) fn node_toml(node: &PlannedNode, cluster_name: &str, listed: &[Cluste
          [cluster]\nname = \"{cluster_name}\"\n{public}\n\
          {listed}\
          [listen]\npeer = \"{peer}\"\nclient = \"{client}\"\n{names}{proxies}\n\
-         [tls]\nca = \"ca.pem\"\ncert = \"node.pem\"\nkey = \"node.key\"\nclient = {tls_client}\n{storage}",
+         [tls]\nca = \"ca.pem\"\ncert = \"node.pem\"\nkey = \"node.key\"\nclient = {tls_client}\n{storage}\n\
+         # To take hourly backups, each of which writes only what changed, uncomment these lines.\n\
+         # [backup]\n# dir = \"/var/backups/holdfast\"\n# incremental = true\n# every = \"1h\"\n# keep = 48\n",
         id = node.id,
     )
 }

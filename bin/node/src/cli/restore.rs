@@ -14,10 +14,7 @@
 use std::path::Path;
 
 use engine::{
-    backup::{
-        contents::{Contents, open, to_file_error},
-        copy_reduced,
-    },
+    backup::{Source, contents::Contents, copy_reduced},
     config::{CLUSTER_NAME_ALLOWED, is_cluster_name},
     durable_fs, feature_level,
     file_error::FileError,
@@ -58,7 +55,7 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
     let contents = Contents::of(&args.file)?;
     let mut access = restored_access::notice(&contents);
     let level = level_notice(contents.level, false);
-    let Contents { head, settings, digest, seal_keys, second_factors, .. } = contents;
+    let Contents { head, settings, is_point, digest, seal_keys, second_factors, .. } = contents;
     let name = args.name.as_ref().unwrap_or(&head.cluster_name).clone();
     if !is_cluster_name(&name) {
         return Err(NodeError::Usage(format!(
@@ -76,7 +73,8 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
     init::prepare_dir(&layout, &plan)?;
     let forgets_sealed = !seal_keys.is_empty() && !seal_keys.contains(&plan.seal_key.id());
     let factors = second_factor::restore_notice(second_factors, !forgets_sealed);
-    if forgets_sealed || args.drop_invites || args.hold_scheduled {
+    // A data directory gets a single file, so that it does not depend on the pieces of a restore point.
+    if is_point || forgets_sealed || args.drop_invites || args.hold_scheduled {
         let copy = args.dir.join(BACKUP_FILE);
         copy_reduced(&args.file, &copy, |state| {
             let state = if forgets_sealed { state.without_sealed() } else { state };
@@ -197,7 +195,7 @@ fn missing_backup(path: &Path) -> NodeError {
 
 fn fill_archive(archive: &Archive, contents: &Contents, path: &Path) -> Result<(), NodeError> {
     let Contents { id, live, .. } = contents;
-    let mut reader = open(path)?;
+    let mut reader = Source::open(path)?;
     let mut staging = archive.stage(*id)?;
     // The part that an earlier attempt wrote before a crash is not written again.
     let mut skipped = staging.checkpoint_bytes();
@@ -207,11 +205,11 @@ fn fill_archive(archive: &Archive, contents: &Contents, path: &Path) -> Result<(
         staging.write_checkpoint(&bytes[already_written..])
     };
     write(&CheckpointHeader::default().encode())?;
-    while let Some(bytes) = reader.state().map_err(to_file_error(path))? {
+    while let Some(bytes) = reader.state()? {
         write(&bytes)?;
     }
     let (mut batch, mut batch_bytes) = (Vec::new(), 0);
-    while let Some(entry) = reader.entry().map_err(to_file_error(path))? {
+    while let Some(entry) = reader.entry()? {
         let Entry { index, ref payload, .. } = entry;
         batch_bytes += payload.len();
         batch.push(entry);

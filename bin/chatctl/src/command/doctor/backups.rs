@@ -1,4 +1,4 @@
-//! Checks the age and the failures of each node's scheduled backups.
+//! Checks the age, the failures and the integrity of each node's scheduled backups.
 
 use jiff::{SignedDuration, Timestamp};
 
@@ -13,14 +13,14 @@ pub(super) fn check(
     views: &[NodeView],
     now: Timestamp,
 ) -> Vec<CheckResult> {
-    let of_node = |view: &NodeView| Some(line(&view.subject, &view.status.backup()?, now));
-    let lines: Vec<_> = views.iter().filter_map(of_node).collect();
-    if !lines.is_empty() {
-        return lines;
+    let of_node = |view: &NodeView| Some(lines(&view.subject, &view.status.backup()?, now));
+    let of_nodes: Vec<_> = views.iter().filter_map(of_node).flatten().collect();
+    if !of_nodes.is_empty() {
+        return of_nodes;
     }
     // The nodes' own addresses may be unreachable from here, behind a proxy for example.
     if let Some(backup) = status.backup() {
-        return vec![line("cluster", &backup, now)];
+        return lines("cluster", &backup, now);
     }
     let nodes = if views.len() < status.nodes.len() { "no node that responded" } else { "no node" };
     let detail = format!("{nodes} takes scheduled backups");
@@ -28,7 +28,28 @@ pub(super) fn check(
     vec![line.fix("set backup.dir in node.toml, unless you run `chatctl backup` regularly")]
 }
 
-fn line(subject: &str, backup: &BackupStatus, now: Timestamp) -> CheckResult {
+fn lines(subject: &str, backup: &BackupStatus, now: Timestamp) -> Vec<CheckResult> {
+    let warn = |detail, fix| CheckResult::new("backup", subject, Verdict::Warn, detail).fix(fix);
+    let mut lines = vec![schedule_line(subject, backup, now)];
+    if backup.repaired_pieces > 0 {
+        let count = backup.repaired_pieces;
+        lines.push(warn(
+            format!(
+                "missing or damaged pieces that were written again since the node started: {count}"
+            ),
+            "check the disk of backup.dir; the node's log names the pieces",
+        ));
+    }
+    lines.extend(backup.broken_points.iter().map(|name| {
+        warn(
+            format!("the restore point {name} can no longer be restored"),
+            "get the files that the node's log names from a copy of backup.dir, or delete the restore point",
+        )
+    }));
+    lines
+}
+
+fn schedule_line(subject: &str, backup: &BackupStatus, now: Timestamp) -> CheckResult {
     let line = |verdict, detail| CheckResult::new("backup", subject, verdict, detail);
     let last = backup.last_success.as_ref().and_then(|time| time.parse::<Timestamp>().ok());
     let age_s = last.map(|last| now.duration_since(last).as_secs().max(0));
@@ -75,6 +96,17 @@ mod tests {
         assert_eq!(verdicts(&backup), [Warn, Fail]);
         backup["last_success"] = Value::Null;
         assert_eq!(verdicts(&backup), [Fail, Fail]);
+    }
+
+    #[test]
+    fn repairs_and_broken_restore_points_warn() {
+        let backup = json!({"every_s": 3_600, "keep": 7, "failures": 0, "last_success": "1970-01-01T00:00:00Z",
+            "repaired_pieces": 2, "broken_points": ["a.point"]});
+        let lines =
+            lines("node 1", &serde_json::from_value(backup).unwrap(), Timestamp::UNIX_EPOCH);
+        let verdicts: Vec<_> = lines.iter().map(|line| line.verdict).collect();
+        assert_eq!(verdicts, [Verdict::Pass, Verdict::Warn, Verdict::Warn]);
+        assert_eq!(lines[2].detail, "the restore point a.point can no longer be restored");
     }
 
     #[test]

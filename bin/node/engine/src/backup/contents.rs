@@ -1,21 +1,13 @@
 //! Validates a whole backup before anything is created from it.
 
-use std::{
-    fs::File,
-    io::{BufReader, Read},
-    iter,
-    path::Path,
-};
+use std::{iter, path::Path};
 
 use chat::{CheckpointError, bots::incoming::HookView, limits::IMPORT_LEVEL, sealed::SealKeyId};
 use replication::{CheckpointHeader, Settings, TERM_MAX};
 use wal::{CheckpointId, IndexSet};
 
-use super::{BackupError, Head, Reader};
+use super::{BackupError, Head, Source};
 use crate::file_error::FileError;
-
-/// Size of the read buffer.
-const READ_BYTES: usize = 1 << 20;
 
 /// Summary of a validated backup.
 #[derive(Debug)]
@@ -24,6 +16,8 @@ pub struct Contents {
     pub head: Head,
     /// The cluster settings, if the backup has them.
     pub settings: Option<Settings>,
+    /// Whether it is a restore point, and not a single file.
+    pub is_point: bool,
     /// The feature level of the release that wrote it.
     pub level: u16,
     /// The checkpoint that every node of a new cluster begins with.
@@ -46,42 +40,50 @@ pub struct Contents {
     pub second_factors: usize,
 }
 
-/// Opens a backup.
-pub fn open(path: &Path) -> Result<Reader<BufReader<File>>, FileError> {
-    let file = File::open(path).map_err(FileError::io("open", path))?;
-    Reader::open(BufReader::with_capacity(READ_BYTES, file)).map_err(to_file_error(path))
-}
-
-/// Maps a backup error to a file error.
-pub fn to_file_error(path: &Path) -> impl Fn(BackupError) -> FileError {
-    move |error| match error {
-        BackupError::Unreadable { source, .. } => FileError::io("read", path)(source),
-        BackupError::NotABackup | BackupError::Newer { .. } | BackupError::NewerState => {
-            FileError::Other { path: path.to_path_buf(), problem: error.to_string() }
-        }
-        BackupError::Truncated { .. } | BackupError::Corrupt { .. } => {
-            FileError::Damaged { path: path.to_path_buf(), problem: error.to_string() }
-        }
-    }
-}
-
 impl Contents {
-    /// Reads and validates the whole file.
+    /// Reads and validates a whole backup file, or a restore point with all its pieces.
     pub fn of(path: &Path) -> Result<Self, FileError> {
-        Self::read(open(path)?).map_err(to_file_error(path))
+        Self::read(path, |source, live| {
+            source.check_pieces_exist()?;
+            let mut expected = live.range(0, source.head().index);
+            while let Some(entry) = source.entry()? {
+                if expected.next() != Some(entry.index) {
+                    return Err(source.damaged("the entries do not match the state"));
+                }
+            }
+            if expected.next().is_some() {
+                return Err(source.damaged("entries of the state are missing"));
+            }
+            Ok(())
+        })
     }
 
-    fn read(mut reader: Reader<impl Read>) -> Result<Self, BackupError> {
-        let head = reader.head().clone();
-        let damaged = |what| BackupError::Corrupt { offset: 0, what };
+    /// Validates a restore point and its list of pieces, without reading them.
+    pub(crate) fn of_point_alone(path: &Path) -> Result<Self, FileError> {
+        Self::read(path, |source, live| {
+            let is_complete = live.count(0, source.head().index) == source.head().entries;
+            let list = source.piece_list().filter(|_| is_complete);
+            if list.is_some_and(|list| list.pieces.iter().all(|piece| piece.matches(live))) {
+                return Ok(());
+            }
+            Err(source.damaged("the pieces do not match the state"))
+        })
+    }
+
+    fn read(
+        path: &Path,
+        check_entries: impl FnOnce(&mut Source, &IndexSet) -> Result<(), FileError>,
+    ) -> Result<Self, FileError> {
+        let mut source = Source::open(path)?;
+        let (head, settings) = (source.head().clone(), source.settings());
         if head.term > TERM_MAX.0 {
-            return Err(damaged("invalid term"));
+            return Err(source.damaged("invalid term"));
         }
         let start = CheckpointHeader::default().encode();
         let (mut bytes, mut checksum) = (start.len() as u64, crc32fast::Hasher::new());
         checksum.update(&start);
         let chunks = iter::from_fn(|| {
-            let chunk = reader.state().transpose()?;
+            let chunk = source.state().transpose()?;
             if let Ok(chunk) = &chunk {
                 bytes += chunk.len() as u64;
                 checksum.update(chunk);
@@ -90,24 +92,16 @@ impl Contents {
         });
         let state = chat::State::read_checkpoint(chunks).map_err(|error| match error {
             CheckpointError::Source(error) => error,
-            CheckpointError::UpgradeNeeded => BackupError::NewerState,
-            CheckpointError::Malformed { .. } => damaged("invalid state"),
+            CheckpointError::UpgradeNeeded => BackupError::NewerState.in_file(path),
+            CheckpointError::Malformed { .. } => source.damaged("invalid state"),
         })?;
         if state.applied() != head.index {
-            return Err(damaged("the state's index differs from the header"));
+            return Err(source.damaged("the state's index differs from the header"));
         }
         let live: IndexSet = state.live().collect();
-        let mut expected = live.range(0, head.index);
-        while let Some(entry) = reader.entry()? {
-            if expected.next() != Some(entry.index) {
-                return Err(damaged("the entries do not match the state"));
-            }
-        }
-        if expected.next().is_some() {
-            return Err(damaged("entries of the state are missing"));
-        }
-        drop(expected);
-        let digest = reader.digest().ok_or_else(|| damaged("missing end record"))?;
+        check_entries(&mut source, &live)?;
+        let is_point = source.piece_list().is_some();
+        let digest = source.finish()?;
         let id = CheckpointId {
             index: head.index,
             term: head.term,
@@ -116,9 +110,10 @@ impl Contents {
         };
         Ok(Self {
             head,
-            settings: reader.settings(),
+            settings,
+            is_point,
             // Only the settings tell a backup of release 0.3.0 from an older one.
-            level: state.data_level().max(reader.settings().map_or(0, |_| IMPORT_LEVEL)),
+            level: state.data_level().max(settings.map_or(0, |_| IMPORT_LEVEL)),
             id,
             live,
             digest,

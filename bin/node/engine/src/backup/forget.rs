@@ -1,11 +1,8 @@
-//! Copies a backup without the parts of its state that a restore gives up.
+//! Copies a backup into a single file, without the parts of its state that a restore gives up.
 
 use std::{io::Write as _, iter, path::Path};
 
-use super::{
-    Writer,
-    contents::{open, to_file_error},
-};
+use super::{Source, Writer};
 use crate::{
     durable_fs::{self, Access},
     file_error::FileError,
@@ -20,7 +17,7 @@ pub fn copy_reduced(
     to: &Path,
     reduce: impl FnOnce(chat::State) -> chat::State,
 ) -> Result<(), FileError> {
-    let mut reader = open(from)?;
+    let mut reader = Source::open(from)?;
     let mut out = Vec::new();
     let mut writer = Writer::begin(reader.head(), &mut out);
     if let Some(settings) = reader.settings() {
@@ -39,7 +36,7 @@ pub fn copy_reduced(
             writer.state(chunk, &mut out);
             flush(&mut out)
         })?;
-        while let Some(entry) = reader.entry().map_err(to_file_error(from))? {
+        while let Some(entry) = reader.entry()? {
             writer.entry(&entry, &mut out);
             flush(&mut out)?;
         }

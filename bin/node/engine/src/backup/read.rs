@@ -7,14 +7,15 @@ use std::io::{self, Read};
 use bytes::Bytes;
 use replication::{Settings, SettingsV1};
 use sha2::{Digest, Sha256};
-use wal::{Entry, EntryKind};
+use wal::Entry;
 
 use super::{
-    BACKUP_VERSION, BackupError, END, ENTRY, HEADER, Head, MAGIC, RECORD_BYTES_MAX,
-    RECORD_HEADER_BYTES, SETTINGS, STATE, record_crc,
+    BACKUP_VERSION, BackupError, DIRECTORY, END, ENTRY, HEADER, Head, MAGIC, PIECE, POINT_MAGIC,
+    Piece, PieceList, RECORD_BYTES_MAX, RECORD_HEADER_BYTES, SETTINGS, STATE, decode_entry,
+    record_crc,
 };
 
-/// A backup that is being read: first the state, then the entries.
+/// A backup that is being read: first the state, then the entries. A restore point has no entries of its own.
 #[derive(Debug)]
 pub struct Reader<R> {
     input: R,
@@ -28,6 +29,7 @@ pub struct Reader<R> {
     remaining: u64,
     head: Head,
     settings: Option<Settings>,
+    piece_list: Option<PieceList>,
 }
 
 #[derive(Debug)]
@@ -54,12 +56,13 @@ impl<R: Read> Reader<R> {
             remaining: 0,
             head,
             settings: None,
+            piece_list: None,
         };
         let magic = match reader.take(MAGIC.len()) {
             Err(BackupError::Truncated { .. }) => return Err(BackupError::NotABackup),
             magic => magic?,
         };
-        if magic != MAGIC[..] {
+        if magic != MAGIC[..] && magic != POINT_MAGIC[..] {
             return Err(BackupError::NotABackup);
         }
         let version = reader.take(4)?.first_chunk().map_or(0, |bytes| u32::from_le_bytes(*bytes));
@@ -79,7 +82,38 @@ impl<R: Read> Reader<R> {
                 Some(settings.ok_or_else(|| reader.damaged("the cluster settings are invalid"))?);
             reader.advance()?;
         }
+        if magic == POINT_MAGIC[..] {
+            reader.piece_list = Some(reader.read_piece_list()?);
+        }
         Ok(reader)
+    }
+
+    fn read_piece_list(&mut self) -> Result<PieceList, BackupError> {
+        let directory = self.next.directory().ok_or_else(|| self.damaged("invalid directory"))?;
+        let mut pieces = Vec::new();
+        self.advance()?;
+        while self.next.kind == PIECE {
+            let is_next = |piece: &Piece| {
+                self.last < piece.first
+                    && piece.last <= self.head.index
+                    && piece.entries <= self.remaining
+            };
+            let piece = Piece::decode(&self.next.body).filter(is_next);
+            let piece = piece.ok_or_else(|| self.damaged("invalid piece"))?;
+            (self.last, self.remaining) =
+                (piece.last, self.remaining.saturating_sub(piece.entries));
+            pieces.push(piece);
+            self.advance()?;
+        }
+        if self.remaining > 0 {
+            return Err(self.damaged("the list of pieces is incomplete"));
+        }
+        Ok(PieceList { directory, pieces })
+    }
+
+    /// The pieces, if this is a restore point.
+    pub const fn piece_list(&self) -> Option<&PieceList> {
+        self.piece_list.as_ref()
     }
 
     /// The cluster settings. Backups taken below feature level 7 have none.
@@ -113,7 +147,7 @@ impl<R: Read> Reader<R> {
         if self.next.kind == END {
             return self.check_end().map(|()| None);
         }
-        let entry = self.next.entry().filter(Entry::is_intact);
+        let entry = decode_entry(&self.next.body).filter(|_| self.next.kind == ENTRY);
         let entry = entry.ok_or_else(|| self.damaged("missing or invalid entry"))?;
         if entry.index <= self.last || entry.index > self.head.index || self.remaining == 0 {
             return Err(self.damaged("unexpected entry"));
@@ -205,18 +239,12 @@ impl Record {
         settings.check().is_ok().then_some(settings)
     }
 
-    fn entry(&self) -> Option<Entry> {
-        let (index, rest) = self.body.split_first_chunk().filter(|_| self.kind == ENTRY)?;
-        let (term, rest) = rest.split_first_chunk()?;
-        let (checksum, rest) = rest.split_first_chunk()?;
-        let (kind, payload) = rest.split_first()?;
-        Some(Entry {
-            index: u64::from_le_bytes(*index),
-            term: u64::from_le_bytes(*term),
-            kind: EntryKind::from_u8(*kind)?,
-            checksum: u32::from_le_bytes(*checksum),
-            payload: self.body.slice_ref(payload),
-        })
+    /// Accepts only a plain name, so that a restore point cannot refer to files elsewhere.
+    fn directory(&self) -> Option<String> {
+        let name = str::from_utf8(&self.body).ok().filter(|_| self.kind == DIRECTORY)?;
+        let is_plain = !matches!(name, "" | "." | "..")
+            && !name.contains(|sign: char| sign == '/' || sign.is_control());
+        is_plain.then(|| name.to_owned())
     }
 }
 

@@ -3,7 +3,9 @@
 use bytes::Bytes;
 use wal::{Entry, EntryKind};
 
-use super::{BackupError, Head, Reader, Writer, contents::Contents};
+use super::{
+    BackupError, Head, PieceBuilder, PieceList, Reader, Writer, contents::Contents, piece_entries,
+};
 
 /// A small backup with a header, a state and entries.
 fn sample() -> Vec<u8> {
@@ -27,6 +29,23 @@ fn with_state(state: &[u8]) -> Vec<u8> {
     }
     writer.end(&mut bytes);
     bytes
+}
+
+/// A restore point with two pieces in `directory`, and the contents of those.
+fn sample_point(directory: &str) -> (Vec<u8>, Vec<Bytes>) {
+    let head = Reader::open(&sample()[..]).unwrap().head().clone();
+    let piece = |index| {
+        let mut builder = PieceBuilder::default();
+        builder.add(&Entry::new(index, 1, EntryKind::Command, Bytes::from_static(b"hello")));
+        builder.finish().unwrap()
+    };
+    let (pieces, files) = [4, 9].map(piece).into_iter().unzip();
+    let list = PieceList { directory: directory.to_owned(), pieces };
+    let mut bytes = Vec::new();
+    let mut writer = Writer::begin_point(&head, None, &list, &mut bytes);
+    writer.state(b"the state", &mut bytes);
+    writer.end(&mut bytes);
+    (bytes, files)
 }
 
 /// The state and the indexes of the entries.
@@ -68,9 +87,32 @@ fn golden_bytes_of_version_1() {
     assert_eq!((&state[..], &indexes[..]), (&b"the state"[..], &[4, 9][..]));
 }
 
+/// The same holds for a restore point and its pieces.
+#[test]
+fn golden_bytes_of_a_restore_point() {
+    let (point, pieces) = sample_point("pieces");
+    let golden = include_str!("../../testdata/point-v1.hex").split("\n\n");
+    let golden: Vec<String> = golden.map(|file| file.split_whitespace().collect()).collect();
+    assert_eq!(golden, [&point[..], &pieces[0], &pieces[1]].map(hex::encode));
+    assert_eq!(read(&point).unwrap().0, b"the state");
+    assert_eq!(piece_entries(&pieces[1]).unwrap()[0].index, 9);
+}
+
+#[test]
+fn a_restore_point_cannot_name_pieces_elsewhere() {
+    for directory in ["", "..", "../pieces", "/pieces", "a\nb"] {
+        let error = read(&sample_point(directory).0).unwrap_err().to_string();
+        assert!(error.starts_with("invalid directory"), "{directory}: {error}");
+    }
+}
+
 #[test]
 fn every_bit_flip_and_truncation_is_reported_with_its_offset() {
-    let bytes = sample();
+    check_damage_is_reported(&sample());
+    check_damage_is_reported(&sample_point("pieces").0);
+}
+
+fn check_damage_is_reported(bytes: &[u8]) {
     for at in 0..bytes.len() {
         let error = read(&bytes[..at]).unwrap_err();
         let is_reported = match &error {
@@ -83,7 +125,7 @@ fn every_bit_flip_and_truncation_is_reported_with_its_offset() {
         };
         assert!(is_reported, "truncated at {at}: {error}");
         for bit in 0..8 {
-            let mut damaged = bytes.clone();
+            let mut damaged = bytes.to_vec();
             damaged[at] ^= 1 << bit;
             let error = read(&damaged).unwrap_err();
             let is_reported = match &error {
@@ -96,7 +138,7 @@ fn every_bit_flip_and_truncation_is_reported_with_its_offset() {
             assert!(is_reported, "bit {bit} of byte {at}: {error}");
         }
     }
-    let longer = [&bytes[..], b"\0"].concat();
+    let longer = [bytes, b"\0"].concat();
     let error = read(&longer).unwrap_err();
     assert_eq!(error.to_string(), format!("trailing data at byte {}", bytes.len()));
 }

@@ -5,8 +5,8 @@ use sha2::{Digest, Sha256};
 use wal::Entry;
 
 use super::{
-    BACKUP_VERSION, END, ENTRY, HEADER, Head, MAGIC, RECORD_BYTES_MAX, RECORD_HEADER_BYTES,
-    SETTINGS, STATE, record_crc,
+    BACKUP_VERSION, DIRECTORY, END, ENTRY, HEADER, Head, MAGIC, PIECE, POINT_MAGIC, PieceList,
+    RECORD_BYTES_MAX, RECORD_HEADER_BYTES, SETTINGS, STATE, entry_prefix, record_crc,
 };
 
 /// A backup that is being written. Each call adds its bytes to `out`.
@@ -20,9 +20,32 @@ impl Writer {
     /// Writes the header. The state must follow, then the entries.
     #[must_use]
     pub fn begin(head: &Head, out: &mut Vec<u8>) -> Self {
+        Self::with_header(MAGIC, head, out)
+    }
+
+    /// Writes everything that precedes the state of a restore point. No entries may follow the state.
+    #[must_use]
+    pub fn begin_point(
+        head: &Head,
+        settings: Option<Settings>,
+        list: &PieceList,
+        out: &mut Vec<u8>,
+    ) -> Self {
+        let mut writer = Self::with_header(POINT_MAGIC, head, out);
+        if let Some(settings) = settings {
+            writer.settings(settings, out);
+        }
+        writer.record(DIRECTORY, &[list.directory.as_bytes()], out);
+        for piece in &list.pieces {
+            writer.record(PIECE, &[&piece.encode()], out);
+        }
+        writer
+    }
+
+    fn with_header(magic: [u8; 8], head: &Head, out: &mut Vec<u8>) -> Self {
         let mut writer = Self { digest: Sha256::new(), offset: 0 };
         let start = out.len();
-        out.extend_from_slice(&MAGIC);
+        out.extend_from_slice(&magic);
         out.extend_from_slice(&BACKUP_VERSION.to_le_bytes());
         writer.track_written(out, start);
         let Head { index, term, time_us, entries, cluster_name } = head;
@@ -47,10 +70,7 @@ impl Writer {
 
     /// Writes the next entry.
     pub fn entry(&mut self, entry: &Entry, out: &mut Vec<u8>) {
-        let Entry { index, term, kind, checksum, payload } = entry;
-        let numbers = [index, term].map(|number| number.to_le_bytes());
-        let (checksum, kind) = (checksum.to_le_bytes(), [*kind as u8]);
-        self.record(ENTRY, &[numbers.as_flattened(), &checksum, &kind, payload], out);
+        self.record(ENTRY, &[&entry_prefix(entry), &entry.payload], out);
     }
 
     /// Writes the end record.

@@ -18,6 +18,9 @@ use super::{
 };
 
 pub(super) const KEEP: NumericSetting = setting("backup.keep", 7, 1, 1_000, "backups");
+/// The fewest restore points that are kept. With only one, a copy of the directory that overlaps a backup could have
+/// neither the old one nor the new one complete.
+const POINTS_MIN: u64 = 2;
 const EVERY_DEFAULT: Duration = Duration::from_hours(24);
 const EVERY: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_hours(366 * 24);
 
@@ -30,6 +33,8 @@ pub struct Backup {
     pub every: Duration,
     /// The number of backups that are kept.
     pub keep: u64,
+    /// Whether backups are restore points that share their pieces, and not single files.
+    pub incremental: bool,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -38,6 +43,8 @@ pub(super) struct RawBackup {
     pub(super) dir: Option<Spanned<String>>,
     every: Option<Spanned<String>>,
     keep: Option<Spanned<u64>>,
+    #[serde(default)]
+    incremental: bool,
 }
 
 pub(super) fn check(
@@ -57,10 +64,12 @@ pub(super) fn check(
             )
         })
     });
+    let keep = number(source, KEEP.key, raw.keep.as_ref())?;
     Ok(Backup {
         dir: dir.transpose()?,
         every: every.transpose()?.unwrap_or(EVERY_DEFAULT),
-        keep: number(source, KEEP.key, raw.keep.as_ref())?,
+        keep: if raw.incremental { keep.max(POINTS_MIN) } else { keep },
+        incremental: raw.incremental,
     })
 }
 
@@ -118,6 +127,8 @@ mod tests {
         assert_eq!(read("every = '1s'").unwrap().every, *EVERY.start());
         assert_eq!(read("every = '366d'").unwrap().every, *EVERY.end());
         assert_eq!(read("keep = 1000").unwrap().keep, KEEP.max);
+        assert_eq!(read("keep = 1").unwrap().keep, 1);
+        assert_eq!(read("keep = 1\nincremental = true").unwrap().keep, POINTS_MIN);
         for line in [
             "every = '999ms'",
             "every = '366d 1s'",

@@ -128,6 +128,16 @@ impl BodyReader {
         self.live.count(first, last.min(self.at.index.0))
     }
 
+    /// The live entries.
+    pub(crate) const fn live(&self) -> &IndexSet {
+        &self.live
+    }
+
+    /// Reads only these of the live entries from now on.
+    pub(crate) fn narrow(&mut self, wanted: IndexSet) {
+        self.live = wanted;
+    }
+
     /// Counts the entries that remain to be read.
     pub(crate) fn remaining(&self) -> u64 {
         self.live.count(self.after.saturating_add(1), self.at.index.0)

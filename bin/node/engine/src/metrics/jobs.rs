@@ -17,6 +17,7 @@ pub(crate) struct Jobs {
     backup_last_success: IntGauge,
     backup_size: IntGauge,
     backup_failures: IntGauge,
+    backup_broken_points: IntGauge,
     acme_enabled: IntGauge,
     acme_issued: IntGauge,
     acme_failures: IntGauge,
@@ -49,6 +50,11 @@ impl Jobs {
                 "backup_failures",
                 "Consecutive failures of scheduled backups",
             ),
+            backup_broken_points: gauge(
+                registry,
+                "backup_broken_points",
+                "Restore points that can no longer be restored, counted up to 16",
+            ),
             acme_enabled: gauge(
                 registry,
                 "acme_enabled",
@@ -78,6 +84,7 @@ impl Jobs {
         self.backup_last_success.set(last_success_us.unwrap_or(0) / SECOND_US);
         self.backup_size.set(status.size_bytes.unwrap_or(0));
         self.backup_failures.set(status.failures.into());
+        self.backup_broken_points.set(status.broken_points.len() as u64);
     }
 
     pub(crate) fn sample_acme(&self, status: &AcmeStatus) {

@@ -13,7 +13,7 @@ pub struct BackupStatus {
     /// The time of the newest verified backup. Absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_success: Option<String>,
-    /// The size of that backup.
+    /// The size of that backup. That of a restore point includes its pieces.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub size_bytes: Option<u64>,
     /// The number of failures since that backup, or since the node started.
@@ -21,11 +21,24 @@ pub struct BackupStatus {
     /// The reason for the last of these failures. Absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
+    /// The number of missing or damaged pieces that were written again since the node started.
+    pub repaired_pieces: u64,
+    /// The file names of the restore points that can no longer be restored, at most 16.
+    pub broken_points: Vec<String>,
 }
 
 impl BackupStatus {
     /// The status of a schedule without any attempts.
     pub(crate) const fn new(every_s: u64, keep: u64) -> Self {
-        Self { every_s, keep, last_success: None, size_bytes: None, failures: 0, error: None }
+        Self {
+            every_s,
+            keep,
+            last_success: None,
+            size_bytes: None,
+            failures: 0,
+            error: None,
+            repaired_pieces: 0,
+            broken_points: Vec::new(),
+        }
     }
 }

@@ -20,11 +20,17 @@ const AUDIT_WAIT: Duration = Duration::from_secs(1);
 
 /// A snapshot of the state, log and history.
 #[derive(Debug)]
+pub(crate) struct BackupData {
+    pub(crate) head: Head,
+    pub(crate) settings: Option<replication::Settings>,
+    pub(crate) state: chat::State,
+    pub(crate) bodies: BodyReader,
+}
+
+/// A backup that is ready to be written as a single file.
+#[derive(Debug)]
 pub struct Backup {
-    head: Head,
-    settings: Option<replication::Settings>,
-    state: chat::State,
-    bodies: BodyReader,
+    pub(crate) data: BackupData,
     /// The download that this backup is for, or `None` for a scheduled backup.
     download: Option<Download>,
 }
@@ -117,14 +123,15 @@ impl Service {
         // Until every node is upgraded, the previous release must be able to restore the backup.
         let core = self.inner.core.borrow().clone();
         let settings = (core.level >= ACCESS_LEVEL).then_some(core.config.settings);
-        Ok(Backup { head, settings, state: state.without_sessions(), bodies, download: None })
+        let data = BackupData { head, settings, state: state.without_sessions(), bodies };
+        Ok(Backup { data, download: None })
     }
 }
 
 impl Backup {
     /// The last entry that the backup covers.
     pub const fn index(&self) -> u64 {
-        self.head.index
+        self.data.head.index
     }
 
     /// Writes the backup in chunks.
@@ -135,7 +142,7 @@ impl Backup {
         self,
         mut send: impl FnMut(Bytes) -> Result<(), E>,
     ) -> Result<(), BackupFailed<E>> {
-        let Self { head, settings, state, mut bodies, download } = self;
+        let Self { data: BackupData { head, settings, state, mut bodies }, download } = self;
         let mut out = Vec::with_capacity(2 * CHUNK_BYTES);
         let mut send = |out: &mut Vec<u8>, bytes_min: usize| {
             if out.len() < bytes_min {

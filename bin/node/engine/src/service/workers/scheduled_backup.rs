@@ -6,6 +6,8 @@
 //! - all file access is on a thread of its own, so a hung network mount delays neither requests nor shutdown.
 
 mod directory;
+mod incremental;
+mod pieces;
 #[cfg(test)]
 mod tests;
 mod writer;
@@ -18,15 +20,16 @@ use std::{
     time::Duration,
 };
 
-use chat::limits::SECOND_US;
+use chat::limits::{SAFEGUARDS_LEVEL, SECOND_US};
 use election::StoreId;
 use tokio::{
     sync::{oneshot, watch},
-    time::{Instant, sleep, sleep_until},
+    time::{Instant, sleep, sleep_until, timeout},
 };
 
 use self::{
     directory::{BackupFile, Directory},
+    pieces::{Broken, Inventory, Turn},
     writer::Written,
 };
 use crate::{
@@ -46,6 +49,8 @@ const RETRY_DELAY_MIN: Duration = Duration::from_secs(5);
 const RETRY_DELAY_MAX: Duration = Duration::from_hours(1);
 /// The thread's niceness: it yields to requests, but still finishes on a busy machine.
 const NICE: i32 = 10;
+/// The number of broken restore points that the status names.
+const BROKEN_POINTS_MAX: usize = 16;
 
 /// The reason why a scheduled backup failed.
 #[derive(Debug, thiserror::Error)]
@@ -67,6 +72,10 @@ enum ScheduledError {
     NoSpace { free: u64, floor: u64 },
     #[error("backup.dir")]
     File(#[from] FileError),
+    #[error(
+        "no piece is deleted while a restore point in backup.dir is unreadable; repair or remove it"
+    )]
+    UnreadablePoint(#[source] FileError),
     #[error(transparent)]
     Snapshot(ReadError),
     #[error(transparent)]
@@ -109,14 +118,28 @@ impl Service {
             record_success(&mut status, &newest);
         }
         let mut failed_writes = 0;
+        if config.backup.incremental {
+            // A new or upgraded cluster reaches the level of restore points in a moment, unless it is held.
+            let mut core = self.inner.core.clone();
+            let is_reached =
+                async { core.wait_for(|core| core.level >= SAFEGUARDS_LEVEL).await.is_ok() };
+            drop(timeout(QUORUM_TIMEOUT, is_reached).await);
+        }
         loop {
+            match clean(dir.clone(), config.clone(), store).await {
+                Ok(broken) => record_broken(&mut status, &broken),
+                // The attempt's own error explains more. At startup, the first attempt reports an unusable directory.
+                Err(_) if status.error.is_some() || status.last_success.is_none() => {}
+                Err(error) => record_failure(&mut status, &error),
+            }
             *self.backup_status() = Some(status.clone());
             sleep_until(due).await;
             let started = Instant::now();
             match self.attempt(dir.clone(), config.clone(), store).await {
-                Ok(Written { file, index, rotation }) => {
+                Ok(Written { file, index, added_bytes, repaired_pieces, rotation }) => {
                     let (path, bytes) = (file.path.display(), file.bytes);
-                    tracing::info!(%path, bytes, index, "scheduled backup completed");
+                    tracing::info!(%path, bytes, added_bytes, index, "scheduled backup completed");
+                    status.repaired_pieces += repaired_pieces;
                     record_success(&mut status, &file);
                     // Not retried early: that would only add files to a directory that cannot be cleaned.
                     if let Err(error) = rotation {
@@ -143,12 +166,10 @@ impl Service {
         config: Config,
         store: StoreId,
     ) -> Result<Written, ScheduledError> {
-        let deadline = Instant::now() + QUORUM_TIMEOUT;
-        while let Err(error) = self.barrier(deadline).await {
-            if Instant::now() + QUORUM_POLL_INTERVAL >= deadline {
-                return Err(ScheduledError::NoQuorum(error));
-            }
-            sleep(QUORUM_POLL_INTERVAL).await;
+        self.await_quorum().await?;
+        // The previous release must be able to restore the backups of a held cluster.
+        if config.backup.incremental && self.inner.core.borrow().level >= SAFEGUARDS_LEVEL {
+            return self.take_restore_point(dir, config, store).await;
         }
         let service = self.clone();
         on_thread(move |is_cancelled| {
@@ -157,12 +178,72 @@ impl Service {
             let backup = service.backup(true).map_err(ScheduledError::Snapshot)?;
             drop(service);
             // Only now, because the snapshot takes a lock that requests need.
-            if let Err(error) = rustix::process::setpriority_process(None, NICE) {
-                tracing::debug!(%error, "cannot lower the priority of the backup thread");
-            }
+            lower_priority();
             writer::store(&directory, now_s(), is_cancelled, |send| backup.write(send))
         })
         .await
+    }
+
+    async fn await_quorum(&self) -> Result<(), ScheduledError> {
+        let deadline = Instant::now() + QUORUM_TIMEOUT;
+        while let Err(error) = self.barrier(deadline).await {
+            if Instant::now() + QUORUM_POLL_INTERVAL >= deadline {
+                return Err(ScheduledError::NoQuorum(error));
+            }
+            sleep(QUORUM_POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+
+    async fn take_restore_point(
+        &self,
+        dir: PathBuf,
+        config: Config,
+        store: StoreId,
+    ) -> Result<Written, ScheduledError> {
+        // This precedes the snapshot, which keeps deleted history files on the data disk while it exists.
+        let (directory, inventory) = on_thread(move |is_cancelled| {
+            lower_priority();
+            let directory = Directory::open(dir, &config, store)?;
+            let turn = Turn { sequence: directory.next_sequence()?, every: config.backup.every };
+            let inventory = Inventory::take(&directory, Some(turn), is_cancelled)?;
+            Ok((directory, inventory))
+        })
+        .await?;
+        // The verification may have taken long.
+        self.await_quorum().await?;
+        let service = self.clone();
+        on_thread(move |is_cancelled| {
+            let data = service.backup(true).map_err(ScheduledError::Snapshot)?.data;
+            let time_s = now_s();
+            lower_priority();
+            let reusable =
+                incremental::reusable_pieces(&directory, data.bodies.live(), &service.inner.store)?;
+            drop(service);
+            incremental::store(&directory, &inventory, (data, reusable), time_s, is_cancelled)
+        })
+        .await
+    }
+}
+
+/// Deletes surplus backups and the pieces that only they or a failed attempt had. Returns the broken restore points.
+async fn clean(
+    dir: PathBuf,
+    config: Config,
+    store: StoreId,
+) -> Result<Vec<Broken>, ScheduledError> {
+    on_thread(move |is_cancelled| {
+        lower_priority();
+        let directory = Directory::open(dir, &config, store)?;
+        directory.rotate()?;
+        Inventory::take(&directory, None, is_cancelled)?.clean(&directory, is_cancelled)
+    })
+    .await
+}
+
+fn lower_priority() {
+    if let Err(error) = rustix::process::setpriority_process(None, NICE) {
+        tracing::debug!(%error, "cannot lower the priority of the backup thread");
     }
 }
 
@@ -196,11 +277,16 @@ fn retry_delay(every: Duration, failures: u32) -> Duration {
 }
 
 fn record_success(status: &mut BackupStatus, file: &BackupFile) {
-    *status = BackupStatus {
-        last_success: rfc3339_seconds(file.time_s),
-        size_bytes: Some(file.bytes),
-        ..BackupStatus::new(status.every_s, status.keep)
-    };
+    (status.last_success, status.size_bytes) = (rfc3339_seconds(file.time_s), Some(file.bytes));
+    (status.failures, status.error) = (0, None);
+}
+
+fn record_broken(status: &mut BackupStatus, broken: &[Broken]) {
+    let named = || broken.iter().rev().take(BROKEN_POINTS_MAX);
+    for Broken { name, reason } in named().filter(|it| !status.broken_points.contains(&it.name)) {
+        tracing::error!(name, reason, "a restore point can no longer be restored");
+    }
+    status.broken_points = named().map(|it| it.name.clone()).collect();
 }
 
 fn record_failure(status: &mut BackupStatus, error: &ScheduledError) {

@@ -5,12 +5,16 @@
 //! name, cluster id, node, store id, sequence number, time
 //! ```
 //!
+//! A restore point has the same name with `.point`, and its pieces are in `team-5f3a09c2-node1-c81d4e7b-pieces`. Both
+//! kinds share the sequence numbers and the rotation, so a node can change between them.
+//!
 //! Invariants:
 //! - only files with this cluster's, node's and store's id are deleted. So the directory can be shared, and a team
 //!   that starts empty from the same genesis never deletes the backups of the lost one;
 //! - the sequence number orders the files, so a wrong clock never makes the newest backup look old.
 
 use std::{
+    ffi::OsString,
     fs, io,
     os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
@@ -21,6 +25,7 @@ use jiff::{Timestamp, civil::DateTime, tz::Offset};
 
 use super::ScheduledError;
 use crate::{
+    backup::Source,
     config::{Config, Storage, size},
     durable_fs,
     file_error::FileError,
@@ -32,7 +37,8 @@ pub(super) const FREE_BYTES_MIN: u64 = 64 << 20;
 /// The `statfs` magic numbers of btrfs and ZFS. Their subvolumes have separate device numbers, but share free space.
 const POOLED_FILE_SYSTEMS: [i128; 2] = [0x9123_683e, 0x2fc1_2fc1];
 const TIME_FORMAT: &str = "%Y%m%dT%H%M%SZ";
-const BACKUP_SUFFIX: &str = ".backup";
+pub(super) const BACKUP_SUFFIX: &str = ".backup";
+pub(super) const POINT_SUFFIX: &str = ".point";
 const TEMPORARY_SUFFIX: &str = ".tmp";
 
 /// The backup directory, as one node uses it.
@@ -50,9 +56,10 @@ pub(super) struct Directory {
 #[derive(Debug)]
 pub(super) struct BackupFile {
     pub(super) path: PathBuf,
-    sequence: u64,
+    pub(super) sequence: u64,
     /// The time of its snapshot, in seconds since 1970.
     pub(super) time_s: i64,
+    /// Its size, which [`Directory::newest`] gives with the pieces of a restore point.
     pub(super) bytes: u64,
 }
 
@@ -88,7 +95,35 @@ impl Directory {
     }
 
     pub(super) fn newest(&self) -> Result<Option<BackupFile>, ScheduledError> {
-        Ok(self.backups()?.pop())
+        Ok(self.backups()?.pop().map(|file| {
+            let source = Source::open(&file.path).ok();
+            let pieces = source.iter().filter_map(Source::piece_list).flat_map(|list| &list.pieces);
+            BackupFile { bytes: file.bytes + pieces.map(|piece| piece.bytes).sum::<u64>(), ..file }
+        }))
+    }
+
+    pub(super) fn next_sequence(&self) -> Result<u64, FileError> {
+        Ok(self.backups()?.last().map_or(1, |newest| newest.sequence.saturating_add(1)))
+    }
+
+    /// The name of the directory with this node's pieces.
+    pub(super) fn pieces_name(&self) -> String {
+        format!("{}pieces", self.prefix)
+    }
+
+    /// The names of all restore points that may list this node's pieces. They include those that an operator has
+    /// copied or renamed to keep them, but not the scheduled ones of other nodes.
+    pub(super) fn point_names(&self) -> Result<Vec<OsString>, FileError> {
+        let mut names = file_names(&self.path)?;
+        names.retain(|name| {
+            let name = name.to_string_lossy();
+            let is_scheduled = name
+                .rmatch_indices('-')
+                .nth(1)
+                .is_some_and(|(at, _)| name.get(at + 1..).and_then(parse_name).is_some());
+            name.ends_with(POINT_SUFFIX) && (name.contains(&self.prefix) || !is_scheduled)
+        });
+        Ok(names)
     }
 
     /// Fails unless `bytes` can be written without going below the floor.
@@ -110,15 +145,15 @@ impl Directory {
     pub(super) fn publish(
         &self,
         temporary: &Path,
+        suffix: &str,
         time_s: i64,
         bytes: u64,
     ) -> Result<BackupFile, ScheduledError> {
-        let sequence = self.newest()?.map_or(1, |newest| newest.sequence.saturating_add(1));
+        let sequence = self.next_sequence()?;
         let time = Timestamp::from_second(time_s).unwrap_or(Timestamp::MAX).strftime(TIME_FORMAT);
-        let path = self.path.join(format!("{}{sequence:06}-{time}{BACKUP_SUFFIX}", self.prefix));
+        let path = self.path.join(format!("{}{sequence:06}-{time}{suffix}", self.prefix));
         fs::rename(temporary, &path).map_err(FileError::io("create", &path))?;
-        let synced = fs::File::open(&self.path).and_then(|directory| directory.sync_all());
-        synced.map_err(FileError::io("fsync", &self.path))?;
+        sync_directory(&self.path)?;
         Ok(BackupFile { path, sequence, time_s, bytes })
     }
 
@@ -141,14 +176,11 @@ impl Directory {
     }
 
     /// This node's backups, oldest first.
-    fn backups(&self) -> Result<Vec<BackupFile>, FileError> {
+    pub(super) fn backups(&self) -> Result<Vec<BackupFile>, FileError> {
         let parse = |(rest, path): (String, PathBuf)| {
-            let (sequence, time) = rest.strip_suffix(BACKUP_SUFFIX)?.split_once('-')?;
-            let time =
-                Offset::UTC.to_timestamp(DateTime::strptime(TIME_FORMAT, time).ok()?).ok()?;
+            let (sequence, time_s) = parse_name(&rest)?;
             let bytes = fs::symlink_metadata(&path).ok().filter(fs::Metadata::is_file)?.len();
-            let sequence = sequence.parse().ok()?;
-            Some(BackupFile { path, sequence, time_s: time.as_second(), bytes })
+            Some(BackupFile { path, sequence, time_s, bytes })
         };
         let mut backups: Vec<_> = self.own_files()?.into_iter().filter_map(parse).collect();
         backups.sort_by_key(|backup| backup.sequence);
@@ -157,16 +189,34 @@ impl Directory {
 
     /// The files whose names have this node's prefix, each with the rest of its name.
     fn own_files(&self) -> Result<Vec<(String, PathBuf)>, FileError> {
-        let mut files = Vec::new();
-        for entry in fs::read_dir(&self.path).map_err(FileError::io("list", &self.path))? {
-            let entry = entry.map_err(FileError::io("list", &self.path))?;
-            let name = entry.file_name();
-            if let Some(rest) = name.to_str().and_then(|name| name.strip_prefix(&self.prefix)) {
-                files.push((rest.to_owned(), entry.path()));
-            }
-        }
-        Ok(files)
+        let own = |name: &OsString| {
+            Some((name.to_str()?.strip_prefix(&self.prefix)?.to_owned(), self.path.join(name)))
+        };
+        Ok(file_names(&self.path)?.iter().filter_map(own).collect())
     }
+}
+
+/// Parses the part of a backup's name that follows the prefix into its sequence number and time.
+fn parse_name(rest: &str) -> Option<(u64, i64)> {
+    let stem = rest.strip_suffix(BACKUP_SUFFIX).or_else(|| rest.strip_suffix(POINT_SUFFIX))?;
+    let (sequence, time) = stem.split_once('-')?;
+    let time = Offset::UTC.to_timestamp(DateTime::strptime(TIME_FORMAT, time).ok()?).ok()?;
+    Some((sequence.parse().ok()?, time.as_second()))
+}
+
+/// The names in a directory, sorted.
+pub(super) fn file_names(path: &Path) -> Result<Vec<OsString>, FileError> {
+    let names = fs::read_dir(path).and_then(|entries| {
+        entries.map(|entry| Ok(entry?.file_name())).collect::<io::Result<Vec<_>>>()
+    });
+    let mut names = names.map_err(FileError::io("list", path))?;
+    names.sort();
+    Ok(names)
+}
+
+pub(super) fn sync_directory(path: &Path) -> Result<(), FileError> {
+    let synced = fs::File::open(path).and_then(|directory| directory.sync_all());
+    synced.map_err(FileError::io("fsync", path))
 }
 
 /// The free space that backups leave on the data disk. The log can still grow by a whole reserve and a segment before

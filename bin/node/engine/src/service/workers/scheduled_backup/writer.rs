@@ -18,7 +18,7 @@ use rustix::fs::{Advice, fadvise};
 
 use super::{
     ScheduledError,
-    directory::{BackupFile, Directory},
+    directory::{BACKUP_SUFFIX, BackupFile, Directory},
 };
 use crate::{
     backup::contents::Contents,
@@ -41,11 +41,15 @@ pub(super) struct Written {
     pub(super) file: BackupFile,
     /// The last entry that it covers.
     pub(super) index: u64,
+    /// The bytes that it added to the directory.
+    pub(super) added_bytes: u64,
+    /// The number of missing or damaged pieces that it wrote again.
+    pub(super) repaired_pieces: u64,
     /// The result of deleting the older backups.
     pub(super) rotation: Result<(), ScheduledError>,
 }
 
-/// Stores the backup that `produce` writes as the newest in the directory.
+/// Stores the single file that `produce` writes as the newest backup in the directory.
 pub(super) fn store(
     directory: &Directory,
     time_s: i64,
@@ -55,14 +59,33 @@ pub(super) fn store(
     // Frees space after `keep` was lowered. A failure must not prevent the backup, and is reported below if it recurs.
     drop(directory.rotate());
     directory.check_space(0)?;
-    let temporary = directory.temporary_path();
-    let stored = write(directory, &temporary, is_cancelled, produce).and_then(|bytes| {
-        let index = verify(&temporary)?;
-        Ok((directory.publish(&temporary, time_s, bytes)?, index))
-    });
+    let produce = |sink: Sink<'_>| {
+        produce(sink).map_err(|failed| match failed {
+            BackupFailed::Send(error) => error,
+            BackupFailed::Access(_) => unreachable!("only a download has a caller"),
+            BackupFailed::BodyReader(error) => ScheduledError::Body(error),
+        })
+    };
+    let (file, index) = through_temporary(directory, is_cancelled, produce, |path, bytes| {
+        let index = uncached(path, Contents::of)?.head.index;
+        Ok((directory.publish(path, BACKUP_SUFFIX, time_s, bytes)?, index))
+    })?;
+    let added_bytes = file.bytes;
+    Ok(Written { file, index, added_bytes, repaired_pieces: 0, rotation: directory.rotate() })
+}
+
+/// Writes a temporary file, and passes its path and size to `publish`, which must verify and rename it.
+pub(super) fn through_temporary<T>(
+    directory: &Directory,
+    is_cancelled: &dyn Fn() -> bool,
+    produce: impl FnOnce(Sink<'_>) -> Result<(), ScheduledError>,
+    publish: impl FnOnce(&Path, u64) -> Result<T, ScheduledError>,
+) -> Result<T, ScheduledError> {
+    let path = directory.temporary_path();
+    let published =
+        write(directory, &path, is_cancelled, produce).and_then(|bytes| publish(&path, bytes));
     // If the removal fails too, the next attempt repeats it.
-    let (file, index) = stored.inspect_err(|_| drop(fs::remove_file(&temporary)))?;
-    Ok(Written { file, index, rotation: directory.rotate() })
+    published.inspect_err(|_| drop(fs::remove_file(&path)))
 }
 
 /// Writes and fsyncs the file, and returns its size.
@@ -70,11 +93,11 @@ fn write(
     directory: &Directory,
     path: &Path,
     is_cancelled: &dyn Fn() -> bool,
-    produce: impl FnOnce(Sink<'_>) -> Result<(), BackupFailed<ScheduledError>>,
+    produce: impl FnOnce(Sink<'_>) -> Result<(), ScheduledError>,
 ) -> Result<u64, ScheduledError> {
     let (mut written, mut synced) = (0, 0);
     durable_fs::write_file(path, Access::Private, |file| {
-        let produced = produce(&mut |chunk| {
+        produce(&mut |chunk| {
             if is_cancelled() {
                 return Err(ScheduledError::Interrupted);
             }
@@ -93,23 +116,21 @@ fn write(
                 thread::sleep(started.elapsed().min(PAUSE_MAX));
             }
             Ok(())
-        });
-        produced.map_err(|failed| match failed {
-            BackupFailed::Send(error) => error,
-            BackupFailed::Access(_) => unreachable!("only a download has a caller"),
-            BackupFailed::BodyReader(error) => ScheduledError::Body(error),
         })
     })?;
     Ok(written)
 }
 
-/// Validates the file on the disk as `node restore` does, and returns the last entry that it covers.
-fn verify(path: &Path) -> Result<u64, FileError> {
+/// Lets `read` see the file as it is on the disk.
+pub(super) fn uncached<T>(
+    path: &Path,
+    read: impl FnOnce(&Path) -> Result<T, FileError>,
+) -> Result<T, FileError> {
     let file = File::open(path).map_err(FileError::io("open", path))?;
     evict(&file);
-    let contents = Contents::of(path)?;
+    let result = read(path);
     evict(&file);
-    Ok(contents.head.index)
+    result
 }
 
 /// Drops a synced file from the page cache, where it would displace the log and hide a bad write.
