@@ -117,6 +117,7 @@ impl Service {
             due += first_delay(every, newest.time_s, now_s());
             record_success(&mut status, &newest);
         }
+        *self.backup_status() = Some(status.clone());
         let mut failed_writes = 0;
         if config.backup.incremental {
             // A new or upgraded cluster reaches the level of restore points in a moment, unless it is held.
@@ -157,6 +158,7 @@ impl Service {
                     due = Instant::now() + retry_delay(every, failed_writes);
                 }
             }
+            *self.backup_status() = Some(status.clone());
         }
     }
 

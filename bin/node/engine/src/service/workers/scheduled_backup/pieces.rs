@@ -141,6 +141,7 @@ impl Inventory {
                 Err(FileError::Io { source, .. }) if source.kind() == io::ErrorKind::NotFound => {
                     continue;
                 }
+                Err(_) if self.sizes.is_empty() => continue,
                 opened => opened.map_err(ScheduledError::UnreadablePoint)?,
             };
             let list = source.piece_list().filter(|list| list.directory == directory.pieces_name());
