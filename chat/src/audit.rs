@@ -17,6 +17,7 @@ use crate::{
     retention::RetentionPolicy,
     settings::Setting,
     state::State,
+    undo::Subject,
 };
 
 /// Audit log entries. The newest are kept.
@@ -199,6 +200,13 @@ pub enum AuditAction {
         /// The new retention.
         keep: RetentionPolicy,
     },
+    /// A pending action was undone or discarded before the end of its period.
+    UndoPeriodEnded {
+        /// The thing that it changes.
+        subject: Subject,
+        /// True if it took effect early, false if it was undone.
+        discarded: bool,
+    },
 }
 
 /// A change to an import. New variants are appended.
@@ -252,6 +260,7 @@ impl AuditAction {
                 | Self::MessageRemoved { .. }
                 | Self::Token { .. }
                 | Self::UserGroup { .. }
+                | Self::UndoPeriodEnded { subject: Subject::ChannelRetention(_), .. }
         )
     }
 
@@ -267,6 +276,7 @@ impl AuditAction {
             | Self::Token { account, .. }
             | Self::UserGroup { group: account, .. }
             | Self::EmojiRemoved { account } => (Some(account), None),
+            Self::UndoPeriodEnded { subject, .. } => (None, subject.channel()),
             Self::Hook { bot, conversation, .. } => (Some(bot), conversation),
             Self::ChannelSet { conversation }
             | Self::ChannelRetentionSet { conversation, .. }
@@ -404,6 +414,13 @@ impl State {
         full.map(|(first, _)| first).chain(oldest).max().copied().unwrap_or(0)
     }
 
+    /// The deletion of a private channel is audited, and the channel may since have been restored.
+    fn audited_channel_name(&self, id: ConversationId) -> Option<String> {
+        let is_private =
+            self.has_conversation(id) && self.conversation_known(id).is_private_channel();
+        self.channel_name(id).filter(|_| !is_private)
+    }
+
     /// The audit log before the entry `before`, newest first.
     ///
     /// # Errors
@@ -437,7 +454,7 @@ impl State {
                 user: account.and_then(|account| {
                     self.name(account).or_else(|| self.user_groups.name(account))
                 }),
-                channel: conversation.and_then(|id| self.channel_name(id)),
+                channel: conversation.and_then(|id| self.audited_channel_name(id)),
                 team_name: self.team_names.audited.get(&index).cloned(),
             }
         });

@@ -19,6 +19,7 @@ impl State {
             claims,
             api_tokens,
             scheduled,
+            undo,
             // Paused below. Their cursors stay, so that delivery can resume.
             webhooks: _,
             delivery_cursors: _,
@@ -68,6 +69,7 @@ impl State {
         claims.revoke(|_| true);
         api_tokens.retain_hooks();
         scheduled.mark_restored();
+        undo.mark_restored();
         self.pause_all_webhooks();
         self
     }

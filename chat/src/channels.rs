@@ -54,6 +54,8 @@ pub(crate) struct Channel {
     pub(crate) moderators: Map<AccountId, ()>,
     /// Whether this is a group DM, which is displayed by its members' names.
     pub(crate) is_group: bool,
+    /// Whether it is deleted and waits for the end of its undo period. It is then private and has no members.
+    pub(crate) is_deleted: bool,
 }
 
 impl Channel {
@@ -69,6 +71,7 @@ impl Channel {
             archived: false,
             moderators: Map::new(),
             is_group: false,
+            is_deleted: false,
         }
     }
 }
@@ -150,16 +153,7 @@ impl State {
         id: ConversationId,
     ) -> Option<Event> {
         self.remove_bots_from(entry, account, id);
-        let left = self.conversation_known_mut(id).remove_member(account);
-        let was_member = left.is_some();
-        let leaving = self.account_known_mut(account);
-        if let Some(wrote) = left.map(|member| member.wrote).filter(|wrote| wrote.count > 0) {
-            leaving.wrote.insert(id, wrote);
-        }
-        let was_listed = leaving.conversations.remove(&id).is_some();
-        assert!(was_member == was_listed, "an account's conversation list matches its memberships");
-        self.quotas.release_membership(account, id);
-        self.drop_follows_in(account, id);
+        let was_member = self.end_membership(account, id);
         if was_member && self.delete_if_abandoned(id) {
             self.tombstones.add_member(entry.index, account);
             let index = entry.index;
@@ -175,6 +169,21 @@ impl State {
             account,
             change: Change::Left,
         })
+    }
+
+    /// Removes every record of a membership, and returns whether there was one.
+    pub(crate) fn end_membership(&mut self, account: AccountId, id: ConversationId) -> bool {
+        let left = self.conversation_known_mut(id).remove_member(account);
+        let was_member = left.is_some();
+        let leaving = self.account_known_mut(account);
+        if let Some(wrote) = left.map(|member| member.wrote).filter(|wrote| wrote.count > 0) {
+            leaving.wrote.insert(id, wrote);
+        }
+        let was_listed = leaving.conversations.remove(&id).is_some();
+        assert!(was_member == was_listed, "an account's conversation list matches its memberships");
+        self.quotas.release_membership(account, id);
+        self.drop_follows_in(account, id);
+        was_member
     }
 
     /// Adds an account to a channel, unless it is already a member.
@@ -221,6 +230,12 @@ impl State {
         } else {
             Err(Rejection::NoSuchChannel)
         }
+    }
+
+    /// All channels by name, followed by those in their undo period.
+    pub(crate) fn stored_channels(&self) -> impl Iterator<Item = &ConversationId> {
+        let deleted = self.conversations.iter().filter(|(_, it)| it.is_deleted());
+        self.channels.values().chain(deleted.map(|(id, _)| id))
     }
 
     pub(crate) fn channel_at(&self, id: ConversationId) -> Option<&Channel> {

@@ -125,7 +125,18 @@ struct ConversationPart<'a> {
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
 enum KindPart<'a> {
     Direct(AccountId, AccountId),
-    Channel { name: &'a str, topic: &'a str, private: bool, created_us: u64 },
+    Channel {
+        name: &'a str,
+        topic: &'a str,
+        private: bool,
+        created_us: u64,
+    },
+    /// A channel in its undo period, whose name another one may have.
+    DeletedChannel {
+        name: &'a str,
+        topic: &'a str,
+        created_us: u64,
+    },
 }
 
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]

@@ -71,6 +71,16 @@ impl Conversation {
         self.members.len() > 0 || matches!(&self.kind, Kind::Channel(channel) if !channel.private)
     }
 
+    /// Whether it is a deleted channel in its undo period.
+    pub(crate) const fn is_deleted(&self) -> bool {
+        matches!(&self.kind, Kind::Channel(channel) if channel.is_deleted)
+    }
+
+    /// Whether its messages and files must stay on disk: it is readable, or it can be restored.
+    pub(crate) fn is_retained(&self) -> bool {
+        self.is_readable() || self.is_deleted()
+    }
+
     pub(crate) const fn is_archived(&self) -> bool {
         matches!(&self.kind, Kind::Channel(channel) if channel.archived)
     }
@@ -322,10 +332,10 @@ impl State {
         }
     }
 
-    /// Whether the conversation exists. The id of a deleted channel is never reused.
+    /// Whether the conversation exists and is not deleted. The id of a deleted channel is never reused.
     #[must_use]
     pub fn has_conversation(&self, conversation: ConversationId) -> bool {
-        self.conversations.contains_key(&conversation)
+        self.conversations.get(&conversation).is_some_and(|it| !it.is_deleted())
     }
 
     /// Whether an import is still adding messages to the conversation, so that nobody else can.
@@ -362,6 +372,7 @@ impl State {
     #[must_use]
     pub fn label(&self, reader: AccountId, id: ConversationId) -> Option<String> {
         let other = match &self.conversations.get(&id)?.kind {
+            Kind::Channel(channel) if channel.is_deleted => return None,
             Kind::Channel(channel) => return Some(format!("#{}", channel.name)),
             Kind::Direct(one, other) if *one == reader => other,
             Kind::Direct(one, other) if *other == reader => one,

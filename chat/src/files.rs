@@ -1,7 +1,8 @@
 //! Attachments: file metadata, and the log entries that hold the content.
 //!
 //! Invariants:
-//! - Every file is either readable by someone or still an upload. Unreadable files are removed immediately.
+//! - Every file is readable by someone, in a channel that can be restored, or still an upload. Other files are removed
+//!   immediately.
 //! - An attached file is complete and belongs to exactly one message.
 //! - `bytes` and `used` are the sums over all files.
 

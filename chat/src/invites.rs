@@ -283,7 +283,10 @@ pub(crate) const INVITES: Section = Section {
             && invite.used <= invite.uses
             && invite.uses <= INVITE_USES_MAX
             && invite.channels.len() <= INVITE_CHANNELS_MAX
-            && invite.channels.iter().all(|id| state.channel_at(*id).is_some())
+            && invite
+                .channels
+                .iter()
+                .all(|id| state.channel_at(*id).is_some_and(|it| !it.is_deleted))
             && state.invites.len() < INVITES_MAX;
         is_valid.then_some(())?;
         state.invites.push(token, invite).ok()

@@ -83,6 +83,7 @@ pub mod settings;
 pub mod sso;
 pub mod team;
 pub mod threads;
+pub mod undo;
 pub mod user_groups;
 
 // Queries across features.

@@ -3,7 +3,7 @@
 use crate::{id::AccountId, state::State};
 
 impl State {
-    /// The indexes of the entries with readable content, without duplicates and in no order. No query needs any
+    /// The indexes of the entries with content that is readable or can be restored, without duplicates and in no order. No query needs any
     /// other entry, now or later.
     ///
     /// Scans every message, file and image.
@@ -20,9 +20,9 @@ impl State {
 
     /// Those of [`texts`](Self::texts) after `index`. Decodes only the chunks of messages that have one.
     pub fn texts_after(&self, index: u64) -> impl Iterator<Item = u64> {
-        let readable =
-            self.conversations.values().filter(|conversation| conversation.is_readable());
-        let chunks = readable.flat_map(|conversation| conversation.posts.chunks(0, u64::MAX));
+        let retained =
+            self.conversations.values().filter(|conversation| conversation.is_retained());
+        let chunks = retained.flat_map(|conversation| conversation.posts.chunks(0, u64::MAX));
         let newer = chunks.filter(move |(_, chunk)| *chunk.texts().end() > index);
         let posts = newer.flat_map(|(first, chunk)| chunk.posts(first));
         posts.filter_map(move |post| post.text.filter(|text| *text > index))
@@ -30,9 +30,9 @@ impl State {
 
     /// The indexes from [`live`](Self::live), each with its author.
     pub fn written(&self) -> impl Iterator<Item = (u64, AccountId)> {
-        let readable =
-            self.conversations.values().filter(|conversation| conversation.is_readable());
-        let posts = readable.flat_map(|conversation| conversation.posts.after(0));
+        let retained =
+            self.conversations.values().filter(|conversation| conversation.is_retained());
+        let posts = retained.flat_map(|conversation| conversation.posts.after(0));
         let texts = posts.filter_map(|post| Some((post.text?, self.accounts.author(post.author)?)));
         texts
             .chain(self.files.entries())

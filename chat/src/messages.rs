@@ -288,7 +288,8 @@ impl State {
     /// Removes an account's hidden-message markers that point into deleted channels.
     fn purge_hidden(&mut self, account: AccountId) {
         let hidden = self.account_known(account).hidden.keys();
-        let stale: Vec<_> = hidden.filter(|(id, _)| !self.has_conversation(*id)).copied().collect();
+        let stale: Vec<_> =
+            hidden.filter(|(id, _)| !self.conversations.contains_key(id)).copied().collect();
         for key in stale {
             self.account_known_mut(account).hidden.remove(&key);
         }

@@ -26,6 +26,8 @@ pub enum Permission {
     SetErasureDeadline,
     /// Set the team's message retention.
     SetRetention,
+    /// Set the period in which destructive actions can be undone.
+    SetUndoPeriod,
     /// Set the file size limits and file retention.
     SetFileLimits,
     /// Remove custom emoji that others added.
@@ -110,7 +112,7 @@ pub enum Holders {
 }
 
 /// The scope of each team permission for members, admins and owners.
-pub const TEAM: [(Permission, [Scope; 3]); 20] = [
+pub const TEAM: [(Permission, [Scope; 3]); 21] = [
     (Permission::Invite, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),
     (Permission::Suspend, [Scope::Nobody, Scope::Members, Scope::Everybody]),
     (Permission::ResetPassword, [Scope::Nobody, Scope::Members, Scope::Everybody]),
@@ -120,6 +122,7 @@ pub const TEAM: [(Permission, [Scope; 3]); 20] = [
     (Permission::ManageUserGroups, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),
     (Permission::SetErasureDeadline, [Scope::Nobody, Scope::Nobody, Scope::Everybody]),
     (Permission::SetRetention, [Scope::Nobody, Scope::Nobody, Scope::Everybody]),
+    (Permission::SetUndoPeriod, [Scope::Nobody, Scope::Nobody, Scope::Everybody]),
     (Permission::SetFileLimits, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),
     (Permission::RemoveEmoji, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),
     (Permission::ViewAuditLog, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),

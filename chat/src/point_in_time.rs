@@ -81,6 +81,7 @@ impl State {
             webhooks: _,
             imports: _,
             claims: _,
+            undo: _,
         } = self;
         scheduled.remove_of(reader, |id, it| {
             current.scheduled_item(reader, id).is_none_or(|now| now.revision != it.revision)

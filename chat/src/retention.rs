@@ -18,6 +18,7 @@ use crate::{
     outcome::{Applied, CommandResponse, Event},
     rejection::Rejection,
     state::State,
+    undo::{Delayed, is_shorter},
 };
 
 /// Expired messages that one entry deletes.
@@ -35,6 +36,18 @@ pub enum RetentionPolicy {
         /// In microseconds.
         within_us: u64,
     },
+}
+
+impl RetentionPolicy {
+    /// The resulting period under the team's retention `team_us`, or `None` for forever.
+    pub(crate) fn period_us(self, is_capped: bool, team_us: Option<u64>) -> Option<u64> {
+        let own_us = match self {
+            Self::For { within_us } => Some(within_us),
+            Self::Forever => None,
+            Self::TeamDefault => team_us,
+        };
+        if is_capped { own_us.into_iter().chain(team_us).min() } else { own_us }
+    }
 }
 
 /// Deletes expired messages and notices. The leader proposes it, and the fold checks it against the entry's time.
@@ -61,14 +74,8 @@ impl State {
     /// A conversation's retention period in microseconds, or `None` for forever.
     #[must_use]
     pub fn retention_us(&self, id: ConversationId) -> Option<u64> {
-        let team_us = self.settings.retention_us;
-        let Some(retention) = self.retention.get(&id) else { return team_us };
-        let own_us = match retention.keep {
-            RetentionPolicy::For { within_us } => Some(within_us),
-            RetentionPolicy::Forever => None,
-            RetentionPolicy::TeamDefault => team_us,
-        };
-        if retention.is_capped { own_us.into_iter().chain(team_us).min() } else { own_us }
+        let ChannelRetention { keep, is_capped, .. } = self.channel_retention(id);
+        keep.period_us(is_capped, self.settings.retention_us)
     }
 
     /// Scans up to `count` conversations after `after` for messages that have expired at `now_us`. Returns a tick
@@ -172,6 +179,7 @@ impl State {
     /// does not lower it, so saving an unchanged setting never deletes messages.
     pub(crate) fn set_channel_retention(
         &mut self,
+        entry: Entry,
         by: AccountId,
         id: ConversationId,
         keep: RetentionPolicy,
@@ -180,17 +188,42 @@ impl State {
             limits::retention(within_us)?;
         }
         let before = self.channel_retention(id);
-        let deleted_upto = before.deleted_upto;
         let is_capped = self.level >= ACCESS_LEVEL
             && self.account_known(by).role != Role::Owner
             && keep != RetentionPolicy::TeamDefault
             && (before.is_capped || keep != before.keep);
+        // A team retention that is about to take effect counts too, or the channel would get only the rest of its period.
+        let teams_us = [
+            self.settings.retention_us,
+            self.undo.team_retention_us().or(self.settings.retention_us),
+        ];
+        let shortens = teams_us.into_iter().any(|team_us| {
+            is_shorter(
+                keep.period_us(is_capped, team_us),
+                before.keep.period_us(before.is_capped, team_us),
+            )
+        });
+        self.perform_or_delay(
+            entry,
+            by,
+            Delayed::ChannelRetention { channel: id, keep, is_capped },
+            shortens,
+        );
+        Ok(())
+    }
+
+    pub(crate) fn store_channel_retention(
+        &mut self,
+        id: ConversationId,
+        keep: RetentionPolicy,
+        is_capped: bool,
+    ) {
+        let deleted_upto = self.channel_retention(id).deleted_upto;
         if keep == RetentionPolicy::TeamDefault && deleted_upto == 0 {
             self.retention.remove(&id);
         } else {
             self.retention.insert(id, ChannelRetention { keep, deleted_upto, is_capped });
         }
-        Ok(())
     }
 
     fn channel_retention(&self, id: ConversationId) -> ChannelRetention {

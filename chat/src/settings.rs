@@ -11,10 +11,11 @@ use crate::{
     audit::AuditAction,
     checkpoint::section::{Section, all, item},
     id::AccountId,
-    limits::{self, SIGN_IN_LEVEL, TEAM_LEVEL},
+    limits::{self, SAFEGUARDS_LEVEL, SIGN_IN_LEVEL, TEAM_LEVEL},
     outcome::CommandResponse,
     permissions::Permission,
     state::State,
+    undo::{Delayed, Subject, is_shorter},
 };
 
 /// A setting and its new value, as used in commands and the audit log. New variants are appended.
@@ -35,6 +36,11 @@ pub enum Setting {
     RequireSecondFactor(bool),
     /// Let only owners log in with a password.
     SsoOnly(bool),
+    /// Delay destructive actions, so that they can be undone.
+    UndoWithin {
+        /// In microseconds; 0 for no delay.
+        within_us: u64,
+    },
 }
 
 impl Setting {
@@ -45,6 +51,7 @@ impl Setting {
             Self::Push(_) | Self::PushText(_) | Self::RequireSecondFactor(_) | Self::SsoOnly(_) => {
                 SIGN_IN_LEVEL
             }
+            Self::UndoWithin { .. } => SAFEGUARDS_LEVEL,
         }
     }
 }
@@ -87,13 +94,16 @@ impl State {
         match setting {
             Setting::KeepForever => {
                 self.check_permission(by, Permission::SetRetention)?;
+                self.undo.withdraw(Subject::TeamRetention);
                 self.settings.retention_us = None;
             }
             Setting::KeepFor { within_us } => {
                 self.check_permission(by, Permission::SetRetention)?;
                 limits::retention(within_us)?;
-                self.settings.retention_us = Some(within_us);
+                let shortens = is_shorter(Some(within_us), self.settings.retention_us);
+                self.perform_or_delay(entry, by, Delayed::TeamRetention { within_us }, shortens);
             }
+            Setting::UndoWithin { within_us } => self.set_undo_within(entry, by, within_us)?,
             Setting::Push(is_on) => self.enable_push(entry, by, is_on)?,
             Setting::PushText(is_on) => {
                 self.check_permission(by, Permission::SetPush)?;

@@ -55,6 +55,7 @@ use crate::{
     sso::{self, Identities, SsoSignup},
     team::{self, TeamNames},
     threads::{self, Threads},
+    undo::{self, Undo},
     user_groups::{self, UserGroups},
 };
 
@@ -143,6 +144,7 @@ pub struct State {
     /// The end of each account's last pause of notifications.
     pub(crate) pauses: Map<AccountId, u64>,
     pub(crate) scheduled: Schedules,
+    pub(crate) undo: Undo,
 }
 
 impl State {
@@ -195,6 +197,7 @@ impl State {
             user_groups: UserGroups::default(),
             pauses: Map::new(),
             scheduled: Schedules::default(),
+            undo: Undo::default(),
         }
     }
 
@@ -413,4 +416,8 @@ pub(crate) const SECTIONS: &[Section] = &[
     scheduled::store::RESTORED,
     level::REACHED_LEVEL,
     scheduled::store::SESSIONS,
+    undo::checkpoint::PERIOD,
+    undo::checkpoint::PENDING,
+    undo::checkpoint::MEMBERS,
+    undo::checkpoint::FOLLOWS,
 ];

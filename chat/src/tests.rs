@@ -46,5 +46,6 @@ mod team_setup;
 mod thread_model;
 mod threads;
 mod transcripts;
+mod undo;
 mod user_groups;
 mod webhooks;

@@ -83,6 +83,7 @@ impl State {
             claims: _,
             invites: _,
             images: _,
+            undo: _,
             // Removed by `remove_account`. The sessions take their push subscriptions along.
             accounts: _,
             tokens: _,
@@ -132,5 +133,6 @@ impl State {
         self.claims.remove_account(account);
         self.revoke_links_by(account);
         self.remove_avatar(account);
+        self.forget_former_member(account);
     }
 }

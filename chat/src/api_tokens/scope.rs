@@ -132,6 +132,8 @@ const fn team_action_needs_login(action: &TeamAction) -> bool {
         | TeamAction::SetAnnouncement { .. }
         | TeamAction::RevokeReset { .. }
         | TeamAction::DeleteChannel { .. }
+        | TeamAction::Undo { .. }
+        | TeamAction::Discard { .. }
         | TeamAction::SetTeamName { .. }
         | TeamAction::DropSecrets { .. }
         | TeamAction::AcceptInvite { .. } => true,

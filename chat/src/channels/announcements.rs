@@ -74,7 +74,7 @@ impl State {
 
 pub(crate) const ANNOUNCEMENTS: Section = Section {
     tag: 68,
-    items: |state| all(state.channels.values().filter(|id| state.is_announcement(**id))),
+    items: |state| all(state.stored_channels().filter(|id| state.is_announcement(**id))),
     load: |state, bytes| {
         let id = item::<ConversationId>(bytes)?;
         state.channel_at(id)?;

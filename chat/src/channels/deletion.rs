@@ -1,5 +1,8 @@
 //! Channel deletion: by an owner, or when a private channel loses its last member.
 //!
+//! It has two steps. Hiding ends all access, and purging removes the content. An owner's deletion has the
+//! [undo period](crate::undo) between them.
+//!
 //! Deletion removes every reference to the channel, with two exceptions that would cost a scan of all accounts:
 //! saved messages and messages hidden by a reader. Queries skip those, and they are purged when their list is full.
 //!
@@ -14,7 +17,6 @@ use crate::{
     apply::{Entry, ExecResult},
     audit::{AUDIT_MAX, AuditAction},
     checkpoint::section::{Section, all, item},
-    conversations::Kind,
     id::{AccountId, ConversationId},
     limits::{self, ACCESS_LEVEL, shrinkable},
     name::Name,
@@ -22,6 +24,7 @@ use crate::{
     permissions::ChannelPermission,
     persistent_map::Map,
     state::State,
+    undo::Subject,
 };
 
 /// Former members remembered across all deleted channels, so that they receive the deletion event. The oldest are
@@ -56,6 +59,7 @@ impl State {
     pub(crate) fn delete_channel(&mut self, entry: Entry, by: AccountId, name: &str) -> ExecResult {
         let id = self.visible_channel(by, name)?;
         self.check_channel_permission(by, ChannelPermission::Delete, id)?;
+        self.check_deleted_channels()?;
         let channel = self.conversation_known(id);
         let private = channel.is_private_channel();
         for member in channel.members.keys().copied().collect::<Vec<_>>() {
@@ -66,7 +70,7 @@ impl State {
             self.tombstones.names.insert(id, Name::new(name));
         }
         self.audit(entry, by, AuditAction::ChannelDeleted { conversation: id });
-        self.remove_channel(id);
+        self.delete_after_period(entry, by, id);
         let event = Event::ChannelDeleted { index: entry.index, conversation: id, private };
         Ok((CommandResponse::ChannelDeleted { conversation: id }, Some(event)))
     }
@@ -78,7 +82,8 @@ impl State {
             && channel.is_private_channel()
             && channel.members.len() == 0;
         if is_abandoned {
-            self.remove_channel(id);
+            self.hide_channel(id);
+            self.purge_channel(id);
         }
         is_abandoned
     }
@@ -90,21 +95,30 @@ impl State {
         }
     }
 
-    /// Takes time in proportion to the channel's members and messages.
-    fn remove_channel(&mut self, id: ConversationId) {
+    /// Frees a channel's name and ends all access to it. Takes time in proportion to its members.
+    pub(crate) fn hide_channel(&mut self, id: ConversationId) {
+        for member in self.member_ids(id).collect::<Vec<_>>() {
+            self.end_membership(member, id);
+        }
+        let Some(channel) = self.channel_known_mut(id) else {
+            unreachable!("direct conversations are never deleted");
+        };
+        (channel.private, channel.is_deleted) = (true, true);
+        let name = channel.name.clone();
+        self.channels.remove(name.as_bytes());
+        self.default_channels.remove(&id);
+        // While the channel is deleted, it has no moderator who could withdraw this.
+        self.undo.withdraw(Subject::ChannelRetention(id));
+        self.remove_from_invites(id);
+        self.remove_hooks_of(id);
+    }
+
+    /// Removes a hidden channel. Takes time in proportion to its messages.
+    pub(crate) fn purge_channel(&mut self, id: ConversationId) {
         let Some(conversation) = self.conversations.remove(&id) else {
             unreachable!("channel {id} is deleted once");
         };
-        let Kind::Channel(channel) = &conversation.kind else {
-            unreachable!("direct conversations are never deleted");
-        };
-        self.channels.remove(channel.name.as_bytes());
         self.quotas.release_channel(id);
-        for member in conversation.members.keys() {
-            self.account_known_mut(*member).conversations.remove(&id);
-            self.quotas.release_membership(*member, id);
-            self.drop_follows_in(*member, id);
-        }
         let mut authors = BTreeSet::new();
         for post in conversation.posts.after(0) {
             if authors.insert(post.author)
@@ -116,12 +130,9 @@ impl State {
         for file in conversation.annotations.files.values() {
             self.files.remove(*file);
         }
-        self.default_channels.remove(&id);
         self.retention.remove(&id);
         self.forget_renames(id);
         self.notices.remove_upto(id, u64::MAX);
-        self.remove_from_invites(id);
-        self.remove_hooks_of(id);
         self.erasure.record_deletion(self.time_us());
     }
 

@@ -76,7 +76,7 @@ impl State {
             }
         }
         if let Some(keep) = change.keep {
-            self.set_channel_retention(by, id, keep)?;
+            self.set_channel_retention(entry, by, id, keep)?;
         }
         self.record_changes(id, by, change);
         self.update_channel(id, change, renamed.map(|name| &**name));

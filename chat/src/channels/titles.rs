@@ -28,7 +28,7 @@ pub fn check_title(title: &str) -> Result<(), Rejection> {
 
 impl Channel {
     /// Keeps the current name as a former one, before it is replaced with `new`.
-    pub(super) fn remember_name(&mut self, new: &str) {
+    pub(crate) fn remember_name(&mut self, new: &str) {
         self.former_names.retain(|name| name != new);
         self.former_names.insert(0, self.name.clone());
         self.former_names.truncate(FORMER_NAMES_MAX);
@@ -83,7 +83,7 @@ impl State {
 pub(crate) const TITLES: Section = Section {
     tag: 62,
     items: |state| {
-        all(state.channels.values().filter_map(|id| {
+        all(state.stored_channels().filter_map(|id| {
             let Channel { title, former_names, .. } = state.channel_at(*id)?;
             (!title.is_empty() || !former_names.is_empty()).then_some((id, title, former_names))
         }))

@@ -100,12 +100,27 @@ impl State {
                 (is_new && exist).then_some(Kind::Direct(low, high))
             }
             KindPart::Channel { name, topic, private, created_us } => {
-                let is_new = limits::is_name(name) && !self.channels.contains_key(name.as_bytes());
-                let is_valid = limits::topic(topic).is_ok() && created_us <= self.time_us();
-                let channel = Channel::new(name.into(), topic.into(), private, created_us);
-                (is_new && is_valid).then_some(Kind::Channel(channel))
+                let channel = self.channel_of(name, topic, private, created_us)?;
+                (!self.channels.contains_key(name.as_bytes())).then_some(Kind::Channel(channel))
+            }
+            KindPart::DeletedChannel { name, topic, created_us } => {
+                let channel = self.channel_of(name, topic, true, created_us)?;
+                (part.members == 0)
+                    .then_some(Kind::Channel(Channel { is_deleted: true, ..channel }))
             }
         }
+    }
+
+    fn channel_of(
+        &self,
+        name: &str,
+        topic: &str,
+        private: bool,
+        created_us: u64,
+    ) -> Option<Channel> {
+        let is_valid =
+            limits::is_name(name) && limits::topic(topic).is_ok() && created_us <= self.time_us();
+        is_valid.then(|| Channel::new(name.into(), topic.into(), private, created_us))
     }
 
     /// Validates a member of a conversation with `messages` messages, and returns it with its ordinal.
@@ -163,6 +178,7 @@ impl State {
                 conversation.members.keys().copied().eq(alive).then_some(())?;
                 self.directs.insert((*low, *high), id);
             }
+            Kind::Channel(channel) if channel.is_deleted => {}
             Kind::Channel(channel) => drop(self.channels.insert(Name::new(&channel.name), id)),
         }
         self.conversations.push(id, Arc::new(conversation)).ok()

@@ -101,6 +101,11 @@ fn write_conversation(
 ) -> WriteResult {
     let kind = match &conversation.kind {
         Kind::Direct(low, high) => KindPart::Direct(*low, *high),
+        Kind::Channel(channel) if channel.is_deleted => KindPart::DeletedChannel {
+            name: &channel.name,
+            topic: &channel.topic,
+            created_us: channel.created_us,
+        },
         Kind::Channel(channel) => KindPart::Channel {
             name: &channel.name,
             topic: &channel.topic,

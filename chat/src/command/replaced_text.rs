@@ -82,6 +82,8 @@ const fn in_team(action: &TeamAction) -> bool {
         | TeamAction::DropSecrets { .. }
         | TeamAction::CreateTitledChannel { .. }
         | TeamAction::SetAnnouncement { .. }
+        | TeamAction::Undo { .. }
+        | TeamAction::Discard { .. }
         | TeamAction::Pause(_) => false,
     }
 }

@@ -82,7 +82,7 @@ const fn ends_access(action: &Action) -> bool {
     )
 }
 
-/// An export counts too, because people save content before they delete it.
+/// An export counts too, because people save content before they delete it. So does an undo, which cannot wait.
 const fn deletes(action: &Action) -> bool {
     matches!(
         action,
@@ -92,6 +92,8 @@ const fn deletes(action: &Action) -> bool {
             | Action::Team(
                 TeamAction::RemoveMessage { .. }
                     | TeamAction::DeleteChannel { .. }
+                    | TeamAction::Undo { .. }
+                    | TeamAction::Discard { .. }
                     | TeamAction::Set(_)
                     | TeamAction::SetChannel(SetChannel { name: None, topic: None, .. })
             )

@@ -42,6 +42,10 @@ pub enum SystemAction {
     HoldOverdue,
     /// Delete this account's ended scheduled items that have outlived the retention period.
     ExpireScheduled(AccountId),
+    /// Perform this pending action, whose undo period has ended.
+    EndUndoPeriod(u64),
+    /// After a restore, give the pending actions a whole undo period again.
+    RestartUndoPeriods,
 }
 
 impl SystemAction {
@@ -52,7 +56,9 @@ impl SystemAction {
             Self::WebhookAttempts(_) => BOTS_LEVEL,
             Self::PushKey(_) | Self::Pushed(_) => SIGN_IN_LEVEL,
             Self::HoldOverdue => SCHEDULE_LEVEL,
-            Self::ExpireScheduled(_) => SAFEGUARDS_LEVEL,
+            Self::ExpireScheduled(_) | Self::EndUndoPeriod(_) | Self::RestartUndoPeriods => {
+                SAFEGUARDS_LEVEL
+            }
         }
     }
 }
@@ -76,6 +82,10 @@ impl State {
             SystemAction::ExpireScheduled(account) => {
                 return Applied::fresh(self.expire_scheduled(entry, *account));
             }
+            SystemAction::EndUndoPeriod(id) => {
+                return Applied::fresh(self.end_undo_period(entry, *id));
+            }
+            SystemAction::RestartUndoPeriods => self.restart_undo_periods(entry),
             SystemAction::PushKey(key) => self.offer_push_key(key),
             SystemAction::Pushed(pushed) => {
                 self.record_pushed(entry, pushed);

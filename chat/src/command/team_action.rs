@@ -11,7 +11,8 @@ use crate::{
     id::{AccountId, InviteId, MessageId, SessionId, TokenHash},
     invites::InviteTerms,
     limits::{
-        ACCESS_LEVEL, FOLLOW_LEVEL, NOTICES_LEVEL, RECOVERY_LEVEL, SCHEDULE_LEVEL, TEAM_LEVEL,
+        ACCESS_LEVEL, FOLLOW_LEVEL, NOTICES_LEVEL, RECOVERY_LEVEL, SAFEGUARDS_LEVEL,
+        SCHEDULE_LEVEL, TEAM_LEVEL,
     },
     moderation::ModeratorChange,
     outcome::CommandResponse,
@@ -108,7 +109,7 @@ pub enum TeamAction {
         /// The username.
         user: String,
     },
-    /// Permanently delete a channel with its messages and files.
+    /// Delete a channel with its messages and files. This is permanent once the undo period has ended.
     DeleteChannel {
         /// The channel's name.
         channel: String,
@@ -157,6 +158,20 @@ pub enum TeamAction {
     Pause(Option<u64>),
     /// Replace the caller's keywords.
     SetKeywords(Vec<String>),
+    /// Withdraw a pending action, or restore a deleted channel.
+    Undo {
+        /// The action.
+        id: u64,
+        /// A new name for the restored channel.
+        name: Option<String>,
+    },
+    /// Let a pending action take effect now.
+    Discard {
+        /// The action.
+        id: u64,
+        /// The generation of the password that the caller has confirmed.
+        password_generation: u32,
+    },
 }
 
 impl TeamAction {
@@ -182,6 +197,7 @@ impl TeamAction {
             Self::DropSecrets { .. } => RECOVERY_LEVEL,
             Self::CreateTitledChannel { .. } | Self::SetTitledChannel { .. } => NOTICES_LEVEL,
             Self::SetAnnouncement { .. } | Self::Pause(_) | Self::SetKeywords(_) => SCHEDULE_LEVEL,
+            Self::Undo { .. } | Self::Discard { .. } => SAFEGUARDS_LEVEL,
         }
     }
 
@@ -254,6 +270,10 @@ impl State {
             }
             TeamAction::SetTitledChannel { change, title } => {
                 self.set_titled_channel(entry, account, change, title)
+            }
+            TeamAction::Undo { id, name } => self.undo(entry, account, *id, name.as_deref()),
+            TeamAction::Discard { id, password_generation } => {
+                self.discard(entry, account, *id, *password_generation)
             }
             TeamAction::KeepSession => self.renew_session(entry, account, session),
         }

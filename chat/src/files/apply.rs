@@ -7,7 +7,8 @@ use crate::{
     apply::{Caller, Entry, ExecResult},
     audit::AuditAction,
     files::{
-        FILE_SHARES, FILES_MAX, FILES_PER_MESSAGE_MAX, File, Preview, TICK_FILES_MAX, UPLOADS_MAX,
+        FILE_SHARES, FILES_MAX, FILES_PER_MESSAGE_MAX, File, FileLimits, FileRetention, Preview,
+        TICK_FILES_MAX, UPLOADS_MAX,
         command::{ChunkPosition, FileChunk, FileTick, NewFile, SetFileLimits},
     },
     id::{AccountId, ConversationId, FileId},
@@ -18,6 +19,7 @@ use crate::{
     permissions::Permission,
     rejection::Rejection,
     state::State,
+    undo::{Delayed, Subject},
 };
 
 impl State {
@@ -228,8 +230,20 @@ impl State {
         let limits = &mut self.files.limits;
         limits.file_bytes = change.file_bytes.unwrap_or(limits.file_bytes);
         limits.all_bytes = change.all_bytes.unwrap_or(limits.all_bytes);
-        limits.keep = change.keep.unwrap_or(limits.keep);
-        let limits = *limits;
+        let before = limits.keep;
+        let limits = FileLimits { keep: change.keep.unwrap_or(before), ..*limits };
+        match change.keep {
+            Some(FileRetention::For { within_us }) => {
+                let shortens =
+                    !matches!(before, FileRetention::For { within_us: old } if old <= within_us);
+                self.perform_or_delay(entry, by, Delayed::FileRetention { within_us }, shortens);
+            }
+            Some(FileRetention::AsMessages) => {
+                self.undo.withdraw(Subject::FileRetention);
+                self.files.limits.keep = FileRetention::AsMessages;
+            }
+            None => {}
+        }
         self.audit(entry, by, AuditAction::FileLimitsSet { limits });
         Ok((CommandResponse::SettingChanged, None))
     }
@@ -265,10 +279,10 @@ impl State {
         author: Option<AccountId>,
     ) {
         let conversation = self.conversation_known(id);
-        let is_readable = conversation.is_readable();
+        let is_retained = conversation.is_retained();
         let files = conversation.annotations.files.values().copied();
         let is_dead = |file: &FileId| {
-            !is_readable || self.files.get(*file).is_some_and(|file| Some(file.by) == author)
+            !is_retained || self.files.get(*file).is_some_and(|file| Some(file.by) == author)
         };
         let files: Vec<FileId> = files.filter(is_dead).collect();
         files.into_iter().for_each(|file| self.remove_file(entry, file));

@@ -148,11 +148,11 @@ pub(crate) const ATTACHED: Section = Section {
             let is_next = conversation.annotations.files_of(seq).count() == usize::from(at);
             (is_next && usize::from(at) < FILES_PER_MESSAGE_MAX && file.0 < post.index)
                 .then_some(())?;
-            let is_readable = conversation.is_readable();
+            let is_retained = conversation.is_retained();
             conversation.annotations.files.push((seq, at), file).ok()?;
             if let Some(known) = state.files.get(file) {
                 let is_by_author = state.accounts.author(post.author) == Some(known.by);
-                (known.is_complete() && known.attached_to.is_none() && is_by_author && is_readable)
+                (known.is_complete() && known.attached_to.is_none() && is_by_author && is_retained)
                     .then_some(())?;
                 state.files.change(file, |file| file.attached_to = Some((id, seq)));
             }

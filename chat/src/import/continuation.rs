@@ -163,7 +163,10 @@ impl State {
             new.members.iter().copied().filter(|it| it.0 > import.status.id.0).collect();
         let (previous, mut effect) = (link.conversation, Effect::default());
         // Links lead to the channel in which people write.
-        let name = self.channel_at(link.original).map(|channel| Name::new(&channel.name));
+        let name = self
+            .channel_at(link.original)
+            .filter(|it| !it.is_deleted)
+            .map(|channel| Name::new(&channel.name));
         if let Some(conversation) = self.conversations.get(&previous).filter(|it| it.is_readable())
         {
             let is_public = new.kind == ConversationKind::Public;

@@ -186,8 +186,11 @@ impl State {
             links.flat_map(|link| [link.conversation, link.original]).collect();
         // An import creates its accounts and conversations between its own entry and its first message.
         let mut spans = BTreeMap::new();
-        let candidates =
-            || self.conversations.iter().filter(|(id, it)| !linked.contains(id) && !it.is_locked());
+        let candidates = || {
+            self.conversations
+                .iter()
+                .filter(|(id, it)| !linked.contains(id) && !it.is_locked() && !it.is_deleted())
+        };
         for (_, conversation) in candidates().filter(|(_, it)| it.is_imported(1)) {
             let first = conversation.posts.get(1).map_or(0, |post| post.index);
             let import = self

@@ -14,6 +14,7 @@ use crate::{
     rejection::Kind,
     scheduled::SCHEDULED_MAX,
     sso,
+    undo::{DELETED_CHANNELS_MAX, UNDO_WITHIN_US_MAX},
     user_groups::{USER_GROUP_MEMBERS_MAX, USER_GROUPS_MAX},
 };
 
@@ -530,4 +531,16 @@ rejections! {
     ScheduledRevoked: Forbidden, "scheduled_revoked",
         "your account was suspended, or the API token had ended",
         "schedule it again";
+    UndoWithinInvalid: OutOfBounds, "undo_within_invalid",
+        format!("the undo period must be at most {} days", UNDO_WITHIN_US_MAX / limits::DAY_US),
+        "choose a shorter one";
+    NoSuchPendingAction: NotFound, "no_such_pending_action",
+        "there is no such pending action",
+        "it may have taken effect or been undone already";
+    TooManyDeletedChannels: Conflict, "too_many_deleted_channels",
+        at_most(DELETED_CHANNELS_MAX, "deleted channels in their undo period"),
+        "archive the channel, and delete it when the period of another one has ended";
+    ChannelAbandoned: Conflict, "channel_abandoned",
+        "no former member of this private channel can return to it",
+        "unsuspend one of them first";
 }

@@ -5,8 +5,10 @@
 
 use alloc::{string::String, vec::Vec};
 
-use super::{Ending, Scheduled, ScheduledId};
-use crate::{AccountId, Rejection, SessionId, State, apply::Entry, limits::SAFEGUARDS_LEVEL};
+use super::{Destination, Ending, Scheduled, ScheduledId};
+use crate::{
+    AccountId, ConversationId, Rejection, SessionId, State, apply::Entry, limits::SAFEGUARDS_LEVEL,
+};
 
 impl State {
     /// Whether nothing is due until the leader has proposed [`HoldOverdue`](crate::SystemAction::HoldOverdue).
@@ -34,6 +36,15 @@ impl State {
             let revoked = items.filter(|(_, it)| it.token.is_none() && is_revoked(it.session));
             self.hold(revoked.map(|(id, _)| (account, id)).collect());
         }
+    }
+
+    /// Holds the pending messages to a channel that has just been restored. Their authors have seen it go.
+    pub(crate) fn hold_scheduled_to(&mut self, channel: ConversationId) {
+        let to = Some(Destination::Conversation(channel));
+        let is_held = |(account, id): &(AccountId, ScheduledId)| {
+            self.scheduled_item(*account, *id).is_some_and(|it| it.to == to)
+        };
+        self.hold(self.overdue(u64::MAX).filter(is_held).collect());
     }
 
     /// Holds all pending messages, for a restore.

@@ -119,6 +119,9 @@ fn try_permission(
         Permission::SetRetention => {
             Action::Team(TeamAction::Set(Setting::KeepFor { within_us: DAY_US }))
         }
+        Permission::SetUndoPeriod => {
+            Action::Team(TeamAction::Set(Setting::UndoWithin { within_us: DAY_US }))
+        }
         Permission::SetFileLimits => {
             let change = SetFileLimits { file_bytes: Some(1 << 20), ..SetFileLimits::default() };
             Action::File(FileAction::SetLimits(change))

@@ -175,6 +175,15 @@ impl State {
         }
     }
 
+    /// Validates a follow from a checkpoint. The conversation must exist.
+    pub(crate) fn is_valid_follow(&self, (id, root): ThreadKey, follow: Follow) -> bool {
+        let conversation = self.conversation_known(id);
+        (1..=follow.read_upto).contains(&root)
+            && follow.read_upto <= conversation.posts.last_seq()
+            && conversation.annotations.threads.root_of(root).is_none()
+            && follow.since <= self.applied()
+    }
+
     /// Returns false if the account already follows the thread.
     fn begin_follow(&mut self, account: AccountId, thread: ThreadKey, read_upto: u64) -> bool {
         let follows = &self.account_known(account).follows;
@@ -344,11 +353,8 @@ pub(crate) const FOLLOWS: Section = Section {
     load: |state, bytes| {
         let (account, part) = item::<(AccountId, Vec<(ThreadKey, Follow)>)>(bytes)?;
         for ((id, root), follow) in part {
-            let conversation = state.conversation_of_member(account, id).ok()?;
-            let is_valid = (1..=follow.read_upto).contains(&root)
-                && follow.read_upto <= conversation.posts.last_seq()
-                && conversation.annotations.threads.root_of(root).is_none()
-                && follow.since <= state.applied();
+            let is_valid =
+                state.is_member(account, id) && state.is_valid_follow((id, root), follow);
             let follows = &mut state.accounts.get_mut(account)?.follows;
             (is_valid && follows.len() < FOLLOWS_MAX).then_some(())?;
             follows.push((id, root), follow).ok()?;

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, convert::Infallible};
 
 use chat::{
     Body, Command, ConversationId, FileId, FileRetention, RequestId, State, SystemAction,
-    limits::DAY_US,
+    limits::DAY_US, undo::UNDO_WITHIN_US_MAX,
 };
 use fastrand::Rng;
 
@@ -21,8 +21,24 @@ pub(crate) fn reloaded(state: &State, level: u16) -> State {
         Ok::<_, Infallible>(())
     });
     let loaded = State::read_checkpoint(buffers).expect("the checkpoint loads").at_level(level);
-    assert!(loaded == *state, "the checkpoint loads to another state");
+    assert!(
+        loaded == *state,
+        "the checkpoint loads to another state:\n{}",
+        difference(state, &loaded)
+    );
     loaded
+}
+
+/// The first lines in which two states differ.
+fn difference(one: &State, other: &State) -> String {
+    let texts = [one, other].map(|state| format!("{state:#?}"));
+    let equal =
+        texts[0].lines().zip(texts[1].lines()).take_while(|(one, other)| one == other).count();
+    texts
+        .map(|text| {
+            text.lines().skip(equal.saturating_sub(8)).take(14).collect::<Vec<_>>().join("\n")
+        })
+        .join("\n...\n")
 }
 
 /// Checks that a backup loads, and returns the state of a cluster that is restored from it.
@@ -60,6 +76,16 @@ pub(crate) fn expiry(mut state: State) {
         assert!(state.applied() <= 2 * entries, "ticks make no progress");
         state.apply(state.applied() + 1, now_us, &Command::new(RequestId::new(0, 0), body));
     };
+    // After a restore, the first round only restarts the periods.
+    for at_us in [now_us - 2 * UNDO_WITHIN_US_MAX, now_us] {
+        while let Some(action) = state.undo_due(at_us) {
+            assert!(state.applied() <= 2 * entries, "a period never ends");
+            let command = Command::new(RequestId::new(0, 0), Body::System(action));
+            state.apply(state.applied() + 1, at_us, &command);
+        }
+    }
+    assert_eq!(state.undo_due(u64::MAX), None, "an action stays pending");
+    assert_eq!(state.texts().count(), state.bodies(0, u64::MAX).count(), "a deleted channel stays");
     let mut after = ConversationId(0);
     while let (Some(tick), _) = state.due(after, usize::MAX, now_us) {
         after = ConversationId(tick.conversation.0 - 1);

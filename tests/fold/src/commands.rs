@@ -23,8 +23,10 @@ mod scheduled;
 mod team;
 
 use chat::{
-    Action, Body, DeviceSignIn, FileId, FileTick, FirstFactor, Registration, Tick,
-    limits::{DEVICE_BYTES_MAX, TEXT_BYTES_MAX, TOPIC_BYTES_MAX},
+    Action, Body, DeviceSignIn, FileId, FileTick, FirstFactor, Registration, Setting, SystemAction,
+    TeamAction, Tick,
+    limits::{DEVICE_BYTES_MAX, SAFEGUARDS_LEVEL, TEXT_BYTES_MAX, TOPIC_BYTES_MAX},
+    permissions::Permission,
 };
 
 use crate::draw::Draw;
@@ -135,9 +137,41 @@ impl Draw<'_> {
             } else {
                 Body::SourcedImport(self.import_step(), self.origin())
             }
+        } else if luck == 7
+            && let Some(body) = self.undo_step()
+        {
+            body
         } else {
             self.variant(BODIES)
         }
+    }
+
+    /// Sometimes draws the next step around the undo period, which takes an owner's commands in a certain order.
+    fn undo_step(&mut self) -> Option<Body> {
+        let (state, actor) = (self.state, self.focus.actor);
+        if let Some(action) = state.undo_due(self.now_us).filter(|_| self.one_in(8)) {
+            let is_restart = action == SystemAction::RestartUndoPeriods;
+            self.kinds.push(if is_restart {
+                "SystemAction::RestartUndoPeriods"
+            } else {
+                "SystemAction::EndUndoPeriod"
+            });
+            return Some(Body::System(action));
+        }
+        let is_owner = state.check_permission(actor, Permission::SetUndoPeriod).is_ok();
+        (is_owner && state.data_level() >= SAFEGUARDS_LEVEL && self.one_in(2)).then_some(())?;
+        let action = if state.undo_within_us() == 0 {
+            TeamAction::Set(Setting::UndoWithin { within_us: self.duration_us() })
+        } else if self.one_in(2) {
+            TeamAction::DeleteChannel { channel: self.channel() }
+        } else {
+            self.kinds.push("TeamAction::Undo");
+            TeamAction::Undo {
+                id: self.pending_action(),
+                name: self.one_in(4).then(|| self.name()),
+            }
+        };
+        Some(Body::Act { account: actor, session: self.session(), action: Action::Team(action) })
     }
 
     fn variant<T>(&mut self, recipes: &[Recipe<T>]) -> T {

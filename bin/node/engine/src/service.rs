@@ -78,7 +78,7 @@ pub use self::{
         settings::{ChangePolicies, ChangeSettings, Policies, Settings},
         slash_commands, sso, subscription,
         subscription::{ClientEvent, Delivery, Subscription},
-        team, threads,
+        team, threads, undo,
         upload::Upload,
         users::ChangeUser,
         webhooks,

@@ -43,6 +43,7 @@ pub(crate) mod sso;
 pub(crate) mod team;
 pub(crate) mod threads;
 pub(crate) mod tokens;
+pub(crate) mod undo;
 pub(crate) mod user_groups;
 pub(crate) mod users;
 pub(crate) mod webhooks;
@@ -156,6 +157,7 @@ const TABLES: &[Table] = &[
     team::TABLE,
     threads::TABLE,
     tokens::TABLE,
+    undo::TABLE,
     users::TABLE,
     webhooks::TABLE,
 ];

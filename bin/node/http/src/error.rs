@@ -124,6 +124,7 @@ pub(crate) const NODE_CODES: &[(&str, u16)] = &[
     ("would_split", 409),
     ("not_understood", 409),
     ("disk_quota", 409),
+    ("disk_not_full", 409),
     ("tus_version", 412),
     ("too_large", 413),
     ("encoding_unknown", 415),

@@ -66,6 +66,8 @@ pub const PARSERS: &[Parser] = &[
     body::<api::membership::Transfer>("Transfer"),
     body::<api::membership::SetCluster>("SetCluster"),
     body::<api::settings::ChangeSettings>("ChangeSettings"),
+    body::<api::undo::UndoAction>("UndoAction"),
+    body::<api::undo::DiscardAction>("DiscardAction"),
     body::<api::invites::NewInvite>("NewInvite"),
     body::<api::bots::NewBot>("NewBot"),
     body::<api::bots::TransferBot>("TransferBot"),

@@ -119,6 +119,8 @@ schemas! {
     Null => ObjectBuilder::new().schema_type(SchemaType::Type(Type::Null)),
     /// The maximum number of seconds that a deleted message's body stays on disk.
     EraseWithin => number(ERASE_WITHIN_US_MIN / SECOND_US, ERASE_WITHIN_US_MAX / SECOND_US),
+    /// The number of seconds for which a channel's deletion or a shorter retention can be undone; 0 for none.
+    UndoWithin => number(0, chat::undo::UNDO_WITHIN_US_MAX / SECOND_US),
     /// A retention period: a number of seconds, `forever`, or `default` for the team's setting. The range also
     /// applies to seconds given as a string.
     Retention => number(RETENTION_US_MIN / SECOND_US, RETENTION_US_MAX / SECOND_US)

@@ -46,6 +46,7 @@ mod team;
 mod threads;
 mod tokens;
 mod tus;
+mod undo;
 mod validation;
 mod web_client;
 

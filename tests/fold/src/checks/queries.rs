@@ -8,6 +8,7 @@ use chat::{
     export::{ExportFilter, ExportScope},
     limits::PAGE_MAX,
     push::due::{IndexRange, NotifyLevel},
+    undo::Subject,
 };
 use fastrand::Rng;
 
@@ -34,6 +35,13 @@ pub(crate) fn queries(state: &State, known: &Known, readers: &Readers, rng: &mut
         }
         for id in seen {
             assert!(readers.may_read(reader, id), "account {reader} reads conversation {id}");
+        }
+        for action in state.pending_actions(reader, 0, PAGE_MAX).expect("the limit is valid") {
+            if let (Subject::Channel(id) | Subject::ChannelRetention(id), Some(name)) =
+                (action.subject, action.channel)
+            {
+                assert!(readers.was_reader(reader, id), "account {reader} learns of #{name}");
+            }
         }
         inbox(state, known, reader, rng);
         lists(state, reader);

@@ -14,6 +14,8 @@ use chat::{
 pub(crate) struct Readers {
     public: BTreeSet<ConversationId>,
     members: BTreeSet<(AccountId, ConversationId)>,
+    /// The deleted channels, by the index of the deletion. Their readers stay above, for a restore.
+    deleted: BTreeMap<u64, ConversationId>,
     /// The creator and the channels of each invite.
     invites: BTreeMap<TokenHash, (AccountId, Vec<ConversationId>)>,
     /// The conversation that continues each imported one.
@@ -23,6 +25,11 @@ pub(crate) struct Readers {
 #[expect(clippy::wildcard_enum_match_arm, reason = "no other command may grant access")]
 impl Readers {
     pub(crate) fn may_read(&self, account: AccountId, id: ConversationId) -> bool {
+        self.was_reader(account, id) && !self.deleted.values().any(|deleted| *deleted == id)
+    }
+
+    /// Whether the account may read the conversation, or could when it was deleted.
+    pub(crate) fn was_reader(&self, account: AccountId, id: ConversationId) -> bool {
         self.public.contains(&id) || self.members.contains(&(account, id))
     }
 
@@ -97,6 +104,12 @@ impl Readers {
                 CommandResponse::Left { conversation },
             ) => {
                 self.members.remove(&(id_of(user), conversation));
+            }
+            (_, CommandResponse::ChannelDeleted { conversation }) => {
+                self.deleted.insert(state.applied(), conversation);
+            }
+            (Action::Team(TeamAction::Undo { id, .. }), _) => {
+                self.deleted.remove(id);
             }
             (_, CommandResponse::AccountDeleted { account }) => {
                 self.members.retain(|(member, _)| *member != account);

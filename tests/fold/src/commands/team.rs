@@ -4,7 +4,7 @@ use chat::{
     AccountId, RetentionPolicy, Role, SetChannel, SetProfile, Setting, Status, TeamAction,
     channels::titles::TITLE_BYTES_MAX,
     limits::{
-        DISPLAY_NAME_BYTES_MAX, GROUP_MAX, INVITE_CHANNELS_MAX, INVITE_USES_MAX,
+        DISPLAY_NAME_BYTES_MAX, GROUP_MAX, INVITE_CHANNELS_MAX, INVITE_USES_MAX, PAGE_MAX,
         PREFERENCE_BYTES_MAX, PREFERENCE_KEY_BYTES_MAX, STATUS_BYTES_MAX, TEAM_NAME_BYTES_MAX,
         TOPIC_BYTES_MAX,
     },
@@ -62,7 +62,9 @@ recipes!(ACTIONS: TeamAction, |d|
     3 => OpenGroup { users: d.list(GROUP_MAX, Draw::username) },
     8 => Set(d.variant(SETTINGS)),
     1 => RevokeReset { user: d.user() },
-    1 => DeleteChannel { channel: d.channel() },
+    3 => DeleteChannel { channel: d.channel() },
+    6 => Undo { id: d.pending_action(), name: d.one_in(3).then(|| d.name()) },
+    1 => Discard { id: d.pending_action(), password_generation: d.generation() },
     1 => SetTeamName { name: d.text(TEAM_NAME_BYTES_MAX) },
     1 => DropSecrets { keep: d.sealed(0).key },
     2 => AcceptInvite { token_hash: d.invite_token() },
@@ -72,6 +74,7 @@ recipes!(ACTIONS: TeamAction, |d|
 recipes!(SETTINGS: Setting, |d|
     1 => KeepForever {},
     1 => KeepFor { within_us: d.duration_us() },
+    3 => UndoWithin { within_us: if d.one_in(8) { 0 } else { d.duration_us() } },
     1 => Push(!d.one_in(4)),
     1 => PushText(d.one_in(2)),
     2 => RequireSecondFactor(d.one_in(8)),
@@ -86,6 +89,11 @@ recipes!(USER_GROUPS: UserGroupAction, |d|
 );
 
 impl Draw<'_> {
+    pub(super) fn pending_action(&mut self) -> u64 {
+        let pending = self.state.pending_actions(self.focus.actor, 0, PAGE_MAX).unwrap_or_default();
+        self.any(pending.iter().map(|action| action.id))
+    }
+
     pub(super) fn user_group(&mut self) -> String {
         if self.one_in(2) { self.name() } else { self.any(self.state.user_group_names("")).into() }
     }

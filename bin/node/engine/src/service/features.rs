@@ -43,6 +43,7 @@ pub mod sso;
 pub mod subscription;
 pub mod team;
 pub mod threads;
+pub mod undo;
 pub(super) mod upload;
 mod user_groups;
 pub(super) mod users;

@@ -155,6 +155,11 @@ impl FakeCore {
         self.status.send_modify(|status| status.disk_space = DiskSpace::None);
     }
 
+    /// Simulates disks that are below their reserve, so that new content is refused.
+    pub fn use_up_room(&self) {
+        self.status.send_modify(|status| status.storage.is_full = true);
+    }
+
     /// Sets the highest feature level that all nodes support.
     pub fn set_feature_level(&self, level: u16) {
         self.status.send_modify(|status| status.level = level);

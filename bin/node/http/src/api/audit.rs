@@ -11,7 +11,7 @@ use engine::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::settings::Registration;
+use super::{settings::Registration, undo::action_name};
 #[cfg(test)]
 use crate::schema;
 use crate::{
@@ -71,7 +71,7 @@ pub(crate) struct AuditEntry {
     /// `create_token`, `revoke_token`, `create_hook`, `revoke_hook`, `set_webhook`, `remove_webhook`, `pause_webhook`,
     /// `resume_webhook`, `set_command`, `remove_command`, `remove_second_factor`, `push`, `push_text`,
     /// `require_second_factor`, `password_login`, `sso_signup`, `import_begun`, `import_resumed`, `import_finished`,
-    /// `import_abandoned`, `claim_links_issued`, `exported` or `drop_secrets`.
+    /// `import_abandoned`, `claim_links_issued`, `exported`, `drop_secrets`, `undo_within`, `undo` or `discard`.
     act: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
@@ -93,6 +93,12 @@ pub(crate) struct AuditEntry {
     /// The new erasure deadline in seconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     erase_within: Option<u64>,
+    /// The requested undo period in seconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    undo_within: Option<u64>,
+    /// The kind of pending action that was undone or discarded, as in `GET /v1/undo`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    action: Option<&'static str>,
     /// The new retention period in seconds: of the team, of a channel, or for `file_limits` of attachments. Absent if
     /// there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -207,14 +213,12 @@ impl AuditEntry {
                 Self { act: if deleted { "delete_usergroup" } else { "usergroup" }, ..self }
             }
             AuditAction::TeamRenamed => Self { act: "team_name", ..self },
-            AuditAction::FileLimitsSet { limits } => {
-                let retention = match limits.keep {
-                    FileRetention::For { within_us } => Some(within_us / chat::limits::SECOND_US),
-                    FileRetention::AsMessages => None,
-                };
-                Self { act: "file_limits", retention, ..self }
-            }
+            AuditAction::FileLimitsSet { limits } => self.with_file_retention(limits.keep),
             AuditAction::ChannelRetentionSet { keep, .. } => self.with_channel_retention(keep),
+            AuditAction::UndoPeriodEnded { subject, discarded } => {
+                let act = if discarded { "discard" } else { "undo" };
+                Self { act, action: Some(action_name(subject)), ..self }
+            }
             AuditAction::EmojiRemoved { .. } => Self { act: "remove_emoji", ..self },
             AuditAction::ChannelSet { .. } => Self { act: "channel", ..self },
             AuditAction::MemberRemoved { .. } => Self { act: "remove_member", ..self },
@@ -222,6 +226,14 @@ impl AuditEntry {
                 Self { act: "remove_message", message: Some(message.to_string()), ..self }
             }
         }
+    }
+
+    fn with_file_retention(self, keep: FileRetention) -> Self {
+        let retention = match keep {
+            FileRetention::For { within_us } => Some(within_us / chat::limits::SECOND_US),
+            FileRetention::AsMessages => None,
+        };
+        Self { act: "file_limits", retention, ..self }
     }
 
     fn with_channel_retention(self, keep: RetentionPolicy) -> Self {
@@ -239,6 +251,10 @@ impl AuditEntry {
             Setting::KeepFor { within_us } => {
                 let seconds = within_us / chat::limits::SECOND_US;
                 return Self { act: "retention", retention: Some(seconds), ..self };
+            }
+            Setting::UndoWithin { within_us } => {
+                let seconds = within_us / chat::limits::SECOND_US;
+                return Self { act: "undo_within", undo_within: Some(seconds), ..self };
             }
             Setting::Push(is_on) => ("push", is_on),
             Setting::PushText(is_on) => ("push_text", is_on),

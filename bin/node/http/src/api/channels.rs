@@ -179,9 +179,10 @@ async fn change(
     Ok(Json(call.change_channel(caller, key.id, &name, params.into()).await?.into()))
 }
 
-/// Permanently delete a channel with its messages and files.
+/// Delete a channel with its messages and files.
 ///
-/// Owners only. To delete a private channel, the owner must be a member.
+/// Owners only. To delete a private channel, the owner must be a member. The deletion is permanent once the team's undo
+/// period has ended.
 #[cfg_attr(test, utoipa::path(
     delete, path = "/v1/channels/{name}", tag = "channel",
     params(("name" = schema::Name, Path)),

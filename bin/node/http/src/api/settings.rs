@@ -63,6 +63,10 @@ pub(crate) struct Settings {
     /// The default retention period in seconds, which channels can override; absent if messages are kept forever.
     #[serde(skip_serializing_if = "Option::is_none")]
     retention: Option<u64>,
+    /// The undo period in seconds; absent below feature level 15.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::UndoWithin>))]
+    undo_within: Option<u64>,
     /// A warning about a possibly unintended effect of these settings; absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     notice: Option<&'static str>,
@@ -98,6 +102,9 @@ pub(crate) struct ChangeSettings {
     erase_within: Option<u64>,
     #[cfg_attr(test, schema(value_type = Option<schema::Retention>))]
     retention: Option<RetentionParam>,
+    /// A lower value takes effect after the current period.
+    #[cfg_attr(test, schema(value_type = Option<schema::UndoWithin>))]
+    undo_within: Option<u64>,
     /// Whether push notifications are sent.
     push: Option<bool>,
     /// Whether push notifications include message text.
@@ -144,13 +151,21 @@ impl From<Registration> for chat::Registration {
 
 impl From<service::Settings> for Settings {
     fn from(settings: service::Settings) -> Self {
-        let service::Settings { name, registration, erase_within_s, retention_s, notice, policies } =
-            settings;
+        let service::Settings {
+            name,
+            registration,
+            erase_within_s,
+            retention_s,
+            undo_within_s,
+            notice,
+            policies,
+        } = settings;
         Self {
             name,
             registration: registration.into(),
             erase_within: erase_within_s,
             retention: retention_s,
+            undo_within: undo_within_s,
             notice,
             push: policies.as_ref().map(|it| it.push),
             push_text: policies.as_ref().map(|it| it.push_text),
@@ -172,9 +187,17 @@ impl From<ChangeSettings> for service::ChangeSettings {
             sso_signup: params.sso_signup,
             sso_group: params.sso_group,
         };
-        let ChangeSettings { name, registration, erase_within, retention, .. } = params;
+        let ChangeSettings { name, registration, erase_within, undo_within, retention, .. } =
+            params;
         let (registration, keep) = (registration.map(Into::into), retention.map(|keep| keep.0));
-        Self { name, registration, erase_within_s: erase_within, keep, policies }
+        Self {
+            name,
+            registration,
+            erase_within_s: erase_within,
+            undo_within_s: undo_within,
+            keep,
+            policies,
+        }
     }
 }
 

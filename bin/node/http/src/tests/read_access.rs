@@ -41,6 +41,8 @@ enum Needs {
     Admin,
     /// An administrative record, which may name content that its reader cannot open in the chat.
     Record,
+    /// The list of pending actions, which names a deleted channel to its former members.
+    Pending,
     Channel,
     Attachment,
     Avatar,
@@ -106,6 +108,7 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/setup", "", Needs::Nothing),
     ("/v1/threads", "", Needs::Session),
     ("/v1/tokens", "", Needs::Session),
+    ("/v1/undo", "", Needs::Pending),
     ("/v1/usergroups", "", Needs::Session),
     ("/v1/users", "", Needs::Session),
     ("/v1/users", "?q=secret", Needs::Session),
@@ -121,6 +124,8 @@ enum Loss {
     Left,
     PrivateChannelDeleted,
     PublicChannelDeleted,
+    PrivateChannelInUndoPeriod,
+    PublicChannelInUndoPeriod,
     MessageRetention,
     FileRetention,
     AuthorDeleted,
@@ -131,7 +136,7 @@ enum Loss {
 }
 
 impl Loss {
-    const ALL: [Self; 14] = [
+    const ALL: [Self; 16] = [
         Self::DeletedForSelf,
         Self::DeletedByAuthor,
         Self::DeletedByModerator,
@@ -139,6 +144,8 @@ impl Loss {
         Self::Left,
         Self::PrivateChannelDeleted,
         Self::PublicChannelDeleted,
+        Self::PrivateChannelInUndoPeriod,
+        Self::PublicChannelInUndoPeriod,
         Self::MessageRetention,
         Self::FileRetention,
         Self::AuthorDeleted,
@@ -157,7 +164,9 @@ impl Loss {
             Self::Kicked
             | Self::Left
             | Self::PrivateChannelDeleted
-            | Self::PublicChannelDeleted => [&message[..], &[TOPIC, CHANNEL]].concat(),
+            | Self::PublicChannelDeleted
+            | Self::PrivateChannelInUndoPeriod
+            | Self::PublicChannelInUndoPeriod => [&message[..], &[TOPIC, CHANNEL]].concat(),
             Self::FileRetention => vec![FILE_NAME, FILE_BYTES, THUMBNAIL],
             Self::AuthorDeleted => [&message[..], &[DIRECT_TEXT, DISPLAY_NAME, AVATAR]].concat(),
             Self::Suspended | Self::SignedOut | Self::ReaderDeleted => MARKERS.to_vec(),
@@ -178,6 +187,7 @@ impl Loss {
             Needs::Session
             | Needs::Admin
             | Needs::Record
+            | Needs::Pending
             | Needs::Channel
             | Needs::Attachment
             | Needs::Avatar => StatusCode::OK,
@@ -186,7 +196,11 @@ impl Loss {
 
     /// Whether the content still exists for others, and so belongs in a backup.
     const fn keeps_content(self) -> bool {
-        matches!(self, Self::DeletedForSelf | Self::Kicked | Self::Left)
+        matches!(self, Self::DeletedForSelf | Self::Kicked | Self::Left) || self.can_be_undone()
+    }
+
+    const fn can_be_undone(self) -> bool {
+        matches!(self, Self::PrivateChannelInUndoPeriod | Self::PublicChannelInUndoPeriod)
     }
 }
 
@@ -275,9 +289,10 @@ impl Team {
             }
             Loss::Kicked => (ann, format!("DELETE {channel}/members/bob"), Value::Null),
             Loss::Left => (bob, format!("POST {channel}/leave"), Value::Null),
-            Loss::PrivateChannelDeleted | Loss::PublicChannelDeleted => {
-                (ann, format!("DELETE {channel}"), Value::Null)
-            }
+            Loss::PrivateChannelDeleted
+            | Loss::PublicChannelDeleted
+            | Loss::PrivateChannelInUndoPeriod
+            | Loss::PublicChannelInUndoPeriod => (ann, format!("DELETE {channel}"), Value::Null),
             Loss::MessageRetention => (ann, format!("PATCH {channel}"), json!({"retention": 5})),
             Loss::FileRetention => (ann, "PATCH /v1/admin/files".into(), json!({"retention": 5})),
             Loss::AuthorDeleted => (cat, "DELETE /v1/me".into(), deletion),
@@ -286,6 +301,9 @@ impl Team {
             Loss::ReaderDeleted => (bob, "DELETE /v1/me".into(), deletion),
             Loss::Demoted => (ann, format!("PATCH {bob_as_user}"), json!({"role": "member"})),
         };
+        if loss.can_be_undone() {
+            write(ann, "PATCH /v1/admin/settings", json!({"undo_within": 3_600})).await;
+        }
         write(token, &request, body).await;
         if matches!(loss, Loss::MessageRetention | Loss::FileRetention) {
             let (_stop, stopped) = watch::channel(false);
@@ -306,9 +324,12 @@ impl Team {
             let id = match needs {
                 Needs::Attachment => &self.file,
                 Needs::Avatar => &self.avatar,
-                Needs::Nothing | Needs::Session | Needs::Admin | Needs::Record | Needs::Channel => {
-                    &self.message
-                }
+                Needs::Nothing
+                | Needs::Session
+                | Needs::Admin
+                | Needs::Record
+                | Needs::Pending
+                | Needs::Channel => &self.message,
             };
             let path = pattern.replace("users/{name}", "users/ann");
             let path = path.replace("{name}", CHANNEL).replace("{user}", "cat");
@@ -388,7 +409,9 @@ impl Team {
 
 /// Returns a description of each read that is wrong after the loss.
 async fn violations(loss: Loss, document: &Value) -> Vec<String> {
-    let team = Team::start(loss != Loss::PublicChannelDeleted).await;
+    let team =
+        Team::start(!matches!(loss, Loss::PublicChannelDeleted | Loss::PublicChannelInUndoPeriod))
+            .await;
     let before = team.read_all(document).await;
     for reading in &before {
         assert_eq!(reading.status, StatusCode::OK, "{reading:?}");
@@ -405,6 +428,8 @@ async fn violations(loss: Loss, document: &Value) -> Vec<String> {
         let has_right_markers = if after.needs == Needs::Record && status.is_success() {
             let is_erased = |marker: &&str| *marker != CHANNEL && loss.hidden().contains(marker);
             loss.keeps_content() || !after.markers.iter().any(is_erased)
+        } else if after.needs == Needs::Pending && loss.can_be_undone() {
+            after.markers == BTreeSet::from([CHANNEL])
         } else {
             // The author's display name and the channel's name are shown with a message, and go with it.
             let is_incidental = |marker: &&str| [DISPLAY_NAME, CHANNEL].contains(marker);
@@ -436,6 +461,18 @@ async fn no_read_outlives_its_permission() {
         );
     }
     assert!(found.is_empty(), "{}", found.join("\n"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_read_is_back_after_an_undo() {
+    let (team, document) = (Team::start(true).await, openapi::document());
+    let before = team.read_all(&document).await;
+    team.apply(Loss::PrivateChannelInUndoPeriod).await;
+    let id = team.node.service.applied_index();
+    team.node.write(&team.ann, &format!("POST /v1/undo/{id}"), json!({})).await;
+    for (before, after) in before.into_iter().zip(team.read_all(&document).await) {
+        assert_eq!((before.status, &before.markers), (after.status, &after.markers), "{after:?}");
+    }
 }
 
 #[tokio::test]

@@ -192,7 +192,7 @@ impl RequestContext {
             .map(drop)
     }
 
-    /// Permanently deletes a channel with its messages and files.
+    /// Deletes a channel with its messages and files. This is permanent once the undo period has ended.
     ///
     /// # Errors
     /// The caller is not an owner, or cannot see the channel.

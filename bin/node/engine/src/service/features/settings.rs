@@ -14,6 +14,8 @@ use crate::service::{Caller, RequestContext, ServiceError, SubmitError, error::K
 const OPEN_REGISTRATION_WARNING: &str = "anyone who can reach this address can register and read all public channels: use `registration invite` to \
  require an invite";
 
+/// The number of the undo period's derived request id.
+const UNDO_NUMBER: u8 = 15;
 /// The number of the first policy's derived request id, above those of the other settings.
 const FIRST_POLICY_NUMBER: u8 = 16;
 
@@ -28,6 +30,8 @@ pub struct Settings {
     pub erase_within_s: u64,
     /// The default retention in seconds, which channels can override. `None` means forever.
     pub retention_s: Option<u64>,
+    /// The undo period in seconds. `None` until every node supports it.
+    pub undo_within_s: Option<u64>,
     /// A warning about a possibly unintended effect of the settings.
     pub notice: Option<&'static str>,
     /// The settings for signing in and push. `None` until every node supports them.
@@ -43,6 +47,8 @@ pub struct ChangeSettings {
     pub registration: Option<Registration>,
     /// The erasure period in seconds. Owners only.
     pub erase_within_s: Option<u64>,
+    /// The undo period in seconds. Owners only.
+    pub undo_within_s: Option<u64>,
     /// The retention policy. Owners only.
     pub keep: Option<RetentionPolicy>,
     /// The settings for signing in and push. Owners only.
@@ -67,7 +73,7 @@ impl RequestContext {
         &self,
         caller: Caller,
         request: RequestId,
-        ChangeSettings { name, registration, erase_within_s, keep, policies }: ChangeSettings,
+        ChangeSettings { name, registration, erase_within_s, undo_within_s, keep, policies }: ChangeSettings,
     ) -> Result<Settings, ServiceError> {
         self.require_role(caller, Role::Admin).await?;
         let name = name.map(|name| name.trim().to_owned());
@@ -88,13 +94,28 @@ impl RequestContext {
         });
         let retention = retain.into_iter().map(|setting| Action::Team(TeamAction::Set(setting)));
         let actions = erase.into_iter().chain(retention).chain(register).chain(rename);
+        // This comes first, so that it protects against the retention in the same request.
+        let undo = undo_within_s.map(|seconds| {
+            let setting = Setting::UndoWithin { within_us: seconds.saturating_mul(SECOND_US) };
+            (UNDO_NUMBER, Action::Team(TeamAction::Set(setting)))
+        });
+        if undo.is_some() {
+            erase_within_s
+                .map(|seconds| limits::erase_within(seconds.saturating_mul(SECOND_US)))
+                .transpose()?;
+            if let Some(RetentionPolicy::For { within_us }) = keep {
+                limits::retention(within_us)?;
+            }
+        }
         let needs_push_key = policies.push == Some(true);
         let policies = (FIRST_POLICY_NUMBER..).zip(self.policy_actions(caller, &policies).await?);
         if needs_push_key {
             self.service.ensure_push_key().await?;
         }
         let policies = policies.filter_map(|(number, action)| Some((number, action?)));
-        for (done, (number, action)) in (0..).zip(actions).chain(policies).enumerate() {
+        for (done, (number, action)) in
+            undo.into_iter().chain((0..).zip(actions)).chain(policies).enumerate()
+        {
             let result = self.execute(caller, derived_request_id(request, number)?, action).await;
             result.map_err(|error| {
                 // `Unavailable` would wrongly claim that nothing was done.
@@ -107,9 +128,11 @@ impl RequestContext {
 
     fn current_settings(&self) -> Settings {
         let is_local = is_loopback(&self.service.address());
-        let has_policies = self.service.inner.core.borrow().level >= limits::SIGN_IN_LEVEL;
+        let level = self.service.inner.core.borrow().level;
         self.read_state(|state| Settings {
-            policies: has_policies.then(|| Policies::of(state)),
+            undo_within_s: (level >= limits::SAFEGUARDS_LEVEL)
+                .then(|| state.undo_within_us() / SECOND_US),
+            policies: (level >= limits::SIGN_IN_LEVEL).then(|| Policies::of(state)),
             name: state.team_name().unwrap_or(&self.service.inner.cluster_name).to_owned(),
             registration: state.registration(),
             erase_within_s: state.erase_within_us() / SECOND_US,

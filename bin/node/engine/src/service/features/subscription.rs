@@ -219,8 +219,10 @@ impl Subscription {
                 Resolved::Ready(delivery) => delivery,
                 Resolved::Edited(meta) => Box::pin(self.resolve_edited(buffered, meta)).await?,
             };
-            if matches!(buffered.event, Event::ChannelDeleted { .. } | Event::InviteAccepted { .. })
-            {
+            if matches!(
+                buffered.event,
+                Event::Channel { .. } | Event::ChannelDeleted { .. } | Event::InviteAccepted { .. }
+            ) {
                 let implied =
                     self.context.read_untracked(|state| member_events(state, reader, buffered));
                 deliveries.extend(implied.into_iter().map(|what| {

@@ -1,4 +1,5 @@
-//! Retention: the leader finds expired messages, files and scheduled items, and proposes their deletion.
+//! Retention: the leader finds expired messages, files and scheduled items, and proposes their deletion. It
+//! also ends the undo periods.
 //!
 //! Expiry is measured by the cluster's clock, never by a log time that is ahead of it. Nothing is deleted while the
 //! clock has an unconfirmed gap.
@@ -69,6 +70,12 @@ impl Service {
             return false;
         }
         let Some(now_us) = self.inner.clock.retention_us() else { return false };
+        let undo = self.inner.fold.state().undo_due(now_us).filter(|_| level >= SAFEGUARDS_LEVEL);
+        if let Some(action) = undo
+            && self.delete(Body::System(action)).await
+        {
+            return true;
+        }
         let (due, next) = self.inner.fold.state().due(*after, CONVERSATIONS_MAX, now_us);
         *after = next;
         if let Some(tick) = due {

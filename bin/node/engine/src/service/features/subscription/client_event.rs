@@ -216,12 +216,15 @@ fn channel_label_from_command(buffered: &BufferedEvent) -> Option<String> {
     Some(format!("#{channel}"))
 }
 
-/// The membership events that a channel's deletion or an accepted invite implies.
+/// The membership events that a channel's deletion or return, or an accepted invite, implies.
 pub(super) fn member_events(
     state: &State,
     reader: AccountId,
     buffered: &BufferedEvent,
 ) -> Vec<ClientEvent> {
+    if let Event::Channel { conversation, .. } = buffered.event {
+        return member_returned_event(state, reader, conversation, buffered).into_iter().collect();
+    }
     let Event::InviteAccepted { index, account } = buffered.event else {
         return member_left_event(state, reader, buffered).into_iter().collect();
     };
@@ -239,6 +242,23 @@ fn member_left_event(
     state.was_member_at_deletion(reader, buffered.index).then_some(())?;
     let (conversation, user) = (channel_label_from_command(buffered)?, state.name(reader)?);
     Some(ClientEvent::Member { conversation, user, change: Change::Left })
+}
+
+/// The "member joined" event that each member of a restored channel gets, so that clients list the channel again.
+fn member_returned_event(
+    state: &State,
+    reader: AccountId,
+    channel: ConversationId,
+    buffered: &BufferedEvent,
+) -> Option<ClientEvent> {
+    let command = buffered.command();
+    let (_, Action::Team(TeamAction::Undo { id, .. })) = command.body().action()? else {
+        return None;
+    };
+    // The id is the index of the deletion, unless a retention was withdrawn.
+    (state.is_member(reader, channel) && state.was_member_at_deletion(reader, *id)).then_some(())?;
+    let (conversation, user) = (state.label(reader, channel)?, state.name(reader)?);
+    Some(ClientEvent::Member { conversation, user, change: Change::Joined })
 }
 
 /// Builds a preference or saved-message event, which is private to its user.

@@ -1,0 +1,179 @@
+//! Pending actions: deleted channels and shorter retentions during their undo period.
+
+use axum::{Json, http::StatusCode};
+use chat::{
+    Rejection,
+    limits::SECOND_US,
+    undo::{PendingView, Subject},
+};
+use engine::{
+    clock::utc::rfc3339,
+    service::{Caller, RequestContext, undo::PendingPage},
+};
+use serde::{Deserialize, Serialize};
+
+use super::tokens::IdPaging;
+#[cfg(test)]
+use crate::schema;
+use crate::{
+    error::ApiError,
+    request::{Body, Key, Params, Segment},
+    wire::parse_id,
+};
+
+super::table! {
+    get "/v1/undo" => list,
+    post "/v1/undo/{id}" => undo,
+    post "/v1/undo/{id}/discard" => discard,
+}
+
+/// List the pending actions that you may see, oldest first.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/undo", tag = "admin", operation_id = "pending_actions", params(IdPaging),
+    responses((status = 200, description = "A page of pending actions", body = PendingActions)),
+))]
+async fn list(
+    call: RequestContext,
+    caller: Caller,
+    Params(paging): Params<IdPaging>,
+) -> Result<Json<PendingActions>, ApiError> {
+    let PendingPage { items, next, undo_within_us, erase_within_us } =
+        call.pending_actions(caller, paging.after().0, paging.limit).await?;
+    Ok(Json(PendingActions {
+        items: items.into_iter().map(|view| PendingAction::new(view, erase_within_us)).collect(),
+        next: next.map(|id| id.to_string()),
+        undo_within: undo_within_us / SECOND_US,
+        erase_within: erase_within_us / SECOND_US,
+    }))
+}
+
+/// Withdraw a pending action, or restore a deleted channel.
+///
+/// Only owners can restore a channel. Whoever may change a setting may withdraw its pending change.
+#[cfg_attr(test, utoipa::path(
+    post, path = "/v1/undo/{id}", tag = "admin",
+    params(("id" = schema::DecimalId, Path)),
+    request_body = UndoAction,
+    responses((status = 204, description = "The action was undone")),
+))]
+async fn undo(
+    call: RequestContext,
+    caller: Caller,
+    key: Key,
+    Segment(id): Segment,
+    Body(UndoAction { name }): Body<UndoAction>,
+) -> Result<StatusCode, ApiError> {
+    let id = parse_id(&id).ok_or(Rejection::NoSuchPendingAction)?;
+    call.undo(caller, key.id, id, name.as_deref()).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Let a pending action take effect now.
+///
+/// Owners only, and only while writes are refused for lack of disk space.
+#[cfg_attr(test, utoipa::path(
+    post, path = "/v1/undo/{id}/discard", tag = "admin",
+    params(("id" = schema::DecimalId, Path)),
+    request_body = DiscardAction,
+    responses((status = 204, description = "The action has taken effect")),
+))]
+async fn discard(
+    call: RequestContext,
+    caller: Caller,
+    key: Key,
+    Segment(id): Segment,
+    Body(DiscardAction { password }): Body<DiscardAction>,
+) -> Result<StatusCode, ApiError> {
+    let id = parse_id(&id).ok_or(Rejection::NoSuchPendingAction)?;
+    call.discard(caller, key.id, id, password.as_deref()).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// The request body of `POST /v1/undo/{id}`.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub(crate) struct UndoAction {
+    /// Another name for a restored channel, if its own is taken.
+    #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
+    name: Option<String>,
+}
+
+/// The request body of `POST /v1/undo/{id}/discard`.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub(crate) struct DiscardAction {
+    /// May be omitted for five minutes after a confirmation at the single sign-on provider.
+    #[cfg_attr(test, schema(value_type = Option<schema::Password>))]
+    password: Option<String>,
+}
+
+/// A page of pending actions, with the periods that apply to new ones.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct PendingActions {
+    items: Vec<PendingAction>,
+    /// The cursor of the next page, or null at the end.
+    #[cfg_attr(test, schema(required = true))]
+    next: Option<String>,
+    #[cfg_attr(test, schema(value_type = schema::UndoWithin))]
+    undo_within: u64,
+    #[cfg_attr(test, schema(value_type = schema::EraseWithin))]
+    erase_within: u64,
+}
+
+/// An action that waits for the end of its undo period.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct PendingAction {
+    #[cfg_attr(test, schema(value_type = schema::DecimalId))]
+    id: String,
+    /// `delete_channel`, `channel_retention`, `retention`, `file_retention` or `undo_within`.
+    action: &'static str,
+    /// The user who requested it.
+    by: String,
+    /// The channel. Absent for other actions, and for a deleted private channel that you were not in.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
+    channel: Option<String>,
+    /// The new retention or undo period in seconds. Absent if there is none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    period: Option<u64>,
+    /// The time at which it takes effect and can no longer be undone.
+    #[cfg_attr(test, schema(value_type = schema::Time))]
+    until: String,
+    /// The time by which its content is erased from all disks. Absent for `undo_within`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::Time>))]
+    erased_by: Option<String>,
+    /// Whether you may undo it.
+    may_undo: bool,
+}
+
+impl PendingAction {
+    fn new(view: PendingView, erase_within_us: u64) -> Self {
+        let PendingView { id, subject, by, due_us, channel, within_us, may_undo } = view;
+        Self {
+            id: id.to_string(),
+            action: action_name(subject),
+            by,
+            channel,
+            period: within_us.map(|within_us| within_us / SECOND_US),
+            until: rfc3339(due_us),
+            erased_by: (subject != Subject::UndoPeriod)
+                .then(|| rfc3339(due_us.saturating_add(erase_within_us))),
+            may_undo,
+        }
+    }
+}
+
+pub(super) const fn action_name(subject: Subject) -> &'static str {
+    match subject {
+        Subject::Channel(_) => "delete_channel",
+        Subject::ChannelRetention(_) => "channel_retention",
+        Subject::TeamRetention => "retention",
+        Subject::FileRetention => "file_retention",
+        Subject::UndoPeriod => "undo_within",
+    }
+}

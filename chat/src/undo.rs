@@ -1,0 +1,287 @@
+//! The undo period: it delays the destructive part of deleting a channel and of shortening a retention.
+//!
+//! Invariants:
+//! - Each [`Subject`] has at most one pending action. A later change of the same setting replaces it.
+//! - No command makes content expire sooner than one period from now, except an owner's discard. Lowering the period
+//!   is therefore delayed too.
+//! - With a period of 0, nothing is ever pending, and every command has the effect that it had before this feature.
+
+mod channel;
+pub(crate) mod checkpoint;
+mod query;
+
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+pub use self::query::PendingView;
+use crate::{
+    accounts::Role,
+    apply::{Entry, ExecResult},
+    audit::AuditAction,
+    files::FileRetention,
+    id::{AccountId, ConversationId},
+    limits::{DAY_US, shrinkable},
+    outcome::{CommandResponse, Event},
+    permissions::Permission,
+    persistent_map::Map,
+    rejection::Rejection,
+    retention::RetentionPolicy,
+    state::State,
+    threads::follows::Follow,
+};
+
+/// The longest undo period.
+pub const UNDO_WITHIN_US_MAX: u64 = 90 * DAY_US;
+/// Deleted channels whose undo period has not ended.
+pub const DELETED_CHANNELS_MAX: usize = shrinkable(4_096);
+
+/// The thing that a pending action changes. New variants are appended.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
+pub enum Subject {
+    /// The existence of a channel.
+    Channel(ConversationId),
+    /// A channel's retention.
+    ChannelRetention(ConversationId),
+    /// The team's message retention.
+    TeamRetention,
+    /// The retention of files.
+    FileRetention,
+    /// The undo period itself.
+    UndoPeriod,
+}
+
+/// An action that waits for the end of its undo period. New variants are appended.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub(crate) enum Delayed {
+    /// The fields are those that the channel has lost in the meantime.
+    DeleteChannel {
+        channel: ConversationId,
+        private: bool,
+        is_default: bool,
+    },
+    ChannelRetention {
+        channel: ConversationId,
+        keep: RetentionPolicy,
+        is_capped: bool,
+    },
+    TeamRetention {
+        within_us: u64,
+    },
+    FileRetention {
+        within_us: u64,
+    },
+    UndoPeriod {
+        within_us: u64,
+    },
+}
+
+impl Delayed {
+    const fn subject(self) -> Subject {
+        match self {
+            Self::DeleteChannel { channel, .. } => Subject::Channel(channel),
+            Self::ChannelRetention { channel, .. } => Subject::ChannelRetention(channel),
+            Self::TeamRetention { .. } => Subject::TeamRetention,
+            Self::FileRetention { .. } => Subject::FileRetention,
+            Self::UndoPeriod { .. } => Subject::UndoPeriod,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+struct Pending {
+    /// The index of the entry that requested it.
+    id: u64,
+    by: AccountId,
+    /// The leader timestamp at which its period ends.
+    due_us: u64,
+    action: Delayed,
+}
+
+/// The undo period, the pending actions, and what deleted channels need for their return.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(crate) struct Undo {
+    within_us: u64,
+    pending: Map<Subject, Pending>,
+    members: Map<(ConversationId, AccountId), channel::FormerMember>,
+    /// The threads that those members followed, by the `seq` of the root.
+    follows: Map<(ConversationId, AccountId, u64), Follow>,
+    /// Whether the state is from a backup, and the periods have not been restarted yet.
+    is_restored: bool,
+}
+
+impl Undo {
+    /// Makes a restored cluster restart the periods, or it would destroy at once what the backup was restored for.
+    pub(crate) const fn mark_restored(&mut self) {
+        self.is_restored = self.pending.len() > 0;
+    }
+
+    pub(crate) fn withdraw(&mut self, subject: Subject) {
+        self.pending.remove(&subject);
+    }
+
+    /// The team retention that is pending, if any.
+    pub(crate) fn team_retention_us(&self) -> Option<u64> {
+        let action = self.pending.get(&Subject::TeamRetention)?.action;
+        if let Delayed::TeamRetention { within_us } = action { Some(within_us) } else { None }
+    }
+
+    fn find(&self, id: u64) -> Result<Pending, Rejection> {
+        self.pending.values().find(|it| it.id == id).copied().ok_or(Rejection::NoSuchPendingAction)
+    }
+}
+
+/// Whether one period is shorter than another. `None` is forever.
+pub(crate) fn is_shorter(new_us: Option<u64>, old_us: Option<u64>) -> bool {
+    new_us.unwrap_or(u64::MAX) < old_us.unwrap_or(u64::MAX)
+}
+
+/// Validates an undo period.
+///
+/// # Errors
+/// [`Rejection::UndoWithinInvalid`].
+pub const fn check_undo_within(within_us: u64) -> Result<(), Rejection> {
+    if within_us <= UNDO_WITHIN_US_MAX { Ok(()) } else { Err(Rejection::UndoWithinInvalid) }
+}
+
+impl State {
+    /// The undo period in microseconds. 0 means that there is none.
+    #[must_use]
+    pub const fn undo_within_us(&self) -> u64 {
+        self.undo.within_us
+    }
+
+    pub(crate) fn set_undo_within(
+        &mut self,
+        entry: Entry,
+        by: AccountId,
+        within_us: u64,
+    ) -> Result<(), Rejection> {
+        self.check_permission(by, Permission::SetUndoPeriod)?;
+        check_undo_within(within_us)?;
+        let is_lowered = within_us < self.undo.within_us;
+        self.perform_or_delay(entry, by, Delayed::UndoPeriod { within_us }, is_lowered);
+        Ok(())
+    }
+
+    /// Delays a destructive action if there is an undo period, and otherwise performs it.
+    pub(crate) fn perform_or_delay(
+        &mut self,
+        entry: Entry,
+        by: AccountId,
+        action: Delayed,
+        is_destructive: bool,
+    ) {
+        let subject = action.subject();
+        if !is_destructive || self.undo.within_us == 0 {
+            return self.perform(action);
+        }
+        // A script that sets the same value every day must not postpone it forever.
+        if self.undo.pending.get(&subject).is_none_or(|pending| pending.action != action) {
+            let due_us = entry.clock_us + self.undo.within_us;
+            self.undo.pending.insert(subject, Pending { id: entry.index, by, due_us, action });
+        }
+    }
+
+    fn perform(&mut self, action: Delayed) {
+        self.undo.withdraw(action.subject());
+        match action {
+            Delayed::DeleteChannel { channel, .. } => {
+                self.take_former_members(channel);
+                self.purge_channel(channel);
+            }
+            Delayed::ChannelRetention { channel, keep, is_capped } => {
+                self.store_channel_retention(channel, keep, is_capped);
+            }
+            Delayed::TeamRetention { within_us } => self.settings.retention_us = Some(within_us),
+            Delayed::FileRetention { within_us } => {
+                self.files.limits.keep = FileRetention::For { within_us };
+            }
+            Delayed::UndoPeriod { within_us } => self.undo.within_us = within_us,
+        }
+    }
+
+    /// Withdraws a pending action. A deleted channel returns, under `name` if there is one.
+    pub(crate) fn undo(
+        &mut self,
+        entry: Entry,
+        by: AccountId,
+        id: u64,
+        name: Option<&str>,
+    ) -> ExecResult {
+        let action = self.visible_pending(by, id)?.action;
+        self.check_may_undo(by, action.subject())?;
+        if let Delayed::DeleteChannel { channel, private, is_default } = action {
+            self.restore_channel(channel, name, private, is_default)?;
+        } else if name.is_some() {
+            return Err(Rejection::NameInvalid);
+        }
+        self.undo.withdraw(action.subject());
+        self.audit_ending(entry, by, action.subject(), false);
+        Ok((CommandResponse::SettingChanged, self.channel_event(entry, action)))
+    }
+
+    /// Ends the period of an action early. Nodes propose this only while writes are refused for lack of space.
+    pub(crate) fn discard(
+        &mut self,
+        entry: Entry,
+        by: AccountId,
+        id: u64,
+        password_generation: u32,
+    ) -> ExecResult {
+        let action = self.visible_pending(by, id)?.action;
+        // Lowering the period frees no space, and would take the protection from every later action.
+        if self.account_known(by).role != Role::Owner || action.subject() == Subject::UndoPeriod {
+            return Err(Rejection::NotAllowed);
+        }
+        self.check_generation(by, password_generation)?;
+        self.audit_ending(entry, by, action.subject(), true);
+        self.perform(action);
+        Ok((CommandResponse::SettingChanged, self.channel_event(entry, action)))
+    }
+
+    /// Performs an action whose period has ended.
+    pub(crate) fn end_undo_period(&mut self, entry: Entry, id: u64) -> ExecResult {
+        let Pending { due_us, action, .. } = self.undo.find(id)?;
+        if entry.clock_us < due_us || self.undo.is_restored {
+            return Err(Rejection::TimeInvalid);
+        }
+        self.perform(action);
+        Ok((CommandResponse::SettingChanged, self.channel_event(entry, action)))
+    }
+
+    /// Gives every action in a restored cluster a whole period again.
+    pub(crate) fn restart_undo_periods(&mut self, entry: Entry) -> Result<(), Rejection> {
+        self.undo.is_restored.then_some(()).ok_or(Rejection::NoSuchPendingAction)?;
+        for pending in self.undo.pending.values().copied().collect::<Vec<_>>() {
+            let due_us = pending.due_us.max(entry.clock_us + self.undo.within_us);
+            self.undo.pending.insert(pending.action.subject(), Pending { due_us, ..pending });
+        }
+        self.undo.is_restored = false;
+        Ok(())
+    }
+
+    fn audit_ending(&mut self, entry: Entry, by: AccountId, subject: Subject, discarded: bool) {
+        let action = AuditAction::UndoPeriodEnded { subject, discarded };
+        if let Subject::ChannelRetention(id) = subject {
+            self.audit_in(entry, by, id, action);
+        } else {
+            self.audit(entry, by, action);
+        }
+    }
+
+    /// The event for the action's channel, if that exists now.
+    fn channel_event(&self, entry: Entry, action: Delayed) -> Option<Event> {
+        let conversation = action.subject().channel().filter(|id| self.has_conversation(*id))?;
+        Some(Event::Channel { index: entry.index, conversation })
+    }
+}
+
+impl Subject {
+    pub(crate) const fn channel(self) -> Option<ConversationId> {
+        match self {
+            Self::Channel(id) | Self::ChannelRetention(id) => Some(id),
+            Self::TeamRetention | Self::FileRetention | Self::UndoPeriod => None,
+        }
+    }
+}

@@ -1,0 +1,131 @@
+//! The list of pending actions, and who may see and undo each.
+
+use alloc::{string::String, vec::Vec};
+
+use super::{Delayed, Pending, Subject};
+use crate::{
+    accounts::Role,
+    command::SystemAction,
+    id::AccountId,
+    limits,
+    permissions::{ChannelPermission, Permission},
+    rejection::Rejection,
+    state::State,
+};
+
+/// A pending action, as one reader sees it.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct PendingView {
+    /// The index of the entry that requested it.
+    pub id: u64,
+    /// The thing that it changes.
+    pub subject: Subject,
+    /// The name of the user who requested it.
+    pub by: String,
+    /// The end of its period, in microseconds since 1970.
+    pub due_us: u64,
+    /// The channel's name, without `#`. Only former members see that of a deleted private channel.
+    pub channel: Option<String>,
+    /// The new retention or undo period, in microseconds.
+    pub within_us: Option<u64>,
+    /// Whether the reader may undo it.
+    pub may_undo: bool,
+}
+
+impl State {
+    /// The pending actions that `reader` may see and whose ids are above `after`, oldest first.
+    ///
+    /// # Errors
+    /// [`Rejection::LimitInvalid`].
+    pub fn pending_actions(
+        &self,
+        reader: AccountId,
+        after: u64,
+        limit: usize,
+    ) -> Result<Vec<PendingView>, Rejection> {
+        let limit = limits::page(limit)?;
+        let is_listed = |it: &&Pending| it.id > after && self.sees_pending(reader, it.action);
+        let mut found: Vec<_> = self.undo.pending.values().filter(is_listed).collect();
+        found.sort_unstable_by_key(|it| it.id);
+        Ok(found.into_iter().take(limit).map(|it| self.pending_view(reader, *it)).collect())
+    }
+
+    /// The action that the leader must propose next, if a period has ended at `now_us` or a backup was restored.
+    #[must_use]
+    pub fn undo_due(&self, now_us: u64) -> Option<SystemAction> {
+        if self.undo.is_restored {
+            return Some(SystemAction::RestartUndoPeriods);
+        }
+        let first = self.undo.pending.values().min_by_key(|it| it.due_us)?;
+        (first.due_us <= now_us).then_some(SystemAction::EndUndoPeriod(first.id))
+    }
+
+    pub(super) fn visible_pending(&self, reader: AccountId, id: u64) -> Result<Pending, Rejection> {
+        let pending = self.undo.find(id)?;
+        self.sees_pending(reader, pending.action)
+            .then_some(pending)
+            .ok_or(Rejection::NoSuchPendingAction)
+    }
+
+    /// Whoever may make a change may also undo it, except that any owner may restore a private channel.
+    pub(super) fn check_may_undo(&self, by: AccountId, subject: Subject) -> Result<(), Rejection> {
+        match subject {
+            Subject::Channel(_) if self.has_role(by, Role::Owner) => Ok(()),
+            Subject::Channel(_) => Err(Rejection::NotAllowed),
+            Subject::ChannelRetention(id) => {
+                self.check_channel_permission(by, ChannelPermission::Change, id)
+            }
+            Subject::TeamRetention => self.check_permission(by, Permission::SetRetention),
+            Subject::FileRetention => self.check_permission(by, Permission::SetFileLimits),
+            Subject::UndoPeriod => self.check_permission(by, Permission::SetUndoPeriod),
+        }
+    }
+
+    fn sees_pending(&self, reader: AccountId, action: Delayed) -> bool {
+        match action.subject() {
+            Subject::Channel(id) => {
+                self.has_role(reader, Role::Admin) || self.undo.members.contains_key(&(id, reader))
+            }
+            subject @ Subject::ChannelRetention(id) => {
+                let is_public = !self.conversation_known(id).is_private_channel();
+                (is_public && self.is_member(reader, id))
+                    || self.check_may_undo(reader, subject).is_ok()
+            }
+            Subject::TeamRetention | Subject::FileRetention => true,
+            Subject::UndoPeriod => self.has_role(reader, Role::Admin),
+        }
+    }
+
+    fn has_role(&self, account: AccountId, role: Role) -> bool {
+        self.accounts.get(account).is_some_and(|account| account.role >= role)
+    }
+
+    fn pending_view(
+        &self,
+        reader: AccountId,
+        Pending { id, by, due_us, action }: Pending,
+    ) -> PendingView {
+        let (channel, within_us) = match action {
+            Delayed::DeleteChannel { channel, private, .. } => {
+                let is_named = !private || self.undo.members.contains_key(&(channel, reader));
+                (is_named.then_some(channel), None)
+            }
+            Delayed::ChannelRetention { channel, keep, is_capped } => {
+                let team_us = self.undo.team_retention_us().or(self.settings.retention_us);
+                (Some(channel), keep.period_us(is_capped, team_us))
+            }
+            Delayed::TeamRetention { within_us }
+            | Delayed::FileRetention { within_us }
+            | Delayed::UndoPeriod { within_us } => (None, Some(within_us)),
+        };
+        PendingView {
+            id,
+            subject: action.subject(),
+            by: self.name(by).unwrap_or_default(),
+            due_us,
+            channel: channel.and_then(|id| Some(self.channel_at(id)?.name.clone())),
+            within_us,
+            may_undo: self.check_may_undo(reader, action.subject()).is_ok(),
+        }
+    }
+}
