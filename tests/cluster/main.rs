@@ -96,6 +96,7 @@ mod sole_voter;
 mod sso;
 mod startup;
 mod team;
+mod undo;
 mod upgrade;
 mod uploads;
 mod wal_kill9;

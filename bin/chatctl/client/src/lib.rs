@@ -89,6 +89,7 @@ mod sso;
 mod stream;
 mod threads;
 mod tokens;
+mod undo;
 mod usage;
 mod user_groups;
 mod users;
@@ -106,7 +107,7 @@ pub use self::{
     messages::*, pagination::*, passwords::*, pins::*, preferences::*, presence::*, probe::*,
     push::*, reactions::*, read_markers::*, saved::*, scheduled::*, search::*, second_factor::*,
     secret::*, sessions::*, settings::*, slash_commands::*, sso::*, stream::*, threads::*,
-    tokens::*, usage::*, user_groups::*, users::*,
+    tokens::*, undo::*, usage::*, user_groups::*, users::*,
 };
 // Former names.
 pub use self::{

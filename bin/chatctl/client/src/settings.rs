@@ -56,6 +56,9 @@ pub struct TeamSettings {
     /// Message retention in seconds; `None` means forever.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retention: Option<u64>,
+    /// The undo period in seconds; 0 if there is none. Older nodes omit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub undo_within: Option<u64>,
     /// Whether push notifications are on. Older nodes omit this and the following fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub push: Option<bool>,

@@ -85,6 +85,12 @@ pub(crate) fn size(text: &str) -> Result<u64, String> {
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct RetentionPeriod(pub(crate) String);
 
+impl RetentionPeriod {
+    pub(crate) fn may_delete(&self) -> bool {
+        self.0 != "forever"
+    }
+}
+
 impl std::str::FromStr for RetentionPeriod {
     type Err = String;
 

@@ -7,6 +7,7 @@ mod invites;
 mod password_reset;
 mod second_factor;
 mod settings;
+pub(super) mod undo;
 mod usage;
 mod users;
 
@@ -55,6 +56,9 @@ pub(crate) enum AdminCommand {
     /// Show the number of accounts, channels and invites, and their limits
     #[command(after_help = "Example:\n  chatctl admin usage")]
     Usage,
+    /// List deleted channels and shorter retentions that can still be undone, or undo one
+    #[command(after_help = undo::HELP)]
+    Undo(undo::UndoArgs),
     /// Show the audit log, newest first
     #[command(after_help = "Example:\n  chatctl admin audit --limit 20")]
     Audit(audit::AuditArgs),
@@ -72,6 +76,7 @@ pub(super) async fn run(app: &App, command: AdminCommand) -> Result<(), ClientEr
         AdminCommand::RemoveSecondFactor(args) => second_factor::remove(app, args).await,
         AdminCommand::Files(args) => file_quota::quota(app, &args).await,
         AdminCommand::Usage => usage::usage(app).await,
+        AdminCommand::Undo(args) => undo::run(app, args).await,
         AdminCommand::Audit(args) => audit::list(app, args).await,
     }
 }

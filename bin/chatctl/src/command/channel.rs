@@ -6,6 +6,7 @@ use chat::channels::titles::check_title;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
+use super::admin::undo::{deletion_warning, note_pending};
 use crate::{
     Channel, ClientError,
     app::{App, Pagination},
@@ -68,7 +69,7 @@ pub(crate) enum ChannelCommand {
         #[arg(long)]
         undo: bool,
     },
-    /// Permanently delete a channel with its messages and files (owners only)
+    /// Delete a channel with its messages and files (owners only)
     #[command(after_help = "Example:\n  chatctl channel delete old-project")]
     Delete {
         name: ChannelName,
@@ -131,9 +132,7 @@ pub(super) async fn run(app: &App, command: ChannelCommand) -> Result<(), Client
         ChannelCommand::Default { name, undo } => {
             change(app, &name.0, json!({"newcomers": !undo})).await
         }
-        ChannelCommand::Retention { name, time } => {
-            change(app, &name.0, json!({"retention": time.0})).await
-        }
+        ChannelCommand::Retention { name, time } => set_retention(app, &name.0, &time).await,
         ChannelCommand::Delete { name, yes } => delete(app, &name.0, yes).await,
         ChannelCommand::Kick { name, user } => kick(app, &name.0, &user.0).await,
         ChannelCommand::Moderator { name, user, undo } => {
@@ -223,15 +222,26 @@ async fn leave(app: &App, name: &str) -> Result<(), ClientError> {
 async fn delete(app: &App, name: &str, yes: bool) -> Result<(), ClientError> {
     let client = app.client()?;
     if !yes && !app.no_input && io::stdin().is_terminal() {
+        let warning = deletion_warning(app).await;
         app.output.note(&format!(
-            "This deletes #{name} with all its messages and files, for everyone. It cannot be undone."
+            "This deletes #{name} with all its messages and files, for everyone. {warning}"
         ));
         if !confirm_name(name, '#')? {
             return Err(ClientError::usage("the name does not match; nothing was deleted"));
         }
     }
     client.delete_channel(name).await?;
-    app.output.done(&json!({"channel": name, "deleted": true}), &format!("deleted #{name}"))
+    app.output.done(&json!({"channel": name, "deleted": true}), &format!("deleted #{name}"))?;
+    note_pending(app, "delete_channel", Some(name)).await;
+    Ok(())
+}
+
+async fn set_retention(app: &App, name: &str, time: &RetentionPeriod) -> Result<(), ClientError> {
+    change(app, name, json!({"retention": time.0})).await?;
+    if time.may_delete() {
+        note_pending(app, "channel_retention", Some(name)).await;
+    }
+    Ok(())
 }
 
 async fn invite(app: &App, name: &str, user: &str) -> Result<(), ClientError> {

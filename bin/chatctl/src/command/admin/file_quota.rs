@@ -42,6 +42,9 @@ pub(super) async fn quota(app: &App, args: &FilesArgs) -> Result<(), ClientError
     if let Some(warning) = quota.warning.filter(|_| !app.output.is_json()) {
         app.output.note(&format!("note: {}", visible_line(&warning)));
     }
+    if retention.as_ref().is_some_and(RetentionPeriod::may_delete) {
+        super::undo::note_pending(app, "file_retention", None).await;
+    }
     Ok(())
 }
 

@@ -4,7 +4,10 @@ use clap::{Args, ValueEnum};
 use serde::Serialize;
 use serde_json::json;
 
-use super::without_nulls;
+use super::{
+    undo::{format_period, note_pending},
+    without_nulls,
+};
 use crate::{
     ClientError, Registration, Settings, TeamSettings,
     app::App,
@@ -27,6 +30,9 @@ pub(crate) struct SettingsArgs {
     /// Message retention, unless a channel overrides it: 5s to 36500d, or forever
     #[arg(long, value_name = "TIME")]
     retention: Option<RetentionPeriod>,
+    /// Period in which deleting a channel or shortening a retention can be undone: 0 to 90d
+    #[arg(long, value_name = "TIME", value_parser = seconds_or_zero)]
+    undo_within: Option<u64>,
     /// Send push notifications to phones and closed browsers
     #[arg(long, value_name = "SWITCH")]
     push: Option<Switch>,
@@ -47,6 +53,10 @@ pub(crate) struct SettingsArgs {
     sso_group: Option<String>,
 }
 
+fn seconds_or_zero(text: &str) -> Result<u64, String> {
+    if text == "0" { Ok(0) } else { whole_seconds(text) }
+}
+
 /// A boolean setting.
 #[derive(Clone, Copy, Debug, Serialize, ValueEnum)]
 #[serde(into = "bool")]
@@ -63,11 +73,11 @@ impl From<Switch> for bool {
 
 pub(super) const HELP: &str = "\
 Example:
- chatctl admin settings
- chatctl admin settings --name 'Acme Inc.'
- chatctl admin settings --registration closed
- chatctl admin settings --erase-within 12h
- chatctl admin settings --retention 365d
+  chatctl admin settings
+  chatctl admin settings --name 'Acme Inc.'
+  chatctl admin settings --registration closed
+  chatctl admin settings --erase-within 12h
+  chatctl admin settings --undo-within 7d --retention 365d
   chatctl admin settings --push on --require-2fa on
   chatctl admin settings --sso-signup on --sso-group staff --password-login off
 
@@ -89,6 +99,12 @@ pub(super) async fn settings(app: &App, args: &SettingsArgs) -> Result<(), Clien
     if let Some(notice) = current.notice.filter(|_| !app.output.is_json()) {
         app.output.note(&format!("note: {}", visible_line(&notice)));
     }
+    if args.undo_within.is_some() {
+        note_pending(app, "undo_within", None).await;
+    }
+    if args.retention.as_ref().is_some_and(RetentionPeriod::may_delete) {
+        note_pending(app, "retention", None).await;
+    }
     Ok(())
 }
 
@@ -100,6 +116,7 @@ fn text(settings: &TeamSettings) -> String {
         ("registration", Some(registration.to_string())),
         ("erase-within", Some(format_seconds(erase_within))),
         ("retention", Some(format_retention(settings.retention))),
+        ("undo-within", settings.undo_within.map(format_period)),
         ("name", settings.name.as_deref().map(visible_line)),
         ("push", switch(settings.push)),
         ("push-text", switch(settings.push_text)),
