@@ -170,6 +170,11 @@ async fn deleted_channels_disappear_from_open_clients() {
     on_three_nodes("deletion").await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn an_owner_undoes_a_retention_and_a_deletion() {
+    on_three_nodes("undo").await;
+}
+
 /// The serving node and the leader are killed. Every message still arrives once, and in the same order for all
 /// users.
 #[tokio::test(flavor = "multi_thread")]

@@ -13,6 +13,7 @@ const SCALE_LEVEL = 14;
 /** Channel titles and notices. */
 const NOTICES_LEVEL = 14;
 const SCHEDULE_LEVEL = 14;
+const UNDO_LEVEL = 15;
 
 /** @param {import('./app.js').App} app */
 export function hasFollowLevel(app) {
@@ -47,4 +48,9 @@ export function hasNoticesLevel(app) {
 /** User groups, announcement channels, pauses, keywords and scheduled messages. @param {import('./app.js').App} app */
 export function hasScheduleLevel(app) {
   return (app.pulse.cluster?.level ?? 0) >= SCHEDULE_LEVEL;
+}
+
+/** @param {import('./app.js').App} app */
+export function hasUndoLevel(app) {
+  return (app.pulse.cluster?.level ?? 0) >= UNDO_LEVEL;
 }

@@ -13,5 +13,6 @@ import { SCHEDULED } from './de/scheduled.js';
 import { SEARCH } from './de/search.js';
 import { SIGN_IN } from './de/sign_in.js';
 import { TEAM } from './de/team.js';
+import { UNDO } from './de/undo.js';
 
-export const DE = { ...COMMON, ...SEARCH, ...ATTACHMENTS, ...EMOJI, ...ERRORS, ...CLUSTER, ...MESSAGES, ...TEAM, ...INTEGRATIONS, ...SIGN_IN, ...PUSH, ...IMPORT, ...SCHEDULED };
+export const DE = { ...COMMON, ...SEARCH, ...ATTACHMENTS, ...EMOJI, ...ERRORS, ...CLUSTER, ...MESSAGES, ...TEAM, ...INTEGRATIONS, ...SIGN_IN, ...PUSH, ...IMPORT, ...SCHEDULED, ...UNDO };

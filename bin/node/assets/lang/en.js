@@ -13,5 +13,6 @@ import { SCHEDULED } from './en/scheduled.js';
 import { SEARCH } from './en/search.js';
 import { SIGN_IN } from './en/sign_in.js';
 import { TEAM } from './en/team.js';
+import { UNDO } from './en/undo.js';
 
-export const EN = { ...COMMON, ...SEARCH, ...ATTACHMENTS, ...EMOJI, ...ERRORS, ...CLUSTER, ...MESSAGES, ...TEAM, ...INTEGRATIONS, ...SIGN_IN, ...PUSH, ...IMPORT, ...SCHEDULED };
+export const EN = { ...COMMON, ...SEARCH, ...ATTACHMENTS, ...EMOJI, ...ERRORS, ...CLUSTER, ...MESSAGES, ...TEAM, ...INTEGRATIONS, ...SIGN_IN, ...PUSH, ...IMPORT, ...SCHEDULED, ...UNDO };

@@ -1,4 +1,5 @@
-// The Activity view: mentions of the user, additions to channels, reminders and unsent scheduled messages.
+// The Activity view: mentions of the user, additions to channels, reminders, unsent scheduled messages, and actions
+// that can still be undone.
 
 import { h } from '../dom.js';
 import { path, placeOf } from '../route.js';
@@ -6,13 +7,20 @@ import { visible } from '../text.js';
 import { t } from '../words.js';
 import { Feed, feedMessage } from './feeds.js';
 import { showItems } from './scheduled_view.js';
+import { PendingList } from './undo.js';
 
 export class ActivityView extends Feed {
   /** @param {import('../app.js').App} app */
   constructor(app) {
     super(app, 'activity', { path: '/v1/mentions', messages: (message) => [message], isNews: (message) => app.store.isCall(message) });
     this.alerts = h('ul', { class: 'cards' });
-    this.note.before(this.alerts);
+    this.pending = new PendingList(app);
+    this.note.before(this.pending.element, this.alerts);
+  }
+
+  hidden() {
+    if (this.isShown) this.pending.forget();
+    super.hidden();
   }
 
   update() {
@@ -26,7 +34,7 @@ export class ActivityView extends Feed {
   }
 
   async complete() {
-    await this.app.activity.loaded;
+    await Promise.all([this.app.activity.loaded, this.pending.load()]);
   }
 
   markRead() {
@@ -45,7 +53,7 @@ export class ActivityView extends Feed {
     this.list.replaceChildren(...items.sort((one, other) => other.id - one.id).map((item) => h('li', {}, this.card(item))));
     if (focused) this.list.querySelector(`a[data-id="${focused}"]`)?.focus();
     this.drawAlerts();
-    if (items.length > 0 || !this.alerts.hidden) this.showNote('');
+    if (items.length > 0 || !this.alerts.hidden || !this.pending.element.hidden) this.showNote('');
     super.draw();
   }
 

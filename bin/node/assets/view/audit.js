@@ -55,7 +55,8 @@ export class AuditLog {
       node: item.node ?? '',
       n: item.count,
       manager: visible(people.called(item.manager ?? '')),
-      time: kept(item.retention ?? item.erase_within),
+      time: item.undo_within === 0 ? t('undo.off') : kept(item.retention ?? item.erase_within ?? item.undo_within),
+      what: item.action ? t(`undo.kind.${item.action}`) : '',
     };
     if (item.act === 'backup' && !item.by) return t('audit.scheduled_backup', values);
     if (item.act === 'pause_webhook' && !item.by) return t('audit.webhook_failed', values);
@@ -66,6 +67,7 @@ export class AuditLog {
     if (item.retention_policy === 'default') return t('audit.channel_retention_default', values);
     if (item.act === 'channel' && (item.retention || item.retention_policy)) return t('audit.channel_retention', values);
     if (item.act === 'file_limits' && item.retention) return t('audit.file_retention', values);
+    if (item.action && item.channel) return `${t(`audit.${item.act}`, values)} (${values.channel})`;
     const value = item.enabled === undefined ? '' : item.by_group ? '.group' : item.enabled ? '.on' : '.off';
     return maybe(`audit.${item.act}${value}`, values) ?? `${values.by}: ${item.act}`;
   }

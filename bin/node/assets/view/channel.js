@@ -14,6 +14,7 @@ import { TITLE_CHARS_MAX } from './new_channel.js';
 import { PersonPicker } from './person_picker.js';
 import { presenceText } from './presence.js';
 import { Tabs } from './tabs.js';
+import { consequences } from './undo.js';
 
 /**
  * @param {import('../app.js').App} app
@@ -109,7 +110,7 @@ class ChannelDialog {
     const draw = () => choice.replaceChildren(...times(app.channels.get(this.label)?.retention), h('option', { value: 'default' }, t('keeping.default')));
     const keep = async () => {
       const retention = choice.value;
-      await this.act(async () => (await isMeant(retention)) && app.team.setChannel(this.label, { retention }));
+      await this.act(async () => (await isMeant(app, retention)) && app.team.setChannel(this.label, { retention }));
       draw();
     };
     const choice = h('select', { 'data-testid': 'channel-retention', onchange: keep });
@@ -133,7 +134,8 @@ class ChannelDialog {
   deleteButton() {
     const onclick = async () => {
       const title = t('channel.delete.ask', { name: visible(this.label) });
-      if (await confirm({ title, text: t('channel.delete.text'), act: t('channel.delete') })) await this.act(() => deleteChannel(this.app, this.label));
+      const text = await consequences(this.app, t('channel.delete.text'), t('undo.deletion'));
+      if (await confirm({ title, text, act: t('channel.delete') })) await this.act(() => deleteChannel(this.app, this.label));
     };
     return h('button', { type: 'button', class: 'danger', 'data-testid': 'channel-delete', onclick }, t('channel.delete'));
   }

@@ -4,6 +4,7 @@ import { h } from '../dom.js';
 import { t } from '../words.js';
 import { kept } from './audit.js';
 import { confirm } from './dialogs.js';
+import { consequences } from './undo.js';
 
 const TIMES_S = [30 * 86_400, 90 * 86_400, 365 * 86_400];
 
@@ -13,7 +14,9 @@ export function times(now) {
   return all.map((seconds) => h('option', { value: seconds ?? 'forever', selected: seconds === now }, kept(seconds)));
 }
 
-/** Is it meant? What is older than a time is deleted at once, and for good. @param {string} time */
-export async function isMeant(time) {
-  return time === 'forever' || confirm({ title: t('keeping.ask'), text: t('keeping.text'), act: t('keeping.act') });
+/** Asks before a retention period that may delete messages. @param {import('../app.js').App} app @param {string} time */
+export async function isMeant(app, time) {
+  if (time === 'forever') return true;
+  const text = await consequences(app, t('keeping.text'), t('undo.retention'));
+  return confirm({ title: t('keeping.ask'), text, act: t('keeping.act') });
 }

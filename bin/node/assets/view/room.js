@@ -12,13 +12,13 @@ const FILE_BYTES = [10, 25, 50, 100].map((many) => many * MIB);
 const ALL_BYTES = [1, 5, 10, 20, 50].map((many) => many * 1024 * MIB);
 
 export class Room {
-  /** @param {import('../app.js').App} app */
-  constructor(app) {
+  /** @param {import('../app.js').App} app @param {() => void} onRetention */
+  constructor(app, onRetention) {
     this.app = app;
     const choice = (testid, key) => h('select', { 'data-testid': testid, onchange: ({ target }) => this.take({ [key]: Number(target.value) }) });
     this.each = choice('file-bytes', 'file_bytes');
     this.all = choice('all-bytes', 'all_bytes');
-    this.keeping = h('select', { 'data-testid': 'file-retention', onchange: ({ target }) => this.keep(target.value) });
+    this.keeping = h('select', { 'data-testid': 'file-retention', onchange: ({ target }) => this.keep(target.value).then(onRetention) });
     this.used = h('small', { class: 'muted', 'data-testid': 'file-usage' });
     this.warning = h('p', { class: 'notice', 'data-testid': 'file-warning', hidden: true });
     this.largest = h('ul', { class: 'largest' });
@@ -44,7 +44,7 @@ export class Room {
   }
 
   async keep(retention) {
-    await this.take((await isMeant(retention)) ? { retention } : null);
+    await this.take((await isMeant(this.app, retention)) ? { retention } : null);
   }
 
   /** Changes what holds, or looks what does. @param {object | null} change */

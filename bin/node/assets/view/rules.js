@@ -9,6 +9,7 @@ import { isMeant, times } from './keeping.js';
 import { Policies } from './policies.js';
 import { Room } from './room.js';
 import { TEAM_NAME_MAX } from './setup.js';
+import { UndoSetting } from './undo.js';
 
 const WAYS = ['invite', 'open', 'closed'];
 const ERASING_S = [3_600, 86_400, 7 * 86_400, 30 * 86_400];
@@ -26,7 +27,8 @@ export class Rules {
     this.keeping = h('select', { 'data-testid': 'retention', onchange: () => this.keep() });
     this.usage = h('ul', { class: 'usage', 'data-testid': 'usage' });
     this.notice = h('p', { class: 'notice', 'data-testid': 'rules-notice' });
-    this.room = new Room(app);
+    this.undo = new UndoSetting(app, (settings) => this.put(settings));
+    this.room = new Room(app, () => this.undo.pending.load());
     this.policies = new Policies(app);
     this.error = h('p', { class: 'error', role: 'alert' });
     this.element = h(
@@ -38,6 +40,7 @@ export class Rules {
       this.policies.element,
       h('label', { class: 'panel choice' }, h('span', {}, h('b', {}, t('rules.erasing')), h('small', { class: 'muted' }, t('rules.erasing.text'))), this.erasing),
       h('label', { class: 'panel choice' }, h('span', {}, h('b', {}, t('rules.keeping')), h('small', { class: 'muted' }, t('rules.keeping.text'))), this.keeping),
+      this.undo.element,
       this.room.element,
       h('div', { class: 'panel choice' }, h('b', {}, t('rules.usage')), this.usage),
       this.error,
@@ -57,6 +60,7 @@ export class Rules {
 
   forget() {
     this.policies.forget();
+    this.undo.pending.forget();
     show(this.notice, false);
     tellError(this.error, null);
   }
@@ -82,7 +86,7 @@ export class Rules {
 
   async keep() {
     const retention = this.keeping.value;
-    await this.take(async () => ((await isMeant(retention)) ? this.app.team.set({ retention }) : this.app.team.settings()));
+    await this.take(async () => ((await isMeant(this.app, retention)) ? this.app.team.set({ retention }) : this.app.team.settings()));
   }
 
   put(settings) {
@@ -100,7 +104,8 @@ export class Rules {
     }
   }
 
-  draw({ name, registration, erase_within, retention, notice, ...policies }) {
+  draw({ name, registration, erase_within, retention, undo_within, notice, ...policies }) {
+    this.undo.draw(undo_within);
     this.policies.draw(policies);
     if (document.activeElement !== this.name) this.name.value = name || this.app.team.name;
     for (const input of this.joining.querySelectorAll('input')) input.checked = input.value === registration;

@@ -1,10 +1,11 @@
-// The set-up of a new team: its name, who can join, and a default channel.
+// The set-up of a new team: its name, who can join, a default channel, and the undo period.
 
 import { h } from '../dom.js';
 import { hasFollowLevel } from '../levels.js';
 import { t } from '../words.js';
 import { dialog, tellError } from './dialogs.js';
 import { openNextSteps } from './onboarding.js';
+import { UNDO_SUGGESTED_S } from './undo.js';
 
 /** The preference that records that this owner has finished the set-up. */
 export const SET_UP = 'joining';
@@ -24,12 +25,15 @@ export async function openSetup(app) {
     h('span', {}, h('b', {}, t(`rules.${policy}`)), h('small', { class: 'muted' }, t(`rules.${policy}.text`))),
   ));
   const general = h('input', { type: 'checkbox', checked: true, 'data-testid': 'setup-general' });
+  // An owner may have chosen a period already.
+  const undo = settings.undo_within === 0 ? h('input', { type: 'checkbox', checked: true, 'data-testid': 'setup-undo' }) : null;
   const error = h('p', { class: 'error', role: 'alert' });
   const onsubmit = async (/** @type {Event} */ event) => {
     event.preventDefault();
     try {
       const registration = new FormData(form).get('registration');
       await app.team.set(hasFollowLevel(app) ? { name: name.value.trim(), registration } : { registration });
+      if (undo?.checked) await app.team.set({ undo_within: UNDO_SUGGESTED_S });
       if (general.checked) await makeDefaultChannel(app);
       await app.kept.set(SET_UP, '1');
       element.close();
@@ -45,6 +49,7 @@ export async function openSetup(app) {
     h('label', { class: 'field' }, h('span', {}, t('setup.name')), name),
     h('fieldset', { class: 'field ways' }, h('legend', {}, t('account.joining')), ...policies),
     h('label', { class: 'check setup-general' }, general, h('span', {}, t('setup.general'))),
+    undo && h('label', { class: 'check setup-general' }, undo, h('span', {}, t('setup.undo'))),
     error,
     h('button', { type: 'submit', class: 'primary wide', 'data-testid': 'setup-finish' }, t('setup.finish')),
   );

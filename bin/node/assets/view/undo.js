@@ -1,0 +1,133 @@
+// The undo period: the list of pending actions, its setting, and what confirmations say about it.
+
+import { h, reconcile, set, show } from '../dom.js';
+import { hasUndoLevel } from '../levels.js';
+import { visible } from '../text.js';
+import { locale, t } from '../words.js';
+import { kept, within } from './audit.js';
+import { button, field, input, openForm } from './forms.js';
+
+/** @typedef {import('../app.js').App} App */
+/**
+ * @typedef {object} Pending
+ * @property {string} id
+ * @property {string} action
+ * @property {string} by
+ * @property {string} [channel]
+ * @property {number} [period]
+ * @property {string} until
+ * @property {string} [erased_by]
+ * @property {boolean} may_undo
+ */
+
+export const UNDO_SUGGESTED_S = 7 * 86_400;
+const UNDO_CHOICES_S = [0, 86_400, UNDO_SUGGESTED_S, 30 * 86_400];
+/** The list shows one page. `chatctl admin undo` shows all. */
+const PENDING_MAX = 200;
+
+/** @param {string | number} time */
+function date(time) {
+  return new Date(time).toLocaleString(locale(), { dateStyle: 'medium', timeStyle: 'short' });
+}
+
+/**
+ * The text of a confirmation: whether the action can be undone, and when its content is gone.
+ * @param {App} app
+ * @param {string} permanent the text for an action that takes effect at once
+ * @param {string} delayed the text for one that waits for the undo period
+ */
+export async function consequences(app, permanent, delayed) {
+  const periods = hasUndoLevel(app) && (await app.get('/v1/undo?limit=1').catch(() => null));
+  if (!periods) return permanent;
+  const until = Date.now() + periods.undo_within * 1_000;
+  const text = periods.undo_within > 0 ? `${delayed} ${t('undo.until', { time: date(until) })}` : permanent;
+  return `${text} ${t('undo.erased', { time: date(until + periods.erase_within * 1_000) })}`;
+}
+
+export class PendingList {
+  /** @param {App} app */
+  constructor(app) {
+    this.app = app;
+    /** Identifies the latest request; older responses are dropped. */
+    this.request = 0;
+    this.element = h('ul', { class: 'cards', hidden: true });
+  }
+
+  async load() {
+    const request = (this.request += 1);
+    const page = hasUndoLevel(this.app) && (await this.app.get(`/v1/undo?limit=${PENDING_MAX}`).catch(() => null));
+    if (page && request === this.request) this.draw(page.items.reverse());
+  }
+
+  forget() {
+    this.request += 1;
+    this.draw([]);
+  }
+
+  /** @param {Pending[]} items */
+  draw(items) {
+    show(this.element, items.length > 0);
+    reconcile(this.element, items, (item) => JSON.stringify(item), (item) => this.card(item), () => {});
+  }
+
+  /** @param {Pending} item */
+  card(item) {
+    const { action, by, channel, period, until, erased_by: erasedBy } = item;
+    const values = {
+      by: visible(this.app.people.called(by)),
+      channel: channel ? `#${visible(channel)}` : t('undo.private'),
+      time: period === 0 ? t('undo.off') : kept(period),
+    };
+    const isDeletion = action === 'delete_channel';
+    return h(
+      'li',
+      { class: 'card scheduled', 'data-testid': 'pending-action' },
+      h('p', {}, h('b', {}, t(`undo.action.${action}`, values))),
+      h('p', { class: 'muted' }, t('undo.until', { time: date(until) }), ' ', erasedBy && t('undo.erased', { time: date(erasedBy) })),
+      item.may_undo && h('div', { class: 'acts' }, button('undo', t(isDeletion ? 'undo.restore' : 'undo.act'), () => this.undo(item))),
+    );
+  }
+
+  /** @param {Pending} item */
+  async undo({ id }) {
+    const send = async (/** @type {{name?: string}} */ body) => {
+      await this.app.api.call('POST', `/v1/undo/${id}`, body);
+      this.app.toast(t('undo.done'));
+      await this.load();
+    };
+    try {
+      await send({});
+    } catch (error) {
+      if (/** @type {{code?: string}} */ (error).code === 'channel_exists') {
+        const name = field(t('undo.name'), input('name', { 'data-testid': 'undo-name' }), t('undo.name.text'));
+        openForm({ title: t('undo.restore'), action: t('undo.restore') }, [name], send);
+      } else {
+        this.app.toast(error);
+        await this.load();
+      }
+    }
+  }
+}
+
+export class UndoSetting {
+  /** @param {App} app @param {(settings: {undo_within: number}) => unknown} save */
+  constructor(app, save) {
+    this.app = app;
+    this.select = h('select', { 'data-testid': 'undo-within', onchange: () => save({ undo_within: Number(this.select.value) }) });
+    this.suggestion = h('p', { class: 'notice', 'data-testid': 'undo-suggestion' }, t('undo.suggestion'));
+    this.pending = new PendingList(app);
+    const label = h('span', {}, h('b', {}, t('undo.title')), h('small', { class: 'muted' }, t('undo.title.text')));
+    this.element = h('div', { class: 'stack', hidden: true }, h('label', { class: 'panel choice' }, label, this.select), this.suggestion, this.pending.element);
+  }
+
+  /** @param {number | undefined} seconds absent until every node supports the setting */
+  draw(seconds) {
+    show(this.element, seconds !== undefined);
+    if (seconds === undefined) return;
+    const choices = [...new Set([...UNDO_CHOICES_S, seconds])].sort((one, other) => one - other);
+    this.select.replaceChildren(...choices.map((value) => h('option', { value, selected: value === seconds }, value === 0 ? t('undo.off') : within(value))));
+    set(this.select, 'disabled', this.app.team.role !== 'owner');
+    show(this.suggestion, seconds === 0);
+    this.pending.load();
+  }
+}
