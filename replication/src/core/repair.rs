@@ -195,8 +195,7 @@ impl Core {
     ) {
         let RepairQuery { id: request_id, first, last, anchor } = query;
         // Purged entries are committed, and a checkpoint restores them.
-        let is_purged = first <= last && last < self.log.first()
-            || anchor != EntryId::default() && anchor.index.0 < self.log.first().0 - 1;
+        let is_purged = first <= last && last < self.log.first() || self.is_purged(anchor);
         if is_purged && self.lead.is_some() {
             return self.send_behind(from.node, effects);
         }
@@ -222,6 +221,11 @@ impl Core {
         self.repair.served.insert(from.node, served);
         let bytes_max = u32::try_from(self.limits.append_bytes_max).unwrap_or(u32::MAX);
         effects.push(Effect::Fetch { fetch: served.fetch, first, last, bytes_max });
+    }
+
+    /// Whether this log can no longer tell if it had the anchor.
+    fn is_purged(&self, anchor: EntryId) -> bool {
+        anchor != EntryId::default() && anchor.index.0 < self.log.first().0 - 1
     }
 
     /// Refuses a repair request from another history. Its anchor proves nothing, even if a local entry has the same
@@ -252,6 +256,11 @@ impl Core {
             return false;
         };
         self.repair.served.remove(&to);
+        // The purge may have come during the read. If a leader denied a committed anchor, the requester would halt.
+        if self.is_purged(served.anchor) && self.lead.is_some() {
+            self.send_behind(to, effects);
+            return true;
+        }
         let mut entries = std::mem::take(entries);
         entries.truncate(fitting(entries.iter(), &self.limits));
         let expected = (served.first.0..)

@@ -142,6 +142,19 @@ fn leader_reports_that_requested_entries_are_purged() {
 }
 
 #[test]
+fn leader_reports_a_purge_that_came_while_it_read_the_entries() {
+    let entries: Vec<_> = (1..=9).map(|index| entry(1, index)).collect();
+    let mut one = Harness::lead_with(Boot { commit: Index(5), ..bound_boot(3, 1, entries) });
+    let (first, last) = (Index(3), Index(3));
+    let effects = one
+        .receive(2, Message::RepairRequest { id: 7, first, last, anchor: at(1, 3), epoch: None });
+    let [Effect::Fetch { fetch, .. }] = effects[..] else { panic!("{effects:?}") };
+    one.input(Input::Purged { base: at(1, 5) });
+    let effects = one.input(Input::Fetched { fetch, entries: vec![entry(1, 3)] });
+    assert_eq!(effects, [send(2, Message::Behind { term: Term(2), base: at(1, 5) }, 1)]);
+}
+
+#[test]
 fn node_whose_lost_entries_are_purged_elsewhere_needs_a_checkpoint() {
     let entries: Vec<_> = (1..=9).map(|index| entry(1, index)).collect();
     let kind = FaultyKind::Corrupt;
