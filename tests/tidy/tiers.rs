@@ -46,6 +46,24 @@ fn add_modules(file: &Path, dir: &Path, found: &mut BTreeSet<PathBuf>) {
     }
 }
 
+/// Cargo writes all examples into one directory, so a test could otherwise start the wrong one.
+#[test]
+fn examples_have_distinct_names() {
+    let metadata: Value =
+        serde_json::from_str(&cargo("metadata --no-deps --format-version 1")).unwrap();
+    let packages = metadata["packages"].as_array().unwrap();
+    let targets = packages.iter().flat_map(|package| package["targets"].as_array().unwrap());
+    let mut names = BTreeSet::new();
+    for example in targets.filter(|target| target["kind"][0] == "example") {
+        assert!(
+            names.insert(example["name"].as_str()),
+            "two examples are named {}",
+            example["name"]
+        );
+    }
+    assert!(names.len() > 1);
+}
+
 #[test]
 fn every_test_belongs_to_a_tier_that_ci_runs() {
     let tiers = tiers();

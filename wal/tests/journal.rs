@@ -1,8 +1,8 @@
 //! The log's front on a real disk, as another program uses it. `cargo test-portable` runs this on the fallback.
 
 #[expect(dead_code, reason = "the test calls `serve` instead of `main`")]
-#[path = "../examples/key_value.rs"]
-mod key_value;
+#[path = "../examples/journal_store.rs"]
+mod journal_store;
 
 use std::{
     collections::BTreeMap,
@@ -134,7 +134,7 @@ fn a_corrupt_record_is_reported() {
 fn the_example_loses_nothing_when_it_is_killed() {
     // The test starts its own program again, to run the example in a process that it can kill.
     if let Some(dir) = env::var_os("KEY_VALUE_DIR") {
-        return key_value::serve(dir.as_ref()).unwrap();
+        return journal_store::serve(dir.as_ref()).unwrap();
     }
     let (dir, mut acknowledged) = (tempfile::tempdir().unwrap(), 0);
     let pair = |number: usize| format!("key{number}={number:500}");

@@ -1,4 +1,4 @@
-//! A key-value store as a fold over the log, with checkpoints: `cargo run -p wal --example key_value DIR`.
+//! A key-value store as a fold over the log, with checkpoints: `cargo run -p wal --example journal_store DIR`.
 //!
 //! The input line `KEY=VALUE` sets a key, and `KEY` reads it. Each line is answered with `KEY=VALUE`. Kill the program
 //! at any time: a value that it has printed is never lost.
@@ -90,5 +90,5 @@ pub(crate) fn serve(dir: &Path) -> Result<()> {
 }
 
 fn main() -> Result<()> {
-    serve(std::env::args_os().nth(1).ok_or("usage: key_value DIR")?.as_ref())
+    serve(std::env::args_os().nth(1).ok_or("usage: journal_store DIR")?.as_ref())
 }
