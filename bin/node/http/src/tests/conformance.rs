@@ -216,7 +216,7 @@ fn body_of(schema: &Value) -> Value {
         "invite" | "reply_to" | "after_request" => json!(null),
         "title" | "topic" => json!(""),
         "registration" => json!("open"),
-        "erase_within" => json!(3600),
+        "erase_within" | "undo_within" => json!(3600),
         "auto_shrink" => json!(true),
         "dead_after_ms" | "solo_after_ms" => json!(700),
         "min_copies" => json!(1),

@@ -87,6 +87,8 @@ fn objects_of_a_team() -> Vec<(&'static str, Vec<(&'static str, Value)>)> {
         ("SetUserGroupBot", vec![("bot", json!("rota"))]),
         ("PauseNotifications", vec![("until", json!(null))]),
         ("SetKeywords", vec![("keywords", json!(["outage"]))]),
+        ("UndoAction", vec![("name", json!("ops"))]),
+        ("DiscardAction", vec![("password", json!("secret"))]),
         ("NewScheduled", vec![("text", json!("hi")), ("at", json!("2030-01-01T00:00:00Z"))]),
         ("Reschedule", vec![("text", json!("hi")), ("at", json!("2030-01-01T00:00:00Z"))]),
         ("ChangeUser", vec![("role", json!("admin")), ("suspended", json!(false))]),

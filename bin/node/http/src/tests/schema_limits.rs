@@ -25,6 +25,7 @@ const FIELDS: &[(&str, &str, &str)] = &[
     ("post /v1/admin/invites", "expires_in", "{}"),
     ("post /v1/admin/invites", "channels", "{}"),
     ("patch /v1/admin/settings", "erase_within", "{}"),
+    ("patch /v1/admin/settings", "undo_within", "{}"),
     ("patch /v1/admin/settings", "name", "{}"),
     ("patch /v1/admin/settings", "retention", "{}"),
     ("post /v1/admin/claim-links", "users", "{}"),

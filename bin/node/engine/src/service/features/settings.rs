@@ -5,6 +5,7 @@ mod policies;
 use chat::{
     Action, Registration, RequestId, RetentionPolicy, Role, Setting, TeamAction,
     limits::{self, SECOND_US},
+    undo::check_undo_within,
 };
 
 pub use self::policies::{ChangePolicies, Policies};
@@ -99,7 +100,8 @@ impl RequestContext {
             let setting = Setting::UndoWithin { within_us: seconds.saturating_mul(SECOND_US) };
             (UNDO_NUMBER, Action::Team(TeamAction::Set(setting)))
         });
-        if undo.is_some() {
+        if let Some(seconds) = undo_within_s {
+            check_undo_within(seconds.saturating_mul(SECOND_US))?;
             erase_within_s
                 .map(|seconds| limits::erase_within(seconds.saturating_mul(SECOND_US)))
                 .transpose()?;
