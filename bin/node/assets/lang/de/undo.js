@@ -6,7 +6,7 @@ export const UNDO = {
   'undo.suggestion': 'Ohne diese Frist kann ein Versehen den Verlauf eines Kanals in Sekunden vernichten. Wir empfehlen 7 Tage.',
   'undo.off': 'Aus',
   'undo.deletion': 'Der Kanal verschwindet für alle, mit seinen Nachrichten und Dateien.',
-  'undo.retention': 'Ist die neue Dauer kürzer, wartet sie unter Aktivität, bevor etwas gelöscht wird.',
+  'undo.retention': 'Eine kürzere Dauer löscht zunächst nichts und steht unter Aktivität.',
   'undo.until': 'Das lässt sich bis {time} rückgängig machen.',
   'undo.erased': 'Die Inhalte werden bis {time} von allen Festplatten gelöscht.',
   'undo.private': 'einen privaten Kanal',

@@ -6,7 +6,7 @@ export const UNDO = {
   'undo.suggestion': 'Without an undo period, one mistake can destroy a channel’s history in seconds. We recommend 7 days.',
   'undo.off': 'Off',
   'undo.deletion': 'The channel disappears for everyone, with its messages and files.',
-  'undo.retention': 'If the new period is shorter, it waits under Activity before anything is deleted.',
+  'undo.retention': 'A shorter period deletes nothing yet, and is listed in Activity.',
   'undo.until': 'This can be undone until {time}.',
   'undo.erased': 'The content is erased from all disks by {time}.',
   'undo.private': 'a private channel',
