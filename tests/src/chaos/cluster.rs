@@ -116,16 +116,21 @@ impl ChaosCluster {
 
     /// Returns a client that prefers this node and fails over to the others.
     pub(super) fn client_preferring(&self, node: u64) -> Client {
+        self.client_avoiding(node, &[])
+    }
+
+    fn client_avoiding(&self, node: u64, avoided: &[u64]) -> Client {
         let mut ids = self.cluster.ids();
+        ids.retain(|id| !avoided.contains(id));
         let index = ids.iter().position(|id| *id == node).unwrap_or(0);
         ids.rotate_left(index);
         self.cluster.client_with(&ids, self.owner.token())
     }
 
-    /// Returns a new sender that prefers this node.
-    pub(super) fn sender(&mut self, node: u64) -> Sender {
+    /// Returns a new sender that prefers this node, and never fails over to those in `avoided`.
+    pub(super) fn sender(&mut self, node: u64, avoided: &[u64]) -> Sender {
         self.senders += 1;
-        let client = self.client_preferring(node);
+        let client = self.client_avoiding(node, avoided);
         Sender::new(client, self.general.clone(), self.senders, Arc::clone(&self.call_log))
     }
 
@@ -133,7 +138,7 @@ impl ChaosCluster {
     pub(super) fn start_clients(&mut self) -> Clients {
         let mut clients = Clients::new();
         for node in self.cluster.ids() {
-            clients.spawn_writer(self.sender(node));
+            clients.spawn_writer(self.sender(node, &[]));
             clients.spawn_reader(
                 self.client_preferring(node),
                 self.general.clone(),

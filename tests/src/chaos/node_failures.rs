@@ -228,7 +228,8 @@ impl ChaosCluster {
         let mut sends = JoinSet::new();
         for node in self.cluster.ids() {
             if !disturbed.contains(&node) {
-                let mut sender = self.sender(node);
+                // A client that fails over to a paused node waits for its own timeout, which is no outage of the cluster.
+                let mut sender = self.sender(node, disturbed);
                 sends.spawn(async move {
                     let stopping = AtomicBool::new(false);
                     let served = timeout(READY_WITHIN, sender.send_next(&stopping)).await;
