@@ -207,10 +207,15 @@ impl<S: StateMachine> Running<S> {
         let CoreError::State(StateError::Log(wal::Error::Poisoned)) = ended else { return ended };
         let reason =
             timeout(FAILURE_REASON_TIMEOUT, self.durability.wait_for(Result::is_err)).await;
-        match reason.ok().and_then(Result::ok).as_deref() {
-            Some(Err(reason)) => CoreError::LogFailed(reason.clone()),
-            Some(Ok(_)) | None => ended,
+        if let Some(reason) = reason.ok().and_then(Result::ok).and_then(|it| it.clone().err()) {
+            return CoreError::LogFailed(reason);
         }
+        // The log has not failed, so the node has closed it because of a failure of its own.
+        timeout(FAILURE_REASON_TIMEOUT, self.tasks.other_failure())
+            .await
+            .ok()
+            .flatten()
+            .unwrap_or(ended)
     }
 
     /// Transfers leadership, and waits for at most `within` until the cluster no longer needs this node.

@@ -78,6 +78,17 @@ impl Tasks {
         self.ended.recv().await.unwrap_or(Ended::Failed(CoreError::Ended("core")))
     }
 
+    /// Waits for a failure that is not just a consequence of the stopped log.
+    pub(super) async fn other_failure(&mut self) -> Option<CoreError> {
+        loop {
+            match self.ended.recv().await? {
+                Ended::Transferred
+                | Ended::Failed(CoreError::State(StateError::Log(wal::Error::Poisoned))) => {}
+                Ended::Failed(error) => return Some(error),
+            }
+        }
+    }
+
     /// Waits for all of them to exit after a stop request.
     pub(super) async fn join(mut self) -> Result<(), CoreError> {
         self.node.await.map_err(|_panic| CoreError::Ended("core"))?;
@@ -155,4 +166,22 @@ fn spawn(
             Err(error) => drop(ended.try_send(Ended::Failed(error.into()))),
         }
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The archiver can notice the closed log before the node has reported why it stopped.
+    #[tokio::test]
+    async fn a_failure_is_found_behind_its_consequences() {
+        let (sender, ended) = mpsc::channel(3);
+        let threads = [thread::spawn(|| {}), thread::spawn(|| {})];
+        let mut tasks = Tasks { node: tokio::spawn(async {}), threads, ended };
+        for error in [StateError::Log(wal::Error::Poisoned), StateError::NoState] {
+            sender.try_send(Ended::Failed(error.into())).unwrap();
+        }
+        let found = tasks.other_failure().await;
+        assert!(matches!(found, Some(CoreError::State(StateError::NoState))), "{found:?}");
+    }
 }
