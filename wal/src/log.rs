@@ -444,16 +444,37 @@ impl Log {
                 let path = self.io.path(MANIFEST.name);
                 return Err(Error::TooManySegments { path, limit: SEGMENTS_MAX });
             }
-            // The log cannot continue without this segment, so shutdown does not cancel it.
-            let cancel = Arc::default();
-            let Spare { listed, made } =
-                SpareJob { cancel, ..self.spare_job(self.options.small()) }.run();
+            let Spare { listed, made } = self.make_small_segment();
             self.enlist(listed, made?)?;
             self.ready.rotate_right(1);
+        } else if self.is_quiet() {
+            match self.make_small_segment() {
+                Spare { made: Err(error), .. } if error.is_full() => {}
+                Spare { listed, made } => {
+                    self.enlist(listed, made?)?;
+                    self.ready.rotate_right(1);
+                }
+            }
         }
         let has_space = self.ready.front().is_some_and(|spare| spare.data_end >= needed);
         assert!(has_space, "options keep an entry below a small segment");
         Ok(())
+    }
+
+    fn make_small_segment(&mut self) -> Spare {
+        // The log waits for this segment, so shutdown does not cancel it.
+        SpareJob { cancel: Arc::default(), ..self.spare_job(self.options.small()) }.run()
+    }
+
+    /// Whether a checkpoint has ended a segment that was barely used. The next one is then small too: replacing a
+    /// spare would write a whole segment of zeros for every checkpoint.
+    fn is_quiet(&self) -> bool {
+        let small = self.options.small();
+        let is_barely_used =
+            |active: &Active| active.footer_data.ends_with_checkpoint && active.end <= small / 2;
+        self.active.as_ref().is_some_and(is_barely_used)
+            && self.ready.front().is_some_and(|spare| spare.data_end > small)
+            && self.manifest.segments.len() < SEGMENTS_MAX / 2
     }
 
     /// Switches to a new segment that can hold a frame of this size.

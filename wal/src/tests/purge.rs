@@ -25,6 +25,27 @@ fn stop(log: Log, orderly: bool) {
     }
 }
 
+/// Replacing a spare writes a whole segment of zeros, which an erasure in a quiet log must not cost.
+#[test]
+fn checkpoints_of_a_quiet_log_use_no_spare() {
+    let dir = tempdir().unwrap();
+    let (mut log, _) = fresh(dir.path(), &crate::Options { segment_bytes: 1 << 20, ..small() });
+    let large_files = || {
+        let files = fs::read_dir(dir.path()).unwrap().map(|file| file.unwrap().metadata().unwrap());
+        files.filter(|file| file.len() == 1 << 20).count()
+    };
+    let mut index = 0;
+    for (bytes, spares_made) in [(10, 1), (10, 1), (15_000, 1), (10, 2)] {
+        let kinds = (index + 1..=index + 3).map(|index| entry(index, 1, bytes));
+        index += 4;
+        log.stage(index / 4, Op::Append(kinds.chain([checkpoint(index, 1)]).collect()));
+        log.write().unwrap();
+        log.sync().unwrap();
+        log.upkeep().unwrap();
+        assert_eq!(large_files(), spares_made, "at {index}");
+    }
+}
+
 /// Holds for any grouping of entries into operations, and across restarts.
 #[test]
 fn no_segment_has_entries_on_both_sides_of_a_checkpoint() {
