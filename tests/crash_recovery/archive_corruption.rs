@@ -7,7 +7,7 @@ use simulator::{
 };
 use wal::{Archive, CHUNK_BYTES, Error, IndexSet, Log, RetainFilter};
 
-use crate::archive_crash::{compact, entry, filled, id, live_at, state};
+use crate::archive_crash::{compact, entry, filled, id, live_at, marked_at, state};
 
 const CHECKPOINTS: [u64; 2] = [200, 100];
 const UPTO: u64 = 100;
@@ -16,11 +16,11 @@ fn open(disk: &SimDisk) -> Archive {
     Archive::open(disk.io(), IDENTITY, &small()).unwrap()
 }
 
-fn filter() -> RetainFilter {
-    RetainFilter { live: live_at(200), live_at: 200, upto: UPTO, erases: false }
+fn filter(upgrade: u64) -> RetainFilter {
+    RetainFilter { live: marked_at(200, upgrade), live_at: 200, upto: UPTO, erases: false }
 }
 
-fn archived() -> SimDisk {
+fn archived(upgrade: u64) -> SimDisk {
     let disk = filled();
     let (log, _) = Log::open(disk.io(), small()).unwrap();
     let archive = open(&disk);
@@ -29,7 +29,12 @@ fn archived() -> SimDisk {
         writer.write(&state(index)).unwrap();
         writer.finish().unwrap();
     }
-    assert_eq!(compact(&archive, &log.reader(), filter()).unwrap(), IndexSet::default());
+    // Several compactions make enough files for a list file.
+    for upto in [70, UPTO] {
+        let lost = compact(&archive, &log.reader(), RetainFilter { upto, ..filter(upgrade) });
+        assert_eq!(lost.unwrap(), IndexSet::default());
+    }
+    assert_eq!(disk.names().iter().any(|name| name.starts_with("list-")), upgrade == 0);
     drop((archive, log));
     disk.crash();
     disk
@@ -73,7 +78,11 @@ const SECTOR_FAULTS: [SectorFault; 5] = [
 /// F14, F18, F19: a bad sector loses only the entries or the checkpoint stored in it, and a repair restores them.
 #[test]
 fn bad_sector_loses_only_its_data_until_repaired() {
-    let whole = archived();
+    [u64::MAX, 0].into_iter().for_each(damage_every_sector);
+}
+
+fn damage_every_sector(upgrade: u64) {
+    let whole = archived(upgrade);
     let names = whole.names().into_iter();
     let names =
         names.filter(|name| name.contains("-0") && !name.starts_with("seg") || name == "ARCHIVE");
@@ -90,7 +99,11 @@ fn bad_sector_loses_only_its_data_until_repaired() {
                 let most = if damage == "unreadable" { 26 } else { 3 };
                 assert!(entries.count(0, UPTO) <= most, "{what}: {entries:?}");
                 let (log, _) = Log::open(disk.io(), small()).unwrap();
-                assert_eq!(compact(&archive, &log.reader(), filter()).unwrap(), entries, "{what}");
+                assert_eq!(
+                    compact(&archive, &log.reader(), filter(upgrade)).unwrap(),
+                    entries,
+                    "{what}"
+                );
                 assert_eq!(lost(&archive, &what).0, entries, "{what}");
                 for index in entries.range(0, UPTO) {
                     assert!(archive.put_back(entry(index)));
@@ -98,7 +111,7 @@ fn bad_sector_loses_only_its_data_until_repaired() {
                 for &index in &checkpoints {
                     assert!(archive.put_back_chunk(&id(index), 0, &state(index)).unwrap());
                 }
-                compact(&archive, &log.reader(), filter()).unwrap();
+                compact(&archive, &log.reader(), filter(upgrade)).unwrap();
                 let is_harmless = entries == IndexSet::default() && checkpoints.is_empty();
                 (repaired, harmless) =
                     (repaired + u32::from(!is_harmless), harmless + u32::from(is_harmless));

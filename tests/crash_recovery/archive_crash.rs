@@ -33,6 +33,16 @@ pub(crate) fn live_at(index: u64) -> Arc<IndexSet> {
     Arc::new((1..=index).filter(is_live).collect())
 }
 
+/// The checkpoints from which on the workload marks bulk entries: never, in the middle, and with the state transfer.
+const UPGRADES: [u64; 3] = [u64::MAX, 250, TRANSFERRED];
+
+/// As [`live_at`], with bulk marks if the archive is upgraded by then.
+pub(crate) fn marked_at(index: u64, upgrade: u64) -> Arc<IndexSet> {
+    let live = live_at(index);
+    let bulk = live.range(0, index).filter(|entry| entry % 40 >= 20).collect();
+    if index < upgrade { live } else { Arc::new(IndexSet::clone(&live).with_bulk(bulk)) }
+}
+
 pub(crate) fn state(index: u64) -> Vec<u8> {
     (index..index + 9000).map(|n| (n * n).to_le_bytes()[1]).collect()
 }
@@ -62,7 +72,7 @@ const STEPS: [Step; 8] = [
 ];
 
 impl Step {
-    fn run(self, archive: &Archive, reader: &Reader) -> Result<(), Error> {
+    fn run(self, archive: &Archive, reader: &Reader, upgrade: u64) -> Result<(), Error> {
         match self {
             Self::Checkpoint(index) => {
                 let mut writer = archive.begin_checkpoint(index, 1)?;
@@ -70,7 +80,8 @@ impl Step {
                 assert_eq!(writer.finish()?, id(index));
             }
             Self::Compact { live_at: index, upto, erases } => {
-                let filter = RetainFilter { live: live_at(index), live_at: index, upto, erases };
+                let filter =
+                    RetainFilter { live: marked_at(index, upgrade), live_at: index, upto, erases };
                 let lost = compact(archive, reader, filter.clone())?;
                 for index in lost.range(0, LAST) {
                     assert!(archive.put_back(entry(index)));
@@ -79,7 +90,7 @@ impl Step {
                     assert_eq!(compact(archive, reader, filter)?, IndexSet::default());
                 }
             }
-            Self::Transfer => transfer(archive, reader)?,
+            Self::Transfer => transfer(archive, reader, upgrade)?,
         }
         Ok(())
     }
@@ -95,8 +106,8 @@ pub(crate) fn compact(
     Ok(compaction.lost().clone())
 }
 
-fn transfer(archive: &Archive, reader: &Reader) -> Result<(), Error> {
-    let (live, state) = (live_at(TRANSFERRED), state(TRANSFERRED));
+fn transfer(archive: &Archive, reader: &Reader, upgrade: u64) -> Result<(), Error> {
+    let (live, state) = (marked_at(TRANSFERRED, upgrade), state(TRANSFERRED));
     let mut staging = archive.stage(id(TRANSFERRED))?;
     while staging.checkpoint_bytes() < state.len() as u64 {
         let at = usize::try_from(staging.checkpoint_bytes()).unwrap();
@@ -145,16 +156,21 @@ pub(crate) fn filled() -> SimDisk {
 }
 
 /// Opens the archive and runs the steps from `from`. Returns the number completed and the final result.
-fn work(disk: &SimDisk, log: &Log, from: usize) -> (usize, Result<(), Error>) {
+fn work(disk: &SimDisk, log: &Log, from: usize, upgrade: u64) -> (usize, Result<(), Error>) {
     match Archive::open(disk.io(), IDENTITY, &small()) {
-        Ok(archive) => run_steps(&archive, log, from),
+        Ok(archive) => run_steps(&archive, log, from, upgrade),
         Err(error) => (from, Err(error)),
     }
 }
 
-fn run_steps(archive: &Archive, log: &Log, from: usize) -> (usize, Result<(), Error>) {
+fn run_steps(
+    archive: &Archive,
+    log: &Log,
+    from: usize,
+    upgrade: u64,
+) -> (usize, Result<(), Error>) {
     for (number, step) in STEPS.iter().enumerate().skip(from) {
-        if let Err(error) = step.run(archive, &log.reader()) {
+        if let Err(error) = step.run(archive, &log.reader(), upgrade) {
             return (number, Err(error));
         }
     }
@@ -188,10 +204,10 @@ fn check_archive(disk: &SimDisk, done: usize, what: &str) -> Archive {
 }
 
 /// Runs the remaining steps, then checks that no dead bytes or unlisted files remain.
-fn finish(disk: &SimDisk, done: usize, what: &str) {
+fn finish(disk: &SimDisk, done: usize, upgrade: u64, what: &str) {
     disk.crash();
     let (log, _) = Log::open(disk.io(), small()).unwrap();
-    let (all, end) = work(disk, &log, done);
+    let (all, end) = work(disk, &log, done, upgrade);
     assert_eq!(all, STEPS.len(), "{what}: {end:?}");
     let (archive, live) = (check_archive(disk, all, what), live_at(TRANSFERRED));
     let names: Vec<String> =
@@ -215,6 +231,10 @@ fn finish(disk: &SimDisk, done: usize, what: &str) {
 /// F7, F12, F20: power fails at every I/O call, leaving any subset of unsynced data, or garbage.
 #[test]
 fn archive_survives_any_crash() {
+    UPGRADES.into_iter().for_each(crash_at_every_call);
+}
+
+fn crash_at_every_call(upgrade: u64) {
     let full = filled();
     let (mut states, mut seen, mut random) = (0, HashSet::new(), Random(1));
     for garbage in [false, true] {
@@ -223,7 +243,7 @@ fn archive_survives_any_crash() {
             let (log, _) = Log::open(disk.io(), small()).unwrap();
             disk.set_garbage(garbage);
             disk.cut_power_after(call);
-            let (done, end) = work(&disk, &log, 0);
+            let (done, end) = work(&disk, &log, 0, upgrade);
             if end.is_ok() {
                 assert!(call > 60, "{call} calls in all");
                 break;
@@ -235,10 +255,11 @@ fn archive_survives_any_crash() {
                     continue;
                 }
                 states += 1;
-                let what = format!("call {call} in {:?}, {garbage}, {choices:?}", STEPS[done]);
+                let what =
+                    format!("{upgrade}: call {call} in {:?}, {garbage}, {choices:?}", STEPS[done]);
                 check_archive(&crashed, done, &what);
                 if random.below(8) == 0 {
-                    finish(&crashed, done, &what);
+                    finish(&crashed, done, upgrade, &what);
                 }
             }
         }
@@ -251,6 +272,10 @@ fn archive_survives_any_crash() {
 /// A restarted process can always continue.
 #[test]
 fn every_call_may_fail_once() {
+    UPGRADES.into_iter().for_each(fail_every_call);
+}
+
+fn fail_every_call(upgrade: u64) {
     let full = filled();
     let kinds = Call::ALL.into_iter().map(|call| (call, Fault::Eio));
     for (call, fault) in kinds.chain([(Call::Write, Fault::Full), (Call::Create, Fault::Full)]) {
@@ -259,19 +284,19 @@ fn every_call_may_fail_once() {
             let (log, _) = Log::open(disk.io(), small()).unwrap();
             let archive = Archive::open(disk.io(), IDENTITY, &small()).unwrap();
             disk.inject(call, n, fault);
-            let (done, end) = run_steps(&archive, &log, 0);
+            let (done, end) = run_steps(&archive, &log, 0, upgrade);
             if disk.has_pending_fault() {
                 end.unwrap();
                 break;
             }
-            let what = format!("{call:?} {n}: {fault:?}");
+            let what = format!("{upgrade}: {call:?} {n}: {fault:?}");
             let there = disk.fork(n);
             there.kill();
             check_archive(&there, done.min(STEPS.len() - 1), &what);
             if n.is_multiple_of(4) {
-                finish(&there, done, &what);
+                finish(&there, done, upgrade, &what);
             }
-            match run_steps(&archive, &log, done) {
+            match run_steps(&archive, &log, done, upgrade) {
                 (_, Err(Error::Poisoned)) => {}
                 (_, end) => {
                     end.unwrap_or_else(|error| panic!("{what}: {error}"));

@@ -50,6 +50,37 @@ pub(crate) fn archived() -> SimDisk {
     disk
 }
 
+/// Returns the archive of [`archived`] after its upgrade to version 2: a mixed file, files of both lanes, a list file
+/// and staged files.
+pub(crate) fn upgraded() -> SimDisk {
+    let disk = golden("archive");
+    let archive = Archive::open(disk.io(), IDENTITY, &Options::default()).unwrap();
+    let live = IndexSet::clone(&live()).with_bulk([3, 14, 17, 19].into_iter().collect());
+    let mut staging = archive.stage(CheckpointId { index: 20, ..staged() }).unwrap();
+    for index in [14, 17, 19] {
+        staging.add(&live, vec![entry(index)], index).unwrap();
+        staging.settle().unwrap();
+    }
+    drop((staging, archive));
+    disk.crash();
+    disk
+}
+
+/// The golden bytes of version 2 decode to the original data.
+#[test]
+fn the_golden_upgraded_archive_decodes_to_the_original_data() {
+    let disk = golden("archive-2");
+    assert!(disk.names().iter().any(|name| name.starts_with("list-")));
+    let archive = Archive::open(disk.io(), IDENTITY, &Options::default()).unwrap();
+    assert!(archive.has_mixed_files());
+    assert_eq!(archive.entries(0, 99, usize::MAX).unwrap(), [1, 3, 4, 6].map(entry));
+    let staging = archive.stage(CheckpointId { index: 20, ..staged() }).unwrap();
+    assert_eq!(staging.history_upto(), 19);
+    for index in [8, 13, 14, 17, 19] {
+        assert_eq!(staging.entry(index).unwrap(), Some(entry(index)));
+    }
+}
+
 /// The golden bytes of format v1 decode to the original data.
 #[test]
 fn the_golden_archive_decodes_to_the_original_data() {
@@ -75,10 +106,11 @@ fn a_golden_archive_of_a_later_version_is_refused() {
         let disk = golden("archive");
         let file = disk.io().open(&name).unwrap();
         let slots = if name == "ARCHIVE" { 2 } else { 1 };
+        let newest: u16 = if name == "ARCHIVE" { 2 } else { 1 };
         for slot in 0..slots {
             let mut bytes = vec![0; if slots == 2 { 65_536 } else { 64 }];
             file.read_at(&mut bytes, slot * 65_536).unwrap();
-            bytes[8..10].copy_from_slice(&2_u16.to_le_bytes());
+            bytes[8..10].copy_from_slice(&(newest + 1).to_le_bytes());
             fix_checksums(&name, &[], slot * 65_536, &mut bytes);
             if slots == 1 {
                 let crc = crc32fast::hash(&bytes[..60]);
@@ -89,7 +121,8 @@ fn a_golden_archive_of_a_later_version_is_refused() {
         // Staged files are opened when the transfer resumes.
         let opened = Archive::open(disk.io(), IDENTITY, &Options::default());
         let error = opened.and_then(|archive| archive.stage(staged())).unwrap_err();
-        assert!(matches!(error, Error::Version { found: 2, supported: 1, .. }), "{name}: {error}");
+        let Error::Version { found, supported, .. } = error else { panic!("{name}: {error}") };
+        assert_eq!((found, supported), (newest + 1, newest), "{name}");
         assert!(error.to_string().contains(&name), "{error}");
     }
 }

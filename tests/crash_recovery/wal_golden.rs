@@ -151,12 +151,13 @@ fn purged() -> SimDisk {
 }
 
 type GoldenCase = (&'static str, fn() -> SimDisk);
-const GOLDEN_CASES: [GoldenCase; 6] = [
+const GOLDEN_CASES: [GoldenCase; 7] = [
     ("stopped", stopped),
     ("torn", torn),
     ("rotten", corrupted),
     ("repaired", repaired),
     ("archive", archive_golden::archived),
+    ("archive-2", archive_golden::upgraded),
     ("purged", purged),
 ];
 

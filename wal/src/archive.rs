@@ -22,14 +22,20 @@
 
 mod checkpoint;
 mod compaction;
+mod file_cache;
 mod file_reader;
 mod file_set;
 mod file_writer;
+mod files;
 mod header;
 mod history;
 mod index_set;
+mod lanes;
+mod list_files;
 mod manifest;
+mod manifest_file;
 mod repair_buffer;
+mod rewrite;
 mod scrub;
 mod snapshot;
 mod staging;
@@ -39,9 +45,7 @@ use std::{mem, sync::Arc};
 use bytes::Bytes;
 
 use self::{
-    checkpoint::Checkpoint,
-    file_set::{FileSet, Files},
-    history::EntrySpan,
+    checkpoint::Checkpoint, file_set::FileSet, files::Files, lanes::Lane,
     repair_buffer::RepairBuffer,
 };
 pub use self::{
@@ -57,8 +61,10 @@ use crate::{Entry, Identity, Options, Reader, disk::io::Io, error::Error};
 
 /// Bytes of the log moved to the history per step.
 const STEP_BYTES: usize = 1 << 20;
-/// Target number of history files; beyond it, new files get larger.
+/// Target number of history files in version 1; beyond it, new files get larger.
 const TARGET_FILE_COUNT: u64 = 512;
+/// A file of small entries has this fraction of the size of a bulk file, because erasures rewrite it more often.
+const SMALL_FILE_DIVISOR: u64 = 4;
 
 /// Checkpoints and history. Cheap to clone; any thread may use it.
 #[derive(Clone, Debug)]
@@ -70,7 +76,7 @@ pub struct Archive {
 struct Shared {
     file_set: FileSet,
     repaired: RepairBuffer,
-    /// Target size of a history file.
+    /// Target size of a history file of bulk entries.
     file_bytes: u64,
 }
 
@@ -83,7 +89,8 @@ fn read_log(reader: &Reader, first: u64, last: u64, bytes_max: usize) -> Result<
 }
 
 impl Archive {
-    /// Opens or creates the archive in the directory of an open log. History files are about the size of a segment.
+    /// Opens or creates the archive in the directory of an open log. History files are up to about the size of a
+    /// segment.
     ///
     /// # Errors
     /// [`Error::Damaged`] if archive files exist but `ARCHIVE` is unreadable. Also fails if the archive belongs to
@@ -136,8 +143,9 @@ impl Archive {
     /// # Errors
     /// If a write fails.
     pub fn drop_checkpoints(&self) -> Result<(), Error> {
-        let dropped =
-            self.file_set().change(None, |listing| !mem::take(&mut listing.checkpoints).is_empty());
+        let dropped = self
+            .file_set()
+            .change(&mut [], |listing| !mem::take(&mut listing.checkpoints).is_empty());
         dropped.map(drop)
     }
 
@@ -210,18 +218,15 @@ impl Archive {
     }
 
     fn pick_from(&self, files: &Files, indexes: &[u64]) -> Result<Vec<Entry>, Error> {
-        let (mut picked, mut around): (_, Option<EntrySpan>) = (Vec::new(), None);
+        let (mut picked, mut lookup) = (Vec::new(), files.lookup());
         for &index in indexes {
-            if around.as_ref().is_none_or(|span| span.last < index) {
-                let file = files.history_of(index);
-                around = file.map(|file| file.around(index)).transpose()?;
-            }
-            let Some(span) = &mut around else { break };
-            let position = span.entries.binary_search_by_key(&index, |entry| entry.index);
-            let found = position.ok().and_then(|position| span.entries.get(position).cloned());
+            let found = match lookup.find(Lane::Main, index)? {
+                None => lookup.find(Lane::Bulk, index)?,
+                found => found,
+            };
             match found.or_else(|| self.shared.repaired.get(index)) {
                 Some(entry) => picked.push(entry),
-                None => span.damage.take().map_or(Ok(()), Err)?,
+                None => lookup.check()?,
             }
         }
         Ok(picked)
@@ -242,8 +247,15 @@ impl Archive {
     /// runs.
     #[must_use]
     pub fn put_back(&self, entry: Entry) -> bool {
-        let lengths = self.files().history.iter().map(|file| file.meta.bytes).max();
-        let longest = self.file_bytes().max(lengths.unwrap_or(0));
+        let files = self.files();
+        let file_of = |lane| files.from(lane, entry.index).first();
+        // The range of a damaged block also has intact entries of the other lane, whose file needs no rewrite.
+        let stored = |lane| files.lookup().find(lane, entry.index).ok().flatten();
+        if Lane::ALL.into_iter().any(|lane| stored(lane).as_ref() == Some(&entry)) {
+            return true;
+        }
+        let lengths = Lane::ALL.into_iter().filter_map(file_of).map(|file| file.meta.bytes);
+        let longest = lengths.fold(self.file_bytes(Lane::Bulk), u64::max);
         self.shared.repaired.insert(entry, longest.saturating_mul(2))
     }
 
@@ -298,8 +310,7 @@ impl Archive {
             if lost.next(0).is_none() {
                 return Ok(());
             }
-            let left = live.range(0, live_at).filter(|index| !lost.contains(*index));
-            live = Arc::new(left.collect());
+            live = Arc::new(live.excluding(lost));
         }
     }
 
@@ -321,16 +332,30 @@ impl Archive {
     /// Bytes of all files of the archive.
     pub(crate) fn bytes(&self) -> u64 {
         let checkpoints = self.checkpoints().into_iter().map(|id| id.bytes).sum();
-        self.history_bytes().saturating_add(checkpoints)
+        self.files().history_bytes.saturating_add(checkpoints)
     }
 
-    fn history_bytes(&self) -> u64 {
-        self.files().history.iter().map(|file| file.meta.bytes).sum()
+    /// Whether files from before the [upgrade](IndexSet::with_bulk) remain to be split. Each compaction splits one.
+    #[must_use]
+    pub fn has_mixed_files(&self) -> bool {
+        self.files().mixed_upto.is_some_and(|mixed_upto| mixed_upto > 0)
     }
 
-    /// Target size of a history file, raised to limit the number of files.
-    fn file_bytes(&self) -> u64 {
-        self.shared.file_bytes.max(self.history_bytes() / TARGET_FILE_COUNT)
+    /// Target size of a history file. Version 1 raises it to limit the number of files.
+    fn file_bytes(&self, lane: Lane) -> u64 {
+        let (files, bytes) = (self.files(), self.shared.file_bytes);
+        match (files.mixed_upto, lane) {
+            (None, _) => bytes.max(files.history_bytes / TARGET_FILE_COUNT),
+            (Some(_), Lane::Main) => bytes / SMALL_FILE_DIVISOR,
+            (Some(_), Lane::Bulk) => bytes,
+        }
+    }
+
+    /// The size at which a rewritten file is divided. A file exceeds its target by up to one step, and is not divided
+    /// for that.
+    fn bytes_limit(&self, lane: Lane) -> u64 {
+        let target = self.file_bytes(lane);
+        self.files().mixed_upto.map_or(u64::MAX, |_| target.saturating_add(target / 8))
     }
 
     fn file_set(&self) -> &FileSet {

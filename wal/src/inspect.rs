@@ -173,7 +173,7 @@ fn identity_of(manifest: Option<&Manifest>, vote: Option<&VoteState>) -> Option<
 
 fn newest(slots: Option<&[Slot; 2]>) -> Option<&[u8]> {
     let states = slots?.iter().filter_map(|slot| match slot {
-        Slot::State(seq, body) => Some((*seq, body.as_slice())),
+        Slot::State { seq, body, .. } => Some((*seq, body.as_slice())),
         Slot::Empty | Slot::Bad | Slot::Version(_) => None,
     });
     states.max_by_key(|state| state.0).map(|state| state.1)
@@ -183,7 +183,7 @@ fn slot_file(slots: Option<&[Slot; 2]>) -> SlotFile {
     let Some(slots) = slots else { return SlotFile::default() };
     let state = |slot: &Slot| match slot {
         Slot::Empty => SlotState::Empty,
-        Slot::State(seq, _) => SlotState::Readable { seq: *seq },
+        Slot::State { seq, .. } => SlotState::Readable { seq: *seq },
         Slot::Bad => SlotState::Unreadable,
         Slot::Version(_) => SlotState::Newer,
     };

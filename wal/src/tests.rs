@@ -10,6 +10,7 @@ mod direct_io;
 mod engine;
 mod footers;
 mod inspect;
+mod lanes;
 mod purge;
 mod read_budget;
 mod rebase;
@@ -28,9 +29,9 @@ use bytes::Bytes;
 
 use crate::{Entry, EntryKind, File, Identity, Io, Log, Op, Options, RealIo, Recovery};
 
-const IDENTITY: Identity = Identity { cluster: 7, node: 2, store: 0xfeed };
+pub(crate) const IDENTITY: Identity = Identity { cluster: 7, node: 2, store: 0xfeed };
 
-fn io(dir: &Path) -> Arc<dyn Io> {
+pub(crate) fn io(dir: &Path) -> Arc<dyn Io> {
     Arc::new(Unpadded(RealIo::new(dir).unwrap()))
 }
 

@@ -38,10 +38,12 @@ const PARTS_MAX: usize = 200;
 
 fn run(input: &[u8]) -> bool {
     let mut input = Input(input);
-    let disk = base_disk().fork(1);
+    let is_upgraded = input.0.len() % 2 == 1;
+    let disk = base_disk(is_upgraded).fork(1);
     // Modify only the archive's files, not those of the log.
     let names = disk.names().into_iter();
-    let is_archive = |name: &String| ["ARCH", "chec", "hist"].iter().any(|a| name.starts_with(a));
+    let is_archive =
+        |name: &String| ["ARCH", "chec", "hist", "list"].iter().any(|a| name.starts_with(a));
     let names: Vec<String> = names.filter(is_archive).collect();
     for _ in 0..CHANGES_MAX {
         if input.0.is_empty() {
@@ -54,17 +56,18 @@ fn run(input: &[u8]) -> bool {
             names.iter().for_each(|name| drop(rewrite_checksums(&disk, name)));
         }
     }
-    check(&disk)
+    check(&disk, is_upgraded)
 }
 
 /// Returns the disk that inputs modify. It has a log and an archive with two checkpoints, history files and an
-/// unfinished state transfer.
-fn base_disk() -> &'static SimDisk {
-    static BASE_DISK: OnceLock<SimDisk> = OnceLock::new();
-    BASE_DISK.get_or_init(|| build_disk().expect("no I/O fault is injected"))
+/// unfinished state transfer, in either version.
+fn base_disk(is_upgraded: bool) -> &'static SimDisk {
+    static BASE_DISKS: [OnceLock<SimDisk>; 2] = [const { OnceLock::new() }; 2];
+    let build = || build_disk(is_upgraded).expect("no I/O fault is injected");
+    BASE_DISKS[usize::from(is_upgraded)].get_or_init(build)
 }
 
-fn build_disk() -> Result<SimDisk, Error> {
+fn build_disk(is_upgraded: bool) -> Result<SimDisk, Error> {
     let disk = SimDisk::new(1);
     let log = open_log(&disk)?;
     let archive = Archive::open(disk.io(), IDENTITY, &options())?;
@@ -72,12 +75,12 @@ fn build_disk() -> Result<SimDisk, Error> {
         let mut writer = archive.begin_checkpoint(index, 1)?;
         writer.write(&[7; 3000])?;
         let id = writer.finish()?;
-        compact(&archive, &log, id.index)?;
+        compact(&archive, &log, id.index, is_upgraded && index > 20)?;
     }
     let mut staging =
         archive.stage(wal::CheckpointId { index: 90, term: 1, bytes: 9, checksum: 1 })?;
     staging.write_checkpoint(b"12345678")?;
-    staging.add(&live(), (51..=70).map(entry).collect(), 70)?;
+    staging.add(&live(is_upgraded), (51..=70).map(entry).collect(), 70)?;
     staging.settle()?;
     drop((staging, archive, log));
     disk.crash();
@@ -103,34 +106,35 @@ fn entry(index: u64) -> Entry {
     Entry::new(index, 1, EntryKind::Command, vec![index.to_le_bytes()[0]; len].into())
 }
 
-fn live() -> Arc<IndexSet> {
-    Arc::new((1..100).filter(|index| index % 7 > 0).collect())
+fn live(has_marks: bool) -> Arc<IndexSet> {
+    let live: IndexSet = (1..100).filter(|index| index % 7 > 0).collect();
+    let bulk = live.range(0, 100).filter(|index| index % 3 == 0).collect();
+    Arc::new(if has_marks { live.with_bulk(bulk) } else { live })
 }
 
-fn compact(archive: &Archive, log: &Log, upto: u64) -> Result<(), Error> {
-    let filter = RetainFilter { live: live(), live_at: upto, upto, erases: true };
+fn compact(archive: &Archive, log: &Log, upto: u64, has_marks: bool) -> Result<(), Error> {
+    let filter = RetainFilter { live: live(has_marks), live_at: upto, upto, erases: true };
     let mut compaction = archive.compact(&log.reader(), filter);
     while compaction.step(4000)? {}
     Ok(())
 }
 
-/// Recomputes every checksum of a history file, at the offsets that `ARCHIVE` records.
+/// Recomputes every checksum of a history file, at the offsets that the archive records.
 fn rewrite_checksums(disk: &SimDisk, name: &str) -> io::Result<()> {
     let Some(number) = name.strip_prefix("history-").and_then(|name| name.strip_suffix(".wal"))
     else {
         return Ok(());
     };
     let number: u64 = number.parse().unwrap_or(0);
-    let mut slot = vec![0; 4096];
-    disk.io().open("ARCHIVE")?.read_at(&mut slot, 0)?;
-    let mut items = slot[32 + 80..].chunks_exact(40).map(|item| {
-        let mut longs = item
-            .chunks_exact(8)
-            .map(|long| u64::from_le_bytes(long.try_into().expect("eight bytes")));
-        let mut next = || longs.next().unwrap_or(0);
-        (next(), next(), next(), next(), next())
-    });
-    let Some((.., frames_end, _)) = items.find(|item| item.0 == number) else { return Ok(()) };
+    // An item has the file's number, its last index, its number of entries and the end of its frames.
+    let mut numbers = Vec::new();
+    for list in disk.names().iter().filter(|it| *it == "ARCHIVE" || it.starts_with("list-")) {
+        let mut page = vec![0; 4096];
+        disk.io().open(list)?.read_at(&mut page, 0)?;
+        numbers.extend(page.as_chunks().0.iter().copied().map(u64::from_le_bytes));
+    }
+    let is_item = |item: &&[u64]| item[0] == number && (4096..item[4]).contains(&item[3]);
+    let Some(&[_, _, _, frames_end, _]) = numbers.windows(5).find(is_item) else { return Ok(()) };
     let file = disk.io().open(name)?;
     let mut bytes = vec![0; usize::try_from(file.len()?).unwrap_or(0)];
     file.read_at(&mut bytes, 0)?;
@@ -141,7 +145,7 @@ fn rewrite_checksums(disk: &SimDisk, name: &str) -> io::Result<()> {
 }
 
 /// Opens and uses the archive. Returns whether it opened.
-fn check(disk: &SimDisk) -> bool {
+fn check(disk: &SimDisk, has_marks: bool) -> bool {
     let archive = match Archive::open(disk.io(), IDENTITY, &options()) {
         Ok(archive) => archive,
         Err(Error::Damaged { .. } | Error::Version { .. } | Error::Io { .. }) => return false,
@@ -150,7 +154,7 @@ fn check(disk: &SimDisk) -> bool {
     for index in 1..=100 {
         match archive.entry(index) {
             Ok(Some(found)) => assert!(found.index == index && found.is_intact(), "{index}"),
-            Ok(None) | Err(Error::Rotten { .. }) => {}
+            Ok(None) | Err(Error::Rotten { .. } | Error::Version { .. }) => {}
             Err(error) => panic!("{index}: {error:?}"),
         }
     }
@@ -166,13 +170,14 @@ fn check(disk: &SimDisk) -> bool {
     }
     let mut scrub = archive.scrub();
     for _ in 0..PARTS_MAX {
-        if scrub.step(&mut found).expect("the disk does not fail") == 0 {
-            break;
+        match scrub.step(&mut found) {
+            Ok(0) | Err(Error::Version { .. }) => break,
+            read => drop(read.expect("the disk does not fail")),
         }
     }
     // The log was not modified, so compaction can read from it.
     if let Ok((log, _)) = Log::open(disk.io(), options()) {
-        drop(compact(&archive, &log, LAST));
+        drop(compact(&archive, &log, LAST, has_marks));
     }
     true
 }
@@ -183,7 +188,9 @@ fn seeds() -> Vec<Vec<u8>> {
     for file in 0..8 {
         for kind in 0..9 {
             for sector in [0, 1, 8, 9] {
-                seeds.push(vec![sector, kind, file, sector, 0, 40, 0, 1, 1, 0, 0, 0]);
+                let seed = vec![sector, kind, file, sector, 0, 40, 0, 1, 1, 0, 0, 0];
+                // The length selects the version.
+                seeds.extend([seed[..11].to_vec(), seed]);
             }
         }
     }

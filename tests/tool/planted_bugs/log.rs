@@ -363,9 +363,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         caught: Crashes("archive"),
         changes: &[(
             "wal",
-            "state.slots.store(io, &listing.encode())?;",
-            "for name in state.listing.names().difference(&listing.names()) { drop(io.remove(name)); } \
-             state.slots.store(io, &listing.encode())?;",
+            "self.slots.store(&**io, &body)?;",
+            "for name in &unlisted { drop(io.remove(name)); } self.slots.store(&**io, &body)?;",
         )],
     },
     Mutant {
@@ -373,7 +372,32 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "archive-lost",
         removed: "the retention of a file with unreadable live entries",
         caught: Crashes("archive"),
-        changes: &[("wal", "rewrite.is_lossy = true;", "")],
+        changes: &[("wal", "self.is_lossy = true;", "")],
+    },
+    Mutant {
+        trap: None,
+        name: "archive-list-copy",
+        removed: "the second copy in a list file",
+        caught: Crashes("archive"),
+        changes: &[("wal", "«first.or(second)».ok_or_else(damaged)", "first")],
+    },
+    Mutant {
+        trap: None,
+        name: "archive-list-dissolved",
+        removed: "the return of a dissolved list file's other items to `ARCHIVE`",
+        caught: Crashes("archive"),
+        changes: &[("wal", "self.inline.extend(remaining);", "drop(remaining);")],
+    },
+    Mutant {
+        trap: None,
+        name: "archive-split",
+        removed: "the record that a split has moved bulk entries to their own lane",
+        caught: Crashes("archive"),
+        changes: &[(
+            "wal",
+            "listing.mixed_upto = Some(mixed_upto);",
+            "let _ = (listing, mixed_upto);",
+        )],
     },
     Mutant {
         trap: None,

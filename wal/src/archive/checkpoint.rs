@@ -76,7 +76,7 @@ impl CheckpointWriter {
     pub fn finish(mut self) -> Result<CheckpointId, Error> {
         let id = self.chunks.finish()?;
         let meta = CheckpointMeta { number: self.chunks.number, id };
-        self.archive.file_set().change(Some(&mut self.chunks.output), |listing| {
+        self.archive.file_set().change(&mut [&mut self.chunks.output], |listing| {
             let checkpoints = &mut listing.checkpoints;
             checkpoints.retain(|other| other.id.index != id.index);
             checkpoints.push(meta);

@@ -1,14 +1,15 @@
 //! Compaction: moves live entries from the log to the history, and drops dead entries from both.
 //!
 //! ```text
-//! | file | file with dead entries | small | small |  log ........ upto | log ...
-//! | file | ------- file --------- | --------- file ----------- (full)  |   then the rest
+//! | file | file with dead entries | small | small | small |  log ........ upto | log ...
+//! | file | ------- file --------- | -------- file ------- | file | file ------ |
 //! ```
 //!
+//! It rewrites the files of each lane that need it, then takes the log, and then splits one file of version 1.
+//!
 //! Invariants:
-//! - no live entry is dropped: if one is unreadable, its file is kept and the loss is reported;
-//! - a new file atomically replaces its sources;
-//! - free space for one extra file is enough, and with [`Compaction::within`] less is;
+//! - a file that needs no rewrite is not opened;
+//! - free space for one extra file of each lane is enough, and with [`Compaction::within`] less is;
 //! - a step reads and writes about its byte budget.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
@@ -17,12 +18,13 @@ use std::{cmp::Reverse, sync::Arc};
 
 use super::{
     Archive,
-    file_set::Files,
-    history::{EntrySpan, HistoryFile, HistoryWriter},
+    file_cache::HistoryFile,
+    files::Files,
     index_set::IndexSet,
-    read_log,
+    lanes::{Lane, Lanes},
+    rewrite::{Context, Output, Rewrite, Source},
 };
-use crate::{Entry, Reader, SEGMENT_BYTES_MIN, error::Error, reader::fetch::entry_bytes};
+use crate::{Reader, SEGMENT_BYTES_MIN, error::Error};
 
 /// A file is rewritten when more than `1 / DEAD_SHARE` of its bytes are dead.
 const DEAD_SHARE: u64 = 10;
@@ -47,50 +49,47 @@ pub struct RetainFilter {
 /// An incremental compaction. If it is dropped early, finished files are kept.
 #[derive(Debug)]
 pub struct Compaction {
-    archive: Archive,
-    reader: Reader,
-    filter: RetainFilter,
-    /// The last index that has been compacted.
-    done: u64,
+    context: Context,
+    /// The last index to move to the history.
+    upto: u64,
+    erases: bool,
+    phase: Phase,
+    /// The last index up to which each lane's files have been compacted.
+    done: Lanes<u64>,
     rewrite: Option<Rewrite>,
-    lost: IndexSet,
     /// The bytes by which the history may still grow, if disk space is short.
     room: Option<u64>,
-    /// The files to rewrite singly before all else, the emptiest last. `None` until the first step.
-    emptiest: Option<Vec<Arc<HistoryFile>>>,
+    /// The files to rewrite singly before all else, the emptiest last.
+    emptiest: Vec<(u64, Arc<HistoryFile>)>,
     is_out_of_room: bool,
 }
 
-/// A history file being written.
-#[derive(Debug)]
-struct Rewrite {
-    /// The files being replaced. The new file may also cover part of the log.
-    files: Vec<Arc<HistoryFile>>,
-    writer: HistoryWriter,
-    /// The last index that earlier files cover.
-    before: u64,
-    /// The last index processed.
-    after: u64,
-    /// The highest index that the new file may cover.
-    upto: u64,
-    /// The size at which the new file ends, even before `upto`.
-    bytes_max: u64,
-    /// A live entry could not be read.
-    is_lossy: bool,
+/// The parts of a compaction, in their order.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Phase {
+    Start,
+    Emptiest,
+    Files(Lane),
+    Log,
+    /// A file is being split, after which the main lane is mixed only up to this index.
+    Split(u64),
+    Done,
 }
 
 impl Compaction {
     pub(super) fn new(archive: &Archive, reader: &Reader, filter: RetainFilter) -> Self {
-        let (archive, reader, lost) = (archive.clone(), reader.clone(), IndexSet::default());
+        let RetainFilter { live, live_at, upto, erases } = filter;
+        let (archive, reader) = (archive.clone(), reader.clone());
+        let (assigned, lost) = Default::default();
         Self {
-            archive,
-            reader,
-            filter,
-            done: 0,
+            context: Context { archive, reader, live, live_at, assigned, lost },
+            upto,
+            erases,
+            phase: Phase::Start,
+            done: Lanes::default(),
             rewrite: None,
-            lost,
             room: None,
-            emptiest: None,
+            emptiest: Vec::new(),
             is_out_of_room: false,
         }
     }
@@ -119,18 +118,12 @@ impl Compaction {
             begun => begun,
         };
         let Some(mut rewrite) = next else { return Ok(false) };
-        let mut budget = bytes_max.max(1);
-        while budget > 0 {
-            if rewrite.is_finished() {
-                self.end(rewrite)?;
-                return Ok(true);
-            }
-            let EntrySpan { entries, last, .. } = self.read(&rewrite, budget)?;
-            let size: usize = entries.iter().map(entry_bytes).sum();
-            budget = budget.saturating_sub(size.max(1));
-            self.take(&mut rewrite, entries, last)?;
+        if rewrite.advance(&mut self.context, bytes_max.max(1))? {
+            self.rewrite = Some(rewrite);
+        } else if !rewrite.is_lossy() {
+            // After a lossy rewrite, the next one leaves out the part that cannot be read.
+            self.end(rewrite)?;
         }
-        self.rewrite = Some(rewrite);
         Ok(true)
     }
 
@@ -138,193 +131,198 @@ impl Compaction {
     /// or remove them from the live set if they are no longer needed, then compact again.
     #[must_use]
     pub const fn lost(&self) -> &IndexSet {
-        &self.lost
+        &self.context.lost
     }
 
-    /// Selects the next files to merge into one. The last merge also takes entries from the log.
     fn next_rewrite(&mut self) -> Result<Option<Rewrite>, Error> {
-        let files = self.archive.files();
-        let room = self.room.unwrap_or(u64::MAX);
-        let bytes_max = self.archive.file_bytes().min(room.max(FILE_BYTES_MIN));
-        if self.filter.live_at < files.live_at {
-            // With an older live set, entries dropped since then would look lost.
-            return Ok(None);
-        }
-        if let Some((before, file)) = self.next_emptiest(&files, room) {
-            let upto = file.meta.last;
-            return self.begin(vec![file], before, upto, u64::MAX).map(Some);
-        }
         loop {
-            let (mut taken, mut bytes, mut is_due) = (Vec::new(), 0_u64, false);
-            let mut left =
-                files.history.iter().filter(|file| file.meta.last > self.done).peekable();
-            if let Some(file) = left.next_if(|file| self.has_lost(self.done, file.meta.last)) {
-                self.done = file.meta.last;
-                continue;
-            }
-            let mut after = self.done;
-            while let Some(file) = left.peek() {
-                let (live_bytes, is_dirty) = self.assess(file);
-                let is_full = !taken.is_empty() && bytes.saturating_add(live_bytes) > bytes_max;
-                if is_full || self.has_lost(after, file.meta.last) {
-                    break;
-                }
-                after = file.meta.last;
-                bytes = bytes.saturating_add(live_bytes);
-                is_due |= is_dirty;
-                taken.extend(left.next().cloned());
-            }
-            let is_last = left.peek().is_none();
-            let mut upto = taken.last().map_or(self.done, |file| file.meta.last);
-            // Do not merge log entries into a large file.
-            let takes_log = self.takes_log(&files) && is_last && bytes <= bytes_max / 2;
-            if takes_log {
-                upto = self.filter.upto;
-            } else if taken.is_empty() {
+            let files = self.context.archive.files();
+            if self.context.live_at < files.live_at {
+                // With an older live set, entries dropped since then would look lost.
                 return Ok(None);
             }
-            if takes_log || is_due || taken.len() > 1 {
-                let adds_entries =
-                    takes_log && self.filter.live.count(files.upto.saturating_add(1), upto) > 0;
-                if bytes <= room && (!adds_entries || room >= FILE_BYTES_MIN) {
-                    return self.begin(taken, self.done, upto, bytes_max).map(Some);
+            let (rewrite, next) = match self.phase {
+                Phase::Start => (self.start().map(|()| None)?, Phase::Emptiest),
+                Phase::Emptiest => (self.next_emptiest(&files), Phase::Files(Lane::Main)),
+                Phase::Files(lane) => {
+                    let next =
+                        if lane == Lane::Main { Phase::Files(Lane::Bulk) } else { Phase::Log };
+                    (self.next_files(&files, lane)?, next)
+                }
+                Phase::Log => match self.next_from_log(&files) {
+                    None => (self.split(&files)?, Phase::Done),
+                    rewrite => (rewrite, Phase::Done),
+                },
+                Phase::Split(_) | Phase::Done => return Ok(None),
+            };
+            if rewrite.is_some() {
+                return Ok(rewrite);
+            }
+            self.phase = next;
+        }
+    }
+
+    fn start(&mut self) -> Result<(), Error> {
+        let file_set = self.context.archive.file_set();
+        if self.context.live.has_marks() {
+            file_set.upgrade()?;
+        }
+        file_set.repair_lists()?;
+        let files = file_set.files();
+        self.context.assign(files.mixed_upto);
+        for file in files.history.all().filter(|_| self.room.is_some()) {
+            let before = files.covered_before(file.meta.lane, file.meta.last);
+            if let (live_bytes, true) = self.assess(before, file)? {
+                self.emptiest.push((live_bytes, Arc::clone(file)));
+            }
+        }
+        self.emptiest.sort_by_key(|(live_bytes, _)| Reverse(*live_bytes));
+        Ok(())
+    }
+
+    /// The next file to rewrite singly. A file without live entries needs no room.
+    fn next_emptiest(&mut self, files: &Files) -> Option<Rewrite> {
+        let room = self.room?;
+        let Some((_, file)) = self.emptiest.pop_if(|(live_bytes, _)| *live_bytes <= room) else {
+            self.emptiest.clear();
+            return None;
+        };
+        let lane = file.meta.lane;
+        Some(self.rewrite_of(lane, files.covered_before(lane, file.meta.last), vec![file]))
+    }
+
+    /// Selects the lane's next file with dead entries, or its next small files to merge.
+    fn next_files(&mut self, files: &Files, lane: Lane) -> Result<Option<Rewrite>, Error> {
+        let (room, bytes_max) = (self.room.unwrap_or(u64::MAX), self.bytes_max(lane));
+        while let left @ [first, ..] = files.from(lane, self.done[lane].saturating_add(1)) {
+            let before = files.covered_before(lane, first.meta.last);
+            let (mut sizes, mut bytes, mut after, mut is_dirty) =
+                (Vec::new(), 0_u64, before, false);
+            for file in left {
+                if self.context.has_lost(lane, after, file.meta.last) {
+                    break;
+                }
+                let (live_bytes, has_work) = self.assess(after, file)?;
+                if sizes.is_empty() {
+                    is_dirty = has_work;
+                } else if bytes.saturating_add(live_bytes) > bytes_max {
+                    break;
+                }
+                sizes.push(live_bytes);
+                (bytes, after) = (bytes.saturating_add(live_bytes), file.meta.last);
+            }
+            // A merge at least doubles the largest file, so a byte is rewritten only a few times. Version 1 has room for
+            // few files, and merges all that it can.
+            let doubles = sizes.iter().all(|size| size.saturating_mul(2) <= bytes);
+            let merges = sizes.len() > 1 && (doubles || files.mixed_upto.is_none());
+            let count = if merges { sizes.len() } else { usize::from(is_dirty) };
+            if count > 0 {
+                if sizes.iter().take(count).sum::<u64>() <= room {
+                    let taken = left.iter().take(count).cloned().collect();
+                    return Ok(Some(self.rewrite_of(lane, before, taken)));
                 }
                 self.is_out_of_room = true;
             }
-            self.done = upto;
+            self.done[lane] = first.meta.last;
         }
+        Ok(None)
     }
 
-    /// The next file to rewrite singly, and the last index that earlier files cover. A file without live entries
-    /// needs no room.
-    fn next_emptiest(&mut self, files: &Files, room: u64) -> Option<(u64, Arc<HistoryFile>)> {
-        self.room?;
-        if self.emptiest.is_none() {
-            let mut dirty: Vec<_> =
-                files.history.iter().filter(|file| self.assess(file).1).cloned().collect();
-            dirty.sort_by_cached_key(|file| Reverse(file.live_bytes(&self.filter.live).0));
-            self.emptiest = Some(dirty);
-        }
-        let fits = |file: &mut Arc<HistoryFile>| file.live_bytes(&self.filter.live).0 <= room;
-        let Some(file) = self.emptiest.as_mut()?.pop_if(fits) else {
-            self.emptiest = Some(Vec::new());
+    fn rewrite_of(&self, lane: Lane, before: u64, files: Vec<Arc<HistoryFile>>) -> Rewrite {
+        let mut outputs = Lanes::default();
+        outputs[lane] = Some(Output::new(before, u64::MAX, self.context.archive.bytes_limit(lane)));
+        Rewrite::new(Source::Files(lane, files), outputs)
+    }
+
+    fn next_from_log(&mut self, files: &Files) -> Option<Rewrite> {
+        let upto = self.upto;
+        // Entries after a lane's last file are read from the log, even if the history covers them.
+        let before = Lanes::from_fn(|lane| files.history[lane].last().map_or(0, |it| it.meta.last));
+        let has_lost = |lane| self.context.has_lost(lane, before[lane], upto);
+        if upto <= files.upto || Lane::ALL.into_iter().any(has_lost) {
             return None;
+        }
+        let adds_entries = self.context.live.count(files.upto.saturating_add(1), upto) > 0;
+        if adds_entries && self.room.is_some_and(|room| room < FILE_BYTES_MIN) {
+            self.is_out_of_room = true;
+            return None;
+        }
+        let output = |lane| Some(Output::new(before[lane], upto, self.bytes_max(lane)));
+        Some(Rewrite::new(Source::Log { upto }, Lanes::from_fn(output)))
+    }
+
+    /// Splits the last file that has entries of both lanes. One compaction splits only one, because that is not urgent.
+    fn split(&mut self, files: &Files) -> Result<Option<Rewrite>, Error> {
+        // Files that are staged beyond `upto` may be mixed too, and cannot be split yet.
+        let mixed_upto = files.mixed_upto.filter(|mixed| (1..=files.upto).contains(mixed));
+        let may_split = self.room.is_none() && self.context.live.has_marks();
+        let Some(mixed_upto) = mixed_upto.filter(|_| may_split) else { return Ok(None) };
+        let before = files.covered_before(Lane::Main, mixed_upto);
+        self.context.assign(Some(before));
+        let has_bulk = self.context.assigned.bulk.next(0).is_some_and(|index| index <= mixed_upto);
+        let limit = |lane| self.context.archive.bytes_limit(lane);
+        let file = files.from(Lane::Main, mixed_upto).first();
+        let Some(file) = file.filter(|file| has_bulk || file.meta.bytes > limit(Lane::Main)) else {
+            let lowered =
+                self.context.archive.file_set().change(&mut [], |listing| {
+                    listing.mixed_upto.replace(before) == Some(mixed_upto)
+                });
+            return lowered.map(|_| None);
         };
-        let earlier =
-            files.history.iter().map(|it| it.meta.last).take_while(|last| *last < file.meta.last);
-        Some((earlier.last().unwrap_or(0), file))
+        if self.context.lost.range(before.saturating_add(1), file.meta.last).next().is_some() {
+            return Ok(None);
+        }
+        let outputs = Lanes {
+            main: Some(Output::new(before, u64::MAX, limit(Lane::Main))),
+            bulk: Some(Output::new(before, mixed_upto, limit(Lane::Bulk))),
+        };
+        self.phase = Phase::Split(before);
+        Ok(Some(Rewrite::new(Source::Files(Lane::Main, vec![Arc::clone(file)]), outputs)))
     }
 
-    fn begin(
-        &self,
-        files: Vec<Arc<HistoryFile>>,
-        before: u64,
-        upto: u64,
-        bytes_max: u64,
-    ) -> Result<Rewrite, Error> {
-        let writer = HistoryWriter::create(&self.archive)?;
-        Ok(Rewrite { files, writer, before, after: before, upto, bytes_max, is_lossy: false })
+    /// The size of a new file.
+    fn bytes_max(&self, lane: Lane) -> u64 {
+        let room = self.room.map_or(u64::MAX, |room| room.max(FILE_BYTES_MIN));
+        self.context.archive.file_bytes(lane).min(room)
     }
 
-    /// Whether a live entry in `after + 1..=last` is known to be unreadable.
-    fn has_lost(&self, after: u64, last: u64) -> bool {
-        self.lost.next(after.saturating_add(1)).is_some_and(|index| index <= last)
-    }
-
-    fn takes_log(&self, files: &Files) -> bool {
-        let upto = self.filter.upto;
-        // Entries after the last file are read from the log, even if the history covers them.
-        let before = files.history.last().map_or(0, |file| file.meta.last);
-        files.upto < upto && self.done < upto && !self.has_lost(before, upto)
-    }
-
-    /// Estimates the file's live bytes and whether it should be rewritten.
-    fn assess(&self, file: &HistoryFile) -> (u64, bool) {
-        let (live_bytes, has_dead) = file.live_bytes(&self.filter.live);
-        let dead_bytes = file.meta.bytes.saturating_sub(live_bytes);
+    /// Estimates the live bytes of the file that follows `before`, and whether it should be rewritten.
+    fn assess(&self, before: u64, file: &Arc<HistoryFile>) -> Result<(u64, bool), Error> {
+        let (meta, first) = (file.meta, before.saturating_add(1));
+        let assigned = &self.context.assigned[meta.lane];
+        let (live_bytes, has_dead) = if assigned.count(first, meta.last) == meta.entries {
+            (meta.data_bytes(), false)
+        } else {
+            // A live set without marks assigns nothing to the bulk lane, whose entries are live nonetheless.
+            let has_marks = self.context.live.has_marks();
+            file.open()?.live_bytes(if has_marks { assigned } else { &self.context.live })
+        };
+        let dead_bytes = meta.bytes.saturating_sub(live_bytes);
         let share = if self.room.is_some() { DEAD_SHARE_WHEN_SHORT } else { DEAD_SHARE };
-        let is_worthwhile = dead_bytes.saturating_mul(share) > file.meta.bytes;
-        let repaired = self.archive.shared.repaired.next(self.done.saturating_add(1));
-        let has_repairs = repaired.is_some_and(|index| index <= file.meta.last);
-        let is_dirty = has_dead && (is_worthwhile || self.filter.erases);
-        (live_bytes, is_dirty || has_repairs || file.needs_rewrite())
+        let is_worthwhile = dead_bytes.saturating_mul(share) > meta.bytes;
+        let is_own = |index| self.context.lane_of(index) == meta.lane;
+        let has_repairs = self.context.archive.shared.repaired.any(first..=meta.last, is_own);
+        let is_dirty = has_dead && (is_worthwhile || self.erases);
+        Ok((live_bytes, is_dirty || has_repairs || file.needs_rewrite()))
     }
 
-    /// Reads the next range, from a source file or the log.
-    fn read(&self, rewrite: &Rewrite, bytes_max: usize) -> Result<EntrySpan, Error> {
-        let next = rewrite.after.saturating_add(1);
-        if let Some(file) = rewrite.files.iter().find(|file| file.meta.last >= next) {
-            return file.around(next);
-        }
-        let nothing = |last| EntrySpan { entries: Vec::new(), first: next, last, damage: None };
-        let live = self.filter.live.next(next).filter(|index| *index <= rewrite.upto);
-        let Some(next) = live else { return Ok(nothing(rewrite.upto)) };
-        let entries = read_log(&self.reader, next, rewrite.upto, bytes_max)?;
-        let last = entries.last().map_or(next, |entry| entry.index);
-        Ok(EntrySpan { entries, ..nothing(last) })
-    }
-
-    /// Writes the live entries up to `last`; those missing from `found` are recorded as lost.
-    fn take(&mut self, rewrite: &mut Rewrite, found: Vec<Entry>, last: u64) -> Result<(), Error> {
-        let last = last.min(rewrite.upto);
-        let mut found = found.into_iter().peekable();
-        for index in self.filter.live.range(rewrite.after.saturating_add(1), last) {
-            while found.next_if(|entry| entry.index < index).is_some() {}
-            let entry = found.next_if(|entry| entry.index == index);
-            if let Some(entry) = entry.or_else(|| self.archive.shared.repaired.get(index)) {
-                rewrite.writer.push(&entry)?;
-            } else {
-                self.lost.insert(index);
-                rewrite.is_lossy = true;
-            }
-        }
-        rewrite.after = last;
-        Ok(())
-    }
-
-    /// Replaces the source files with the new one, unless that would lose a live entry.
     fn end(&mut self, rewrite: Rewrite) -> Result<(), Error> {
-        let Rewrite { files, mut writer, before, after, is_lossy, .. } = rewrite;
-        if is_lossy {
-            // The next step rewrites the same files once more, without the part that cannot be read.
-            return Ok(());
+        let phase = self.phase;
+        if let Phase::Files(lane) = phase {
+            self.done[lane] = rewrite.after;
         }
-        // A file that was rewritten out of order leaves the earlier ones still to do.
-        if before == self.done {
-            self.done = after;
-        }
-        let meta = if writer.is_empty() { None } else { Some(writer.finish(after)?) };
-        let made = meta.and(Some(&mut writer.output));
-        let is_new = self.archive.file_set().change(made, |listing| {
-            let start = listing.history.partition_point(|file| file.last <= before);
-            let end = start.saturating_add(files.len());
-            let there = listing.history.get(start..end).unwrap_or_default();
-            // A state transfer may have changed the files meanwhile; the new file is then obsolete.
-            let is_there = there.iter().eq(files.iter().map(|file| &file.meta));
-            if is_there {
-                listing.history.splice(start..end, meta);
+        let sizes = rewrite.end(&self.context, |listing| {
+            if let Phase::Split(mixed_upto) = phase {
+                listing.mixed_upto = Some(mixed_upto);
             }
-            if listing.upto < after {
-                // The staged history continued the old files, so it is now invalid.
-                listing.staged_history.clear();
-                listing.upto = after;
-            }
-            listing.live_at = listing.live_at.max(self.filter.live_at);
-            is_there && listing.history.is_sorted_by_key(|file| file.last)
         })?;
-        if is_new {
-            let freed = files.iter().map(|file| file.meta.bytes).sum();
-            let used = meta.map_or(0, |meta| meta.bytes);
-            self.room = self.room.map(|room| room.saturating_add(freed).saturating_sub(used));
-            self.archive.shared.repaired.forget(before.saturating_add(1), after);
+        match sizes {
+            Some((freed, used)) => {
+                self.room = self.room.map(|room| room.saturating_add(freed).saturating_sub(used));
+            }
+            // A state transfer has changed the files.
+            None => self.phase = Phase::Done,
         }
         Ok(())
-    }
-}
-
-impl Rewrite {
-    fn is_finished(&self) -> bool {
-        let is_in_log = self.files.last().is_none_or(|file| file.meta.last <= self.after);
-        self.after >= self.upto || is_in_log && self.writer.len() >= self.bytes_max
     }
 }

@@ -34,18 +34,23 @@ pub(super) enum Source {
 impl FileReader {
     /// Opens the file. Fails if a newer version wrote it.
     pub(super) fn open(io: &dyn Io, name: String, magic: [u8; 8]) -> Result<Self, Error> {
-        let path = io.path(&name);
-        let file = match io.open(&name) {
-            Err(error) if error.kind() == ErrorKind::NotFound => OnceLock::new(),
-            opened => opened.map_err(Error::io("open", &path))?.into(),
-        };
-        let input = Self { name, path, file };
+        let input = Self::open_plain(io, name)?;
         match input.read(0, len_u64(PAGE_BYTES), Source::Cache) {
             // A corrupt first page is harmless: `ARCHIVE` has the same information.
             Err(Error::Rotten { .. }) => {}
             page => header::check(&page?, magic, &input.path)?,
         }
         Ok(input)
+    }
+
+    /// Opens a file that has no header.
+    pub(super) fn open_plain(io: &dyn Io, name: String) -> Result<Self, Error> {
+        let path = io.path(&name);
+        let file = match io.open(&name) {
+            Err(error) if error.kind() == ErrorKind::NotFound => OnceLock::new(),
+            opened => opened.map_err(Error::io("open", &path))?.into(),
+        };
+        Ok(Self { name, path, file })
     }
 
     /// Reads `offset..end`.

@@ -1,15 +1,12 @@
-//! The archive's open files, and the `ARCHIVE` manifest that lists them.
+//! The archive's set of files, and changes to it.
 //!
 //! Invariants:
 //! - readers keep their set of files for as long as they need it;
-//! - a change is durable before it is visible, and obsolete files are removed after that;
-//! - after a failed write of `ARCHIVE` its contents are unknown, so nothing is changed or removed until it is
-//!   reopened.
+//! - a change is durable before it is visible, and obsolete files are removed after that.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
 use std::{
-    collections::BTreeMap,
     mem,
     sync::{
         Arc, Mutex, MutexGuard, PoisonError,
@@ -18,82 +15,48 @@ use std::{
 };
 
 use super::{
-    checkpoint::Checkpoint,
+    file_cache::{FileCache, HistoryFile},
+    file_reader::Source,
     file_writer::FileWriter,
-    history::HistoryFile,
-    manifest::{ARCHIVE, ArchiveManifest, CheckpointMeta, FILES_MAX, number_in},
+    files::Files,
+    list_files::read_copies,
+    manifest::{ARCHIVE, ArchiveManifest, CheckpointMeta, number_in},
+    manifest_file::ManifestFile,
 };
-use crate::{
-    Entry, Identity,
-    disk::io::Io,
-    error::{Damage, Error},
-    format::{directory, slot_file::Slots},
-    reader::fetch::entry_bytes,
-};
+use crate::{Identity, disk::io::Io, error::Error, format::directory};
 
-/// The set of open files. All changes to it go through this type.
+/// The set of listed files. All changes to it go through this type.
 #[derive(Debug)]
 pub(super) struct FileSet {
-    io: Arc<dyn Io>,
-    identity: Identity,
+    cache: Arc<FileCache>,
     next_number: AtomicU64,
     /// Locked while `ARCHIVE` is written.
-    state: Mutex<ManifestState>,
+    manifest: Mutex<ManifestFile>,
     /// Locked only briefly, so that readers never wait for a write.
     files: Mutex<Arc<Files>>,
-}
-
-/// The `ARCHIVE` file and its contents.
-#[derive(Debug)]
-struct ManifestState {
-    slots: Slots,
-    listing: ArchiveManifest,
-    /// Writing `ARCHIVE` failed, so its contents are unknown.
-    is_poisoned: bool,
-}
-
-/// The open files that `ARCHIVE` lists.
-#[derive(Debug, Default)]
-pub(super) struct Files {
-    /// Newest first.
-    pub(super) checkpoints: Vec<Arc<Checkpoint>>,
-    /// Ascending.
-    pub(super) history: Vec<Arc<HistoryFile>>,
-    pub(super) upto: u64,
-    pub(super) live_at: u64,
 }
 
 impl FileSet {
     /// Opens or creates the archive in this directory.
     pub(super) fn open(io: Arc<dyn Io>, identity: Identity) -> Result<Self, Error> {
-        let path = io.path(ARCHIVE.name);
-        let damaged = |damage| Error::Damaged { path: path.clone(), offset: 0, damage };
         let names = directory::list(&*io)?;
         let newest = names.iter().filter_map(|name| number_in(name)).max();
-        let (mut slots, body) = Slots::open(&*io, ARCHIVE)?;
-        let listing = match body {
-            Ok(body) => ArchiveManifest::decode(&body).ok_or_else(|| damaged(Damage::Contents))?,
-            Err(damage) if newest.is_some() => return Err(damaged(damage)),
-            // `ARCHIVE` was never created, or a crash interrupted its creation.
-            Err(_) => {
-                let empty = ArchiveManifest::empty(identity);
-                slots.store(&*io, &empty.encode())?;
-                empty
-            }
-        };
-        if listing.identity != identity {
-            return Err(damaged(Damage::Misplaced));
-        }
-        let listed = listing.names();
+        let manifest = ManifestFile::open(&*io, identity, newest.is_some())?;
+        let listed = manifest.names();
         for name in names.iter().filter(|name| number_in(name).is_some() && !listed.contains(*name))
         {
             // A crash left this file incomplete or obsolete.
             io.remove(name).map_err(Error::io("remove", &io.path(name)))?;
         }
+        let (listing, cache) = (&manifest.listing, FileCache::new(io, identity));
         let next_number = newest.unwrap_or(0).saturating_add(1).max(listing.next_number).into();
-        let files = Mutex::new(Arc::new(Files::open(&*io, &listing, &Files::default())?));
-        let state = Mutex::new(ManifestState { slots, listing, is_poisoned: false });
-        Ok(Self { io, identity, next_number, state, files })
+        let (files, _) =
+            Files::default().changed(&cache, &ArchiveManifest::empty(identity), listing)?;
+        // If a later version has written any history file, it has written the newest.
+        if let Some(file) = files.history.all().max_by_key(|file| file.meta.number) {
+            file.open()?;
+        }
+        Ok(Self { cache, next_number, manifest: manifest.into(), files: Arc::new(files).into() })
     }
 
     /// Removes every file of the archive.
@@ -109,52 +72,74 @@ impl FileSet {
         Ok(())
     }
 
-    /// Durably applies `edit` to `ARCHIVE` and keeps the new file `made`. Does nothing if `edit` returns false.
+    /// Durably applies `edit` to `ARCHIVE` and keeps the new files `made`. Does nothing if `edit` returns false.
     pub(super) fn change(
         &self,
-        made: Option<&mut FileWriter>,
+        made: &mut [&mut FileWriter],
         edit: impl FnOnce(&mut ArchiveManifest) -> bool,
     ) -> Result<bool, Error> {
-        let io = &*self.io;
-        let mut state = self.state();
-        if state.is_poisoned {
+        let mut manifest = self.manifest();
+        if manifest.is_poisoned {
             return Err(Error::Poisoned);
         }
-        let mut listing = state.listing.clone();
+        let mut listing = manifest.listing.clone();
         if !edit(&mut listing) {
             return Ok(false);
         }
-        if listing.names().len() > FILES_MAX {
-            return Err(Error::TooManySegments { path: io.path(ARCHIVE.name), limit: FILES_MAX });
-        }
-        listing.next_number = self.next_number.load(Ordering::Relaxed);
-        let files = Files::open(io, &listing, &self.files())?;
-        if let Some(made) = made {
-            made.keep();
-        }
-        // Until the write succeeds, either state may be on disk.
-        state.is_poisoned = true;
-        state.slots.store(io, &listing.encode())?;
-        state.is_poisoned = false;
-        let before = mem::replace(&mut state.listing, listing);
-        *self.lock_files() = Arc::new(files);
-        for name in before.names().difference(&state.listing.names()) {
+        let (files, replaced) = self.files().changed(&self.cache, &manifest.listing, &listing)?;
+        let unlisted = manifest.store(self.io(), listing, made, &self.next_number)?;
+        let before = mem::replace(&mut *self.lock_files(), Arc::new(files));
+        drop(before);
+        // Any other reference belongs to a reader that began earlier.
+        replaced.iter().filter(|file| Arc::strong_count(file) > 1).for_each(HistoryFile::pin);
+        for name in unlisted {
             // A file that cannot be removed now is removed by the next recovery.
-            drop(io.remove(name));
+            drop(self.io().remove(&name));
         }
         Ok(true)
     }
 
+    /// Upgrades the archive to version 2, unless it has that version. Bulk entries after all of today's files then get
+    /// their own lane.
+    pub(super) fn upgrade(&self) -> Result<(), Error> {
+        if self.files().mixed_upto.is_some() {
+            return Ok(());
+        }
+        let upgraded = self.change(&mut [], |listing| {
+            let last = listing.history_files().map(|file| file.last).max().unwrap_or(0);
+            listing.mixed_upto.get_or_insert(last);
+            true
+        });
+        upgraded.map(drop)
+    }
+
+    /// Verifies the first list file from `number` on, and returns its number. The next change replaces a damaged one.
+    pub(super) fn check_list(&self, number: u64) -> Result<Option<u64>, Error> {
+        let lists = self.manifest().lists.metas().into_iter();
+        let next = lists.filter(|list| list.number >= number).min_by_key(|list| list.number);
+        let Some(list) = next else { return Ok(None) };
+        if read_copies(&**self.io(), self.identity(), list, Source::Disk)?.contains(&None) {
+            self.manifest().lists.mark_damaged(list.number);
+        }
+        Ok(Some(list.number))
+    }
+
+    /// Replaces the list files that are known to be damaged.
+    pub(super) fn repair_lists(&self) -> Result<(), Error> {
+        let has_damage = self.manifest().lists.has_damage();
+        if has_damage { self.change(&mut [], |_| true).map(drop) } else { Ok(()) }
+    }
+
     pub(super) fn is_staged(&self, meta: &CheckpointMeta) -> bool {
-        self.state().listing.staged.contains(meta)
+        self.manifest().listing.staged.contains(meta)
     }
 
     pub(super) fn listing(&self) -> ArchiveManifest {
-        self.state().listing.clone()
+        self.manifest().listing.clone()
     }
 
-    fn state(&self) -> MutexGuard<'_, ManifestState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    fn manifest(&self) -> MutexGuard<'_, ManifestFile> {
+        self.manifest.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn files(&self) -> Arc<Files> {
@@ -165,75 +150,20 @@ impl FileSet {
         self.files.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) const fn io(&self) -> &Arc<dyn Io> {
-        &self.io
+    pub(super) const fn cache(&self) -> &Arc<FileCache> {
+        &self.cache
     }
 
-    pub(super) const fn identity(&self) -> &Identity {
-        &self.identity
+    pub(super) fn io(&self) -> &Arc<dyn Io> {
+        &self.cache.io
+    }
+
+    pub(super) fn identity(&self) -> &Identity {
+        &self.cache.identity
     }
 
     /// The number for a new file.
     pub(super) fn next_number(&self) -> u64 {
         self.next_number.fetch_add(1, Ordering::Relaxed)
-    }
-}
-
-impl Files {
-    /// Opens the listed files, reusing those already open.
-    fn open(io: &dyn Io, listing: &ArchiveManifest, opened: &Self) -> Result<Self, Error> {
-        let known = opened.checkpoints.iter().map(|file| (file.meta.number, file));
-        let known: BTreeMap<_, _> = known.collect();
-        let checkpoints = listing.checkpoints.iter().map(|&meta| match known.get(&meta.number) {
-            Some(&file) => Ok(Arc::clone(file)),
-            None => Checkpoint::open(io, meta).map(Arc::new),
-        });
-        let known = opened.history.iter().map(|file| (file.meta.number, file));
-        let known: BTreeMap<_, _> = known.collect();
-        let history = listing.history.iter().map(|&meta| match known.get(&meta.number) {
-            Some(&file) => Ok(Arc::clone(file)),
-            None => HistoryFile::open(io, &listing.identity, meta).map(Arc::new),
-        });
-        Ok(Self {
-            checkpoints: checkpoints.collect::<Result<_, _>>()?,
-            history: history.collect::<Result<_, _>>()?,
-            upto: listing.upto,
-            live_at: listing.live_at,
-        })
-    }
-
-    /// As [`Archive::entries`](super::Archive::entries).
-    pub(super) fn entries(
-        &self,
-        after: u64,
-        upto: u64,
-        bytes_max: usize,
-    ) -> Result<Vec<Entry>, Error> {
-        let (mut entries, mut budget, mut after) = (Vec::new(), bytes_max, after);
-        while after < upto.min(self.upto) {
-            let next = after.saturating_add(1);
-            let Some(file) = self.history_of(next) else { break };
-            let span = file.around(next)?;
-            let found = span.entries.into_iter();
-            for entry in found.filter(|entry| (next..=upto).contains(&entry.index)) {
-                let size = entry_bytes(&entry);
-                if size > budget && !entries.is_empty() {
-                    return Ok(entries);
-                }
-                budget = budget.saturating_sub(size);
-                entries.push(entry);
-            }
-            match span.damage {
-                Some(damage) if entries.is_empty() => return Err(damage),
-                Some(_) => break,
-                None => after = span.last,
-            }
-        }
-        Ok(entries)
-    }
-
-    /// The file that covers this index.
-    pub(super) fn history_of(&self, index: u64) -> Option<&Arc<HistoryFile>> {
-        self.history.get(self.history.partition_point(|file| file.meta.last < index))
     }
 }

@@ -31,7 +31,8 @@ pub(super) struct FileWriter {
     io: Arc<dyn Io>,
     name: String,
     path: PathBuf,
-    file: Box<dyn File>,
+    /// `None` once the file is finished.
+    file: Option<Box<dyn File>>,
     /// Unwritten bytes, which belong at `offset`.
     buffer: Aligned,
     offset: u64,
@@ -70,7 +71,7 @@ impl FileWriter {
         offset: u64,
     ) -> Self {
         let (io, buffer) = (Arc::clone(io), Aligned::default());
-        Self { io, name, path, file, buffer, offset, unsynced_bytes: 0, is_kept: false }
+        Self { io, name, path, file: Some(file), buffer, offset, unsynced_bytes: 0, is_kept: false }
     }
 
     /// Length including buffered bytes.
@@ -91,7 +92,7 @@ impl FileWriter {
 
     fn write(&mut self) -> Result<(), Error> {
         let bytes = self.buffer.as_slice();
-        self.file.write_at(bytes, self.offset).map_err(Error::io("write", &self.path))?;
+        self.file().write_at(bytes, self.offset).map_err(Error::io("write", &self.path))?;
         let len = len_u64(bytes.len());
         self.buffer.begin();
         self.offset = self.offset.saturating_add(len);
@@ -100,7 +101,7 @@ impl FileWriter {
     }
 
     fn sync(&mut self) -> Result<(), Error> {
-        self.file.sync_data().map_err(Error::io("sync", &self.path))?;
+        self.file().sync_data().map_err(Error::io("sync", &self.path))?;
         self.unsynced_bytes = 0;
         Ok(())
     }
@@ -110,6 +111,17 @@ impl FileWriter {
         self.write()?;
         self.sync()?;
         self.io.sync_dir().map_err(Error::io("sync the directory of", &self.path))
+    }
+
+    /// Settles and closes the file, so that many can wait to be listed together.
+    pub(super) fn finish(&mut self) -> Result<(), Error> {
+        self.settle()?;
+        (self.file, self.buffer) = (None, Aligned::default());
+        Ok(())
+    }
+
+    fn file(&self) -> &dyn File {
+        self.file.as_deref().expect("a finished file is not written")
     }
 
     /// Prevents removal on drop.

@@ -14,10 +14,7 @@
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
-use std::{
-    mem,
-    sync::atomic::{AtomicBool, Ordering},
-};
+use std::mem;
 
 use bytes::{Buf as _, Bytes};
 
@@ -27,6 +24,7 @@ use super::{
     file_writer::{FileWriter, PAGE_BYTES},
     header,
     index_set::IndexSet,
+    lanes::Lane,
     manifest::{HistoryMeta, history_name},
 };
 use crate::{
@@ -45,15 +43,14 @@ const ALIGN: u64 = FRAME_ALIGN as u64;
 /// The size of one block index record: first entry 8, scaled offset 4, number of entries 4.
 const LISTED_BYTES: usize = 16;
 
-/// A listed history file.
+/// An open history file.
 #[derive(Debug)]
-pub(super) struct HistoryFile {
-    pub(super) meta: HistoryMeta,
+pub(super) struct OpenHistory {
+    meta: HistoryMeta,
     input: FileReader,
     seed: Seed,
     blocks: Vec<Block>,
-    /// The file is corrupt, so the next compaction should rewrite it.
-    needs_rewrite: AtomicBool,
+    is_index_rebuilt: bool,
 }
 
 /// A file's entries in a range of indexes.
@@ -84,7 +81,7 @@ impl Block {
 }
 
 /// The checksum seed of the file with this number.
-fn seed_of(identity: &Identity, number: u64) -> Seed {
+pub(super) fn seed_of(identity: &Identity, number: u64) -> Seed {
     let mut hasher = crc32fast::Hasher::new();
     hasher.update(&identity.cluster.to_le_bytes());
     hasher.update(&identity.node.to_le_bytes());
@@ -93,14 +90,14 @@ fn seed_of(identity: &Identity, number: u64) -> Seed {
     Seed(hasher.finalize())
 }
 
-impl HistoryFile {
+impl OpenHistory {
     pub(super) fn open(io: &dyn Io, identity: &Identity, meta: HistoryMeta) -> Result<Self, Error> {
         let input = FileReader::open(io, history_name(meta.number), header::HISTORY)?;
-        let (seed, needs_rewrite) = (seed_of(identity, meta.number), AtomicBool::new(false));
-        let mut opened = Self { meta, input, seed, blocks: Vec::new(), needs_rewrite };
-        opened.blocks = match opened.read_index(Source::Cache)? {
-            Some(blocks) => blocks,
-            None => opened.rebuild_index()?,
+        let seed = seed_of(identity, meta.number);
+        let mut opened = Self { meta, input, seed, blocks: Vec::new(), is_index_rebuilt: false };
+        (opened.blocks, opened.is_index_rebuilt) = match opened.read_index(Source::Cache)? {
+            Some(blocks) => (blocks, false),
+            None => (opened.rebuild_index()?, true),
         };
         Ok(opened)
     }
@@ -140,7 +137,6 @@ impl HistoryFile {
 
     /// Rebuilds the index from the frames.
     fn rebuild_index(&self) -> Result<Vec<Block>, Error> {
-        self.mark_for_rewrite();
         let (start, end) = (len_u64(PAGE_BYTES), self.meta.frames_end.min(self.input.len()?));
         let mut bytes = vec![0; to_usize(end.saturating_sub(start))];
         for (page, offset) in bytes.chunks_mut(PAGE_BYTES).zip((start..end).step_by(PAGE_BYTES)) {
@@ -166,13 +162,13 @@ impl HistoryFile {
         Ok(blocks)
     }
 
-    /// Reads the block that covers `index`.
-    ///
-    /// # Errors
-    /// On an I/O error. Media errors are reported in the result instead.
-    pub(super) fn around(&self, index: u64) -> Result<EntrySpan, Error> {
-        let number = self.blocks.partition_point(|block| block.first <= index).saturating_sub(1);
-        self.span(number, number.saturating_add(1), Source::Cache)
+    pub(super) const fn is_index_rebuilt(&self) -> bool {
+        self.is_index_rebuilt
+    }
+
+    /// The number of the block that covers `index`.
+    pub(super) fn block_of(&self, index: u64) -> usize {
+        self.blocks.partition_point(|block| block.first <= index).saturating_sub(1)
     }
 
     /// Reads the blocks `from..to`.
@@ -202,9 +198,6 @@ impl HistoryFile {
             Err(error @ Error::Rotten { .. }) => span.damage = Some(error),
             Err(error) => return Err(error),
         }
-        if span.damage.is_some() {
-            self.mark_for_rewrite();
-        }
         Ok(span)
     }
 
@@ -223,12 +216,9 @@ impl HistoryFile {
         self.blocks.len()
     }
 
-    /// Verifies the on-disk index, and marks the file for rewriting if it is corrupt.
-    pub(super) fn check_index(&self) -> Result<(), Error> {
-        if self.read_index(Source::Disk)?.is_none() {
-            self.mark_for_rewrite();
-        }
-        Ok(())
+    /// Whether the index on the disk is intact.
+    pub(super) fn check_index(&self) -> Result<bool, Error> {
+        Ok(self.read_index(Source::Disk)?.is_some())
     }
 
     /// Estimates the bytes of live entries, and whether there are dead ones.
@@ -245,14 +235,6 @@ impl HistoryFile {
             has_dead |= live_entries < entries;
         }
         (bytes, has_dead)
-    }
-
-    pub(super) fn needs_rewrite(&self) -> bool {
-        self.needs_rewrite.load(Ordering::Relaxed)
-    }
-
-    fn mark_for_rewrite(&self) {
-        self.needs_rewrite.store(true, Ordering::Relaxed);
     }
 }
 
@@ -297,6 +279,7 @@ impl Iterator for Frames {
 pub(super) struct HistoryWriter {
     pub(super) output: FileWriter,
     number: u64,
+    lane: Lane,
     seed: Seed,
     blocks: Vec<Block>,
     entries: u64,
@@ -304,12 +287,12 @@ pub(super) struct HistoryWriter {
 }
 
 impl HistoryWriter {
-    pub(super) fn create(archive: &Archive) -> Result<Self, Error> {
+    pub(super) fn create(archive: &Archive, lane: Lane) -> Result<Self, Error> {
         let number = archive.file_set().next_number();
         let mut output = FileWriter::create(archive.io(), history_name(number))?;
         output.push(&header::encode(header::HISTORY, [number, 0]))?;
         let seed = seed_of(archive.file_set().identity(), number);
-        Ok(Self { output, number, seed, blocks: Vec::new(), entries: 0, last: 0 })
+        Ok(Self { output, number, lane, seed, blocks: Vec::new(), entries: 0, last: 0 })
     }
 
     /// File length without the index.
@@ -317,8 +300,9 @@ impl HistoryWriter {
         self.output.len()
     }
 
-    pub(super) const fn is_empty(&self) -> bool {
-        self.entries == 0
+    /// The index of its last entry.
+    pub(super) const fn last(&self) -> u64 {
+        self.last
     }
 
     pub(super) fn push(&mut self, entry: &Entry) -> Result<(), Error> {
@@ -345,8 +329,8 @@ impl HistoryWriter {
         self.output.push(&index)?;
         self.output.push(&crc.to_le_bytes())?;
         let bytes = self.output.len();
-        self.output.settle()?;
-        Ok(HistoryMeta { number, last, entries: self.entries, frames_end, bytes })
+        self.output.finish()?;
+        Ok(HistoryMeta { number, last, entries: self.entries, frames_end, bytes, lane: self.lane })
     }
 }
 

@@ -21,9 +21,66 @@ const LISTED_BLOCKS_MAX: u64 = 1 << 18;
 pub struct IndexSet {
     /// The blocks by number; no block is empty.
     blocks: BTreeMap<u64, Box<[u64]>>,
+    /// The subset that [`IndexSet::with_bulk`] has marked.
+    bulk: Option<Box<Self>>,
 }
 
 impl IndexSet {
+    /// Adds the indexes of `bulk` to a set of live entries, and marks them as bulk data, such as the content of files.
+    /// The archive stores those apart from the others, so that erasing a small entry rewrites no bulk data. An entry
+    /// should keep its mark for as long as it is live.
+    ///
+    /// The first such set, even with an empty `bulk`, upgrades the archive to version 2, which release 0.4 cannot open.
+    #[must_use]
+    pub fn with_bulk(mut self, mut bulk: Self) -> Self {
+        for (&block, marked) in &bulk.blocks {
+            let words = self.blocks.entry(block).or_insert_with(|| vec![0; WORDS].into());
+            words.iter_mut().zip(marked).for_each(|(word, marked)| *word |= marked);
+        }
+        bulk.bulk = None;
+        self.bulk = Some(Box::new(bulk));
+        self
+    }
+
+    /// Whether `index` is [marked](Self::with_bulk) as bulk data.
+    #[must_use]
+    pub fn is_bulk(&self, index: u64) -> bool {
+        self.bulk.as_ref().is_some_and(|bulk| bulk.contains(index))
+    }
+
+    /// Whether [`IndexSet::with_bulk`] was called.
+    pub(super) const fn has_marks(&self) -> bool {
+        self.bulk.is_some()
+    }
+
+    /// The indexes after `after` that are marked as bulk data.
+    pub(super) fn bulk_after(&self, after: u64) -> Self {
+        let Some((bulk, first)) = self.bulk.as_ref().zip(after.checked_add(1)) else {
+            return Self::default();
+        };
+        let block = locate(first).0;
+        let blocks = bulk.blocks.range(block..).map(|(block, words)| (*block, words.clone()));
+        let before = bulk.range(index_of(block, 0, 0), after).collect();
+        Self { blocks: blocks.collect(), bulk: None }.without(&before)
+    }
+
+    /// The indexes that are not in `other`, without marks.
+    pub(super) fn without(&self, other: &Self) -> Self {
+        let blocks = self.blocks.iter().filter_map(|(block, words)| {
+            let mut words = words.clone();
+            let removed = other.blocks.get(block).into_iter().flatten();
+            words.iter_mut().zip(removed).for_each(|(word, removed)| *word &= !removed);
+            words.iter().any(|word| *word != 0).then_some((*block, words))
+        });
+        Self { blocks: blocks.collect(), bulk: None }
+    }
+
+    /// As [`IndexSet::without`], but the remaining indexes keep their marks.
+    pub(super) fn excluding(&self, other: &Self) -> Self {
+        let bulk = self.bulk.as_ref().map(|bulk| Box::new(bulk.without(other)));
+        Self { bulk, ..self.without(other) }
+    }
+
     /// Inserts an index.
     pub fn insert(&mut self, index: u64) {
         let (block, word, bit) = locate(index);
@@ -169,6 +226,21 @@ mod tests {
                 prop_assert_eq!(set.contains(index), model.contains(&index));
             }
             prop_assert_eq!(set, model.into_iter().rev().collect::<IndexSet>());
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn marks_divide_the_set(
+            indexes in vec((prop_oneof![0..200_u64, 4_000..4_200_u64], any::<bool>()), 0..60),
+            after in prop_oneof![0..200_u64, 4_000..4_200_u64, any::<u64>()],
+        ) {
+            let marked = |wanted| indexes.iter().filter(move |it| it.1 == wanted).map(|it| it.0);
+            let bulk: BTreeSet<u64> = marked(true).filter(|index| *index > after).collect();
+            let set = marked(false).collect::<IndexSet>().with_bulk(marked(true).collect());
+            let others = indexes.iter().map(|it| it.0).filter(|index| !bulk.contains(index));
+            prop_assert_eq!(set.bulk_after(after), bulk.iter().copied().collect());
+            prop_assert_eq!(set.without(&set.bulk_after(after)), others.collect());
         }
     }
 

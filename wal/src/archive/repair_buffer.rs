@@ -4,6 +4,7 @@
 
 use std::{
     collections::BTreeMap,
+    ops::RangeInclusive,
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
@@ -39,15 +40,15 @@ impl RepairBuffer {
         self.lock().entries.get(&index).cloned()
     }
 
-    /// The first entry from `first` on.
-    pub(super) fn next(&self, first: u64) -> Option<u64> {
-        self.lock().entries.range(first..).next().map(|(&index, _)| index)
+    /// Whether the index of any entry in this range satisfies `holds`.
+    pub(super) fn any(&self, range: RangeInclusive<u64>, holds: impl Fn(u64) -> bool) -> bool {
+        !range.is_empty() && self.lock().entries.range(range).any(|(&index, _)| holds(index))
     }
 
     /// Drops entries that are in a file by now, or dead.
-    pub(super) fn forget(&self, first: u64, last: u64) {
+    pub(super) fn forget(&self, is_settled: impl Fn(u64) -> bool) {
         let mut waiting = self.lock();
-        waiting.entries.retain(|index, _| !(first..=last).contains(index));
+        waiting.entries.retain(|index, _| !is_settled(*index));
         waiting.bytes = waiting.entries.values().map(|entry| len_u64(entry_bytes(entry))).sum();
     }
 

@@ -6,9 +6,11 @@
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
+use std::sync::Arc;
+
 use super::{
-    Archive, CHUNK_BYTES, checkpoint::Checkpoint, file_reader::Source, history::HistoryFile,
-    manifest::CheckpointId,
+    Archive, CHUNK_BYTES, checkpoint::Checkpoint, file_cache::HistoryFile, file_reader::Source,
+    lanes::Lane, manifest::CheckpointId,
 };
 use crate::{
     error::Error,
@@ -22,10 +24,21 @@ const READ_BYTES: u64 = 128 * 1024;
 #[derive(Debug)]
 pub struct ArchiveScrub {
     archive: Archive,
-    /// The next file's number and the next part of that file. If the file was removed, the scrub moves to the
-    /// following one.
-    number: u64,
-    part: u64,
+    /// The next file. If it was removed, the scrub moves to the following one.
+    position: Position,
+    /// The number of the file that was read last, and its next part.
+    part: (u64, u64),
+}
+
+/// A place in a pass, which visits the variants in their order.
+#[derive(Clone, Copy, Debug)]
+enum Position {
+    /// The checkpoints from this file number on.
+    Checkpoints(u64),
+    /// The lane's files from this index on.
+    History(Lane, u64),
+    /// The list files from this file number on.
+    Lists(u64),
 }
 
 /// Corruption found by a scrub.
@@ -58,7 +71,7 @@ pub enum RottenPart {
 
 impl ArchiveScrub {
     pub(super) fn new(archive: &Archive) -> Self {
-        Self { archive: archive.clone(), number: 0, part: 0 }
+        Self { archive: archive.clone(), position: Position::Checkpoints(0), part: (0, 0) }
     }
 
     /// Checks up to a few hundred KiB and appends any corruption to `found`. Returns the bytes read, or 0 at the
@@ -68,25 +81,49 @@ impl ArchiveScrub {
     /// On an I/O error.
     pub fn step(&mut self, found: &mut Vec<Corruption>) -> Result<u64, Error> {
         let files = self.archive.files();
-        let checkpoints = files.checkpoints.iter().map(|file| (file.meta.number, Ok(file)));
-        let history = files.history.iter().map(|file| (file.meta.number, Err(file)));
-        let left = checkpoints.chain(history).filter(|(number, _)| *number >= self.number);
-        let Some((number, file)) = left.min_by_key(|(number, _)| *number) else {
-            (self.number, self.part) = (0, 0);
-            return Ok(0);
-        };
-        if number > self.number {
-            (self.number, self.part) = (number, 0);
+        loop {
+            self.position = match self.position {
+                Position::Checkpoints(from) => {
+                    let left = files.checkpoints.iter().filter(|file| file.meta.number >= from);
+                    if let Some(file) = left.min_by_key(|file| file.meta.number) {
+                        let number = file.meta.number;
+                        let read = scrub_chunk(file, self.part_of(number), found)?;
+                        let next = Position::Checkpoints(number.saturating_add(1));
+                        return Ok(self.advance(number, read, next));
+                    }
+                    Position::History(Lane::Main, 0)
+                }
+                Position::History(lane, from) => match files.from(lane, from).first() {
+                    Some(file) => {
+                        let (number, last) = (file.meta.number, file.meta.last);
+                        let read = scrub_blocks(file, self.part_of(number), found)?;
+                        let next = Position::History(lane, last.saturating_add(1));
+                        return Ok(self.advance(number, read, next));
+                    }
+                    None if lane == Lane::Main => Position::History(Lane::Bulk, 0),
+                    None => Position::Lists(0),
+                },
+                Position::Lists(from) => {
+                    let next = self.archive.file_set().check_list(from)?;
+                    let after = |number: u64| Position::Lists(number.saturating_add(1));
+                    self.position = next.map_or(Position::Checkpoints(0), after);
+                    return Ok(next.map_or(0, |_| READ_BYTES));
+                }
+            };
         }
-        let (next, read_bytes) = match file {
-            Ok(checkpoint) => scrub_chunk(checkpoint, self.part, found)?,
-            Err(history) => scrub_blocks(history, self.part, found)?,
-        };
-        match next {
-            Some(part) => self.part = part,
-            None => (self.number, self.part) = (number.saturating_add(1), 0),
+    }
+
+    fn part_of(&self, number: u64) -> u64 {
+        if self.part.0 == number { self.part.1 } else { 0 }
+    }
+
+    /// Records the result of reading a part of a file, and moves to `next` after its last. Returns the bytes read.
+    fn advance(&mut self, number: u64, (part, bytes): (Option<u64>, u64), next: Position) -> u64 {
+        self.part = (number, part.unwrap_or(0));
+        if part.is_none() {
+            self.position = next;
         }
-        Ok(read_bytes.max(1))
+        bytes.max(1)
     }
 }
 
@@ -111,13 +148,14 @@ fn scrub_chunk(
 }
 
 fn scrub_blocks(
-    file: &HistoryFile,
+    listed: &Arc<HistoryFile>,
     part: u64,
     found: &mut Vec<Corruption>,
 ) -> Result<(Option<u64>, u64), Error> {
-    let from = to_usize(part);
+    let (file, from) = (listed.open()?, to_usize(part));
     let to = file.block_after(from, READ_BYTES).min(file.blocks());
     if file.span(from, to, Source::Disk)?.damage.is_some() {
+        listed.mark_for_rewrite();
         for number in from..to {
             let span = file.span(number, number.saturating_add(1), Source::Disk)?;
             if let Some(error) = span.damage {
@@ -129,6 +167,8 @@ fn scrub_blocks(
     if to < file.blocks() {
         return Ok((Some(len_u64(to)), READ_BYTES));
     }
-    file.check_index()?;
+    if !file.check_index()? {
+        listed.mark_for_rewrite();
+    }
     Ok((None, READ_BYTES))
 }

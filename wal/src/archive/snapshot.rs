@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 
-use super::{Archive, file_set::Files};
+use super::{Archive, files::Files};
 use crate::{Entry, Reader, error::Error, reader::pinned::Pinned};
 
 /// A point-in-time sequence of entries, read once in ascending order.

@@ -16,14 +16,15 @@ use bytes::Bytes;
 use super::{
     Archive,
     checkpoint::{Checkpoint, ChunkWriter},
-    history::{HistoryFile, HistoryWriter},
+    history::HistoryWriter,
     index_set::IndexSet,
+    lanes::{Lane, Lanes},
     manifest::{ArchiveManifest, CheckpointMeta, HistoryMeta},
     read_log,
 };
 use crate::{CheckpointId, Entry, Reader, error::Error, format::cursor::len_u64};
 
-/// The file size grows after every this many files.
+/// In version 1, the file size grows after every this many files.
 const FILES_PER_SIZE_STEP: u64 = 64;
 
 /// An incoming checkpoint and its history. The transfer can be resumed after this is dropped.
@@ -34,10 +35,12 @@ pub struct Staging {
     incoming: Incoming,
     /// All live entries up to this index are staged.
     after: u64,
-    history: Option<HistoryWriter>,
+    history: Lanes<Option<HistoryWriter>>,
     /// The last index before the staged history that `ARCHIVE` lists.
     base: u64,
-    listed: Vec<HistoryMeta>,
+    listed: Lanes<Vec<HistoryMeta>>,
+    /// The live set has no bulk marks.
+    is_mixed: bool,
 }
 
 /// The checkpoint.
@@ -50,7 +53,7 @@ enum Incoming {
 impl Staging {
     pub(super) fn begin(archive: &Archive, id: CheckpointId) -> Result<Self, Error> {
         let number = archive.file_set().next_number();
-        archive.file_set().change(None, |listing| {
+        archive.file_set().change(&mut [], |listing| {
             let before = listing.staged.first().map_or(0, |meta| meta.id.index);
             if listing.staged.iter().any(|meta| meta.id == id) {
                 return false;
@@ -66,9 +69,10 @@ impl Staging {
             archive.file_set().listing();
         let meta = staged.first().copied().unwrap_or(CheckpointMeta { number, id });
         let incoming = Incoming::Part(ChunkWriter::resume(archive.io(), meta)?);
-        let after = listed.last().map_or(base, |file| file.last);
-        let archive = archive.clone();
-        let mut staging = Self { archive, meta, incoming, after, history: None, base, listed };
+        let after = listed.all().map(|file| file.last).max().unwrap_or(base);
+        let (archive, history) = (archive.clone(), Lanes::default());
+        let mut staging =
+            Self { archive, meta, incoming, after, history, base, listed, is_mixed: false };
         staging.write_checkpoint(&[])?;
         Ok(staging)
     }
@@ -134,6 +138,12 @@ impl Staging {
     /// # Errors
     /// If a write fails.
     pub fn add(&mut self, live: &IndexSet, found: Vec<Entry>, upto: u64) -> Result<(), Error> {
+        self.is_mixed = !live.has_marks();
+        if live.has_marks() && self.archive.files().mixed_upto.is_none() {
+            self.settle()?;
+            self.archive.file_set().upgrade()?;
+        }
+        let mixed_upto = self.archive.files().mixed_upto.unwrap_or(u64::MAX);
         let upto = upto.min(self.meta.id.index);
         let mut found = found.into_iter().peekable();
         for index in live.range(self.after.saturating_add(1), upto) {
@@ -141,7 +151,8 @@ impl Staging {
             let entry = found.next_if(|entry| entry.index == index && entry.is_intact());
             self.after = index.saturating_sub(1);
             let Some(entry) = entry else { return Ok(()) };
-            self.push(&entry)?;
+            let is_bulk = index > mixed_upto && live.is_bulk(index);
+            self.push(if is_bulk { Lane::Bulk } else { Lane::Main }, &entry)?;
         }
         self.after = self.after.max(upto);
         Ok(())
@@ -179,12 +190,16 @@ impl Staging {
     /// # Errors
     /// On an I/O error.
     pub fn entry(&self, index: u64) -> Result<Option<Entry>, Error> {
-        let Some(&meta) = self.listed.iter().find(|file| index <= file.last) else {
-            return Ok(None);
-        };
-        let identity = self.archive.file_set().listing().identity;
-        let file = HistoryFile::open(&**self.archive.io(), &identity, meta)?;
-        Ok(file.around(index)?.entries.into_iter().find(|entry| entry.index == index))
+        for lane in Lane::ALL {
+            let Some(&meta) = self.listed[lane].iter().find(|file| index <= file.last) else {
+                continue;
+            };
+            let span = self.archive.file_set().cache().file(meta).around(index)?;
+            if let Some(entry) = span.entries.into_iter().find(|entry| entry.index == index) {
+                return Ok(Some(entry));
+            }
+        }
+        Ok(None)
     }
 
     /// Discards the staged history, which turned out not to belong to this checkpoint.
@@ -192,30 +207,33 @@ impl Staging {
     /// # Errors
     /// If a write fails.
     pub fn discard_history(&mut self) -> Result<(), Error> {
-        self.archive.file_set().change(None, |listing| {
+        self.archive.file_set().change(&mut [], |listing| {
             let is_mine = self.is_listed_in(listing);
             listing.staged_history.clear();
             is_mine
         })?;
         self.listed.clear();
-        (self.history, self.after) = (None, self.base);
+        (self.history, self.after) = (Lanes::default(), self.base);
         Ok(())
     }
 
-    fn push(&mut self, entry: &Entry) -> Result<(), Error> {
-        let history = match &mut self.history {
+    fn push(&mut self, lane: Lane, entry: &Entry) -> Result<(), Error> {
+        let history = match &mut self.history[lane] {
             Some(history) => history,
-            none => none.insert(HistoryWriter::create(&self.archive)?),
+            none => none.insert(HistoryWriter::create(&self.archive, lane)?),
         };
         history.push(entry)?;
         self.after = entry.index;
-        // Files grow so that any history fits within the file count limit.
-        let lengths = len_u64(self.listed.len()) / FILES_PER_SIZE_STEP;
-        let bytes_max = self.archive.file_bytes().saturating_mul(lengths.saturating_add(1));
+        let mut bytes_max = self.archive.file_bytes(lane);
+        if self.archive.files().mixed_upto.is_none() {
+            // Files grow so that any history fits within the file count limit.
+            let steps = len_u64(self.listed.len()) / FILES_PER_SIZE_STEP;
+            bytes_max = bytes_max.saturating_mul(steps.saturating_add(1));
+        }
         if history.len() >= bytes_max { self.settle() } else { Ok(()) }
     }
 
-    /// Makes the staged data durable. This ends the current history file, so call it only occasionally and on
+    /// Makes the staged data durable. This ends the current history files, so call it only occasionally and on
     /// shutdown.
     ///
     /// # Errors
@@ -224,14 +242,26 @@ impl Staging {
         if let Incoming::Part(writer) = &mut self.incoming {
             writer.settle()?;
         }
-        let Some(mut history) = self.history.take() else { return Ok(()) };
-        let meta = history.finish(self.after)?;
-        let is_listed = self.archive.file_set().change(Some(&mut history.output), |listing| {
+        // Both lanes end at the same index, from which the transfer can resume.
+        let Lanes { main, bulk } = std::mem::take(&mut self.history);
+        let mut writers: Vec<HistoryWriter> = main.into_iter().chain(bulk).collect();
+        if writers.is_empty() {
+            return Ok(());
+        }
+        let metas = writers.iter_mut().map(|writer| writer.finish(self.after));
+        let metas = metas.collect::<Result<Vec<_>, _>>()?;
+        let mut made = Vec::from_iter(writers.iter_mut().map(|writer| &mut writer.output));
+        let is_listed = self.archive.file_set().change(&mut made, |listing| {
             let is_mine = self.is_listed_in(listing);
-            listing.staged_history.push(meta);
+            metas.iter().for_each(|meta| listing.staged_history[meta.lane].push(*meta));
+            if self.is_mixed {
+                listing.mix_upto(self.after);
+            }
             is_mine
         })?;
-        self.listed.extend(is_listed.then_some(meta));
+        for meta in metas.into_iter().filter(|_| is_listed) {
+            self.listed[meta.lane].push(meta);
+        }
         Ok(())
     }
 
@@ -253,10 +283,12 @@ impl Staging {
         if !matches!(self.incoming, Incoming::Whole(_)) || self.after < index {
             return Ok(false);
         }
-        self.archive.file_set().change(None, |listing| {
+        self.archive.file_set().change(&mut [], |listing| {
             let is_mine = self.is_listed_in(listing);
             listing.checkpoints = std::mem::take(&mut listing.staged);
-            listing.history.append(&mut listing.staged_history);
+            for lane in Lane::ALL {
+                listing.history[lane].append(&mut listing.staged_history[lane]);
+            }
             listing.upto = listing.upto.max(index);
             listing.live_at = listing.live_at.max(index);
             is_mine

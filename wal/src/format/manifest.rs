@@ -20,7 +20,7 @@ use crate::{
 };
 
 pub(crate) const MANIFEST: Kind =
-    Kind { name: "MANIFEST", magic: *b"HFWALMAN", slot_bytes: 64 * 1024 };
+    Kind { name: "MANIFEST", magic: *b"HFWALMAN", slot_bytes: 64 * 1024, major_max: 1 };
 
 /// Field sizes in bytes: identity 40, epoch 4, flags 4, durable sequence 8, next segment 8, count 4, zero 4.
 const FIXED_BYTES: usize = 72;

@@ -26,15 +26,15 @@ use crate::{
 /// Field sizes in bytes: magic 8, major 2, minor 2, total length 4, checksum 4, zero 4, sequence 8.
 const HEADER_BYTES: usize = 32;
 const CRC_AT: usize = 16;
-const FORMAT_MAJOR: u16 = 1;
 const FORMAT_MINOR: u16 = 0;
 
-/// The name, magic and slot size of a slot file.
+/// The name, magic, slot size and newest major version of a slot file.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Kind {
     pub(crate) name: &'static str,
     pub(crate) magic: [u8; 8],
     pub(crate) slot_bytes: usize,
+    pub(crate) major_max: u16,
 }
 
 /// An open slot file.
@@ -48,6 +48,8 @@ pub(crate) struct Slots {
     newest: u32,
     /// Its sequence number.
     seq: u64,
+    /// The major version of the state that was read, and of those that are written.
+    pub(crate) major: u16,
 }
 
 impl Slots {
@@ -68,13 +70,13 @@ impl Slots {
         let mut body = Err(Damage::BothSlots);
         for number in 0..2 {
             match read(&*file, kind, number, path)? {
-                Slot::State(seq, state) if body.is_err() || seq > slots.seq => {
-                    (slots.newest, slots.seq, body) = (number, seq, Ok(state));
+                Slot::State { major, seq, body: state } if body.is_err() || seq > slots.seq => {
+                    (slots.newest, slots.major, slots.seq, body) = (number, major, seq, Ok(state));
                 }
-                Slot::State(..) | Slot::Empty | Slot::Bad => {}
+                Slot::State { .. } | Slot::Empty | Slot::Bad => {}
                 Slot::Version(found) => {
                     let path = path.clone();
-                    return Err(Error::Version { path, found, supported: FORMAT_MAJOR });
+                    return Err(Error::Version { path, found, supported: kind.major_max });
                 }
             }
         }
@@ -84,12 +86,12 @@ impl Slots {
     }
 
     fn absent(io: &dyn Io, kind: Kind) -> Self {
-        Self { kind, file: None, path: io.path(kind.name), newest: 0, seq: 0 }
+        Self { kind, file: None, path: io.path(kind.name), newest: 0, seq: 0, major: 1 }
     }
 
     /// Replaces the state, durably in both slots.
     pub(crate) fn store(&mut self, io: &dyn Io, body: &[u8]) -> Result<(), Error> {
-        let Self { kind, path, newest, .. } = self;
+        let Self { kind, path, newest, major, .. } = self;
         let file = match &mut self.file {
             Some(file) => file,
             none => none.insert(make(io, *kind, path)?),
@@ -97,7 +99,7 @@ impl Slots {
         let seq = self.seq.saturating_add(1);
         // Write the older slot first: until it is synced, the other holds the previous state.
         for slot in [*newest ^ 1, *newest] {
-            file.write_at(&encode(*kind, slot, seq, body), offset_of(*kind, slot))
+            file.write_at(&encode(*kind, *major, slot, seq, body), offset_of(*kind, slot))
                 .map_err(Error::io("write", path))?;
             file.sync_data().map_err(Error::io("sync", path))?;
         }
@@ -126,8 +128,8 @@ fn make(io: &dyn Io, kind: Kind, path: &Path) -> Result<Box<dyn File>, Error> {
 pub(crate) enum Slot {
     /// Nothing was ever written to it.
     Empty,
-    /// A state, with its sequence number.
-    State(u64, Vec<u8>),
+    /// A state, with its version and sequence number.
+    State { major: u16, seq: u64, body: Vec<u8> },
     /// Invalid or unreadable bytes.
     Bad,
     /// A state of a newer version.
@@ -174,10 +176,12 @@ fn read(file: &dyn File, kind: Kind, slot: u32, path: &Path) -> Result<Slot, Err
         read => read.map_err(Error::io("read", path))?,
     }
     Ok(match decode(kind, slot, &bytes) {
-        Ok(Some((seq, body))) => Slot::State(seq, body.to_vec()),
-        Ok(None) if bytes.len() == kind.slot_bytes && is_zero(&bytes) => Slot::Empty,
-        Ok(None) => Slot::Bad,
-        Err(version) => Slot::Version(version),
+        Some((major, seq, body)) if (1..=kind.major_max).contains(&major) => {
+            Slot::State { major, seq, body: body.to_vec() }
+        }
+        Some((major, ..)) => Slot::Version(major),
+        None if bytes.len() == kind.slot_bytes && is_zero(&bytes) => Slot::Empty,
+        None => Slot::Bad,
     })
 }
 
@@ -197,12 +201,12 @@ fn crc(slot: u32, before: &[u8], after: &[u8]) -> u32 {
     hasher.finalize()
 }
 
-fn encode(kind: Kind, slot: u32, seq: u64, body: &[u8]) -> Vec<u8> {
+fn encode(kind: Kind, major: u16, slot: u32, seq: u64, body: &[u8]) -> Vec<u8> {
     assert!(body.len() <= body_bytes_max(kind), "{} holds {} bytes", kind.name, body.len());
     let len = body.len().saturating_add(HEADER_BYTES);
     let mut before = Vec::with_capacity(len);
     before.extend_from_slice(&kind.magic);
-    before.extend_from_slice(&FORMAT_MAJOR.to_le_bytes());
+    before.extend_from_slice(&major.to_le_bytes());
     before.extend_from_slice(&FORMAT_MINOR.to_le_bytes());
     before.extend_from_slice(&len_u32(len).to_le_bytes());
     let mut after = vec![0; 4];
@@ -214,14 +218,8 @@ fn encode(kind: Kind, slot: u32, seq: u64, body: &[u8]) -> Vec<u8> {
     before
 }
 
-/// Decodes the state in a slot; `None` if it is invalid. If a newer version wrote it, returns that version as the
-/// error.
-fn decode(kind: Kind, slot: u32, bytes: &[u8]) -> Result<Option<(u64, &[u8])>, u16> {
-    let Some((major, seq, body)) = decode_any(kind, slot, bytes) else { return Ok(None) };
-    if major == FORMAT_MAJOR { Ok(Some((seq, body))) } else { Err(major) }
-}
-
-fn decode_any(kind: Kind, slot: u32, bytes: &[u8]) -> Option<(u16, u64, &[u8])> {
+/// Decodes the version, the sequence number and the body in a slot; `None` if it is invalid.
+fn decode(kind: Kind, slot: u32, bytes: &[u8]) -> Option<(u16, u64, &[u8])> {
     let mut cursor = Cursor::new(bytes);
     if cursor.array()? != kind.magic {
         return None;

@@ -18,7 +18,8 @@ use crate::{
     },
 };
 
-pub(crate) const VOTE: Kind = Kind { name: "VOTE", magic: *b"HFWALVOT", slot_bytes: 4 * 1024 };
+pub(crate) const VOTE: Kind =
+    Kind { name: "VOTE", magic: *b"HFWALVOT", slot_bytes: 4 * 1024, major_max: 1 };
 
 /// The contents of `VOTE`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

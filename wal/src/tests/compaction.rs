@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// Entries from a few bytes to several blocks, each with unique contents.
-fn message(index: u64) -> Entry {
+pub(super) fn message(index: u64) -> Entry {
     let word = u128::from(index + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835);
     let len = if index.is_multiple_of(37) { 9000 } else { 16 + index * 31 % 500 };
     let payload: Vec<u8> =
@@ -19,7 +19,7 @@ fn message(index: u64) -> Entry {
     Entry::new(index, 1 + index / 100, EntryKind::Command, payload.into())
 }
 
-fn append(log: &mut Log, ticket: &mut u64, upto: u64) {
+pub(super) fn append(log: &mut Log, ticket: &mut u64, upto: u64) {
     let first = log.reader().bounds().1 + 1;
     for index in first..=upto {
         *ticket += 1;
@@ -34,18 +34,18 @@ fn retain_filter(live: &BTreeSet<u64>, upto: u64, erases: bool) -> RetainFilter 
 }
 
 /// Compacts to completion in small steps and returns the lost entries.
-fn compact(archive: &Archive, reader: &Reader, filter: RetainFilter) -> IndexSet {
+pub(super) fn compact(archive: &Archive, reader: &Reader, filter: RetainFilter) -> IndexSet {
     let mut compaction = archive.compact(reader, filter);
     while compaction.step(5000).unwrap() {}
     compaction.lost().clone()
 }
 
-fn open(dir: &Path) -> Archive {
+pub(super) fn open(dir: &Path) -> Archive {
     Archive::open(io(dir), IDENTITY, &small()).unwrap()
 }
 
 /// The bytes of all history files.
-fn stored(dir: &Path) -> Vec<u8> {
+pub(super) fn stored(dir: &Path) -> Vec<u8> {
     let paths = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
     let is_history = |path: &std::path::PathBuf| path.to_str().unwrap().contains("history-");
     let padded = |path| {
@@ -57,13 +57,13 @@ fn stored(dir: &Path) -> Vec<u8> {
 }
 
 /// The entries up to `last` that have bytes in `bytes`. Frames are 8-byte aligned.
-fn remains(bytes: &[u8], last: u64) -> BTreeSet<u64> {
+pub(super) fn remains(bytes: &[u8], last: u64) -> BTreeSet<u64> {
     let words: BTreeSet<&[u8]> = bytes.windows(16).step_by(8).collect();
     (1..=last).filter(|&index| words.contains(&message(index).payload[..16])).collect()
 }
 
 /// Asserts that all live entries up to `upto` are readable, singly and in bulk, and others only if `may_have`.
-fn expect(archive: &Archive, live: &BTreeSet<u64>, upto: u64, may_have_more: bool) {
+pub(super) fn expect(archive: &Archive, live: &BTreeSet<u64>, upto: u64, may_have_more: bool) {
     for index in 1..=upto + 1 {
         let found = archive.entry(index).unwrap();
         if live.contains(&index) && index <= upto {
@@ -257,6 +257,8 @@ fn lost_entries_do_not_block_compaction() {
     let mut bytes = fs::read(&history).unwrap();
     bytes[9000] ^= 1;
     fs::write(&history, bytes).unwrap();
+    // The dead entry makes the compaction read the damaged file.
+    live.remove(&1);
     for last in [400, 500] {
         append(&mut log, &mut ticket, last);
         live.extend(last - 99..=last);
