@@ -71,7 +71,8 @@ pub use message::{Fitness, Message, NO_ROUND, TERM_MAX};
 pub use replica::Replica;
 pub use shrink_message::{FenceMethod, ShrinkMessage};
 pub use state_transfer::{
-    Committed, Transfer, TransferRequest, TransferResponse, TransferStep, serve_transfer,
+    Committed, TRANSFER_WINDOW, Transfer, TransferRequest, TransferResponse, TransferStep,
+    serve_transfer,
 };
 pub use status::{LostRange, PeerStatus, RemovalReason, Status};
 pub use steady_clock::SteadyClock;

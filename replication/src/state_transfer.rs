@@ -16,20 +16,22 @@
 //! ```
 //!
 //! Invariants:
-//! - one request is in flight at a time, and a response counts only if its checksums match;
+//! - responses are taken in order, although a few requests may be in flight (`window`), and one counts
+//!   only if its checksums match;
 //! - the checkpoint and its history come from one node, because two nodes may have forked: the caller calls
 //!   [`Transfer::leave`] before it switches to another;
 //! - local and already staged entries are reused only after they were checked against that node's history;
 //! - nothing is adopted until everything is on disk, and staged data survives a restart.
 
 mod reuse;
+mod window;
 
 use bytes::{Bytes, BytesMut};
 use election::Index;
 use wal::{Archive, CheckpointId, Entry, IndexSet, Reader, Staging, Store};
 
-pub use self::reuse::Committed;
-use self::reuse::ReuseCheck;
+pub use self::{reuse::Committed, window::TRANSFER_WINDOW};
+use self::{reuse::ReuseCheck, window::EntrySizes};
 use crate::{
     CheckpointHeader, Fork,
     codec::{APPEND_BYTES_MAX, APPEND_ENTRIES_MAX},
@@ -124,6 +126,7 @@ pub struct Transfer {
     store: Store,
     committed: Committed,
     staged_transfer: Option<StagedTransfer>,
+    sizes: EntrySizes,
 }
 
 #[derive(Debug)]
@@ -207,7 +210,7 @@ impl Transfer {
     /// Starts a transfer, or resumes one that an earlier process staged.
     #[must_use]
     pub const fn new(store: Store, committed: Committed) -> Self {
-        Self { store, committed, staged_transfer: None }
+        Self { store, committed, staged_transfer: None, sizes: EntrySizes::GUESS }
     }
 
     /// Returns the next step. It stays the same until a response arrives.
@@ -295,6 +298,7 @@ impl Transfer {
                         check.compare(&self.store, &mut staged_transfer.staging, &entries, upto)?
                     }
                     None if after.0 == before => {
+                        self.sizes.learn(live, &entries);
                         staged_transfer.staging.add(live, entries, upto.0)?;
                         staged_transfer.staging.history_upto() > before
                     }

@@ -8,7 +8,7 @@ use std::{
     sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError},
 };
 
-use election::{EntryId, Micros, VoterId};
+use election::{EntryId, Micros, NodeId, VoterId};
 use replication::{Committed, Fork, TransferRequest, TransferResponse};
 use wal::{CheckpointWriter, Entry, IndexSet, RottenPart, Store};
 
@@ -46,9 +46,10 @@ pub(crate) struct JobQueue {
     pub(crate) corrupt: VecDeque<RottenPart>,
     /// Corrupt parts that no node could repair at the last attempt.
     pub(crate) unrepaired: VecDeque<RottenPart>,
-    /// The request in flight. `response` receives its response.
-    pub(crate) in_flight: Option<TransferRequest>,
-    pub(crate) response: Option<TransferResponse>,
+    /// The requests in flight, in the order in which they are needed, each with its response once that has arrived.
+    pub(crate) window: VecDeque<(TransferRequest, Option<TransferResponse>)>,
+    /// The peer to which they were sent.
+    pub(crate) source: Option<NodeId>,
 }
 
 /// A state at a checkpoint entry. The trait keeps the archiver independent of the state's type.
@@ -135,10 +136,15 @@ impl History {
     }
 
     /// Delivers a peer's response. Stale responses are dropped.
-    pub(crate) fn on_response(&self, response: TransferResponse) {
+    pub(crate) fn on_response(&self, from: NodeId, response: TransferResponse) {
         self.change(|queue| {
-            if queue.in_flight.take_if(|request| request.accepts_response(&response)).is_some() {
-                queue.response = Some(response);
+            // A late response of another peer could belong to another history.
+            if queue.source != Some(from) {
+                return;
+            }
+            let mut waiting = queue.window.iter_mut().filter(|(_, response)| response.is_none());
+            if let Some((_, slot)) = waiting.find(|(it, _)| it.accepts_response(&response)) {
+                *slot = Some(response);
             }
         });
     }

@@ -51,7 +51,8 @@ pub trait StateMachine: Clone + Send + Sync + 'static {
     }
 
     /// Returns the indexes of the commands that must stay readable after the log is compacted. An index that has left
-    /// the set must never return to it.
+    /// the set must never return to it. Mark large commands [as bulk data](IndexSet::with_bulk) if they add up to many
+    /// gigabytes.
     fn live(&self) -> IndexSet {
         IndexSet::default()
     }

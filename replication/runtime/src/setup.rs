@@ -47,6 +47,8 @@ pub struct Tuning {
     pub disk_full_retry: Micros,
     /// The first and the longest backoff after no connected node could repair a part.
     pub repair_backoff: (Micros, Micros),
+    /// The pause between two compactions that split history files of an older layout.
+    pub split_interval: Micros,
     /// The longest delay between a checkpoint and the erasure of dead entries, whatever the state machine allows.
     pub erase_delay_max: Micros,
 }
@@ -61,6 +63,7 @@ impl Default for Tuning {
             response_timeout: Micros::from_millis(10_000),
             disk_full_retry: Micros::from_millis(5_000),
             repair_backoff: (Micros::from_millis(10_000), Micros::from_millis(300_000)),
+            split_interval: Micros::from_millis(10_000),
             erase_delay_max: Micros(u64::MAX),
         }
     }

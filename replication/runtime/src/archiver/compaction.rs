@@ -83,6 +83,10 @@ impl Worker {
     pub(super) async fn compact_again(&mut self) -> Result<(), StateError> {
         let Some(CompactionPlan { filter, .. }) = &self.plan else { return Ok(()) };
         match self.compact(filter.upto, false).await? {
+            Compacted::All if self.store.archive.has_mixed_files() => {
+                let next_at = self.context.now().plus(self.context.tuning.split_interval);
+                self.context.history.queue().compact_at.get_or_insert(next_at);
+            }
             Compacted::All => {}
             Compacted::Partly => {
                 let retry_at = self.next_retry_at();

@@ -39,8 +39,8 @@ impl ResyncPeers {
             PeerEvent::Link(peer, LinkEvent::Lost | LinkEvent::SteppedDown) => {
                 self.reports.lost(peer);
             }
-            PeerEvent::Packet(_, Packet::TransferResponse(response)) => {
-                self.history.on_response(response);
+            PeerEvent::Packet(peer, Packet::TransferResponse(response)) => {
+                self.history.on_response(peer.node, response);
             }
             PeerEvent::Packet(..) | PeerEvent::OldProtocol(_) | PeerEvent::DuplicateProcess(_) => {}
         }

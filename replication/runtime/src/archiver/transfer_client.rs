@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use election::{Micros, VoterId};
-use replication::{Committed, Transfer, TransferRequest, TransferResponse, TransferStep};
+use replication::{
+    Committed, TRANSFER_WINDOW, Transfer, TransferRequest, TransferResponse, TransferStep,
+};
 use wal::Store;
 
 use super::{Step, context::Context};
@@ -37,6 +39,7 @@ impl Context {
         tracing::info!(leader = %from.node, "the log is too far behind: starting a state transfer");
         let mut transfer = Transfer::new(store.clone(), committed);
         let (mut peer, mut failures) = (from, 0);
+        self.history.queue().window.clear();
         while !self.is_stopping() {
             match transfer.next_step()? {
                 TransferStep::Done => {
@@ -51,7 +54,8 @@ impl Context {
                     break;
                 }
                 TransferStep::Request(request) => {
-                    let response = self.request(peer, request).await;
+                    self.fill_window(peer, &transfer, request);
+                    let response = self.next_response(peer).await;
                     let bytes = response.as_ref().map_or(0, payload_bytes);
                     if response.map_or(Ok(false), |response| transfer.take(response))? {
                         self.history.queue().copied_bytes += bytes as u64;
@@ -65,6 +69,7 @@ impl Context {
                         break;
                     }
                     transfer.leave()?;
+                    self.history.queue().window.clear();
                     peer = self.next_peer(Some(peer)).unwrap_or(from);
                     self.sleep(PAUSE).await;
                 }
@@ -74,8 +79,30 @@ impl Context {
         Ok(false)
     }
 
-    /// Sends a request and waits for the response. Returns `None` if the peer is gone, or nothing has arrived for a
-    /// whole timeout.
+    /// Makes the first request of the window one that serves `needed`, and sends those that follow it.
+    fn fill_window(&self, peer: VoterId, transfer: &Transfer, needed: TransferRequest) {
+        let (mut queue, mut unsent) = (self.history.queue(), Vec::new());
+        queue.source = Some(peer.node);
+        let window = &mut queue.window;
+        match window.front().and_then(|(front, _)| needed.gap_before(*front)) {
+            Some(gap) => unsent.extend(gap),
+            None => {
+                window.clear();
+                unsent.push(transfer.first_part(needed));
+            }
+        }
+        unsent.iter().for_each(|request| window.push_front((*request, None)));
+        while window.len() < TRANSFER_WINDOW
+            && let Some(next) = window.back().and_then(|(last, _)| transfer.request_after(*last))
+        {
+            window.push_back((next, None));
+            unsent.push(next);
+        }
+        drop(queue);
+        unsent.into_iter().for_each(|request| self.host.send(peer, request));
+    }
+
+    /// Sends one request and waits for its response, as [`Self::next_response`] does.
     pub(super) async fn request(
         &self,
         peer: VoterId,
@@ -83,11 +110,17 @@ impl Context {
     ) -> Option<TransferResponse> {
         {
             let mut queue = self.history.queue();
-            (queue.in_flight, queue.response) = (Some(request), None);
+            (queue.source, queue.window) = (Some(peer.node), [(request, None)].into());
         }
         self.host.send(peer, request);
+        self.next_response(peer).await
+    }
+
+    /// Waits for the response to the first request of the window. Returns `None` if the peer is gone, or nothing has
+    /// arrived for a whole timeout.
+    async fn next_response(&self, peer: VoterId) -> Option<TransferResponse> {
         let (mut progress_at, mut bytes) = (self.now(), self.host.bytes_received(peer.node));
-        while self.history.queue().response.is_none()
+        while self.history.queue().window.front().is_some_and(|(_, response)| response.is_none())
             && !self.is_stopping()
             && self.now().since(progress_at) < self.tuning.response_timeout
             && self.reports.connected_peers().contains(&peer)
@@ -98,9 +131,7 @@ impl Context {
                 (progress_at, bytes) = (self.now(), received);
             }
         }
-        let mut queue = self.history.queue();
-        queue.in_flight = None;
-        queue.response.take()
+        self.history.queue().window.pop_front()?.1
     }
 
     /// Returns the next connected peer in round-robin order.

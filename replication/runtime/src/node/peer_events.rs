@@ -57,7 +57,9 @@ impl<H: Host> Node<H> {
                 if !self.trusts(from) => {}
             Packet::Report(bytes) => self.on_report(from, &bytes),
             Packet::Presence(bytes) => self.host.deliver(Broadcast::Packet(bytes)),
-            Packet::TransferResponse(response) => self.shared.history.on_response(response),
+            Packet::TransferResponse(response) => {
+                self.shared.history.on_response(from.node, response);
+            }
             // A node that has lost its checkpoints skips the history comparison and verifies what it receives.
             Packet::TransferRequest(_) if self.is_forked(from) => {}
             Packet::TransferRequest(request) => self.host.serve_transfer(from, request),

@@ -90,12 +90,17 @@ impl Reports {
 
     /// Returns a reachable node that lacks the disk space for a file of this size, if any.
     pub fn lacks_space_for(&self, bytes: u64, config: &ClusterConfig) -> Option<NodeId> {
+        self.has_less_space_than(bytes.saturating_mul(COPIES_OF_FILE), config)
+    }
+
+    /// Returns a member that recently reported less space than this above its reserve.
+    pub fn has_less_space_than(&self, bytes: u64, config: &ClusterConfig) -> Option<NodeId> {
         let nodes = self.nodes();
         let lacks_space = |member: &&Member| {
             let report = nodes.get(&member.node).and_then(|record| record.report.as_ref());
             let recent = report.filter(|(_, when)| self.is_recent(*when));
             let spare = recent.and_then(|(report, _)| report.extension.spare);
-            spare.is_some_and(|spare| spare * SPARE_BYTES < bytes.saturating_mul(COPIES_OF_FILE))
+            spare.is_some_and(|spare| spare.saturating_mul(SPARE_BYTES) < bytes)
         };
         config.voters.iter().chain(&config.learners).find(lacks_space).map(|member| member.node)
     }

@@ -16,12 +16,13 @@ use std::{
 
 use election::VoterId;
 use replication::{
-    Lane, MEMBERS_MAX, TransferRequest, codec::Packet, quic::Transport, serve_transfer,
+    Lane, MEMBERS_MAX, TRANSFER_WINDOW, TransferRequest, codec::Packet, quic::Transport,
+    serve_transfer,
 };
 use wal::Store;
 
-/// Maximum queued requests: one per peer.
-const REQUESTS_MAX: usize = MEMBERS_MAX;
+/// Maximum queued requests: one window per peer.
+const REQUESTS_MAX: usize = MEMBERS_MAX * TRANSFER_WINDOW;
 
 /// Handle to the server thread, which exits when this is dropped.
 #[derive(Debug)]

@@ -531,6 +531,7 @@ fn draw_tuning(rng: &mut Rng) -> Tuning {
         response_timeout: Micros::from_millis(500),
         disk_full_retry: Micros::from_millis(500),
         repair_backoff: (Micros::from_millis(100), Micros::from_millis(1_000)),
+        split_interval: Micros::from_millis(200),
         erase_delay_max: Micros::from_millis(*rng.pick(&[10, 300])),
     }
 }
