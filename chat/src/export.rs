@@ -10,7 +10,7 @@ use alloc::{borrow::ToOwned, string::String, vec::Vec};
 use crate::{
     accounts::AccountView,
     conversations::{Conversation, Kind},
-    files::FileView,
+    files::{ChunkList, FileView},
     id::{AccountId, ConversationId, FileId, MessageId},
     import::ConversationKind,
     mentions::EVERYONE,
@@ -134,11 +134,11 @@ impl State {
 
     /// The log entries with the content of an attachment, or `None` if the export no longer includes it.
     #[must_use]
-    pub fn exported_file(&self, filter: ExportFilter, file: FileId) -> Option<&[u64]> {
+    pub fn exported_file(&self, filter: ExportFilter, file: FileId) -> Option<&ChunkList> {
         let file = self.files.get(file)?;
         let (id, seq) = file.attached_to?;
         let selection = self.select(filter, id)?;
-        selection.readable(seq).map(|_| file.chunks.as_slice())
+        selection.readable(seq).map(|_| &file.chunks)
     }
 
     fn select(&self, filter: ExportFilter, id: ConversationId) -> Option<Selection<'_>> {

@@ -8,16 +8,18 @@
 
 pub(crate) mod apply;
 pub(crate) mod checkpoint;
+mod chunk_list;
 pub(crate) mod command;
 pub(crate) mod images;
 pub(crate) mod query;
 
-use alloc::{string::String, sync::Arc, vec::Vec};
+use alloc::{string::String, sync::Arc};
 use core::{iter, ops::Bound};
 
 use serde::{Deserialize, Serialize};
 
 pub use self::{
+    chunk_list::ChunkList,
     command::{
         Bytes, ChunkPosition, FileAction, FileChunk, FileRetention, FileTick, ImageFormat, NewFile,
         SetFileLimits,
@@ -31,15 +33,14 @@ use crate::{
 };
 
 /// Files per team, including uploads.
-pub const FILES_MAX: usize = shrinkable(262_144);
-/// Files of one account: its share of [`FILES_MAX`].
-#[expect(clippy::cast_possible_truncation, reason = "the number of shares is small")]
-pub const FILES_PER_ACCOUNT_MAX: usize = FILES_MAX / FILE_SHARES as usize;
+pub const FILES_MAX: usize = shrinkable(4 << 20);
+/// The same below [`STORAGE_LEVEL`](crate::limits::STORAGE_LEVEL).
+pub const EARLY_FILES_MAX: usize = shrinkable(262_144);
 /// Attachments per message.
 pub const FILES_PER_MESSAGE_MAX: usize = 10;
 /// Unsent uploads per account.
 pub const UPLOADS_MAX: usize = 100;
-/// The team's storage limit divided by this number is one account's quota.
+/// The team's limits of bytes and of files, divided by this number, are one account's quotas.
 pub const FILE_SHARES: u64 = 4;
 /// The default file size limit.
 pub const FILE_BYTES_DEFAULT: u64 = 25 << 20;
@@ -105,7 +106,7 @@ pub(crate) struct File {
     /// The number of bytes received.
     pub(crate) received: u64,
     /// The entries that hold the chunks, in order. All chunks but the last are full.
-    pub(crate) chunks: Vec<u64>,
+    pub(crate) chunks: ChunkList,
     /// The conversation and `seq` of the message that the file is attached to.
     pub(crate) attached_to: Option<(ConversationId, u64)>,
     /// The uploader's opaque metadata; empty once the file is sent.
@@ -133,7 +134,7 @@ impl File {
 
     /// The entries that hold the file's chunks and thumbnail.
     pub(crate) fn entries(&self) -> impl Iterator<Item = u64> {
-        self.chunks.iter().copied().chain(self.preview.map(|preview| preview.index))
+        self.chunks.iter().chain(self.preview.map(|preview| preview.index))
     }
 
     /// Whether the file has expired or its upload was abandoned.

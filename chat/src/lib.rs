@@ -114,8 +114,8 @@ pub use command::{
 };
 pub use emoji::EmojiView;
 pub use files::{
-    Bytes, ChunkPosition, FileAction, FileChunk, FileLimits, FileRetention, FileSource, FileTick,
-    FileUsage, FileView, ImageFormat, LargeFile, NewFile, SetFileLimits, UploadView,
+    Bytes, ChunkList, ChunkPosition, FileAction, FileChunk, FileLimits, FileRetention, FileSource,
+    FileTick, FileUsage, FileView, ImageFormat, LargeFile, NewFile, SetFileLimits, UploadView,
 };
 pub use id::{AccountId, ConversationId, FileId, InviteId, MessageId, SessionId, TokenHash};
 pub use inbox::{InboxItem, InboxPage};

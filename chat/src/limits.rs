@@ -20,7 +20,7 @@ pub use crate::{
     emoji::{CUSTOM_EMOJI_MAX, EMOJI_PER_ACCOUNT_MAX},
     erasure::ERASE_WITHIN_US_DEFAULT,
     files::{
-        ALL_FILES_BYTES_DEFAULT, FILE_BYTES_DEFAULT, FILE_SHARES, FILES_MAX, FILES_PER_ACCOUNT_MAX,
+        ALL_FILES_BYTES_DEFAULT, EARLY_FILES_MAX, FILE_BYTES_DEFAULT, FILE_SHARES, FILES_MAX,
         FILES_PER_MESSAGE_MAX, TICK_FILES_MAX, UPLOAD_LIFETIME_US, UPLOADS_MAX,
     },
     invites::{INVITE_CHANNELS_MAX, INVITES_MAX, INVITES_PER_ADMIN_MAX},
@@ -92,10 +92,14 @@ pub const PREFERENCE_KEY_BYTES_MAX: usize = 64;
 pub const PREFERENCE_BYTES_MAX: usize = 256;
 
 /// The highest file size limit that an admin can set.
-pub const FILE_BYTES_MAX: u64 = 100 << 20;
-
+pub const FILE_BYTES_MAX: u64 = 1 << 30;
+/// The same below [`STORAGE_LEVEL`].
+pub const EARLY_FILE_BYTES_MAX: u64 = 100 << 20;
 /// The highest storage limit that an admin can set.
-pub const ALL_FILES_BYTES_MAX: u64 = 50 << 30;
+pub const ALL_FILES_BYTES_MAX: u64 = 4 << 40;
+/// The same below [`STORAGE_LEVEL`].
+pub const EARLY_ALL_FILES_BYTES_MAX: u64 = 50 << 30;
+
 /// Remembered requests of an account.
 pub const REQUESTS_MAX: usize = shrinkable(65_536);
 /// Expired requests that one entry may sweep.
@@ -157,6 +161,8 @@ pub const SCHEDULE_LEVEL: u16 = 14;
 /// The level of release 0.5.0. It holds scheduled messages when their session is revoked, erases replaced texts, and
 /// audits a channel's retention period.
 pub const SAFEGUARDS_LEVEL: u16 = 15;
+/// The feature level that raises the file limits, and stores files apart from messages.
+pub const STORAGE_LEVEL: u16 = 15;
 /// The newest feature level, and so the one that a node of this build understands.
 pub const NEWEST_LEVEL: u16 = SAFEGUARDS_LEVEL;
 
@@ -315,13 +321,18 @@ pub fn is_file_kind(kind: &str) -> bool {
         && kind.split_once('/').is_some_and(|(of, what)| is_token(of) && is_token(what))
 }
 
-/// Validates file limits and file retention.
+/// Validates file limits and file retention at a feature level.
 ///
 /// # Errors
 /// [`Rejection::FileLimitsInvalid`].
-pub fn file_limits(limits: &SetFileLimits) -> Result<(), Rejection> {
-    let is_valid = limits.file_bytes.is_none_or(|bytes| bytes <= FILE_BYTES_MAX)
-        && limits.all_bytes.is_none_or(|bytes| bytes <= ALL_FILES_BYTES_MAX)
+pub fn file_limits(limits: &SetFileLimits, level: u16) -> Result<(), Rejection> {
+    let (each_max, all_max) = if level < STORAGE_LEVEL {
+        (EARLY_FILE_BYTES_MAX, EARLY_ALL_FILES_BYTES_MAX)
+    } else {
+        (FILE_BYTES_MAX, ALL_FILES_BYTES_MAX)
+    };
+    let is_valid = limits.file_bytes.is_none_or(|bytes| bytes <= each_max)
+        && limits.all_bytes.is_none_or(|bytes| bytes <= all_max)
         && match limits.keep {
             Some(FileRetention::For { within_us }) => retention(within_us).is_ok(),
             Some(FileRetention::AsMessages) | None => true,

@@ -1,6 +1,6 @@
 //! Live log entries: those that hold readable message bodies, scheduled texts or files, and must be retained.
 
-use crate::{id::AccountId, state::State};
+use crate::{id::AccountId, limits::STORAGE_LEVEL, state::State};
 
 impl State {
     /// The indexes of the entries with content that is readable or can be restored, without duplicates and in no order. No query needs any
@@ -8,9 +8,23 @@ impl State {
     ///
     /// Scans every message, file and image.
     pub fn live(&self) -> impl Iterator<Item = u64> {
-        let files =
-            self.files.entries().chain(self.images.entries()).chain(self.scheduled.entries());
-        self.texts().chain(files.map(|(index, _)| index))
+        self.live_without_files().chain(self.live_files())
+    }
+
+    /// Those of [`live`](Self::live) that hold the content of files, thumbnails and images.
+    pub fn live_files(&self) -> impl Iterator<Item = u64> {
+        self.files.entries().chain(self.images.entries()).map(|(index, _)| index)
+    }
+
+    /// The others of [`live`](Self::live).
+    pub fn live_without_files(&self) -> impl Iterator<Item = u64> {
+        self.texts().chain(self.scheduled.entries().map(|(index, _)| index))
+    }
+
+    /// Whether the log may store the content of files apart from the other entries.
+    #[must_use]
+    pub const fn separates_files(&self) -> bool {
+        self.level >= STORAGE_LEVEL
     }
 
     /// The live entries that hold message bodies.

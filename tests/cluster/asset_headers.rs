@@ -81,9 +81,11 @@ fn check_policy(policy: &str, cluster: &Cluster) {
         let [only] = rule(kind)[..] else { panic!("expected exactly one {kind}: {policy}") };
         assert!(only.starts_with("'sha256-"), "{policy}");
     }
-    // Images, video and audio need a token, so they are fetched and shown as `blob:` URLs. Nothing else is.
+    // Images, video and audio need a token, so they are fetched and shown as `blob:` URLs. Nothing else is. Long
+    // video and audio are streamed from the nodes.
     assert_eq!(rule("img-src"), ["'self'", "data:", "blob:"]);
-    assert_eq!(rule("media-src"), ["blob:"]);
+    let nodes = rule("connect-src").into_iter().filter(|source| !source.starts_with("wss:"));
+    assert_eq!(rule("media-src"), Vec::from_iter(["blob:"].into_iter().chain(nodes)));
     assert_eq!(policy.matches("blob:").count(), 2, "{policy}");
     assert_eq!(rule("base-uri"), ["'none'"]);
     assert_eq!(rule("frame-ancestors"), ["'none'"]);

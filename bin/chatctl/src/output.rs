@@ -233,7 +233,7 @@ fn attachments(files: &[Attachment]) -> String {
 
 /// Formats a size in binary units with at most one decimal, such as "25 MB" or "1.5 KB", as the nodes do.
 pub(crate) fn format_size(bytes: u64) -> String {
-    let units = [(1 << 30, "GB"), (1 << 20, "MB"), (1 << 10, "KB")];
+    let units = [(1 << 40, "TB"), (1 << 30, "GB"), (1 << 20, "MB"), (1 << 10, "KB")];
     let Some((unit, name)) = units.into_iter().find(|(unit, _)| bytes >= *unit) else {
         return format!("{bytes} bytes");
     };

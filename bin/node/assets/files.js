@@ -6,6 +6,7 @@
 // - Of the pictures that are shown so many are kept; an address that a picture has here leads nowhere else.
 
 import { ApiError, pause } from './api.js';
+import { saveStream, streamUrl } from './downloads.js';
 import { labelOf } from './drafts.js';
 import { withoutLocation } from './location.js';
 import { StoredUploads } from './outbox/stored_uploads.js';
@@ -297,7 +298,9 @@ export class Files {
   }
 
   /** Puts a file where the browser keeps what is downloaded. */
-  async save({ id, name }) {
+  async save({ id, name, bytes }) {
+    const url = await streamUrl(this.app.api, { id, bytes });
+    if (url) return saveStream(url, name);
     download(await this.read(`/v1/files/${id}`), name);
   }
 }

@@ -114,7 +114,7 @@ export function wellFormed(text) {
   return new TextDecoder().decode(new TextEncoder().encode(text));
 }
 
-const UNITS = ['byte', 'kilobyte', 'megabyte', 'gigabyte'];
+const UNITS = ['byte', 'kilobyte', 'megabyte', 'gigabyte', 'terabyte'];
 
 /** How large a file is, with the same figure as the nodes and `chatctl`: binary units, rounded down. @param {number} bytes */
 export function size(bytes) {

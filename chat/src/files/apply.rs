@@ -7,12 +7,12 @@ use crate::{
     apply::{Caller, Entry, ExecResult},
     audit::AuditAction,
     files::{
-        FILE_SHARES, FILES_MAX, FILES_PER_MESSAGE_MAX, File, FileLimits, FileRetention, Preview,
-        TICK_FILES_MAX, UPLOADS_MAX,
+        ChunkList, EARLY_FILES_MAX, FILE_SHARES, FILES_MAX, FILES_PER_MESSAGE_MAX, File,
+        FileLimits, FileRetention, Preview, TICK_FILES_MAX, UPLOADS_MAX,
         command::{ChunkPosition, FileChunk, FileTick, NewFile, SetFileLimits},
     },
     id::{AccountId, ConversationId, FileId},
-    limits::{self, CHUNK_BYTES_MAX},
+    limits::{self, CHUNK_BYTES_MAX, STORAGE_LEVEL},
     mentions::Recipients,
     messages::{Draft, Posting},
     outcome::{Accepted, Applied, CommandResponse},
@@ -56,13 +56,18 @@ impl State {
             begun_us: entry.time_us,
             preview: None,
             received: 0,
-            chunks: Vec::new(),
+            chunks: ChunkList::default(),
             attached_to: None,
             metadata: metadata.into(),
         };
         let is_new = self.files.add(id, file);
         assert!(is_new, "entry indexes are unique");
         Ok((CommandResponse::FileBegun { file: id }, None))
+    }
+
+    /// The limit of the number of files.
+    pub(crate) const fn files_max(&self) -> usize {
+        if self.level < STORAGE_LEVEL { EARLY_FILES_MAX } else { FILES_MAX }
     }
 
     /// Checks a new file of this size against the team's and the account's limits.
@@ -74,7 +79,7 @@ impl State {
         if self.files.uploads_of(account).count() >= UPLOADS_MAX {
             return Err(Rejection::TooManyUploads);
         }
-        if self.files.len() >= FILES_MAX || self.files.bytes() + bytes > limits.all_bytes {
+        if self.files.len() >= self.files_max() || self.files.bytes() + bytes > limits.all_bytes {
             return Err(Rejection::FilesFull);
         }
         let is_over = self.files.used_by(account).bytes + bytes > limits.all_bytes / FILE_SHARES;
@@ -132,12 +137,17 @@ impl State {
         if is_next && offset != file.received {
             return Err(Rejection::FileGap);
         }
+        let may_pack = self.level >= STORAGE_LEVEL;
         self.files.change(chunk.file, |file| {
+            file.chunks.is_packed |= may_pack;
             if !is_next {
                 file.chunks.pop();
             }
             file.chunks.push(entry.index);
             file.received = end;
+            if file.is_complete() {
+                file.chunks.shrink();
+            }
         });
         if !is_next {
             self.erasure.record_deletion(entry.time_us);
@@ -226,7 +236,7 @@ impl State {
         change: &SetFileLimits,
     ) -> ExecResult {
         self.check_permission(by, Permission::SetFileLimits)?;
-        limits::file_limits(change)?;
+        limits::file_limits(change, self.level)?;
         let limits = &mut self.files.limits;
         limits.file_bytes = change.file_bytes.unwrap_or(limits.file_bytes);
         limits.all_bytes = change.all_bytes.unwrap_or(limits.all_bytes);

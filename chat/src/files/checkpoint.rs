@@ -1,13 +1,13 @@
 //! Checkpoint sections for attachments.
 
-use alloc::{string::String, sync::Arc, vec::Vec};
+use alloc::{boxed::Box, string::String, sync::Arc, vec::Vec};
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    checkpoint::section::{Section, all, batched, conversations, item},
+    checkpoint::section::{Items, Section, all, batched, conversations, item},
     files::{
-        FILES_MAX, FILES_PER_MESSAGE_MAX, File, FileLimits, Preview,
+        ChunkList, FILES_MAX, FILES_PER_MESSAGE_MAX, File, FileLimits, Preview,
         command::{NewFile, SetFileLimits},
     },
     id::{AccountId, ConversationId, FileId},
@@ -28,7 +28,7 @@ pub(crate) const LIMITS: Section = Section {
             all_bytes: Some(all_bytes),
             keep: Some(keep),
         };
-        limits::file_limits(&change).ok()?;
+        limits::file_limits(&change, limits::NEWEST_LEVEL).ok()?;
         state.files.limits = read;
         Some(())
     },
@@ -77,7 +77,8 @@ pub(crate) const FILES: Section = Section {
             && preview.is_none_or(is_preview);
         is_valid.then_some(())?;
         let NewFile { name, kind, bytes, size } = about;
-        let (received, chunks, attached_to, metadata) = (0, Vec::new(), None, String::new());
+        let (received, chunks, attached_to, metadata) =
+            (0, ChunkList::default(), None, String::new());
         let file = File {
             by,
             name,
@@ -97,38 +98,54 @@ pub(crate) const FILES: Section = Section {
 
 /// A file, the bytes received up to the end of this batch, and the batch's chunk indexes.
 type ChunkBatch = (FileId, u64, Vec<u64>);
+/// The same for a packed list: no indexes, and then the batch's tokens.
+type PackedBatch = (FileId, u64, [u8; 1], Vec<u128>);
 
 pub(crate) const CHUNKS: Section = Section {
     tag: 22,
-    items: |state| {
-        all(state.files.iter().flat_map(|(id, file)| {
-            let mut upto = 0;
-            batched(file.chunks.iter().copied()).map(move |part| {
-                upto += part.len() as u64 * CHUNK_BYTES_MAX as u64;
-                (id, upto.min(file.received), part)
-            })
-        }))
-    },
+    items: |state| Box::new(state.files.iter().flat_map(|(id, file)| chunk_items(id, file))),
     load: |state, bytes| {
-        let (id, received, part) = item::<ChunkBatch>(bytes)?;
-        let applied = state.applied();
+        let (id, received, indexes, tokens) = match item::<PackedBatch>(bytes) {
+            Some((id, received, [0], tokens)) => (id, received, Vec::new(), tokens),
+            Some(_) | None => {
+                let (id, received, indexes) = item::<ChunkBatch>(bytes)?;
+                (id, received, indexes, Vec::new())
+            }
+        };
         let file = state.files.get(id)?;
-        let before = file.chunks.last().copied().unwrap_or(id.0);
-        let is_rising = part.first().is_some_and(|first| before < *first)
-            && part.is_sorted_by(|one, next| one < next)
-            && part.last().is_some_and(|last| *last <= applied);
-        let is_valid = is_rising
+        let (mut chunks, before) = (file.chunks.clone(), file.chunks.len());
+        chunks.is_packed = !tokens.is_empty();
+        for index in indexes {
+            (chunks.last().unwrap_or(0) < index).then(|| chunks.push(index))?;
+        }
+        tokens.into_iter().try_for_each(|token| chunks.push_token(token))?;
+        let is_valid = chunks.len() > before
+            && chunks.iter().next().is_some_and(|first| id.0 < first)
+            && chunks.last().is_some_and(|last| last <= state.applied())
             && received <= file.bytes
-            && File::chunks_of(file.received) == file.chunks.len()
-            && File::chunks_of(received) == file.chunks.len() + part.len();
+            && File::chunks_of(file.received) == before
+            && File::chunks_of(received) == chunks.len();
         is_valid.then_some(())?;
-        state.files.change(id, |file| {
-            file.chunks.extend(part);
-            file.received = received;
-        });
+        chunks.shrink();
+        state.files.change(id, |file| (file.chunks, file.received) = (chunks, received));
         Some(())
     },
 };
+
+fn chunk_items(id: FileId, file: &File) -> Items<'_> {
+    let received = |chunks: u64| (chunks * CHUNK_BYTES_MAX as u64).min(file.received);
+    let mut chunks = 0;
+    if file.chunks.is_packed {
+        return all(batched(file.chunks.tokens()).map(move |part| -> PackedBatch {
+            chunks += part.iter().copied().map(ChunkList::count_of).sum::<u64>();
+            (id, received(chunks), [0], part)
+        }));
+    }
+    all(batched(file.chunks.iter()).map(move |part| -> ChunkBatch {
+        chunks += part.len() as u64;
+        (id, received(chunks), part)
+    }))
+}
 
 /// The attachments of each message, including expired ones.
 pub(crate) const ATTACHED: Section = Section {

@@ -5,7 +5,7 @@
 //! - An image belongs to exactly one undeleted account or one custom emoji.
 //! - `owners` indexes exactly these images.
 
-use alloc::{format, string::String, vec};
+use alloc::{format, string::String};
 
 use serde::{Deserialize, Serialize};
 
@@ -53,7 +53,7 @@ pub(crate) enum ImageOwner {
 impl Image {
     /// Converts a complete file, if it has a supported format and fits in one chunk.
     pub(crate) fn of(id: FileId, file: &File) -> Option<Self> {
-        let [index] = *file.chunks else { return None };
+        let index = file.chunks.last().filter(|_| file.chunks.len() == 1)?;
         let bytes = u32::try_from(file.bytes).ok()?;
         Some(Self { file: id, index, bytes, format: ImageFormat::of(&file.kind)? })
     }
@@ -93,7 +93,12 @@ impl Images {
         let bytes = u64::from(image.bytes);
         let (name, kind) = (format!("{name}.{ending}"), String::from(kind));
         let view = FileView { id: file, name, kind, bytes, size: None, preview: None };
-        Some(FileSource { view, received: bytes, chunks: vec![image.index], preview: None })
+        Some(FileSource {
+            view,
+            received: bytes,
+            chunks: [image.index].into_iter().collect(),
+            preview: None,
+        })
     }
 
     /// The log entries that hold images, with their uploaders.

@@ -1,11 +1,11 @@
 //! Attachment queries. A file is visible to those who can read its message.
 
-use alloc::{string::String, vec::Vec};
+use alloc::{collections::BinaryHeap, string::String, vec::Vec};
 use core::cmp::Reverse;
 
 use crate::{
     files::{
-        FILES_PER_ACCOUNT_MAX, File, FileLimits, TICK_FILES_MAX, UPLOAD_LIFETIME_US,
+        ChunkList, FILE_SHARES, File, FileLimits, TICK_FILES_MAX, UPLOAD_LIFETIME_US,
         command::{FileRetention, FileTick, ImageFormat},
     },
     id::{AccountId, FileId, MessageId},
@@ -43,7 +43,7 @@ pub struct FileSource {
     pub received: u64,
     /// The entries with its chunks, in order. All but the last have
     /// [`CHUNK_BYTES_MAX`](crate::limits::CHUNK_BYTES_MAX) bytes.
-    pub chunks: Vec<u64>,
+    pub chunks: ChunkList,
     /// The entry with its thumbnail.
     pub preview: Option<u64>,
 }
@@ -55,6 +55,8 @@ pub struct FileUsage {
     pub limits: FileLimits,
     /// The number of files.
     pub files: usize,
+    /// The limit of that number.
+    pub files_max: usize,
     /// Their total size.
     pub bytes: u64,
 }
@@ -152,7 +154,12 @@ impl State {
     /// The team's file storage use.
     #[must_use]
     pub const fn file_usage(&self) -> FileUsage {
-        FileUsage { limits: self.files.limits, files: self.files.len(), bytes: self.files.bytes() }
+        FileUsage {
+            limits: self.files.limits,
+            files: self.files.len(),
+            files_max: self.files_max(),
+            bytes: self.files.bytes(),
+        }
     }
 
     /// Checks the account's quota on the number of files. The fold limits only an account's bytes, and its outcomes
@@ -162,7 +169,8 @@ impl State {
     /// # Errors
     /// [`Rejection::FileQuota`].
     pub fn may_begin_file(&self, account: AccountId, request: RequestId) -> Result<(), Rejection> {
-        let has_capacity = self.files.used_by(account).files < FILES_PER_ACCOUNT_MAX;
+        let has_capacity =
+            (self.files.used_by(account).files as u64) < self.files_max() as u64 / FILE_SHARES;
         if has_capacity || self.is_importing(account) || self.remembers(account, request) {
             Ok(())
         } else {
@@ -170,7 +178,7 @@ impl State {
         }
     }
 
-    /// The largest files, largest first.
+    /// The largest files, largest first. Scans all files.
     ///
     /// # Errors
     /// [`Rejection::NotAllowed`], [`Rejection::LimitInvalid`].
@@ -181,11 +189,16 @@ impl State {
     ) -> Result<Vec<LargeFile>, Rejection> {
         self.check_permission(reader, Permission::SetFileLimits)?;
         let limit = limits::page(limit)?;
-        let mut all: Vec<(u64, FileId)> =
-            self.files.iter().map(|(id, file)| (file.stored_bytes(), id)).collect();
-        all.sort_unstable_by_key(|(bytes, id)| (Reverse(*bytes), *id));
-        all.truncate(limit);
-        let view = |(bytes, id): (u64, FileId)| {
+        let mut largest = BinaryHeap::with_capacity(limit);
+        for (id, file) in self.files.iter() {
+            let rank = (Reverse(file.stored_bytes()), id);
+            if largest.len() < limit {
+                largest.push(rank);
+            } else if let Some(mut smallest) = largest.peek_mut().filter(|it| rank < **it) {
+                *smallest = rank;
+            }
+        }
+        let view = |(Reverse(bytes), id): (Reverse<u64>, FileId)| {
             let file = self.files.get(id)?;
             let is_readable = self.may_read_file(reader, file);
             let attached_to = file.attached_to.filter(|_| is_readable);
@@ -203,7 +216,7 @@ impl State {
                 }),
             })
         };
-        Ok(all.into_iter().filter_map(view).collect())
+        Ok(largest.into_sorted_vec().into_iter().filter_map(view).collect())
     }
 
     /// A tick for the files that have expired at `now_us`, if there are any.

@@ -314,10 +314,10 @@ rejections! {
         "split the files across several messages";
     FileLimitsInvalid: OutOfBounds, "file_limits_invalid",
         format!(
-            "the file size limit can be at most {} MB, the storage limit at most {} GB, and file \
+            "the file size limit can be at most {} GB, the storage limit at most {} TB, and file \
              retention {} seconds to {} days",
-            limits::FILE_BYTES_MAX >> 20,
-            limits::ALL_FILES_BYTES_MAX >> 30,
+            limits::FILE_BYTES_MAX >> 30,
+            limits::ALL_FILES_BYTES_MAX >> 40,
             limits::RETENTION_US_MIN / limits::SECOND_US,
             limits::RETENTION_US_MAX / limits::DAY_US
         ),

@@ -10,8 +10,8 @@ use crate::{
     Rejection, SessionId, SetFileLimits, State, Target,
     files::FileLimits,
     limits::{
-        CHUNK_BYTES_MAX, DAY_US, FILE_NAME_BYTES_MAX, FILES_PER_ACCOUNT_MAX, FILES_PER_MESSAGE_MAX,
-        SECOND_US, UPLOADS_MAX,
+        CHUNK_BYTES_MAX, DAY_US, EARLY_FILES_MAX, FILE_NAME_BYTES_MAX, FILE_SHARES,
+        FILES_PER_MESSAGE_MAX, SECOND_US, UPLOADS_MAX,
     },
     tests::{
         checkpoint::{read, written},
@@ -190,7 +190,7 @@ fn chunk_uploads_are_idempotent() {
     let alice = world.id("alice");
     let source = world.state.file(alice, file).unwrap();
     assert_eq!(source.chunks.len(), 3);
-    assert_eq!(live(&world.state), source.chunks);
+    assert!(source.chunks.iter().eq(live(&world.state)));
     assert!(!world.state.remembers(alice, world.log.last().unwrap().request()));
 }
 
@@ -360,11 +360,12 @@ fn uploads_and_old_files_are_removed_in_time() {
 #[test]
 fn one_account_cannot_exhaust_the_file_count_with_empty_files() {
     let mut world = people();
+    world.state.pass_level(world.state.applied() + 1, 14);
     let (alice, first) = (world.id("alice"), begin(&mut world, "alice", 0));
     let (begun, _) = world.state.account_known(alice).requests.iter().last().unwrap();
     let (begun, fresh) = (*begun, world.request());
     let empty = world.state.files.get(first).unwrap().clone();
-    for number in 1..FILES_PER_ACCOUNT_MAX as u64 {
+    for number in 1..EARLY_FILES_MAX as u64 / FILE_SHARES {
         assert_eq!(world.state.may_begin_file(alice, fresh), Ok(()));
         world.state.files.add(FileId(first.0 + number), empty.clone());
     }
@@ -418,6 +419,36 @@ fn files_are_limited() {
         largest.iter().map(|file| (&*file.by, file.bytes)).collect::<Vec<_>>(),
         [("bob", 100), ("carol", 100)]
     );
+}
+
+#[test]
+fn higher_limits_and_packed_chunk_lists_need_the_storage_level() {
+    let mut world = people();
+    let (request, token) = (world.request(), world.token());
+    world.register_as(request, "owner", Some(super::kit::OWNER_TOKEN), token).outcome.unwrap();
+    let set = |world: &mut World, file_bytes, all_bytes| {
+        let change =
+            SetFileLimits { file_bytes: Some(file_bytes), all_bytes: Some(all_bytes), keep: None };
+        world.act("owner", Action::File(FileAction::SetLimits(change))).outcome.is_ok()
+    };
+    let mut checkpoint_growth = Vec::new();
+    for (level, each, all, files) in
+        [(14, 100 << 20, 50 << 30, 262_144), (15, 1 << 30, 4 << 40, 4 << 20)]
+    {
+        world.state.pass_level(world.state.applied() + 1, level);
+        assert!(!set(&mut world, each + 1, all) && !set(&mut world, each, all + 1));
+        assert!(set(&mut world, each, all));
+        assert_eq!(world.state.file_usage().files_max, files);
+        let before = written(&world.state).len();
+        upload_file(&mut world, "alice", 600 * FULL);
+        let bytes = written(&world.state);
+        checkpoint_growth.push(bytes.len() - before);
+        assert_eq!(
+            read(&bytes, 1_000).map(|state| state.at_level(level)).as_ref(),
+            Ok(&world.state)
+        );
+    }
+    assert!(checkpoint_growth[1] < 200 && checkpoint_growth[0] > 1_000, "{checkpoint_growth:?}");
 }
 
 /// Uses every file section of feature level 6.

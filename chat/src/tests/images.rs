@@ -80,7 +80,7 @@ fn an_avatar_is_public_until_it_is_replaced() {
     let seen = world.state.file(world.id("bob"), first).unwrap();
     assert_eq!((&*seen.view.name, &*seen.view.kind), ("alice.png", "image/png"));
     assert_eq!((seen.received, seen.chunks.len()), (9, 1));
-    assert!(world.state.live().any(|index| index == seen.chunks[0]));
+    assert!(world.state.live().any(|index| Some(index) == seen.chunks.last()));
     check_checkpoint(&world);
     assert_eq!(world.act("alice", set_avatar(Some(first))).event, None, "the avatar is unchanged");
     // An avatar is no longer a file: it cannot be attached, uses no quota, and never expires.
@@ -94,7 +94,10 @@ fn an_avatar_is_public_until_it_is_replaced() {
 
     world.act("alice", set_avatar(Some(second))).outcome.unwrap();
     assert_eq!(world.state.file(world.id("bob"), first).unwrap_err(), Rejection::NoSuchFile);
-    assert!(!world.state.live().any(|index| index == seen.chunks[0]), "the old avatar is dead");
+    assert!(
+        !world.state.live().any(|index| Some(index) == seen.chunks.last()),
+        "the old avatar is dead"
+    );
     assert!(world.state.checkpoint_due_us().is_some());
     assert!(world.act("alice", set_avatar(None)).event.is_some());
     assert_eq!((avatar_of(&world, "alice"), world.state.live().count()), (None, 0));

@@ -3,7 +3,8 @@
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { readFile } from "node:fs/promises";
+import { readFile, statfs } from "node:fs/promises";
+import { tmpdir } from "node:os";
 
 import { eventually } from "../stage/wait.mjs";
 import { violations } from "./access.mjs";
@@ -123,6 +124,9 @@ async function warns(stage, ann) {
   await ann.at("team-rules").click();
   await ann.at("file-warning").getByText("85 %").waitFor();
   assert.match(await ann.page.locator(".largest li").first().textContent(), /plans\.bin/);
+  await ann.at("all-bytes").selectOption(String(4 * 2 ** 40));
+  const { bavail, bsize } = await statfs(tmpdir());
+  await ann.at("space-warning").getByText("4 TB").waitFor({ state: bavail * bsize < 4 * 2 ** 40 ? "visible" : "hidden" });
   await ann.at("all-bytes").selectOption(String(1 << 30));
   await ann.at("file-warning").waitFor({ state: "hidden" });
 }
@@ -146,6 +150,13 @@ async function goesOn(stage, ann, cleo) {
   assert.deepEqual(more, [], "it is there once");
   const got = await cleo.bytes(`/v1/files/${sent.files[0].id}`);
   assert.equal(hash(got), hash(buffer));
+  // The page's own node is dead, so the browser streams the file from another one.
+  const opened = ann.page.waitForEvent("popup").then((tab) => tab.waitForEvent("download"));
+  const started = Promise.any([ann.page.waitForEvent("download"), opened]);
+  await ann.message("All of it").getByTestId("file").click();
+  const download = await started;
+  assert.match(download.url(), /\/download\?ticket=/);
+  assert.equal(hash(await readFile(await download.path())), hash(buffer));
   await stage.director.start(node);
 }
 

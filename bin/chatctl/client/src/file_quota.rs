@@ -24,6 +24,9 @@ pub struct FileQuota {
     /// The node's warning about the limits or the usage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
+    /// The id of a node whose disk would be full before the files reach their limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub node_lacking_space: Option<u64>,
     /// The largest files.
     #[serde(default)]
     pub largest: Vec<LargeFile>,

@@ -4,9 +4,11 @@
 //! - An interrupted transfer resumes after the last byte received, in either direction.
 
 mod contents;
+mod source;
 
 use std::{
     fs::File,
+    io,
     time::{Duration, Instant},
 };
 
@@ -16,7 +18,7 @@ use reqwest::{Method, header};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-pub use self::contents::FileContents;
+pub use self::{contents::FileContents, source::UploadSource};
 use crate::{
     Client, ClientError, Download, Message, Outgoing,
     client::call::{ATTEMPT_TIMEOUT_MAX, Body, Call, IdempotencyKey, Response},
@@ -68,6 +70,33 @@ pub struct Upload<'a> {
     pub contents: &'a FileContents,
 }
 
+/// The bytes of an upload.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Payload<'a> {
+    Contents(&'a FileContents),
+    Source(&'a UploadSource),
+}
+
+impl Payload<'_> {
+    fn read(self, name: &str, offset: u64, bytes_max: usize) -> Result<Vec<u8>, ClientError> {
+        match self {
+            Self::Contents(FileContents::Complete(bytes)) => {
+                Ok(source::part_of(bytes, offset, bytes_max))
+            }
+            Self::Contents(FileContents::TooLarge(_)) => {
+                Err(ClientError::usage(format!("{name} is too large to be read into memory")))
+            }
+            Self::Source(source) => {
+                source.read(offset, bytes_max).map_err(|source| read_error(name, source))
+            }
+        }
+    }
+}
+
+fn read_error(name: &str, source: io::Error) -> ClientError {
+    ClientError::Io { action: format!("reading {name}"), source }
+}
+
 /// An attachment download in progress.
 #[derive(Debug)]
 pub struct FileBytes {
@@ -82,7 +111,7 @@ impl Client {
     /// Uploads a file. It expires after a day unless a message attaches it. Repeating the call with the same
     /// `request_id` resumes the upload. `on_progress` receives the number of bytes uploaded so far.
     ///
-    /// The file, which may be a pipe, is read into memory before the upload starts.
+    /// The file, which may be a pipe, is read as [`UploadSource::open`] describes.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -93,14 +122,22 @@ impl Client {
         request_id: Uuid,
         on_progress: impl FnMut(u64),
     ) -> Result<Attachment, ClientError> {
-        let reading = |source| ClientError::Io { action: format!("reading {name}"), source };
-        let contents = FileContents::read(file).map_err(reading)?;
-        self.upload_contents(
-            Upload { name, media_type, contents: &contents },
-            request_id,
-            on_progress,
-        )
-        .await
+        let source = UploadSource::open(file).map_err(|source| read_error(name, source))?;
+        self.upload_source(&source, (name, media_type), request_id, on_progress).await
+    }
+
+    /// Like [`upload`](Self::upload), for a file that is already open.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn upload_source(
+        &self,
+        source: &UploadSource,
+        about: (&str, &str),
+        request_id: Uuid,
+        on_progress: impl FnMut(u64),
+    ) -> Result<Attachment, ClientError> {
+        self.upload_marked(Payload::Source(source), about, None, request_id, on_progress).await
     }
 
     /// Like [`upload`](Self::upload), for a file that is already in memory.
@@ -113,20 +150,25 @@ impl Client {
         request_id: Uuid,
         on_progress: impl FnMut(u64),
     ) -> Result<Attachment, ClientError> {
-        self.upload_marked(upload, None, request_id, on_progress).await
+        let (payload, about) =
+            (Payload::Contents(upload.contents), (upload.name, upload.media_type));
+        self.upload_marked(payload, about, None, request_id, on_progress).await
     }
 
     /// Uploads a file. `mark` becomes the first key of its metadata.
     pub(crate) async fn upload_marked(
         &self,
-        upload: Upload<'_>,
+        payload: Payload<'_>,
+        (name, media_type): (&str, &str),
         mark: Option<&str>,
         request_id: Uuid,
         mut on_progress: impl FnMut(u64),
     ) -> Result<Attachment, ClientError> {
-        let Upload { name, media_type, contents } = upload;
-        let size = contents.size();
-        let metadata = metadata(contents.bytes().unwrap_or_default(), name, media_type);
+        let (size, head) = match payload {
+            Payload::Contents(contents) => (contents.size(), contents.bytes().unwrap_or_default()),
+            Payload::Source(source) => (source.size(), source.head()),
+        };
+        let metadata = metadata(head, name, media_type);
         let mut headers = vec![("upload-length", size.to_string())];
         match mark {
             None => headers.push(("upload-metadata", metadata)),
@@ -147,27 +189,23 @@ impl Client {
         };
         // If the file was too large to read, the node rejects it and reports the team's limit.
         let response = self.call(&call).await?;
-        let bytes = contents.bytes().ok_or_else(|| {
-            ClientError::usage(format!("{name} is too large for this version of the client"))
-        })?;
         let attachment: Attachment = response.json()?;
         let id = attachment.id.to_string();
         let (mut uploaded, mut failures) = (offset(&response).unwrap_or(0), 0);
         let (mut chunk_bytes, mut largest) = (CHUNK_BYTES, LARGEST_CHUNK_BYTES);
         let chunk_time = ATTEMPT_TIMEOUT_MAX.min(self.inner.timeout) / 2;
         while uploaded < size {
-            let rest = &bytes[usize::try_from(uploaded).unwrap_or(bytes.len())..];
-            let chunk = &rest[..chunk_bytes.min(rest.len())];
-            let started = Instant::now();
-            uploaded = match self.upload_chunk(&id, uploaded, chunk.to_vec()).await {
+            let chunk = payload.read(name, uploaded, chunk_bytes)?;
+            let (started, length) = (Instant::now(), chunk.len());
+            uploaded = match self.upload_chunk(&id, uploaded, chunk).await {
                 Ok(upto) => {
                     failures = 0;
-                    chunk_bytes = resized(chunk.len(), started.elapsed(), chunk_time).min(largest);
+                    chunk_bytes = resized(length, started.elapsed(), chunk_time).min(largest);
                     upto
                 }
                 // A proxy limits the size of request bodies.
-                Err(ClientError::Refused { status: 413, .. }) if chunk.len() > CHUNK_BYTES_MIN => {
-                    chunk_bytes = (chunk.len() / 2).max(CHUNK_BYTES_MIN);
+                Err(ClientError::Refused { status: 413, .. }) if length > CHUNK_BYTES_MIN => {
+                    chunk_bytes = (length / 2).max(CHUNK_BYTES_MIN);
                     largest = chunk_bytes;
                     uploaded
                 }
@@ -180,7 +218,7 @@ impl Client {
                     if !is_transient || failures > FAILURES_MAX {
                         return Err(error);
                     }
-                    chunk_bytes = (chunk.len() / 4).max(CHUNK_BYTES_MIN);
+                    chunk_bytes = (length / 4).max(CHUNK_BYTES_MIN);
                     offset(&self.upload_request(Method::HEAD, vec!["files", &id], None).await?)?
                 }
             };

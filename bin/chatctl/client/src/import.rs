@@ -15,8 +15,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Value, json};
 
 use crate::{
-    Client, ClientError, FileContents, PAGE_ITEMS_MAX, Page, Upload, client::call::IdempotencyKey,
-    decimal,
+    Client, ClientError, PAGE_ITEMS_MAX, Page, UploadSource, client::call::IdempotencyKey, decimal,
+    files::Payload,
 };
 
 /// Steps that a node accepts in one request.
@@ -271,9 +271,21 @@ impl Client {
         media_type: &str,
         bytes: Vec<u8>,
     ) -> Result<FileId, ClientError> {
-        let upload = Upload { name, media_type, contents: &FileContents::Complete(bytes) };
-        let request_id = self.synced_request_id().await;
-        let attachment = self.upload_marked(upload, Some(UPLOAD_MARK), request_id, drop).await?;
+        self.upload_source_for_import(&bytes.into(), (name, media_type)).await
+    }
+
+    /// Like [`upload_for_import`](Self::upload_for_import), for a file of any size with its name and media type.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn upload_source_for_import(
+        &self,
+        source: &UploadSource,
+        about: (&str, &str),
+    ) -> Result<FileId, ClientError> {
+        let (payload, request_id) = (Payload::Source(source), self.synced_request_id().await);
+        let attachment =
+            self.upload_marked(payload, about, Some(UPLOAD_MARK), request_id, drop).await?;
         Ok(FileId(attachment.id))
     }
 }

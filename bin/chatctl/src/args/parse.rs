@@ -73,6 +73,7 @@ pub(crate) fn size(text: &str) -> Result<u64, String> {
             "kb" | "kib" => 10,
             "mb" | "mib" => 20,
             "gb" | "gib" => 30,
+            "tb" | "tib" => 40,
             _ => return None,
         };
         let scaled = format!("{whole}{fraction}").parse::<u64>().ok()?.checked_mul(1 << shift)?;
@@ -128,11 +129,17 @@ mod tests {
 
     #[test]
     fn sizes_accept_binary_units_or_bytes() {
-        let sizes = [("7", 7), ("500KiB", 500 << 10), ("25 MiB", 25 << 20), ("10GiB", 10 << 30)];
+        let sizes = [
+            ("7", 7),
+            ("500KiB", 500 << 10),
+            ("25 MiB", 25 << 20),
+            ("10GiB", 10 << 30),
+            ("4TB", 4 << 40),
+        ];
         for (text, bytes) in sizes {
             assert_eq!(size(text), Ok(bytes), "{text}");
         }
-        for wrong in ["", "MiB", "-1", "1.5", "1,5MB", "1TB", "99999999999GiB"] {
+        for wrong in ["", "MiB", "-1", "1.5", "1,5MB", "1PB", "99999999999GiB"] {
             assert!(size(wrong).is_err(), "{wrong:?}");
         }
     }

@@ -16,7 +16,7 @@ use serde_json::json;
 use uuid::Uuid;
 
 use crate::{
-    Client, ClientError, FileBytes, FileContents, Upload,
+    Client, ClientError, FileBytes, UploadSource,
     app::App,
     output::{format_size, visible_line},
 };
@@ -67,8 +67,8 @@ pub(super) async fn upload(
     let mut files = Vec::new();
     for ((path, file), number) in paths.iter().zip(&opened).zip(1..) {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        let contents = FileContents::read(file).map_err(|source| read_error(path, source))?;
-        if contents.bytes().is_some_and(gps::has_location) {
+        let contents = UploadSource::open(file).map_err(|source| read_error(path, source))?;
+        if gps::has_location(contents.head()) {
             let path = visible_line(&path.display().to_string());
             app.output.note(&format!(
                 "warning: {path} contains a GPS position, and is uploaded unchanged \
@@ -78,8 +78,7 @@ pub(super) async fn upload(
         let progress = progress(app, &name, contents.size());
         let id = Client::file_request_id(message, number);
         let report = |sent| progress.set_position(sent);
-        let upload = Upload { name: &name, media_type: media_type(path), contents: &contents };
-        let sent = app.client()?.upload_contents(upload, id, report);
+        let sent = app.client()?.upload_source(&contents, (&name, media_type(path)), id, report);
         files.push(sent.await.map_err(|error| with_path(path, error))?.id);
         progress.finish_and_clear();
     }

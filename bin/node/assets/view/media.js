@@ -4,6 +4,7 @@
 // sender, so that no file can be opened as a document that runs scripts.
 
 import { h, icon, say } from '../dom.js';
+import { streamUrl } from '../downloads.js';
 import { harmless, size, visible } from '../text.js';
 import { t } from '../words.js';
 import { fileName } from './file_name.js';
@@ -25,7 +26,10 @@ const SHORT_LINE_BYTES = 16;
 /** The viewer's own download button needs the address for a while. */
 const PDF_LIFETIME_MS = 600_000;
 
-/** Unloads the one file that is being played. Each is held in memory as a whole. */
+/** A PDF is opened from memory, so a larger one is only offered as a download. */
+const PDF_BYTES_MAX = 100 << 20;
+
+/** Unloads the one file that is being played. A small one is held in memory as a whole. */
 let unload = () => {};
 
 /**
@@ -41,7 +45,7 @@ export function filePreview(file, app, whenVisible) {
   if (file.bytes === 0) return null;
   if (mediaType) return player(file, app, mediaType);
   if (extension === 'pdf' || file.type === PDF) {
-    return navigator.pdfViewerEnabled ? h('button', { type: 'button', class: 'open-file', 'data-testid': 'open-pdf', onclick: () => openPdf(file, app) }, t('file.pdf')) : null;
+    return navigator.pdfViewerEnabled && file.bytes <= PDF_BYTES_MAX ? h('button', { type: 'button', class: 'open-file', 'data-testid': 'open-pdf', onclick: () => openPdf(file, app) }, t('file.pdf')) : null;
   }
   if (!TEXT_NAME.test(file.name) && !file.type?.startsWith('text/')) return null;
   const element = h('pre', { class: 'excerpt', dir: 'ltr', 'data-testid': 'file-excerpt' });
@@ -72,7 +76,7 @@ async function blobUrl({ id }, app, type) {
 }
 
 /**
- * A media element cannot send the session's token, so the file is downloaded when the user starts it.
+ * A media element cannot send the session's token, so the file is streamed or downloaded when the user starts it.
  * @param {Attachment} file
  * @param {App} app
  * @param {string} type
@@ -83,7 +87,8 @@ function player(file, app, type) {
   const play = async () => {
     button.disabled = true;
     say(label, t('loading'));
-    const src = await blobUrl(file, app, type).catch((error) => app.toast(error));
+    const source = streamUrl(app.api, file).then((url) => url ?? blobUrl(file, app, type));
+    const src = await source.catch((error) => app.toast(error));
     button.disabled = false;
     say(label, t('file.play'));
     if (!src) return;
@@ -93,7 +98,16 @@ function player(file, app, type) {
       URL.revokeObjectURL(src);
     };
     if (!element.isConnected) return unload();
-    const onerror = () => element.replaceChildren(h('p', { role: 'alert' }, t('file.unplayable')));
+    let resumedAt = 0;
+    // A stream breaks when its ticket expires or its node fails. It resumes if it has played since the last break.
+    const onerror = async (/** @type {Event} */ { target }) => {
+      const media = /** @type {HTMLMediaElement} */ (target);
+      const position = media.currentTime;
+      const url = position === resumedAt ? null : await streamUrl(app.api, file).catch(() => null);
+      if (!url) return element.replaceChildren(h('p', { role: 'alert' }, t('file.unplayable')));
+      resumedAt = position;
+      Object.assign(media, { src: url, currentTime: position });
+    };
     element.replaceChildren(h(kind, { src, controls: true, autoplay: true, playsinline: true, 'aria-label': name, onerror }));
     element.firstChild.focus({ preventScroll: true });
   };

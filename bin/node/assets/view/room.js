@@ -8,8 +8,8 @@ import { tellError } from './dialogs.js';
 import { isMeant, times } from './keeping.js';
 
 const MIB = 1 << 20;
-const FILE_BYTES = [10, 25, 50, 100].map((many) => many * MIB);
-const ALL_BYTES = [1, 5, 10, 20, 50].map((many) => many * 1024 * MIB);
+const FILE_BYTES = [10, 25, 50, 100, 250, 500, 1024].map((many) => many * MIB);
+const ALL_BYTES = [1, 5, 10, 20, 50, 100, 250, 500, 1024, 2048, 4096].map((many) => many * 1024 * MIB);
 
 export class Room {
   /** @param {import('../app.js').App} app @param {() => void} onRetention */
@@ -21,6 +21,7 @@ export class Room {
     this.keeping = h('select', { 'data-testid': 'file-retention', onchange: ({ target }) => this.keep(target.value).then(onRetention) });
     this.used = h('small', { class: 'muted', 'data-testid': 'file-usage' });
     this.warning = h('p', { class: 'notice', 'data-testid': 'file-warning', hidden: true });
+    this.space = h('p', { class: 'notice', 'data-testid': 'space-warning', hidden: true });
     this.largest = h('ul', { class: 'largest' });
     this.error = h('p', { class: 'error', role: 'alert' });
     const line = (key, select) => h('label', { class: 'choice' }, h('span', {}, t(key)), select);
@@ -32,6 +33,7 @@ export class Room {
       this.warning,
       line('room.each', this.each),
       line('room.all', this.all),
+      this.space,
       line('room.keeping', this.keeping),
       this.largest,
       this.error,
@@ -60,7 +62,7 @@ export class Room {
     }
   }
 
-  draw({ file_bytes, all_bytes, retention, files, bytes, percent, warning, largest }) {
+  draw({ file_bytes, all_bytes, retention, files, bytes, percent, warning, node_lacking_space, largest }) {
     const fill = (select, known, now) => {
       const choices = [...new Set([...known, now])].sort((one, other) => one - other);
       select.replaceChildren(...choices.map((many) => h('option', { value: many, selected: many === now }, size(many))));
@@ -72,6 +74,8 @@ export class Room {
     say(this.used, t('room.used', { n: files, used: size(bytes), all: size(all_bytes) }));
     say(this.warning, warning ? t('room.warning', { n: percent ?? Math.floor((100 * bytes) / all_bytes) }) : '');
     show(this.warning, Boolean(warning));
+    say(this.space, node_lacking_space ? t('room.space', { id: node_lacking_space, all: size(all_bytes) }) : '');
+    show(this.space, Boolean(node_lacking_space));
     this.largest.replaceChildren(...(warning ? largest : []).map((file) => this.large(file)));
   }
 

@@ -12,6 +12,7 @@ pub(crate) mod channels;
 pub(crate) mod claim_links;
 pub(crate) mod cluster;
 pub(crate) mod commands;
+pub(crate) mod downloads;
 pub(crate) mod emoji;
 pub(crate) mod export;
 pub(crate) mod file_limits;
@@ -127,6 +128,7 @@ const TABLES: &[Table] = &[
     commands::TABLE,
     emoji::TABLE,
     export::TABLE,
+    downloads::TABLE,
     file_limits::TABLE,
     files::TABLE,
     history::TABLE,

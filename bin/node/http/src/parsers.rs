@@ -143,6 +143,7 @@ pub const PARSERS: &[Parser] = &[
         no_action(Search::from(read_query::<api::search::SearchQuery>(bytes)?).check())
     }),
     query::<api::file_limits::FilesQuery>("FilesQuery"),
+    query::<api::downloads::TicketQuery>("TicketQuery"),
     query::<api::backup::BackupQuery>("BackupQuery"),
     parser(RequestPart::Query, "HistoryQuery", |bytes| {
         no_action(api::history::window(&read_query(bytes)?))

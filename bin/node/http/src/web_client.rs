@@ -236,9 +236,11 @@ fn policy(clients: &[String]) -> String {
         }
     }
     let Build { script, style, .. } = &*BUILD;
+    let media =
+        connect.split(' ').filter(|url| !url.starts_with("ws")).collect::<Vec<_>>().join(" ");
     format!(
         "default-src 'none'; script-src {script}; style-src {style}; img-src 'self' data: blob:; \
-         media-src blob:; \
+         media-src blob: {media}; \
          font-src 'self'; manifest-src 'self'; worker-src 'self'; connect-src {connect}; \
          base-uri 'none'; form-action 'none'; frame-ancestors 'none'; \
          require-trusted-types-for 'script'; trusted-types service-worker"

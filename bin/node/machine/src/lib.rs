@@ -104,7 +104,10 @@ impl StateMachine for Chat {
     }
 
     fn live(&self) -> IndexSet {
-        self.0.live().collect()
+        if !self.0.separates_files() {
+            return self.0.live().collect();
+        }
+        IndexSet::with_bulk(self.0.live_without_files().collect(), self.0.live_files().collect())
     }
 
     fn times(&self) -> Times {

@@ -9,8 +9,8 @@ use std::{
     time::SystemTime,
 };
 
-use chat::limits::FILE_BYTES_MAX;
-
+/// The largest file that is read into memory.
+const MEMORY_BYTES_MAX: u64 = 100 << 20;
 /// Maximum attempts to read a file that changes during the read.
 const READ_ATTEMPTS_MAX: usize = 3;
 
@@ -19,7 +19,8 @@ const READ_ATTEMPTS_MAX: usize = 3;
 pub enum FileContents {
     /// All of its bytes.
     Complete(Vec<u8>),
-    /// It has at least this many bytes, which is more than any node accepts.
+    /// It has at least this many bytes, which is too much for memory. [`UploadSource`](crate::UploadSource) has no
+    /// such limit.
     TooLarge(u64),
 }
 
@@ -34,7 +35,7 @@ impl FileContents {
         }
         read_unchanged(file, || {
             let size = file.metadata()?.len();
-            if size > FILE_BYTES_MAX {
+            if size > MEMORY_BYTES_MAX {
                 return Ok(Self::TooLarge(size));
             }
             file.rewind()?;
@@ -44,8 +45,8 @@ impl FileContents {
 
     fn read_to_end(source: impl io::Read) -> io::Result<Self> {
         let mut bytes = Vec::new();
-        let size = source.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)? as u64;
-        Ok(if size > FILE_BYTES_MAX { Self::TooLarge(size) } else { Self::Complete(bytes) })
+        let size = source.take(MEMORY_BYTES_MAX + 1).read_to_end(&mut bytes)? as u64;
+        Ok(if size > MEMORY_BYTES_MAX { Self::TooLarge(size) } else { Self::Complete(bytes) })
     }
 
     /// The size in bytes.
@@ -67,16 +68,18 @@ impl FileContents {
     }
 }
 
+/// The size and the modification time of a file.
+pub(super) fn version_of(file: &File) -> io::Result<(u64, SystemTime)> {
+    let metadata = file.metadata()?;
+    Ok((metadata.len(), metadata.modified()?))
+}
+
 /// Repeats `read` until the size and modification time of the file are the same before and after it.
 fn read_unchanged<T>(file: &File, mut read: impl FnMut() -> io::Result<T>) -> io::Result<T> {
-    let version = || -> io::Result<(u64, SystemTime)> {
-        let metadata = file.metadata()?;
-        Ok((metadata.len(), metadata.modified()?))
-    };
     for _ in 0..READ_ATTEMPTS_MAX {
-        let before = version()?;
+        let before = version_of(file)?;
         let contents = read()?;
-        if version()? == before {
+        if version_of(file)? == before {
             return Ok(contents);
         }
     }
@@ -110,11 +113,14 @@ mod tests {
     #[test]
     fn reading_stops_past_the_largest_file_size() {
         let file = tempfile::tempfile().unwrap();
-        file.set_len(FILE_BYTES_MAX).unwrap();
+        file.set_len(MEMORY_BYTES_MAX).unwrap();
         assert!(FileContents::read(&file).unwrap().bytes().is_some());
-        file.set_len(FILE_BYTES_MAX + 7).unwrap();
-        assert_eq!(FileContents::read(&file).unwrap(), FileContents::TooLarge(FILE_BYTES_MAX + 7));
+        file.set_len(MEMORY_BYTES_MAX + 7).unwrap();
+        assert_eq!(
+            FileContents::read(&file).unwrap(),
+            FileContents::TooLarge(MEMORY_BYTES_MAX + 7)
+        );
         let endless = FileContents::read_to_end(io::repeat(0)).unwrap();
-        assert_eq!(endless, FileContents::TooLarge(FILE_BYTES_MAX + 1));
+        assert_eq!(endless, FileContents::TooLarge(MEMORY_BYTES_MAX + 1));
     }
 }

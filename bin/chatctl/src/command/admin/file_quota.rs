@@ -13,10 +13,10 @@ use crate::{
 
 #[derive(Args, Debug)]
 pub(crate) struct FilesArgs {
-    /// Maximum size of one file, up to 100MiB
+    /// Maximum size of one file, up to 1GiB
     #[arg(long, value_name = "SIZE", value_parser = size)]
     each: Option<u64>,
-    /// Storage quota for all files, up to 50GiB
+    /// Storage quota for all files, up to 4TiB
     #[arg(long, value_name = "SIZE", value_parser = size)]
     all: Option<u64>,
     /// File retention, even if the messages are kept longer: 5s to 36500d, or forever
@@ -35,6 +35,13 @@ pub(super) async fn quota(app: &App, args: &FilesArgs) -> Result<(), ClientError
     } else {
         client.change_file_quota(change.into()).await?
     };
+    if let Some(node) = quota.node_lacking_space.filter(|_| all.is_some()) {
+        app.output.note(&format!(
+            "warning: node {node} lacks the disk space for {} of files; enlarge its disk, or uploads fail when it \
+             is full",
+            format_size(quota.all_bytes)
+        ));
+    }
     if !is_query && !app.output.confirms() {
         return Ok(());
     }

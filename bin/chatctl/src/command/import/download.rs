@@ -4,13 +4,15 @@
 //! - Requests go to exactly one origin, whatever the archive or a redirect names.
 //! - A link can contain a token, so no error contains a URL.
 
-use std::{env, error::Error, net::IpAddr, str::FromStr, sync::Arc, time::Duration};
+use std::{
+    env, error::Error, io::Write as _, net::IpAddr, str::FromStr, sync::Arc, time::Duration,
+};
 
 use importer::model::File;
 use reqwest::{Response, StatusCode, Url, header, redirect};
 use rustls::{ClientConfig, RootCertStore, crypto::ring};
 
-use crate::ClientError;
+use crate::{ClientError, UploadSource};
 
 const SLACK_ORIGIN: &str = "https://files.slack.com";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
@@ -127,7 +129,7 @@ impl Downloader {
         link: &str,
         file: &File,
         bytes_max: u64,
-    ) -> Result<Vec<u8>, Failure> {
+    ) -> Result<UploadSource, Failure> {
         let url = self.origin.locate(link);
         let url = url.ok_or_else(|| permanent("its link is not to Slack's file host"))?;
         for attempt in 0..ATTEMPTS_MAX - 1 {
@@ -144,7 +146,12 @@ impl Downloader {
         self.attempt(&url, file, bytes_max).await
     }
 
-    async fn attempt(&self, url: &Url, file: &File, bytes_max: u64) -> Result<Vec<u8>, Failure> {
+    async fn attempt(
+        &self,
+        url: &Url,
+        file: &File,
+        bytes_max: u64,
+    ) -> Result<UploadSource, Failure> {
         let mut request = self.http.get(url.clone());
         if let Some(token) = &self.token {
             request = request.bearer_auth(token);
@@ -152,14 +159,17 @@ impl Downloader {
         let mut response = request.send().await?;
         check_response(&response, file)?;
         let wrong_size = || permanent("its size is not the one that the export states");
-        let mut bytes = Vec::new();
+        let mut bytes = UploadSource::default();
         while let Some(chunk) = response.chunk().await? {
-            bytes.extend_from_slice(&chunk);
-            if bytes.len() as u64 > file.bytes.unwrap_or(bytes_max) {
+            // A full temporary directory must stop the import, not cost the file.
+            let unwritable =
+                |reason| Failure::Transient { reason, retry_after: Some(Duration::MAX) };
+            bytes.write_all(&chunk).map_err(|error| unwritable(error.to_string()))?;
+            if bytes.size() > file.bytes.unwrap_or(bytes_max) {
                 return Err(file.bytes.map_or(Failure::TooLarge, |_| wrong_size()));
             }
         }
-        let is_complete = file.bytes.is_none_or(|stated| stated == bytes.len() as u64);
+        let is_complete = file.bytes.is_none_or(|stated| stated == bytes.size());
         if is_complete { Ok(bytes) } else { Err(wrong_size()) }
     }
 }

@@ -1,6 +1,6 @@
 //! Uploads the attachments of imported messages, from the archive or from Slack.
 
-use std::{cell::Cell, io::Read as _, path::PathBuf};
+use std::{cell::Cell, io, path::PathBuf};
 
 use chat::{FileId, Rejection, import::SourcedStep, limits::FILES_PER_MESSAGE_MAX};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
@@ -18,11 +18,13 @@ use super::{
     download::{Downloader, Failure},
     transfer::{BATCH_FILES_MAX, retry},
 };
-use crate::{ClientError, Finding, app::App, command::files::media_type, output::visible_line};
+use crate::{
+    ClientError, Finding, UploadSource, app::App, command::files::media_type, output::visible_line,
+};
 
 /// Files that are transferred at the same time.
 const PARALLEL_FILES_MAX: usize = 4;
-/// A batch with a larger file is transferred one file at a time, because each is held in memory.
+/// A batch with a larger file is transferred one file at a time, to limit memory and temporary files.
 const PARALLEL_FILE_BYTES_MAX: u64 = 8 << 20;
 /// After this many refused downloads without a successful one the import stops, or an expired token would cost every
 /// file.
@@ -97,8 +99,8 @@ impl<'a> Uploader<'a> {
 
     /// Returns `None` for a file that is left out.
     async fn upload(&self, file: &File) -> Result<Option<FileId>, ClientError> {
-        let bytes = match self.content(file).await {
-            Ok(Some(bytes)) => bytes,
+        let contents = match self.content(file).await {
+            Ok(Some(contents)) => contents,
             Ok(None) => return Ok(None),
             Err(reason) if self.skip_failed => {
                 self.leave_out(file, &self.missing, &reason);
@@ -118,7 +120,7 @@ impl<'a> Uploader<'a> {
             "" => media_type(file.name.as_ref()),
             stated => stated,
         };
-        let upload = async || client.upload_for_import(&file.name, kind, bytes.clone()).await;
+        let upload = async || client.upload_source_for_import(&contents, (&file.name, kind)).await;
         match Box::pin(retry(upload)).await {
             // An admin has lowered the limit since the import began.
             Err(error) if error.code() == Rejection::FileTooLarge.code() => {
@@ -130,7 +132,7 @@ impl<'a> Uploader<'a> {
     }
 
     /// Fails with a reason if a later attempt may succeed.
-    async fn content(&self, file: &File) -> Result<Option<Vec<u8>>, String> {
+    async fn content(&self, file: &File) -> Result<Option<UploadSource>, String> {
         if file.bytes.is_some_and(|bytes| bytes > self.file_bytes_max) {
             return Ok(None);
         }
@@ -167,13 +169,13 @@ impl<'a> Uploader<'a> {
         Ok(None)
     }
 
-    async fn read(&self, entry: String) -> Result<Vec<u8>, ClientError> {
+    async fn read(&self, entry: String) -> Result<UploadSource, ClientError> {
         let mut slot = self.source.lock().await;
         let (source, path) = (slot.take(), self.path.clone());
         let (source, bytes) = blocking(move || {
             let mut source = source.map_or_else(|| Source::open(&path), Ok)?;
-            let mut bytes = Vec::new();
-            let read = source.read(&entry)?.read_to_end(&mut bytes);
+            let mut bytes = UploadSource::default();
+            let read = io::copy(&mut source.read(&entry)?, &mut bytes);
             read.map_err(|cause| ImportError::reading(&entry, cause))?;
             Ok((source, bytes))
         })

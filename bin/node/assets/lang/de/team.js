@@ -121,6 +121,7 @@ export const TEAM = {
   'room.each': 'Maximale Dateigröße',
   'room.all': 'Speicherlimit insgesamt',
   'room.keeping': 'Dateien löschen nach',
+  'room.space': 'Knoten {id} hat nicht genug Speicherplatz für {all} an Dateien. Vergrößere seine Festplatte, sonst schlagen Uploads fehl, sobald sie voll ist.',
   'room.warning': 'Der Dateispeicher ist zu {n} % belegt. Lösche große Dateien, verkürze die Aufbewahrungsdauer oder erhöhe das Speicherlimit.',
   'room.other': 'eine Datei',
   'room.used': { one: 'Eine Datei belegt {used} von {all}.', other: '{n} Dateien belegen {used} von {all}.' },

@@ -121,6 +121,7 @@ export const TEAM = {
   'room.each': 'Maximum file size',
   'room.all': 'Total storage limit',
   'room.keeping': 'File retention',
+  'room.space': 'Node {id} lacks the disk space for {all} of files. Enlarge its disk, or uploads fail when it is full.',
   'room.warning': 'File storage is {n} % full. Delete large files, shorten file retention or raise the storage limit.',
   'room.other': 'a file',
   'room.used': { one: '1 file uses {used} of {all}.', other: '{n} files use {used} of {all}.' },

@@ -36,7 +36,7 @@ async fn file_usage(
     Params(params): Params<FilesQuery>,
 ) -> Result<Json<Files>, ApiError> {
     let (usage, largest) = call.files(caller, params.limit).await?;
-    Ok(Json(Files::of(&usage, largest)))
+    Ok(Json(Files::of(&usage, largest, call.node_short_of_file_space(&usage))))
 }
 
 /// Change the file size limits and file retention. Existing files are kept.
@@ -53,7 +53,7 @@ async fn change(
 ) -> Result<Json<Files>, ApiError> {
     call.set_file_limits(caller, key.id, params.into()).await?;
     let (usage, largest) = call.files(caller, None).await?;
-    Ok(Json(Files::of(&usage, largest)))
+    Ok(Json(Files::of(&usage, largest, call.node_short_of_file_space(&usage))))
 }
 
 /// The query of `GET /v1/admin/files`.
@@ -71,10 +71,10 @@ pub(crate) struct FilesQuery {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ChangeFiles {
-    /// The maximum size of one file in bytes, up to 100 MiB.
+    /// The maximum size of one file in bytes, up to 1 GiB.
     #[cfg_attr(test, schema(value_type = Option<schema::FileBytes>))]
     file_bytes: Option<u64>,
-    /// The quota for all files in bytes, up to 50 GiB. One account may use a quarter of it.
+    /// The quota for all files in bytes, up to 4 TiB. One account may use a quarter of it.
     #[cfg_attr(test, schema(value_type = Option<schema::AllFilesBytes>))]
     all_bytes: Option<u64>,
     /// The retention period for files. Files expire after it even if their messages are kept.
@@ -102,6 +102,9 @@ pub(crate) struct Files {
     /// A warning that the quota is nearly full; otherwise absent.
     #[serde(skip_serializing_if = "Option::is_none")]
     warning: Option<String>,
+    /// The id of a node whose disk would be full before the files reach their quota; otherwise absent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    node_lacking_space: Option<u64>,
     /// The largest files, in descending order of size.
     largest: Vec<LargeFileItem>,
 }
@@ -144,9 +147,14 @@ impl From<ChangeFiles> for SetFileLimits {
 }
 
 impl Files {
-    pub(crate) fn of(usage: &FileUsage, largest: Vec<LargeFile>) -> Self {
-        let FileUsage { limits: FileLimits { file_bytes, all_bytes, keep }, files, bytes } = *usage;
-        let count_percent = (files * 100 / chat::limits::FILES_MAX) as u64;
+    pub(crate) fn of(usage: &FileUsage, largest: Vec<LargeFile>, short_node: Option<u64>) -> Self {
+        let FileUsage {
+            limits: FileLimits { file_bytes, all_bytes, keep },
+            files,
+            files_max,
+            bytes,
+        } = *usage;
+        let count_percent = (files * 100 / files_max) as u64;
         let percent = (bytes * 100).checked_div(all_bytes).unwrap_or(100).max(count_percent);
         let warning = || {
             format!(
@@ -165,6 +173,7 @@ impl Files {
             bytes,
             percent,
             warning: (percent >= WARN_PERCENT).then(warning),
+            node_lacking_space: short_node,
             largest: largest.into_iter().map(LargeFileItem::from).collect(),
         }
     }

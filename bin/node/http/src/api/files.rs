@@ -291,7 +291,7 @@ async fn download(
 }
 
 /// The response with a complete file, or with the part of it that the request's headers select.
-async fn contents(
+pub(super) async fn contents(
     call: &RequestContext,
     caller: Caller,
     about: &FileView,
@@ -453,7 +453,7 @@ async fn add_thumbnail(
     Ok(StatusCode::NO_CONTENT)
 }
 
-fn file_id(text: &str) -> Result<FileId, Rejection> {
+pub(super) fn file_id(text: &str) -> Result<FileId, Rejection> {
     parse_id(text).map(FileId).ok_or(Rejection::NoSuchFile)
 }
 

@@ -10,7 +10,8 @@ use super::{
 };
 
 /// Routes that need no token. The WebSocket may receive one later, in a frame.
-const OPEN: [&str; 11] = [
+const OPEN: [&str; 12] = [
+    "/v1/files/{id}/download",
     "/healthz",
     "/readyz",
     "/v1/openapi.json",
@@ -74,6 +75,7 @@ impl Route {
             .replace("{emoji}", "%F0%9F%91%8D");
         let query = match self.path {
             "/v1/cluster/hash" => "?index=1",
+            "/v1/files/{id}/download" => "?ticket=invalid",
             "/v1/presence" => "?users=bob",
             "/v1/search" => "?q=hello",
             _ => "",
@@ -89,6 +91,7 @@ impl Route {
 impl Fixture {
     async fn start() -> Self {
         let node = Node::start();
+        node.service.set_seal_key(Some(engine::seal::SealKey::generate()));
         let owner = json!({"name": "ann", "password": PASSWORD, "invite": OWNER_TOKEN});
         let owner = node.call(Method::POST, "/v1/register", None, Some(owner)).await;
         let token = owner.json["token"].as_str().unwrap().to_owned();
@@ -430,6 +433,10 @@ async fn without_a_leader(fixture: &Fixture, route: Route) {
     } else if route.method == "options" {
         let response = TestResponse::of(request(&route.filled())).await;
         assert_eq!(response.status, StatusCode::NO_CONTENT, "{}: it needs no leader", route.name());
+    } else if route.path.ends_with("/download") {
+        let ticket = fixture.node.get("/v1/files/6/ticket?consistency=stale", &fixture.token).await;
+        let request = request(ticket.json["url"].as_str().unwrap());
+        fixture.assert_rejected(route, request, 503, "unavailable").await;
     } else if route.path.starts_with("/v1/sso/") {
         let request = request(route.path);
         fixture.assert_rejected(route, request, 409, "sso_not_configured").await;

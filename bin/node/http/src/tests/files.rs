@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use chat::{FileId, limits::CHUNK_BYTES_MAX};
-use engine::{genesis::token_hash, service::UPLOADS_PER_ACCOUNT_MAX};
+use engine::{genesis::token_hash, seal::SealKey, service::UPLOADS_PER_ACCOUNT_MAX};
 use reqwest::{Method, RequestBuilder, StatusCode, header};
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -247,6 +247,41 @@ async fn files_require_all_nodes_to_be_upgraded() {
     let message = send(&node, &ann, "hi", &[&file.json["id"]]).await;
     assert_eq!((message.status.as_u16(), message.code()), (503, "upgrade_under_way"));
     node.send(&ann, "#general", "without a file").await;
+}
+
+#[tokio::test]
+async fn a_ticket_downloads_one_file_while_its_session_may() {
+    let node = Node::start();
+    node.service.set_seal_key(Some(SealKey::generate()));
+    let (ann, bob) = general(&node).await;
+    let [file, other] =
+        [upload(&node, &ann, "a.png", bytes(9)).await, upload(&node, &ann, "b", bytes(1)).await];
+    let [id, other_id] = [&file, &other].map(|it| it.json["id"].as_str().unwrap());
+    let ticket = async |token| node.get(&format!("/v1/files/{id}/ticket"), token).await;
+    assert_eq!(ticket(&bob).await.code(), "no_such_file");
+    let message = send(&node, &ann, "", &[&file.json["id"], &other.json["id"]]).await;
+    let [anns, bobs] = [ticket(&ann).await, ticket(&bob).await];
+    let [anns, bobs] = [&anns, &bobs].map(|it| it.json["url"].as_str().unwrap());
+
+    let response =
+        node.request(Method::GET, bobs).header("range", "bytes=2-").send().await.unwrap();
+    assert_eq!(response.headers()["content-type"], "application/octet-stream");
+    assert!(response.headers()["content-disposition"].as_bytes().starts_with(b"attachment"));
+    assert_eq!(response.bytes().await.unwrap(), bytes(9)[2..]);
+
+    let status = async |url: &str| node.request(Method::GET, url).send().await.unwrap().status();
+    let moved = bobs.replacen(&format!("/{id}/"), &format!("/{other_id}/"), 1);
+    assert_eq!(status(&moved).await, StatusCode::UNAUTHORIZED);
+    let as_token = format!("hfa_{}", bobs.split_once('=').unwrap().1);
+    assert_eq!(node.get("/v1/me", &as_token).await.status, StatusCode::UNAUTHORIZED);
+    node.call(Method::POST, "/v1/logout", Some(&bob), None).await;
+    assert_eq!(
+        (status(bobs).await, status(anns).await),
+        (StatusCode::UNAUTHORIZED, StatusCode::OK)
+    );
+    let path = format!("/v1/messages/{}", message.json["id"].as_str().unwrap());
+    node.call(Method::DELETE, &path, Some(&ann), None).await;
+    assert_eq!(status(anns).await, StatusCode::NOT_FOUND);
 }
 
 #[tokio::test]

@@ -83,7 +83,9 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/events", "", Needs::Session),
     ("/v1/files/{id}", "", Needs::Attachment),
     ("/v1/files/{id}", "", Needs::Avatar),
+    ("/v1/files/{id}/download", "", Needs::Attachment),
     ("/v1/files/{id}/preview", "", Needs::Attachment),
+    ("/v1/files/{id}/ticket", "", Needs::Attachment),
     ("/v1/hooks", "", Needs::Admin),
     ("/v1/import", "", Needs::Admin),
     ("/v1/import/accounts", "", Needs::Admin),
@@ -230,6 +232,8 @@ struct Team {
     direct_message: String,
     file: String,
     avatar: String,
+    /// A download URL that Bob got for the file while he could read it.
+    ticket: String,
     /// An index at which Bob could read everything.
     index: u64,
 }
@@ -237,6 +241,7 @@ struct Team {
 impl Team {
     async fn start(is_private: bool) -> Self {
         let node = Node::at_newest_level();
+        node.service.set_seal_key(Some(engine::seal::SealKey::generate()));
         let owner = json!({"name": "ann", "password": PASSWORD, "invite": OWNER_TOKEN});
         let owner = node.call(Method::POST, "/v1/register", None, Some(owner)).await;
         let ann = owner.json["token"].as_str().unwrap().to_owned();
@@ -270,7 +275,9 @@ impl Team {
         }
         write(&ann, "POST /v1/import", json!({"digest": "0a".repeat(32)})).await;
         let index = node.service.applied_index();
-        Self { node, ann, bob, cat, message, direct_message, file, avatar, index }
+        let ticket = node.get(&format!("/v1/files/{file}/ticket"), &bob).await.json;
+        let ticket = ticket["url"].as_str().unwrap().to_owned();
+        Self { node, ann, bob, cat, message, direct_message, file, avatar, ticket, index }
     }
 
     async fn apply(&self, loss: Loss) {
@@ -334,6 +341,7 @@ impl Team {
             let path = pattern.replace("users/{name}", "users/ann");
             let path = path.replace("{name}", CHANNEL).replace("{user}", "cat");
             let path = path.replace("{id}", id) + query;
+            let path = if pattern.ends_with("/download") { self.ticket.clone() } else { path };
             let parameters = document["paths"][pattern]["get"]["parameters"].as_array().unwrap();
             let takes_stale = parameters.iter().any(|it| it["name"] == "consistency");
             for mode in [Mode::Plain, Mode::Stale, Mode::MinIndex, Mode::AtIndex] {

@@ -59,7 +59,7 @@ struct Probe {
 
 impl Probe {
     async fn start() -> Self {
-        let node = Node::start();
+        let node = Node::at_newest_level();
         let owner = json!({"name": "ann", "password": PASSWORD, "invite": OWNER_TOKEN});
         let owner = node.call(Method::POST, "/v1/register", None, Some(owner)).await;
         let token = owner.json["token"].as_str().unwrap().to_owned();

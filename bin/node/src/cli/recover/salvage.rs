@@ -161,7 +161,7 @@ impl Salvage {
         let path = self.files_dir.join(file.id.0.to_string());
         let mut is_complete = true;
         durable_fs::write_file(&path, Access::Private, |out| {
-            self.survey.each_entry(source.chunks.into_iter(), |_, entry| {
+            self.survey.each_entry(source.chunks.iter(), |_, entry| {
                 let command = entry.and_then(|entry| command_of(&entry).ok());
                 let Some(Body::FileChunk(chunk)) =
                     command.as_ref().map(|(_, command)| command.body())

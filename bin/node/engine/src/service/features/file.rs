@@ -131,7 +131,7 @@ impl RequestContext {
     /// There is no such file, or this node cannot read its log.
     pub async fn file_version(&self, caller: Caller, file: FileId) -> Result<u128, ServiceError> {
         let source = self.source(caller, file)?;
-        let Some(&last) = source.chunks.last() else { return Ok(0) };
+        let Some(last) = source.chunks.last() else { return Ok(0) };
         let command = self.service.commands(vec![last]).await?.remove(&last);
         Ok(u128::from_be_bytes(command.ok_or(Rejection::NoSuchFile)?.request().bytes()))
     }
@@ -180,7 +180,7 @@ impl RequestContext {
         }
         let chunk_bytes = CHUNK_BYTES_MAX as u64;
         let to_usize = |at: u64| usize::try_from(at).unwrap_or(usize::MAX);
-        let mut chunks = source.chunks;
+        let mut chunks: Vec<u64> = source.chunks.iter().collect();
         chunks.truncate(to_usize(range.end.div_ceil(chunk_bytes)));
         chunks.drain(..to_usize(range.start / chunk_bytes).min(chunks.len()));
         Ok(Download {
@@ -260,9 +260,21 @@ impl RequestContext {
         caller.require_session()?;
         self.barrier().await?;
         let limit = page_size(limit)?;
-        let read =
-            |state: &State| Ok((state.file_usage(), state.largest_files(caller.account, limit)?));
-        self.read_state(read).map_err(|rejection: Rejection| rejection.into())
+        // Scanning millions of files takes too long for the state's lock and for this thread.
+        let state = self.read_state(State::clone);
+        let scan = move || Ok((state.file_usage(), state.largest_files(caller.account, limit)?));
+        tokio::task::spawn_blocking(scan)
+            .await
+            .unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))
+    }
+
+    /// Returns a node whose disk would be full before the files reach their limit.
+    #[must_use]
+    pub fn node_short_of_file_space(&self, usage: &FileUsage) -> Option<u64> {
+        let parts = &self.service.inner;
+        let config = Arc::clone(&parts.core.borrow().config);
+        let missing = usage.limits.all_bytes.saturating_sub(usage.bytes);
+        parts.reports.has_less_space_than(missing, &config).map(|node| node.0)
     }
 
     /// Sets the size limits and retention of files.
@@ -275,7 +287,21 @@ impl RequestContext {
         request: RequestId,
         change: SetFileLimits,
     ) -> Result<(), ServiceError> {
-        self.execute(caller, request, Action::File(FileAction::SetLimits(change))).await.map(drop)
+        let action = Action::File(FileAction::SetLimits(change));
+        let needs_upgrade = |error: &ServiceError| {
+            error.code == Rejection::FileLimitsInvalid.code()
+                && limits::file_limits(&change, limits::STORAGE_LEVEL).is_ok()
+        };
+        self.execute(caller, request, action).await.map(drop).map_err(|error| {
+            let [each, all] =
+                [limits::EARLY_FILE_BYTES_MAX, limits::EARLY_ALL_FILES_BYTES_MAX].map(format_size);
+            let detail = needs_upgrade(&error).then(|| {
+                format!(
+                    "the limits are {each} and {all} until the upgrade of all nodes is complete"
+                )
+            });
+            error.with_detail(detail)
+        })
     }
 
     /// Reads the file chunk in entry `index`.

@@ -69,7 +69,7 @@ impl RequestContext {
         let buffer_offset = received / full * full;
         // A partial last chunk is written again together with the bytes that follow it.
         let buffer = match source.chunks.last() {
-            Some(last) if buffer_offset < received => self.read_chunk(file, *last).await?,
+            Some(last) if buffer_offset < received => self.read_chunk(file, last).await?,
             Some(_) | None => Vec::new(),
         };
         let (context, core) = (self.clone(), self.service.inner.core.borrow().clone());

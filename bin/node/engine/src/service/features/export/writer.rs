@@ -165,7 +165,7 @@ impl Writer<'_> {
         let filter = self.export.filter;
         for (file, time_us) in mem::take(&mut self.files) {
             self.file(&file, time_us, |state| {
-                Some(state.exported_file(filter, file.id)?.to_vec())
+                Some(state.exported_file(filter, file.id)?.iter().collect())
             })?;
         }
         Ok(())
@@ -192,7 +192,9 @@ impl Writer<'_> {
         let time_us = state.time_us();
         drop(state);
         avatars.iter().try_for_each(|avatar| {
-            self.file(avatar, time_us, |state| Some(state.file(filter.by, avatar.id).ok()?.chunks))
+            self.file(avatar, time_us, |state| {
+                Some(state.file(filter.by, avatar.id).ok()?.chunks.iter().collect())
+            })
         })
     }
 
