@@ -14,6 +14,9 @@ impl World {
         match work {
             Work::Checkpoint(checkpoint) => self.check_checkpoint(id, checkpoint)?,
             Work::DiskFull => self.running(id).lacked_space = true,
+            Work::Compaction if self.running(id).runtime.store().archive.has_mixed_files() => {
+                self.trace.count("history files of the old layout were being split");
+            }
             Work::Compaction => {}
             Work::Compacted { lost: 0 } => self.check_live(id)?,
             Work::Compacted { .. } if self.nodes[&id].may_find_corruption(true) => {}

@@ -196,8 +196,9 @@ impl World {
     fn damage_sector(&mut self, node: NodeId) -> bool {
         let disk = self.nodes[&node].disk.clone();
         let is_log = |name: &str| name.starts_with("seg-");
-        let is_history =
-            |name: &str| ["checkpoint-", "history-"].iter().any(|what| name.starts_with(what));
+        let is_history = |name: &str| {
+            ["checkpoint-", "history-", "list-"].iter().any(|what| name.starts_with(what))
+        };
         let has_history = disk.names().iter().any(|name| is_history(name));
         let hits_archive = has_history && self.rng.chance(ARCHIVE_PER_MILLE);
         let used =

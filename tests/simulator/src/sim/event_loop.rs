@@ -169,7 +169,7 @@ impl World {
             checkers: Checkers::new(&genesis),
             reference: initial_state().0,
             commands: BTreeMap::new(),
-            levels: Levels::default(),
+            levels: Levels::new(oldest_build),
             pushes: None,
             importer: None,
             generated: None,

@@ -7,6 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use chat::limits::STORAGE_LEVEL;
 use election::{EntryId, Index, NodeId, Term, VoterId};
 use replication::{ClusterConfig, LINEAGE_LEVEL};
 
@@ -15,27 +16,33 @@ use super::{
     invariants::{Checked, violated},
 };
 
-/// The feature level of the newest build.
-const NEWEST: u16 = LINEAGE_LEVEL;
-
 /// Returns the lowest feature level that a seed's initial builds may have. Half of the seeds start with builds that
-/// compare lineages, and a quarter start one level below and may upgrade.
+/// compare lineages, and a quarter start one level below and may upgrade. One in eight starts with history files
+/// of the old layout, and may upgrade to the new one.
 pub(super) const fn oldest_build(seed: u64) -> u16 {
-    match seed % 4 {
-        0 => 1,
-        1 => LINEAGE_LEVEL - 1,
+    match seed % 8 {
+        0 | 4 => 1,
+        1 | 5 => LINEAGE_LEVEL - 1,
+        7 => STORAGE_LEVEL - 1,
         _ => LINEAGE_LEVEL,
     }
 }
 
 /// The levels that nodes reported, and the configurations already checked.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Levels {
+    /// The feature level of the newest build.
+    newest: u16,
     reported: BTreeMap<(VoterId, u64), u16>,
     checked: BTreeSet<(u64, u64)>,
 }
 
 impl Levels {
+    pub(super) const fn new(oldest_build: u16) -> Self {
+        let newest = if oldest_build > LINEAGE_LEVEL { STORAGE_LEVEL } else { LINEAGE_LEVEL };
+        Self { newest, reported: BTreeMap::new(), checked: BTreeSet::new() }
+    }
+
     /// Records the level that a node reports to the leader of `term`.
     pub(crate) fn record_report(&mut self, by: VoterId, term: u64, level: u16) {
         let reported = self.reported.entry((by, term)).or_default();
@@ -68,11 +75,19 @@ impl World {
         if self.pushes.is_some() {
             return;
         }
-        let is_newer = self.rng.chance(self.mix.upgrade_per_mille);
+        let newest = self.levels.newest;
+        // Seeds with the old layout upgrade whenever a node with history files restarts.
+        let has_history =
+            || self.nodes[&id].disk.names().iter().any(|it| it.starts_with("history-"));
+        let is_newer = if newest == STORAGE_LEVEL {
+            has_history()
+        } else {
+            self.rng.chance(self.mix.upgrade_per_mille)
+        };
         let is_older = !self.is_healed && self.rng.chance(self.mix.downgrade_per_mille);
         let build = &mut self.node_mut(id).build;
         if is_newer {
-            *build = NEWEST.min(*build + 1);
+            *build = newest.min(*build + 1);
         } else if is_older {
             *build = 1.max(*build - 1);
         }
