@@ -14,6 +14,7 @@ mod import;
 mod kit;
 mod restart;
 mod search;
+mod storage;
 mod survivors;
 mod wan;
 
@@ -90,6 +91,8 @@ enum Benchmark {
     Scheduled(company::scheduled::Args),
     /// Search latency and the cost of the index
     Search(search::Args),
+    /// The costs of a large store of files: erasure, memory and restarts
+    Storage(storage::Args),
     /// Successive failures down to one node
     Survivors(Parts<survivors::Part>),
     /// Uploads, catching up and failover over slow links
@@ -112,6 +115,7 @@ impl Benchmark {
             Self::Restart(args) => restart::run(build, args),
             Self::Scheduled(args) => company::scheduled::run(build, args),
             Self::Search(args) => search::run(build, args),
+            Self::Storage(args) => storage::run(build, args),
             Self::Survivors(args) => survivors::run(build, args),
             Self::Wan(args) => wan::run(build, args),
         }

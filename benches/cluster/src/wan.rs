@@ -8,7 +8,10 @@ use std::{
 };
 
 use anyhow::{Result, ensure};
-use benches::{Threshold::AtMost, is_full_run, median, percentile, report_target};
+use benches::{
+    Threshold::{AtLeast, AtMost},
+    is_full_run, median, percentile, report_target,
+};
 use harness::{
     cluster::Cluster,
     delivery::{BackgroundSender, SentMessages, check_delivery_guarantees, full_history},
@@ -42,6 +45,7 @@ pub(crate) struct Args {
 enum Part {
     Upload,
     CatchUp,
+    Transfer,
     Failover,
     RouteChange,
     Placement,
@@ -58,6 +62,9 @@ pub(crate) async fn run(build: &Build, Args { parts, upgrade_from }: &Args) -> R
     if parts.includes(Part::CatchUp) {
         catch_up(build, "catch-up", "").await?;
         catch_up(build, "state transfer", SMALL_LOG).await?;
+    }
+    if parts.includes(Part::Transfer) {
+        transfer(build).await?;
     }
     if parts.includes(Part::Failover) {
         // These clusters are almost idle, so they can run at the same time.
@@ -127,6 +134,50 @@ async fn catch_up(build: &Build, name: &str, settings: &str) -> Result<()> {
     let detail = format!("20 MB at 10 Mbit/s behind a queue of 600 ms, in {:.1?}", run.took);
     report_target(&format!("{name}: traffic"), run.traffic, AtMost(1.2), &detail);
     report_target(&format!("{name}: elections"), run.elections as f64, AtMost(0.0), "");
+    Ok(())
+}
+
+/// Refills a wiped node at a round-trip time of 100 ms, while a client sends messages. No TCP stream is faster than the
+/// link, so half of its rate is at least half of a stream's.
+async fn transfer(build: &Build) -> Result<()> {
+    const BITS_PER_S: u64 = 200_000_000;
+    const FILE_BYTES: usize = 25 * MB;
+    let (files, cluster) = (if is_full_run() { 20 } else { 1 }, Cluster::init(build.programs, 3));
+    // Frequent checkpoints leave little in the log, so nearly all bytes are part of the transfer.
+    cluster.configure("[storage]\ncheckpoint_bytes = 2097152");
+    let mut wan = Wan::of(cluster, Conditions::new(0, 0)).await;
+    for _ in 0..files {
+        upload(&wan.owner, "backlog", FILE_BYTES).await?;
+    }
+    wan.relay.set_all(Conditions::new(100, 0).limited(BITS_PER_S, 100));
+    sleep(Duration::from_secs(if is_full_run() { 15 } else { 0 })).await;
+    let (ids, term) = (wan.wait_until_all_vote().await, wan.term().await);
+    wan.cluster.kill(ids[1]);
+    wan.cluster.wipe(ids[1]);
+    let sender = BackgroundSender::start(wan.client(ids[0]), general(), "transfer");
+    wan.cluster.spawn(ids[1]);
+    let seen_at = async |text| {
+        let started = Instant::now();
+        while !wan.cluster.log(ids[1]).contains(text) {
+            ensure!(started.elapsed() < Duration::from_mins(10), "no line with {text:?}");
+            sleep(Duration::from_millis(50)).await;
+        }
+        Ok(Instant::now())
+    };
+    let started = seen_at("starting a state transfer").await?;
+    let took = seen_at("state transfer complete").await? - started;
+    let rate = (files * FILE_BYTES) as f64 / took.as_secs_f64();
+    let detail = format!("{:.1} MB/s of a link with 200 Mbit/s", rate / MB as f64);
+    report_target(
+        "transfer: share of the link",
+        rate * 8.0 / BITS_PER_S as f64,
+        AtLeast(0.5),
+        &detail,
+    );
+    let sends = sender.stop().await.latencies_ms();
+    let detail = format!("p50 {:.0} ms", median(&sends));
+    report_target("transfer: send p99, s", percentile(&sends, 990) / 1e3, AtMost(2.0), &detail);
+    report_target("transfer: elections", (wan.term().await - term) as f64, AtMost(0.0), "");
     Ok(())
 }
 

@@ -98,6 +98,12 @@ impl ChatGenerator {
         self.index += 1;
     }
 
+    /// The account and the session of a user who has registered.
+    pub(crate) fn login(&mut self, who: u64) -> (AccountId, SessionId) {
+        let Person { account, session, .. } = *self.person(who);
+        (account, session)
+    }
+
     /// Returns the next setup command: accounts, then channels, then memberships.
     fn next_setup_command(&mut self) -> Option<Body> {
         let TeamShape { accounts, channels, .. } = self.team;
