@@ -18,6 +18,7 @@ export async function play(stage) {
   await pictures(ann, ben);
   await others(ann, ben);
   await dropped(ann, ben);
+  await longAudioIsStreamed(ann, ben);
   await isCancelled(stage, ann);
   await goesOn(stage, ann, cleo);
   await isDeleted(stage, ann, ben, cleo);
@@ -73,6 +74,25 @@ async function dropped(ann, ben) {
   await ben.sees("Both lists");
   const names = await ben.message("Both lists").getByTestId("file").allTextContents();
   assert.deepEqual(names.map((name) => name.match(/\w+\.txt/)[0]), ["first.txt", "second.txt"]);
+}
+
+/** A long recording plays from a ticket, and continues where it was after its stream breaks. */
+async function longAudioIsStreamed(ann, ben) {
+  const buffer = Buffer.alloc(9 << 20, 128);
+  buffer.write("RIFF....WAVEfmt ");
+  buffer.write("data", 36);
+  // The lengths, then 8-bit mono PCM at 8,000 samples per second.
+  for (const [at, value] of [[4, buffer.length - 8], [16, 16], [20, 0x10001], [24, 8000], [28, 8000], [32, 0x80001], [40, buffer.length - 44]]) buffer.writeUInt32LE(value, at);
+  await ann.at("attach-input").setInputFiles([{ name: "call.wav", mimeType: "audio/wav", buffer }]);
+  await tray(ann, "done").waitFor();
+  await ann.say("The call");
+  await ben.message("The call").getByTestId("play").click();
+  const audio = ben.message("The call").locator("audio");
+  await eventually("it is loaded", () => audio.evaluate((one) => one.duration > 1000));
+  const first = await audio.evaluate((one) => Object.assign(one, { currentTime: 600 }).src);
+  assert.match(first, /\/download\?ticket=/);
+  await audio.dispatchEvent("error");
+  await eventually("it resumes", () => audio.evaluate((one, first) => one.src !== first && one.duration > 1000 && one.currentTime >= 600, first));
 }
 
 /** Chooses a large file. Its first piece comes, the second is held back until `goOn` is called. */
@@ -151,6 +171,7 @@ async function goesOn(stage, ann, cleo) {
   const got = await cleo.bytes(`/v1/files/${sent.files[0].id}`);
   assert.equal(hash(got), hash(buffer));
   // The page's own node is dead, so the browser streams the file from another one.
+  stage.mayOpenEmptyTabs = true;
   const opened = ann.page.waitForEvent("popup").then((tab) => tab.waitForEvent("download"));
   const started = Promise.any([ann.page.waitForEvent("download"), opened]);
   await ann.message("All of it").getByTestId("file").click();

@@ -165,7 +165,10 @@ export class Stage {
     });
     page.on("pageerror", (error) => this.problems.push(`thrown: ${error.stack ?? error}`));
     page.on("crash", () => this.problems.push("the page crashed"));
-    page.on("popup", (popup) => this.problems.push(`opened ${popup.url()}`));
+    page.on("popup", (popup) => {
+      // A download from another node starts in a tab that stays empty.
+      if (popup.url() !== "" || !this.mayOpenEmptyTabs) this.problems.push(`opened ${popup.url()}`);
+    });
     page.on("dialog", (dialog) => {
       this.problems.push(`dialog: ${dialog.message()}`);
       return dialog.dismiss();
