@@ -63,7 +63,8 @@ use crate::{Entry, Identity, Options, Reader, disk::io::Io, error::Error};
 const STEP_BYTES: usize = 1 << 20;
 /// Target number of history files in version 1; beyond it, new files get larger.
 const TARGET_FILE_COUNT: u64 = 512;
-/// A file of small entries has this fraction of the size of a bulk file, because erasures rewrite it more often.
+/// In version 2, a file of the main lane has this fraction of a segment's size, and a bulk file has the rest. Erasing a
+/// small entry and a bulk entry together then rewrites about one segment's worth.
 const SMALL_FILE_DIVISOR: u64 = 4;
 
 /// Checkpoints and history. Cheap to clone; any thread may use it.
@@ -76,7 +77,7 @@ pub struct Archive {
 struct Shared {
     file_set: FileSet,
     repaired: RepairBuffer,
-    /// Target size of a history file of bulk entries.
+    /// The size of a segment, from which the sizes of history files follow.
     file_bytes: u64,
 }
 
@@ -347,7 +348,7 @@ impl Archive {
         match (files.mixed_upto, lane) {
             (None, _) => bytes.max(files.history_bytes / TARGET_FILE_COUNT),
             (Some(_), Lane::Main) => bytes / SMALL_FILE_DIVISOR,
-            (Some(_), Lane::Bulk) => bytes,
+            (Some(_), Lane::Bulk) => bytes.saturating_sub(bytes / SMALL_FILE_DIVISOR),
         }
     }
 

@@ -175,7 +175,8 @@ impl ArchiveManifest {
             let is_later = staged.first().is_none_or(|file| file.last > self.upto);
             let ascends = files().is_sorted_by(|file, next| file.last < next.last);
             let have_frames = files().all(|file| file.frames_end <= file.bytes);
-            is_history && is_later && ascends && have_frames
+            let have_successors = files().all(|file| file.last < u64::MAX);
+            is_history && is_later && ascends && have_frames && have_successors
         })
     }
 

@@ -177,7 +177,7 @@ mod tests {
         };
         let mut manifest = ManifestFile::open(&*io, IDENTITY, false).unwrap();
         let mut listing = manifest.listing.clone();
-        (listing.mixed_upto, listing.upto) = (Some(0), u64::MAX);
+        (listing.mixed_upto, listing.upto) = (Some(0), 1 << 40);
         listing.history.bulk = (1..=FILES_MAX as u64).map(file).collect();
         manifest.store(&io, listing.clone(), &mut [], &next_number).unwrap();
 

@@ -32,8 +32,8 @@ const MB: f64 = 1e6;
 /// More than four, because one account may use a quarter of the storage.
 const ACCOUNTS: u64 = 6;
 const LARGE_FILE_CHUNKS: u64 = (100 << 20) / CHUNK_BYTES_MAX as u64;
-/// A history file of this size has as many entries of 8 bytes as one of 64 MiB has chunks.
-const FILE_BYTES: u64 = 4096 + 40 * ((64 << 20) / CHUNK_BYTES_MAX as u64);
+/// A history file of this size has as many entries of 8 bytes as one of 48 MiB has chunks.
+const FILE_BYTES: u64 = 4096 + 40 * ((48 << 20) / CHUNK_BYTES_MAX as u64);
 const IDENTITY: Identity = Identity { cluster: 1, node: 1, store: 1 };
 
 /// A state, and the users who send files to it.
@@ -187,7 +187,7 @@ pub(super) fn terabytes() -> Result<()> {
 }
 
 fn open(disk: &Arc<Unsynced>) -> Result<Archive> {
-    let options = Options { segment_bytes: FILE_BYTES, ..Options::default() };
+    let options = Options { segment_bytes: FILE_BYTES * 4 / 3, ..Options::default() };
     Ok(Archive::open(Arc::<Unsynced>::clone(disk), IDENTITY, &options)?)
 }
 
