@@ -196,16 +196,28 @@ impl Files {
 
     /// Adds a file. Returns false if the id was in use.
     pub(crate) fn add(&mut self, id: FileId, file: File) -> bool {
-        let (by, stored_bytes, is_upload) =
-            (file.by, file.stored_bytes(), file.attached_to.is_none());
+        if file.attached_to.is_none() {
+            self.uploads.insert((file.by, id), ());
+        }
+        self.load(id, file)
+    }
+
+    /// Adds a file from a checkpoint, where it is not known yet whether it is an upload. Indexing every file as one,
+    /// only to remove it again, would take most of a restart.
+    pub(crate) fn load(&mut self, id: FileId, file: File) -> bool {
+        let (by, stored_bytes) = (file.by, file.stored_bytes());
         if self.all.insert(id, Arc::new(file)).is_some() {
             return false;
         }
-        if is_upload {
-            self.uploads.insert((by, id), ());
-        }
         self.count(by, None, Some(stored_bytes));
         true
+    }
+
+    /// Indexes the uploads among the [loaded](Self::load) files.
+    pub(crate) fn index_uploads(&mut self) {
+        for (id, file) in self.all.iter().filter(|(_, file)| file.attached_to.is_none()) {
+            self.uploads.insert((file.by, *id), ());
+        }
     }
 
     /// Modifies a file and updates the totals.

@@ -21,10 +21,10 @@ impl State {
         self.texts().chain(self.scheduled.entries().map(|(index, _)| index))
     }
 
-    /// Whether the log may store the content of files apart from the other entries.
+    /// Whether the log may store the content of files apart from the other entries. A restored state keeps this.
     #[must_use]
-    pub const fn separates_files(&self) -> bool {
-        self.level >= STORAGE_LEVEL
+    pub fn separates_files(&self) -> bool {
+        self.reached_level >= Some(STORAGE_LEVEL)
     }
 
     /// The live entries that hold message bodies.

@@ -57,6 +57,7 @@ impl State {
             Version::V1 => {}
             Version::V2 => section::read(&mut input, &mut state, known)?,
         }
+        state.files.index_uploads();
         input.or_malformed(state.are_deleted_channels_pending().then_some(()))?;
         input.end()?;
         Ok(state)

@@ -92,7 +92,7 @@ pub(crate) const FILES: Section = Section {
             attached_to,
             metadata,
         };
-        state.files.add(id, file).then_some(())
+        state.files.load(id, file).then_some(())
     },
 };
 

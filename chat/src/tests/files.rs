@@ -439,6 +439,7 @@ fn higher_limits_and_packed_chunk_lists_need_the_storage_level() {
         assert!(!set(&mut world, each + 1, all) && !set(&mut world, each, all + 1));
         assert!(set(&mut world, each, all));
         assert_eq!(world.state.file_usage().files_max, files);
+        assert_eq!(world.state.clone().at_level(0).separates_files(), level == 15);
         let before = written(&world.state).len();
         upload_file(&mut world, "alice", 600 * FULL);
         let bytes = written(&world.state);

@@ -50,6 +50,15 @@ impl Chat {
     }
 }
 
+/// Returns the live entries. The contents of files are marked as bulk data once no older release can need the disk.
+#[must_use]
+pub fn live_set(state: &State) -> IndexSet {
+    if !state.separates_files() {
+        return state.live().collect();
+    }
+    IndexSet::with_bulk(state.live_without_files().collect(), state.live_files().collect())
+}
+
 impl StateMachine for Chat {
     type Outcome = chat::Outcome;
     type Event = Event;
@@ -104,10 +113,7 @@ impl StateMachine for Chat {
     }
 
     fn live(&self) -> IndexSet {
-        if !self.0.separates_files() {
-            return self.0.live().collect();
-        }
-        IndexSet::with_bulk(self.0.live_without_files().collect(), self.0.live_files().collect())
+        live_set(&self.0)
     }
 
     fn times(&self) -> Times {

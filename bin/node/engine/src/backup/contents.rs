@@ -98,7 +98,7 @@ impl Contents {
         if state.applied() != head.index {
             return Err(source.damaged("the state's index differs from the header"));
         }
-        let live: IndexSet = state.live().collect();
+        let live = machine::live_set(&state);
         check_entries(&mut source, &live)?;
         let is_point = source.piece_list().is_some();
         let digest = source.finish()?;
