@@ -13,7 +13,7 @@ use benches::{
     is_full_run, median, percentile, report_target,
 };
 use harness::{
-    cluster::Cluster,
+    cluster::{Cluster, eventually},
     delivery::{BackgroundSender, SentMessages, check_delivery_guarantees, full_history},
     relay::Conditions,
     uploader::Uploader,
@@ -156,16 +156,21 @@ async fn transfer(build: &Build) -> Result<()> {
     wan.cluster.wipe(ids[1]);
     let sender = BackgroundSender::start(wan.client(ids[0]), general(), "transfer");
     wan.cluster.spawn(ids[1]);
+    let relayed = wan.relay.bytes_to(ids[1]);
+    eventually("the node is admitted", async || wan.owner.replace_node(ids[1], None).await.is_ok())
+        .await;
     let seen_at = async |text| {
         let started = Instant::now();
         while !wan.cluster.log(ids[1]).contains(text) {
-            ensure!(started.elapsed() < Duration::from_mins(10), "no line with {text:?}");
+            ensure!(started.elapsed() < Duration::from_mins(3), "no line with {text:?}");
             sleep(Duration::from_millis(50)).await;
         }
         Ok(Instant::now())
     };
     let started = seen_at("starting a state transfer").await?;
     let took = seen_at("state transfer complete").await? - started;
+    let relayed = wan.relay.bytes_to(ids[1]) - relayed;
+    ensure!(relayed > (files * FILE_BYTES / 2) as u64, "the transfer has bypassed the relay");
     let rate = (files * FILE_BYTES) as f64 / took.as_secs_f64();
     let detail = format!("{:.1} MB/s of a link with 200 Mbit/s", rate / MB as f64);
     report_target(
