@@ -24,6 +24,9 @@ use self::gap::GapDetector;
 const SECOND_US: u64 = 1_000_000;
 /// The fewest clocks among which a wrong one can be identified.
 const CLOCKS_MIN: usize = 3;
+/// A smaller offset from the median is not restored. A time service corrects such errors in steps that are not noticed as
+/// jumps, and the offset would then put the clock wrong by as much.
+const RESTORED_OFFSET_S_MIN: u64 = 10;
 
 /// A host's clocks. This is the only way in which the time reaches the step machines.
 pub trait TimeSource: fmt::Debug + Send + Sync {
@@ -112,7 +115,7 @@ impl Clock {
     /// Restores the median from an earlier run. It is discarded if log time is later, which means that the host
     /// clock has been set since.
     pub fn restore_median(&self, ahead_s: i64) {
-        if ahead_s == 0 {
+        if ahead_s.unsigned_abs() < RESTORED_OFFSET_S_MIN {
             return;
         }
         let median_us =
@@ -254,5 +257,14 @@ mod tests {
             near(restarted(host_us() - SECOND_US), host_us()),
             "the clock was corrected in between"
         );
+    }
+
+    #[test]
+    fn an_offset_of_a_few_seconds_is_not_restored() {
+        for (ahead_s, is_restored) in [(9, false), (-9, false), (10, true), (-10, true)] {
+            let clock = Clock::start();
+            clock.restore_median(ahead_s);
+            assert_eq!(clock.inner().is_restored, is_restored, "{ahead_s}");
+        }
     }
 }
