@@ -1,8 +1,9 @@
 //! Fills one node with messages and files of mixed sizes, and counts what it writes to the disk.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     fs,
+    pin::pin,
     time::{Duration, Instant},
 };
 
@@ -14,7 +15,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use harness::{cluster::Cluster, uploader::random_bytes};
 use holdfast_client::{Client, FileContents, Outgoing, Upload};
 use serde_json::json;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::kit::build::Build;
 
@@ -31,6 +32,8 @@ const SCATTERED: usize = 69;
 const TEXT_FILE_BYTES_MAX: u64 = 20 << 20;
 const ERASE_WITHIN: Duration = Duration::from_secs(8);
 const IN_FLIGHT: usize = 64;
+/// A checkpoint is kept for much longer than this.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 struct Store {
     cluster: Cluster,
@@ -100,11 +103,9 @@ impl Store {
         Ok(())
     }
 
-    /// The figures include the checkpoints.
     async fn erase(&mut self, size: &str) -> Result<()> {
         let old = self.short.remove(self.short.len() / 8);
-        let written = self.delete(&[old]).await?;
-        report_target(&format!("{size}: erase a message, MB"), written, AtMost(25.0), "");
+        self.erase_one(&format!("{size}: erase a message, MB"), old, 25.0).await?;
 
         let step = (self.short.len() / SCATTERED).max(1);
         let scattered: Vec<u64> =
@@ -122,8 +123,23 @@ impl Store {
         );
 
         let old = self.with_file.remove(self.with_file.len() / 8);
-        let written = self.delete(&[old]).await?;
-        report_target(&format!("{size}: erase a file, MB"), written, AtMost(80.0), "");
+        self.erase_one(&format!("{size}: erase a file, MB"), old, 80.0).await
+    }
+
+    /// Reports what the erasure of a message writes beside the checkpoints, whose size follows the state.
+    async fn erase_one(&self, name: &str, id: u64, mb_max: f64) -> Result<()> {
+        let (before, ids) = (self.files("checkpoint-")?, [id]);
+        let (mut checkpoints, mut deleting) = (BTreeMap::new(), pin!(self.delete(&ids)));
+        let written = loop {
+            if let Ok(written) = timeout(POLL_INTERVAL, &mut deleting).await {
+                break written?;
+            }
+            checkpoints.extend(self.files("checkpoint-")?);
+        };
+        checkpoints.retain(|name, _| !before.contains_key(name));
+        let mb = checkpoints.values().sum::<u64>() as f64 / MB;
+        let more = format!("and {mb:.1} MB in {} checkpoints", checkpoints.len());
+        report_target(name, written - mb, AtMost(mb_max), &more);
         Ok(())
     }
 
@@ -179,15 +195,23 @@ impl Store {
 
     /// The names of the history files that are longer than this.
     fn history_files(&self, bytes: u64) -> Result<BTreeSet<String>> {
-        let mut names = BTreeSet::new();
+        let files = self.files("history-")?.into_iter();
+        Ok(files.filter(|(_, len)| *len > bytes).map(|(name, _)| name).collect())
+    }
+
+    /// The sizes of the node's files whose names have this prefix.
+    fn files(&self, prefix: &str) -> Result<BTreeMap<String, u64>> {
+        let mut sizes = BTreeMap::new();
         for file in fs::read_dir(self.cluster.node_dir(1).join("data"))? {
             let file = file?;
             let name = file.file_name().to_string_lossy().into_owned();
-            if name.starts_with("history-") && file.metadata().is_ok_and(|it| it.len() > bytes) {
-                names.insert(name);
+            if name.starts_with(prefix)
+                && let Ok(metadata) = file.metadata()
+            {
+                sizes.insert(name, metadata.len());
             }
         }
-        Ok(names)
+        Ok(sizes)
     }
 
     async fn send(&self, bytes: usize) -> Result<u64> {
