@@ -28,6 +28,10 @@ const CLOCKS_MIN: usize = 3;
 /// jumps, and the offset would then put the clock wrong by as much.
 const RESTORED_OFFSET_S_MIN: u64 = 10;
 
+/// Log time may be this far past a restored median: the offset is stored in whole seconds, and log time keeps the
+/// highest median that there has ever been.
+const RESTORED_LAG_US_MAX: u64 = 10 * SECOND_US;
+
 /// A host's clocks. This is the only way in which the time reaches the step machines.
 pub trait TimeSource: fmt::Debug + Send + Sync {
     /// The time since the node started.
@@ -112,7 +116,7 @@ impl Clock {
             .map(|us| us / 1_000_000)
     }
 
-    /// Restores the median from an earlier run. It is discarded if log time is later, which means that the host
+    /// Restores the median from an earlier run. It is discarded if log time is much later, which means that the host
     /// clock has been set since.
     pub fn restore_median(&self, ahead_s: i64) {
         if ahead_s.unsigned_abs() < RESTORED_OFFSET_S_MIN {
@@ -171,10 +175,10 @@ impl Clock {
 }
 
 impl ClockState {
-    /// Discards a median from an earlier run if log time is already past it.
+    /// Discards a median from an earlier run if log time is already far past it.
     fn discard_stale_median(&mut self, source: &dyn TimeSource) {
         let median_us = self.median_ahead_us.and_then(|us| time_at_offset_us(source, us));
-        let latest_us = median_us.map_or(0, |us| us.saturating_add(SECOND_US));
+        let latest_us = median_us.map_or(0, |us| us.saturating_add(RESTORED_LAG_US_MAX));
         if self.is_restored && self.log_time_us > latest_us {
             (self.median_ahead_us, self.is_restored) = (None, false);
         }
@@ -252,7 +256,10 @@ mod tests {
             clock.on_applied(log_time_us);
             clock.now().wall.0
         };
-        assert!(near(restarted(host_us() - 2 * DAY_US), host_us() - 2 * DAY_US));
+        for past_s in [0, 5] {
+            let median_us = host_us() - 2 * DAY_US;
+            assert!(near(restarted(median_us + past_s * SECOND_US), median_us), "{past_s} s");
+        }
         assert!(
             near(restarted(host_us() - SECOND_US), host_us()),
             "the clock was corrected in between"
