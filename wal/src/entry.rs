@@ -34,9 +34,41 @@ pub struct Entry {
     pub payload: Bytes,
 }
 
+/// An [`Entry`] whose payload is borrowed.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[non_exhaustive]
+pub struct EntryRef<'a> {
+    /// Position in the log, from 1.
+    pub index: u64,
+    /// Term of the leader that made it.
+    pub term: u64,
+    /// The kind of payload.
+    pub kind: EntryKind,
+    /// See [`Entry::checksum`].
+    pub checksum: u32,
+    /// The payload, opaque to the log.
+    pub payload: &'a [u8],
+}
+
+impl<'a> From<&'a Entry> for EntryRef<'a> {
+    fn from(entry: &'a Entry) -> Self {
+        let Entry { index, term, kind, checksum, ref payload } = *entry;
+        Self { index, term, kind, checksum, payload }
+    }
+}
+
+impl EntryRef<'_> {
+    /// The entry, with a payload that shares the memory of `buffer`, which contains it.
+    pub(crate) fn to_entry(self, buffer: &Bytes) -> Entry {
+        let Self { index, term, kind, checksum, payload } = self;
+        Entry { index, term, kind, checksum, payload: buffer.slice_ref(payload) }
+    }
+}
+
 impl EntryKind {
     /// The kind with this number, if there is one.
     #[must_use]
+    #[inline]
     pub const fn from_u8(number: u8) -> Option<Self> {
         match number {
             1 => Some(Self::Command),

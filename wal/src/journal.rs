@@ -3,19 +3,19 @@
 use std::{
     hash::{BuildHasher as _, RandomState},
     iter,
-    ops::Range,
+    ops::{ControlFlow, Range},
     path::{Path, PathBuf},
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll},
 };
 
 use bytes::Bytes;
 
 use crate::{
-    Entry, EntryKind, Error, Identity, Io, Log, NotAppended, Options, RealIo, Writer,
+    EntryKind, Error, Identity, Io, Log, NotAppended, Options, Reader, RealIo, Writer,
     format::directory::foreign_file,
+    writer::group_commit::{End, Pushed},
 };
 
 /// A journal has no elections, so all its entries have one term.
@@ -29,8 +29,15 @@ pub struct Journal {
     writer: Writer,
     dir: PathBuf,
     record_bytes_max: usize,
-    /// The last index that is known to be durable. Readers stop there.
-    durable: AtomicU64,
+}
+
+/// A record that was [pushed](Journal::push). Call [`wait`](Self::wait) or `.await` it to learn that the record is
+/// durable. Any async runtime can await it, and dropping it does not cancel the record.
+#[derive(Debug)]
+pub struct Ticket<'a> {
+    journal: &'a Journal,
+    index: u64,
+    pushed: Pushed,
 }
 
 /// An error of a [`Journal`].
@@ -112,7 +119,7 @@ impl Journal {
         }
         recovery.check_whole().map_err(failed)?;
         let writer = Writer::spawn(log, Box::new(drop)).map_err(failed)?;
-        Ok(Self { writer, dir: dir.to_owned(), record_bytes_max, durable: recovery.last.0.into() })
+        Ok(Self { writer, dir: dir.to_owned(), record_bytes_max })
     }
 
     /// Appends a record, and returns its index once it is on disk.
@@ -134,26 +141,48 @@ impl Journal {
     ) -> Result<Range<u64>, JournalError> {
         let payloads: Vec<_> =
             records.into_iter().map(|it| Bytes::copy_from_slice(it.as_ref())).collect();
-        let limit = self.record_bytes_max;
-        if let Some(bytes) = payloads.iter().map(Bytes::len).find(|bytes| *bytes > limit) {
-            return Err(JournalError::TooLarge { bytes, limit });
+        let longest = payloads.iter().map(Bytes::len).max().unwrap_or(0);
+        let last =
+            self.queue(longest, || self.writer.append(TERM, EntryKind::Command, &payloads))?;
+        Ok(last + 1 - payloads.len() as u64..last + 1)
+    }
+
+    /// Queues a record without waiting for the disk. The records that are pushed before the first wait share one sync.
+    /// If nobody waits, they are written within a few milliseconds.
+    ///
+    /// This blocks only while [`Options::queue_bytes_max`] bytes are waiting for the disk.
+    ///
+    /// # Errors
+    /// [`JournalError::TooLarge`], or the error that has stopped the journal.
+    pub fn push(&self, record: impl AsRef<[u8]>) -> Result<Ticket<'_>, JournalError> {
+        let record = record.as_ref();
+        let (index, pushed) = self.queue(record.len(), || self.writer.push(TERM, record))?;
+        Ok(Ticket { journal: self, index, pushed })
+    }
+
+    /// Repeats `attempt` until the queue has space. `bytes` is the size of its longest record.
+    fn queue<T>(
+        &self,
+        bytes: usize,
+        attempt: impl Fn() -> Result<T, NotAppended>,
+    ) -> Result<T, JournalError> {
+        if bytes > self.record_bytes_max {
+            return Err(JournalError::TooLarge { bytes, limit: self.record_bytes_max });
         }
         let failed = |error| JournalError::of(error, &self.dir);
-        let last = loop {
-            match self.writer.append(TERM, EntryKind::Command, &payloads) {
-                Ok(last) => break last,
+        loop {
+            match attempt() {
+                Ok(queued) => return Ok(queued),
                 Err(NotAppended::Busy) => self.writer.purger().settle().map_err(failed)?,
                 Err(NotAppended::Failed(error)) => return Err(failed(error)),
             }
-        };
-        self.durable.fetch_max(last, Ordering::AcqRel);
-        Ok(last + 1 - payloads.len() as u64..last + 1)
+        }
     }
 
     /// The indexes of the records that can be read.
     #[must_use]
     pub fn indexes(&self) -> Range<u64> {
-        self.writer.reader().bounds().0..self.durable.load(Ordering::Acquire) + 1
+        self.writer.reader().bounds().0..self.writer.commit().durable_index() + 1
     }
 
     /// Reads the records from `index` up to the last one that is durable now, each with its index. It ends after an
@@ -167,7 +196,7 @@ impl Journal {
         iter::from_fn(move || {
             let index = next.take().filter(|index| *index != end)?;
             if buffered.len() == 0 {
-                match self.read(index, end) {
+                match self.read(index, end, |reader| reader.read(index, end - 1, READ_BYTES)) {
                     Ok(entries) => buffered = entries.into_iter(),
                     Err(error) => return Some(Err(error)),
                 }
@@ -177,14 +206,40 @@ impl Journal {
         })
     }
 
-    fn read(&self, index: u64, end: u64) -> Result<Vec<Entry>, JournalError> {
-        match (1..end)
-            .contains(&index)
-            .then(|| self.writer.reader().read(index, end - 1, READ_BYTES))
-        {
-            None | Some(Err(Error::Purged { .. })) => {
-                Err(JournalError::OutOfRange { index, indexes: self.indexes() })
-            }
+    /// Passes the same records as [`read_from`](Self::read_from) to `visit`. It only lends their bytes, which makes it
+    /// the fastest way to replay a journal.
+    ///
+    /// # Errors
+    /// The first error of `visit` or of the journal.
+    pub fn scan<E: From<JournalError>>(
+        &self,
+        index: u64,
+        mut visit: impl FnMut(u64, &[u8]) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let end = self.indexes().end;
+        if index == end {
+            return Ok(());
+        }
+        let scanned = self.read(index, end, |reader| {
+            reader.scan(index, end - 1, |entry| match visit(entry.index, entry.payload) {
+                Ok(()) => ControlFlow::Continue(()),
+                Err(error) => ControlFlow::Break(error),
+            })
+        })?;
+        scanned.break_value().map_or(Ok(()), Err)
+    }
+
+    /// Calls `read` if `index` is a record before `end`.
+    fn read<T>(
+        &self,
+        index: u64,
+        end: u64,
+        read: impl FnOnce(Reader) -> Result<T, Error>,
+    ) -> Result<T, JournalError> {
+        let out_of_range = |index| JournalError::OutOfRange { index, indexes: self.indexes() };
+        match (1..end).contains(&index).then(|| read(self.writer.reader())) {
+            None => Err(out_of_range(index)),
+            Some(Err(Error::Purged { index, .. })) => Err(out_of_range(index)),
             Some(read) => read.map_err(|error| JournalError::of(error, &self.dir)),
         }
     }
@@ -206,12 +261,49 @@ impl Journal {
     }
 
     /// Records a clean shutdown, which makes the next opening faster and lets it detect corruption of the last
-    /// records. Dropping the journal instead is like a crash: all appended records are already durable.
+    /// records. Dropping the journal instead writes the pushed records, and is otherwise like a crash.
     ///
     /// # Errors
     /// An I/O error, including an earlier one.
-    pub fn close(self) -> Result<(), JournalError> {
-        self.writer.stop().map_err(|error| JournalError::of(error, &self.dir))
+    pub fn close(mut self) -> Result<(), JournalError> {
+        self.writer.end(End::Stop).map_err(|error| JournalError::of(error, &self.dir))
+    }
+}
+
+impl Drop for Journal {
+    fn drop(&mut self) {
+        // There is no caller left to report an error to.
+        drop(self.writer.purger().settle());
+    }
+}
+
+impl Ticket<'_> {
+    /// The record's index. If the record does not become durable, a later run may give the index to another one.
+    #[must_use]
+    pub const fn index(&self) -> u64 {
+        self.index
+    }
+
+    /// Blocks until the record and all earlier ones are durable, and returns its index. If the journal is idle, this
+    /// thread writes and syncs them.
+    ///
+    /// # Errors
+    /// The record may or may not be stored, and the journal must be opened again.
+    pub fn wait(self) -> Result<u64, JournalError> {
+        self.result(self.journal.writer.commit().wait(self.pushed))
+    }
+
+    fn result(&self, outcome: Result<(), Error>) -> Result<u64, JournalError> {
+        outcome.map(|()| self.index).map_err(|error| JournalError::of(error, &self.journal.dir))
+    }
+}
+
+impl Future for Ticket<'_> {
+    type Output = Result<u64, JournalError>;
+
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        let outcome = self.journal.writer.commit().poll(self.pushed, context.waker());
+        outcome.map(|outcome| self.result(outcome))
     }
 }
 

@@ -37,14 +37,14 @@ pub use disk::{
     layer::{FileLayer, IoLayer},
     overlay::{OVERLAY_BYTES_MAX, Overlay},
 };
-pub use entry::{Entry, EntryKind};
+pub use entry::{Entry, EntryKind, EntryRef};
 pub use error::{Damage, Error};
 pub use faulty::{FAULTY_RANGES_MAX, Faulty, FaultyKind, FaultyRange, RepairError};
 pub use format::{footer_check::FooterState, segment::FORMAT_MAJOR as FORMAT_VERSION};
 pub use inspect::{
     ArchiveView, Inspection, SegmentState, SegmentView, SlotFile, SlotState, inspect, verify,
 };
-pub use journal::{Journal, JournalError};
+pub use journal::{Journal, JournalError, Ticket};
 pub use log::{BINDINGS_MAX, Log};
 pub use op::{HardState, Identity, Op, Vote};
 pub use options::{Options, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN};

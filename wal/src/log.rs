@@ -9,22 +9,19 @@
 mod active;
 pub(crate) mod anchor;
 pub(crate) mod maintenance;
+pub(crate) mod pace;
 mod purge;
 mod rebase;
 pub(crate) mod terms;
 mod unrecorded_damage;
 mod written_state;
 
-use std::{
-    collections::VecDeque,
-    io::ErrorKind,
-    path::PathBuf,
-    sync::{Arc, atomic::AtomicBool},
-};
+use std::{collections::VecDeque, io::ErrorKind, path::PathBuf, sync::Arc};
 
 use self::{
     active::{Active, CLEAN_BYTES},
     maintenance::{FooterJob, Spare, SpareJob},
+    pace::Pace,
     unrecorded_damage::Unlisted,
     written_state::Written,
 };
@@ -73,8 +70,10 @@ pub struct Log {
     dropped: VecDeque<u64>,
     /// A job is running on another thread.
     is_job_running: bool,
-    /// Set to cancel the creation of a spare.
-    cancel: Arc<AtomicBool>,
+    /// Paces and cancels the filling of spares.
+    pace: Arc<Pace>,
+    /// Bytes written since the log was opened.
+    written_bytes: u64,
     /// Bytes to write before the next spare is requested.
     spare_wait_bytes: u64,
     /// The state as of the newest batch written.
@@ -134,7 +133,7 @@ impl Log {
         };
         VoteFile::create(io, &state)?;
         let first = Listed { id: 1, capacity: options.small(), epoch: 0, first_seq: 0 };
-        segment::make(io, &identity, &first, &AtomicBool::new(false))?;
+        segment::make(io, &identity, &first, &Pace::default())?;
         // Write the manifest last: it makes the log exist, so everything it lists must be durable first.
         let segments = vec![first];
         let manifest = Manifest {
@@ -216,7 +215,8 @@ impl Log {
             unsealed: unsealed.into_iter().map(Arc::new).collect(),
             dropped,
             is_job_running: false,
-            cancel: Arc::new(AtomicBool::new(false)),
+            pace: Arc::default(),
+            written_bytes: 0,
             spare_wait_bytes: 0,
             durable_seq: written.seq,
             unlisted: must_rotate.then_some(Unlisted { metadata_seq, set_aside }),
@@ -324,9 +324,23 @@ impl Log {
         &self.shared
     }
 
-    /// The flag that cancels the creation of a spare.
-    pub(crate) const fn cancel(&self) -> &Arc<AtomicBool> {
-        &self.cancel
+    pub(crate) const fn pace(&self) -> &Arc<Pace> {
+        &self.pace
+    }
+
+    /// Writes and syncs the queue, and lets the filling of a spare catch up. Returns the newest durable ticket.
+    pub(crate) fn commit(&mut self) -> Result<u64, Error> {
+        let before = self.written_bytes;
+        self.pace.begin_round();
+        self.write()?;
+        let durable = self.sync()?;
+        self.pace.end_round(self.written_bytes - before, !self.ready.is_empty());
+        Ok(durable)
+    }
+
+    /// The index of the last entry that has been written.
+    pub(crate) const fn written_index(&self) -> u64 {
+        self.written.terms.last.0
     }
 
     /// The log's directory, for error messages.
@@ -426,6 +440,7 @@ impl Log {
         segment.file.write_at(bytes, start).map_err(Error::io("write", &segment.path))?;
         active.end = start + size;
         active.is_dirty = true;
+        self.written_bytes += size;
         self.spare_wait_bytes = self.spare_wait_bytes.saturating_sub(size);
         (self.written.seq, self.written.chain) = (fields.seq, crc);
         self.written.epoch = fields.epoch;
@@ -462,8 +477,8 @@ impl Log {
     }
 
     fn make_small_segment(&mut self) -> Spare {
-        // The log waits for this segment, so shutdown does not cancel it.
-        SpareJob { cancel: Arc::default(), ..self.spare_job(self.options.small()) }.run()
+        // The log waits for this segment, so it is neither paced nor cancelled.
+        SpareJob { pace: Arc::default(), ..self.spare_job(self.options.small()) }.run()
     }
 
     /// Whether a checkpoint has ended a segment that was barely used. The next one is then small too: replacing a

@@ -7,15 +7,29 @@
 pub(crate) mod fetch;
 pub(crate) mod pinned;
 pub(crate) mod positions;
+mod scan;
 
-use std::sync::Arc;
+use std::{ops::ControlFlow, sync::Arc};
+
+use bytes::Bytes;
 
 use crate::{
-    Entry, Error, FaultyKind, FaultyRange, RepairError,
-    format::cursor::len_u64,
-    reader::fetch::{Extent, entry_bytes},
+    Entry, EntryRef, Error, FaultyKind, FaultyRange, RepairError,
+    format::{batch::FRAME_HEADER_BYTES, cursor::len_u64},
+    reader::{
+        fetch::{Extent, entry_bytes},
+        scan::Buffer,
+    },
     shared_view::{Plan, Shared},
 };
+
+/// A read of fewer entries or bytes gains nothing from the checksums of whole batches.
+const SCAN_ENTRIES_MIN: u64 = 64;
+const SCAN_BYTES_MIN: usize = 64 * 1024;
+/// A scan locates entries in steps, which limits its memory and its time under the lock.
+const SCAN_STEP_BYTES: usize = 4 << 20;
+/// The bytes that a scan reads entry by entry after a surprise.
+const DETOUR_BYTES: usize = SCAN_BYTES_MIN / 2;
 
 /// Reads entries from any thread. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -50,21 +64,28 @@ impl Reader {
     /// [`Error::Purged`] if `first` was purged, and [`Error::Faulty`] if it is corrupt. Also fails on an I/O error
     /// or if the log is poisoned.
     pub fn read(&self, first: u64, last: u64, bytes_max: usize) -> Result<Vec<Entry>, Error> {
-        let Plan { on_disk, in_memory } = {
-            let view = self.shared.lock();
-            if view.poisoned {
-                return Err(Error::Poisoned);
-            }
-            let (base, _) = view.terms.base;
-            if (1..=base).contains(&first) {
-                return Err(Error::Purged { index: first, first: base + 1 });
-            }
-            view.plan(first, last, bytes_max)
-                .map_err(|range| Error::Faulty { index: first, range })?
-        };
+        let Plan { on_disk, in_memory } = self.plan(first, last, bytes_max)?;
         let mut entries = Vec::new();
         let mut budget = bytes_max;
-        for extent in on_disk {
+        for mut extent in on_disk {
+            if extent.count() >= SCAN_ENTRIES_MIN && budget >= SCAN_BYTES_MIN {
+                let (mut next, bytes_max) = (extent.first(), budget);
+                let mut keep = |entry: EntryRef<'_>, buffer: &Bytes| {
+                    let size = entry.payload.len() + FRAME_HEADER_BYTES;
+                    if size > budget && !entries.is_empty() {
+                        return ControlFlow::Break(());
+                    }
+                    budget = budget.saturating_sub(size);
+                    entries.push(entry.to_entry(buffer));
+                    ControlFlow::Continue(())
+                };
+                if extent.scan(&mut Buffer::default(), bytes_max, &mut next, &mut keep).is_break() {
+                    return Ok(entries);
+                } else if next > extent.run().last {
+                    continue;
+                }
+                extent = extent.after(next - extent.first());
+            }
             let before = entries.len();
             match extent.read(&mut budget, &mut entries) {
                 Ok(true) => {}
@@ -89,6 +110,51 @@ impl Reader {
             entries.push(entry);
         }
         Ok(entries)
+    }
+
+    /// Lends the entries in `first..=last` to `visit` in order, until it breaks or the log ends. This is faster than
+    /// [`Reader::read`], and needs little memory. If the log is truncated meanwhile, the scan may continue with the
+    /// new entries.
+    ///
+    /// # Errors
+    /// As [`Reader::read`], for the first entry that was not visited.
+    pub fn scan<B>(
+        &self,
+        first: u64,
+        last: u64,
+        mut visit: impl FnMut(EntryRef<'_>) -> ControlFlow<B>,
+    ) -> Result<ControlFlow<B>, Error> {
+        let (mut next, mut buffer) = (first, Buffer::default());
+        loop {
+            let Plan { on_disk, mut in_memory } = self.plan(next, last, SCAN_STEP_BYTES)?;
+            if let Some(extent) = on_disk.first() {
+                let flow =
+                    extent.scan(&mut buffer, usize::MAX, &mut next, &mut |entry, _| visit(entry));
+                if flow.is_break() {
+                    return Ok(flow);
+                } else if next > extent.run().last {
+                    continue;
+                }
+                in_memory = self.read(next, last, DETOUR_BYTES)?;
+            }
+            let flow = in_memory.iter().map(EntryRef::from).try_for_each(&mut visit);
+            if flow.is_break() || in_memory.is_empty() {
+                return Ok(flow);
+            }
+            next += len_u64(in_memory.len());
+        }
+    }
+
+    fn plan(&self, first: u64, last: u64, bytes_max: usize) -> Result<Plan, Error> {
+        let view = self.shared.lock();
+        if view.poisoned {
+            return Err(Error::Poisoned);
+        }
+        let (base, _) = view.terms.base;
+        if (1..=base).contains(&first) {
+            return Err(Error::Purged { index: first, first: base + 1 });
+        }
+        view.plan(first, last, bytes_max).map_err(|range| Error::Faulty { index: first, range })
     }
 
     /// Marks an entry of `extent` as faulty. `done` is the number of entries read before it.

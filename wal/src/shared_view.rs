@@ -420,15 +420,22 @@ impl View {
         self.round
     }
 
+    /// The round to which an operation belongs that is queued now.
+    pub(crate) const fn next_round(&self) -> u32 {
+        self.round.wrapping_add(1)
+    }
+
     /// Starts a round with everything queued, and returns the number of operations.
     pub(crate) fn begin_round(&mut self) -> usize {
-        self.round = self.round.wrapping_add(1);
+        self.round = self.next_round();
         self.pending.len()
     }
 
     /// Whether the writer thread has work.
     pub(crate) fn has_work(&self) -> bool {
-        !self.pending.is_empty() || self.signals.end.is_some() || !self.signals.tasks.is_empty()
+        (!self.pending.is_empty() && !self.signals.is_deferred)
+            || self.signals.end.is_some()
+            || !self.signals.tasks.is_empty()
     }
 
     pub(crate) const fn pending_bytes(&self) -> usize {
@@ -553,8 +560,14 @@ impl View {
         if last >= tail_first {
             let skipped = to_usize(first.max(tail_first) - tail_first);
             let wanted = to_usize(last - first.max(tail_first) + 1);
-            let cached = self.tail.range(skipped..).take(wanted);
-            plan.in_memory.extend(cached.map(|cached| cached.entry.clone()));
+            let mut bytes = 0;
+            for Cached { entry, .. } in self.tail.range(skipped..).take(wanted) {
+                plan.in_memory.push(entry.clone());
+                bytes += entry_bytes(entry);
+                if bytes >= bytes_max {
+                    break;
+                }
+            }
         }
         Ok(plan)
     }

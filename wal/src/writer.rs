@@ -1,7 +1,7 @@
 //! Thread-safe front end of the log, with asynchronous submits and blocking appends.
 //!
 //! Invariants:
-//! - no timer decides when to write;
+//! - no timer delays a write that somebody waits for;
 //! - the queue is limited in bytes, and callers never block on it;
 //! - spares and footers are made on a separate thread, and only the thread that currently writes the log installs
 //!   them.
@@ -11,9 +11,9 @@
 pub(crate) mod group_commit;
 
 use std::{
+    iter,
     sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
+        Arc, MutexGuard,
         mpsc::{Receiver, sync_channel},
     },
     thread::{self, JoinHandle},
@@ -24,9 +24,9 @@ use bytes::Bytes;
 use crate::{
     Entry, EntryKind, Error, Log, Op, Reader,
     format::batch::{FRAME_HEADER_BYTES, frame_bytes},
-    log::maintenance::Job,
+    log::{maintenance::Job, pace::Pace},
     shared_view::{Shared, View},
-    writer::group_commit::{Commit, End, Purge},
+    writer::group_commit::{Commit, End, Purge, Pushed},
 };
 
 /// Called with the newest durable ticket after each sync, and once with the error that stops the log. It runs on
@@ -55,7 +55,7 @@ pub enum NotAppended {
 pub struct Writer {
     commit: Arc<Commit>,
     queue_bytes_max: usize,
-    cancel: Arc<AtomicBool>,
+    pace: Arc<Pace>,
     thread: Option<JoinHandle<Result<(), Error>>>,
 }
 
@@ -65,7 +65,7 @@ impl Writer {
     /// # Errors
     /// If no thread can be started.
     pub fn spawn(log: Log, on_durable: OnDurable) -> Result<Self, Error> {
-        let cancel = Arc::clone(log.cancel());
+        let pace = Arc::clone(log.pace());
         let queue_bytes_max = log.options().queue_bytes_max;
         let path = log.path();
         let failed = Error::io("start a thread for", &path);
@@ -88,7 +88,7 @@ impl Writer {
             };
             thread::Builder::new().name("wal-write".to_owned()).spawn(run).map_err(&failed)?
         };
-        Ok(Self { commit, queue_bytes_max, cancel, thread: Some(thread) })
+        Ok(Self { commit, queue_bytes_max, pace, thread: Some(thread) })
     }
 
     /// Queues `op` without blocking. Readers see its entries immediately. Tickets are consecutive; one rejected
@@ -106,6 +106,7 @@ impl Writer {
         }
         let is_awake = view.signals.is_turn_taken || view.has_work();
         view.stage(ticket, op);
+        view.signals.is_deferred = false;
         drop(view);
         if !is_awake {
             self.commit.shared.changed.notify_one();
@@ -129,13 +130,7 @@ impl Writer {
         payloads: &[Bytes],
     ) -> Result<u64, NotAppended> {
         let size = payloads.iter().map(|payload| frame_bytes(payload.len())).sum();
-        let mut view = self.commit.shared.lock();
-        if view.poisoned {
-            return Err(view.failure().into());
-        }
-        if !self.has_space(&view, size) {
-            return Err(NotAppended::Busy);
-        }
+        let mut view = self.lock_with_space(size)?;
         let ticket = view.last_ticket() + 1;
         let mut last = view.terms.last.0;
         view.stage_entries(
@@ -145,8 +140,40 @@ impl Writer {
                 Entry::new(last, term, kind, payload.clone())
             }),
         );
-        self.commit.complete(view, ticket)?;
+        let round = view.next_round();
+        self.commit.complete(view, Pushed { ticket, round })?;
         Ok(last)
+    }
+
+    /// Queues a command like [`append`](Self::append), but leaves the write to the first thread or task that waits
+    /// for it. Returns the entry's index as well.
+    pub(crate) fn push(&self, term: u64, payload: &[u8]) -> Result<(u64, Pushed), NotAppended> {
+        let payload = Bytes::copy_from_slice(payload);
+        let mut view = self.lock_with_space(frame_bytes(payload.len()))?;
+        let (index, ticket) = (view.terms.last.0 + 1, view.last_ticket() + 1);
+        let pushed = Pushed { ticket, round: view.next_round() };
+        view.signals.is_deferred |= view.pending_count() == 0;
+        view.stage_entries(
+            ticket,
+            iter::once(Entry::new(index, term, EntryKind::Command, payload)),
+        );
+        if !std::mem::replace(&mut view.signals.is_watching, true) {
+            drop(view);
+            self.commit.shared.changed.notify_one();
+        }
+        Ok((index, pushed))
+    }
+
+    pub(crate) fn commit(&self) -> &Commit {
+        &self.commit
+    }
+
+    fn lock_with_space(&self, size: usize) -> Result<MutexGuard<'_, View>, NotAppended> {
+        let view = self.commit.shared.lock();
+        if view.poisoned {
+            return Err(view.failure().into());
+        }
+        if self.has_space(&view, size) { Ok(view) } else { Err(NotAppended::Busy) }
     }
 
     /// Returns a handle for purging the log from another thread.
@@ -187,10 +214,10 @@ impl Writer {
         self.end(End::Stop)
     }
 
-    fn end(&mut self, end: End) -> Result<(), Error> {
+    pub(crate) fn end(&mut self, end: End) -> Result<(), Error> {
         let Some(thread) = self.thread.take() else { return Ok(()) };
         self.commit.shared.lock().signals.end = Some(end);
-        self.cancel.store(true, Ordering::Relaxed);
+        self.pace.cancel();
         self.commit.shared.changed.notify_one();
         // A panic of the thread was reported as an error already.
         let ended = thread.join().unwrap_or(Err(Error::Poisoned));

@@ -9,8 +9,10 @@ use std::{
     env, fs,
     io::{BufRead as _, BufReader, Write as _},
     path::Path,
+    pin::Pin,
     process::{Command, Stdio},
     sync::Arc,
+    task::{Context, Poll, Waker},
     thread,
 };
 
@@ -53,6 +55,44 @@ fn records_of_many_threads_are_recovered_at_their_indexes() {
     assert_eq!(journal.indexes(), first..801);
     assert!(journal.read_from(first).map(Result::unwrap).eq(written.split_off(&first)));
     assert!(matches!(journal.read_from(1).next(), Some(Err(JournalError::OutOfRange { .. }))));
+}
+
+#[test]
+fn pushed_records_are_kept_whether_or_not_they_are_waited_for() {
+    let dir = tempfile::tempdir().unwrap();
+    let journal = open(dir.path()).unwrap();
+    let record = |index: u64| format!("{index:300}");
+    // These overflow the queue many times.
+    let mut tickets: Vec<_> = (1..=900).map(|it| journal.push(record(it)).unwrap()).collect();
+    let mut last = tickets.pop().unwrap();
+    assert_eq!((last.index(), tickets.pop().unwrap().wait().unwrap()), (900, 899));
+    let awaited = loop {
+        match Pin::new(&mut last).poll(&mut Context::from_waker(Waker::noop())) {
+            Poll::Ready(index) => break index.unwrap(),
+            Poll::Pending => thread::yield_now(),
+        }
+    };
+    assert_eq!((awaited, journal.indexes()), (900, 1..901));
+    let too_large = journal.push([0; RECORD_BYTES_MAX + 1]);
+    assert!(matches!(too_large, Err(JournalError::TooLarge { .. })));
+    journal.push(record(901)).unwrap();
+    drop(journal);
+
+    let (journal, mut next) = (open(dir.path()).unwrap(), 5);
+    let mut visit = |index, bytes: &[u8]| {
+        assert_eq!((index, bytes), (next, record(next).as_bytes()));
+        next += 1;
+        Ok::<_, JournalError>(())
+    };
+    journal.scan(5, &mut visit).unwrap();
+    journal.scan(902, &mut visit).unwrap();
+    journal.drop_before(900).unwrap();
+    for index in [0, 1, 903] {
+        assert!(matches!(journal.scan(index, &mut visit), Err(JournalError::OutOfRange { .. })));
+    }
+    assert_eq!(next, 902);
+    let refused = journal.scan(900, |_, _| Err(Box::<dyn std::error::Error>::from("refused")));
+    assert_eq!(refused.unwrap_err().to_string(), "refused");
 }
 
 #[test]

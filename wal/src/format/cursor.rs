@@ -21,6 +21,7 @@ impl<'a> Cursor<'a> {
         Some(taken)
     }
 
+    #[inline]
     pub(crate) fn array<const N: usize>(&mut self) -> Option<[u8; N]> {
         let (taken, rest) = self.rest.split_first_chunk()?;
         self.rest = rest;
@@ -35,10 +36,12 @@ impl<'a> Cursor<'a> {
         self.array().map(u16::from_le_bytes)
     }
 
+    #[inline]
     pub(crate) fn u32(&mut self) -> Option<u32> {
         self.array().map(u32::from_le_bytes)
     }
 
+    #[inline]
     pub(crate) fn u64(&mut self) -> Option<u64> {
         self.array().map(u64::from_le_bytes)
     }
@@ -84,6 +87,7 @@ pub(crate) const fn len_u64(len: usize) -> u64 {
 ///
 /// # Panics
 /// On a machine that cannot address a segment.
+#[inline]
 pub(crate) fn to_usize(len: u64) -> usize {
     usize::try_from(len).expect("a segment fits the address space")
 }

@@ -38,6 +38,7 @@ use crate::{
         seal_footer::{Area, Trailer},
         sparse_index::SparseIndex,
     },
+    log::pace::{Pace, STEP_BYTES_MAX},
 };
 
 /// Size of the header block; batches begin here.
@@ -51,9 +52,8 @@ pub const FORMAT_MAJOR: u16 = 1;
 const FORMAT_MINOR: u16 = 0;
 /// IEEE CRC-32.
 const CHECKSUM_KIND: u32 = 1;
-/// Zeros are written and synced in steps of this size, so that little is dirty at any time.
-const ZERO_STEP_BYTES: u64 = 1024 * 1024;
-const ZERO_SYNC_BYTES: u64 = 4 * ZERO_STEP_BYTES;
+/// Zeros are synced after this many bytes, so that little is dirty at any time.
+const ZERO_SYNC_BYTES: u64 = 4 * 1024 * 1024;
 
 /// The footer area is a multiple of this many bytes.
 const FOOTER_ALIGN: u64 = 4096;
@@ -107,13 +107,13 @@ pub(crate) fn make(
     io: &dyn Io,
     identity: &Identity,
     listed: &Listed,
-    cancel: &AtomicBool,
+    pace: &Pace,
 ) -> Result<Option<Segment>, Error> {
     let name = name_of(listed.id);
     let path = io.path(&name);
     let file = io.create(&name).map_err(Error::io("create", &path))?;
     file.write_directly(true);
-    let filled = fill(&*file, &encode_header(identity, listed), listed.capacity, cancel);
+    let filled = fill(&*file, &encode_header(identity, listed), listed.capacity, pace);
     if !filled.map_err(Error::io("prepare", &path))? {
         return Ok(None);
     }
@@ -185,20 +185,14 @@ pub(crate) fn remove(io: &dyn Io, id: u64) -> Result<(), Error> {
     io.sync_dir().map_err(Error::io("sync the directory of", &path))
 }
 
-fn fill(
-    file: &dyn File,
-    header: &[u8],
-    capacity: u64,
-    cancel: &AtomicBool,
-) -> std::io::Result<bool> {
-    let zeros = Aligned::zeros(to_usize(ZERO_STEP_BYTES.min(capacity)));
+fn fill(file: &dyn File, header: &[u8], capacity: u64, pace: &Pace) -> std::io::Result<bool> {
+    let zeros = Aligned::zeros(to_usize(STEP_BYTES_MAX.min(capacity)));
     let mut offset = 0;
     let mut unsynced = 0;
+    pace.begin_spare();
     while offset < capacity {
-        if cancel.load(Ordering::Relaxed) {
-            return Ok(false);
-        }
-        let step = capacity.saturating_sub(offset).min(ZERO_STEP_BYTES);
+        let Some(step) = pace.next_step() else { return Ok(false) };
+        let step = capacity.saturating_sub(offset).min(step);
         file.write_at(zeros.as_slice().get(..to_usize(step)).unwrap_or_default(), offset)?;
         offset = offset.saturating_add(step);
         unsynced = step.saturating_add(unsynced);
@@ -300,6 +294,13 @@ impl Segment {
         Ok(())
     }
 
+    /// Trusts the cache below the end of a clean shutdown. The disk has the closing batch, which was written only
+    /// after everything before it had been synced.
+    pub(crate) fn trust_cache_below(&self, end: u64) {
+        let mut unverified = self.unverified.lock().unwrap_or_else(PoisonError::into_inner);
+        *unverified = unverified.split_off(&(end / CACHED_BYTES));
+    }
+
     /// Drops the cached pages of this range that are still unverified.
     pub(crate) fn evict_unverified(&self, range: Range<u64>) -> Result<(), Error> {
         let mut unverified = self.unverified.lock().unwrap_or_else(PoisonError::into_inner);
@@ -327,10 +328,14 @@ impl Segment {
     }
 
     pub(crate) fn read(&self, offset: u64, len: usize) -> Result<Vec<u8>, Error> {
-        self.evict_unverified(offset..offset.saturating_add(len_u64(len)))?;
         let mut bytes = vec![0; len];
-        self.file.read_at(&mut bytes, offset).map_err(Error::io("read", &self.path))?;
+        self.read_into(&mut bytes, offset)?;
         Ok(bytes)
+    }
+
+    pub(crate) fn read_into(&self, buffer: &mut [u8], offset: u64) -> Result<(), Error> {
+        self.evict_unverified(offset..offset.saturating_add(len_u64(buffer.len())))?;
+        self.file.read_at(buffer, offset).map_err(Error::io("read", &self.path))
     }
 
     /// Reads bytes, through a memory map if the segment is sealed.

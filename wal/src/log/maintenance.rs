@@ -6,9 +6,9 @@
 //!   that;
 //! - any job can be abandoned without data loss.
 
-use std::sync::{Arc, atomic::AtomicBool};
+use std::sync::Arc;
 
-use super::{Active, Log, SPARE_RETRY_BYTES};
+use super::{Active, Log, SPARE_RETRY_BYTES, pace::Pace};
 use crate::{
     Error, Identity, Io, Lock,
     format::{
@@ -56,7 +56,7 @@ pub(crate) struct SpareJob {
     pub(crate) io: Arc<dyn Io>,
     pub(crate) identity: Identity,
     pub(crate) listed: Listed,
-    pub(crate) cancel: Arc<AtomicBool>,
+    pub(crate) pace: Arc<Pace>,
     /// The log's lock: the job may outlive the log, and the next process would reuse the segment number.
     pub(crate) lock: Arc<dyn Lock>,
 }
@@ -194,7 +194,7 @@ impl Log {
             io: Arc::clone(&self.io),
             identity: self.manifest.identity,
             listed,
-            cancel: Arc::clone(&self.cancel),
+            pace: Arc::clone(&self.pace),
             lock: Arc::clone(&self.lock),
         }
     }
@@ -230,7 +230,7 @@ impl Job {
 
 impl SpareJob {
     pub(crate) fn run(self) -> Spare {
-        let made = segment::make(&*self.io, &self.identity, &self.listed, &self.cancel);
+        let made = segment::make(&*self.io, &self.identity, &self.listed, &self.pace);
         if !matches!(made, Ok(Some(_))) {
             segment::remove_partial(&*self.io, self.listed.id);
         }

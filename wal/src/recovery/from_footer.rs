@@ -170,6 +170,8 @@ impl Footer {
         replay.footer_data = footer_data;
         if is_full {
             segment.seal(Some(trailer));
+        } else {
+            segment.trust_cache_below(summary.end);
         }
         Some(summary.end)
     }

@@ -21,7 +21,7 @@ use crate::{Busy, EntryKind, Error, Io, Log, NotAppended, Options, Writer};
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A log in this directory with one entry, so that its first segment is in use.
-fn begun(io: &Arc<SyncHook>, options: &Options) -> Log {
+pub(super) fn begun(io: &Arc<SyncHook>, options: &Options) -> Log {
     let io: Arc<dyn Io> = Arc::<SyncHook>::clone(io);
     Log::create(&io, IDENTITY, options).unwrap();
     let (mut log, _) = Log::open(io, options.clone()).unwrap();
@@ -32,7 +32,7 @@ fn begun(io: &Arc<SyncHook>, options: &Options) -> Log {
 }
 
 /// Options for one large segment without spares.
-fn one_segment() -> Options {
+pub(super) fn one_segment() -> Options {
     let bytes = 1 << 20;
     Options { segment_bytes: bytes, small_segment_bytes: bytes, spare_segments: 0, ..small() }
 }
@@ -42,7 +42,7 @@ fn payload(writer: u64, number: u64) -> Bytes {
 }
 
 /// Runs `work` on `count` threads and returns the results in any order.
-fn on_threads<T: Send + 'static>(
+pub(super) fn on_threads<T: Send + 'static>(
     count: u64,
     work: impl Fn(u64) -> T + Clone + Send + 'static,
 ) -> Vec<T> {

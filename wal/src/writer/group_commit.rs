@@ -10,16 +10,21 @@
 //! - an appender that finds the log idle takes the turn itself; operations queued meanwhile go to the writer
 //!   thread;
 //! - no wakeup is lost: an operation belongs to the next round to start, whose end wakes all its waiters, and a
-//!   failure wakes all waiters.
+//!   failure wakes all waiters;
+//! - a push starts no round, so that one sync covers all that a caller pushes before it waits. The writer thread
+//!   writes what is still queued after a whole [`PUSH_DELAY`].
 
 use std::{
+    collections::BTreeMap,
     fmt,
     sync::{
         Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering},
         mpsc::SyncSender,
     },
+    task::{Poll, Waker},
     thread,
+    time::Duration,
 };
 
 use crate::{
@@ -29,6 +34,17 @@ use crate::{
     shared_view::{Shared, View},
 };
 
+/// The interval at which the writer thread looks for pushed entries that nobody waits for.
+const PUSH_DELAY: Duration = Duration::from_millis(2);
+
+/// A queued operation that can be waited for.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Pushed {
+    pub(crate) ticket: u64,
+    /// The round that makes it durable.
+    pub(crate) round: u32,
+}
+
 /// Control state for the writer thread, including whether the turn is taken.
 #[derive(Debug, Default)]
 pub(crate) struct Signals {
@@ -37,6 +53,12 @@ pub(crate) struct Signals {
     pub(crate) is_turn_taken: bool,
     /// Number of waiters for even and for odd rounds.
     pub(crate) waiting: [u32; 2],
+    /// The tasks that wait, by ticket.
+    wakers: BTreeMap<u64, Waker>,
+    /// Everything in the queue was pushed, and nobody waits for it yet.
+    pub(crate) is_deferred: bool,
+    /// The writer thread looks at the queue every [`PUSH_DELAY`], so a push need not wake it.
+    pub(crate) is_watching: bool,
 }
 
 /// Work to do after the next round.
@@ -88,18 +110,61 @@ struct Engine {
 impl Commit {
     pub(crate) fn new(log: Log, on_durable: OnDurable, jobs: SyncSender<Job>) -> Self {
         let shared = Arc::clone(log.shared());
+        let waiters = Waiters { durable_index: log.written_index().into(), ..Waiters::default() };
         let mut engine = Engine { log: Some(log), on_durable, notified: 0, jobs };
         engine.schedule_maintenance();
-        Self { shared, engine: Mutex::new(Some(engine)), waiters: Waiters::default() }
+        Self { shared, engine: Mutex::new(Some(engine)), waiters }
     }
 
-    /// Waits until `ticket`, queued under this lock, is durable. Runs the round itself if the log is idle.
+    /// The index of the last durable entry.
+    pub(crate) fn durable_index(&self) -> u64 {
+        self.waiters.durable_index.load(Ordering::Acquire)
+    }
+
+    /// Waits until the operation is durable. Runs its round if the log is idle.
+    pub(crate) fn wait(&self, pushed: Pushed) -> Result<(), Error> {
+        if self.waiters.is_durable(pushed.ticket) {
+            return Ok(());
+        }
+        let view = self.shared.lock();
+        self.outcome(&view, pushed).unwrap_or_else(|| self.complete(view, pushed))
+    }
+
+    /// Like [`wait`](Self::wait), but leaves the round to the writer thread, and wakes the task at its end.
+    pub(crate) fn poll(&self, pushed: Pushed, waker: &Waker) -> Poll<Result<(), Error>> {
+        if self.waiters.is_durable(pushed.ticket) {
+            return Poll::Ready(Ok(()));
+        }
+        let mut view = self.shared.lock();
+        if let Some(outcome) = self.outcome(&view, pushed) {
+            return Poll::Ready(outcome);
+        }
+        let replaced = view.signals.wakers.insert(pushed.ticket, waker.clone());
+        let is_awake = view.signals.is_turn_taken || view.has_work();
+        view.signals.is_deferred &= pushed.round != view.next_round();
+        // Dropping a waker may drop its task, which may use the log.
+        drop((view, replaced));
+        if !is_awake {
+            self.shared.changed.notify_one();
+        }
+        Poll::Pending
+    }
+
+    /// The result of an operation whose round has ended. Without one, the round ends after this lock is released.
+    fn outcome(&self, view: &View, pushed: Pushed) -> Option<Result<(), Error>> {
+        if self.waiters.is_durable(pushed.ticket) {
+            return Some(Ok(()));
+        }
+        view.poisoned.then(|| Err(view.failure()))
+    }
+
+    /// Waits for an operation whose round has not ended. Runs the round itself if the log is idle.
     pub(crate) fn complete(
         &self,
         mut view: MutexGuard<'_, View>,
-        ticket: u64,
+        Pushed { ticket, round }: Pushed,
     ) -> Result<(), Error> {
-        let round = view.round() + 1;
+        view.signals.is_deferred &= round != view.next_round();
         let done = if view.signals.is_turn_taken {
             *view.signals.waiting_for(round) += 1;
             drop(view);
@@ -143,13 +208,28 @@ impl Commit {
         while !view.poisoned && !(view.has_work() && (has_turn || !view.signals.is_turn_taken)) {
             view.signals.is_turn_taken &= !has_turn;
             has_turn = false;
-            view = self.shared.wait(view);
+            view = self.sleep(view);
         }
         if view.poisoned {
             return Err(Error::Poisoned);
         }
         view.signals.is_turn_taken = true;
         Ok((view.signals.end, std::mem::take(&mut view.signals.tasks)))
+    }
+
+    /// Sleeps until there may be work. The timer runs only while entries are being pushed.
+    fn sleep<'a>(&self, view: MutexGuard<'a, View>) -> MutexGuard<'a, View> {
+        if !view.signals.is_watching {
+            return self.shared.wait(view);
+        }
+        let (round, was_queued) = (view.round(), view.pending_count() > 0);
+        let waited = self.shared.changed.wait_timeout(view, PUSH_DELAY);
+        let (mut view, _) = waited.unwrap_or_else(PoisonError::into_inner);
+        if view.round() == round {
+            view.signals.is_deferred &= !was_queued;
+            view.signals.is_watching = view.pending_count() > 0;
+        }
+        view
     }
 
     fn close(&self) -> Result<(), Error> {
@@ -160,10 +240,10 @@ impl Commit {
     /// Makes the queue durable, then runs `tasks`.
     fn round(&self, engine: &mut Engine, tasks: Tasks) -> Result<(), Error> {
         let log = engine.log.as_mut().expect("the log is open until shutdown");
-        log.write()?;
-        let durable = log.sync()?;
+        let durable = log.commit()?;
         if durable > engine.notified {
             engine.notified = durable;
+            self.waiters.durable_index.store(log.written_index(), Ordering::Release);
             self.waiters.durable.store(durable, Ordering::Release);
             (engine.on_durable)(Ok(durable));
         }
@@ -205,10 +285,14 @@ impl Commit {
         let waiting = std::mem::take(view.signals.waiting_for(round));
         let is_more = view.has_work();
         view.signals.is_turn_taken = is_more && keep;
+        let later =
+            view.signals.wakers.split_off(&(self.waiters.durable.load(Ordering::Acquire) + 1));
+        let wakers = std::mem::replace(&mut view.signals.wakers, later);
         drop(view);
         if waiting > 0 {
             self.waiters.open(round);
         }
+        wakers.into_values().for_each(Waker::wake);
         is_more
     }
 }
@@ -244,8 +328,12 @@ struct Turn<'a> {
 
 impl Turn<'_> {
     fn fail(&mut self, error: Error) {
-        self.commit.shared.lock().fail(&error);
+        let mut view = self.commit.shared.lock();
+        view.fail(&error);
+        let wakers = std::mem::take(&mut view.signals.wakers);
+        drop(view);
         self.commit.waiters.fail();
+        wakers.into_values().for_each(Waker::wake);
         self.commit.shared.changed.notify_one();
         (self.engine.on_durable)(Err(error));
     }
@@ -265,12 +353,17 @@ impl Drop for Turn<'_> {
 struct Waiters {
     /// The newest durable ticket.
     durable: AtomicU64,
+    durable_index: AtomicU64,
     failed: AtomicBool,
     /// Two counters, for even and for odd rounds: each changes when such a round ends.
     ends: [AtomicU32; 2],
 }
 
 impl Waiters {
+    fn is_durable(&self, ticket: u64) -> bool {
+        self.durable.load(Ordering::Acquire) >= ticket
+    }
+
     const fn end_of(&self, round: u32) -> &AtomicU32 {
         let [even, odd] = &self.ends;
         if round.is_multiple_of(2) { even } else { odd }
@@ -283,7 +376,7 @@ impl Waiters {
             // Read the counter before the ticket: a round that ends later changes the counter, so the wait returns
             // at once.
             let seen = end.load(Ordering::Acquire);
-            if self.durable.load(Ordering::Acquire) >= ticket {
+            if self.is_durable(ticket) {
                 return true;
             }
             if self.failed.load(Ordering::Acquire) {
