@@ -20,7 +20,7 @@ use quinn::{
     crypto::rustls::{QuicClientConfig, QuicServerConfig},
 };
 use ring::rand::{SecureRandom, SystemRandom};
-use socket2::{Domain, Socket, Type};
+use socket2::{Domain, SockRef, Socket, Type};
 use tracing::{debug, warn};
 
 use super::{
@@ -62,6 +62,9 @@ const STREAMS_MAX: u32 = 4;
 const HALF_OPEN_MAX: usize = 64;
 /// Above this many unauthenticated connections, new ones must validate their address (Retry).
 const HALF_OPEN_RETRY: usize = 16;
+/// The socket's receive buffer. The usual default of 208 KiB is smaller than one append, so bursts would lose
+/// datagrams. Linux silently caps it at `net.core.rmem_max`.
+const RECEIVE_BUFFER_BYTES: usize = 4 * 1024 * 1024;
 /// The total buffer for the first packets of incoming connections.
 const INCOMING_BYTES_MAX: u64 = 1024 * 1024;
 
@@ -83,7 +86,11 @@ pub(super) fn bind(listen: SocketAddr) -> io::Result<Arc<dyn AsyncUdpSocket>> {
     } else {
         UdpSocket::bind(listen)
     };
-    TokioRuntime.wrap_udp_socket(socket?)
+    let socket = socket?;
+    if let Err(error) = SockRef::from(&socket).set_recv_buffer_size(RECEIVE_BUFFER_BYTES) {
+        debug!(%error, "the socket keeps its default receive buffer");
+    }
+    TokioRuntime.wrap_udp_socket(socket)
 }
 
 /// Listens on the socket that `bind` returns.
