@@ -60,7 +60,7 @@ use crate::{
 };
 
 /// Maximum inputs handled between two deadline checks.
-const INPUTS_PER_ITERATION_MAX: usize = 256;
+const INPUTS_PER_ITERATION_MAX: usize = 1_024;
 
 /// The outcome type of a host's state machine.
 pub type OutcomeOf<H> = <<H as Host>::Machine as StateMachine>::Outcome;
@@ -193,10 +193,10 @@ impl<H: Host> Node<H> {
     /// # Errors
     /// The log failed or the core halted. In both cases the node must send nothing more.
     pub fn step(&mut self) -> Result<Flow, CoreError> {
-        self.drain()?;
+        let is_drained = self.drain()?;
         let now = self.shared.clock.monotonic();
         if !self.is_stopping {
-            self.finish_iteration(now)?;
+            self.finish_iteration(now, is_drained)?;
         }
         if self.is_stopping {
             Ok(Flow::Stop)
@@ -294,7 +294,7 @@ impl<H: Host> Node<H> {
     }
 
     /// Processes the collected inputs, and those whose wait is over.
-    fn finish_iteration(&mut self, now: Micros) -> Result<(), CoreError> {
+    fn finish_iteration(&mut self, now: Micros, mut is_drained: bool) -> Result<(), CoreError> {
         // Check the deadline last, so that a stalled node does not time out on peers whose messages are still
         // queued.
         if now >= self.replica.deadline() {
@@ -305,13 +305,14 @@ impl<H: Host> Node<H> {
         self.process_inputs()?;
         if self.gather.is_due(now, self.view.commit) {
             self.gather.release(&mut self.inputs);
-            self.drain()?;
+            is_drained = self.drain()?;
             if self.is_stopping {
                 return Ok(());
             }
             self.process_inputs()?;
         }
-        if self.load.is_high() {
+        // A full round gains nothing by waiting, so the next one follows at once.
+        if self.load.is_high() && is_drained {
             self.gather.start(now, self.view.commit);
         }
         while let Some((to, notification)) = self.commit_notifier.due(now) {
@@ -320,11 +321,11 @@ impl<H: Host> Node<H> {
         Ok(())
     }
 
-    /// Handles the events that wait in the host's queues.
-    fn drain(&mut self) -> Result<(), CoreError> {
+    /// Handles the events that wait in the host's queues. Returns false if the limit has left some there.
+    fn drain(&mut self) -> Result<bool, CoreError> {
         for _ in 0..INPUTS_PER_ITERATION_MAX {
             if self.is_stopping {
-                break;
+                return Ok(true);
             }
             if let Some(ticket) = self.host.poll_durable()? {
                 self.on_durable(ticket);
@@ -332,7 +333,7 @@ impl<H: Host> Node<H> {
             let event = self.host.poll_peer_event();
             let request = if self.takes_requests() { self.host.poll_request() } else { None };
             if event.is_none() && request.is_none() {
-                break;
+                return Ok(true);
             }
             if let Some(event) = event {
                 self.on_peer(event);
@@ -341,7 +342,7 @@ impl<H: Host> Node<H> {
                 self.on_request(request);
             }
         }
-        Ok(())
+        Ok(false)
     }
 
     /// Passes the queued inputs to the core and executes its effects in order.

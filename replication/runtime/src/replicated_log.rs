@@ -119,15 +119,15 @@ impl<S: StateMachine> ReplicatedLog<S> {
         command: Vec<u8>,
         pace: Pace,
     ) -> Result<Submitted<S::Outcome>, ProposeFailure> {
-        let (responder, response) = oneshot::channel();
+        let (responder, mut response) = oneshot::channel();
         let sent =
             self.requests.send(Request::Propose { body: command.into(), responder, pace }).await;
         sent.map_err(|_stopped| ProposeFailure::NotAccepted(ProposeError::Draining))?;
-        tokio::select! {
-            biased;
-            response = response => response.unwrap_or(Err(ProposeFailure::Unknown)),
-            _ = self.stopped() => Err(ProposeFailure::Unknown),
+        // A stopping node drops every responder, except that of a request which entered the queue while it closed.
+        if self.requests.is_closed() {
+            return response.try_recv().unwrap_or(Err(ProposeFailure::Unknown));
         }
+        response.await.unwrap_or(Err(ProposeFailure::Unknown))
     }
 
     /// Returns this node's state once it is recent enough.
