@@ -35,6 +35,9 @@ pub const PAYLOAD_BYTES_MAX: usize = APPEND_BYTES_MAX - ENTRY_OVERHEAD_BYTES;
 /// The maximum size of a command body, which is the payload without the leader's timestamp.
 pub const BODY_BYTES_MAX: usize = PAYLOAD_BYTES_MAX - STAMP_BYTES;
 
+/// The maximum number of commands in one [`Message::ForwardBatch`].
+pub const FORWARD_BATCH_MAX: usize = 1024;
+
 /// The maximum size of a driver report.
 pub const REPORT_BYTES_MAX: usize = 4 * 1024;
 
@@ -57,6 +60,10 @@ pub(crate) const LINEAGE_VERSION: u16 = 4;
 /// The protocol version from which nodes exchange presence packets.
 #[cfg(feature = "quic")]
 pub(crate) const PRESENCE_VERSION: u16 = 5;
+
+/// The protocol version from which nodes forward proposals in batches.
+#[cfg(feature = "quic")]
+pub(crate) const BATCH_VERSION: u16 = 6;
 
 const MAGIC: u8 = 0x48;
 const LENGTH_BYTES: usize = 4;
@@ -103,6 +110,9 @@ impl Packet {
                 | Message::RepairRequest { epoch: Some(_), .. },
             ) => LINEAGE_VERSION,
             Self::Presence(_) => PRESENCE_VERSION,
+            Self::Core(Message::ForwardBatch { .. } | Message::ForwardedBatch { .. }) => {
+                BATCH_VERSION
+            }
             Self::Hello(_)
             | Self::Core(_)
             | Self::Report(_)
@@ -234,6 +244,13 @@ fn check_bounds(packet: &Packet) -> Result<usize, TooLarge> {
         Packet::Core(Message::Forward { body, .. }) => {
             within("body bytes", body.len(), BODY_BYTES_MAX)
         }
+        Packet::Core(Message::ForwardBatch { bodies, .. }) => {
+            within("bodies", bodies.len(), FORWARD_BATCH_MAX)?;
+            within("batch bytes", bytes_of(bodies.iter()), APPEND_BYTES_MAX)
+        }
+        Packet::Core(Message::ForwardedBatch { count, .. }) => {
+            within("proposals", usize::from(*count), FORWARD_BATCH_MAX).map(|_| 0)
+        }
         Packet::Core(Message::Reconfigure { change: Change::Add(member), .. }) => {
             let peer = within("address bytes", member.peer.len(), ADDRESS_BYTES_MAX)?;
             let client = within("address bytes", member.client.len(), ADDRESS_BYTES_MAX)?;
@@ -248,9 +265,7 @@ fn check_bounds(packet: &Packet) -> Result<usize, TooLarge> {
         Packet::Core(Message::Append { entries, .. } | Message::RepairResponse { entries, .. })
         | Packet::TransferResponse(TransferResponse::History { entries, .. }) => {
             within("entries", entries.len(), APPEND_ENTRIES_MAX)?;
-            let bytes = entries.iter().fold(0_usize, |sum, entry| {
-                sum.saturating_add(entry.payload.len()).saturating_add(ENTRY_OVERHEAD_BYTES)
-            });
+            let bytes = bytes_of(entries.iter().map(|entry| &entry.payload));
             within("append bytes", bytes, APPEND_BYTES_MAX)
         }
         Packet::Core(_)
@@ -259,6 +274,12 @@ fn check_bounds(packet: &Packet) -> Result<usize, TooLarge> {
         | Packet::TransferRequest(_)
         | Packet::TransferResponse(TransferResponse::Checkpoint(_)) => Ok(0),
     }
+}
+
+/// An upper bound on the encoded size of a list of entries or commands.
+fn bytes_of<'a>(payloads: impl Iterator<Item = &'a Bytes>) -> usize {
+    let add = |sum: usize, payload: &Bytes| sum.saturating_add(payload.len());
+    payloads.fold(0, |sum, payload| add(sum, payload).saturating_add(ENTRY_OVERHEAD_BYTES))
 }
 
 impl From<TooLarge> for DecodeError {

@@ -8,6 +8,7 @@
 
 use std::collections::BTreeMap;
 
+use bytes::BytesMut;
 use election::{
     Electorate, EntryId, HardState, Index, Micros, NodeId, Random, StoreId, Term, Ticket, VoterId,
 };
@@ -97,6 +98,8 @@ pub(crate) struct Core {
     responses: Vec<(NodeId, Message)>,
     /// The latest local append. While it is the last effect of this batch, new local entries are added to it.
     pub(crate) open_append: Option<OpenAppend>,
+    /// The memory for the payloads of the next commands.
+    payloads: BytesMut,
     read_requests: ReadRequests,
     repair: Repair,
     recovery: RecoveryState,
@@ -216,6 +219,7 @@ impl Core {
             proposals: Proposals::default(),
             responses: Vec::new(),
             open_append: None,
+            payloads: BytesMut::new(),
             read_requests: ReadRequests::default(),
             repair: Repair::default(),
             recovery: RecoveryState::new(last_request_id),

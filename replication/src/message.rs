@@ -87,6 +87,24 @@ pub enum Message {
         /// The command.
         body: Bytes,
     },
+    /// Several proposals forwarded to the leader. The transport sends them one by one to a peer that does not know
+    /// this message.
+    ForwardBatch {
+        /// The request id of the first. Those of the others follow it.
+        id: u64,
+        /// The commands.
+        bodies: Vec<Bytes>,
+    },
+    /// The response to consecutive proposals of a [`Message::ForwardBatch`] that became consecutive entries. One that
+    /// is rejected gets a [`Message::Forwarded`].
+    ForwardedBatch {
+        /// The request id of the first.
+        id: u64,
+        /// The position of its entry in the leader's log.
+        at: EntryId,
+        /// The number of proposals.
+        count: u16,
+    },
     /// A change forwarded to the leader. The response is the same as for [`Message::Forward`].
     Reconfigure {
         /// The request id.
@@ -282,9 +300,17 @@ impl Message {
             Self::Append { .. }
             | Self::Forward { .. }
             | Self::Reconfigure { .. }
+            | Self::ForwardBatch { .. }
+            | Self::ForwardedBatch { .. }
             | Self::Forwarded { .. } => Lane::Log,
             Self::RepairRequest { .. } | Self::RepairResponse { .. } => Lane::Bulk,
         }
+    }
+
+    /// Whether the message forwards proposals to the leader.
+    #[must_use]
+    pub const fn is_forward(&self) -> bool {
+        matches!(self, Self::Forward { .. } | Self::ForwardBatch { .. })
     }
 
     /// Whether the message's term is reachable. Terms increase one at a time, so a larger value is a sender bug,
@@ -307,6 +333,8 @@ impl Message {
             Self::Forward { .. }
             | Self::Reconfigure { .. }
             | Self::Forwarded { .. }
+            | Self::ForwardBatch { .. }
+            | Self::ForwardedBatch { .. }
             | Self::Read { .. }
             | Self::ReadResponse { .. }
             | Self::Drain { .. }
@@ -339,6 +367,7 @@ impl Message {
                     | Self::Behind { .. }
                     | Self::TimeoutNow { .. }
                     | Self::Forwarded { .. }
+                    | Self::ForwardedBatch { .. }
                     | Self::ReadResponse { .. }
                     | Self::RecoveryResponse { .. }
                     | Self::Shrink(ShrinkMessage::Released { .. })

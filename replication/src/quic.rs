@@ -34,6 +34,7 @@ mod endpoint;
 mod error;
 pub mod identity;
 mod lane;
+mod last_append;
 mod link;
 mod peer;
 
@@ -210,7 +211,7 @@ impl Transport {
     /// Sends a packet without blocking. Drops it if there is no connection, the peer's identity is not `to`, or the
     /// lane is full.
     pub fn send(&self, to: VoterId, lane: Lane, packet: Packet) {
-        self.node.send(to, lane, &packet);
+        self.node.send(to, lane, packet);
     }
 
     /// Sends a presence packet on a lane of its own, which has the lowest priority. Drops it if there is no

@@ -12,6 +12,7 @@ mod effects;
 mod feature_levels;
 mod fencing;
 mod forks;
+mod forward_batches;
 mod fuzz;
 mod genesis;
 mod harness;

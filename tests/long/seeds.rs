@@ -33,6 +33,7 @@ const REQUIRED_COUNTERS: &[&str] = &[
     "a request took effect",
     "a retry was answered by the first outcome",
     "a write was forwarded",
+    "writes were forwarded in a batch",
     "a write was rejected",
     "a write was rejected for lack of space",
     "a write had an unknown outcome",

@@ -14,8 +14,8 @@ use wal::{CheckpointId, Entry, EntryKind};
 
 use super::{
     APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, BODY_BYTES_MAX, ENTRY_OVERHEAD_BYTES, FORMAT,
-    FRAME_BYTES_MAX, GENESIS_BYTES_MAX, Hello, MAGIC, PAYLOAD_BYTES_MAX, PRESENCE_BYTES_MAX,
-    Packet, REPORT_BYTES_MAX, TooLarge, decode, encode, split,
+    FORWARD_BATCH_MAX, FRAME_BYTES_MAX, GENESIS_BYTES_MAX, Hello, MAGIC, PAYLOAD_BYTES_MAX,
+    PRESENCE_BYTES_MAX, Packet, REPORT_BYTES_MAX, TooLarge, decode, encode, split,
 };
 use crate::{
     ADDRESS_BYTES_MAX, CONFIG_BYTES_MAX, Change, DecodeError, Fitness, Member, Message,
@@ -42,9 +42,11 @@ fn member(peer: &str, client: &str) -> Member {
     Member { node: NodeId(4), store: None, peer, client }
 }
 
-/// Membership messages with their format 1 encoding.
+/// Forwarded batches and membership messages with their format 1 encoding.
 fn golden_members() -> Vec<(Message, &'static str)> {
     vec![
+        (Message::ForwardBatch { id: 8, bodies: vec!["a".into(), "".into()] }, "01200802016100"),
+        (Message::ForwardedBatch { id: 8, at: ID, count: 300 }, "012108038001ac02"),
         (Message::Forwarded { id: 8, outcome: Err(ProposeError::ConfigPending) }, "010a080106"),
         (Message::Forwarded { id: 8, outcome: Err(ProposeError::AlreadyMember) }, "010a080107"),
         (Message::Forwarded { id: 8, outcome: Err(ProposeError::NotMember) }, "010a080108"),
@@ -305,6 +307,9 @@ fn size_limits_apply_to_encoding_and_decoding() {
     let two =
         |bytes| append(vec![entry(129, b""), Entry::new(130, 3, EntryKind::NoOp, blob(bytes))]);
     let forward = |bytes| Packet::Core(Message::Forward { id: u64::MAX, body: blob(bytes) });
+    let batch = |count, bytes| {
+        Packet::Core(Message::ForwardBatch { id: u64::MAX, bodies: vec![blob(bytes); count] })
+    };
     let address = |bytes| "a".repeat(bytes);
     let add = |peer, client| {
         let change = Change::Add(member(&address(peer), &address(client)));
@@ -325,6 +330,8 @@ fn size_limits_apply_to_encoding_and_decoding() {
         ),
         (many(APPEND_ENTRIES_MAX), many(APPEND_ENTRIES_MAX + 1)),
         (forward(BODY_BYTES_MAX), forward(BODY_BYTES_MAX + 1)),
+        (batch(FORWARD_BATCH_MAX, 0), batch(FORWARD_BATCH_MAX + 1, 0)),
+        (batch(1, PAYLOAD_BYTES_MAX), batch(1, PAYLOAD_BYTES_MAX + 1)),
         (Packet::Report(blob(REPORT_BYTES_MAX)), Packet::Report(blob(REPORT_BYTES_MAX + 1))),
         (Packet::Genesis(blob(GENESIS_BYTES_MAX)), Packet::Genesis(blob(GENESIS_BYTES_MAX + 1))),
         (

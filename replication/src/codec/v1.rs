@@ -204,6 +204,16 @@ pub(super) enum MessageV1<'a> {
     Lineage(LineageReportV1),
     AppendInEpoch(AppendV1<'a>, EpochSpanV1),
     RepairRequestInEpoch(RepairRequestV1, EpochSpanV1),
+    ForwardBatch {
+        id: u64,
+        #[serde(borrow)]
+        bodies: List<Blob<'a>>,
+    },
+    ForwardedBatch {
+        id: u64,
+        at: IdV1,
+        count: u16,
+    },
 }
 
 #[derive(Deserialize, Serialize)]
@@ -352,6 +362,13 @@ impl<'a> From<&'a Message> for MessageV1<'a> {
             }
             Message::Behind { term, base } => Self::Behind { term: term.0, base: base.into() },
             Message::Forward { id, ref body } => Self::Forward { id, body: Blob(body) },
+            Message::ForwardBatch { id, ref bodies } => Self::ForwardBatch {
+                id,
+                bodies: List(bodies.iter().map(|body| Blob(body)).collect()),
+            },
+            Message::ForwardedBatch { id, at, count } => {
+                Self::ForwardedBatch { id, at: at.into(), count }
+            }
             Message::Reconfigure { id, ref change } => {
                 Self::Reconfigure { id, change: change.into() }
             }
@@ -456,6 +473,13 @@ impl MessageV1<'_> {
                 Message::Forward { id, body: body.slice_ref(bytes.0) }
             }
             Self::Forwarded { id, outcome } => Message::Forwarded { id, outcome: outcome.into() },
+            Self::ForwardBatch { id, bodies } => {
+                let bodies = bodies.0.iter().map(|bytes| body.slice_ref(bytes.0)).collect();
+                Message::ForwardBatch { id, bodies }
+            }
+            Self::ForwardedBatch { id, at, count } => {
+                Message::ForwardedBatch { id, at: at.into(), count }
+            }
             Self::Read { id } => Message::Read { id },
             Self::ReadResponse { id, index } => {
                 Message::ReadResponse { id, index: index.map(Index) }

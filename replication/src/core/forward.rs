@@ -3,18 +3,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::{BufMut, Bytes, BytesMut};
-use election::{EntryId, NodeId};
+use election::{EntryId, Index, NodeId};
 use wal::EntryKind;
 
 use super::{Core, proposal::reply};
 use crate::{
-    DiskSpace, ENTRY_OVERHEAD_BYTES, Effects, Message, Mode, Now, Outcome, ProposalId,
-    ProposeError, STAMP_BYTES,
+    DiskSpace, ENTRY_OVERHEAD_BYTES, Effect, Effects, Message, Mode, Now, Outcome, ProposalId,
+    ProposeError, STAMP_BYTES, codec::FORWARD_BATCH_MAX,
 };
 
-/// The number of request ids remembered per link. A forward that this many later ones have overtaken is dropped
-/// without a response, and its client retries.
+/// The number of request ids remembered per link; a batch counts with its first. A forward that this many later ones
+/// have overtaken is dropped without a response, and its client retries.
 const SEEN_MAX: usize = 256;
+/// The commands of one batch take at most this many bytes. The leader can append none before it has received all.
+pub(crate) const BATCH_BYTES_MAX: usize = 64 * 1024;
+/// Consecutive payloads share an allocation of this size, which is freed when the last of them leaves the caches.
+const PAYLOADS_BYTES: usize = 16 * 1024;
 
 /// The origin of a forwarded proposal or membership change.
 #[derive(Clone, Copy, Debug)]
@@ -74,12 +78,86 @@ impl Core {
         } else if let Some(leader) = self.reachable_leader() {
             let request_id = self.next_request_id();
             self.proposals.record_request(now.monotonic, request_id, id, body.len());
-            let message = Message::Forward { id: request_id, body };
-            // A forward promises nothing, so it waits for no fsync, and a slow local disk delays no client.
-            self.send(leader, message, self.tickets.hard_state, effects);
+            if let Some(body) = self.extend_forward(request_id, body, effects) {
+                let message = Message::Forward { id: request_id, body };
+                // A forward promises nothing, so it waits for no fsync, and a slow local disk delays no client.
+                self.send(leader, message, self.tickets.hard_state, effects);
+            }
         } else {
             reply(id, Outcome::NotAccepted(ProposeError::NoLeader), effects);
         }
+    }
+
+    /// Adds a proposal to the previous forward, if that is the last effect and has room. Otherwise returns the body.
+    fn extend_forward(
+        &mut self,
+        request_id: u64,
+        body: Bytes,
+        effects: &mut Effects,
+    ) -> Option<Bytes> {
+        let Some(Effect::Send { message, .. }) = effects.last_mut() else { return Some(body) };
+        let (first, count) = if let Message::Forward { id, .. } = message {
+            (*id, 1)
+        } else if let Message::ForwardBatch { id, bodies } = message {
+            (*id, bodies.len())
+        } else {
+            return Some(body);
+        };
+        let follows = first + count as u64 == request_id && count < FORWARD_BATCH_MAX;
+        if !follows || !self.proposals.join_request(first, body.len(), BATCH_BYTES_MAX) {
+            return Some(body);
+        }
+        if let Message::Forward { body: before, .. } = message {
+            *message =
+                Message::ForwardBatch { id: first, bodies: vec![std::mem::take(before), body] };
+        } else if let Message::ForwardBatch { bodies, .. } = message {
+            bodies.push(body);
+        }
+        None
+    }
+
+    /// Handles proposals forwarded by another node. `from` has the request id of the first.
+    pub(crate) fn on_forward_batch(
+        &mut self,
+        now: Now,
+        from: Origin,
+        bodies: Vec<Bytes>,
+        effects: &mut Effects,
+    ) {
+        if !self.forwards_seen.is_new(from.node, from.request_id) {
+            return;
+        }
+        let before = self.responses.len();
+        for (id, body) in (from.request_id..=u64::MAX).zip(bodies) {
+            let outcome = self.append_command(now, body, effects);
+            let response = match (outcome, self.responses[before..].last_mut()) {
+                (Ok(_), Some((_, Message::ForwardedBatch { count, .. }))) if *count < u16::MAX => {
+                    *count += 1;
+                    continue;
+                }
+                (Ok(at), _) => Message::ForwardedBatch { id, at, count: 1 },
+                (Err(_), _) => Message::Forwarded { id, outcome },
+            };
+            self.responses.push((from.node, response));
+        }
+    }
+
+    /// Handles the leader's response to consecutive proposals.
+    pub(crate) fn on_forwarded_batch(
+        &mut self,
+        now: Now,
+        first_id: u64,
+        at: EntryId,
+        count: u16,
+        effects: &mut Effects,
+    ) {
+        for (request_id, index) in
+            (first_id..=u64::MAX).zip(at.index.0..=u64::MAX).take(count.into())
+        {
+            let at = EntryId { index: Index(index), ..at };
+            self.proposals.on_response(now.monotonic, request_id, Ok(at), effects);
+        }
+        self.proposals.committed(self.commit, &self.log, effects);
     }
 
     /// Handles a proposal forwarded by another node.
@@ -142,10 +220,13 @@ impl Core {
             return Err(ProposeError::Busy);
         }
         let timestamp = self.timestamp(now).ok_or(ProposeError::NoLeader)?;
-        let mut payload = BytesMut::with_capacity(size_bytes);
-        payload.put_u64_le(timestamp);
-        payload.put_slice(&body);
-        Ok(self.append_own(now, EntryKind::Command, payload.freeze(), effects))
+        if self.payloads.capacity() < size_bytes {
+            self.payloads = BytesMut::with_capacity(size_bytes.max(PAYLOADS_BYTES));
+        }
+        self.payloads.put_u64_le(timestamp);
+        self.payloads.put_slice(&body);
+        let payload = self.payloads.split().freeze();
+        Ok(self.append_own(now, EntryKind::Command, payload, effects))
     }
 }
 

@@ -20,6 +20,8 @@ struct Forwarded {
     id: ProposalId,
     since: Micros,
     bytes: usize,
+    /// The bytes that the leader must receive before it can respond: in a batch, the first has those of all.
+    message_bytes: usize,
 }
 
 #[derive(Debug, Default)]
@@ -54,8 +56,16 @@ impl Proposals {
         id: ProposalId,
         bytes: usize,
     ) {
-        self.forwarded.insert(request_id, Forwarded { id, since: now, bytes });
+        self.forwarded
+            .insert(request_id, Forwarded { id, since: now, bytes, message_bytes: bytes });
         self.forwarded_bytes += bytes;
+    }
+
+    /// Adds `bytes` to the message of a request, unless it would exceed `bytes_max`. Returns whether it did.
+    pub(crate) fn join_request(&mut self, request_id: u64, bytes: usize, bytes_max: usize) -> bool {
+        let first = self.forwarded.get_mut(&request_id);
+        let first = first.filter(|first| first.message_bytes + bytes <= bytes_max);
+        first.map(|first| first.message_bytes += bytes).is_some()
     }
 
     pub(crate) fn record_append(&mut self, at: EntryId, id: ProposalId) {
@@ -144,7 +154,8 @@ impl Proposals {
 
     fn forward_deadline(&self, timeout: Micros) -> Option<Micros> {
         let oldest = self.forwarded.values().next()?;
-        let timeout = self.backoff.apply(timeout).plus(TIME_PER_BYTE.times(oldest.bytes as u64));
+        let timeout =
+            self.backoff.apply(timeout).plus(TIME_PER_BYTE.times(oldest.message_bytes as u64));
         Some(oldest.since.max(self.advanced_at).plus(timeout))
     }
 

@@ -7,7 +7,7 @@
 use election::Micros;
 
 use super::Core;
-use crate::Now;
+use crate::{MEMBERS_MAX, Now};
 
 /// The offset of a wall clock from this node's monotonic clock, in microseconds. The local wall clock cannot be the
 /// base, because it may be set between a response and a timestamp.
@@ -39,10 +39,14 @@ impl Core {
     pub(crate) fn timestamp(&self, now: Now) -> Option<u64> {
         let peers = self.lead.iter().flat_map(|lead| &lead.peers);
         let voters = peers.filter(|(node, _)| self.electorate.contains(**node));
-        let mut offsets: Vec<i64> = voters.filter_map(|(_, peer)| peer.wall_offset).collect();
-        if self.electorate.contains(self.me.node) {
-            offsets.push(offset(now.wall, now.monotonic));
+        let own = self.electorate.contains(self.me.node).then(|| offset(now.wall, now.monotonic));
+        // This runs for every proposal, so it allocates nothing.
+        let (mut slots, mut count) = ([0; MEMBERS_MAX], 0);
+        for known in voters.filter_map(|(_, peer)| peer.wall_offset).chain(own) {
+            slots[count] = known;
+            count += 1;
         }
+        let offsets = &mut slots[..count];
         offsets.sort_unstable();
         let majority = self.electorate.voters().len() / 2 + 1;
         let middle = offsets.len().checked_sub(majority)?;

@@ -21,8 +21,8 @@ use crate::codec::{self, Packet};
 /// The per-frame overhead counted against the queue limit.
 const FRAME_OVERHEAD_BYTES: usize = 64;
 
-/// The maximum size of one read from a stream.
-const READ_BYTES: usize = 64 * 1024;
+/// The maximum number of chunks, each from one datagram, that are read from a stream at once.
+const READ_CHUNKS: usize = 16;
 
 /// The frames that wait to be written to one lane.
 #[derive(Debug)]
@@ -103,12 +103,12 @@ impl Reader {
             if let Some(frame) = codec::split(&mut self.buffer)? {
                 return Ok(codec::decode(frame)?);
             }
-            match self.stream.read_chunk(READ_BYTES, true).await? {
-                Some(chunk) => {
-                    self.received.fetch_add(chunk.bytes.len() as u64, Ordering::Relaxed);
-                    self.buffer.extend_from_slice(&chunk.bytes);
-                }
-                None => return Err(LinkError::StreamEnded),
+            let mut chunks = [const { Bytes::new() }; READ_CHUNKS];
+            let count =
+                self.stream.read_chunks(&mut chunks).await?.ok_or(LinkError::StreamEnded)?;
+            for chunk in chunks.iter().take(count) {
+                self.received.fetch_add(chunk.len() as u64, Ordering::Relaxed);
+                self.buffer.extend_from_slice(chunk);
             }
         }
     }

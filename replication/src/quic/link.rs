@@ -26,17 +26,18 @@ use super::{
     error::{CloseCode, LinkError},
     identity::{IdentityError, read_identity},
     lane::{Full, Queue, Reader},
+    last_append::LastAppend,
     peer::{GuestSlot, Node, Peer},
 };
 use crate::{
-    Lane, LinkEvent,
+    Lane, LinkEvent, Message,
     codec::{self, Hello, Packet},
 };
 
 /// The oldest protocol version spoken.
 pub(super) const VERSION_MIN: u16 = 1;
 /// The newest protocol version spoken.
-pub(super) const VERSION_MAX: u16 = codec::PRESENCE_VERSION;
+pub(super) const VERSION_MAX: u16 = codec::BATCH_VERSION;
 
 /// The send queue limit of the presence lane: one packet of the largest size, and the small ones that follow it.
 const PRESENCE_QUEUE_BYTES: usize = codec::PRESENCE_BYTES_MAX + 256 * 1024;
@@ -85,11 +86,16 @@ impl fmt::Debug for Link {
 
 impl Link {
     /// Queues a packet. Closes the connection if the lane is full.
-    pub(super) fn send(&self, lane: Lane, packet: &Packet) {
+    pub(super) fn send(&self, lane: Lane, packet: Packet, last_append: &LastAppend) {
         if packet.version() > self.version {
+            if let Packet::Core(Message::ForwardBatch { id, bodies }) = packet {
+                for (id, body) in (id..).zip(bodies) {
+                    self.send(lane, Packet::Core(Message::Forward { id, body }), last_append);
+                }
+            }
             return;
         }
-        let frame = match codec::encode(packet) {
+        let frame = match last_append.encode(packet) {
             Ok(frame) => frame,
             Err(error) => {
                 tracing::error!(peer = %self.voter, ?lane, %error, "dropped a packet: this is a bug");

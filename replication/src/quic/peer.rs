@@ -32,6 +32,7 @@ use super::{
     dial::keep_dialling,
     error::{CloseCode, LinkError},
     identity::Credentials,
+    last_append::LastAppend,
     link::Link,
 };
 use crate::{Lane, LinkEvent, Message, codec::Packet};
@@ -58,6 +59,7 @@ pub(super) struct Node {
     credentials: RwLock<Arc<Credentials>>,
     peers: RwLock<BTreeMap<NodeId, Arc<Peer>>>,
     links: AtomicU64,
+    last_append: LastAppend,
     guests: Arc<AtomicUsize>,
     /// Whether the peers have been set. No connection is accepted before that.
     open: AtomicBool,
@@ -133,6 +135,7 @@ impl Node {
             credentials: RwLock::new(Arc::new(credentials)),
             peers: RwLock::default(),
             links: AtomicU64::new(1),
+            last_append: LastAppend::default(),
             guests: Arc::default(),
             open: AtomicBool::new(false),
             closed: AtomicBool::new(false),
@@ -172,9 +175,9 @@ impl Node {
         Ok((Arc::clone(peer), Some(slot)))
     }
 
-    pub(super) fn send(&self, to: VoterId, lane: Lane, packet: &Packet) {
+    pub(super) fn send(&self, to: VoterId, lane: Lane, packet: Packet) {
         if let Some(link) = self.link(to.node).filter(|link| link.voter == to) {
-            link.send(lane, packet);
+            link.send(lane, packet, &self.last_append);
         }
     }
 
@@ -408,6 +411,7 @@ const fn is_service_request(event: &Event) -> bool {
             | Event::TransferRequest { .. }
             | Event::Message {
                 message: Message::Forward { .. }
+                    | Message::ForwardBatch { .. }
                     | Message::Reconfigure { .. }
                     | Message::Read { .. }
                     | Message::Drain { .. },

@@ -2,6 +2,7 @@
 //! simulated network on virtual time.
 
 mod fixtures;
+mod forward_batches;
 mod guests;
 mod hostile_clients;
 mod jumbo_frames;

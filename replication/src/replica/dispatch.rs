@@ -47,6 +47,13 @@ impl Replica {
                 let origin = Origin { node: from.node, request_id: id };
                 self.core.on_forward(now, origin, body, effects);
             }
+            Message::ForwardBatch { id, bodies } => {
+                let origin = Origin { node: from.node, request_id: id };
+                self.core.on_forward_batch(now, origin, bodies, effects);
+            }
+            Message::ForwardedBatch { id, at, count } => {
+                self.core.on_forwarded_batch(now, id, at, count, effects);
+            }
             Message::Reconfigure { id, change } => {
                 let origin = Origin { node: from.node, request_id: id };
                 self.core.on_reconfigure(now, origin, change, effects);

@@ -544,6 +544,8 @@ fn maximum_values_do_not_panic() {
             Message::Election(election::Message::VoteResponse { term, granted: true }),
             Message::TimeoutNow { term },
             Message::Forwarded { id: u64::MAX, outcome: Ok(largest) },
+            Message::ForwardedBatch { id: u64::MAX, at: largest, count: u16::MAX },
+            Message::ForwardBatch { id: u64::MAX, bodies: vec!["a".into(), "b".into()] },
             Message::ReadResponse { id: u64::MAX, index: Some(Index(u64::MAX)) },
         ] {
             for mut one in [Harness::new(1, vec![entry(1, 1)]), Harness::lead(1, vec![entry(1, 1)])]

@@ -95,6 +95,8 @@ fn wire_seeds() -> Vec<Vec<u8>> {
         })),
         Packet::Core(Message::Forward { id: 8, body: Bytes::from_static(b"body") }),
         Packet::Core(Message::Forwarded { id: 8, outcome: Ok(id) }),
+        Packet::Core(Message::ForwardBatch { id: 8, bodies: vec!["a".into(), "b".into()] }),
+        Packet::Core(Message::ForwardedBatch { id: 8, at: id, count: 2 }),
         Packet::Core(Message::ReadResponse { id: 1, index: Some(Index(2)) }),
         Packet::Core(Message::Bound { node: NodeId(4), store: StoreId(1) }),
     ]

@@ -35,7 +35,7 @@ impl CommitNotifier {
 
     /// Records a message from a peer.
     pub(super) fn on_message(&mut self, from: VoterId, message: &Message) {
-        if matches!(message, Message::Forward { .. } | Message::Read { .. }) {
+        if message.is_forward() || matches!(message, Message::Read { .. }) {
             self.with_waiting_clients[0].insert(from);
             self.delayed.entry(from).and_modify(|(due, _)| *due = Micros(0));
         }

@@ -8,7 +8,7 @@ use replication::Input;
 
 /// The longest wait. Distant or slow peers therefore still get several rounds in flight.
 const WAIT_MAX: Micros = Micros::from_millis(10);
-/// This many forwarded proposals start the next round at once.
+/// This many messages with forwarded proposals start the next round at once.
 const FORWARDS_MAX: usize = 1_024;
 
 #[derive(Debug, Default)]

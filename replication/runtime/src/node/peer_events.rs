@@ -81,7 +81,7 @@ impl<H: Host> Node<H> {
         }
         log_rollback(from.node, &message);
         self.commit_notifier.on_message(from, &message);
-        if matches!(message, Message::Forward { .. }) {
+        if message.is_forward() {
             self.gather.push(Input::Message { from, message }, &mut self.inputs);
         } else {
             self.push_input(Input::Message { from, message });

@@ -43,6 +43,7 @@ async fn guest_exchanges_messages_but_gets_no_service() {
     send(Packet::Report(Bytes::from_static(b"dropped")));
     send(Packet::Presence(Bytes::from_static(b"dropped")));
     send(Packet::Core(Message::Forward { id: 1, body: Bytes::from_static(b"dropped") }));
+    send(Packet::Core(Message::ForwardBatch { id: 2, bodies: vec!["dropped".into()] }));
     send(Packet::Core(Message::Read { id: 1 }));
     send(Packet::GenesisRequest);
     // The guest may be a leader that this node does not know yet.

@@ -214,6 +214,7 @@ impl World {
             }
             Message::Conflict { .. } => self.trace.count("a follower reported a log conflict"),
             Message::Forward { .. } => self.trace.count("a write was forwarded"),
+            Message::ForwardBatch { .. } => self.trace.count("writes were forwarded in a batch"),
             _ => {}
         }
         Ok(())
@@ -263,6 +264,8 @@ fn promised_term(message: &Message) -> Option<u64> {
         | Message::Election(election::Message::PreVoteResponse { .. })
         | Message::Forward { .. }
         | Message::Forwarded { .. }
+        | Message::ForwardBatch { .. }
+        | Message::ForwardedBatch { .. }
         | Message::Read { .. }
         | Message::ReadResponse { .. }
         | Message::TimeoutNow { .. }

@@ -190,6 +190,8 @@ impl WanWorld {
         let mut bytes = MESSAGE_BYTES;
         if let Packet::Core(Message::Forward { body, .. }) | Packet::Report(body) = &packet {
             bytes += body.len();
+        } else if let Packet::Core(Message::ForwardBatch { bodies, .. }) = &packet {
+            bytes += bodies.iter().map(bytes::Bytes::len).sum::<usize>();
         }
         // On the slowest links the load lasts long enough for the leader to move to a better placed node.
         if matches!(packet, Packet::Core(Message::TimeoutNow { .. }))
