@@ -1,46 +1,68 @@
-//! `cargo bench`: measures the log beside raw writes and reads of the same bytes.
+//! `cargo bench`: measures the log and the replicated log beside the raw disk, and prints one table.
 //!
-//! `cargo bench -- NAME` runs the benchmarks whose name contains `NAME`.
+//! `cargo bench -- NAME` runs the benchmarks whose name contains `NAME`, including those that a plain run leaves out.
+//! `cargo bench -- --check` runs all of them, and fails if a figure misses its target.
 
 mod append;
 mod read;
 mod reopen;
+mod replicated;
 mod space;
+mod table;
+
+use std::path::Path;
 
 use anyhow::{Result, ensure};
-use benches::{is_full_run, report_line, set_full_run};
+use benches::{is_full_run, is_target_missed, report_line, set_full_run};
 
-type Benchmark = (&'static str, fn() -> Result<()>);
+use self::table::Table;
 
-const BENCHMARKS: [Benchmark; 4] = [
-    ("wal_append", append::run),
-    ("wal_read", read::run),
-    ("wal_reopen", reopen::run),
-    ("wal_space", space::run),
+/// A benchmark adds rows to the table, or prints its own report. It keeps its files below the directory.
+type Run = fn(&Path, &mut Table) -> Result<()>;
+
+/// The benchmarks of a plain run, which take about a minute together.
+const USUAL: [(&str, Run); 3] =
+    [("wal_append", append::run), ("wal_read", read::run), ("replicated_log", replicated::run)];
+const ON_REQUEST: [(&str, Run); 5] = [
+    ("wal_points", |dir, _| read::points(dir)),
+    ("wal_reopen", |dir, _| reopen::run(dir)),
+    ("wal_space", |dir, _| space::run(dir)),
+    ("replicated_filling", |dir, _| replicated::while_filling(dir)),
+    ("replicated_forwarding", |dir, _| replicated::forwarding(dir)),
 ];
 
 /// Understands the arguments that Cargo and other test runners pass to a test harness.
 fn main() -> Result<()> {
+    benches::replicated::serve_if_requested()?;
     let (flags, filters): (Vec<_>, Vec<_>) =
         std::env::args().skip(1).partition(|word| word.starts_with('-'));
     let has = |flag: &str| flags.iter().any(|given| given == flag);
     set_full_run(has("--bench"));
+    let mut selected = [&USUAL[..], &ON_REQUEST].concat();
     if has("--list") {
-        for (name, _) in BENCHMARKS.iter().filter(|_| !has("--ignored")) {
+        for (name, _) in selected.iter().filter(|_| !has("--ignored")) {
             report_line(&format!("{name}: test"));
         }
         return Ok(());
     }
-    let mut selected = BENCHMARKS.to_vec();
-    selected
-        .retain(|(name, _)| filters.is_empty() || filters.iter().any(|part| name.contains(part)));
+    if !filters.is_empty() {
+        selected.retain(|(name, _)| filters.iter().any(|part| name.contains(part)));
+    } else if is_full_run() && !has("--check") {
+        selected.truncate(USUAL.len());
+    }
     ensure!(
         !selected.is_empty() || !is_full_run(),
         "no benchmark of the log matches {filters:?}; `cargo bench-cluster --help` lists the others"
     );
+    let (dir, mut table) = (tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?, Table::default());
     for (name, run) in selected {
-        report_line(&format!("\n{name}"));
-        run()?;
+        report_line(&format!("running {name}"));
+        run(dir.path(), &mut table)?;
+    }
+    table.print();
+    if has("--check") {
+        table.check();
+        ensure!(!is_target_missed(), "a target was missed");
     }
     Ok(())
 }

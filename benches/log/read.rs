@@ -1,7 +1,4 @@
-//! Compares checksummed sequential and point reads with a raw `pread` loop.
-//!
-//! The log's figures count payload bytes, and the raw loop's count all file bytes. `new` means a freshly opened
-//! log, which maps its segments while reading.
+//! Compares sequential and point reads with raw `pread` calls on the same files.
 
 use std::{fs::File, os::unix::fs::FileExt, path::Path, time::Instant};
 
@@ -9,108 +6,73 @@ use anyhow::{Context, Result, ensure};
 use benches::{
     Threshold,
     filled_log::{
-        Cache, Fill, Random, fill_log, open, raw_scan, read_through, set_cache, used_segments,
+        Cache, Fill, Random, fill_log, open, raw_scan, scan_through, set_cache, used_segments,
     },
-    is_full_run, median, percentile, report_line, report_target, time,
+    interleave, is_full_run, median_of, median_ratio, percentile, report_target, time,
 };
 use wal::Reader;
 
-/// Rounds per workload. The median is reported.
-const PAIRS: usize = 9;
+use crate::Table;
+
+const ROUNDS: usize = 5;
 /// The log's per-entry overhead.
 const FRAME_BYTES: usize = 32;
-const ENTRY_BYTES: [usize; 2] = [1_024, 128];
-const FULL: Sizes = Sizes { batches: 8_192, points: 20_000, pairs: PAIRS };
-const SMOKE: Sizes = Sizes { batches: 48, points: 100, pairs: 1 };
+const ENTRY_SIZES: [(&str, usize); 2] = [("128 B", 128), ("1 KiB", 1_024)];
 
-struct Sizes {
-    batches: usize,
-    points: usize,
-    pairs: usize,
+fn fill_of(entry_bytes: usize) -> Fill {
+    Fill { payload_bytes: if is_full_run() { 200 << 20 } else { 2 << 20 }, entry_bytes, batch: 64 }
 }
 
-pub(crate) fn run() -> Result<()> {
-    let sizes = if is_full_run() { FULL } else { SMOKE };
-    report_line("read back                       ratio      bound            log and raw");
-    for entry_bytes in ENTRY_BYTES {
-        let fill = Fill { payload_bytes: sizes.batches * 64 * entry_bytes, entry_bytes, batch: 64 };
-        let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
+/// Both sides read the same files, so both rates count the payload.
+pub(crate) fn run(dir: &Path, table: &mut Table) -> Result<()> {
+    table.section("Log: reading every entry", "reading its files with one checksum");
+    for (size, entry_bytes) in ENTRY_SIZES {
+        let (fill, dir) = (fill_of(entry_bytes), tempfile::tempdir_in(dir)?);
+        let dir = dir.path();
+        fill_log(dir, fill)?;
+        let files = used_segments(dir)?;
+        for (name, cache) in [("from memory", Cache::Warm), ("from the disk", Cache::Cold)] {
+            let rounds = interleave(ROUNDS, 2, |system| {
+                // Each scan is the first of its process, as after a restart.
+                let log = (system == 0).then(|| open(dir)).transpose()?;
+                set_cache(dir, cache)?;
+                let (span, read) = time(|| match &log {
+                    Some((log, _)) => scan_through(&log.reader(), fill).map(drop),
+                    None => Ok(raw_scan(&files).map(drop)?),
+                });
+                read?;
+                log.map(|(log, _)| log.close()).transpose()?;
+                Ok(fill.payload_bytes as f64 / span.as_secs_f64() / 1e6)
+            })?;
+            let ratio = median_ratio(&rounds[0], &rounds[1], |rate| *rate);
+            let rate = median_of(&rounds[0], |rate| *rate);
+            table.reads(&format!("{size}, {name}"), rate, ratio, Some(0.65));
+        }
+    }
+    Ok(())
+}
+
+pub(crate) fn points(dir: &Path) -> Result<()> {
+    let points = if is_full_run() { 20_000 } else { 100 };
+    for (size, entry_bytes) in ENTRY_SIZES {
+        let (fill, dir) = (fill_of(entry_bytes), tempfile::tempdir_in(dir)?);
         fill_log(dir.path(), fill)?;
-        for (name, bound) in [("warm", 0.5), ("warm, new", 0.5), ("cold", 0.8)] {
-            let case = Case {
-                name: format!("all, {entry_bytes} B, {name}"),
-                target: Threshold::AtLeast(bound),
-                cache: if name == "cold" { Cache::Cold } else { Cache::Warm },
-                is_mapped: name == "warm",
-            };
-            read_all(dir.path(), fill, sizes.pairs, case)?;
-        }
-        let name = format!("one at random, {entry_bytes} B");
-        read_points(dir.path(), fill, &sizes, &name, Threshold::AtMost(2.0))?;
+        set_cache(dir.path(), Cache::Warm)?;
+        let (log, _) = open(dir.path())?;
+        let files = used_segments(dir.path())?.into_iter();
+        let files = files.map(|(path, used)| Ok((File::open(path)?, used)));
+        let (files, mut random) = (files.collect::<Result<Vec<_>>>()?, Random::default());
+        let rounds = interleave(9, 2, |system| match system {
+            0 => log_points(&log.reader(), fill, points, &mut random),
+            _ => raw_points(&files, fill, points, &mut random),
+        })?;
+        let p50 = |samples: &Vec<f64>| percentile(samples, 500);
+        let [ours, raw] = [0, 1].map(|at| median_of(&rounds[at], p50));
+        let p99 = median_of(&rounds[0], |samples| percentile(samples, 990));
+        let more = format!("p50 {ours:.2} and {raw:.2} us, p99 {p99:.2} us");
+        let ratio = median_ratio(&rounds[0], &rounds[1], p50);
+        report_target(&format!("one at random, {size}"), ratio, Threshold::AtMost(2.0), &more);
     }
-    Ok(())
-}
-
-/// One measurement of sequential reads.
-struct Case {
-    name: String,
-    target: Threshold,
-    /// The cache state before each read.
-    cache: Cache,
-    /// Whether the process has read the log before, so that its segments are mapped.
-    is_mapped: bool,
-}
-
-fn read_all(dir: &Path, fill: Fill, pairs: usize, case: Case) -> Result<()> {
-    let Case { name, target, cache, is_mapped } = case;
-    let (mut log_speed, mut raw_speed, mut ratio) = (Vec::new(), Vec::new(), Vec::new());
-    let files = used_segments(dir)?;
-    for _ in 0..pairs {
-        set_cache(dir, cache)?;
-        let (span, bytes) = time(|| raw_scan(&files));
-        let raw = bytes? as f64 / span.as_secs_f64() / 1e6;
-        // Open first, because mapped pages cannot be evicted from the cache.
-        let (log, _) = open(dir)?;
-        set_cache(dir, cache)?;
-        if is_mapped {
-            read_through(&log.reader(), fill)?;
-        }
-        let (span, bytes) = time(|| read_through(&log.reader(), fill));
-        let through = bytes? as f64 / span.as_secs_f64() / 1e6;
-        log.close()?;
-        log_speed.push(through);
-        raw_speed.push(raw);
-        ratio.push(through / raw);
-    }
-    let more = format!("{:.0} and {:.0} MB/s", median(&log_speed), median(&raw_speed));
-    report_target(&name, median(&ratio), target, &more);
-    Ok(())
-}
-
-fn read_points(dir: &Path, fill: Fill, sizes: &Sizes, name: &str, bound: Threshold) -> Result<()> {
-    set_cache(dir, Cache::Warm)?;
-    let (log, _) = open(dir)?;
-    let reader = log.reader();
-    let files = used_segments(dir)?
-        .into_iter()
-        .map(|(path, used)| Ok((File::open(path)?, used)))
-        .collect::<Result<Vec<_>>>()?;
-    let (mut log_p50, mut raw_p50, mut ratio) = (Vec::new(), Vec::new(), Vec::new());
-    let mut p99 = Vec::new();
-    let mut random = Random::default();
-    for _ in 0..sizes.pairs {
-        let raw = raw_points(&files, fill, sizes.points, &mut random)?;
-        let through = log_points(&reader, fill, sizes.points, &mut random)?;
-        let (raw, through_p50) = (percentile(&raw, 500), percentile(&through, 500));
-        log_p50.push(through_p50);
-        p99.push(percentile(&through, 990));
-        raw_p50.push(raw);
-        ratio.push(through_p50 / raw);
-    }
-    log.close()?;
-    let (p50, raw, p99) = (median(&log_p50), median(&raw_p50), median(&p99));
-    let more = format!("p50 {p50:.2} and {raw:.2} us, p99 {p99:.2} us");
-    report_target(name, median(&ratio), bound, &more);
     Ok(())
 }
 

@@ -41,9 +41,9 @@ const CASES: [Case; 4] = [
     Case { name: "kill -9, cold", stop: Stop::Killed, cache: Cache::Cold, bound_ms: 150.0 },
 ];
 
-pub(crate) fn run() -> Result<()> {
+pub(crate) fn run(dir: &Path) -> Result<()> {
     let (fill, rounds) = if is_full_run() { (FULL, ROUNDS) } else { (SMOKE, 1) };
-    let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
+    let dir = tempfile::tempdir_in(dir)?;
     fill_log(dir.path(), fill)?;
     let mut took = CASES.map(|_| Vec::new());
     let mut scanned = CASES.map(|_| Vec::new());

@@ -4,7 +4,7 @@
 //! the last segment counts. Spare segments, `MANIFEST` and `VOTE` are excluded, because they do not grow with the
 //! log.
 
-use std::fs;
+use std::{fs, path::Path};
 
 use anyhow::{Context, Result};
 use benches::{
@@ -29,14 +29,14 @@ const CASES: [Case; 4] = [
     Case { entry_bytes: 128, batch: 1, bound: None },
 ];
 
-pub(crate) fn run() -> Result<()> {
+pub(crate) fn run(dir: &Path) -> Result<()> {
     let batches = if is_full_run() { 8_000 } else { 40 };
     report_line("space                      on disk/payload   bound");
     for case in CASES {
         let Case { entry_bytes, batch, bound } = case;
         let payload_bytes = (batches * batch * entry_bytes).min(512 * MIB);
         let fill = Fill { payload_bytes, entry_bytes, batch };
-        let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
+        let dir = tempfile::tempdir_in(dir)?;
         fill_log(dir.path(), fill)?;
         let mut files = used_segments(dir.path())?;
         let (_, last) = files.pop().context("the log has a segment")?;

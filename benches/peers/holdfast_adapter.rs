@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 use benches::{
-    filled_log::{Fill, fill_log, open, read_through},
+    filled_log::{Fill, fill_log, open, scan_through},
     wal::{Figures, Limit, Shape, Workload, run_log},
 };
 use wal::{Entry, EntryKind, Log, Op, Reader};
@@ -14,8 +14,8 @@ use crate::{Stored, System};
 /// Appends from threads that each block until their entry is durable.
 pub struct Holdfast;
 
-/// Appends concurrently from one thread, with a completion callback.
-pub struct Tasks;
+/// Appends from one thread, with a ticket for each writer.
+pub struct Tickets;
 
 impl System for Holdfast {
     fn name(&self) -> &'static str {
@@ -23,7 +23,7 @@ impl System for Holdfast {
     }
 
     fn run(&self, dir: &Path, workload: Workload, limit: Limit) -> Result<Figures> {
-        Ok(run_log(dir, workload, Shape::Writers, limit)?.0)
+        run_log(dir, workload, Shape::Writers, limit)
     }
 
     fn fill(&self, dir: &Path, fill: Fill) -> Result<()> {
@@ -36,13 +36,13 @@ impl System for Holdfast {
     }
 }
 
-impl System for Tasks {
+impl System for Tickets {
     fn name(&self) -> &'static str {
-        "ours, tasks"
+        "ours, tickets"
     }
 
     fn run(&self, dir: &Path, workload: Workload, limit: Limit) -> Result<Figures> {
-        Ok(run_log(dir, workload, Shape::Tasks, limit)?.0)
+        run_log(dir, workload, Shape::Tickets, limit)
     }
 
     fn fill(&self, dir: &Path, fill: Fill) -> Result<()> {
@@ -61,7 +61,7 @@ struct Opened {
 
 impl Stored for Opened {
     fn read_all(&self, fill: Fill) -> Result<usize> {
-        read_through(&self.reader, fill)
+        scan_through(&self.reader, fill)
     }
 
     fn append_one(&mut self) -> Result<()> {

@@ -1,16 +1,19 @@
-//! Compares the WAL with okaywal, raft-engine and a raw write loop, on the same workloads, interleaved in one run.
+//! Compares the log with okaywal, raft-engine and a raw write loop, and the replicated log with raft-rs. All run the
+//! same workloads, interleaved.
 //!
 //! An append counts once it is durable. Every log starts on a large enough zeroed file. The payloads of a batch
-//! differ, so that compression gains nothing. `writers` are blocking threads. `tasks` are as many concurrent
-//! appends from one thread, which only this WAL supports.
+//! differ, so that compression gains nothing. `writers` are blocking threads. `tickets` are as many concurrent
+//! appends from one thread, which only this log supports.
 //!
-//! `cargo bench --manifest-path benches/peers/Cargo.toml`, with `-- append` or `-- stored` for one half, or
-//! with a part of a workload's name.
+//! `cargo bench --manifest-path benches/peers/Cargo.toml`, with `-- append`, `-- stored` or `-- replicated` for one
+//! part, or with a part of a workload's name.
 
 mod holdfast_adapter;
 mod okaywal_adapter;
 mod raft_engine_adapter;
+mod raft_rs;
 mod reads;
+mod replicated;
 
 use std::{
     env,
@@ -21,14 +24,13 @@ use std::{
 
 use anyhow::Result;
 use benches::{
-    Threshold,
     filled_log::Fill,
-    is_full_run, median, report_line, report_target,
-    wal::{Figures, Limit, WORKLOADS, Workload, run_raw, run_raw_direct},
+    interleave, is_full_run, median_of, median_ratio, report_line,
+    wal::{Figures, Limit, RawLoop, WORKLOADS, Workload},
 };
 
 use crate::{
-    holdfast_adapter::{Holdfast, Tasks},
+    holdfast_adapter::{Holdfast, Tickets},
     okaywal_adapter::Okay,
     raft_engine_adapter::Raft,
 };
@@ -73,9 +75,7 @@ impl System for Raw {
     }
 
     fn run(&self, dir: &Path, workload: Workload, limit: Limit) -> Result<Figures> {
-        let bytes = workload.append_bytes();
-        run_raw_direct(dir, workload, limit, bytes)?
-            .map_or_else(|| run_raw(dir, workload, limit, bytes), Ok)
+        RawLoop::new(dir, limit.file_bytes)?.run(workload, limit.span)
     }
 
     fn fill(&self, _dir: &Path, _fill: Fill) -> Result<()> {
@@ -87,14 +87,11 @@ impl System for Raw {
     }
 }
 
-/// Target throughput relative to the raw loop, okaywal and raft-engine.
-const BOUNDS: [Option<f64>; 3] = [Some(0.9), Some(1.0), Some(1.0)];
-/// Target CPU time per entry with 64 writers, in microseconds.
-const CPU_US_MAX: f64 = 7.0;
-
 fn main() -> Result<()> {
     let stored: [&dyn System; 3] = [&Holdfast, &Okay, &Raft];
     reads::crash_if_requested(&stored)?;
+    benches::replicated::serve_if_requested()?;
+    raft_rs::serve_if_requested()?;
     let rounds = if is_full_run() { ROUNDS } else { 1 };
     let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
     let requested: Vec<_> =
@@ -104,75 +101,53 @@ fn main() -> Result<()> {
     let limit = Limit::new(is_full_run());
     for workload in WORKLOADS.into_iter().filter(|it| is_selected("append") || is_selected(it.name))
     {
-        appends(dir.path(), workload, limit, rounds, BOUNDS)?;
+        appends(dir.path(), workload, limit)?;
     }
     if is_selected("append") {
         let in_memory = tempfile::tempdir_in(TMPFS)?;
         report_line("\non tmpfs, where nothing is flushed");
-        appends(in_memory.path(), WORKLOADS[0], limit, rounds, [None; 3])?;
+        appends(in_memory.path(), WORKLOADS[0], limit)?;
     }
     if is_selected("stored") {
         reads::compare(dir.path(), &stored, rounds)?;
     }
+    replicated::compare(dir.path(), is_selected)
+}
+
+fn appends(dir: &Path, workload: Workload, limit: Limit) -> Result<()> {
+    let mut systems: Vec<&dyn System> = vec![&Raw, &Okay, &Raft, &Holdfast];
+    if workload.writers > 1 {
+        systems.push(&Tickets);
+    }
+    let figures = interleave(ROUNDS, systems.len(), |at| {
+        systems[at].run(tempfile::tempdir_in(dir)?.path(), workload, limit)
+    })?;
+    report_heading(workload.name);
+    for (system, rounds) in systems.iter().zip(&figures) {
+        report_figures(system.name(), rounds);
+    }
+    for ours in 3..systems.len() {
+        for peer in 0..3 {
+            let ratio = median_ratio(&figures[ours], &figures[peer], |it| it.per_second);
+            let name = format!("{} / {}", systems[ours].name(), systems[peer].name());
+            report_line(&format!("{name:<28} {ratio:>7.2}"));
+        }
+    }
     Ok(())
 }
 
-fn appends(
-    dir: &Path,
-    workload: Workload,
-    limit: Limit,
-    rounds: usize,
-    bounds: [Option<f64>; 3],
-) -> Result<()> {
-    let mut systems: Vec<&dyn System> = vec![&Raw, &Okay, &Raft, &Holdfast];
-    if workload.writers > 1 {
-        systems.push(&Tasks);
-    }
-    let mut figures: Vec<Vec<Figures>> = vec![Vec::new(); systems.len()];
-    for round in 0..rounds {
-        // Rotate the order between rounds.
-        for turn in 0..systems.len() {
-            let at = (turn + round) % systems.len();
-            let fresh = tempfile::tempdir_in(dir)?;
-            figures[at].push(systems[at].run(fresh.path(), workload, limit)?);
-        }
-    }
-    report_line(&format!("\n{:<26} entries/s   p50/p99 us   CPU us/entry", workload.name));
-    let of = |at: usize, value: fn(&Figures) -> f64| {
-        median(&figures[at].iter().map(value).collect::<Vec<_>>())
-    };
-    for (at, system) in systems.iter().enumerate() {
-        report_line(&format!(
-            "{:<26} {:>9.0} {:>6.0}/{:<6.0} {:>12.2}",
-            system.name(),
-            of(at, |figures| figures.per_second),
-            of(at, |figures| figures.p50_us),
-            of(at, |figures| figures.p99_us),
-            of(at, |figures| figures.cpu_us),
-        ));
-    }
-    for ours in 3..systems.len() {
-        for (peer, bound) in bounds.into_iter().enumerate() {
-            let pairs = figures[ours].iter().zip(&figures[peer]);
-            let ratios: Vec<_> =
-                pairs.map(|(ours, peer)| ours.per_second / peer.per_second).collect();
-            let name = format!("{} / {}", systems[ours].name(), systems[peer].name());
-            match bound {
-                Some(bound) => report_target(&name, median(&ratios), Threshold::AtLeast(bound), ""),
-                None => report_line(&format!("{name:<26} {:>10.2}", median(&ratios))),
-            }
-        }
-        if workload.writers > 1 {
-            let name = format!("{} CPU us", systems[ours].name());
-            report_target(
-                &name,
-                of(ours, |figures| figures.cpu_us),
-                Threshold::AtMost(CPU_US_MAX),
-                "",
-            );
-        }
-    }
-    Ok(())
+fn report_heading(name: &str) {
+    report_line(&format!("\n{name:<26} entries/s   p50/p99 us   CPU us/entry"));
+}
+
+fn report_figures(name: &str, rounds: &[Figures]) {
+    report_line(&format!(
+        "{name:<26} {:>9.0} {:>6.0}/{:<6.0} {:>12.2}",
+        median_of(rounds, |it| it.per_second),
+        median_of(rounds, |it| it.p50_us),
+        median_of(rounds, |it| it.p99_us),
+        median_of(rounds, |it| it.cpu_us),
+    ));
 }
 
 /// Syncs the prepared files before timing starts.

@@ -26,7 +26,7 @@ const GROUP: u64 = 1;
 
 pub struct Raft;
 
-struct Entries;
+pub struct Entries;
 
 impl MessageExt for Entries {
     type Entry = Entry;

@@ -7,7 +7,9 @@
 
 use std::{
     fs::{self, File},
+    hint::black_box,
     io,
+    ops::ControlFlow,
     os::unix::fs::FileExt,
     path::{Path, PathBuf},
     sync::Arc,
@@ -15,10 +17,7 @@ use std::{
 
 use anyhow::{Result, ensure};
 use bytes::Bytes;
-use rustix::{
-    fs::{Advice, fadvise},
-    process::geteuid,
-};
+use rustix::fs::{Advice, fadvise};
 use wal::{Entry, EntryKind, Identity, Io, Log, Op, Options, Reader, RealIo};
 
 use crate::{is_full_run, payload};
@@ -154,22 +153,25 @@ fn segment_paths(dir: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(paths)
 }
 
-/// Reads the used part of each file with large `pread` calls, as a baseline.
+/// The baseline for sequential reads: reads the used part of each file with large `pread` calls, and computes one
+/// checksum of it. Returns the bytes read.
 ///
 /// # Errors
 /// A file cannot be read.
 pub fn raw_scan(files: &[(PathBuf, u64)]) -> io::Result<u64> {
-    let mut buffer = vec![0; MIB];
+    // A buffer that stays in the CPU's cache is the fastest.
+    let mut buffer = vec![0; MIB / 4];
     let mut total = 0;
     for (path, used) in files {
         let file = File::open(path)?;
         let mut offset = 0;
         while offset < *used {
-            let read = file.read_at(&mut buffer, offset)? as u64;
+            let read = file.read_at(&mut buffer, offset)?;
             if read == 0 {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
-            offset += read;
+            black_box(crc32fast::hash(&buffer[..read]));
+            offset += read as u64;
         }
         total += offset;
     }
@@ -192,14 +194,24 @@ pub fn set_cache(dir: &Path, cache: Cache) -> io::Result<()> {
             }
         }
     }
-    // Also drop dentries and inodes if permitted, except in a smoke run.
-    if cache == Cache::Cold && is_full_run() && geteuid().is_root() {
-        fs::write("/proc/sys/vm/drop_caches", "3")?;
-    }
     Ok(())
 }
 
-/// Reads every entry and returns the payload bytes.
+/// Scans every entry and returns the payload bytes.
+///
+/// # Errors
+/// An entry is missing or corrupt.
+pub fn scan_through(reader: &Reader, fill: Fill) -> Result<usize> {
+    let mut bytes = 0;
+    let _never_breaks = reader.scan(1, fill.entries(), |entry| {
+        bytes += black_box(entry.payload).len();
+        ControlFlow::<()>::Continue(())
+    })?;
+    ensure!(bytes as u64 == fill.entries() * fill.entry_bytes as u64, "entries are missing");
+    Ok(bytes)
+}
+
+/// Reads every entry into owned memory, as a restart or a catch-up does, and returns the payload bytes.
 ///
 /// # Errors
 /// An entry is missing or corrupt.

@@ -5,6 +5,7 @@
 //! - compared figures are measured interleaved, in one run on one machine, so quote their ratios.
 
 pub mod filled_log;
+pub mod replicated;
 pub mod wal;
 
 use std::{
@@ -20,6 +21,7 @@ use std::{
 use anyhow::{Context, Result};
 
 static IS_FULL_RUN: AtomicBool = AtomicBool::new(true);
+static IS_TARGET_MISSED: AtomicBool = AtomicBool::new(false);
 /// The name and value of each measurement since the last [`take_figures`].
 static FIGURES: Mutex<Vec<(String, f64)>> = Mutex::new(Vec::new());
 
@@ -37,6 +39,42 @@ pub fn set_full_run(is_full: bool) {
 /// Returns and forgets the measurements that [`report_target`] has printed.
 pub fn take_figures() -> Vec<(String, f64)> {
     std::mem::take(&mut FIGURES.lock().unwrap_or_else(PoisonError::into_inner))
+}
+
+/// Whether [`report_target`] has printed a missed target.
+#[must_use]
+pub fn is_target_missed() -> bool {
+    IS_TARGET_MISSED.load(Ordering::Relaxed)
+}
+
+/// Measures `systems` in turn for `rounds` rounds, and returns the results of each. The order rotates, because a
+/// machine's speed drifts.
+///
+/// # Errors
+/// The first error of `measure`, which receives the number of a system.
+pub fn interleave<T>(
+    rounds: usize,
+    systems: usize,
+    mut measure: impl FnMut(usize) -> Result<T>,
+) -> Result<Vec<Vec<T>>> {
+    let mut results: Vec<Vec<T>> = (0..systems).map(|_| Vec::new()).collect();
+    for round in 0..if is_full_run() { rounds } else { 1 } {
+        for at in (round..round + systems).map(|turn| turn % systems) {
+            results[at].push(measure(at)?);
+        }
+    }
+    Ok(results)
+}
+
+/// The median of one value of each round.
+pub fn median_of<T>(rounds: &[T], value: impl Fn(&T) -> f64) -> f64 {
+    median(&rounds.iter().map(value).collect::<Vec<_>>())
+}
+
+/// The median ratio of a value in the rounds of two systems.
+pub fn median_ratio<T>(ours: &[T], other: &[T], value: impl Fn(&T) -> f64) -> f64 {
+    let ratios = ours.iter().zip(other).map(|(ours, other)| value(ours) / value(other));
+    median(&ratios.collect::<Vec<_>>())
 }
 
 /// Prints a line of the report.
@@ -133,6 +171,7 @@ pub fn report_target(name: &str, value: f64, bound: Threshold, more: &str) {
         Threshold::AtLeast(limit) => (">=", limit, value >= limit),
         Threshold::AtMost(limit) => ("<=", limit, value <= limit),
     };
+    IS_TARGET_MISSED.fetch_or(is_full_run() && !holds, Ordering::Relaxed);
     let verdict = match (is_full_run(), holds) {
         (false, _) => "smoke",
         (true, true) => "holds",

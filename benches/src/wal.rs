@@ -6,12 +6,9 @@
 //! - CPU time is that of the whole process, user and system;
 //! - all writes go to one preallocated file, so preallocation is never measured.
 
-mod counted;
 mod holdfast;
 
 use std::{
-    fs::{File, OpenOptions},
-    os::unix::fs::{FileExt, OpenOptionsExt},
     path::Path,
     sync::{
         Barrier,
@@ -23,15 +20,11 @@ use std::{
 
 use anyhow::{Context, Result};
 use bytes::Bytes;
-use rustix::{
-    fs::OFlags,
-    time::{ClockId, clock_gettime},
-};
+use rustix::time::{ClockId, clock_gettime};
+use tempfile::TempDir;
+use wal::{File, Io as _, RealIo};
 
-pub use self::{
-    counted::{Counted, Counts},
-    holdfast::{Shape, run_log},
-};
+pub use self::holdfast::{Shape, run_log};
 use crate::{payload, percentile};
 
 /// An append workload.
@@ -82,7 +75,7 @@ impl Limit {
     #[must_use]
     pub const fn new(is_full_run: bool) -> Self {
         if is_full_run {
-            Self { span: Duration::from_millis(700), file_bytes: 128 << 20 }
+            Self { span: Duration::from_millis(300), file_bytes: 64 << 20 }
         } else {
             Self { span: Duration::from_millis(5), file_bytes: 4 << 20 }
         }
@@ -99,6 +92,8 @@ impl Limit {
 }
 
 const SECTOR_BYTES: usize = 512;
+/// The alignment of memory for direct I/O.
+const ALIGN: usize = 4_096;
 
 /// The interface through which a workload appends to a log.
 pub trait Append: Sync {
@@ -188,74 +183,59 @@ pub fn cpu_time() -> Duration {
     clock_gettime(ClockId::ProcessCPUTime).try_into().unwrap_or_default()
 }
 
-/// Runs the baseline that the logs are compared with: one thread does one `pwrite` and one `fdatasync` per append,
-/// into a zero-filled file and through the OS cache. For a workload with 64 writers, each write covers all of them,
-/// like a perfect group commit without thread overhead.
-///
-/// # Errors
-/// The file cannot be created or written.
-pub fn run_raw(
-    dir: &Path,
-    workload: Workload,
-    limit: Limit,
-    append_bytes: usize,
-) -> Result<Figures> {
-    let file = zeroed(&dir.join("raw"), limit.file_bytes)?;
-    write_raw(&file, workload, limit, &payload(1, append_bytes))
+/// The baseline that the logs are compared with: one thread that does one `pwrite` and one `fdatasync` per append into
+/// a zero-filled file. It writes as the log does, with direct I/O from a huge page where the system has them.
+#[derive(Debug)]
+pub struct RawLoop {
+    file: Box<dyn File>,
+    file_bytes: u64,
+    _dir: TempDir,
 }
 
-/// Runs the raw loop with direct I/O. Returns `None` if the file system does not support it.
-///
-/// # Errors
-/// The file cannot be created or written.
-pub fn run_raw_direct(
-    dir: &Path,
-    workload: Workload,
-    limit: Limit,
-    append_bytes: usize,
-) -> Result<Option<Figures>> {
-    const ALIGN: usize = 4_096;
-    let path = dir.join("raw");
-    zeroed(&path, limit.file_bytes)?;
-    let flags = i32::try_from(OFlags::DIRECT.bits())?;
-    let Ok(file) = OpenOptions::new().write(true).custom_flags(flags).open(path) else {
-        return Ok(None);
-    };
-    let mut data = vec![0; append_bytes + ALIGN];
-    let start = data.as_ptr().align_offset(ALIGN).min(ALIGN);
-    data.truncate(start);
-    data.extend(payload(1, append_bytes));
-    let data = data.get(start..).unwrap_or_default();
-    if file.write_at(data, ALIGN as u64).is_err() {
-        return Ok(None);
+impl RawLoop {
+    /// Creates the file in a new directory below `dir`.
+    ///
+    /// # Errors
+    /// The file cannot be created or written.
+    pub fn new(dir: &Path, file_bytes: u64) -> Result<Self> {
+        let dir = tempfile::tempdir_in(dir)?;
+        let file = RealIo::new(dir.path())?.create("raw")?;
+        file.write_directly(true);
+        let zeros = vec![0; (1 << 20) + ALIGN];
+        for at in (0..file_bytes).step_by(1 << 20) {
+            file.write_at(aligned(&zeros), at)?;
+        }
+        file.sync_all()?;
+        Ok(Self { file, file_bytes, _dir: dir })
     }
-    write_raw(&file, workload, limit, data).map(Some)
+
+    /// Runs a workload. One write covers all its writers, like a perfect group commit without threads.
+    ///
+    /// # Errors
+    /// The file cannot be written.
+    pub fn run(&self, workload: Workload, span: Duration) -> Result<Figures> {
+        let sector_bytes = self.file.sector_bytes().unwrap_or(SECTOR_BYTES);
+        let data = payload(1, workload.append_bytes().next_multiple_of(sector_bytes) + ALIGN);
+        let data = aligned(&data);
+        let offsets = (0..self.file_bytes - data.len() as u64).step_by(data.len());
+        let mut samples = Vec::with_capacity(1 << 14);
+        let (start, cpu) = (Instant::now(), cpu_time());
+        for at in offsets.cycle() {
+            let started = Instant::now();
+            self.file.write_at(data, at)?;
+            self.file.sync_data()?;
+            samples.push(started.elapsed().as_secs_f64() * 1e6);
+            if start.elapsed() >= span {
+                break;
+            }
+        }
+        let entries = Workload { batch: workload.batch * workload.writers, ..workload };
+        Ok(Figures::new(entries, &samples, start.elapsed(), cpu_time().saturating_sub(cpu)))
+    }
 }
 
-fn write_raw(file: &File, workload: Workload, limit: Limit, data: &[u8]) -> Result<Figures> {
-    let entries = Workload { batch: workload.batch * workload.writers, ..workload };
-    let append_bytes = data.len() as u64;
-    let (mut at, mut samples) = (4_096, Vec::with_capacity(1 << 14));
-    let (start, cpu) = (Instant::now(), cpu_time());
-    // Run at least once: on a busy machine a short span may end before the first write.
-    while samples.is_empty()
-        || (start.elapsed() < limit.span && at + 2 * append_bytes <= limit.file_bytes)
-    {
-        let started = Instant::now();
-        file.write_all_at(data, at)?;
-        file.sync_data()?;
-        samples.push(started.elapsed().as_secs_f64() * 1e6);
-        at += append_bytes;
-    }
-    Ok(Figures::new(entries, &samples, start.elapsed(), cpu_time().saturating_sub(cpu)))
-}
-
-fn zeroed(path: &Path, bytes: u64) -> Result<File> {
-    let file = OpenOptions::new().create(true).truncate(true).write(true).read(true).open(path)?;
-    let zeros = vec![0_u8; 1 << 20];
-    for at in (0..bytes).step_by(zeros.len()) {
-        file.write_all_at(&zeros, at)?;
-    }
-    file.sync_all()?;
-    Ok(file)
+/// The aligned part of a buffer that has `ALIGN` bytes to spare.
+fn aligned(buffer: &[u8]) -> &[u8] {
+    let start = buffer.as_ptr().align_offset(ALIGN).min(ALIGN);
+    &buffer[start..start + buffer.len() - ALIGN]
 }

@@ -1,9 +1,9 @@
 //! Throughput and latency of 256-byte messages on a local 3-node cluster, acknowledged after fsync on a majority.
 //! Optionally compares with etcd and NATS.
 //!
-//! Each client is an account with one WebSocket, one message in flight and its own DM. Clients are spread over the
-//! nodes and driven by one thread. Nodes and clients share one machine. Client connections are plaintext, as are
-//! those of the compared systems. Links between nodes are encrypted.
+//! Each client is an account with one WebSocket and its own DM. It has one message in flight, or pipelines its
+//! sends as a bot does. Clients are spread over the nodes and driven by one thread. Nodes and clients share one
+//! machine. Client connections are plaintext, as are those of the compared systems. Links between nodes are encrypted.
 
 mod baseline;
 mod comparison;
@@ -11,7 +11,7 @@ mod etcd;
 mod holdfast;
 mod nats;
 
-use std::time::Duration;
+use std::{fmt, num::NonZero, str::FromStr, time::Duration};
 
 use anyhow::Result;
 use benches::{Threshold, is_full_run, percentile, report_line, report_target};
@@ -28,14 +28,40 @@ const NODES: usize = 3;
 const TEXT_BYTES: usize = 256;
 /// Target median latency for a single client, in milliseconds.
 const ONE_CLIENT_TARGET_MS: f64 = 0.6;
-/// Target messages per second, by number of clients.
-const TARGETS_PER_S: [(usize, f64); 2] = [(64, 15_000.0), (512, 40_000.0)];
+/// Target messages per second, by load.
+const TARGETS_PER_S: [(&str, f64); 3] = [("64", 15_000.0), ("512", 40_000.0), ("9x57", 50_000.0)];
+
+/// A number of clients, and the messages that each has in flight.
+#[derive(Clone, Copy, Debug)]
+struct Load {
+    clients: usize,
+    in_flight: usize,
+}
+
+impl FromStr for Load {
+    type Err = anyhow::Error;
+
+    fn from_str(text: &str) -> Result<Self> {
+        let (clients, in_flight) = text.split_once('x').unwrap_or((text, "1"));
+        let [clients, in_flight] = [clients, in_flight].map(|it| it.parse().map(NonZero::get));
+        Ok(Self { clients: clients?, in_flight: in_flight? })
+    }
+}
+
+impl fmt::Display for Load {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.in_flight {
+            1 => write!(f, "{}", self.clients),
+            in_flight => write!(f, "{}x{in_flight}", self.clients),
+        }
+    }
+}
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// The numbers of clients [default: 64,512]
+    /// The numbers of clients. 9x57 is 9 clients with 57 sends in flight each [default: 64,512,9x57]
     #[arg(long, value_delimiter = ',')]
-    clients: Vec<usize>,
+    clients: Vec<Load>,
     /// The duration of each measurement [default: 8]
     #[arg(long)]
     seconds: Option<f64>,
@@ -44,34 +70,33 @@ pub(crate) struct Args {
     peers: bool,
     /// The interleaved rounds of that comparison
     #[arg(long, default_value = "3", requires = "peers")]
-    rounds: std::num::NonZero<usize>,
+    rounds: NonZero<usize>,
 }
 
 #[tokio::main]
 pub(crate) async fn run(build: &Build, args: &Args) -> Result<()> {
-    let usual: &[usize] = if !is_full_run() {
-        &[4]
-    } else if args.peers {
-        &[1, 64, 512]
-    } else {
-        &[64, 512]
+    let usual = match (is_full_run(), args.peers) {
+        (false, _) => "4,2x3",
+        (true, true) => "1,64,512,9x57",
+        (true, false) => "64,512,9x57",
     };
-    let counts = if args.clients.is_empty() { usual } else { &args.clients }.to_vec();
+    let usual = usual.split(',').map(str::parse).collect::<Result<_>>()?;
+    let loads = if args.clients.is_empty() { usual } else { args.clients.clone() };
     let usual_seconds = if is_full_run() { 8.0 } else { 0.05 };
     let span = Duration::try_from_secs_f64(args.seconds.unwrap_or(usual_seconds))?;
-    let most = counts.iter().copied().max().unwrap_or(1).max(2);
+    let most = loads.iter().map(|load| load.clients).max().unwrap_or(1).max(2);
     let ours = Holdfast::start(build.programs, most).await?;
     if args.peers {
         // Stay on the main thread, because the compared servers are killed when the thread that started them exits.
-        return comparison::compare(ours, &counts, span, args.rounds.get());
+        return comparison::compare(ours, &loads, span, args.rounds.get());
     }
-    spawn_blocking(move || measure(&ours, &counts, span)).await?
+    spawn_blocking(move || measure(&ours, &loads, span)).await?
 }
 
-fn measure(ours: &Holdfast, counts: &[usize], span: Duration) -> Result<()> {
+fn measure(ours: &Holdfast, loads: &[Load], span: Duration) -> Result<()> {
     report_line(TABLE_HEADER);
     for (name, index) in [("1, at the leader", 0), ("1, elsewhere", 1)] {
-        let Row { p50, .. } = print_row(name, ours.row(index..index + 1, span)?);
+        let Row { p50, .. } = print_row(name, ours.row(index..index + 1, 1, span)?);
         report_target(
             &format!("  {name}, p50 ms"),
             p50,
@@ -79,10 +104,11 @@ fn measure(ours: &Holdfast, counts: &[usize], span: Duration) -> Result<()> {
             "",
         );
     }
-    for count in counts {
-        let Row { per_s, .. } = print_row(&count.to_string(), ours.row(0..*count, span)?);
-        if let Some((_, target)) = TARGETS_PER_S.iter().find(|(of, _)| of == count) {
-            report_target(&format!("  {count}, sends/s"), per_s, Threshold::AtLeast(*target), "");
+    for load in loads {
+        let row = ours.row(0..load.clients, load.in_flight, span)?;
+        let Row { per_s, .. } = print_row(&load.to_string(), row);
+        if let Some((_, target)) = TARGETS_PER_S.iter().find(|(of, _)| *of == load.to_string()) {
+            report_target(&format!("  {load}, sends/s"), per_s, Threshold::AtLeast(*target), "");
         }
     }
     Ok(())
@@ -108,16 +134,17 @@ impl Row {
     /// Measures the clients sending for `span` to the nodes with these process ids.
     fn measured<W: Wire>(
         mut senders: Vec<Sender<W>>,
+        in_flight: usize,
         pids: &[u32],
         span: Duration,
     ) -> Result<Self> {
-        send_for(&mut senders, span / 8)?;
+        send_for(&mut senders, in_flight, span / 8)?;
         let used = || -> Result<[Duration; 2]> {
             let nodes = pids.iter().map(|pid| cpu_time(*pid));
             Ok([nodes.sum::<Result<_>>()?, cpu_time(std::process::id())?])
         };
         let before = used()?;
-        let Sends { samples, span } = send_for(&mut senders, span)?;
+        let Sends { samples, span } = send_for(&mut senders, in_flight, span)?;
         let after = used()?;
         let [nodes_us, clients_us] =
             [0, 1].map(|of| (after[of] - before[of]).as_secs_f64() * 1e6 / samples.len() as f64);

@@ -1,11 +1,11 @@
 //! Measures the hardware baseline: the latency of one fsync and of one network round trip on loopback.
 
-use std::{net::UdpSocket, thread, time::Instant};
+use std::{env, net::UdpSocket, thread, time::Instant};
 
 use anyhow::{Context as _, Result};
 use benches::{
     is_full_run, median, report_line,
-    wal::{Limit, WORKLOADS, run_raw},
+    wal::{Limit, RawLoop, WORKLOADS},
 };
 
 const ROUND_TRIPS: usize = 10_000;
@@ -27,9 +27,8 @@ pub(super) fn floor_ms() -> Result<f64> {
 
 /// Returns the median time of a small write and its sync.
 fn fsync_us() -> Result<f64> {
-    let dir = tempfile::tempdir()?;
     let limit = Limit::new(is_full_run());
-    Ok(run_raw(dir.path(), WORKLOADS[0], limit, WORKLOADS[0].append_bytes())?.p50_us)
+    Ok(RawLoop::new(&env::temp_dir(), limit.file_bytes)?.run(WORKLOADS[0], limit.span)?.p50_us)
 }
 
 /// Returns the median round-trip time of a datagram to another thread.

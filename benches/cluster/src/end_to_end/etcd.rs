@@ -10,7 +10,7 @@ use std::{
 
 use anyhow::{Result, ensure};
 
-use super::{Row, comparison::System, holdfast::text};
+use super::{Load, Row, comparison::System, holdfast::text};
 use crate::kit::{
     etcd::Etcd,
     load_client::{Sender, Wire},
@@ -39,12 +39,12 @@ impl System for Etcd {
         "etcd"
     }
 
-    fn row(&self, clients: usize, span: Duration) -> Result<Row> {
+    fn row(&self, load: Load, span: Duration) -> Result<Row> {
         let text = text();
         let open = |client: usize| open(self.nodes[client % self.nodes.len()], client, &text);
-        let senders = (0..clients).map(open).collect::<Result<Vec<_>>>()?;
+        let senders = (0..load.clients).map(open).collect::<Result<Vec<_>>>()?;
         let pids: Vec<u32> = self.servers.iter().map(Server::pid).collect();
-        Row::measured(senders, &pids, span)
+        Row::measured(senders, load.in_flight, &pids, span)
     }
 }
 
@@ -117,8 +117,8 @@ impl Wire for Puts {
         Ok(&self.call)
     }
 
-    fn receive(&mut self, bytes: &[u8]) -> Result<(bool, usize)> {
-        let (mut acknowledged, mut at) = (false, 0);
+    fn receive(&mut self, bytes: &[u8]) -> Result<(usize, usize)> {
+        let (mut acknowledged, mut at) = (0, 0);
         while let Some([_, high, low, kind, flags, ..]) =
             bytes[at..].first_chunk::<FRAME_HEAD_BYTES>()
         {
@@ -130,7 +130,7 @@ impl Wire for Puts {
             self.has_data |= *kind == DATA;
             if *kind == HEADERS && flags & END_STREAM != 0 {
                 ensure!(self.has_data, "etcd refuses a put");
-                (acknowledged, self.has_data) = (true, false);
+                (acknowledged, self.has_data) = (acknowledged + 1, false);
             }
             at = end;
         }

@@ -46,11 +46,16 @@ impl Holdfast {
     }
 
     /// Measures the clients in this range.
-    pub(super) fn row(&self, clients: Range<usize>, span: Duration) -> Result<Row> {
+    pub(super) fn row(
+        &self,
+        clients: Range<usize>,
+        in_flight: usize,
+        span: Duration,
+    ) -> Result<Row> {
         let text = text();
         let open = |(node, token): &Endpoint| Sender::open(*node, token, "@owner", &text);
         let senders = self.endpoints[clients].iter().map(open).collect::<Result<Vec<_>>>()?;
-        Row::measured(senders, &self.pids, span)
+        Row::measured(senders, in_flight, &self.pids, span)
     }
 }
 

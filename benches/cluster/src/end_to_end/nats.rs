@@ -5,6 +5,7 @@ use std::{
     fs,
     io::{Read as _, Write as _},
     net::{SocketAddr, TcpStream},
+    process::Command,
     time::Duration,
 };
 
@@ -12,7 +13,7 @@ use anyhow::{Context as _, Result, ensure};
 use harness::cluster::free_ports;
 use tempfile::TempDir;
 
-use super::{NODES, Row, comparison::System, holdfast::text};
+use super::{Load, NODES, Row, comparison::System, holdfast::text};
 use crate::kit::{
     load_client::{Sender, Wire},
     server::{Server, program, retry},
@@ -20,6 +21,8 @@ use crate::kit::{
 
 /// The response timeout.
 const TIMEOUT: Duration = Duration::from_secs(5);
+/// The first version that can sync every write.
+const SYNC_ALWAYS_SINCE: [u32; 3] = [2, 10, 0];
 const STREAM: &str = r#"{"name":"chat","subjects":["chat.*"],"storage":"file","retention":"limits","num_replicas":3}"#;
 
 /// A running cluster.
@@ -27,12 +30,20 @@ pub(super) struct Nats {
     /// The nodes' client addresses, with the leader first.
     nodes: Vec<SocketAddr>,
     servers: Vec<Server>,
+    is_synced: bool,
     _dir: TempDir,
 }
 
 impl Nats {
-    pub(super) fn start() -> Result<Self> {
+    /// Starts the servers. If `is_synced` is set, they sync every write.
+    pub(super) fn start(is_synced: bool) -> Result<Self> {
         let program = program("nats-server", "nats-server")?;
+        let version = String::from_utf8(Command::new(&program).arg("-v").output()?.stdout)?;
+        let numbers =
+            version.split(|it: char| !it.is_ascii_digit()).filter_map(|it| it.parse().ok());
+        let has_option = numbers.take(3).ge(SYNC_ALWAYS_SINCE);
+        ensure!(!is_synced || has_option, "{} has no `sync_interval: always`", version.trim());
+        let option = if is_synced { ", sync_interval: always" } else { "" };
         let dir = tempfile::tempdir()?;
         let ports: Vec<u16> = free_ports(2 * NODES).iter().map(|port| port + 1).collect();
         let (clients, peers) = ports.split_at(NODES);
@@ -41,7 +52,7 @@ impl Nats {
         let start = |number: usize| -> Result<Server> {
             let data = dir.path().join(format!("n{number}"));
             let text = format!(
-                "server_name: n{number}\nlisten: \"127.0.0.1:{}\"\njetstream {{ store_dir: {data:?} }}\n\
+                "server_name: n{number}\nlisten: \"127.0.0.1:{}\"\njetstream {{ store_dir: {data:?}{option} }}\n\
                  cluster {{ name: c, listen: \"127.0.0.1:{}\", routes: [{}] }}\n",
                 clients[number],
                 peers[number],
@@ -64,24 +75,24 @@ impl Nats {
             Ok(name.split('"').next().context("a name ends")?.parse::<usize>()?)
         })?;
         nodes.swap(0, leader);
-        Ok(Self { nodes, servers, _dir: dir })
+        Ok(Self { nodes, servers, is_synced, _dir: dir })
     }
 }
 
 impl System for Nats {
     fn name(&self) -> &'static str {
-        "NATS"
+        if self.is_synced { "synced NATS" } else { "NATS" }
     }
 
-    fn row(&self, clients: usize, span: Duration) -> Result<Row> {
+    fn row(&self, load: Load, span: Duration) -> Result<Row> {
         let text = text();
         let open = |client: usize| -> Result<Sender<Publishes>> {
             let (stream, inbox) = connected(self.nodes[client % self.nodes.len()])?;
             Sender::new(stream, Publishes(publish(&format!("chat.{client}"), &inbox, &text)))
         };
-        let senders = (0..clients).map(open).collect::<Result<Vec<_>>>()?;
+        let senders = (0..load.clients).map(open).collect::<Result<Vec<_>>>()?;
         let pids: Vec<u32> = self.servers.iter().map(Server::pid).collect();
-        Row::measured(senders, &pids, span)
+        Row::measured(senders, load.in_flight, &pids, span)
     }
 }
 
@@ -131,9 +142,16 @@ impl Wire for Publishes {
         Ok(&self.0)
     }
 
-    fn receive(&mut self, bytes: &[u8]) -> Result<(bool, usize)> {
-        let (response, consumed) = parse_response(bytes)?;
-        Ok((response.is_some(), consumed))
+    fn receive(&mut self, bytes: &[u8]) -> Result<(usize, usize)> {
+        let (mut acknowledged, mut at) = (0, 0);
+        loop {
+            let (response, consumed) = parse_response(&bytes[at..])?;
+            at += consumed;
+            if response.is_none() {
+                return Ok((acknowledged, at));
+            }
+            acknowledged += 1;
+        }
     }
 }
 

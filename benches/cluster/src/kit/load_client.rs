@@ -1,10 +1,11 @@
-//! Minimal-overhead load clients: one thread for all, one connection and one message in flight each, and
-//! pre-encoded messages in which only a counter changes.
+//! Minimal-overhead load clients: one thread for all, one connection each, and pre-encoded messages in which only a
+//! counter changes.
 //!
-//! Invariants: a client sends its next message only after the previous one is acknowledged, and a rejected message
-//! or closed connection ends the run.
+//! Invariants: a client sends another message only when one is acknowledged, and a rejected message or closed
+//! connection ends the run.
 
 use std::{
+    collections::VecDeque,
     io::{ErrorKind, Read as _, Write as _},
     net::{SocketAddr, TcpStream},
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
@@ -15,7 +16,7 @@ use benches::millis;
 use rustix::event::epoll::{self, CreateFlags, EventData, EventFlags};
 
 /// Bytes read at once.
-const READ_BYTES: usize = 16 << 10;
+const READ_BYTES: usize = 64 << 10;
 /// The response timeout.
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// The placeholder for the request id in a frame.
@@ -28,11 +29,11 @@ pub(crate) trait Wire {
     /// The bytes of the next send.
     fn next(&mut self) -> Result<&[u8]>;
 
-    /// Parses received bytes. Returns whether a message was acknowledged, and the bytes consumed.
+    /// Parses received bytes. Returns the number of acknowledged messages, and the bytes consumed.
     ///
     /// # Errors
     /// A message was rejected.
-    fn receive(&mut self, bytes: &[u8]) -> Result<(bool, usize)>;
+    fn receive(&mut self, bytes: &[u8]) -> Result<(usize, usize)>;
 }
 
 /// One client.
@@ -42,7 +43,9 @@ pub(crate) struct Sender<W> {
     wire: W,
     /// An incomplete response.
     rest: Vec<u8>,
-    sent: Instant,
+    /// The times at which the messages in flight were sent.
+    sent: VecDeque<Instant>,
+    outgoing: Vec<u8>,
 }
 
 /// The wire protocol of a Holdfast WebSocket.
@@ -71,22 +74,25 @@ impl<W: Wire> Sender<W> {
     pub(crate) fn new(stream: TcpStream, wire: W) -> Result<Self> {
         stream.set_nodelay(true)?;
         stream.set_nonblocking(true)?;
-        Ok(Self { stream, wire, rest: Vec::new(), sent: Instant::now() })
+        Ok(Self { stream, wire, rest: Vec::new(), sent: VecDeque::new(), outgoing: Vec::new() })
     }
 
-    fn send(&mut self) -> Result<()> {
-        let message = self.wire.next()?;
-        self.sent = Instant::now();
-        // One message in flight always fits the socket's buffer.
-        self.stream.write_all(message).context("a socket takes one message")
+    /// Sends this many messages with one write.
+    fn send(&mut self, count: usize) -> Result<()> {
+        self.outgoing.clear();
+        for _ in 0..count {
+            self.outgoing.extend_from_slice(self.wire.next()?);
+        }
+        self.sent.resize(self.sent.len() + count, Instant::now());
+        self.stream.write_all(&self.outgoing).context("the messages in flight must fit the socket")
     }
 
-    /// Reads from the socket. Returns whether the message was acknowledged.
-    fn receive(&mut self, buffer: &mut [u8]) -> Result<bool> {
+    /// Reads from the socket. Returns the number of acknowledged messages.
+    fn receive(&mut self, buffer: &mut [u8]) -> Result<usize> {
         let count = match self.stream.read(buffer) {
             Ok(0) => bail!("the node hung up"),
             Ok(count) => count,
-            Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(false),
+            Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(0),
             Err(error) => return Err(error.into()),
         };
         if self.rest.is_empty() {
@@ -164,26 +170,30 @@ impl Wire for Socket {
         Ok(&self.frame)
     }
 
-    fn receive(&mut self, bytes: &[u8]) -> Result<(bool, usize)> {
+    fn receive(&mut self, bytes: &[u8]) -> Result<(usize, usize)> {
         read_frames(bytes)
     }
 }
 
-/// Runs all senders for `span`.
+/// Runs all senders for `span`, each with this many messages in flight.
 ///
 /// # Errors
 /// A message was rejected, or a socket closed.
-pub(crate) fn send_for<W: Wire>(senders: &mut [Sender<W>], span: Duration) -> Result<Sends> {
+pub(crate) fn send_for<W: Wire>(
+    senders: &mut [Sender<W>],
+    in_flight: usize,
+    span: Duration,
+) -> Result<Sends> {
     let ready = epoll::create(CreateFlags::CLOEXEC)?;
     let start = Instant::now();
     for (index, sender) in senders.iter_mut().enumerate() {
         let data = EventData::new_u64(index as u64);
         epoll::add(&ready, &sender.stream, data, EventFlags::IN)?;
-        sender.send()?;
+        sender.send(in_flight)?;
     }
     let mut events = Vec::with_capacity(1_024);
     let mut buffer = vec![0; READ_BYTES];
-    let (mut samples, mut waiting) = (Vec::new(), senders.len());
+    let (mut samples, mut waiting) = (Vec::new(), senders.len() * in_flight);
     let timeout = TIMEOUT.try_into()?;
     while waiting > 0 {
         events.clear();
@@ -191,14 +201,13 @@ pub(crate) fn send_for<W: Wire>(senders: &mut [Sender<W>], span: Duration) -> Re
         ensure!(!events.is_empty(), "nothing came within {TIMEOUT:?}");
         for event in &events {
             let sender = &mut senders[usize::try_from(event.data.u64())?];
-            if !sender.receive(&mut buffer)? {
-                continue;
-            }
-            samples.push(millis(sender.sent.elapsed()));
-            if start.elapsed() < span {
-                sender.send()?;
+            let (count, now) = (sender.receive(&mut buffer)?, Instant::now());
+            ensure!(count <= sender.sent.len(), "more acknowledgements than messages");
+            samples.extend(sender.sent.drain(..count).map(|sent| millis(now - sent)));
+            if now < start + span {
+                sender.send(count)?;
             } else {
-                waiting -= 1;
+                waiting -= count;
             }
         }
     }
@@ -224,9 +233,9 @@ fn masked(payload: &[u8]) -> Result<Vec<u8>> {
     Ok(frame)
 }
 
-/// Parses complete frames. Returns whether a message was acknowledged, and the bytes consumed.
-fn read_frames(bytes: &[u8]) -> Result<(bool, usize)> {
-    let (mut acknowledged, mut at) = (false, 0);
+/// Parses complete frames. Returns the number of acknowledged messages, and the bytes consumed.
+fn read_frames(bytes: &[u8]) -> Result<(usize, usize)> {
+    let (mut acknowledged, mut at) = (0, 0);
     while let Some([_, length]) = bytes[at..].first_chunk() {
         let (head, length) = match length {
             127 => bail!("no frame is as long as that"),
@@ -237,7 +246,7 @@ fn read_frames(bytes: &[u8]) -> Result<(bool, usize)> {
             short => (2, usize::from(*short)),
         };
         let Some(payload) = bytes.get(at + head..at + head + length) else { break };
-        acknowledged |= payload.starts_with(br#"{"type":"sent""#);
+        acknowledged += usize::from(payload.starts_with(br#"{"type":"sent""#));
         let is_refused = [&br#"{"type":"failed""#[..], br#"{"type":"error""#]
             .iter()
             .any(|start| payload.starts_with(start));

@@ -1,0 +1,98 @@
+//! The replicated log on three processes, which share this machine's CPUs and its disk.
+
+use std::{path::Path, thread, time::Duration};
+
+use anyhow::{Context as _, Result, ensure};
+use benches::{
+    Threshold::AtMost,
+    filled_log::options,
+    interleave, is_full_run, median_of, median_ratio,
+    replicated::{At, IN_FLIGHT, NODES, span, start, workload},
+    report_target,
+    wal::{Figures, Limit, RawLoop},
+};
+
+use crate::Table;
+
+const ROUNDS: usize = 3;
+
+pub(crate) fn run(dir: &Path, table: &mut Table) -> Result<()> {
+    let limit = Limit::new(is_full_run());
+    let raws =
+        (0..NODES).map(|_| RawLoop::new(dir, limit.file_bytes)).collect::<Result<Vec<_>>>()?;
+    let mut cluster = start(dir, options().segment_bytes)?;
+    table.section(
+        "Replicated log: 3 processes, TLS, 256 B",
+        "3 such loops at once, without a network",
+    );
+    for in_flight in IN_FLIGHT {
+        let rounds = interleave(ROUNDS, 2, |system| {
+            cluster.settle();
+            match system {
+                0 => cluster.propose(At::Leader, in_flight, span()),
+                _ => run_together(&raws, in_flight, limit.span),
+            }
+        })?;
+        table.appends(&format!("{in_flight} in flight"), &rounds[0], &rounds[1], None);
+    }
+    Ok(())
+}
+
+/// Runs a raw loop for each node, and returns the figures of the one that completes a majority.
+fn run_together(raws: &[RawLoop], in_flight: usize, span: Duration) -> Result<Figures> {
+    let mut all = thread::scope(|scope| {
+        let spawn = |raw: &'_ RawLoop| raw.run(workload(in_flight), span);
+        let threads: Vec<_> = raws.iter().map(|raw| scope.spawn(move || spawn(raw))).collect();
+        let join =
+            threads.into_iter().map(|thread| thread.join().ok().context("a loop panicked")?);
+        join.collect::<Result<Vec<_>>>()
+    })?;
+    all.sort_by(|a, b| a.per_second.total_cmp(&b.per_second));
+    Ok(all[NODES / 2])
+}
+
+/// Compares the p99 of one proposer in a new cluster, which is filling its spare segments, with that in an older one.
+pub(crate) fn while_filling(dir: &Path) -> Result<()> {
+    let segment_bytes = options().segment_bytes;
+    let mut settled = start(dir, segment_bytes)?;
+    let rounds = interleave(ROUNDS, 2, |system| {
+        settled.settle();
+        if system == 1 {
+            return settled.propose(At::Leader, 1, span());
+        }
+        // Larger segments make the filling last for the whole measurement.
+        let large = 16 * segment_bytes;
+        let mut filling = start(dir, large)?;
+        let figures = filling.propose(At::Leader, 1, span())?;
+        let is_filled = filling.bytes()? > 2 * large * NODES as u64;
+        ensure!(!is_filled || !is_full_run(), "this disk fills segments too fast to measure it");
+        Ok(figures)
+    })?;
+    let [with, without] = [0, 1].map(|at| median_of(&rounds[at], |it| it.p99_us) / 1e3);
+    let ratio = median_ratio(&rounds[0], &rounds[1], |it| it.p99_us);
+    report_target(
+        "p99, filling / not",
+        ratio,
+        AtMost(3.0),
+        &format!("{with:.2} and {without:.2} ms"),
+    );
+    Ok(())
+}
+
+/// Compares the CPU time per entry when all nodes propose with that when only the leader does.
+pub(crate) fn forwarding(dir: &Path) -> Result<()> {
+    let mut cluster = start(dir, options().segment_bytes)?;
+    let rounds = interleave(5, 2, |system| {
+        cluster.settle();
+        cluster.propose([At::AllNodes, At::Leader][system], 513, span())
+    })?;
+    let [all, leader] = [0, 1].map(|at| median_of(&rounds[at], |it| it.cpu_us));
+    let ratio = median_ratio(&rounds[0], &rounds[1], |it| it.cpu_us);
+    report_target(
+        "CPU, all nodes / leader",
+        ratio,
+        AtMost(1.3),
+        &format!("{all:.1} and {leader:.1} us"),
+    );
+    Ok(())
+}

@@ -1,0 +1,262 @@
+//! Measures a replicated log of three processes, from a proposal to its outcome.
+//!
+//! The benchmark starts its own program for each node, and sends it one command per line. The proposers are tasks on
+//! one thread inside a node's process, as in an application that embeds the log.
+//!
+//! Invariants:
+//! - every system has the same proposers and the same commands;
+//! - a node ends when its standard input does, so none outlives the benchmark.
+
+mod holdfast;
+
+use std::{
+    env,
+    io::{self, BufRead as _, BufReader, Write as _},
+    net::{SocketAddr, TcpListener, UdpSocket},
+    path::PathBuf,
+    process::{Child, ChildStdin, ChildStdout, Command, Stdio},
+    rc::Rc,
+    thread::park_timeout,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context as _, Result, bail, ensure};
+use tempfile::TempDir;
+use tokio::{
+    runtime::Builder,
+    task::{JoinSet, LocalSet},
+    time::timeout,
+};
+
+pub use self::holdfast::{serve_if_requested, start};
+use crate::{
+    files_bytes, is_full_run, payload, report_line,
+    wal::{Figures, Workload, cpu_time},
+};
+
+/// The number of nodes.
+pub const NODES: usize = 3;
+/// The size of a command.
+pub const COMMAND_BYTES: usize = 256;
+/// The numbers of proposals in flight.
+pub const IN_FLIGHT: [usize; 4] = [1, 64, 512, 4_096];
+const TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// One node of a system under test.
+pub trait Node: 'static {
+    /// Whether the node is the leader and accepts proposals.
+    fn is_leader(&self) -> bool;
+    /// Completes when the command is durable on a majority and applied on this node.
+    fn propose(&self, command: Vec<u8>) -> impl Future<Output = Result<()>>;
+}
+
+/// Opens a node and serves the benchmark's commands until they end.
+///
+/// # Errors
+/// The node fails.
+pub fn serve<N: Node>(open: impl Future<Output = Result<N>>) -> Result<()> {
+    let runtime = Builder::new_current_thread().enable_all().build()?;
+    let node = Rc::new(runtime.block_on(open)?);
+    for line in io::stdin().lines() {
+        let numbers = match *line?.split(' ').collect::<Vec<_>>() {
+            ["leads"] => vec![f64::from(node.is_leader())],
+            ["cpu"] => vec![cpu_time().as_secs_f64()],
+            ["propose", in_flight, ms] => {
+                let load =
+                    propose_for(&node, in_flight.parse()?, Duration::from_millis(ms.parse()?));
+                let figures = LocalSet::new().block_on(&runtime, load)?;
+                vec![figures.per_second, figures.p50_us, figures.p99_us, figures.appends as f64]
+            }
+            _ => bail!("unknown command"),
+        };
+        report_line(&numbers.iter().map(f64::to_string).collect::<Vec<_>>().join(" "));
+    }
+    Ok(())
+}
+
+async fn propose_for<N: Node>(node: &Rc<N>, in_flight: usize, span: Duration) -> Result<Figures> {
+    let (start, mut proposers) = (Instant::now(), JoinSet::new());
+    for number in 0..in_flight {
+        let (node, command) = (Rc::clone(node), payload(number as u64, COMMAND_BYTES));
+        proposers.spawn_local(async move {
+            let (mut samples, mut proposed) = (Vec::new(), Instant::now());
+            while samples.is_empty() || proposed < start + span {
+                node.propose(command.clone()).await?;
+                let now = Instant::now();
+                samples.push((now - proposed).as_secs_f64() * 1e6);
+                proposed = now;
+            }
+            anyhow::Ok(samples)
+        });
+    }
+    let ended = timeout(span + TIMEOUT, proposers.join_all()).await;
+    let samples =
+        ended.context("a proposal has no outcome")?.into_iter().collect::<Result<Vec<_>>>()?;
+    let took = start.elapsed();
+    Ok(Figures::new(workload(in_flight), &samples.concat(), took, Duration::ZERO))
+}
+
+/// The appends that this many proposals in flight amount to.
+#[must_use]
+pub const fn workload(in_flight: usize) -> Workload {
+    Workload { name: "proposals", writers: in_flight, batch: 1, entry_bytes: COMMAND_BYTES }
+}
+
+/// The duration of one measurement.
+#[must_use]
+pub fn span() -> Duration {
+    Duration::from_millis(if is_full_run() { 1_500 } else { 10 })
+}
+
+/// Returns a loopback address for each node that is free for both TCP and UDP.
+///
+/// # Errors
+/// There is none.
+pub fn free_addresses() -> Result<Vec<SocketAddr>> {
+    let bind = |_| {
+        let udp = UdpSocket::bind("127.0.0.1:0").ok()?;
+        let address = udp.local_addr().ok()?;
+        Some((address, TcpListener::bind(address).ok()?, udp))
+    };
+    let held: Vec<_> = (0..100).filter_map(bind).take(NODES).collect();
+    ensure!(held.len() == NODES, "no free ports on 127.0.0.1");
+    Ok(held.into_iter().map(|(address, ..)| address).collect())
+}
+
+/// The nodes at which commands are proposed.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum At {
+    /// Only the leader.
+    Leader,
+    /// Each node, with an equal share of the proposals in flight.
+    AllNodes,
+}
+
+/// The processes of one system. Dropping it ends them and removes their data.
+#[derive(Debug)]
+pub struct Cluster {
+    processes: Vec<Process>,
+    dir: TempDir,
+}
+
+#[derive(Debug)]
+struct Process {
+    child: Child,
+    input: ChildStdin,
+    output: BufReader<ChildStdout>,
+}
+
+impl Cluster {
+    /// Runs this program once per node, with `arguments` and then the node's id and its directory, `dir/nodes/node-ID`.
+    ///
+    /// # Errors
+    /// A node fails, or none becomes the leader.
+    pub fn start(dir: TempDir, arguments: &[&str]) -> Result<Self> {
+        let start = |id: usize| {
+            let mut command = Command::new(env::current_exe()?);
+            command.args(arguments).arg(id.to_string()).arg(node_dir(&dir, id));
+            let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+            let (input, output) =
+                child.stdin.take().zip(child.stdout.take()).context("no pipes")?;
+            Ok(Process { child, input, output: BufReader::new(output) })
+        };
+        let mut cluster = Self { processes: (1..=NODES).map(start).collect::<Result<_>>()?, dir };
+        cluster.leader()?;
+        Ok(cluster)
+    }
+
+    /// The size of all nodes' files.
+    ///
+    /// # Errors
+    /// A directory cannot be read.
+    pub fn bytes(&self) -> Result<u64> {
+        (1..=NODES).map(|id| files_bytes(&node_dir(&self.dir, id), &[""])).sum()
+    }
+
+    /// Waits until the nodes have stopped preparing files, which would slow down the next measurement.
+    pub fn settle(&self) {
+        let (started, mut before) = (Instant::now(), self.bytes().ok());
+        while is_full_run() && started.elapsed() < TIMEOUT {
+            park_timeout(POLL_INTERVAL);
+            // Reading a directory fails if a file is removed meanwhile.
+            let now = self.bytes().ok();
+            if now.is_some() && now == std::mem::replace(&mut before, now) {
+                return;
+            }
+        }
+    }
+
+    /// Keeps this many proposals in flight for `span`. The CPU time is that of all processes. With several proposing
+    /// nodes, the latencies are those of the slowest.
+    ///
+    /// # Errors
+    /// A node or a proposal fails.
+    pub fn propose(&mut self, at: At, in_flight: usize, span: Duration) -> Result<Figures> {
+        let leader = self.leader()?;
+        let proposing = if at == At::Leader { leader..leader + 1 } else { 0..NODES };
+        let command = format!("propose {} {}", in_flight / proposing.len(), span.as_millis());
+        let before = self.cpu_seconds()?;
+        for process in &mut self.processes[proposing.clone()] {
+            process.send(&command)?;
+        }
+        let mut sum =
+            Figures { per_second: 0.0, p50_us: 0.0, p99_us: 0.0, cpu_us: 0.0, appends: 0 };
+        for process in &mut self.processes[proposing] {
+            let [per_second, p50_us, p99_us, appends] = process.receive()?;
+            sum.per_second += per_second.parse::<f64>()?;
+            sum.p50_us = sum.p50_us.max(p50_us.parse()?);
+            sum.p99_us = sum.p99_us.max(p99_us.parse()?);
+            sum.appends += appends.parse::<u64>()?;
+        }
+        Ok(Figures { cpu_us: (self.cpu_seconds()? - before) * 1e6 / sum.appends as f64, ..sum })
+    }
+
+    fn leader(&mut self) -> Result<usize> {
+        let started = Instant::now();
+        loop {
+            for (at, process) in self.processes.iter_mut().enumerate() {
+                if process.ask("leads")? > 0.0 {
+                    return Ok(at);
+                }
+            }
+            ensure!(started.elapsed() < TIMEOUT, "no node has become the leader");
+            park_timeout(POLL_INTERVAL);
+        }
+    }
+
+    fn cpu_seconds(&mut self) -> Result<f64> {
+        self.processes.iter_mut().map(|process| process.ask("cpu")).sum()
+    }
+}
+
+fn node_dir(dir: &TempDir, id: usize) -> PathBuf {
+    dir.path().join(format!("nodes/node-{id}"))
+}
+
+impl Process {
+    fn send(&mut self, command: &str) -> Result<()> {
+        self.input.write_all(format!("{command}\n").as_bytes()).context("a node has ended")
+    }
+
+    fn receive<const COUNT: usize>(&mut self) -> Result<[String; COUNT]> {
+        let mut line = String::new();
+        self.output.read_line(&mut line)?;
+        let words: Vec<_> = line.split_whitespace().map(str::to_owned).collect();
+        words.try_into().ok().context("a node has ended")
+    }
+
+    fn ask(&mut self, command: &str) -> Result<f64> {
+        self.send(command)?;
+        let [number] = self.receive()?;
+        Ok(number.parse()?)
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        // The process may have ended already.
+        drop(self.child.kill());
+        drop(self.child.wait());
+    }
+}

@@ -1,0 +1,77 @@
+//! A node of the `replicated-log` library, whose state machine adds up the sizes of the commands.
+
+use std::{env, path::Path, process};
+
+use anyhow::Result;
+use replicated_log::{
+    Applied, CheckpointError, Chunks, LogError, Options, Pace, ReplicatedLog, Role, Sink,
+    StateMachine, Unsupported, create_cluster,
+};
+
+use super::{Cluster, Node, free_addresses, serve};
+
+/// The first argument of a node's process.
+const ROLE: &str = "holdfast-node";
+
+#[derive(Clone, Debug, Default)]
+struct Sum(u64);
+
+impl StateMachine for Sum {
+    type Outcome = u64;
+    type Event = ();
+
+    fn apply(&mut self, _: u64, _: u64, command: &[u8]) -> Result<Applied<Self>, Unsupported> {
+        self.0 += command.len() as u64;
+        Ok(Applied::new(self.0))
+    }
+
+    fn write_checkpoint(&self, out: &mut Sink<'_>) -> Result<(), LogError> {
+        out.write(&self.0.to_le_bytes())
+    }
+
+    fn read_checkpoint(chunks: Chunks<'_>, _: u16) -> Result<Self, CheckpointError> {
+        let bytes = chunks.concat()?.try_into().map(u64::from_le_bytes);
+        bytes.map(Self).map_err(|_other| CheckpointError::Malformed("not a sum".to_owned()))
+    }
+}
+
+impl Node for ReplicatedLog<Sum> {
+    fn is_leader(&self) -> bool {
+        let status = self.status();
+        status.role == Role::Leader && status.is_available
+    }
+
+    async fn propose(&self, command: Vec<u8>) -> Result<()> {
+        self.propose(command, Pace::Now).await?;
+        Ok(())
+    }
+}
+
+/// Starts three nodes below `dir`, with the default options except for the size of a segment.
+///
+/// # Errors
+/// A node fails.
+pub fn start(dir: &Path, segment_bytes: u64) -> Result<Cluster> {
+    let dir = tempfile::tempdir_in(dir)?;
+    let addresses: Vec<String> = free_addresses()?.iter().map(ToString::to_string).collect();
+    let nodes: Vec<_> = (1..).zip(addresses.iter().map(String::as_str)).collect();
+    create_cluster(dir.path().join("nodes"), &nodes)?;
+    Cluster::start(dir, &[ROLE, &segment_bytes.to_string()])
+}
+
+/// In a process that [`start`] has started, runs the node and exits.
+///
+/// # Errors
+/// The node fails.
+#[expect(clippy::exit, reason = "the process has no other job")]
+pub fn serve_if_requested() -> Result<()> {
+    if let [_, role, segment_bytes, _id, dir] = &env::args().collect::<Vec<_>>()[..]
+        && role == ROLE
+    {
+        let mut options = Options::new(dir);
+        options.segment_bytes = segment_bytes.parse()?;
+        serve(async { Ok(ReplicatedLog::open(options, Sum::default()).await?) })?;
+        process::exit(0);
+    }
+    Ok(())
+}
