@@ -40,7 +40,7 @@ impl Nats {
         let program = program("nats-server", "nats-server")?;
         let version = String::from_utf8(Command::new(&program).arg("-v").output()?.stdout)?;
         let numbers =
-            version.split(|it: char| !it.is_ascii_digit()).filter_map(|it| it.parse().ok());
+            version.split(|it: char| !it.is_ascii_digit()).filter_map(|it| it.parse::<u32>().ok());
         let has_option = numbers.take(3).ge(SYNC_ALWAYS_SINCE);
         ensure!(!is_synced || has_option, "{} has no `sync_interval: always`", version.trim());
         let option = if is_synced { ", sync_interval: always" } else { "" };
