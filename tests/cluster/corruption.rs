@@ -108,8 +108,12 @@ async fn corruption_on_two_of_five_is_repaired_from_peers() {
 async fn a_single_node_with_a_corrupt_log_does_not_start() {
     let (mut cluster, owner) = cluster_with_channel(PROGRAMS, 1).await;
     fill_segments(&owner, 1).await;
+    // Recovery skips a segment that has its footer, so the node finds the damage when it replays the log.
+    let first = cluster.node_dir(1).join("data/seg-00000000000000000001.wal");
+    eventually("the footer is written", async || !fs::read(&first).unwrap().ends_with(&[0; 8]))
+        .await;
     cluster.kill(1);
-    corrupt(&cluster.node_dir(1).join("data").join(&segments(&cluster, 1)[0]), &[50]);
+    corrupt(&first, &[50]);
     cluster.spawn(1);
     assert_eq!(cluster.wait_for_exit(1).await, Some(4));
     let log = cluster.log(1);

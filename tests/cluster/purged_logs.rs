@@ -104,9 +104,13 @@ async fn the_status_shows_the_progress_of_a_state_transfer() {
     let cli = Cli::logged_in(&wan.cluster, "owner");
     wan.cluster.kill(node);
     wan.owner.create_channel("long", false, None).await.unwrap();
-    send_until_purged(&wan.owner, "missed").await;
+    // A fast sender overshoots each checkpoint, so the same messages may cause fewer of them.
     let is_purged = |id| wan.cluster.log(id).matches("checkpoint index=").count() >= 3;
-    eventually("the logs are purged", async || is_purged(leader) && is_purged(other)).await;
+    eventually("the logs are purged", async || {
+        send_until_purged(&wan.owner, "missed").await;
+        is_purged(leader) && is_purged(other)
+    })
+    .await;
     // At this rate the transfer takes many seconds.
     wan.relay.set_between(node, &[leader, other], Conditions::new(0, 0).limited(400_000, 100));
     wan.cluster.spawn(node);
