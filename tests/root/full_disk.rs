@@ -247,6 +247,13 @@ async fn a_checkpoint_failure_on_a_full_disk_is_not_fatal() {
     cluster.ready(1).await;
     let owner = cluster.owner().await;
     owner.create_channel("general", false, None).await.unwrap();
+    // A spare that cannot be finished is removed, which would make room for the checkpoints.
+    eventually("the spare segments are ready", async || {
+        let request = cluster.http().get(format!("{}/metrics", cluster.url(1)));
+        let metrics = request.bearer_auth(owner.token().unwrap()).send().await.unwrap();
+        metrics.text().await.unwrap().contains("log_spare_segments 2")
+    })
+    .await;
     let mut accepted = 0;
     disk.fill_up_to(0);
     let out_of_space = "no disk space for checkpoints";
