@@ -12,6 +12,8 @@ use std::{
     sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError},
 };
 
+use bytes::{Bytes, BytesMut};
+
 use crate::{
     Entry, EntryKind, Error, FAULTY_RANGES_MAX, FaultyKind, FaultyRange, HardState, Op, Options,
     RepairError,
@@ -28,6 +30,9 @@ use crate::{
     },
     writer::group_commit::Signals,
 };
+
+/// Consecutive short payloads share an allocation of this size.
+const PAYLOADS_BYTES: usize = 16 * 1024;
 
 /// The view and its lock.
 #[derive(Debug)]
@@ -120,6 +125,8 @@ pub(crate) struct View {
     pub(crate) spares: usize,
     tail: VecDeque<Cached>,
     tail_bytes: usize,
+    /// The memory for the next payloads that are pushed.
+    payloads: BytesMut,
     /// Faulty entries found by readers and not yet passed to the writer.
     found: Faulty,
     /// Repaired entries that are not yet written.
@@ -163,6 +170,7 @@ impl View {
             spares: 0,
             tail: VecDeque::new(),
             tail_bytes: 0,
+            payloads: BytesMut::new(),
             found: Faulty::default(),
             repairs: BTreeMap::new(),
             pending: VecDeque::new(),
@@ -226,6 +234,15 @@ impl View {
                 self.push(ticket, Record::Settled);
             }
         }
+    }
+
+    /// Copies a payload, mostly without an allocation.
+    pub(crate) fn copy_payload(&mut self, payload: &[u8]) -> Bytes {
+        if self.payloads.capacity() < payload.len() {
+            self.payloads = BytesMut::with_capacity(payload.len().max(PAYLOADS_BYTES));
+        }
+        self.payloads.extend_from_slice(payload);
+        self.payloads.split().freeze()
     }
 
     /// [`Op::Append`].

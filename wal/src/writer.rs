@@ -148,8 +148,8 @@ impl Writer {
     /// Queues a command like [`append`](Self::append), but leaves the write to the first thread or task that waits
     /// for it. Returns the entry's index as well.
     pub(crate) fn push(&self, term: u64, payload: &[u8]) -> Result<(u64, Pushed), NotAppended> {
-        let payload = Bytes::copy_from_slice(payload);
         let mut view = self.lock_with_space(frame_bytes(payload.len()))?;
+        let payload = view.copy_payload(payload);
         let (index, ticket) = (view.terms.last.0 + 1, view.last_ticket() + 1);
         let pushed = Pushed { ticket, round: view.next_round() };
         view.signals.is_deferred |= view.pending_count() == 0;
