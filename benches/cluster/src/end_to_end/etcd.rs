@@ -70,8 +70,8 @@ struct Puts {
     /// The offsets of the stream id in those frames.
     streams: [usize; 2],
     stream: u32,
-    /// Whether the response has a DATA frame. An error response has none.
-    has_data: bool,
+    /// The DATA frames of responses that have not ended yet. An error response has none.
+    data_frames: usize,
 }
 
 impl Puts {
@@ -104,7 +104,7 @@ impl Puts {
         let data = call.len();
         call.extend(frame(DATA, END_STREAM, &message));
         let streams = [0, data].map(|at| at + FRAME_HEAD_BYTES - size_of::<u32>());
-        Ok(Self { call, streams, stream: 1, has_data: false })
+        Ok(Self { call, streams, stream: 1, data_frames: 0 })
     }
 }
 
@@ -127,10 +127,10 @@ impl Wire for Puts {
                 break;
             }
             ensure!(![RESET, GO_AWAY].contains(kind), "etcd ends the connection");
-            self.has_data |= *kind == DATA;
+            self.data_frames += usize::from(*kind == DATA);
             if *kind == HEADERS && flags & END_STREAM != 0 {
-                ensure!(self.has_data, "etcd refuses a put");
-                (acknowledged, self.has_data) = (acknowledged + 1, false);
+                ensure!(self.data_frames > 0, "etcd refuses a put");
+                (acknowledged, self.data_frames) = (acknowledged + 1, self.data_frames - 1);
             }
             at = end;
         }
