@@ -149,6 +149,14 @@ impl History {
         });
     }
 
+    /// Gives up the requests that were in flight to a peer whose connection is lost or replaced. Their responses cannot
+    /// arrive any more, so the archiver need not wait for its timeout.
+    pub(crate) fn on_link_change(&self, peer: NodeId) {
+        if self.queue().source == Some(peer) {
+            self.change(|queue| queue.window.clear());
+        }
+    }
+
     /// Queues a corrupt part for repair. If the queue is full the part is dropped, and the scrub finds it again.
     pub fn repair(&self, part: RottenPart) {
         self.change(|queue| {
@@ -237,6 +245,17 @@ impl History {
 mod tests {
     use super::*;
     use crate::testkit::Weights;
+
+    #[test]
+    fn requests_end_with_the_connection_to_their_peer() {
+        let history = History::default();
+        history.queue().source = Some(NodeId(2));
+        history.queue().window.push_back((TransferRequest::Checkpoint, None));
+        for (peer, waiting) in [(3, 1), (2, 0)] {
+            history.on_link_change(NodeId(peer));
+            assert_eq!(history.queue().window.len(), waiting);
+        }
+    }
 
     /// The first state may be in progress, and erasure needs the newest two.
     #[test]

@@ -106,6 +106,7 @@ impl<H: Host> Node<H> {
             LinkEvent::Lost | LinkEvent::SteppedDown => self.shared.reports.lost(peer),
         }
         tracing::debug!(%peer, ?event, "link");
+        self.shared.history.on_link_change(peer);
         // The core relies on no message outliving its link.
         self.gather.release(&mut self.inputs);
         self.push_input(Input::Link { peer, event });
