@@ -9,7 +9,6 @@
 mod active;
 pub(crate) mod anchor;
 pub(crate) mod maintenance;
-pub(crate) mod pace;
 mod purge;
 mod rebase;
 pub(crate) mod terms;
@@ -21,7 +20,6 @@ use std::{collections::VecDeque, io::ErrorKind, path::PathBuf, sync::Arc};
 use self::{
     active::{Active, CLEAN_BYTES},
     maintenance::{FooterJob, Spare, SpareJob},
-    pace::Pace,
     unrecorded_damage::Unlisted,
     written_state::Written,
 };
@@ -42,6 +40,7 @@ use crate::{
     recovery,
     recovery::{Footers, Metadata, Recovered},
     shared_view::{Pending, Shared, View, ViewLimits},
+    writer::pace::Pace,
 };
 
 /// The lock file's name.

@@ -9,6 +9,7 @@
 //! See [`crate::writer::group_commit`] for group commit.
 
 pub(crate) mod group_commit;
+pub(crate) mod pace;
 
 use std::{
     iter,
@@ -24,9 +25,12 @@ use bytes::Bytes;
 use crate::{
     Entry, EntryKind, Error, Log, Op, Reader,
     format::batch::{FRAME_HEADER_BYTES, frame_bytes},
-    log::{maintenance::Job, pace::Pace},
+    log::maintenance::Job,
     shared_view::{Shared, View},
-    writer::group_commit::{Commit, End, Purge, Pushed},
+    writer::{
+        group_commit::{Commit, End, Purge, Pushed},
+        pace::Pace,
+    },
 };
 
 /// Called with the newest durable ticket after each sync, and once with the error that stops the log. It runs on

@@ -2,22 +2,22 @@
 //! older nodes can do without is a new variant at the end; any other change needs a new format.
 
 mod change;
+mod hello;
 mod transfer;
 
 use bytes::Bytes;
-use election::{
-    EntryId, Index, Message as ElectionMessage, Micros, NodeId, StoreId, Term, VoterId,
-};
+use election::{EntryId, Index, Message as ElectionMessage, Micros, NodeId, StoreId, Term};
 use postcard::ser_flavors::Size;
 use serde::{Deserialize, Serialize};
 use wal::EntryKind;
 
 use self::{
     change::{ChangeV1, ForwardedV1},
+    hello::HelloV1,
     transfer::{TransferRequestV1, TransferResponseV1},
 };
 use super::{
-    Hello, WHAT,
+    WHAT,
     blob::{Blob, List},
     check_bounds,
 };
@@ -56,16 +56,6 @@ pub(super) enum Packet<'a> {
     TransferRequest(TransferRequestV1),
     TransferResponse(TransferResponseV1<'a>),
     Presence(Blob<'a>),
-}
-
-#[derive(Deserialize, Serialize)]
-pub(super) struct HelloV1 {
-    version_min: u16,
-    version_max: u16,
-    cluster: [u8; 16],
-    node: u64,
-    store: [u8; 16],
-    epoch: u64,
 }
 
 #[derive(Clone, Copy, Deserialize, Serialize)]
@@ -285,32 +275,6 @@ impl Packet<'_> {
                 super::Packet::TransferResponse(response.decode_with(body)?)
             }
         })
-    }
-}
-
-impl From<&Hello> for HelloV1 {
-    fn from(hello: &Hello) -> Self {
-        Self {
-            version_min: hello.version_min,
-            version_max: hello.version_max,
-            cluster: hello.cluster.to_be_bytes(),
-            node: hello.from.node.0,
-            store: hello.from.store.0.to_be_bytes(),
-            epoch: hello.epoch,
-        }
-    }
-}
-
-impl From<HelloV1> for Hello {
-    fn from(hello: HelloV1) -> Self {
-        let store = StoreId(u128::from_be_bytes(hello.store));
-        Self {
-            version_min: hello.version_min,
-            version_max: hello.version_max,
-            cluster: u128::from_be_bytes(hello.cluster),
-            from: VoterId { node: NodeId(hello.node), store },
-            epoch: hello.epoch,
-        }
     }
 }
 

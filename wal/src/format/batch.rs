@@ -15,11 +15,12 @@
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
 pub(crate) mod padding;
+pub(crate) mod verified;
 
 use bytes::Bytes;
 
 use crate::{
-    Entry, EntryKind, EntryRef, FaultyRange, HardState, Vote,
+    Entry, EntryKind, FaultyRange, HardState, Vote,
     disk::aligned::Aligned,
     entry::{checksum_of, content_checksum},
     format::{
@@ -506,21 +507,6 @@ pub(crate) fn peek(bytes: &[u8], offset: u64) -> Option<Peeked> {
         entry_index: entry_index.1.then_some(entry_index.0),
         next_offset: offset.saturating_add(len_u64(frame_bytes(usize::try_from(len).ok()?))),
     })
-}
-
-/// Decodes the frame at the start of `bytes`, which the checksum of its batch has verified. Returns its entry, unless
-/// it is another record, and its size.
-#[inline]
-pub(crate) fn verified_entry(bytes: &[u8]) -> Option<(Option<EntryRef<'_>>, usize)> {
-    let (head, rest) = bytes.split_first_chunk::<FRAME_HEADER_BYTES>()?;
-    let mut head = Cursor::new(head);
-    let (len, _) = head.u32().zip(head.u32())?;
-    let [frame_type, kind, _, _] = head.array()?;
-    let (checksum, index, term) = (head.u32()?, head.u64()?, head.u64()?);
-    let payload = rest.get(..usize::try_from(len).ok()?)?;
-    let kind = EntryKind::from_u8(kind).filter(|_| frame_type == TYPE_ENTRY);
-    let entry = kind.map(|kind| EntryRef { index, term, kind, checksum, payload });
-    Some((entry, frame_bytes(payload.len())))
 }
 
 impl<'a> Frame<'a> {

@@ -38,7 +38,7 @@ use crate::{
         seal_footer::{Area, Trailer},
         sparse_index::SparseIndex,
     },
-    log::pace::{Pace, STEP_BYTES_MAX},
+    writer::pace::{Pace, STEP_BYTES_MAX},
 };
 
 /// Size of the header block; batches begin here.

@@ -8,7 +8,7 @@
 
 use std::sync::Arc;
 
-use super::{Active, Log, SPARE_RETRY_BYTES, pace::Pace};
+use super::{Active, Log, SPARE_RETRY_BYTES};
 use crate::{
     Error, Identity, Io, Lock,
     format::{
@@ -19,6 +19,7 @@ use crate::{
         segment::Segment,
     },
     reader::positions::{FrameIndex, Run, sparse_index},
+    writer::pace::Pace,
 };
 
 /// A maintenance job, which any thread may run.

@@ -14,7 +14,9 @@ use bytes::Bytes;
 use crate::{
     EntryRef,
     format::{
-        batch::{Frame, HEADER_BYTES, Header, SECTOR_BYTES, body_offset, peek, verified_entry},
+        batch::{
+            Frame, HEADER_BYTES, Header, SECTOR_BYTES, body_offset, peek, verified::verified_entry,
+        },
         cursor::{len_u64, to_usize},
         segment::Segment,
         sparse_index::{Stride, Strides},
