@@ -130,13 +130,9 @@ async fn fork(level: u16, lost_to: &str, checkpoints: bool) -> Forked {
     send_all(&owner, "#general", "public").await;
     if checkpoints {
         send_until_purged(&owner, "after the fork").await;
-        let data = cluster.node_dir(restored).join("data");
-        let is_history = |name: &str| name.starts_with("history-");
-        let names = || fs::read_dir(&data).unwrap().map(|entry| entry.unwrap().file_name());
-        eventually("the log is purged", async || {
-            names().any(|name| is_history(&name.to_string_lossy()))
-        })
-        .await;
+        // A history file appears before the purge, so only the removal of a segment proves it.
+        let first = cluster.node_dir(restored).join("data/seg-00000000000000000001.wal");
+        eventually("the log is purged", async || !first.exists()).await;
     }
     Forked { cluster, owner, killed_first, restored, returning }
 }
