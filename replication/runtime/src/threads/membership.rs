@@ -69,7 +69,11 @@ impl<O> Membership<'_, O> {
                 }
                 Outcome::NotAccepted(reason) => ChangeError::Refused(reason),
             };
-            let (current_leader, commit) = (status.borrow().leader, status.borrow().commit);
+            // One borrow only: a second would wait behind the node's next update, which waits for the first.
+            let (current_leader, commit) = {
+                let status = status.borrow();
+                (status.leader, status.commit)
+            };
             if may_have_committed
                 && change == Change::Transfer(None)
                 && current_leader.is_some()
