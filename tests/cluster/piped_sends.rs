@@ -112,6 +112,12 @@ async fn an_interrupted_stream_resumes_with_its_request_id() {
     signal(Signal::CONT);
     // The command failed while the quorum was paused. Its error must include a hint on how to resume.
     cluster.converged(&owner).await;
+    // A node refuses sends for as long as its own view says that chat is down.
+    for id in cluster.ids() {
+        let client = cluster.client_with(&[id], owner.token());
+        let is_whole = |status: &chatctl::ClusterStatus| status.survives.len() == 3;
+        tests::operator_cli::status_where(&client, "the node sees its peers", is_whole).await;
+    }
     let (before, error) = parse_output(&still);
     assert!(matches!(still.status.code(), Some(3 | 5)) && before == lines[..before.len()]);
     let id = error["request_id"].as_str().unwrap();
