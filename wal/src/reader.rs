@@ -15,9 +15,9 @@ use bytes::Bytes;
 
 use crate::{
     Entry, EntryRef, Error, FaultyKind, FaultyRange, RepairError,
-    format::{batch::FRAME_HEADER_BYTES, cursor::len_u64},
+    format::cursor::len_u64,
     reader::{
-        fetch::{Extent, entry_bytes},
+        fetch::{Extent, try_spend},
         scan::Buffer,
     },
     shared_view::{Plan, Shared},
@@ -71,11 +71,9 @@ impl Reader {
             if extent.count() >= SCAN_ENTRIES_MIN && budget >= SCAN_BYTES_MIN {
                 let (mut next, bytes_max) = (extent.first(), budget);
                 let mut keep = |entry: EntryRef<'_>, buffer: &Bytes| {
-                    let size = entry.payload.len() + FRAME_HEADER_BYTES;
-                    if size > budget && !entries.is_empty() {
+                    if !try_spend(&mut budget, entry.payload, &entries) {
                         return ControlFlow::Break(());
                     }
-                    budget = budget.saturating_sub(size);
                     entries.push(entry.to_entry(buffer));
                     ControlFlow::Continue(())
                 };
@@ -102,11 +100,9 @@ impl Reader {
             }
         }
         for entry in in_memory {
-            let size = entry_bytes(&entry);
-            if size > budget && !entries.is_empty() {
+            if !try_spend(&mut budget, &entry.payload, &entries) {
                 break;
             }
-            budget = budget.saturating_sub(size);
             entries.push(entry);
         }
         Ok(entries)

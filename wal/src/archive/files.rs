@@ -12,7 +12,7 @@ use super::{
     manifest::ArchiveManifest,
     manifest_file::{between, unchanged_ends},
 };
-use crate::{Entry, error::Error, reader::fetch::entry_bytes};
+use crate::{Entry, error::Error, reader::fetch::try_spend};
 
 /// The checkpoints and the history, without staged files.
 #[derive(Debug, Default)]
@@ -107,11 +107,9 @@ impl Files {
             found.sort_by_key(|entry| entry.index);
             found.dedup_by_key(|entry| entry.index);
             for entry in found {
-                let size = entry_bytes(entry);
-                if size > budget && !entries.is_empty() {
+                if !try_spend(&mut budget, &entry.payload, &entries) {
                     return Ok(entries);
                 }
-                budget = budget.saturating_sub(size);
                 entries.push(entry.clone());
             }
             let ended = main.iter_mut().chain(bulk).filter(|span| span.last.min(upto) <= after);

@@ -107,11 +107,9 @@ impl Extent {
             };
             let (entry, end) = found?;
             next_offset = end;
-            let size = entry_bytes(&entry);
-            if size > *budget && !entries.is_empty() {
+            if !try_spend(budget, &entry.payload, entries) {
                 return Ok(false);
             }
-            *budget = budget.saturating_sub(size);
             entries.push(entry);
         }
         Ok(true)
@@ -126,6 +124,16 @@ fn beginning(stride: Option<Stride>) -> (Option<Stride>, u64) {
 /// The bytes that an entry counts against a read budget.
 pub(crate) const fn entry_bytes(entry: &Entry) -> usize {
     entry.payload.len().saturating_add(FRAME_HEADER_BYTES)
+}
+
+/// Takes an entry with this payload from a read's budget. Returns false if it does not fit, unless it is the first.
+pub(crate) const fn try_spend(budget: &mut usize, payload: &[u8], read: &[Entry]) -> bool {
+    let size = payload.len().saturating_add(FRAME_HEADER_BYTES);
+    let fits = size <= *budget || read.is_empty();
+    if fits {
+        *budget = budget.saturating_sub(size);
+    }
+    fits
 }
 
 /// The state of a read in progress.
