@@ -181,7 +181,7 @@ impl<S: StateMachine> Applier<S> {
     }
 
     /// Marks everything up to `index` as committed and readable. Each of `responders` receives its entry's outcome
-    /// once that is applied, or is dropped if the outcome is no longer kept.
+    /// once that is applied, or is dropped if the outcome is no longer kept or the applier has stopped.
     ///
     /// # Errors
     /// See [`Applier::step`].
@@ -193,7 +193,9 @@ impl<S: StateMachine> Applier<S> {
         let mut progress = self.progress();
         for (index, responder) in responders {
             if index > progress.applied {
-                progress.responders.insert(index, responder);
+                if !progress.is_stopped {
+                    progress.responders.insert(index, responder);
+                }
             } else if let Some(outcome) = progress.recent(index).and_then(|past| past.0.clone()) {
                 deliver(responder, Ok(Submitted { index, outcome }));
             }

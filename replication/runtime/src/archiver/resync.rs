@@ -34,6 +34,9 @@ impl ResyncPeers {
     }
 
     pub fn on_peer(&self, event: PeerEvent) {
+        if let PeerEvent::Link(peer, _) = event {
+            self.history.on_link_change(peer);
+        }
         match event {
             PeerEvent::Link(_, LinkEvent::Up(voter)) => self.reports.connected(voter),
             PeerEvent::Link(peer, LinkEvent::Lost | LinkEvent::SteppedDown) => {

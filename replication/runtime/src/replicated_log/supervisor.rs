@@ -75,7 +75,6 @@ fn supervise<S: StateMachine>(
             () = opening.closed() => Err(CoreError::Ended("node").into()),
         }
     });
-    let applier = started.as_ref().ok().map(|running| Arc::clone(&running.shared.applier));
     let (ended, opening) = match started {
         Ok(running) => {
             let (close, closing) = mpsc::channel(1);
@@ -89,10 +88,6 @@ fn supervise<S: StateMachine>(
     };
     // The port is free once the runtime's tasks are gone.
     runtime.shutdown_timeout(RUNTIME_STOP_TIMEOUT);
-    // The node's last steps may have left proposals that wait to be applied.
-    if let Some(applier) = applier {
-        applier.stop();
-    }
     if let Err(StartError::Core(CoreError::Halted { halt, .. })) = &ended {
         fork_marker::write_if_forked(
             &deployment.data_dir,
