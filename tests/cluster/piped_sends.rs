@@ -13,7 +13,7 @@ use tempfile::TempDir;
 use tests::{
     cluster::{Cluster, WAIT_TIMEOUT, eventually},
     delivery::full_history,
-    operator_cli::chatctl_of,
+    operator_cli::{chatctl_of, status_where},
 };
 
 use crate::PROGRAMS;
@@ -116,7 +116,7 @@ async fn an_interrupted_stream_resumes_with_its_request_id() {
     for id in cluster.ids() {
         let client = cluster.client_with(&[id], owner.token());
         let is_whole = |status: &chatctl::ClusterStatus| status.survives.len() == 3;
-        tests::operator_cli::status_where(&client, "the node sees its peers", is_whole).await;
+        status_where(&client, "the node sees its peers", is_whole).await;
     }
     let (before, error) = parse_output(&still);
     assert!(matches!(still.status.code(), Some(3 | 5)) && before == lines[..before.len()]);

@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use futures_util::{SinkExt as _, StreamExt as _};
 use serde_json::{Value, json};
-use tests::cluster::{Cluster, PASSWORD};
+use tests::{
+    cluster::{Cluster, PASSWORD},
+    operator_cli::status_where,
+};
 use tokio::{
     net::TcpStream,
     time::{Instant, timeout},
@@ -61,7 +64,7 @@ async fn presence_crosses_nodes_outlives_the_leader_and_stays_out_of_the_log() {
     let (ann, bob) = (register("ann").await, register("bob").await);
     let leader = cluster.leader(&owner).await;
     let (second, third) = (leader % 3 + 1, (leader + 1) % 3 + 1);
-    tests::operator_cli::status_where(&owner, "the newest level is reached", |status| {
+    status_where(&owner, "the newest level is reached", |status| {
         status.level == Some(chat::limits::NEWEST_LEVEL)
     })
     .await;

@@ -3,7 +3,7 @@
 use std::{fs, path::Path, process::Command};
 
 use serde_json::Value;
-use tests::cluster::Cluster;
+use tests::cluster::{Cluster, eventually};
 
 use crate::PROGRAMS;
 
@@ -34,7 +34,7 @@ async fn a_log_is_inspected_while_running_and_verified_and_repaired_when_stopped
     cluster.ready(1).await;
     // A spare that is finished during the shutdown is not listed, and a repair would remove it.
     let spares = || wal("inspect", &data).0.matches("spare").count();
-    tests::cluster::eventually("the spares are listed", async || spares() >= 2).await;
+    eventually("the spares are listed", async || spares() >= 2).await;
     assert_eq!(cluster.terminate(1).await, Some(0));
 
     let (out, err, code) = wal("inspect", &data);
