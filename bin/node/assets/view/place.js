@@ -78,6 +78,8 @@ export class Place {
   /** Something has changed: back to what is to be seen. */
   settle(anchor) {
     const { scroller } = this;
+    // The scroll event comes a frame later. Until then, an update must not undo the user's scrolling.
+    if (scroller.scrollTop < this.put_at - END_PX && this.distance() >= END_PX) this.scrolled(() => {});
     const marker = this.held === null ? null : this.list.querySelector(this.held);
     const top = scroller.getBoundingClientRect().top;
     if (marker) {
