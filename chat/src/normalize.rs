@@ -4,7 +4,6 @@
 //! rules can change without a feature level.
 
 pub mod marks;
-pub mod words;
 
 use alloc::{
     borrow::{Cow, ToOwned},

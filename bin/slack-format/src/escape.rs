@@ -2,10 +2,8 @@
 //!
 //! Only characters that could be markup in their place are escaped, so most text stays as it is.
 
-use chat::normalize::{
-    marks::{ESCAPE, MARKS},
-    words::is_word,
-};
+use chat::normalize::marks::{ESCAPE, MARKS};
+use words::is_word;
 
 use crate::text::is_safe_label;
 

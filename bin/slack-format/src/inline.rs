@@ -3,10 +3,8 @@
 //! Invariant: the node's parser reads back the same characters, links, styles and mentions. Where ordinary Markdown
 //! cannot do that, the writer adds [`chat::normalize::marks`]. `tests/fuzz/conversion.rs` checks it.
 
-use chat::normalize::{
-    marks::{self, BOUNDARY},
-    words::is_word,
-};
+use chat::normalize::marks::{self, BOUNDARY};
+use words::is_word;
 
 use crate::{
     emoji, escape,

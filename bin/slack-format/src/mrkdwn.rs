@@ -1,6 +1,6 @@
 //! Parses Slack's `mrkdwn` into styled lines, and converts it to Markdown.
 
-use chat::normalize::words::{is_word, leading_names};
+use words::{is_word, leading_names};
 
 use crate::{
     date, emoji,

@@ -32,8 +32,14 @@ pub struct MessageFilter {
     pub from_us: u64,
     /// Only messages sent before this log time.
     pub until_us: u64,
-    /// Only messages that were sent with attachments.
-    pub has_file: bool,
+    /// Only messages that were sent with attachments, or only those without.
+    pub has_file: Option<bool>,
+    /// No messages by these usernames.
+    pub excluded_authors: Vec<String>,
+    /// No messages in these conversations.
+    pub excluded_conversations: Vec<Target>,
+    /// No messages in channels that the reader has not joined.
+    pub is_joined: bool,
 }
 
 /// A message found by a scan.
@@ -65,8 +71,9 @@ pub struct MessageScan {
     files: Files,
     /// The ordinal of the author to filter by.
     author: Option<u32>,
+    excluded_authors: Vec<u32>,
     from_us: u64,
-    has_file: bool,
+    has_file: Option<bool>,
     passed: usize,
 }
 
@@ -81,7 +88,16 @@ struct Cursor {
 
 impl Default for MessageFilter {
     fn default() -> Self {
-        Self { to: None, author: None, from_us: 0, until_us: u64::MAX, has_file: false }
+        Self {
+            to: None,
+            author: None,
+            from_us: 0,
+            until_us: u64::MAX,
+            has_file: None,
+            excluded_authors: Vec::new(),
+            excluded_conversations: Vec::new(),
+            is_joined: false,
+        }
     }
 }
 
@@ -97,14 +113,20 @@ impl State {
         filter: &MessageFilter,
         before: Option<MessageId>,
     ) -> Result<MessageScan, Rejection> {
-        let author = match &filter.author {
-            Some(name) => Some(self.undeleted_account(name).ok_or(Rejection::NoSuchUser)?),
-            None => None,
+        let ordinal = |name: &String| {
+            let account = self.undeleted_account(name).ok_or(Rejection::NoSuchUser)?;
+            Ok::<_, Rejection>(self.account_known(account).ordinal)
         };
-        let conversations = match &filter.to {
+        let author = filter.author.as_ref().map(ordinal).transpose()?;
+        let mut conversations = match &filter.to {
             Some(to) => self.resolve(reader, to)?.into_iter().collect(),
             None => self.readable_by(reader),
         };
+        let excluded = filter.excluded_conversations.iter().map(|to| self.resolve(reader, to));
+        let excluded = excluded.collect::<Result<Vec<_>, _>>()?;
+        conversations.retain(|id| {
+            !excluded.contains(&Some(*id)) && (!filter.is_joined || self.is_member(reader, *id))
+        });
         let held = |id| Some((id, Arc::clone(self.conversations.get(&id)?)));
         Ok(MessageScan {
             unopened: conversations.into_iter().filter_map(held).collect(),
@@ -113,7 +135,12 @@ impl State {
             hidden: self.account_known(reader).hidden.clone(),
             conversations: self.conversations.clone(),
             files: self.files.clone(),
-            author: author.map(|author| self.account_known(author).ordinal),
+            author,
+            excluded_authors: filter
+                .excluded_authors
+                .iter()
+                .map(ordinal)
+                .collect::<Result<_, _>>()?,
             from_us: filter.from_us,
             has_file: filter.has_file,
             passed: 0,
@@ -227,7 +254,10 @@ impl MessageScan {
         let (body, seq) = (post.text?, post.seq);
         let is_match = post.time_us >= self.from_us
             && self.author.is_none_or(|author| author == post.author)
-            && (!self.has_file || conversation.annotations.files_of(seq).next().is_some())
+            && !self.excluded_authors.contains(&post.author)
+            && self
+                .has_file
+                .is_none_or(|it| it == conversation.annotations.files_of(seq).next().is_some())
             && !self.hidden.contains_key(&(id, seq));
         is_match.then_some(ScannedMessage {
             id: MessageId(post.index),

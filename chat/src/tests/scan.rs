@@ -71,7 +71,7 @@ proptest! {
             let shown = shown(&state, reader);
             let time = |at: usize, else_us| shown.values().nth(at).map_or(else_us, |post| post.time_us);
             let (from_us, until_us) = (time(first, 0), time(last, u64::MAX));
-            let wanted = MessageFilter { to: to.clone(), author: author.clone(), from_us, until_us, has_file: false };
+            let wanted = MessageFilter { to: to.clone(), author: author.clone(), from_us, until_us, ..MessageFilter::default() };
             let found = match scanned(&state, reader, &wanted, entries, every) {
                 Ok(found) => found,
                 Err(Rejection::NoSuchUser) => continue,

@@ -3,7 +3,7 @@
 //! The rules for names, code and links follow the node's Markdown parser, so that a renamed name is one that a node
 //! recognizes. `tests/fuzz/mentions.rs` compares the two.
 
-use chat::normalize::words::{is_name_punctuation, is_word, leading_names};
+use words::{is_name_punctuation, is_word, leading_names};
 
 /// Maximum length of a name at the source. Mattermost allows 64 bytes.
 const SOURCE_NAME_BYTES_MAX: usize = 128;

@@ -24,11 +24,9 @@ mod tests;
 mod tokens;
 mod tree;
 
-use chat::normalize::{
-    marks::MARKS,
-    words::{is_unspaced, is_word},
-};
+use chat::normalize::marks::MARKS;
 use serde::Serialize;
+use words::{is_unspaced, is_word};
 
 pub use self::highlight::Token;
 pub(crate) use self::highlight::highlight;
@@ -128,10 +126,24 @@ pub fn parse_sent(text: &str, notified: &[String]) -> Vec<Node> {
 
 /// Returns the text without its markup. Blocks, items and cells are separated by whitespace.
 pub fn plain_text(nodes: &[Node]) -> String {
+    without_markup(nodes, |node| &node.text)
+}
+
+/// Returns the forms of a message in which keywords count: as typed and, if that differs, as a reader sees it.
+pub fn readings(text: &str) -> Vec<String> {
+    let seen = without_markup(&parse_sent(text, &[]), |node| {
+        node.value.as_ref().filter(|_| node.kind == Kind::Emoji).unwrap_or(&node.text)
+    });
+    let mut readings = vec![text.to_owned(), seen];
+    readings.dedup();
+    readings
+}
+
+fn without_markup(nodes: &[Node], text_of: impl Fn(&Node) -> &str) -> String {
     let mut plain = String::new();
     for node in descendants(nodes) {
         if node.kind != Kind::Markup {
-            plain.push_str(&node.text);
+            plain.push_str(text_of(node));
         } else if node.text.contains(['\n', '|']) && !plain.ends_with(char::is_whitespace) {
             plain.push(if node.text.contains('\n') { '\n' } else { ' ' });
         }
@@ -153,7 +165,7 @@ pub fn descendants(nodes: &[Node]) -> Vec<&Node> {
 fn may_have_markup(text: &str) -> bool {
     let may_be_item =
         |line: &str| line.trim_start().starts_with(|c: char| c == '-' || c.is_ascii_digit());
-    text.contains(['*', '_', '~', '`', '>', '#', '|', '@', ':'])
+    text.contains(['*', '_', '~', '`', '>', '#', '|', '@', ':', '＠', '＃'])
         || text.contains(MARKS)
         || text.contains("w.")
         || text.contains("W.")

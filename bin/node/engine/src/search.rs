@@ -17,7 +17,6 @@ mod builder;
 mod dictionary;
 mod excerpt;
 mod index;
-mod normalize;
 mod paged_file;
 mod postings;
 pub mod query;

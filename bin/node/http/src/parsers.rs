@@ -82,6 +82,7 @@ pub const PARSERS: &[Parser] = &[
     body::<api::user_groups::SetUserGroupBot>("SetUserGroupBot"),
     body::<api::notifications::PauseNotifications>("PauseNotifications"),
     body::<api::notifications::SetKeywords>("SetKeywords"),
+    body::<api::messages::PreviewText>("PreviewText"),
     body::<api::scheduled::NewScheduled>("NewScheduled"),
     body::<api::scheduled::Reschedule>("Reschedule"),
     body::<api::channels::ChangeChannel>("ChangeChannel"),

@@ -71,8 +71,8 @@ pub struct Now {
 
 /// The facts that are not in the state.
 pub trait Outside {
-    /// Reads a message's text.
-    fn text(&self, state: &State, message: &MessageMeta) -> Option<String>;
+    /// Reads a message's text as typed, and as it is shown if that differs.
+    fn readings(&self, state: &State, message: &MessageMeta) -> Vec<String>;
     /// Whether the account is active on some device.
     fn is_online(&self, account: AccountId) -> bool;
 }

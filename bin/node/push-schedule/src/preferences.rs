@@ -1,4 +1,5 @@
-//! The preferences `notify:<conversation id>`, `quiet` and `quiet:<day>`, read as the web client's `kept.js` reads them.
+//! The preferences `notify:<conversation id>`, `quiet` and `quiet:<day>`, read as the web client's `kept.js` reads them,
+//! and the clock changes that its `clock_change.js` writes.
 
 use chat::{AccountId, ConversationId, State, limits::SECOND_US, push::due::NotifyLevel};
 
@@ -33,6 +34,8 @@ pub(crate) fn is_quiet(
     now_us: u64,
     utc_offset_minutes: i16,
 ) -> bool {
+    let change = |offset| state.preference(account, format!("clock-change:{offset}"));
+    let utc_offset_minutes = current_offset(utc_offset_minutes, now_us, change);
     let day = local_minutes(now_us, utc_offset_minutes).div_euclid(MINUTES_PER_DAY).rem_euclid(7);
     let keys =
         [format!("quiet:{}", DAYS[usize::try_from(day).unwrap_or_default()]), "quiet".to_owned()];
@@ -40,6 +43,26 @@ pub(crate) fn is_quiet(
         keys.into_iter().find_map(|key| state.preference(account, key)).and_then(QuietHours::parse);
     state.paused_until_us(account) > Some(now_us)
         || hours.is_some_and(|it| it.contains(now_us, utc_offset_minutes))
+}
+
+/// Follows the clock changes since a device reported its offset. `change` returns the preference for an offset, such as
+/// `1806195600 120`: the time of the next change in seconds since 1970, and the offset after it.
+fn current_offset<'a>(
+    mut offset: i16,
+    now_us: u64,
+    change: impl Fn(i16) -> Option<&'a str>,
+) -> i16 {
+    let parse = |value: &str| {
+        let (seconds, offset) = value.split_once(' ')?;
+        Some((seconds.parse::<u64>().ok()?, offset.parse().ok()?))
+    };
+    let mut since = 0;
+    while let Some(next) =
+        change(offset).and_then(parse).filter(|(at, _)| since < *at && *at <= now_us / SECOND_US)
+    {
+        (since, offset) = next;
+    }
+    offset
 }
 
 fn local_minutes(time_us: u64, utc_offset_minutes: i16) -> i128 {
@@ -101,6 +124,21 @@ mod tests {
         );
         assert!(is_quiet("22:00-23:00", 20, 150) && is_quiet("22:00-23:00", 0, -90));
         assert!(!is_quiet("09:00-09:00", 9, 0));
+    }
+
+    #[test]
+    fn a_device_follows_the_clock_changes_that_it_has_missed() {
+        let change = |offset| {
+            [(60, "100 120"), (120, "200 60"), (0, "soon")]
+                .into_iter()
+                .find(|it| it.0 == offset)
+                .map(|it| it.1)
+        };
+        assert_eq!(
+            [99, 100, 199, 200].map(|now| current_offset(60, now * SECOND_US, change)),
+            [60, 120, 120, 60]
+        );
+        assert_eq!(current_offset(0, u64::MAX, change), 0);
     }
 
     #[test]

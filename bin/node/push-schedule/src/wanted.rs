@@ -37,7 +37,7 @@ impl Wanted {
     pub(crate) fn scan(&mut self, state: &State, span: MessageSpan, outside: &impl Outside) {
         let (id, mut online) = (span.conversation, None);
         for (message, is_here) in state.shown_in(span) {
-            let mut accounts = self.keywords.matches(|| outside.text(state, &message));
+            let mut accounts = self.keywords.matches(|| outside.readings(state, &message));
             if is_here {
                 accounts.extend(&*online.get_or_insert_with(|| {
                     Vec::from_iter(state.subscribed_members(id).filter(|it| outside.is_online(*it)))

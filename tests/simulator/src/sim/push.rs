@@ -187,8 +187,8 @@ fn new_key() -> Body {
 
 /// No subscriber has keywords, and nobody writes `@here` to one.
 impl Outside for Pushes {
-    fn text(&self, _: &State, _: &MessageMeta) -> Option<String> {
-        None
+    fn readings(&self, _: &State, _: &MessageMeta) -> Vec<String> {
+        Vec::new()
     }
 
     fn is_online(&self, _: AccountId) -> bool {

@@ -2,12 +2,10 @@
 
 use chat::{
     limits::{self, NAME_BYTES_MAX},
-    normalize::{
-        marks::{ESCAPE, MARKS},
-        words::leading_names,
-    },
+    normalize::marks::{ESCAPE, MARKS},
 };
 use slack_format::emoji;
+use words::leading_names;
 
 use super::{EVERYONE, Kind, Node, append, is_word, links};
 
@@ -15,6 +13,8 @@ type IsMentioned<'a> = &'a mut dyn FnMut(&str) -> bool;
 
 /// Maximum length of a shortcode's name.
 const SHORTCODE_BYTES_MAX: usize = 64;
+/// The characters after the longest name that show whether it continues.
+const LOOKAHEAD_CHARS: usize = 16;
 
 /// Replaces the text nodes of a tree by their tokens.
 pub(super) fn expand(nodes: Vec<Node>, is_mentioned: IsMentioned<'_>) -> Vec<Node> {
@@ -68,13 +68,15 @@ fn split_links(text: &str, is_mentioned: IsMentioned<'_>, nodes: &mut Vec<Node>)
 
 fn split_names(text: &str, is_mentioned: IsMentioned<'_>, nodes: &mut Vec<Node>) {
     let mut end = 0;
-    for (start, sign) in text.match_indices(['@', '#', ':']) {
+    for (start, sign) in text.match_indices(['@', '＠', '#', '＃', ':']) {
         let Some(before) = text.get(end..start).filter(|it| !it.ends_with(ESCAPE)) else {
             continue;
         };
         // These precede the sign in addresses, paths, character references and slices. `@ann/@bob` has two names.
-        let is_pair = end > 0 && before == "/";
-        if before.ends_with(|c| is_word(c) || "/=&+:[".contains(c)) && !is_pair {
+        let is_pair = end > 0 && matches!(before, "/" | "+" | "&");
+        // An input method for Chinese or Japanese writes the full-width signs, which no address or code has.
+        let is_full_width = !sign.is_ascii();
+        if before.ends_with(|c| is_word(c) || "/=&+:[".contains(c)) && !is_pair && !is_full_width {
             let is_label_or_list = sign == "@" && before.ends_with([':', '[']);
             if !is_label_or_list {
                 continue;
@@ -82,8 +84,8 @@ fn split_names(text: &str, is_mentioned: IsMentioned<'_>, nodes: &mut Vec<Node>)
         }
         let rest = text.split_at(start).1;
         let token = match sign {
-            "@" => mention(rest, is_mentioned),
-            "#" => name(rest, Kind::Channel, |name| {
+            "@" | "＠" => mention(rest, is_mentioned),
+            "#" | "＃" => name(rest, Kind::Channel, |name| {
                 let is_whole = name.ends_with(|c: char| c.is_ascii_alphanumeric());
                 is_whole.then(|| name.to_owned())
             }),
@@ -107,11 +109,26 @@ fn mention(text: &str, is_mentioned: IsMentioned<'_>) -> Option<Node> {
 
 /// Reads the name after the sign that `text` begins with.
 fn name(text: &str, kind: Kind, mut resolve: impl FnMut(&str) -> Option<String>) -> Option<Node> {
-    let rest = text.get(1..).filter(|it| it.starts_with(|c: char| c.is_ascii_alphanumeric()))?;
-    leading_names(rest).filter(|name| name.len() <= NAME_BYTES_MAX).find_map(|name| {
+    let mut chars = text.chars();
+    chars.next();
+    // Full-width letters after an ASCII name are the following text.
+    let is_full_width = chars.as_str().starts_with(|c| narrow(c) != c);
+    let rest: String = chars
+        .take(NAME_BYTES_MAX + LOOKAHEAD_CHARS)
+        .map(|c| if is_full_width { narrow(c) } else { c })
+        .collect();
+    rest.starts_with(|c: char| c.is_ascii_alphanumeric()).then_some(())?;
+    leading_names(&rest).filter(|name| name.len() <= NAME_BYTES_MAX).find_map(|name| {
         let value = resolve(&name.to_ascii_lowercase())?;
-        Some(Node::leaf(kind, text.get(..=name.len())?).with_value(Some(value)))
+        let typed: String = text.chars().take(1 + name.len()).collect();
+        Some(Node::leaf(kind, &typed).with_value(Some(value)))
     })
+}
+
+/// Converts a full-width letter, digit or name punctuation to ASCII.
+fn narrow(c: char) -> char {
+    let ascii = u32::from(c).checked_sub(0xfee0).and_then(char::from_u32);
+    ascii.filter(|it| it.is_ascii_alphanumeric() || words::is_name_punctuation(*it)).unwrap_or(c)
 }
 
 /// Reads `:name:`. A name that is no standard emoji may be a custom one, which the client resolves.

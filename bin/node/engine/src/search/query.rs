@@ -11,11 +11,14 @@
 //! - a word matches as a prefix, and also as a substring if it has at least `SUBSTRING_CHARS_MIN` letters;
 //! - an invalid query is rejected with a hint on the correct syntax.
 
+mod operators;
+
 use std::{iter, ops::Range};
 
 use chat::{MessageFilter, Target, limits};
+use words::{Class, Normalized, Origin, class, normalize};
 
-use super::normalize::{Class, Normalized, Origin, class, normalize};
+use self::operators::Term;
 use crate::{clock::utc::from_rfc3339, markdown};
 
 /// Maximum query length.
@@ -36,6 +39,8 @@ pub struct Query {
     pub(crate) filter: MessageFilter,
     /// The query has `from:me`, so the author is the caller.
     pub(crate) is_from_caller: bool,
+    /// The query has `-from:me`.
+    pub(crate) excludes_caller: bool,
 }
 
 /// The conditions on a message's text and file names. Without any, every message matches.
@@ -45,8 +50,23 @@ pub struct Words {
     required: Vec<Vec<Needle>>,
     /// The text must contain none of these.
     excluded: Vec<Needle>,
-    needs_link: bool,
+    /// Whether the text must have a link, or must have none.
+    has_link: Option<bool>,
+    /// The text must contain one of these keywords, which have commas between them.
+    keywords: Option<KeywordList>,
 }
+
+/// A list of keywords with its matcher.
+#[derive(Clone, Debug)]
+struct KeywordList(String, words::Keywords<()>);
+
+impl PartialEq for KeywordList {
+    fn eq(&self, other: &Self) -> bool {
+        self.0 == other.0
+    }
+}
+
+impl Eq for KeywordList {}
 
 /// One spelling of a word or phrase.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -103,6 +123,9 @@ pub enum QueryError {
     /// The value is neither a date nor a timestamp.
     #[error("`{0}:{1}` is not a valid date")]
     Date(&'static str, String),
+    /// An operator is used in a way that the search cannot follow.
+    #[error("`{0}` cannot be used this way")]
+    Operator(String),
 }
 
 impl QueryError {
@@ -123,12 +146,15 @@ impl QueryError {
                 "use `from:`, `in:`, `before:`, `after:`, `on:` or `has:`, or put the text in quotes"
             }
             Self::Twice(_) => "use each filter only once",
+            Self::Operator(_) => {
+                "`OR` joins single words or phrases, and `-` excludes one word, phrase, author, conversation or `has:`"
+            }
         }
     }
 }
 
 /// A token of the raw query.
-#[derive(Debug, Eq, PartialEq)]
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Token<'a> {
     Word(&'a str),
     /// Quoted text.
@@ -163,32 +189,47 @@ impl Query {
         if text.len() > QUERY_BYTES_MAX {
             return Err(QueryError::TooLong);
         }
-        let (mut filters, mut words, mut has_file) = (parameters, Words::default(), false);
-        let (mut rest, mut terms) = (text, Vec::new());
-        while let Some((token, is_excluded)) = next_term(&mut rest) {
+        let (mut filters, mut words, mut filter) =
+            (parameters, Words::default(), MessageFilter::default());
+        let (mut terms, mut excludes_caller) = (Vec::new(), false);
+        for (token, is_excluded) in operators::terms(text)? {
             let Token::Word(word) = token else {
                 terms.push((token, is_excluded));
                 continue;
             };
-            match filter_of(word).filter(|_| !is_excluded) {
+            match filter_of(word) {
                 None if is_foreign_filter(word) => {
                     return Err(QueryError::Unknown(word.to_owned()));
                 }
                 None => terms.push((token, is_excluded)),
-                Some(("has", "")) => return Err(QueryError::Missing("has")),
-                Some(("has", what)) if what.eq_ignore_ascii_case("file") => has_file = true,
-                Some(("has", what)) if what.eq_ignore_ascii_case("link") => words.needs_link = true,
-                Some(("has", what)) => return Err(QueryError::Has(what.to_owned())),
-                Some((name, value)) => filters.set(name, value)?,
+                Some((name, "")) => return Err(QueryError::Missing(name)),
+                Some(("has", what)) => {
+                    let slot = match &*what.to_ascii_lowercase() {
+                        "file" => &mut filter.has_file,
+                        "link" => &mut words.has_link,
+                        _ => return Err(QueryError::Has(what.to_owned())),
+                    };
+                    if slot.replace(!is_excluded) == Some(is_excluded) {
+                        return Err(QueryError::Twice("has"));
+                    }
+                }
+                Some((name, value)) if !is_excluded => filters.set(name, value)?,
+                Some(("from", name)) if name.eq_ignore_ascii_case("me") => excludes_caller = true,
+                Some(("from", name)) => filter.excluded_authors.push(author(name)?),
+                Some(("in", to)) => filter.excluded_conversations.push(conversation(to)?),
+                Some(_) => return Err(QueryError::Operator(format!("-{word}"))),
             }
         }
         let is_from_caller =
             filters.author.take_if(|name| name.eq_ignore_ascii_case("me")).is_some();
-        let filter = filters.into_message_filter(has_file)?;
-        let has_filter = filter != MessageFilter::default() || is_from_caller || words.needs_link;
+        let filter = filters.added_to(filter)?;
+        let has_filter = filter != MessageFilter::default()
+            || is_from_caller
+            || excludes_caller
+            || words.has_link.is_some();
         // Exclusions alone would match nearly everything, so `-verbose` alone searches for that word.
         let is_required =
-            |(token, is_excluded): &(Token<'_>, bool)| !is_excluded && !needles(token).is_empty();
+            |(token, is_excluded): &Term<'_>| !is_excluded && !needles(token).is_empty();
         if !has_filter && !terms.iter().any(is_required) {
             terms.iter_mut().for_each(|(_, is_excluded)| *is_excluded = false);
         }
@@ -198,31 +239,45 @@ impl Query {
         match (words.required.is_empty() && words.excluded.is_empty(), terms.is_empty()) {
             (true, false) => Err(QueryError::NoLetter(text.trim().to_owned())),
             (true, true) if !has_filter => Err(QueryError::Empty),
-            _ => Ok(Self { words, filter, is_from_caller }),
+            _ => Ok(Self { words, filter, is_from_caller, excludes_caller }),
         }
     }
-}
 
-/// Consumes the next token, and returns whether a `-` excludes it. `-5` and `--force` are ordinary words.
-fn next_term<'a>(text: &mut &'a str) -> Option<(Token<'a>, bool)> {
-    let negated = text.trim_start().strip_prefix('-');
-    let negated =
-        negated.filter(|rest| rest.starts_with(|c: char| c.is_alphabetic() || is_quote(c)));
-    *text = negated.unwrap_or(text);
-    Some((next_token(text)?, negated.is_some()))
+    /// The query for other people's messages with one of these keywords, in the caller's conversations.
+    pub(crate) fn for_keywords(list: &str, from_us: u64) -> Self {
+        // The index has each message as typed, where markup may stand between two words, and a shortcode for an emoji.
+        let longest_word = |keyword: &str| {
+            let plain = Normalized::of(&keyword.replace(chat::normalize::is_pictographic, " "));
+            let longest = plain
+                .spellings()
+                .map(|it| it.split_ascii_whitespace().max_by_key(|word| word.len()));
+            longest.map(|word| Some(needles(&Token::Phrase(word?)))).collect::<Option<Vec<_>>>()
+        };
+        let needles: Option<Vec<_>> = list.split(',').map(longest_word).collect();
+        let words = Words {
+            required: needles.iter().map(|needles| needles.concat().concat()).collect(),
+            keywords: Some(KeywordList(
+                list.to_owned(),
+                words::Keywords::new(list.split(',').map(|it| ((), it))),
+            )),
+            ..Words::default()
+        };
+        let filter = MessageFilter { from_us, is_joined: true, ..MessageFilter::default() };
+        Self { words, filter, is_from_caller: false, excludes_caller: true }
+    }
 }
 
 /// Whether a word is a filter of Slack, Mattermost or Zulip. Other words with a colon, such as `error:42`, are text.
 fn is_foreign_filter(word: &str) -> bool {
     let names = ["is", "to", "with", "during", "hasmy", "ext", "sender", "channel"];
-    let (name, value) = word.split_once(':').unwrap_or_default();
+    let (name, value) = word.split_once([':', '：']).unwrap_or_default();
     let has_value = !value.is_empty() && !value.starts_with(':');
     has_value && names.iter().any(|known| name.eq_ignore_ascii_case(known))
 }
 
 /// Splits a word into filter name and value, if it is a filter.
 fn filter_of(word: &str) -> Option<(&'static str, &str)> {
-    let (name, value) = word.split_once(':')?;
+    let (name, value) = word.split_once([':', '：'])?;
     let known = ["in", "from", "before", "after", "on", "has"];
     Some((known.into_iter().find(|known| name.eq_ignore_ascii_case(known))?, value))
 }
@@ -239,20 +294,13 @@ impl<'a> Filters<'a> {
         if slot.replace(value).is_some() { Err(QueryError::Twice(name)) } else { Ok(()) }
     }
 
-    fn into_message_filter(self, has_file: bool) -> Result<MessageFilter, QueryError> {
+    fn added_to(self, filter: MessageFilter) -> Result<MessageFilter, QueryError> {
         let non_empty = |name, value: Option<&'a str>| match value.map(str::trim) {
             Some("") => Err(QueryError::Missing(name)),
             value => Ok(value),
         };
-        let author = non_empty("from", self.author)?.map(|name| {
-            let bare = chat::normalize::name(name, '@');
-            limits::name(bare).map_err(|_invalid| QueryError::Author(name.to_owned()))
-        });
-        let to = non_empty("in", self.to)?.map(|to| {
-            let is_bare = !to.starts_with(['@', '#']);
-            let target = if is_bare { Target::parse(&format!("#{to}")) } else { Target::parse(to) };
-            target.map_err(|_invalid| QueryError::Conversation(to.to_owned()))
-        });
+        let author = non_empty("from", self.author)?.map(author);
+        let to = non_empty("in", self.to)?.map(conversation);
         let date = |name, value| non_empty(name, value)?.map(|value| date(name, value)).transpose();
         let day = date("on", self.on)?;
         let day_end = day.map_or(u64::MAX, |day| day.saturating_add(limits::DAY_US));
@@ -261,9 +309,20 @@ impl<'a> Filters<'a> {
             author: author.transpose()?,
             from_us: date("after", self.after)?.max(day).unwrap_or(0),
             until_us: date("before", self.before)?.unwrap_or(u64::MAX).min(day_end),
-            has_file,
+            ..filter
         })
     }
+}
+
+fn author(name: &str) -> Result<String, QueryError> {
+    let bare = chat::normalize::name(name, '@');
+    limits::name(bare).map_err(|_invalid| QueryError::Author(name.to_owned()))
+}
+
+fn conversation(to: &str) -> Result<Target, QueryError> {
+    let is_bare = !to.starts_with(['@', '#']);
+    let target = if is_bare { Target::parse(&format!("#{to}")) } else { Target::parse(to) };
+    target.map_err(|_invalid| QueryError::Conversation(to.to_owned()))
 }
 
 /// Parses a timestamp, or a date as midnight UTC, into microseconds.
@@ -274,7 +333,7 @@ fn date(name: &'static str, value: &str) -> Result<u64, QueryError> {
 
 impl Words {
     /// Adds the terms that have searchable characters, and returns how many were new.
-    fn add_all(&mut self, terms: &[(Token<'_>, bool)]) -> usize {
+    fn add_all(&mut self, terms: &[Term<'_>]) -> usize {
         let (mut count, mut is_alternative) = (0, false);
         // Whether the last list in `required` belongs to the current chain of `OR` terms.
         let mut has_list = false;
@@ -313,7 +372,10 @@ impl Words {
 
     /// Whether every text matches.
     pub(crate) const fn accepts_all(&self) -> bool {
-        !self.has_required() && self.excluded.is_empty() && !self.needs_link
+        !self.has_required()
+            && self.excluded.is_empty()
+            && self.has_link.is_none()
+            && self.keywords.is_none()
     }
 
     /// Whether a message without attachments meets all conditions.
@@ -342,7 +404,10 @@ impl Words {
         };
         self.required.iter().all(|needles| needles.iter().any(is_in))
             && !self.excluded.iter().any(is_in)
-            && (!self.needs_link || has_link(text))
+            && self.has_link.is_none_or(|is_wanted| has_link(text) == is_wanted)
+            && self.keywords.as_ref().is_none_or(|KeywordList(_, keywords)| {
+                markdown::readings(text).iter().any(|text| !keywords.owners_in(text).is_empty())
+            })
     }
 
     /// Returns the byte ranges of the matches in `text`, sorted and disjoint.
@@ -421,8 +486,9 @@ fn needle(token: &Token<'_>, normalized: &str) -> Option<String> {
     let bare = normalized.trim();
     let (first, last) = (bare.chars().next()?, bare.chars().next_back()?);
     let is_unspaced = |c| class(c) == Class::Unspaced;
+    // A version or a date may follow a letter, as in `v2.14.1`.
     let is_substring = matches!(token, Token::Word(_))
-        && !bare.contains(' ')
+        && (!bare.contains(' ') || first.is_ascii_digit())
         && bare.chars().count() >= SUBSTRING_CHARS_MIN;
     let before = if is_unspaced(first) || is_substring { "" } else { " " };
     let after = if is_unspaced(last) || !matches!(token, Token::Phrase(_)) { "" } else { " " };

@@ -9,10 +9,9 @@
 
 use std::cmp::Reverse;
 
-use super::{
-    Words,
-    normalize::{Class, Normalized, class},
-};
+use words::{Class, Normalized, class};
+
+use super::Words;
 
 /// Maximum term length. Longer words are split into terms that overlap by half.
 const TERM_CHARS: usize = 32;

@@ -1,4 +1,4 @@
-//! The activity feed: the messages that mention you.
+//! The activity feed: the messages that mention you, or have one of your keywords.
 
 use axum::Json;
 use chat::MessageId;
@@ -16,6 +16,7 @@ use crate::{
 
 super::table! {
     get "/v1/mentions" => mentions,
+    get "/v1/keyword-matches" => keyword_matches,
 }
 
 /// List the messages that mention you, newest first.
@@ -34,5 +35,24 @@ async fn mentions(
     let render = Message::renderer(&call, caller, params.format, params.reactions)?;
     let json = |Mention { message, unread }| render(message.into()).with_unread(unread);
     let items = items.into_iter().map(json).collect();
+    Ok(Json(Page { items, next: next.map(|id| id.to_string()) }))
+}
+
+/// List the messages that have one of your keywords, newest first.
+///
+/// Covers other people's messages of the last 14 days, in the conversations that you are in now. As in a search, a page
+/// may be short or empty although more follow.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/keyword-matches", tag = "message", params(Fresh, InboxQuery),
+    responses((status = 200, description = "A page of messages", body = Page<Message>)),
+))]
+async fn keyword_matches(
+    Reader { caller, call }: Reader,
+    Params(params): Params<InboxQuery>,
+) -> Result<Json<Page<Message>>, ApiError> {
+    let (items, next) =
+        call.keyword_matches(caller, params.after.map(MessageId), params.limit).await?;
+    let render = Message::renderer(&call, caller, params.format, params.reactions)?;
+    let items = items.into_iter().map(|message| render(message.into())).collect();
     Ok(Json(Page { items, next: next.map(|id| id.to_string()) }))
 }

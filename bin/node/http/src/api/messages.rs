@@ -33,6 +33,7 @@ super::table! {
     patch "/v1/messages/{id}" => edit,
     delete "/v1/messages/{id}" => delete,
     post "/v1/messages/{id}/remove" => remove,
+    post "/v1/preview" => preview,
 }
 
 /// Send a message.
@@ -140,6 +141,40 @@ async fn remove(
     Segment(id): Segment,
 ) -> Result<Json<Message>, ApiError> {
     Ok(Json(call.remove_message(caller, key.id, message_id(&id)?).await?.into()))
+}
+
+/// Parse a text as a message, without sending it.
+#[cfg_attr(test, utoipa::path(
+    post, path = "/v1/preview", tag = "message", operation_id = "preview_message", request_body = PreviewText,
+    responses((status = 200, description = "The parsed text", body = Preview)),
+))]
+async fn preview(
+    call: RequestContext,
+    caller: Caller,
+    _: Key,
+    Body(params): Body<PreviewText>,
+) -> Result<Json<Preview>, ApiError> {
+    let (rich, groups) = call.preview(caller, &params.text)?;
+    Ok(Json(Preview { rich, groups }))
+}
+
+/// The request body of `POST /v1/preview`.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub(crate) struct PreviewText {
+    #[cfg_attr(test, schema(value_type = schema::Text))]
+    text: String,
+}
+
+/// A text as a message would show it.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct Preview {
+    /// The parsed Markdown. Every existing user or group is a mention.
+    rich: Vec<markdown::Node>,
+    /// The mentioned user groups.
+    groups: Vec<String>,
 }
 
 pub(super) fn message_id(text: &str) -> Result<MessageId, Rejection> {

@@ -41,8 +41,8 @@ pub(super) struct Facts {
 }
 
 impl Outside for Facts {
-    fn text(&self, _: &State, _: &MessageMeta) -> Option<String> {
-        Some(self.text.into())
+    fn readings(&self, _: &State, _: &MessageMeta) -> Vec<String> {
+        vec![self.text.into()]
     }
 
     fn is_online(&self, _: AccountId) -> bool {

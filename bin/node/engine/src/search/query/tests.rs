@@ -101,6 +101,13 @@ fn operators_names_and_scripts_match_as_people_expect() {
         ("tea OR coffee now", "coffee now", "tea later"),
         ("tea or coffee", "tea or coffee", "tea"),
         ("OR tea", "or tea", "tea"),
+        ("quarterly AND numbers", "numbers, quarterly", "quarterly"),
+        ("deploy AND NOT staging", "deploy now", "deploy to staging"),
+        ("NOT NULL", "is not null", "null"),
+        ("(tea OR coffee) now", "coffee now", "tea later"),
+        ("plan -has:link", "the plan", "the plan: https://example.org"),
+        ("2.14.1", "in v2.14.1", "in v2.14"),
+        ("e-mail", "an e-mail", "the mail"),
         ("has:link", "see www.example.org", "`https://example.org` is code"),
         ("C++", "in c++17", "coffee, C and abc++"),
         ("C#", "C# rocks", "coffee in C++"),
@@ -119,7 +126,7 @@ fn on_selects_one_day_and_me_is_the_caller() {
     let Query { filter, is_from_caller, .. } = parse("on:2026-01-31 from:me has:file").unwrap();
     assert_eq!(filter.from_us, from_rfc3339("2026-01-31T00:00:00Z").unwrap());
     assert_eq!(filter.until_us, from_rfc3339("2026-02-01T00:00:00Z").unwrap());
-    assert!(is_from_caller && filter.has_file && filter.author.is_none());
+    assert!(is_from_caller && filter.has_file == Some(true) && filter.author.is_none());
     assert_eq!(parse("from:@me").unwrap().filter.author.as_deref(), Some("me"));
 }
 
@@ -226,5 +233,80 @@ fn filters_of_other_services_are_reported_unless_quoted() {
     }
     for text in ["\"to:me\"", "error:42", "channel::new", "reply to: ann"] {
         assert!(Query::parse(text, Filters::default()).is_ok(), "{text}");
+    }
+}
+
+#[test]
+fn excluded_filters_are_obeyed_and_misused_operators_refused() {
+    let Query { filter, excludes_caller, .. } =
+        parse("a -from:Al NOT from:bo -from:me -in:ops -has:file").unwrap();
+    assert_eq!(
+        (filter.excluded_authors, excludes_caller),
+        (vec!["al".to_owned(), "bo".to_owned()], true)
+    );
+    assert_eq!((filter.excluded_conversations.len(), filter.has_file), (1, Some(false)));
+    assert_eq!(parse("from：al").unwrap().filter.author.as_deref(), Some("al"));
+    for query in [
+        "a -before:2026-01-31",
+        "a OR from:al",
+        "a OR -b",
+        "a OR NOT b",
+        "a AND OR b",
+        "(a b) OR c",
+        "a -(b OR c)",
+        "a NOT (b c)",
+        "a (from:al)",
+    ] {
+        assert!(matches!(parse(query), Err(QueryError::Operator(_))), "{query}");
+    }
+}
+
+#[test]
+fn keywords_count_as_typed_and_as_shown() {
+    for (list, text, is_match) in [
+        ("db down", "**db** down", true),
+        ("db down", "[db](https://example.org) down", true),
+        ("db down", "db is down", false),
+        ("ops,🔥", ":fire:", true),
+        (":fire:", "on :fire:", true),
+        ("größe,c++", "GROESSE", true),
+        ("ops", "stops", false),
+    ] {
+        assert_eq!(
+            Query::for_keywords(list, 0).words.all_match(text),
+            is_match,
+            "{list} in {text}"
+        );
+    }
+}
+
+proptest! {
+    /// A query is built from conditions with a known meaning, and compared with that meaning on every text.
+    #[test]
+    fn a_query_is_obeyed_exactly_or_refused(
+        parts in prop::collection::vec((0..3_usize, 0..3_usize, 0..5_usize), 1..5),
+    ) {
+        const TERMS: [(&str, &str); 5] =
+            [("tea", "tea"), ("milk", "milk"), ("\"hot water\"", "hot water"), ("会议", "会议"), ("has:link", "https://a.org")];
+        // A conjunction of alternatives, each of which is a term and whether it is excluded.
+        let (mut query, mut meaning) = ("base".to_owned(), vec![Vec::new()]);
+        for (joint, negation, term) in parts {
+            query.extend([[" ", " AND ", " OR "][joint], ["", "-", "NOT "][negation], TERMS[term].0]);
+            if joint != 2 {
+                meaning.push(Vec::new());
+            }
+            meaning.last_mut().unwrap().push((term, negation > 0));
+        }
+        let Ok(Query { words, .. }) = parse(&query) else {
+            prop_assert!(query.contains(" OR ") || query.matches("has:").count() > 1, "{query} is refused");
+            return Ok(());
+        };
+        for present in 0..1 << TERMS.len() {
+            let has = |term: usize| present >> term & 1 == 1;
+            let terms = (0..TERMS.len()).filter(|it| has(*it)).map(|it| TERMS[it].1);
+            let text = terms.chain(["base"]).collect::<Vec<_>>().join(" ");
+            let holds = |any: &Vec<(usize, bool)>| any.iter().any(|(term, is_excluded)| has(*term) != *is_excluded);
+            prop_assert_eq!(words.all_match(&text), meaning[1..].iter().all(holds), "{} in {}", query, text);
+        }
     }
 }

@@ -7,11 +7,17 @@ use std::{
     time::{Duration, Instant},
 };
 
-use chat::{AccountId, limits::MENTIONS_MAX, mentions::HERE};
+use chat::{
+    AccountId,
+    limits::{self, MENTIONS_MAX},
+    mentions::HERE,
+    normalize,
+};
+use words::Normalized;
 
 use crate::{
     markdown::{self, EVERYONE, Kind},
-    service::{Service, ServiceError, admission::rate_limit::TokenBuckets},
+    service::{Caller, RequestContext, Service, ServiceError, admission::rate_limit::TokenBuckets},
 };
 
 /// The people that a text mentions.
@@ -74,10 +80,35 @@ impl Service {
     }
 }
 
+impl RequestContext {
+    /// Parses a text as a message that is sent now. Every existing user or group in it is a mention. Returns the tree,
+    /// and the names of the groups.
+    ///
+    /// # Errors
+    /// The text could not be sent.
+    pub fn preview(
+        &self,
+        _: Caller,
+        text: &str,
+    ) -> Result<(Vec<markdown::Node>, Vec<String>), ServiceError> {
+        let (text, mut groups) = (normalize::text(text), Vec::new());
+        limits::text(&text)?;
+        let nodes = markdown::parse(&text, &mut |name| {
+            let (user, group) = self
+                .read_untracked(|state| (state.undeleted_account(name), state.user_group_id(name)));
+            groups.extend(group.map(|_| name.to_owned()));
+            name == EVERYONE || user.or(group).is_some()
+        });
+        groups.sort_unstable();
+        groups.dedup();
+        Ok((nodes, groups))
+    }
+}
+
 /// Finds the mentions in a text. `find` looks up a lowercase username.
 pub(crate) fn resolve(text: &str, find: impl Fn(&str) -> Option<AccountId>) -> Mentioned {
     let mut mentioned = Mentioned::default();
-    if !text.contains('@') {
+    if !text.contains(['@', '＠']) {
         return mentioned;
     }
     let mut known = BTreeMap::new();
@@ -87,7 +118,7 @@ pub(crate) fn resolve(text: &str, find: impl Fn(&str) -> Option<AccountId>) -> M
     let mentions =
         markdown::descendants(&nodes).into_iter().filter(|node| node.kind == Kind::Mention);
     for (name, typed) in mentions.filter_map(|node| Some((node.value.as_deref()?, &node.text))) {
-        mentioned.includes_away |= name == EVERYONE && !typed.eq_ignore_ascii_case("@here");
+        mentioned.includes_away |= name == EVERYONE && Normalized::of(typed).plain != " here ";
         mentioned.everyone |= name == EVERYONE;
         // Removing the name counts each account once.
         mentioned.accounts.extend(known.remove(name).flatten());
@@ -121,6 +152,25 @@ mod tests {
     fn each_account_is_mentioned_once() {
         let Mentioned { accounts, everyone, .. } = mentioned("@u2 @nobody @U1, @u2 `@u3`");
         assert_eq!((accounts, everyone), (vec![AccountId(2), AccountId(1)], false));
+    }
+
+    #[test]
+    fn mentions_are_found_as_people_type_them() {
+        for text in [
+            "＠u1 ＠u2 確認",
+            "＠ｕ１と@u2１０時",
+            "@u1+@u2",
+            "@u1&@u2",
+            "សូម@u1មើល@u2ကြည့်",
+            "OK＠u1、＠U2",
+        ] {
+            assert_eq!(mentioned(text).accounts, [AccountId(1), AccountId(2)], "{text}");
+        }
+        for text in ["a+@u1", "cafe\u{301}@u1", "＠ｕ１ｘ"] {
+            assert_eq!(mentioned(text), Mentioned::default(), "{text}");
+        }
+        let Mentioned { everyone, includes_away, .. } = mentioned("＠here");
+        assert!(everyone && !includes_away);
     }
 
     #[test]

@@ -28,7 +28,9 @@ impl RequestContext {
         request: RequestId,
         words: &[String],
     ) -> Result<(), ServiceError> {
-        let words = words.iter().map(|word| normalize::word(word));
+        // Arabic, Chinese and Japanese have their own commas. The fold refuses an ASCII one.
+        let words =
+            words.iter().flat_map(|list| list.split(['،', '、', '，', '､'])).map(normalize::word);
         check_keywords(words.clone())?;
         self.execute_team_action(
             caller,

@@ -10,7 +10,10 @@
 
 use std::{collections::VecDeque, io, path::PathBuf, sync::Arc, time::Duration};
 
-use chat::{MessageId, MessageScan, MessageView, ScannedMessage};
+use chat::{
+    MessageId, MessageScan, MessageView, ScannedMessage, limits::DAY_US,
+    notifications::KEYWORDS_PREFERENCE,
+};
 use replication::DiskSpace;
 use tokio::{
     task::spawn_blocking,
@@ -50,6 +53,9 @@ const STEP_ENTRIES_MAX: u64 = 131_072;
 const STEP_BODIES_MIN: usize = 128;
 /// Maximum message bodies read per step.
 const STEP_BODIES_MAX: usize = 2_048;
+
+/// The age of the oldest keyword match that is listed. The index cannot narrow the search for an emoji or a sign.
+const KEYWORD_MATCH_AGE_US_MAX: u64 = 14 * DAY_US;
 
 /// A search request.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -269,11 +275,47 @@ impl RequestContext {
         caller: Caller,
         search: &Search,
     ) -> Result<(Vec<SearchHit>, Option<MessageId>), ServiceError> {
+        self.run_search(caller, search.query()?, search).await
+    }
+
+    /// Returns other people's recent messages with one of the caller's keywords, paginated like a search.
+    ///
+    /// # Errors
+    /// As for [`search`](Self::search).
+    pub async fn keyword_matches(
+        &self,
+        caller: Caller,
+        next: Option<MessageId>,
+        limit: Option<usize>,
+    ) -> Result<(Vec<MessageView>, Option<MessageId>), ServiceError> {
+        page_size(limit)?;
+        let query = self.read_state(|state| {
+            let list = state.preference(caller.account, KEYWORDS_PREFERENCE.to_owned())?;
+            Some(Query::for_keywords(
+                list,
+                state.time_us().saturating_sub(KEYWORD_MATCH_AGE_US_MAX),
+            ))
+        });
+        let Some(query) = query else { return Ok((Vec::new(), None)) };
+        let (hits, next) =
+            self.run_search(caller, query, &Search { limit, next, ..Search::default() }).await?;
+        Ok((hits.into_iter().map(|hit| hit.message).collect(), next))
+    }
+
+    /// Runs `query` with the pagination and the format of `search`.
+    async fn run_search(
+        &self,
+        caller: Caller,
+        query: Query,
+        search: &Search,
+    ) -> Result<(Vec<SearchHit>, Option<MessageId>), ServiceError> {
         let limit = page_size(search.limit)?;
-        let Query { words, mut filter, is_from_caller } = search.query()?;
+        let Query { words, mut filter, is_from_caller, excludes_caller } = query;
+        let name = self.read_untracked(|state| state.name(caller.account));
         if is_from_caller {
-            filter.author = self.read_untracked(|state| state.name(caller.account));
+            filter.author.clone_from(&name);
         }
+        filter.excluded_authors.extend(name.filter(|_| excludes_caller));
         let _slot = self.service.search_slot(caller)?;
         let queue = &self.service.shared.searches.queue;
         let _permit = queue.take().ok_or_else(|| {

@@ -37,10 +37,12 @@ impl Warnings {
 }
 
 impl Outside for Service {
-    fn text(&self, state: &State, message: &MessageMeta) -> Option<String> {
-        let (_, command) =
-            bodies_at(&self.inner.store, &self.inner.history, vec![message.body?]).ok()?.pop()?;
-        state.body_text(message, &command).map(str::to_owned)
+    fn readings(&self, state: &State, message: &MessageMeta) -> Vec<String> {
+        let bodies =
+            bodies_at(&self.inner.store, &self.inner.history, message.body.into_iter().collect());
+        let command = bodies.ok().and_then(|mut bodies| bodies.pop());
+        let text = command.as_ref().and_then(|(_, command)| state.body_text(message, command));
+        text.map(crate::markdown::readings).unwrap_or_default()
     }
 
     fn is_online(&self, account: AccountId) -> bool {

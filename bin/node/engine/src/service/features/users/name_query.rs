@@ -2,6 +2,7 @@
 
 use chat::{accounts::AccountName, normalize};
 use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
+use words::is_unspaced;
 
 /// The text that a user has typed so far.
 #[derive(Debug)]
@@ -49,12 +50,6 @@ fn fold(text: &str) -> String {
         }
     }
     folded
-}
-
-/// Whether names in the character's script are written without spaces: Thai, Lao, Tibetan, Myanmar, Hangul (as
-/// decomposed letters), Khmer, kana and Han.
-const fn is_unspaced(c: char) -> bool {
-    matches!(c, '\u{e00}'..='\u{109f}' | '\u{1100}'..='\u{11ff}' | '\u{1780}'..='\u{17ff}' | '\u{3040}'..='\u{9fff}' | '\u{20000}'..='\u{3ffff}')
 }
 
 #[cfg(test)]

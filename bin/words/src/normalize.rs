@@ -9,84 +9,34 @@
 //! - runs of characters from scripts without word spacing stay together, separated from letters;
 //! - composed, decomposed and full-width forms normalize identically.
 
-use chat::normalize::is_pictographic;
 use unicode_normalization::char::{compose, decompose_canonical, decompose_compatible};
+
+use crate::{Class, class};
 
 /// A normalized text.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(super) struct Normalized {
+pub struct Normalized {
     /// The text with accents removed.
-    pub(super) plain: String,
+    pub plain: String,
     /// The text with `ä`, `ö` and `ü` as `ae`, `oe` and `ue`, or `None` if it has none of them.
-    pub(super) spelled: Option<String>,
+    pub spelled: Option<String>,
 }
 
 /// Maps offset `at` in the normalized text to the range `start..end` of the original.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) struct Origin {
-    pub(super) at: usize,
-    pub(super) start: usize,
-    pub(super) end: usize,
-}
-
-/// A character's class for tokenization.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Class {
-    /// A word separator.
-    Separator,
-    /// Part of a word.
-    Letter,
-    /// An emoji, or a character of a script without word spacing. It matches at any position.
-    Unspaced,
-    /// Ignored.
-    Ignored,
-}
-
-pub(super) fn class(c: char) -> Class {
-    match c {
-        'a'..='z' | 'A'..='Z' | '0'..='9' => Class::Letter,
-        _ if c.is_ascii() => Class::Separator,
-        // Accents, Hebrew and Arabic points, joiners and selectors.
-        '\u{ad}'
-        | '\u{300}'..='\u{36f}'
-        | '\u{591}'..='\u{5bd}'
-        | '\u{5bf}'
-        | '\u{5c1}'..='\u{5c2}'
-        | '\u{5c4}'..='\u{5c5}'
-        | '\u{5c7}'
-        | '\u{640}'
-        | '\u{64b}'..='\u{65f}'
-        | '\u{670}'
-        | '\u{200b}'..='\u{200f}'
-        | '\u{fe00}'..='\u{fe0f}'
-        | '\u{feff}' => Class::Ignored,
-        // Thai, Lao, Myanmar, Khmer; Hangul; kana and Han.
-        '\u{e01}'..='\u{eff}'
-        | '\u{1000}'..='\u{11ff}'
-        | '\u{1780}'..='\u{17ff}'
-        | '\u{3005}'..='\u{3007}'
-        | '\u{3041}'..='\u{3096}'
-        | '\u{3099}'..='\u{309f}'
-        | '\u{30a1}'..='\u{30fa}'
-        | '\u{30fc}'..='\u{318f}'
-        | '\u{31f0}'..='\u{31ff}'
-        | '\u{3400}'..='\u{4dbf}'
-        | '\u{4e00}'..='\u{9fff}'
-        | '\u{ac00}'..='\u{d7af}'
-        | '\u{f900}'..='\u{faff}'
-        | '\u{20000}'..='\u{3ffff}' => Class::Unspaced,
-        // These follow names in running text, and must not split a phrase.
-        '©' | '®' | '™' | '℠' => Class::Separator,
-        _ if is_pictographic(c) => Class::Unspaced,
-        _ if c.is_alphanumeric() || unicode_normalization::char::is_combining_mark(c) => {
-            Class::Letter
-        }
-        _ => Class::Separator,
-    }
+pub struct Origin {
+    /// The offset in the normalized text.
+    pub at: usize,
+    /// The start of the character in the original.
+    pub start: usize,
+    /// Its end.
+    pub end: usize,
 }
 
 impl Normalized {
-    pub(super) fn of(text: &str) -> Self {
+    /// Normalizes a text.
+    #[must_use]
+    pub fn of(text: &str) -> Self {
         if text.is_ascii() {
             return Self { plain: normalize_ascii(text), spelled: None };
         }
@@ -95,7 +45,7 @@ impl Normalized {
     }
 
     /// Returns the one or two spellings.
-    pub(super) fn spellings(&self) -> impl Iterator<Item = &str> {
+    pub fn spellings(&self) -> impl Iterator<Item = &str> {
         [Some(self.plain.as_str()), self.spelled.as_deref()].into_iter().flatten()
     }
 }
@@ -115,11 +65,7 @@ fn normalize_ascii(text: &str) -> String {
 
 /// Returns the normalized text, and whether its `spelled` variant differs. Calls `on_origin` with the origin of each
 /// character, in order.
-pub(super) fn normalize(
-    text: &str,
-    spelled: bool,
-    on_origin: impl FnMut(Origin),
-) -> (String, bool) {
+pub fn normalize(text: &str, spelled: bool, on_origin: impl FnMut(Origin)) -> (String, bool) {
     let out = String::with_capacity(text.len() + 2);
     let mut normalizer =
         Normalizer { out, last: Class::Separator, spelled, has_variant: false, on_origin };

@@ -1,18 +1,8 @@
-//! Word boundaries in a message. The node's Markdown parser and the importer must agree on where a name ends.
+//! The end of a name in a message, on which the node's Markdown parser and the importer must agree.
 
-use core::iter;
+use std::iter;
 
-/// Whether `c` belongs to a script without spaces between words, such as Chinese or Thai.
-#[must_use]
-pub const fn is_unspaced(c: char) -> bool {
-    matches!(c, '\u{e00}'..='\u{eff}' | '\u{2e80}'..)
-}
-
-/// Whether `c` continues a word. Letters of unspaced scripts do not: markup and mentions directly follow them.
-#[must_use]
-pub fn is_word(c: char) -> bool {
-    c.is_alphanumeric() && !is_unspaced(c)
-}
+use crate::is_word;
 
 /// Whether `c` is punctuation that a name can contain.
 #[must_use]
