@@ -52,6 +52,8 @@ pub struct ExportedConversation {
     pub kind: ConversationKind,
     /// The channel's name; empty for a direct conversation.
     pub name: String,
+    /// The channel's title; may be empty.
+    pub title: String,
     /// The topic; may be empty.
     pub topic: String,
     /// The time of its creation, or of the first message of a direct conversation.
@@ -177,6 +179,7 @@ impl Selection<'_> {
                 id,
                 kind: ConversationKind::Direct,
                 name: String::new(),
+                title: String::new(),
                 topic: String::new(),
                 created_us: conversation.posts.get(1).map_or(0, |first| first.time_us),
                 archived: false,
@@ -191,6 +194,7 @@ impl Selection<'_> {
                     (false, false) => ConversationKind::Public,
                 },
                 name: channel.name.clone(),
+                title: channel.title.clone(),
                 topic: channel.topic.clone(),
                 created_us: channel.created_us,
                 archived: channel.archived,

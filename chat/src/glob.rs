@@ -17,8 +17,8 @@ pub(crate) struct Glob {
 enum Part {
     Any,
     One,
-    Byte(u8),
-    Set { negated: bool, ranges: Vec<(u8, u8)> },
+    Char(char),
+    Set { negated: bool, ranges: Vec<(char, char)> },
 }
 
 impl Glob {
@@ -27,20 +27,20 @@ impl Glob {
         if text.is_empty() || text.len() > GLOB_BYTES_MAX {
             return Err(Rejection::GlobInvalid);
         }
-        let text = text.to_ascii_lowercase();
-        let mut parts = Vec::new();
-        let mut rest = text.as_bytes();
-        while let Some((&byte, after)) = rest.split_first() {
+        let text = text.to_lowercase();
+        let (mut parts, chars) = (Vec::new(), Vec::from_iter(text.chars()));
+        let mut rest = chars.as_slice();
+        while let Some((&c, after)) = rest.split_first() {
             rest = after;
-            parts.push(match byte {
-                b'*' => Part::Any,
-                b'?' => Part::One,
-                b'[' => {
+            parts.push(match c {
+                '*' => Part::Any,
+                '?' => Part::One,
+                '[' => {
                     let (set, after) = parse_set(rest).ok_or(Rejection::GlobInvalid)?;
                     rest = after;
                     set
                 }
-                byte => Part::Byte(byte),
+                c => Part::Char(c),
             });
         }
         let prefix = text.split(['*', '?', '[']).next().unwrap_or_default().to_owned();
@@ -52,8 +52,14 @@ impl Glob {
         &self.prefix
     }
 
+    /// Whether it asks only for characters that a name can have.
+    pub(crate) fn can_match_names(&self) -> bool {
+        let is_foreign = |part: &Part| matches!(part, Part::Char(c) if !c.is_ascii_alphanumeric() && !"._-".contains(*c));
+        !self.parts.iter().any(is_foreign)
+    }
+
     pub(crate) fn matches(&self, name: &str) -> bool {
-        let name = name.as_bytes();
+        let name = Vec::from_iter(name.chars());
         let (mut part, mut at) = (0, 0);
         // The part after the last `*`, and where in the name it is tried next.
         let mut retry: Option<(usize, usize)> = None;
@@ -64,7 +70,7 @@ impl Glob {
                     retry = Some((part, at));
                     continue;
                 }
-                (Some(wanted), Some(&byte)) if wanted.matches(byte) => {
+                (Some(wanted), Some(&c)) if wanted.matches(c) => {
                     part += 1;
                     at += 1;
                     continue;
@@ -85,13 +91,13 @@ impl Glob {
 }
 
 impl Part {
-    fn matches(&self, byte: u8) -> bool {
+    fn matches(&self, c: char) -> bool {
         match self {
             Self::Any => false,
             Self::One => true,
-            Self::Byte(wanted) => *wanted == byte,
+            Self::Char(wanted) => *wanted == c,
             Self::Set { negated, ranges } => {
-                ranges.iter().any(|(low, high)| (*low..=*high).contains(&byte)) != *negated
+                ranges.iter().any(|(low, high)| (*low..=*high).contains(&c)) != *negated
             }
         }
     }
@@ -99,18 +105,18 @@ impl Part {
 
 /// Parses a character class after its `[`, and returns the input after the `]`. A leading `]` is a member of the
 /// class.
-fn parse_set(text: &[u8]) -> Option<(Part, &[u8])> {
+fn parse_set(text: &[char]) -> Option<(Part, &[char])> {
     let (negated, mut rest) = match text {
-        [b'!' | b'^', rest @ ..] => (true, rest),
+        ['!' | '^', rest @ ..] => (true, rest),
         rest => (false, rest),
     };
     let mut ranges = Vec::new();
     loop {
         rest = match rest {
-            [b']', rest @ ..] if !ranges.is_empty() => {
+            [']', rest @ ..] if !ranges.is_empty() => {
                 return Some((Part::Set { negated, ranges }, rest));
             }
-            [low, b'-', high, rest @ ..] if *high != b']' => {
+            [low, '-', high, rest @ ..] if *high != ']' => {
                 ranges.push((*low, *high));
                 rest
             }

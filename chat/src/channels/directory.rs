@@ -78,7 +78,8 @@ impl State {
         self.channel_view(reader, id, self.conversation_known(id)).ok_or(Rejection::NoSuchChannel)
     }
 
-    /// Channels that `reader` may see and whose names match `pattern`, after the name `after`.
+    /// Channels that `reader` may see and whose names match `pattern`, after the name `after`. A pattern that no name
+    /// can match, such as one with a space, is compared with the titles.
     ///
     /// # Errors
     /// [`Rejection::GlobInvalid`], [`Rejection::LimitInvalid`].
@@ -90,9 +91,13 @@ impl State {
         limit: usize,
     ) -> Result<ChannelPage, Rejection> {
         let glob = Glob::parse(pattern)?;
+        let (glob, title) =
+            if glob.can_match_names() { (glob, None) } else { (Glob::parse("*")?, Some(glob)) };
         let seen = |id| {
             let conversation = self.conversation_known(id);
-            if conversation.is_visible_to(reader) {
+            let has_title =
+                title.as_ref().is_none_or(|it| it.matches(&self.channel_title(id).to_lowercase()));
+            if has_title && conversation.is_visible_to(reader) {
                 self.channel_view(reader, id, conversation)
             } else {
                 None

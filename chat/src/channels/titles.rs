@@ -8,6 +8,7 @@ use crate::{
     AccountId, ConversationId, Rejection, State,
     apply::{Entry, ExecResult},
     checkpoint::section::{Section, all, item},
+    import::free_name,
     limits,
     notices::NoticeKind,
     permissions::ChannelPermission,
@@ -71,6 +72,28 @@ impl State {
         if let Some(channel) = self.channel_known_mut(id) {
             channel.title = title.into();
         }
+    }
+
+    /// Returns `name` or the first numbered form of it that is free, or that a channel with this title has.
+    ///
+    /// # Errors
+    /// [`Rejection::ChannelExists`], if all of them are taken.
+    pub fn channel_name_for(
+        &self,
+        reader: AccountId,
+        name: &str,
+        title: &str,
+    ) -> Result<String, Rejection> {
+        let title = title.to_lowercase();
+        let is_same = |name: &str, id| {
+            let other = self.channel_title(id).to_lowercase();
+            other == title || (other.is_empty() && name == title.replace(' ', "-"))
+        };
+        let is_usable = |name: &str| {
+            !self.channels.contains_key(name.as_bytes())
+                || self.visible_channel(reader, name).is_ok_and(|id| is_same(name, id))
+        };
+        free_name(name, is_usable).ok_or(Rejection::ChannelExists)
     }
 
     /// A channel's title; empty if it has none.

@@ -422,3 +422,15 @@ async fn a_newcomer_does_not_get_the_account_that_had_the_same_name() {
     ]);
     assert_eq!(addresses, expected);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_export_keeps_the_titles_of_channels() {
+    let (old, new) = tokio::join!(Cluster::start(PROGRAMS, 1), Cluster::start(PROGRAMS, 1));
+    let (old, new) = (set_up(&old), set_up(&new));
+    let archive = old.home.path().join("team.zip");
+    old.stdout("alice", &["channel", "create", "продажи"]);
+    old.stdout("alice", &["send", "#prodazhi", "hello"]);
+    old.stdout("alice", &["export", archive.to_str().unwrap()]);
+    new.stdout("alice", &["import", "slack", archive.to_str().unwrap(), "--yes"]);
+    assert_eq!(new.json("alice", &["channels", "prodazhi"])[0]["title"], "продажи");
+}

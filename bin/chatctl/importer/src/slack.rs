@@ -92,7 +92,7 @@ pub fn directory(source: &mut Source, skipped: &mut Skipped) -> Result<Directory
             } else {
                 listed.name.clone()
             },
-            title: String::new(),
+            title: listed.title.clone(),
             kind: if is_group { ConversationKind::Group } else { listed.kind },
             name: if listed.is_channel() { listed.name.clone() } else { String::new() },
             topic: listed.topic.clone(),

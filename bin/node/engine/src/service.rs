@@ -62,7 +62,7 @@ pub use self::{
     features::{
         account::{Account, NewSession},
         activity, api_tokens,
-        channel::{ChangeChannel, NewChannel, channel_name_for},
+        channel::{ChangeChannel, NewChannel},
         claim_links, export,
         file::{Download, FileProgress},
         hooks, import,

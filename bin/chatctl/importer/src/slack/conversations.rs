@@ -40,6 +40,8 @@ struct ConversationRecord {
     topic: Value,
     purpose: Value,
     pins: Value,
+    /// The title, in Holdfast's own exports.
+    holdfast: Value,
 }
 
 /// A conversation as its list describes it.
@@ -47,6 +49,7 @@ pub(super) struct Listed {
     pub(super) id: String,
     pub(super) kind: ConversationKind,
     pub(super) name: String,
+    pub(super) title: String,
     /// In `mrkdwn`.
     pub(super) topic: String,
     pub(super) created_us: u64,
@@ -79,6 +82,7 @@ impl Listed {
             id: record.id.0,
             kind: if is_private { ConversationKind::Private } else { kind },
             name: record.name.0,
+            title: record.holdfast["title"].as_str().unwrap_or_default().to_owned(),
             topic: String::new(),
             created_us: created_us.unwrap_or(0),
             archived: record.is_archived == Some(true),

@@ -138,13 +138,16 @@ impl Converter<'_> {
         {
             record.text = mem::take(&mut comment.comment.0).into();
         }
+        let is_root = record.is_root();
         let Record { text, blocks, attachments, .. } = record;
         let payload =
             Value::from_iter([("text", text), ("blocks", blocks), ("attachments", attachments)]);
         let slack_format::Message { text, cards, .. } =
             history::message(payload, appendix, &self.lookup);
-        if text.is_empty() && record.subtype.0 == "huddle_thread" {
-            return ("_Started a call_".to_owned(), cards);
+        if text.is_empty()
+            && let Some(summary) = summary(&record.subtype.0, is_root)
+        {
+            return (summary, cards);
         }
         let is_action = record.subtype.0 == "me_message"
             && cards.is_empty()
@@ -173,6 +176,16 @@ impl Converter<'_> {
         }
         merge(reactions)
     }
+}
+
+/// Says what a record without text was, if Slack wrote it and it is kept.
+fn summary(subtype: &str, is_root: bool) -> Option<String> {
+    if subtype == "huddle_thread" || subtype.starts_with("sh_room_") {
+        return Some("_Started a call_".to_owned());
+    }
+    let words = subtype.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+    (is_root && !MESSAGES.contains(&subtype))
+        .then(|| format!("_Slack notice: {}_", words.collect::<Vec<_>>().join(" ")))
 }
 
 fn is_pinned(record: &Record<Value>, conversation: &Listed) -> bool {

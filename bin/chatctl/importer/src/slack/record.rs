@@ -97,14 +97,18 @@ impl<Content> Record<Content> {
             let prefixes = ["channel_", "group_", "bot_", "sh_room_"];
             prefixes.iter().any(|it| subtype.starts_with(it)) || NOTICES.contains(&subtype)
         };
-        let is_root = self.reply_count.is_some_and(|count| count > 0.0);
         match self.subtype.0.as_str() {
             "message_changed" | "message_deleted" | "message_replied" => Err("edit_history"),
-            subtype if !MESSAGES.contains(&subtype) && is_notice(subtype) && !is_root => {
+            subtype if !MESSAGES.contains(&subtype) && is_notice(subtype) && !self.is_root() => {
                 Err("notice")
             }
             _ => timestamp(&self.ts.0).ok_or(INVALID),
         }
+    }
+
+    /// Whether it has replies.
+    pub(super) fn is_root(&self) -> bool {
+        self.reply_count.is_some_and(|count| count > 0.0)
     }
 
     /// The id of the user who wrote it, or an empty string.

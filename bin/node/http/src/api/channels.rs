@@ -56,16 +56,19 @@ async fn create(
     Ok((StatusCode::CREATED, Json(channel.into())))
 }
 
-/// Derive a channel name from a title in any script. The name may be taken.
+/// Derive a channel name from a title in any script.
+///
+/// The name gets a number if a channel with another title has it.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/channel-name", tag = "channel", params(TitleQuery),
     responses((status = 200, description = "A valid name", body = DerivedName)),
 ))]
 async fn derive_name(
-    _: Caller,
+    call: RequestContext,
+    caller: Caller,
     Params(params): Params<TitleQuery>,
 ) -> Result<Json<DerivedName>, ApiError> {
-    Ok(Json(DerivedName { name: service::channel_name_for(&params.title)? }))
+    Ok(Json(DerivedName { name: call.channel_name_for(caller, &params.title)? }))
 }
 
 /// List channels by name: all public channels, and the private channels you belong to.

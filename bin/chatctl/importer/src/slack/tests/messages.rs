@@ -269,3 +269,17 @@ fn forwarded_files_file_reactions_calls_and_sender_names_are_kept() {
     assert_eq!([&messages[4].sender, &messages[5].sender], ["dora", "emil"]);
     assert_eq!(parsed.skipped.get("unknown_element:call"), 1);
 }
+
+#[test]
+fn a_notice_with_replies_says_what_it_was() {
+    let root = |subtype| json!({"subtype": subtype, "text": "", "reply_count": 2});
+    let parsed = parse_records(json!([
+        root("sh_room_created"),
+        root("tabbed_canvas_updated"),
+        root("new_*kind*")
+    ]));
+    assert_eq!(
+        parsed.texts(),
+        ["_Started a call_", "_Slack notice: tabbed canvas updated_", "_Slack notice: new kind_"]
+    );
+}

@@ -230,6 +230,21 @@ impl RequestContext {
         Ok(self.read_state(|state| state.channel(caller.account, &channel))?)
     }
 
+    /// Derives a free channel name from a title. It is taken only if the title is that name, or the channel with that
+    /// name has the same title, so that a duplicate is still refused.
+    ///
+    /// # Errors
+    /// The title is invalid.
+    pub fn channel_name_for(&self, caller: Caller, title: &str) -> Result<String, ServiceError> {
+        let title = validate_title(title)?;
+        let derived = || {
+            self.read_untracked(|state| {
+                state.channel_name_for(caller.account, &transliterate(&title), &title)
+            })
+        };
+        Ok(lookup_channel_name(&title).or_else(|_not_a_name| derived())?)
+    }
+
     /// Lists public channels and the caller's private channels by name.
     ///
     /// # Errors
@@ -266,20 +281,13 @@ fn validate_title(title: &str) -> Result<String, Rejection> {
     check_title(title).map(|()| title.to_owned())
 }
 
-/// Derives a channel name from a title by transliteration. The name may be taken.
-///
-/// # Errors
-/// The title is invalid.
-pub fn channel_name_for(title: &str) -> Result<String, ServiceError> {
-    let title = validate_title(title)?;
-    if let Ok(name) = lookup_channel_name(&title) {
-        return Ok(name);
-    }
-    let ascii = deunicode::deunicode(&title).to_ascii_lowercase().replace('\'', "");
+/// Derives a channel name from a title by transliteration.
+fn transliterate(title: &str) -> String {
+    let ascii = deunicode::deunicode(title).to_ascii_lowercase().replace('\'', "");
     let words = ascii.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
     let mut name = words.collect::<Vec<_>>().join("-");
     name.truncate(limits::NAME_BYTES_MAX);
-    Ok(if name.is_empty() { "untitled" } else { name.trim_end_matches('-') }.to_owned())
+    if name.is_empty() { "untitled" } else { name.trim_end_matches('-') }.to_owned()
 }
 
 /// Normalizes a channel name for lookup. An invalid name is reported as a nonexistent channel.

@@ -156,6 +156,8 @@ pub(super) fn conversation(conversation: &ExportedConversation, id: Id, name: &s
         "members": members,
         "pins": pins,
         "topic": {"value": mrkdwn::escape(&conversation.topic), "creator": "", "last_set": 0},
+        // Slack has no titles. Holdfast's importer reads this.
+        "holdfast": {"title": conversation.title},
         "purpose": {"value": "", "creator": "", "last_set": 0},
     })
 }
