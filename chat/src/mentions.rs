@@ -10,6 +10,7 @@ use crate::{
     limits::{FOLLOW_LEVEL, NOTICES_LEVEL, SCHEDULE_LEVEL},
     outcome::{CommandResponse, Event},
     persistent_map::Map,
+    scheduled::Destination,
     seq_index::SeqIndex,
     state::State,
     user_groups::USER_GROUP_MEMBERS_MAX,
@@ -254,21 +255,45 @@ impl State {
         mentioned: &[AccountId],
     ) -> Vec<String> {
         let Some(conversation) = self.conversations.get(&id) else { return Vec::new() };
-        let (author, mut seen) =
-            (conversation.posts.get(seq).map(|post| post.author), BTreeSet::new());
-        let is_missed = |account: AccountId| {
+        let author = conversation.posts.get(seq).map(|post| post.author);
+        self.names_among(mentioned, |account| {
             let ordinal = self.account_known(account).ordinal;
             Some(ordinal) != author
                 && !(self.is_notified(account, id)
                     && conversation.annotations.mentions.contains(seq, ordinal))
-        };
+        })
+    }
+
+    /// Like [`not_notified`](Self::not_notified), for a scheduled message if it were posted now.
+    #[must_use]
+    pub fn would_not_notify(
+        &self,
+        author: AccountId,
+        to: Destination,
+        mentioned: &[AccountId],
+    ) -> Vec<String> {
+        let conversation = self.conversation_of(author, Some(to));
+        self.names_among(mentioned, |account| {
+            let is_in = conversation
+                .map_or_else(|| to == Destination::User(account), |id| self.is_member(account, id));
+            account != author && !(is_in && self.is_active(account))
+        })
+    }
+
+    /// The usernames of the selected accounts among the `mentioned` ones and their groups' members.
+    fn names_among(
+        &self,
+        mentioned: &[AccountId],
+        is_selected: impl Fn(AccountId) -> bool,
+    ) -> Vec<String> {
+        let mut seen = BTreeSet::new();
         let people = mentioned.iter().flat_map(|it| {
             self.user_groups.members(*it).unwrap_or_else(|| core::slice::from_ref(it))
         });
-        let missed = people
+        let selected = people
             .copied()
-            .filter(|it| seen.insert(*it) && self.is_undeleted(*it) && is_missed(*it));
-        missed.filter_map(|account| self.name(account)).take(USER_GROUP_MEMBERS_MAX).collect()
+            .filter(|it| seen.insert(*it) && self.is_undeleted(*it) && is_selected(*it));
+        selected.filter_map(|account| self.name(account)).take(USER_GROUP_MEMBERS_MAX).collect()
     }
 }
 

@@ -8,19 +8,23 @@
 mod due;
 mod expiry;
 mod hold;
+pub(crate) mod repeat;
 pub(crate) mod store;
 
 use alloc::string::String;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::due::{Due, ROUND_ITEMS};
+pub use self::{
+    due::{Due, ROUND_ITEMS},
+    repeat::{Every, Repeat, RepeatDue, ZONE_BYTES_MAX},
+};
 use crate::{
     AccountId, Action, Command, CommandResponse, ConversationId, Event, MessageId, Rejection,
     SessionId, State, Target,
     api_tokens::scope::Credential,
     apply::{Caller, Entry, ExecResult},
-    limits::{self, DAY_US, SAFEGUARDS_LEVEL, shrinkable},
+    limits::{self, DAY_US, SAFEGUARDS_LEVEL, SCHEDULE_LEVEL, shrinkable},
     messages::Draft,
 };
 
@@ -29,7 +33,7 @@ pub const SCHEDULED_MAX: usize = shrinkable(100);
 /// The longest time until an item is due, or a pause ends.
 pub const AHEAD_US_MAX: u64 = 366 * DAY_US;
 
-/// The index of the entry that created an item.
+/// The index of the entry that created an item, or that fired the repeating reminder from which it comes.
 pub type ScheduledId = u64;
 
 /// An action on the caller's scheduled items. New variants are appended.
@@ -48,7 +52,7 @@ pub enum ScheduleAction {
         /// The time, in microseconds since 1970.
         due_us: u64,
     },
-    /// Replace an item's text and time. One that has ended is pending again.
+    /// Replace an item's text and time. One that has ended is pending again, and one that repeats keeps its rule.
     Update {
         /// The item.
         id: ScheduledId,
@@ -59,6 +63,30 @@ pub enum ScheduleAction {
     },
     /// Delete an item.
     Cancel(ScheduledId),
+    /// Set a reminder that repeats.
+    CreateRepeating {
+        /// The message that it reminds of.
+        message: Option<MessageId>,
+        /// The text.
+        text: String,
+        /// The first time.
+        due_us: u64,
+        /// The rule.
+        repeat: Repeat,
+    },
+    /// Replace a reminder's text, time and rule.
+    UpdateRepeating {
+        /// The reminder.
+        id: ScheduledId,
+        /// The text.
+        text: String,
+        /// The next time.
+        due_us: u64,
+        /// The rule, or `None` if it is to come only once.
+        repeat: Option<Repeat>,
+    },
+    /// Make a message due at once. One that has ended is pending again.
+    SendNow(ScheduledId),
 }
 
 /// The recipient of a scheduled message. Unlike a name, it cannot come to mean another one.
@@ -103,11 +131,30 @@ pub struct Scheduled {
     pub ended: Option<(u64, u64, Ending)>,
 }
 
+impl Scheduled {
+    const fn is_past_reminder(&self) -> bool {
+        matches!(self.ended, Some((.., Ending::Reminded)))
+    }
+}
+
 impl ScheduleAction {
     pub(crate) const fn text(&self) -> Option<&str> {
         match self {
-            Self::Create { text, .. } | Self::Update { text, .. } => Some(text.as_str()),
-            Self::Cancel(_) => None,
+            Self::Create { text, .. }
+            | Self::Update { text, .. }
+            | Self::CreateRepeating { text, .. }
+            | Self::UpdateRepeating { text, .. } => Some(text.as_str()),
+            Self::Cancel(_) | Self::SendNow(_) => None,
+        }
+    }
+
+    /// The feature level that introduced it.
+    pub(crate) const fn level(&self) -> u16 {
+        match self {
+            Self::Create { .. } | Self::Update { .. } | Self::Cancel(_) => SCHEDULE_LEVEL,
+            Self::CreateRepeating { .. } | Self::UpdateRepeating { .. } | Self::SendNow(_) => {
+                SAFEGUARDS_LEVEL
+            }
         }
     }
 }
@@ -141,43 +188,87 @@ impl State {
             .then_some(caller.session);
         let session = (token.is_none() && self.level >= SAFEGUARDS_LEVEL).then_some(caller.session);
         let existing = |id| self.scheduled_item(account, id).ok_or(Rejection::NoSuchScheduled);
-        let (id, removed, added) = match *action {
+        let reminder = |message, due_us| Scheduled {
+            to: None,
+            message,
+            thread_only: false,
+            due_us,
+            revision,
+            token,
+            session,
+            ended: None,
+        };
+        let revised =
+            |item, due_us| Scheduled { due_us, revision, token, session, ended: None, ..item };
+        let (id, item, repeat) = match *action {
             ScheduleAction::Create { ref to, message, thread_only, ref text, due_us } => {
                 let draft = Draft { text, reply_to: message, is_exempt: thread_only };
                 let to = to.as_ref().map(|to| self.destination(account, to, draft)).transpose()?;
-                message.map(|id| self.message(account, id)).transpose()?;
-                let item = Scheduled {
-                    to,
-                    message,
-                    thread_only,
-                    due_us,
-                    revision,
-                    token,
-                    session,
-                    ended: None,
-                };
-                self.check_scheduled(entry, account, &item, text)?;
-                (revision, self.item_to_evict(account)?, Some(item))
+                (revision, Some(Scheduled { to, thread_only, ..reminder(message, due_us) }), None)
             }
-            ScheduleAction::Update { id, ref text, due_us } => {
-                let item =
-                    Scheduled { due_us, revision, token, session, ended: None, ..existing(id)? };
-                self.check_scheduled(entry, account, &item, text)?;
-                (id, Some(id), Some(item))
+            ScheduleAction::CreateRepeating { message, due_us, ref repeat, .. } => {
+                (revision, Some(reminder(message, due_us)), Some(repeat.clone()))
             }
-            ScheduleAction::Cancel(id) => existing(id).map(|_| (id, Some(id), None))?,
+            ScheduleAction::Update { id, due_us, .. } => {
+                let repeat = self.repeat_of(account, id).map(|(repeat, _)| repeat.clone());
+                (id, Some(revised(existing(id)?, due_us)), repeat)
+            }
+            ScheduleAction::UpdateRepeating { id, due_us, ref repeat, .. } => {
+                (id, Some(revised(existing(id)?, due_us)), repeat.clone())
+            }
+            ScheduleAction::SendNow(id) => {
+                let item = existing(id)
+                    .ok()
+                    .filter(|it| it.to.is_some())
+                    .ok_or(Rejection::NoSuchScheduled)?;
+                (
+                    id,
+                    Some(Scheduled { revision: item.revision, ..revised(item, entry.clock_us) }),
+                    None,
+                )
+            }
+            ScheduleAction::Cancel(id) => existing(id).map(|_| (id, None, None))?,
         };
-        if let Some(removed) = removed {
-            self.scheduled.remove(account, removed);
-            self.erasure.record_deletion(entry.time_us);
+        if let (Some(item), Some(text)) = (&item, action.text()) {
+            item.message
+                .filter(|_| id == revision)
+                .map(|id| self.message(account, id))
+                .transpose()?;
+            self.check_scheduled(entry, account, item, text)?;
+            if repeat.as_ref().is_some_and(|repeat| item.to.is_some() || !repeat.is_valid()) {
+                return Err(Rejection::Malformed);
+            }
+            self.check_pending_quota(account, id)?;
         }
-        if let Some(item) = added {
-            self.scheduled.insert(account, id, item);
-        }
+        self.replace_scheduled(entry, (account, id), item, repeat);
         Ok((
             CommandResponse::Scheduled { id },
             Some(Event::Scheduled { index: entry.index, account }),
         ))
+    }
+
+    /// Adds, replaces or removes an item. A new one replaces the oldest past reminder if the account's quota is full.
+    fn replace_scheduled(
+        &mut self,
+        entry: Entry,
+        (account, id): (AccountId, ScheduledId),
+        item: Option<Scheduled>,
+        repeat: Option<Repeat>,
+    ) {
+        let is_new = id == entry.index;
+        let is_full = self.scheduled_by(account).count() >= SCHEDULED_MAX;
+        let removed =
+            if is_new { self.oldest_past_reminder(account).filter(|_| is_full) } else { Some(id) };
+        if let Some(removed) = removed {
+            self.scheduled.remove(account, removed);
+            self.erasure.record_deletion(entry.time_us);
+        }
+        if let Some(item) = item {
+            self.scheduled.insert(account, id, item);
+            if let Some(repeat) = repeat {
+                self.scheduled.repeats.insert((account, id), (repeat, item.due_us));
+            }
+        }
     }
 
     fn destination(
@@ -212,17 +303,16 @@ impl State {
         self.check_post(account, &self.scheduled_target(account, to)?, draft).map(drop)
     }
 
-    /// The past reminder that a new item replaces, if the account's quota is full.
-    fn item_to_evict(&self, account: AccountId) -> Result<Option<ScheduledId>, Rejection> {
-        if self.scheduled_by(account).count() < SCHEDULED_MAX {
-            return Ok(None);
-        }
-        let past = self
-            .scheduled_by(account)
-            .filter(|(_, it)| matches!(it.ended, Some((.., Ending::Reminded))));
-        past.min_by_key(|(_, it)| it.due_us)
-            .map(|(id, _)| Some(id))
-            .ok_or(Rejection::TooManyScheduled)
+    /// Checks that the account may have this item beside its others. Past reminders do not count: they make room.
+    fn check_pending_quota(&self, account: AccountId, id: ScheduledId) -> Result<(), Rejection> {
+        let others =
+            self.scheduled_by(account).filter(|(other, it)| *other != id && !it.is_past_reminder());
+        if others.count() < SCHEDULED_MAX { Ok(()) } else { Err(Rejection::TooManyScheduled) }
+    }
+
+    fn oldest_past_reminder(&self, account: AccountId) -> Option<ScheduledId> {
+        let past = self.scheduled_by(account).filter(|(_, it)| it.is_past_reminder());
+        past.min_by_key(|(_, it)| it.due_us).map(|(id, _)| id)
     }
 
     /// The current name of a destination.

@@ -420,4 +420,5 @@ pub(crate) const SECTIONS: &[Section] = &[
     undo::checkpoint::PENDING,
     undo::checkpoint::MEMBERS,
     undo::checkpoint::FOLLOWS,
+    scheduled::repeat::REPEATS,
 ];

@@ -103,3 +103,48 @@ async fn a_scheduled_message_is_posted_once_through_a_failover_and_a_restore() {
     run(&cli, "owner", &format!("scheduled cancel {id}"));
     assert_eq!(texts(&run(&cli, "owner", "scheduled")), ["tea"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn scheduling_warns_and_a_reminder_repeats_through_a_failover() {
+    let mut cluster = Cluster::start(PROGRAMS, 3).await;
+    let owner = cluster.owner().await;
+    cluster.converged(&owner).await;
+    let cli = Profiles { cluster: &cluster, home: tempfile::tempdir().unwrap() };
+    for (user, line) in [("bob", "register bob"), ("cy", "register cy"), ("owner", "login owner")] {
+        run(&cli, user, line);
+    }
+    run(&cli, "owner", "channel create продажи");
+    assert_eq!(run(&cli, "owner", "channels Продажи")[0]["name"], "prodazhi");
+    let sent = cli.run("owner", &["send", "#prodazhi", "@cy look", "--in", "1h"]);
+    assert!(
+        String::from_utf8_lossy(&sent.stderr)
+            .contains("not notified (not in this conversation, or suspended): cy")
+    );
+    let to_group = ["send", "@bob @cy", "hello", "--in", "1h"];
+    assert_eq!(cli.run("owner", &to_group).status.code(), Some(2));
+    assert!(run(&cli, "bob", "inbox").is_empty());
+    run(&cli, "owner", "group cy bob");
+    let id = cli.json("owner", &to_group)[0]["id"].as_str().unwrap().to_owned();
+    run(&cli, "owner", &format!("scheduled send {id}"));
+    eventually("it is posted", async || texts(&run(&cli, "bob", "search hello")) == ["hello"])
+        .await;
+
+    let due = Timestamp::now().round(jiff::Unit::Second).unwrap() + SignedDuration::from_secs(4);
+    let remind =
+        async |zone| owner.remind_every("tea", &due.to_string(), None, ("week", zone)).await;
+    assert_eq!(remind("Europe/Nowhere").await.unwrap_err().code(), "zone_unknown");
+    let id = remind("UTC").await.unwrap();
+    cluster.kill(cluster.leader(&owner).await);
+    let reminders = async || {
+        let items =
+            owner.scheduled().await.unwrap_or_default().into_iter().filter(|it| it.text == "tea");
+        items
+            .map(|it| (it.id == id, it.state, it.at.parse::<Timestamp>().unwrap()))
+            .collect::<Vec<_>>()
+    };
+    let expected = [
+        (false, "due".to_owned(), due),
+        (true, "pending".to_owned(), due + SignedDuration::from_hours(7 * 24)),
+    ];
+    eventually("it comes once, and again in a week", async || reminders().await == expected).await;
+}

@@ -158,7 +158,7 @@ impl Output {
 
     /// Like [`time`](Self::time), with the offset from UTC, to confirm a time that the user has typed.
     pub(crate) fn time_with_offset(&self, rfc3339: &str) -> String {
-        self.format_time(rfc3339, "%F %T %:z")
+        self.format_time(rfc3339, "%a %F %T %:z")
     }
 
     fn format_time(&self, rfc3339: &str, format: &str) -> String {

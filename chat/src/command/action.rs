@@ -173,7 +173,8 @@ impl Action {
             Self::Bot(_) => BOTS_LEVEL,
             Self::Account(_) => SIGN_IN_LEVEL,
             Self::Import(_) => IMPORT_LEVEL,
-            Self::UserGroup(..) | Self::Schedule(_) => SCHEDULE_LEVEL,
+            Self::UserGroup(..) => SCHEDULE_LEVEL,
+            Self::Schedule(action) => action.level(),
         }
     }
 

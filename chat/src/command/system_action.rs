@@ -13,6 +13,7 @@ use crate::{
     limits::{BOTS_LEVEL, SAFEGUARDS_LEVEL, SCHEDULE_LEVEL, SIGN_IN_LEVEL, SYSTEM_LEVEL},
     outcome::{Applied, CommandResponse},
     push::{Pushed, VapidKey},
+    scheduled::RepeatDue,
     state::State,
 };
 
@@ -46,6 +47,8 @@ pub enum SystemAction {
     EndUndoPeriod(u64),
     /// After a restore, give the pending actions a whole undo period again.
     RestartUndoPeriods,
+    /// Fire a repeating reminder, and set its next time.
+    Repeat(RepeatDue),
 }
 
 impl SystemAction {
@@ -56,9 +59,10 @@ impl SystemAction {
             Self::WebhookAttempts(_) => BOTS_LEVEL,
             Self::PushKey(_) | Self::Pushed(_) => SIGN_IN_LEVEL,
             Self::HoldOverdue => SCHEDULE_LEVEL,
-            Self::ExpireScheduled(_) | Self::EndUndoPeriod(_) | Self::RestartUndoPeriods => {
-                SAFEGUARDS_LEVEL
-            }
+            Self::ExpireScheduled(_)
+            | Self::EndUndoPeriod(_)
+            | Self::RestartUndoPeriods
+            | Self::Repeat(_) => SAFEGUARDS_LEVEL,
         }
     }
 }
@@ -82,6 +86,7 @@ impl State {
             SystemAction::ExpireScheduled(account) => {
                 return Applied::fresh(self.expire_scheduled(entry, *account));
             }
+            SystemAction::Repeat(due) => return Applied::fresh(self.apply_repeat(entry, *due)),
             SystemAction::EndUndoPeriod(id) => {
                 return Applied::fresh(self.end_undo_period(entry, *id));
             }

@@ -74,19 +74,32 @@ impl State {
         round
     }
 
-    pub(crate) fn apply_due(&mut self, entry: Entry, due: &Due) -> ExecResult {
-        let Due { account, id, .. } = *due;
+    /// Returns the item if it is as proposed, is the account's next one, and is due.
+    pub(super) fn item_due_next(
+        &self,
+        entry: Entry,
+        (account, id): (AccountId, ScheduledId),
+        revision: u64,
+        to: Option<Destination>,
+    ) -> Result<Scheduled, Rejection> {
         let pending = self
             .scheduled_by(account)
             .filter(|(_, it)| it.ended.is_none() && !self.waits_for_import(account, it));
         let (next, item) =
             pending.min_by_key(|(_, it)| it.due_us).ok_or(Rejection::NoSuchScheduled)?;
-        if next != id || item.revision != due.revision || item.to != due.to {
+        if next != id || item.revision != revision || item.to != to {
             return Err(Rejection::NoSuchScheduled);
         }
         if entry.clock_us < item.due_us || self.scheduled.is_restored {
             return Err(Rejection::TimeInvalid);
         }
+        Ok(item)
+    }
+
+    /// Ends an item. For a repeating reminder, this is the last time.
+    pub(crate) fn apply_due(&mut self, entry: Entry, due: &Due) -> ExecResult {
+        let Due { account, id, .. } = *due;
+        let item = self.item_due_next(entry, (account, id), due.revision, due.to)?;
         let mut ending = Ending::Reminded;
         if let Some(to) = item.to {
             // One of the two copies of the text is dead now, whatever the outcome.
@@ -151,7 +164,7 @@ impl State {
         self.level >= SAFEGUARDS_LEVEL && conversation.is_some_and(|it| it.is_locked())
     }
 
-    fn conversation_of(
+    pub(crate) fn conversation_of(
         &self,
         author: AccountId,
         to: Option<Destination>,

@@ -1,9 +1,9 @@
 //! The scheduled items of all accounts, with their indexes and checkpoint sections.
 
-use alloc::vec::Vec;
+use alloc::{collections::BTreeSet, vec::Vec};
 use core::ops::Bound;
 
-use super::{Ending, Scheduled, ScheduledId};
+use super::{Ending, Repeat, Scheduled, ScheduledId};
 use crate::{
     AccountId, SessionId, State,
     checkpoint::section::{Section, all, item},
@@ -14,6 +14,8 @@ use crate::{
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Schedules {
     pub(super) items: Map<(AccountId, ScheduledId), Scheduled>,
+    /// The rule of each repeating reminder, and the time that its author chose.
+    pub(super) repeats: Map<(AccountId, ScheduledId), (Repeat, u64)>,
     /// The pending items, by time.
     pub(super) pending: Map<(u64, ScheduledId), AccountId>,
     /// Reminders and failures, which notify their author: the log time and the author, by the index at which they ended.
@@ -28,8 +30,13 @@ impl Schedules {
         from.take_while(move |((of, _), _)| *of == account).map(|((_, id), item)| (*id, *item))
     }
 
+    /// Adds or replaces an item. It keeps its rule for as long as it is pending.
     pub(super) fn insert(&mut self, account: AccountId, id: ScheduledId, item: Scheduled) {
+        let repeat = self.repeats.remove(&(account, id)).filter(|_| item.ended.is_none());
         self.remove(account, id);
+        if let Some(repeat) = repeat {
+            self.repeats.insert((account, id), repeat);
+        }
         self.items.insert((account, id), item);
         match item.ended {
             None => {
@@ -46,6 +53,7 @@ impl Schedules {
     pub(super) fn remove(&mut self, account: AccountId, id: ScheduledId) {
         let Some(item) = self.items.remove(&(account, id)) else { return };
         self.pending.remove(&(item.due_us, id));
+        self.repeats.remove(&(account, id));
         if let Some((index, ..)) = item.ended {
             self.alerts.remove(&index);
         }
@@ -70,9 +78,10 @@ impl Schedules {
         self.is_restored = self.pending.len() > 0;
     }
 
-    /// The entries that hold the texts, with their authors.
+    /// The entries that hold the texts, with their authors. A repeating reminder shares one with its last occurrence.
     pub(crate) fn entries(&self) -> impl Iterator<Item = (u64, AccountId)> {
-        self.items.iter().map(|((account, _), item)| (item.revision, *account))
+        BTreeSet::from_iter(self.items.iter().map(|((account, _), item)| (item.revision, *account)))
+            .into_iter()
     }
 }
 
@@ -103,8 +112,7 @@ pub(crate) const SCHEDULED: Section = Section {
     items: |state| all(state.scheduled.items.iter()),
     load: |state, bytes| {
         let ((account, id), scheduled) = item::<((AccountId, ScheduledId), Scheduled)>(bytes)?;
-        let is_valid =
-            state.is_undeleted(account) && (id..=state.applied()).contains(&scheduled.revision);
+        let is_valid = state.is_undeleted(account) && id.max(scheduled.revision) <= state.applied();
         is_valid.then(|| state.scheduled.insert(account, id, scheduled))
     },
 };

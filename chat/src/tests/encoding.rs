@@ -276,6 +276,7 @@ fn bodies_since_level_9() -> impl Iterator<Item = (&'static str, Body)> {
         .chain(bodies_of_level_14())
         .chain([("expire_scheduled", Body::System(SystemAction::ExpireScheduled(AccountId(5))))])
         .chain(super::undo::samples())
+        .chain(super::scheduled::samples())
 }
 
 fn bodies_of_level_14() -> [(&'static str, Body); 4] {

@@ -12,9 +12,13 @@ use super::{
     user_groups::{ops, restrict},
 };
 use crate::{
-    Action, Body, BotAction, Outcome, Rejection, SetChannel, Setting, SystemAction, TeamAction,
+    AccountId, Action, Body, BotAction, Outcome, Rejection, SessionId, SetChannel, Setting,
+    SystemAction, TeamAction,
     limits::{DAY_US, SAFEGUARDS_LEVEL, SCHEDULE_LEVEL, SECOND_US},
-    scheduled::{AHEAD_US_MAX, Due, Ending, ROUND_ITEMS, SCHEDULED_MAX, ScheduleAction},
+    scheduled::{
+        AHEAD_US_MAX, Due, Ending, Every, ROUND_ITEMS, Repeat, RepeatDue, SCHEDULED_MAX,
+        ScheduleAction,
+    },
 };
 
 fn later(world: &World, to: Option<&str>, in_us: u64) -> Action {
@@ -253,4 +257,110 @@ fn ended_items_expire_with_the_retention_and_pending_ones_stay() {
         assert_eq!(world.state.checkpoint_due_us().is_some(), expired.is_some());
     }
     assert_eq!(world.endings(), [None]);
+}
+
+fn daily(due_us: u64) -> ScheduleAction {
+    let repeat = Repeat { every: Every::Day, zone: "Europe/Berlin".into() };
+    ScheduleAction::CreateRepeating { message: None, text: "stand-up".into(), due_us, repeat }
+}
+
+/// The commands of level 15, for the test of their encodings.
+pub(super) fn samples() -> [(&'static str, Body); 4] {
+    let (account, session) = (AccountId(1), SessionId(200));
+    let act = |action| Body::Act { account, session, action: Action::Schedule(action) };
+    let update =
+        ScheduleAction::UpdateRepeating { id: 7, text: "tea".into(), due_us: 9, repeat: None };
+    [
+        ("create_repeating", act(daily(9))),
+        ("update_repeating", act(update)),
+        ("send_now", act(ScheduleAction::SendNow(7))),
+        (
+            "repeat",
+            Body::System(SystemAction::Repeat(RepeatDue {
+                account,
+                id: 7,
+                revision: 8,
+                next_us: 9,
+            })),
+        ),
+    ]
+}
+
+impl World {
+    /// Lets a day pass, and fires the repeating reminders. Each proposal is made twice, as after a failover.
+    fn repeat_next_day(&mut self) -> usize {
+        self.clock_us += DAY_US;
+        let round = self.state.due_scheduled(self.clock_us);
+        for &Due { account, id, revision, .. } in &round {
+            let due = RepeatDue { account, id, revision, next_us: self.clock_us + DAY_US };
+            for is_first in [true, false] {
+                let request = self.request();
+                assert_eq!(
+                    self.apply(request, Body::System(SystemAction::Repeat(due))).outcome.is_ok(),
+                    is_first
+                );
+            }
+        }
+        round.len()
+    }
+}
+
+#[test]
+fn a_reminder_repeats_for_ten_years_in_the_same_space() {
+    let (mut world, ..) = ops();
+    raise(&mut world.state, SAFEGUARDS_LEVEL);
+    let action = Action::Schedule(daily(world.clock_us + DAY_US));
+    must(&mut world, "max", action);
+    let (id, max) = (world.state.applied(), world.id("max"));
+    (0..2).for_each(|_| world.state.pass_checkpoint(world.state.applied() + 1));
+    assert_eq!(world.state.checkpoint_due_us(), None);
+    assert!((0..3_653).all(|_| world.repeat_next_day() == 1));
+    assert_eq!(world.endings(), [None, Some(Ending::Reminded)]);
+    assert_eq!(
+        (world.state.live().collect::<Vec<_>>(), world.state.checkpoint_due_us()),
+        ([id].into(), None)
+    );
+    assert_round_trip(&world.state);
+
+    world.login("max");
+    let (text, due_us) = ("edited".into(), world.clock_us + SECOND_US);
+    must(&mut world, "max", Action::Schedule(ScheduleAction::Update { id, text, due_us }));
+    assert_eq!(world.state.repeat_of(max, id).map(|(_, first_us)| first_us), Some(due_us));
+    let once = ScheduleAction::UpdateRepeating { id, text: "once".into(), due_us, repeat: None };
+    must(&mut world, "max", Action::Schedule(once));
+    assert_eq!(world.state.repeat_of(max, id), None);
+}
+
+#[test]
+fn repeating_reminders_stay_within_the_quota_and_end_with_their_account() {
+    let (mut world, ..) = ops();
+    raise(&mut world.state, SAFEGUARDS_LEVEL);
+    let create = |world: &mut World| {
+        world.act("max", Action::Schedule(daily(world.clock_us + DAY_US))).outcome
+    };
+    assert!((0..SCHEDULED_MAX).all(|_| create(&mut world).is_ok()));
+    for _ in 0..3 {
+        assert_eq!(world.repeat_next_day(), SCHEDULED_MAX);
+        assert_eq!(create(&mut world), Err(Rejection::TooManyScheduled));
+        assert_eq!(world.endings().len(), SCHEDULED_MAX + 1);
+    }
+    must(&mut world, "max", delete_account());
+    assert_eq!(world.repeat_next_day(), 0);
+    assert_round_trip(&world.state);
+}
+
+#[test]
+fn send_now_posts_a_message_once() {
+    let (mut world, ..) = ops();
+    raise(&mut world.state, SAFEGUARDS_LEVEL);
+    let [message, reminder] =
+        [Some("#ops"), None].map(|to| world.schedule("max", to, 9 * DAY_US).unwrap());
+    let send = |world: &mut World, actor, id| {
+        world.act(actor, Action::Schedule(ScheduleAction::SendNow(id))).outcome
+    };
+    assert_eq!(send(&mut world, "max", reminder), Err(Rejection::NoSuchScheduled));
+    assert_eq!(send(&mut world, "mia", message), Err(Rejection::NoSuchScheduled));
+    send(&mut world, "max", message).unwrap();
+    assert_eq!(world.next_day().into_iter().map(message_id).count(), 1);
+    assert_eq!(send(&mut world, "max", message), Err(Rejection::NoSuchScheduled));
 }

@@ -30,10 +30,16 @@ pub struct Scheduled {
     pub more: Map<String, Value>,
 }
 
-#[derive(Deserialize)]
-struct Created {
+/// The response to a new item.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq)]
+#[non_exhaustive]
+pub struct ScheduledReceipt {
+    /// The item's id.
     #[serde(with = "crate::decimal")]
-    id: u64,
+    pub id: u64,
+    /// The people that a message mentions, but who are not in the conversation now or are suspended.
+    #[serde(default)]
+    pub not_notified: Vec<String>,
 }
 
 impl Client {
@@ -44,6 +50,16 @@ impl Client {
         at: &str,
         thread_only: bool,
     ) -> Result<u64, ClientError> {
+        Ok(self.schedule_message(outgoing, at, thread_only).await?.id)
+    }
+
+    /// Like [`send_later`](Self::send_later), but also returns whom the message would not notify.
+    pub async fn schedule_message(
+        &self,
+        outgoing: &Outgoing,
+        at: &str,
+        thread_only: bool,
+    ) -> Result<ScheduledReceipt, ClientError> {
         let (to, message) = (outgoing.to.to_string(), outgoing.reply_to.map(|id| id.to_string()));
         let body = json!({"to": to, "text": outgoing.text, "at": at, "message": message, "thread_only": thread_only});
         self.schedule(body, outgoing.request_id).await
@@ -56,20 +72,40 @@ impl Client {
         at: &str,
         message: Option<u64>,
     ) -> Result<u64, ClientError> {
-        self.schedule(
-            json!({"text": text, "at": at, "message": message.map(|id| id.to_string())}),
-            None,
-        )
-        .await
+        let body = json!({"text": text, "at": at, "message": message.map(|id| id.to_string())});
+        Ok(self.schedule(body, None).await?.id)
     }
 
-    async fn schedule(&self, body: Value, request: Option<Uuid>) -> Result<u64, ClientError> {
+    /// Sets a reminder that comes again every `day`, `weekday` or `week`, at the same local time in a zone such as
+    /// `Europe/Berlin`.
+    pub async fn remind_every(
+        &self,
+        text: &str,
+        at: &str,
+        message: Option<u64>,
+        (every, zone): (&str, &str),
+    ) -> Result<u64, ClientError> {
+        let message = message.map(|id| id.to_string());
+        let body =
+            json!({"text": text, "at": at, "message": message, "every": every, "zone": zone});
+        Ok(self.schedule(body, None).await?.id)
+    }
+
+    async fn schedule(
+        &self,
+        body: Value,
+        request: Option<Uuid>,
+    ) -> Result<ScheduledReceipt, ClientError> {
         let key = request.map_or(IdempotencyKey::Fresh, IdempotencyKey::Given);
-        Ok(self
-            .write(Method::POST, vec!["scheduled"], Some(body), key)
-            .await?
-            .json::<Created>()?
-            .id)
+        self.write(Method::POST, vec!["scheduled"], Some(body), key).await?.json()
+    }
+
+    /// Sends a scheduled message now.
+    pub async fn send_scheduled(&self, id: u64) -> Result<(), ClientError> {
+        let id = id.to_string();
+        self.write(Method::POST, vec!["scheduled", &id, "send"], None, IdempotencyKey::Fresh)
+            .await
+            .map(drop)
     }
 
     /// Lists your scheduled messages and reminders, by time.

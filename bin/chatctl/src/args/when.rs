@@ -5,7 +5,7 @@ use std::{env, fs};
 use clap::Args;
 use jiff::{
     Span, Timestamp, Zoned,
-    civil::{Date, DateTime, Time, time},
+    civil::{Date, DateTime, Time, Weekday, time},
     tz::{AmbiguousOffset, TimeZone},
 };
 
@@ -26,6 +26,15 @@ pub(crate) struct When {
 impl When {
     pub(crate) fn rfc3339(self) -> Option<String> {
         self.at.or(self.after).map(|time| format!("{time:.3}"))
+    }
+
+    /// Moves a time on a Saturday or Sunday to the same time on Monday.
+    pub(crate) fn on_a_weekday(self, zone: &TimeZone) -> Self {
+        let time = self.at.or(self.after).map(|time| time.to_zoned(zone.clone()));
+        let weekend =
+            time.filter(|time| matches!(time.weekday(), Weekday::Saturday | Weekday::Sunday));
+        let monday = weekend.and_then(|time| time.nth_weekday(1, Weekday::Monday).ok());
+        monday.map_or(self, |monday| Self { at: Some(monday.timestamp()), after: None })
     }
 }
 
@@ -63,6 +72,11 @@ pub(crate) fn after(text: &str, now: &Zoned) -> Result<Timestamp, String> {
         .map_err(|_invalid| "use a duration such as 10m, 2h or 3d".to_owned())
 }
 
+/// Reads a time or a duration. `14:30:00` could be either, and is a time of day like `14:30`.
+pub(crate) fn at_or_after(text: &str, now: &Zoned) -> Result<Timestamp, String> {
+    if text.contains(':') { at(text, now) } else { after(text, now).or_else(|_| at(text, now)) }
+}
+
 /// A time of day means its next occurrence. Of a time that a clock change repeats, the first one ahead counts.
 pub(crate) fn at(text: &str, now: &Zoned) -> Result<Timestamp, String> {
     if let Ok(exact) = text.parse() {
@@ -86,12 +100,17 @@ fn local(text: &str, now: DateTime) -> Option<DateTime> {
     if let Some(time) = clock(text) {
         return Some(if time > now.time() { now.date() } else { tomorrow }.to_datetime(time));
     }
-    let (day, time) =
-        text.split_once([' ', 'T']).map_or((text, Some(MORNING)), |(day, time)| (day, clock(time)));
+    let (day, time) = text
+        .split_once(|c| c == ' ' || (matches!(c, 'T' | 't') && text.starts_with(char::is_numeric)))
+        .map_or((text, Some(MORNING)), |(day, time)| (day, clock(time)));
     let date = match day {
         "today" => now.date(),
         "tomorrow" => tomorrow,
-        date => date.parse::<Date>().ok()?,
+        // The parser also accepts a date with a time, and drops the time.
+        date => date
+            .parse::<Date>()
+            .ok()
+            .filter(|_| date.bytes().all(|it| it.is_ascii_digit() || it == b'-'))?,
     };
     Some(date.to_datetime(time?))
 }
@@ -115,8 +134,35 @@ mod tests {
         }
         assert_eq!(after("1d", &now).unwrap().to_string(), "2027-03-28T10:00:00Z");
         assert!(at("tomorrow 2:30", &now).unwrap_err().contains("skips"));
+        assert_eq!(at_or_after("14:30:00", &now), at("14:30", &now));
+        let saturday = When { at: Some(now.timestamp()), after: None };
+        assert_eq!(
+            saturday.on_a_weekday(now.time_zone()).rfc3339().unwrap(),
+            "2027-03-29T10:00:00.000Z"
+        );
         for wrong in ["", "25:00", "2027-02-30", "soon", "tomorrow 9"] {
             assert!(at(wrong, &now).unwrap_err().contains("such as"), "{wrong}");
         }
+    }
+
+    #[test]
+    fn every_combination_of_parts_is_read_exactly_or_refused() {
+        let now = "2027-02-28T11:00Z".parse::<Timestamp>().unwrap().to_zoned(TimeZone::UTC);
+        let mut understood = 0;
+        for day in ["2027-03-01", "20270301", "tomorrow", "Tomorrow", "2027-3-1", "01.03.2027"] {
+            for separator in [" ", "T", "t", "  ", "_", ", ", " at "] {
+                for clock in
+                    ["14:30", "14:30:00", "1430", "14.30", "2:30pm", "2:30 p.m.", "14:30 Uhr"]
+                {
+                    for zone in ["", "Z", "z", "+00:00", "[UTC]", " UTC"] {
+                        let text = [day, separator, clock, zone].concat();
+                        let Ok(time) = at(&text, &now) else { continue };
+                        assert_eq!(time.to_string(), "2027-03-01T14:30:00Z", "{text}");
+                        understood += 1;
+                    }
+                }
+            }
+        }
+        assert!(understood > 20 && at("2027-03-01t14:30", &now).is_ok());
     }
 }

@@ -1,11 +1,12 @@
 //! `group`: opens a group DM.
 
-use std::str::FromStr;
+use std::{collections::BTreeSet, str::FromStr};
 
 use clap::Args;
 use holdfast_client::Target;
 use serde_json::{Map, Value};
 
+use super::inbox::all_conversations;
 use crate::{ClientError, app::App, args::Name, output::visible_line};
 
 #[derive(Args, Debug)]
@@ -42,6 +43,28 @@ impl Recipients {
             Self::One(target) => Ok(target.clone()),
             Self::Group(users) => Ok(Target::Channel(app.client()?.open_group(users).await?.name)),
         }
+    }
+
+    /// Like [`target`](Self::target), but creates no group DM, because its participants would see it at once.
+    pub(super) async fn existing_target(&self, app: &App) -> Result<Target, ClientError> {
+        let Self::Group(users) = self else { return self.target(app).await };
+        let client = app.client()?;
+        let me = client.me().await?.name;
+        let others = users.iter().map(|user| user.to_ascii_lowercase()).filter(|user| *user != me);
+        let wanted: BTreeSet<_> = others.collect();
+        let has_them = |fields: &Map<String, Value>| {
+            let people = fields
+                .get("people")
+                .and_then(|it| serde_json::from_value::<BTreeSet<String>>(it.clone()).ok());
+            people.as_ref() == Some(&wanted)
+        };
+        let group = all_conversations(client).await?.into_iter().find(|it| has_them(&it.more));
+        group.map(|group| group.conversation.parse()).unwrap_or_else(|| {
+            Err(ClientError::usage_hint(
+                "these people have no group DM yet, and would see a new one before the message is due",
+                format!("to open it now, run: chatctl group {}", users.join(" ")),
+            ))
+        })
     }
 }
 

@@ -72,19 +72,22 @@ pub(super) async fn send(app: &App, args: SendArgs) -> Result<(), ClientError> {
         None if !args.files.is_empty() => String::new(),
         None => from_stdin(app)?,
     };
+    let at = args.when.rfc3339();
     let mut outgoing = Outgoing {
-        to: args.to.target(app).await?,
+        to: if at.is_some() {
+            args.to.existing_target(app).await?
+        } else {
+            args.to.target(app).await?
+        },
         text,
         reply_to: args.reply_to,
         after_request: None,
         request_id: args.request_id,
     };
-    if let Some(at) = args.when.rfc3339() {
-        return scheduled::confirm(
-            app,
-            client.send_later(&outgoing, &at, args.thread_only).await?,
-            &at,
-        );
+    if let Some(at) = at {
+        let receipt = client.schedule_message(&outgoing, &at, args.thread_only).await?;
+        warn_not_notified(app, &receipt.not_notified);
+        return scheduled::confirm(app, receipt.id, &at);
     }
     let file_ids = if args.files.is_empty() {
         Vec::new()
@@ -102,14 +105,18 @@ pub(super) async fn send(app: &App, args: SendArgs) -> Result<(), ClientError> {
     } else {
         client.send_files(&outgoing, &file_ids).await?
     };
-    if !sent.not_notified.is_empty() {
-        let names = visible_line(&sent.not_notified.join(", "));
+    warn_not_notified(app, &sent.not_notified);
+    let text = format!("id {} seq {} time {}", sent.id, sent.seq, app.output.time(&sent.time));
+    app.output.done(&sent, &text)
+}
+
+fn warn_not_notified(app: &App, names: &[String]) {
+    if !names.is_empty() {
+        let names = visible_line(&names.join(", "));
         app.output.note(&format!(
             "warning: not notified (not in this conversation, or suspended): {names}"
         ));
     }
-    let text = format!("id {} seq {} time {}", sent.id, sent.seq, app.output.time(&sent.time));
-    app.output.done(&sent, &text)
 }
 
 fn from_stdin(app: &App) -> Result<String, ClientError> {

@@ -3,6 +3,7 @@
 //! Invariant: clients never get a time before log time. The exception: log time is far ahead of the clocks, and the
 //! fold still accepts request ids made with the correct time.
 
+pub(crate) mod repeat;
 pub mod utc;
 
 use std::{

@@ -96,6 +96,7 @@ pub(crate) const NODE_CODES: &[(&str, u16)] = &[
     ("search_malformed", 400),
     ("upgrade_dropped", 400),
     ("upload_unsupported", 400),
+    ("zone_unknown", 400),
     ("unauthenticated", 401),
     ("foreign_origin", 403),
     ("sso_failed", 403),

@@ -64,6 +64,7 @@ recipes!(SYSTEM: SystemAction, |d|
     3 => HoldOverdue {},
     3 => EndUndoPeriod(d.pending_action()),
     3 => RestartUndoPeriods {},
+    6 => Repeat(d.repeat_due()),
     2 => ExpireScheduled(d.state.author_of_expired_item(d.now_us).unwrap_or(d.focus.actor)),
     1 => Acme(Box::new(AcmeRecord {
         revision: d.about(d.state.acme().revision + 1),

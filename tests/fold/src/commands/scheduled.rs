@@ -2,7 +2,7 @@
 
 use chat::{
     limits::{MENTIONS_MAX, SECOND_US, TEXT_BYTES_MAX},
-    scheduled::{AHEAD_US_MAX, Due, ScheduleAction},
+    scheduled::{AHEAD_US_MAX, Due, Every, Repeat, RepeatDue, ScheduleAction, ZONE_BYTES_MAX},
 };
 
 use crate::draw::Draw;
@@ -17,6 +17,19 @@ recipes!(ACTIONS: ScheduleAction, |d|
     },
     2 => Update { id: d.scheduled(), text: d.text(TEXT_BYTES_MAX), due_us: d.future_us() },
     1 => Cancel(d.scheduled()),
+    4 => CreateRepeating {
+        message: d.maybe(Draw::message),
+        text: d.text(TEXT_BYTES_MAX),
+        due_us: d.future_us(),
+        repeat: d.repeat(),
+    },
+    2 => UpdateRepeating {
+        id: d.scheduled(),
+        text: d.text(TEXT_BYTES_MAX),
+        due_us: d.future_us(),
+        repeat: d.maybe(Draw::repeat),
+    },
+    2 => SendNow(d.scheduled()),
 );
 
 impl Draw<'_> {
@@ -27,6 +40,19 @@ impl Draw<'_> {
 
     fn scheduled(&mut self) -> u64 {
         self.any(self.state.scheduled_by(self.focus.actor).map(|(id, _)| id))
+    }
+
+    fn repeat(&mut self) -> Repeat {
+        let zone = "Z".repeat(self.one_of([1, 1, 1, ZONE_BYTES_MAX, 0, ZONE_BYTES_MAX + 1]));
+        Repeat { every: self.one_of([Every::Day, Every::Weekday, Every::Week]), zone }
+    }
+
+    pub(super) fn repeat_due(&mut self) -> RepeatDue {
+        let round = self.state.due_scheduled(self.now_us + SECOND_US);
+        let repeating =
+            round.into_iter().filter(|due| self.state.repeat_of(due.account, due.id).is_some());
+        let Due { account, id, revision, .. } = self.any(repeating);
+        RepeatDue { account, id, revision, next_us: self.future_us() }
     }
 
     pub(super) fn due(&mut self) -> Box<Due> {

@@ -304,6 +304,9 @@ impl World {
                         planner.owed.insert(id, (*due_us, text.clone()))
                     }
                     ScheduleAction::Cancel(_) => planner.owed.remove(&id),
+                    ScheduleAction::CreateRepeating { .. }
+                    | ScheduleAction::UpdateRepeating { .. }
+                    | ScheduleAction::SendNow(_) => unreachable!("no client proposes this"),
                 };
             }
             (Body::Due(due), CommandResponse::Sent { .. })

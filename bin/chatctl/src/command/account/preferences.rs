@@ -76,7 +76,7 @@ pub(super) async fn quiet(app: &App, args: QuietArgs) -> Result<(), ClientError>
         ("all-day", _) => "00:00-24:00",
         (hours, _) if hours.is_empty() || hours == "off" || is_time_range(hours) => hours,
         (hours, _) => {
-            let hint = "use a range such as 22:00-07:00, or off";
+            let hint = "use a range of two different times such as 22:00-07:00, all-day or off";
             return Err(ClientError::usage_hint(format!("{hours:?} is not a time range"), hint));
         }
     };
@@ -98,9 +98,7 @@ pub(super) async fn quiet(app: &App, args: QuietArgs) -> Result<(), ClientError>
 
 pub(super) async fn pause(app: &App, until: &str) -> Result<(), ClientError> {
     let now = when::now();
-    let end = (until != "off")
-        .then(|| when::after(until, &now).or_else(|_| when::at(until, &now)))
-        .transpose();
+    let end = (until != "off").then(|| when::at_or_after(until, &now)).transpose();
     let end = end
         .map_err(|problem| {
             ClientError::usage_hint(problem, "or use a duration such as 1h, or off")
@@ -146,7 +144,7 @@ fn is_time_range(hours: &str) -> bool {
             && minute < Some(60)
             && hour.min(minute).is_some()
     };
-    hours.split_once('-').is_some_and(|(from, to)| is_time(from) && is_time(to))
+    hours.split_once('-').is_some_and(|(from, to)| is_time(from) && is_time(to) && from != to)
 }
 
 /// The conversation's id, which is stable across renames.
@@ -170,7 +168,9 @@ mod tests {
     #[test]
     fn quiet_hours_are_a_range_of_two_times() {
         assert!(is_time_range("22:00-07:00") && is_time_range("00:00-23:59"));
-        for wrong in ["22-7", "24:00-07:00", "22:60-07:00", "22:00", "22:00-07:0\u{e4}", "-"] {
+        for wrong in
+            ["22-7", "00:00-00:00", "24:00-07:00", "22:60-07:00", "22:00", "22:00-07:0\u{e4}", "-"]
+        {
             assert!(!is_time_range(wrong), "{wrong}");
         }
     }

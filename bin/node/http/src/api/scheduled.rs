@@ -3,7 +3,7 @@
 use axum::{Json, http::StatusCode};
 use chat::{
     MessageId, Rejection, Target,
-    scheduled::{Ending, ScheduleAction},
+    scheduled::{Ending, Every, Repeat, ScheduleAction},
 };
 use engine::{
     clock::utc::rfc3339,
@@ -25,6 +25,7 @@ super::table! {
     post "/v1/scheduled" => schedule,
     put "/v1/scheduled/{id}" => reschedule,
     delete "/v1/scheduled/{id}" => cancel_scheduled,
+    post "/v1/scheduled/{id}/send" => send_scheduled,
 }
 
 /// List your scheduled messages and reminders by time. A message leaves the list when it is posted.
@@ -50,20 +51,36 @@ async fn schedule(
     call: RequestContext,
     caller: Caller,
     key: Key,
-    Body(NewScheduled { to, text, at, message, thread_only }): Body<NewScheduled>,
+    Body(NewScheduled { to, text, at, message, thread_only, every, zone }): Body<NewScheduled>,
 ) -> Result<(StatusCode, Json<ScheduledId>), ApiError> {
     if thread_only && (to.is_none() || message.is_none()) {
         return Err(ApiError::malformed("`thread_only` requires `to` and `message`"));
     }
     let (to, message) =
         (to.as_deref().map(Target::parse_lenient), message.map(|id| MessageId(id.0)));
-    let action =
-        ScheduleAction::Create { to, message, thread_only, text, due_us: parse_time("at", &at)? };
-    let id = call.schedule(caller, key.id, action).await?.to_string();
-    Ok((StatusCode::CREATED, Json(ScheduledId { id })))
+    let due_us = parse_time("at", &at)?;
+    let action = match repeat(every, zone)? {
+        None => ScheduleAction::Create { to, message, thread_only, text, due_us },
+        Some(repeat) if to.is_none() => {
+            ScheduleAction::CreateRepeating { message, text, due_us, repeat }
+        }
+        Some(_) => return Err(ApiError::malformed("only a reminder can repeat")),
+    };
+    let (id, not_notified) = call.schedule(caller, key.id, action).await?;
+    Ok((StatusCode::CREATED, Json(ScheduledId { id: id.to_string(), not_notified })))
+}
+
+fn repeat(interval: Option<Interval>, zone: Option<String>) -> Result<Option<Repeat>, ApiError> {
+    let every = INTERVALS.into_iter().find(|(it, _)| Some(*it) == interval).map(|(_, every)| every);
+    if every.is_some() != zone.is_some() {
+        return Err(ApiError::malformed("a reminder that repeats needs both `every` and `zone`"));
+    }
+    Ok(every.zip(zone).map(|(every, zone)| Repeat { every, zone }))
 }
 
 /// Replace an item's text and time. One that has ended is pending again.
+///
+/// Without `every`, a reminder that repeats keeps its days and its time zone.
 #[cfg_attr(test, utoipa::path(
     put, path = "/v1/scheduled/{id}", tag = "message", request_body = Reschedule,
     params(("id" = schema::DecimalId, Path)),
@@ -74,15 +91,32 @@ async fn reschedule(
     caller: Caller,
     key: Key,
     Segment(id): Segment,
-    Body(Reschedule { text, at }): Body<Reschedule>,
+    Body(Reschedule { text, at, every, zone }): Body<Reschedule>,
 ) -> Result<StatusCode, ApiError> {
     let id = parse_id(&id).ok_or(Rejection::NoSuchScheduled)?;
-    call.schedule(
-        caller,
-        key.id,
-        ScheduleAction::Update { id, text, due_us: parse_time("at", &at)? },
-    )
-    .await?;
+    let (due_us, repeat) = (parse_time("at", &at)?, repeat(every, zone)?);
+    let action = match every {
+        None => ScheduleAction::Update { id, text, due_us },
+        Some(_) => ScheduleAction::UpdateRepeating { id, text, due_us, repeat },
+    };
+    call.schedule(caller, key.id, action).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Send a scheduled message now, also one that has failed or is held. It is posted once, within a second.
+#[cfg_attr(test, utoipa::path(
+    post, path = "/v1/scheduled/{id}/send", tag = "message",
+    params(("id" = schema::DecimalId, Path)),
+    responses((status = 204, description = "The message is due")),
+))]
+async fn send_scheduled(
+    call: RequestContext,
+    caller: Caller,
+    key: Key,
+    Segment(id): Segment,
+) -> Result<StatusCode, ApiError> {
+    let id = parse_id(&id).ok_or(Rejection::NoSuchScheduled)?;
+    call.schedule(caller, key.id, ScheduleAction::SendNow(id)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -122,6 +156,10 @@ pub(crate) struct NewScheduled {
     /// Show the reply only in its thread.
     #[serde(default)]
     thread_only: bool,
+    /// The days on which a reminder comes again, at the local time of `at`.
+    every: Option<Interval>,
+    /// With `every`, the name of the time zone, such as `Europe/Berlin`.
+    zone: Option<String>,
 }
 
 /// An item's new text and time.
@@ -133,7 +171,28 @@ pub(crate) struct Reschedule {
     text: String,
     #[cfg_attr(test, schema(value_type = schema::Time))]
     at: String,
+    /// The days on which a reminder comes again, at the local time of `at`.
+    every: Option<Interval>,
+    /// With `every`, the name of the time zone, such as `Europe/Berlin`.
+    zone: Option<String>,
 }
+
+/// The days on which a reminder repeats. `weekday` is Monday to Friday.
+#[derive(Clone, Copy, Deserialize, PartialEq, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(rename_all = "lowercase")]
+enum Interval {
+    Never,
+    Day,
+    Weekday,
+    Week,
+}
+
+const INTERVALS: [(Interval, Every); 3] = [
+    (Interval::Day, Every::Day),
+    (Interval::Weekday, Every::Weekday),
+    (Interval::Week, Every::Week),
+];
 
 /// The id of a scheduled item. The posted message gets another.
 #[derive(Serialize)]
@@ -141,6 +200,9 @@ pub(crate) struct Reschedule {
 struct ScheduledId {
     #[cfg_attr(test, schema(value_type = schema::DecimalId))]
     id: String,
+    /// The people that the message mentions, but who are not in the conversation now or are suspended; absent if empty.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    not_notified: Vec<String>,
 }
 
 /// A scheduled message or a reminder.
@@ -162,6 +224,12 @@ struct ScheduledItem {
     message: Option<String>,
     #[serde(skip_serializing_if = "is_false")]
     thread_only: bool,
+    /// The days on which a reminder repeats. Each time, it leaves a past reminder with another id.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    every: Option<Interval>,
+    /// The time zone in which it repeats.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    zone: Option<String>,
     /// `pending`; `due` for a past reminder; `failed`; or `held` for a message that waits for your confirmation,
     /// after a restore or because the session that scheduled it was revoked.
     state: &'static str,
@@ -177,7 +245,7 @@ struct ScheduledItem {
 }
 
 impl From<ScheduledView> for ScheduledItem {
-    fn from(ScheduledView { id, item, to, text }: ScheduledView) -> Self {
+    fn from(ScheduledView { id, item, to, text, repeat }: ScheduledView) -> Self {
         let (state, failure) = match item.ended {
             None => ("pending", None),
             Some((.., Ending::Reminded)) => ("due", None),
@@ -192,6 +260,11 @@ impl From<ScheduledView> for ScheduledItem {
             at: rfc3339(item.due_us),
             message: item.message.map(|id| id.to_string()),
             thread_only: item.thread_only,
+            every: INTERVALS
+                .into_iter()
+                .find(|(_, it)| repeat.as_ref().is_some_and(|rule| rule.every == *it))
+                .map(|it| it.0),
+            zone: repeat.map(|rule| rule.zone),
             state,
             ended: item.ended.map(|(index, ..)| index.to_string()),
             code: failure.map(Rejection::code),

@@ -208,7 +208,7 @@ fn body_of(schema: &Value) -> Value {
         "description" => json!("Deploy"),
         "text" => json!("hi"),
         "at" => json!("2020-01-01T00:00:00Z"),
-        "until" | "message" | "posting" => json!(null),
+        "until" | "message" | "posting" | "every" | "zone" => json!(null),
         "keywords" => json!(["outage"]),
         "upto" => json!(1),
         "node" => json!(2),
@@ -424,6 +424,7 @@ async fn without_a_leader(fixture: &Fixture, route: Route) {
         "/v1/cluster",
         "/v1/cluster/hash",
         "/v1/channel-name",
+        "/v1/preview",
         "/metrics",
     ];
     let request = |path: &str| fixture.request(route, path).header("Holdfast-Timeout-Ms", "1500");

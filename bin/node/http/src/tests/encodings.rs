@@ -89,6 +89,7 @@ fn objects_of_a_team() -> Vec<(&'static str, Vec<(&'static str, Value)>)> {
         ("SetKeywords", vec![("keywords", json!(["outage"]))]),
         ("UndoAction", vec![("name", json!("ops"))]),
         ("DiscardAction", vec![("password", json!("secret"))]),
+        ("PreviewText", vec![("text", json!("hi"))]),
         ("NewScheduled", vec![("text", json!("hi")), ("at", json!("2030-01-01T00:00:00Z"))]),
         ("Reschedule", vec![("text", json!("hi")), ("at", json!("2030-01-01T00:00:00Z"))]),
         ("ChangeUser", vec![("role", json!("admin")), ("suspended", json!(false))]),

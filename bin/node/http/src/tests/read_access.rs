@@ -100,6 +100,7 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/me/security", "", Needs::Session),
     ("/v1/me/sessions", "", Needs::Session),
     ("/v1/mentions", "", Needs::Session),
+    ("/v1/keyword-matches", "", Needs::Session),
     ("/v1/messages/{id}", "", Needs::Channel),
     ("/v1/messages/{id}/highlights", "", Needs::Channel),
     ("/v1/presence", "?users=cat", Needs::Session),
@@ -316,7 +317,11 @@ impl Team {
             let (_stop, stopped) = watch::channel(false);
             tokio::spawn(node.service.clone().delete_expired(stopped));
             let expired = async {
-                while node.get(&format!("/v1/files/{}", self.file), cat).await.status.is_success() {
+                // A download would break off if the file expired in the middle of it.
+                let head = || {
+                    node.request(Method::HEAD, &format!("/v1/files/{}", self.file)).bearer_auth(cat)
+                };
+                while TestResponse::of(head()).await.status.is_success() {
                     sleep(Duration::from_millis(100)).await;
                 }
             };

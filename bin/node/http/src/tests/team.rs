@@ -153,6 +153,8 @@ async fn a_valid_name_is_derived_from_any_title() {
         ("Ann’s Café!", "anns-cafe"),
         ("V1.2_rc", "v1.2_rc"),
         ("!!!", "untitled"),
+        ("C!", "c"),
+        ("C?", "c-2"),
         (long.trim(), &cut),
     ] {
         assert_eq!(
@@ -162,5 +164,17 @@ async fn a_valid_name_is_derived_from_any_title() {
         let channel =
             node.write(&ann, "POST /v1/channels", json!({"name": name, "title": title})).await;
         assert_eq!(channel["title"], title);
+    }
+    assert_eq!(
+        node.get("/v1/channel-name?title=c?", &ann).await.json["name"],
+        "c-2",
+        "a duplicate is refused"
+    );
+    node.write(&ann, "POST /v1/channels", json!({"name": "otdel", "title": "Отдел Связи"})).await;
+    for pattern in ["отдел связи", "*СВЯЗ?", "?тдел*"] {
+        assert_eq!(
+            node.get(&format!("/v1/channels?match={pattern}"), &ann).await.json["items"][0]["name"],
+            "otdel"
+        );
     }
 }

@@ -4,11 +4,16 @@ use chat::{
     AccountId, Action, CommandResponse, RequestId, Target, limits,
     messages::UNREADABLE_TEXT,
     normalize,
-    scheduled::{ScheduleAction, Scheduled, ScheduledId},
+    scheduled::{Repeat, ScheduleAction, Scheduled, ScheduledId},
 };
 
 use super::message::with_control_detail;
-use crate::service::{Caller, RequestContext, Service, ServiceError, context::unexpected_result};
+use crate::{
+    clock::repeat::is_known_zone,
+    service::{
+        Caller, RequestContext, Service, ServiceError, context::unexpected_result, error::Kind,
+    },
+};
 
 /// A scheduled item as its author sees it.
 #[derive(Clone, Debug)]
@@ -21,6 +26,8 @@ pub struct ScheduledView {
     pub to: Option<Target>,
     /// Its text.
     pub text: String,
+    /// Its rule, if it is a reminder that repeats.
+    pub repeat: Option<Repeat>,
 }
 
 impl Service {
@@ -62,12 +69,20 @@ impl RequestContext {
             let to = item
                 .to
                 .and_then(|to| self.read_state(|state| state.scheduled_target(account, to)).ok());
-            ScheduledView { id, item, to, text: text.unwrap_or_else(|| UNREADABLE_TEXT.to_owned()) }
+            let repeat = self.read_state(|state| Some(state.repeat_of(account, id)?.0.clone()));
+            ScheduledView {
+                id,
+                item,
+                to,
+                repeat,
+                text: text.unwrap_or_else(|| UNREADABLE_TEXT.to_owned()),
+            }
         });
         Ok(views.collect())
     }
 
-    /// Creates, changes or cancels an item, and returns its id.
+    /// Creates, changes, sends or cancels an item. Returns its id, and the people that a message mentions but would not
+    /// notify now.
     ///
     /// # Errors
     /// The time or text is invalid, the caller may not post there, or their quota is full.
@@ -76,19 +91,38 @@ impl RequestContext {
         caller: Caller,
         request: RequestId,
         mut action: ScheduleAction,
-    ) -> Result<ScheduledId, ServiceError> {
-        if let ScheduleAction::Create { text, .. } | ScheduleAction::Update { text, .. } =
-            &mut action
+    ) -> Result<(ScheduledId, Vec<String>), ServiceError> {
+        let mut mentioned = Vec::new();
+        if let ScheduleAction::Create { text, .. }
+        | ScheduleAction::Update { text, .. }
+        | ScheduleAction::CreateRepeating { text, .. }
+        | ScheduleAction::UpdateRepeating { text, .. } = &mut action
         {
             *text = normalize::text(text).into_owned();
             limits::caption(text)
                 .map_err(|rejection| with_control_detail(rejection.into(), Some(text)))?;
-            self.service.admit_mentions(caller.account, text)?;
+            (mentioned, _) = self.service.admit_mentions(caller.account, text)?;
+        }
+        if let ScheduleAction::CreateRepeating { repeat, .. }
+        | ScheduleAction::UpdateRepeating { repeat: Some(repeat), .. } = &action
+            && !is_known_zone(&repeat.zone)
+        {
+            let hint = "use a name such as Europe/Berlin; the operator may have to install or update tzdata";
+            return Err(ServiceError::new(
+                Kind::Malformed,
+                "zone_unknown",
+                "this node does not know the time zone",
+                hint,
+            ));
         }
         let accepted = self.execute(caller, request, Action::Schedule(action)).await?;
         let CommandResponse::Scheduled { id } = accepted.response else {
             return Err(unexpected_result(&accepted));
         };
-        Ok(id)
+        let not_notified = self.read_untracked(|state| {
+            let to = state.scheduled_item(caller.account, id)?.to?;
+            Some(state.would_not_notify(caller.account, to, &mentioned))
+        });
+        Ok((id, not_notified.unwrap_or_default()))
     }
 }

@@ -2,7 +2,10 @@
 
 use std::{convert::Infallible, time::Duration};
 
-use chat::{AccountId, Body, Command, SystemAction};
+use chat::{
+    AccountId, Body, Command, SystemAction,
+    scheduled::{Due, RepeatDue},
+};
 use futures_util::{
     FutureExt as _, TryFutureExt as _, TryStreamExt as _, future::BoxFuture,
     stream::FuturesUnordered,
@@ -13,7 +16,10 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use crate::service::{Service, ServiceError, SubmitError};
+use crate::{
+    clock::repeat,
+    service::{Service, ServiceError, SubmitError},
+};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -33,6 +39,21 @@ impl Service {
         }
     }
 
+    /// Adds the next time, if the item is a reminder that repeats. The times that an outage has missed are skipped.
+    fn repeat_due(&self, &Due { account, id, revision, .. }: &Due) -> Option<RepeatDue> {
+        let (rule, first_us, due_us) = {
+            let state = self.inner.fold.state();
+            let (rule, first_us) = state.repeat_of(account, id)?;
+            (rule.clone(), first_us, state.scheduled_item(account, id)?.due_us)
+        };
+        let next_us = repeat::next_us(
+            &rule,
+            first_us,
+            due_us.max(self.inner.clock.retention_us().unwrap_or(0)),
+        )?;
+        Some(RepeatDue { account, id, revision, next_us })
+    }
+
     async fn run_poster(&self) -> Result<Infallible, ServiceError> {
         let mut poster = Poster::default();
         let mut in_flight =
@@ -50,6 +71,10 @@ impl Service {
                 Step::Sleep => sleep(POLL_INTERVAL).await,
                 Step::ReadTexts(revisions) => {
                     poster.set_texts(self.scheduled_texts(AccountId(0), revisions).await?);
+                }
+                Step::Propose(due) if let Some(repeat) = self.repeat_due(&due) => {
+                    let fired = self.submit_system(SystemAction::Repeat(repeat));
+                    in_flight.push(Box::pin(fired.map(|fired| Ok((0, fired.is_ok())))));
                 }
                 Step::Propose(mut due) => {
                     (due.mentions, due.everyone) = self.mentions_in(&due.text);
