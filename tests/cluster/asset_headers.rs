@@ -90,7 +90,7 @@ fn check_policy(policy: &str, cluster: &Cluster) {
     assert_eq!(rule("base-uri"), ["'none'"]);
     assert_eq!(rule("frame-ancestors"), ["'none'"]);
     assert_eq!(rule("require-trusted-types-for"), ["'script'"]);
-    assert_eq!(rule("trusted-types"), ["service-worker"]);
+    assert_eq!(rule("trusted-types"), ["service-worker", "clipboard"]);
     assert_eq!(rule("worker-src"), ["'self'"]);
     for word in ["unsafe-inline", "unsafe-eval", "unsafe-hashes", "data: 'self'"] {
         assert!(!policy.contains(word), "{word} in {policy}");

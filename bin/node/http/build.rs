@@ -7,6 +7,9 @@
 //! that the web client uses are supported; any other is reported with its line number. Comments that start a line are
 //! left out.
 
+#[path = "build/template_literals.rs"]
+mod template_literals;
+
 use std::{
     collections::BTreeMap,
     env,
@@ -23,7 +26,7 @@ const SCRIPT: &str = "<script type=\"module\" src=\"/assets/main.js\"></script>"
 const STYLE: &str = "<link rel=\"stylesheet\" href=\"/assets/style.css\">";
 /// The last cluster-specific placeholder. Everything after its line is the same for all clusters.
 const LAST_PLACEHOLDER: &str = "{{page}}";
-/// Compression level, 0 to 10. The file is compressed once and served often.
+/// The level for both formats. Above it, Brotli would slow every build down.
 const COMPRESSION_LEVEL: u8 = 9;
 
 fn main() -> Result<()> {
@@ -53,7 +56,27 @@ fn main() -> Result<()> {
         out.join("rest.deflate"),
         miniz_oxide::deflate::compress_to_vec(rest.as_bytes(), COMPRESSION_LEVEL),
     )?;
+    fs::write(out.join("rest.br"), brotli_blocks(rest)?)?;
     Ok(())
+}
+
+/// Compresses `text` into Brotli meta-blocks that can follow any others, without the stream's header and end.
+fn brotli_blocks(text: &str) -> Result<Vec<u8>> {
+    let parameters = brotli::enc::BrotliEncoderParams {
+        quality: COMPRESSION_LEVEL.into(),
+        // `web_client/compression.rs` declares this window size.
+        lgwin: 22,
+        size_hint: text.len(),
+        catable: true,
+        appendable: true,
+        use_dictionary: false,
+        bare_stream: true,
+        byte_align: true,
+        ..Default::default()
+    };
+    let mut blocks = Vec::new();
+    brotli::BrotliCompress(&mut text.as_bytes(), &mut blocks, &parameters)?;
+    Ok(blocks)
 }
 
 /// Returns the sorted paths of the files under `prefix`, without hidden files such as an editor's.
@@ -134,7 +157,15 @@ impl Modules<'_> {
         while let Some((at, line)) = lines.next() {
             let unsupported =
                 || format!("assets/{name}:{}: unsupported import or export: {line}", at + 1);
-            if line.starts_with("import ") {
+            if template_literals::leaves_template_open(line) {
+                let fix =
+                    "write a line break as \\n, and a backtick in a regular expression as \\x60";
+                return Err(format!(
+                    "assets/{name}:{}: a template literal must end on its line: {fix}",
+                    at + 1
+                )
+                .into());
+            } else if line.starts_with("import ") {
                 let mut statement = line.to_owned();
                 while !statement.ends_with(';') {
                     statement.push_str(lines.next().ok_or_else(unsupported)?.1.trim());
@@ -161,8 +192,8 @@ impl Modules<'_> {
     }
 }
 
-/// Removes indentation and the comments that start a line, and keeps line numbers. This is no parser: a line of a
-/// template literal must not start with a space, `//` or `/*`.
+/// Removes indentation and the comments that start a line, and keeps line numbers. This is no parser, so a
+/// template literal must not span lines.
 fn without_comments(text: &str) -> String {
     let mut code = String::new();
     let mut is_in_block = false;

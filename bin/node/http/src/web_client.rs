@@ -8,6 +8,8 @@
 //! - Browsers revalidate their cached copy on every load, so that it matches the node. The service worker serves
 //!   its copy only when the node does not respond.
 
+mod compression;
+
 use std::sync::LazyLock;
 
 use axum::{
@@ -30,9 +32,8 @@ const HTML: &str = "text/html; charset=utf-8";
 /// The start of the HTML. [`NODES`] is the placeholder for the cluster's client URLs, and [`PAGE`] for the build
 /// id.
 const HEAD: &str = include_str!(concat!(env!("OUT_DIR"), "/head.html"));
-/// The rest of the HTML, which is the same for every cluster, in plain and deflated form.
+/// The rest of the HTML, which is the same for every cluster.
 const REST: &str = include_str!(concat!(env!("OUT_DIR"), "/rest.html"));
-const REST_DEFLATED: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/rest.deflate"));
 const NODES: &str = "{{nodes}}";
 const PAGE: &str = "{{page}}";
 /// Number of hash bytes in an entity tag or build id.
@@ -57,13 +58,17 @@ const PERMISSIONS: &str = "camera=(), display-capture=(), geolocation=(), microp
 pub(crate) async fn index(State(api): State<Api>, headers: HeaderMap) -> Response {
     let clients = api.service.clients();
     let head = HEAD.replace(NODES, &escape(&clients.join(" "))).replace(PAGE, &BUILD.name);
-    let is_gzip = accepts_gzip(&headers);
+    let coding = compression::choose(&headers);
     // The head contains the build id, so its hash covers the rest too.
-    let tag = tag(if is_gzip { "gzip" } else { "" }, head.as_bytes());
-    let page = || if is_gzip { gzip(&head) } else { [head.as_str(), REST].concat().into() };
+    let tag = tag(coding.map_or("", |(name, _)| name), head.as_bytes());
+    let page = || {
+        coding.map_or_else(|| [head.as_str(), REST].concat().into(), |(_, encode)| encode(&head))
+    };
     let mut response = cacheable_response(&headers, HTML, &tag, page);
-    if is_gzip && response.status() == StatusCode::OK {
-        response.headers_mut().insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+    if let Some((name, _)) = coding
+        && response.status() == StatusCode::OK
+    {
+        response.headers_mut().insert(header::CONTENT_ENCODING, HeaderValue::from_static(name));
     }
     response.headers_mut().insert(header::VARY, HeaderValue::from_static("accept-encoding"));
     let security_headers: [(HeaderName, &str); 4] = [
@@ -148,39 +153,6 @@ pub(crate) fn cluster(service: &Service) -> ClusterView {
     ClusterView { page: Some(&BUILD.name), ..service.cluster() }
 }
 
-fn accepts_gzip(request_headers: &HeaderMap) -> bool {
-    let all =
-        request_headers.get_all(header::ACCEPT_ENCODING).iter().filter_map(|all| all.to_str().ok());
-    all.flat_map(|all| all.split(',')).any(|coding| {
-        let (name, quality) = coding.split_once(';').unwrap_or((coding, ""));
-        let quality = quality.trim().strip_prefix("q=").and_then(|quality| quality.parse().ok());
-        name.trim().eq_ignore_ascii_case("gzip") && quality.is_none_or(|quality: f32| quality > 0.0)
-    })
-}
-
-/// Returns the HTML as gzip: the head uncompressed, followed by the part that was compressed at build time.
-fn gzip(head: &str) -> Bytes {
-    // Gzip header: deflate, no name, no timestamp, unknown OS.
-    let mut file = vec![0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 255];
-    for part in head.as_bytes().chunks(usize::from(u16::MAX)) {
-        let length = u16::try_from(part.len()).unwrap_or(u16::MAX);
-        // A non-final stored block.
-        file.push(0);
-        file.extend(length.to_le_bytes());
-        file.extend((!length).to_le_bytes());
-        file.extend(part);
-    }
-    file.extend(REST_DEFLATED);
-    let mut crc = crc32fast::Hasher::new();
-    crc.update(head.as_bytes());
-    crc.update(REST.as_bytes());
-    file.extend(crc.finalize().to_le_bytes());
-    // The format defines this as the length modulo 2^32.
-    let length = u32::try_from(head.len() + REST.len()).unwrap_or(u32::MAX);
-    file.extend(length.to_le_bytes());
-    file.into()
-}
-
 fn cacheable_response(
     request_headers: &HeaderMap,
     kind: &'static str,
@@ -223,7 +195,8 @@ fn short_hash(parts: &[&[u8]]) -> String {
 /// Returns the content security policy, which allows only this node and the cluster's other nodes. A policy cannot
 /// express an IPv6 address, so the whole scheme is allowed for a node that has no other name.
 ///
-/// The one Trusted Types policy is created by `worker_registration.js`, and accepts only the service worker's URL.
+/// There are two Trusted Types policies. That of `worker_registration.js` accepts only the service worker's URL, and
+/// `pasted_html.js` uses its own only to parse into a document that is never shown.
 fn policy(clients: &[String]) -> String {
     let mut connect = String::from("'self'");
     for url in clients {
@@ -243,7 +216,7 @@ fn policy(clients: &[String]) -> String {
          media-src blob: {media}; \
          font-src 'self'; manifest-src 'self'; worker-src 'self'; connect-src {connect}; \
          base-uri 'none'; form-action 'none'; frame-ancestors 'none'; \
-         require-trusted-types-for 'script'; trusted-types service-worker"
+         require-trusted-types-for 'script'; trusted-types service-worker clipboard"
     )
 }
 

@@ -58,7 +58,7 @@ async fn security_headers_restrict_the_web_client_to_its_cluster() {
         "form-action 'none'",
         "frame-ancestors 'none'",
         "require-trusted-types-for 'script'",
-        "trusted-types service-worker",
+        "trusted-types service-worker clipboard",
         "worker-src 'self'",
         "connect-src 'self' http://127.0.0.1:7411 ws://127.0.0.1:7411",
     ] {
@@ -81,7 +81,7 @@ async fn security_headers_restrict_the_web_client_to_its_cluster() {
 async fn web_client_is_one_compressed_response() {
     let node = Node::start();
     let get = || node.request(Method::GET, "/");
-    let plain = get().header("accept-encoding", "br, gzip;q=0").send().await.unwrap();
+    let plain = get().header("accept-encoding", "zstd, br;q=0, gzip;q=0").send().await.unwrap();
     assert!(!plain.headers().contains_key("content-encoding"));
     let page = plain.text().await.unwrap();
     let is_module = |name: &str| name.ends_with(".js") && name != "service-worker.js";
@@ -96,7 +96,13 @@ async fn web_client_is_one_compressed_response() {
     let loads = |line: &&str| line.starts_with("import ") || line.starts_with("export ");
     assert_eq!(page.lines().find(loads), None, "nothing is loaded later");
 
-    let small = get().header("accept-encoding", "br, gzip").send().await.unwrap();
+    let smallest = get().header("accept-encoding", "gzip, br").send().await.unwrap();
+    assert_eq!(smallest.headers()["content-encoding"], "br");
+    let (smallest, mut decoded) = (smallest.bytes().await.unwrap(), Vec::new());
+    brotli::BrotliDecompress(&mut &smallest[..], &mut decoded).unwrap();
+    assert!(decoded == page.as_bytes());
+
+    let small = get().header("accept-encoding", "zstd, gzip").send().await.unwrap();
     assert_eq!(small.headers()["content-encoding"], "gzip");
     let tag = small.headers()["etag"].clone();
     let small = small.bytes().await.unwrap();
@@ -493,4 +499,18 @@ async fn own_web_client_exchanges_its_cookie_for_a_short_lived_token() {
     node.call(Method::POST, "/v1/logout", Some(&ann), None).await;
     let ended = open(&[("cookie", &cookie), ("sec-fetch-site", "same-origin")]).await;
     assert_eq!((ended.status, ended.code()), (StatusCode::UNAUTHORIZED, "session_ended"));
+}
+
+#[path = "../../build/template_literals.rs"]
+mod template_literals;
+
+#[test]
+fn the_build_finds_template_literals_that_span_lines() {
+    for line in ["const a = `one", "f(`it's ${b}`, `two", "x.replace(/'/, `a"] {
+        assert!(template_literals::leaves_template_open(line), "{line}");
+    }
+    for line in ["f(`a ${g(`b`)}`);", "wrap(input, '`');", "`\\``; // a ` here", "x.split(/['/]/)"]
+    {
+        assert!(!template_literals::leaves_template_open(line), "{line}");
+    }
 }
