@@ -193,6 +193,7 @@ fn nothing_depends_on_tests_or_benches() {
         "bin/chatctl",
         "bin/chatctl/client",
         "bin/slack-format",
+        "bin/words",
     ];
     for package in packages {
         for dependency in dependencies(&format!("{package}/Cargo.toml")) {

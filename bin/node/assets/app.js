@@ -32,6 +32,7 @@ import { Presence } from './presence.js';
 import { Push } from './push.js';
 import { path, routeOf, ticketOf } from './route.js';
 import { Scheduled } from './scheduled.js';
+import { Sections } from './sections.js';
 import { Live } from './socket.js';
 import { Store } from './store.js';
 import { Talk } from './talk.js';
@@ -46,6 +47,23 @@ const RESEND_MS = 400;
 const RESEND_MAX_MS = 5_000;
 
 export class App {
+  // The types of what `startSession` creates.
+  /** @type {People} */ people;
+  /** @type {Team} */ team;
+  /** @type {Talk} */ talk;
+  /** @type {Kept} */ kept;
+  /** @type {ChannelNames} */ channelNames;
+  /** @type {Highlights} */ highlights;
+  /** @type {Followed} */ followed;
+  /** @type {Presence} */ presence;
+  /** @type {Activity} */ activity;
+  /** @type {Scheduled} */ scheduled;
+  /** @type {UserGroups} */ userGroups;
+  /** @type {ChannelNotices} */ channelNotices;
+  /** @type {MessagePreviews} */ previews;
+  /** @type {Sections} */ sections;
+  /** @type {import('./not_notified.js').Missed[]} */ not_notified;
+
   /** @param {{own: string, nodes: string[]}} where */
   constructor({ own, nodes }) {
     this.clock = new Clock();
@@ -57,21 +75,7 @@ export class App {
     this.store = new Store();
     this.listing = new Listing(this);
     this.histories = new Histories(this);
-    this.people = new People();
-    this.team = new Team(this);
-    this.talk = new Talk(this);
-    this.kept = new Kept(this);
-    this.channelNames = new ChannelNames(this);
-    this.highlights = new Highlights(this);
-    this.followed = new Followed(this);
-    this.presence = new Presence(this);
-    this.activity = new Activity(this);
-    this.scheduled = new Scheduled(this);
-    this.userGroups = new UserGroups(this);
-    this.channelNotices = new ChannelNotices(this);
-    this.previews = new MessagePreviews(this);
-    /** @type {import('./not_notified.js').Missed[]} */
-    this.not_notified = [];
+    this.startSession();
     this.entry = new Entry(this);
     this.auth = new Auth(this);
     this.push = new Push(this);
@@ -135,6 +139,25 @@ export class App {
     this.frame_listeners = new Set();
     /** Set by the page. @type {any} */
     this.searchPanel = null;
+  }
+
+  /** Creates the parts that belong to one signed-in user. A new one goes here, so that each sign-in resets it. */
+  startSession() {
+    this.people = new People();
+    this.team = new Team(this);
+    this.talk = new Talk(this);
+    this.kept = new Kept(this);
+    this.channelNames = new ChannelNames(this);
+    this.highlights = new Highlights(this);
+    this.followed = new Followed(this);
+    this.presence = new Presence(this);
+    this.activity = new Activity(this);
+    this.scheduled = new Scheduled(this);
+    this.userGroups = new UserGroups(this);
+    this.channelNotices = new ChannelNotices(this);
+    this.previews = new MessagePreviews(this);
+    this.sections = new Sections(this);
+    this.not_notified = [];
   }
 
   /** Calls the listener for every frame. @param {(frame: any) => void} listener @returns {() => void} unsubscribes */
@@ -204,20 +227,7 @@ export class App {
     this.store.me = { name: me.name, role: me.role };
     // All that is asked from now on is at least as new: what happens after it, the connection tells.
     this.store.cursor = me.index ?? null;
-    this.people = new People();
-    this.team = new Team(this);
-    this.talk = new Talk(this);
-    this.kept = new Kept(this);
-    this.channelNames = new ChannelNames(this);
-    this.highlights = new Highlights(this);
-    this.followed = new Followed(this);
-    this.presence = new Presence(this);
-    this.activity = new Activity(this);
-    this.scheduled = new Scheduled(this);
-    this.userGroups = new UserGroups(this);
-    this.channelNotices = new ChannelNotices(this);
-    this.previews = new MessagePreviews(this);
-    this.not_notified = [];
+    this.startSession();
     this.entry.entering(me.name);
     this.refuseTicket();
     this.listing.drop();
@@ -382,6 +392,7 @@ export class App {
     this.scheduled.receive(frame);
     this.channelNotices.receive(frame);
     this.previews.receive(frame);
+    this.sections.receive(frame);
     this.not_notified = notesAfter(this.not_notified, frame);
     for (const listener of this.frame_listeners) listener(frame);
   }

@@ -8,10 +8,11 @@ const STREAMED_BYTES_MIN = 8 << 20;
  * the node issues no tickets because it is older or has no seal key.
  * @param {import('./api.js').Api} api
  * @param {{id: string, bytes: number}} file
+ * @param {number} [bytesMin] the size below which a file counts as small
  * @returns {Promise<string | null>}
  */
-export async function streamUrl(api, { id, bytes }) {
-  if (!(bytes >= STREAMED_BYTES_MIN)) return null;
+export async function streamUrl(api, { id, bytes }, bytesMin = STREAMED_BYTES_MIN) {
+  if (!(bytes >= bytesMin)) return null;
   try {
     const { url } = await api.call('GET', `/v1/files/${id}/ticket`);
     return new URL(api.nodes.current + url, location.href).href;

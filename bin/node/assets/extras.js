@@ -25,6 +25,11 @@ export function pinned(message, ids) {
   return is_pinned === Boolean(message.pinned) ? message : { ...message, pinned: is_pinned };
 }
 
+/** Whether a root already counts a reply. A replayed root has its current count. @param {any} root @param {any} reply */
+export function isCounted(root, reply) {
+  return root.last_reply !== undefined && reply.time <= root.last_reply;
+}
+
 /** So many more answers stand under it. @param {any} message @param {number} by @param {any} [reply] the new one */
 export function answered(message, by, reply) {
   const latest = reply?.author && { repliers: [...new Set([reply.author, ...(message.repliers ?? [])])].slice(0, REPLIERS_MAX), last_reply: reply.time };

@@ -98,7 +98,7 @@ export class Files {
     if (session !== this.app.api.session) return;
     for (const key of [...queued, ...(with_drafts ? records.map((one) => one.key) : [])]) {
       if (this.withKeys([key]).length > 0) continue;
-      // Without its record it fails as unreadable, and its message says so.
+      // Without its record it fails as not stored, and its message says so.
       const upload = newUpload({ key, ...records.find((one) => one.key === key), is_queued: queued.includes(key) });
       this.uploads.push(upload);
       this.stored.saved.add(upload);
@@ -154,6 +154,7 @@ export class Files {
 
   /** Removes the location, and makes the thumbnail. The bytes are the same in every tab. @param {Upload} upload */
   async prepare(upload) {
+    if (!upload.blob) throw new ApiError(400, 'file_not_stored');
     // This fails at once for a folder. `fetch` would report it as a network error, which is retried for minutes.
     await upload.blob.slice(0, 1).arrayBuffer();
     const blob = await withoutLocation(upload.blob);

@@ -1,23 +1,78 @@
-// Matches the user's keywords, by the same rules as the push worker.
+// Finds the user's keywords in a text, by the rules of the node's `bin/words/src/keywords.rs`.
 
-/** A letter or digit of a script with spaces between words. */
-const WORD = String.raw`(?![\u0e00-\u0eff\u2e80-\u{10ffff}])[\p{Alphabetic}\p{N}]`;
-const INSIDE_WORD = new RegExp(`(?<=${WORD})${WORD}`, 'uy');
+import { treeOf, visibleText } from './rich.js';
+import { classOf, foldCase, normalize } from './spelling.js';
 
-/** @param {string} text */
-function normalized(text) {
-  return text.normalize('NFKC').replace(/[\u206e\u206f]/g, '').toLowerCase();
+/** @typedef {import('./spelling.js').Range} Range */
+
+/** The patterns of the last list, which rarely changes. */
+let compiled = { list: '', words: /** @type {string[]} */ ([]), literals: /** @type {string[]} */ ([]) };
+
+/**
+ * Whether a message has a keyword, as it was typed or as it is shown.
+ * @param {string | undefined} list the preference, with commas between the keywords
+ * @param {{text: string | null, rich?: import('./rich.js').RichNode[]}} message
+ */
+export function hasKeyword(list, message) {
+  return Boolean(list) && [message.text ?? '', visibleText(treeOf(message))].some((text) => keywordRanges(list, text).length > 0);
 }
 
-/** @param {string | undefined} list the preference, with commas between the keywords @param {string} message */
-export function hasKeyword(list, message) {
-  if (!list) return false;
-  const text = normalized(message);
-  const isBoundary = (/** @type {number} */ lastIndex) => !Object.assign(INSIDE_WORD, { lastIndex }).test(text);
-  return list.split(',').map(normalized).filter(Boolean).some((word) => {
-    for (let at = text.indexOf(word); at >= 0; at = text.indexOf(word, at + 1)) {
-      if (isBoundary(at) && isBoundary(at + word.length)) return true;
+/**
+ * Returns the matches in a text, ordered by their start. They may overlap.
+ * @param {string | undefined} list
+ * @param {string} text
+ * @returns {Range[]}
+ */
+export function keywordRanges(list, text) {
+  if (!list) return [];
+  const { words, literals } = compile(list);
+  // Only a text with other letters than ASCII can have a second spelling.
+  const spellings = (/^[\t-~]*$/.test(text) ? [false] : [false, true]).map((isSpelledOut) => normalize(text, isSpelledOut));
+  const ranges = spellings.flatMap((spelling) => find(spelling, words, () => true));
+  if (literals.length > 0) {
+    const folded = foldCase(text);
+    const isBoundary = (/** @type {number} */ at) => ![folded.text[at - 1], folded.text[at]].every((char) => char && classOf(char) === 'letter');
+    ranges.push(...find(folded, literals, isBoundary));
+  }
+  return ranges.sort(([one], [other]) => one - other);
+}
+
+/** @param {string} list */
+function compile(list) {
+  if (compiled.list === list) return compiled;
+  compiled = { list, words: [], literals: [] };
+  for (const keyword of list.split(',').filter(Boolean)) {
+    if (ends(keyword).includes('separator')) compiled.literals.push(foldCase(keyword).text);
+    else compiled.words.push(...new Set([false, true].flatMap((isSpelledOut) => wholeWords(normalize(keyword, isSpelledOut).text.trim()))));
+  }
+  return compiled;
+}
+
+/** The classes of the first and the last character. @param {string} text */
+function ends(text) {
+  const chars = [...text];
+  return [...chars.slice(0, 1), ...chars.slice(-1)].map(classOf);
+}
+
+/** Puts a space on each side of a normalized keyword where its script has spaces. @param {string} bare */
+function wholeWords(bare) {
+  const [before, after] = ends(bare).map((kind) => (kind === 'unspaced' ? '' : ' '));
+  return bare === '' ? [] : [before + bare + after];
+}
+
+/**
+ * @param {import('./spelling.js').Mapped} haystack
+ * @param {string[]} patterns
+ * @param {(at: number) => boolean} isBoundary
+ */
+function find({ text, origins }, patterns, isBoundary) {
+  /** @type {Range[]} */
+  const ranges = [];
+  for (const pattern of patterns.filter((it) => it.trim() !== '')) {
+    const [first, last] = [pattern.length - pattern.trimStart().length, pattern.trimEnd().length - 1];
+    for (let at = text.indexOf(pattern); at >= 0; at = text.indexOf(pattern, at + 1)) {
+      if (isBoundary(at) && isBoundary(at + pattern.length)) ranges.push([origins[at + first][0], origins[at + last][1]]);
     }
-    return false;
-  });
+  }
+  return ranges;
 }

@@ -14,6 +14,8 @@ const SCALE_LEVEL = 14;
 const NOTICES_LEVEL = 14;
 const SCHEDULE_LEVEL = 14;
 const UNDO_LEVEL = 15;
+/** Repeating reminders, sending a scheduled message now, previews and the list of keyword matches. */
+const REPEAT_LEVEL = 15;
 
 /** @param {import('./app.js').App} app */
 export function hasFollowLevel(app) {
@@ -53,4 +55,9 @@ export function hasScheduleLevel(app) {
 /** @param {import('./app.js').App} app */
 export function hasUndoLevel(app) {
   return (app.pulse.cluster?.level ?? 0) >= UNDO_LEVEL;
+}
+
+/** @param {import('./app.js').App} app */
+export function hasRepeatLevel(app) {
+  return (app.pulse.cluster?.level ?? 0) >= REPEAT_LEVEL;
 }

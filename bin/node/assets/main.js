@@ -7,6 +7,7 @@ import { offerOtherNodes } from './other_nodes.js';
 import { pollUnjoinedChannel } from './unjoined.js';
 import { closePanelsOnBack } from './view/back.js';
 import { Page } from './view/page.js';
+import { followVisualViewport } from './view/viewport.js';
 import { speakAsWanted, t } from './words.js';
 
 receiveDrafts();
@@ -24,7 +25,8 @@ offerFresh(app);
 offerOtherNodes(app);
 pollUnjoinedChannel(app);
 closePanelsOnBack(app);
+followVisualViewport();
 app.push.startAfterFirstRender();
-// This is the newest browser feature that the web client needs. Without it, uploads would hang.
-if (globalThis.AbortSignal?.any) app.start();
+// These are the newest browser features that the web client needs. Without them, uploads would hang and no menu would open.
+if (globalThis.AbortSignal?.any && document.body.showPopover) app.start();
 else document.body.replaceChildren(Object.assign(document.createElement('p'), { className: 'unsupported', textContent: t('browser.old') }));

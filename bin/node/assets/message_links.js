@@ -1,5 +1,6 @@
 // Links to this team's messages, and their previews. Each reader loads a preview with their own permissions.
 
+import { isPassing } from './api.js';
 import { invalidatedBy } from './invalidation.js';
 import { messagePath, routeOf } from './route.js';
 
@@ -74,7 +75,17 @@ export class MessagePreviews {
     return this.cache.get(id)?.message;
   }
 
-  /** Channels that the user has not joined send no events, so their previews must not be kept for long. */
+  /** Reloads the previews from channels that the user has not joined, which send no events. */
+  async refreshUnjoined() {
+    const { app } = this;
+    const unjoined = [...this.cache].filter(([, { message }]) => message && !app.store.conversations.get(message.conversation)?.is_member);
+    for (const [id, entry] of unjoined) {
+      entry.message = await app.get(`/v1/messages/${id}`).catch((error) => (isPassing(error) ? entry.message : null));
+      app.tell();
+    }
+  }
+
+  /** Each conversation starts without previews, so that the limit is its own. */
   navigated() {
     if (this.label !== this.app.route.label) this.cache.clear();
     this.label = this.app.route.label;

@@ -2,8 +2,8 @@
 
 /** @typedef {{conversation: string, thread?: number, name: string}} Missed */
 
-/** Only the latest notes are kept. */
-const NOTES_MAX = 10;
+/** Only the latest notes are kept. One message reports at most this many people. */
+export const NOTES_MAX = 1_000;
 
 /**
  * Returns the notes after a frame.
@@ -17,7 +17,16 @@ export function notesAfter(notes, frame) {
   }
   if (frame.type !== 'sent' || !frame.not_notified) return notes;
   const { conversation, thread, thread_only } = frame.message;
-  const others = notes.filter((note) => note.conversation !== conversation || !frame.not_notified.includes(note.name));
-  const added = frame.not_notified.map((/** @type {string} */ name) => ({ conversation, thread: thread_only ? thread : undefined, name }));
-  return [...others, ...added].slice(-NOTES_MAX);
+  return withNotes(notes, { conversation, thread: thread_only ? thread : undefined }, frame.not_notified);
+}
+
+/**
+ * @param {Missed[]} notes
+ * @param {{conversation: string, thread?: number}} place
+ * @param {string[]} names
+ * @returns {Missed[]}
+ */
+export function withNotes(notes, place, names) {
+  const others = notes.filter((note) => note.conversation !== place.conversation || !names.includes(note.name));
+  return [...others, ...names.map((name) => ({ ...place, name }))].slice(-NOTES_MAX);
 }

@@ -25,6 +25,8 @@ export class Notices {
     this.app = app;
     /** Told to whoever has the page read out. */
     this.onSay = (/** @type {string} */ _text) => {};
+    /** Called for a message that notifies the user while they look at another conversation. @type {(message: any, title: string, text: string) => void} */
+    this.onArrival = () => {};
     this.is_declined = answered();
     this.look();
   }
@@ -78,16 +80,17 @@ export class Notices {
     const thread = () => (message.thread_only ? app.followed.get(one.label, message.thread) : undefined);
     const isRead = () => message.seq <= (thread() ?? one).read_upto;
     if (isRead()) return;
-    const is_called = app.store.isCall(message) || hasKeyword(app.kept.items.get('keywords'), message.text);
+    const is_called = app.store.isCall(message) || hasKeyword(app.kept.items.get('keywords'), message);
     const kind = app.kept.notifies(one);
     const is_wanted = message.thread_only ? kind !== 'none' && thread() !== undefined : kind === 'all' || (kind === 'mentions' && is_called);
     const from = visible(app.people.called(message.author));
     const is_direct = one.label.startsWith('@');
     const title = is_direct ? from : t('notice.in', { name: from, place: visible(one.people.length > 0 ? app.called(one.label) : one.label) });
-    const text = visible(inLine(message));
+    const text = visible(inLine(message, (name) => app.people.called(name)));
     const is_open = app.route.label === one.label && (!message.thread_only || app.route.thread === message.thread);
     if (isSeen()) {
       if (is_open || is_wanted) this.onSay(`${is_open ? from : title}: ${text}`);
+      if (is_wanted && !is_open && !this.isPaused()) this.onArrival(message, title, text);
       return;
     }
     if (!is_wanted || this.isSilent()) return;
@@ -101,8 +104,13 @@ export class Notices {
   }
 
   isSilent() {
+    return !this.is_on || this.isPaused();
+  }
+
+  /** Whether the user has paused notifications, or is in their quiet hours. */
+  isPaused() {
     const { kept, people, store, clock } = this.app;
-    return !this.is_on || kept.isResting(new Date()) || people.pausedUntil(store.me?.name, clock.now()) !== null;
+    return kept.isResting(new Date()) || people.pausedUntil(store.me?.name, clock.now()) !== null;
   }
 
   /** Announces a reminder, or a scheduled message that was not sent. */

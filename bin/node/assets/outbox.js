@@ -303,8 +303,10 @@ export class Outbox {
   }
 }
 
-/** Counts this browser's unsent messages, for a page that cannot sign in. */
+/** Counts the unsent messages that this browser has kept whole, for a page that cannot sign in. */
 export async function countUnsent() {
-  const stored = await transact('messages', undefined, (records) => records).catch(() => []);
-  return new Set([...stored, ...readJournal()].map(({ key }) => key)).size;
+  const all = (/** @type {'messages' | 'contents'} */ name) => transact(name, undefined, (records) => records).catch(() => []);
+  const [stored, contents] = await Promise.all([all('messages'), all('contents')]);
+  const isWhole = (/** @type {Unsent} */ { uploads, files }) => files.length >= uploads.length || uploads.every((upload) => contents.some(({ key }) => key === upload));
+  return new Set([...stored, ...readJournal()].filter(isWhole).map(({ key }) => key)).size;
 }

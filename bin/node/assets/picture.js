@@ -2,6 +2,8 @@
 
 /** What browsers show, and nodes give out as a picture. */
 export const PICTURES = new Set(['image/png', 'image/jpeg', 'image/gif', 'image/webp', 'image/avif']);
+/** Only Safari decodes these. Its thumbnail is what other browsers show. */
+export const APPLE_PICTURES = new Set(['image/heic', 'image/heif']);
 export const PREVIEW_BYTES_MAX = 60 << 10;
 /** The longer side of the small one: it is shown at half of that, for screens with fine dots. */
 const PREVIEW_PX = 800;
@@ -13,7 +15,7 @@ const QUALITIES = [0.85, 0.7, 0.5, 0.3];
  * @returns {Promise<{width?: number, height?: number, preview?: Blob}>} nothing of what is no picture
  */
 export async function look(blob) {
-  if (!PICTURES.has(blob.type)) return {};
+  if (!PICTURES.has(blob.type) && !APPLE_PICTURES.has(blob.type)) return {};
   let bitmap;
   try {
     bitmap = await createImageBitmap(blob);
@@ -22,7 +24,7 @@ export async function look(blob) {
     return {};
   }
   const { width, height } = bitmap;
-  const preview = blob.size <= PREVIEW_BYTES_MAX ? blob : await reduced(bitmap, PREVIEW_PX);
+  const preview = blob.size <= PREVIEW_BYTES_MAX && PICTURES.has(blob.type) ? blob : await reduced(bitmap, PREVIEW_PX);
   bitmap.close();
   return { width, height, preview };
 }

@@ -4,6 +4,7 @@
 // therefore remembers which account turned push on, and posts the subscription again whenever one of these changes.
 
 import { ApiError, isPassing, pause } from './api.js';
+import { nextClockChange } from './clock_change.js';
 import { hasSignInLevel } from './levels.js';
 import { language, t } from './words.js';
 import { hasWorker, workerRegistration } from './worker_registration.js';
@@ -149,6 +150,8 @@ export class Push {
     }
     const { id } = await api.post('/v1/me/push', { ...subscription.toJSON(), utc_offset: utcOffset(), language: language() });
     localStorage.setItem(OPT_IN, JSON.stringify({ user, session, id, endpoint: subscription.endpoint }));
+    const { key, value } = nextClockChange(this.app.clock.now());
+    if ((this.app.kept.items.get(key) ?? '') !== value) await this.app.kept.set(key, value);
   }
 
   /** @param {string} id */

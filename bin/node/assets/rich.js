@@ -17,7 +17,7 @@ const SUMMARY_CHARS_MAX = 200;
 const LARGE_EMOJI_MAX = 3;
 const EMOJI = /^\s*(?:(?:\p{RI}{2}|[0-9#*]\ufe0f?\u20e3|(?:\p{Emoji_Presentation}|\p{Extended_Pictographic}(?=\ufe0f|\p{EMod}))(?:\ufe0f|\p{EMod})?(?:[\u{e0020}-\u{e007f}]+|(?:\u200d\p{Extended_Pictographic}(?:\ufe0f|\p{EMod})?)*))\s*){1,3}$/u;
 /** The routes that accept `format=rich` and whose messages the web client shows. */
-const MESSAGE_ROUTES = /^\/v1\/(?:(?:channels|direct)\/[^/]+\/(?:messages|pins)|messages\/\d+|me\/saved|search|threads|mentions)(?:\?|$)/;
+const MESSAGE_ROUTES = /^\/v1\/(?:(?:channels|direct)\/[^/]+\/(?:messages|pins)|messages\/\d+|me\/saved|search|threads|mentions|keyword-matches)(?:\?|$)/;
 
 /**
  * Adds `format=rich` to the path of a request for messages.
@@ -39,13 +39,14 @@ export function treeOf({ text, rich }) {
 /**
  * Returns the text that a reader sees.
  * @param {RichNode[]} nodes
- * @param {(name: string) => string} [called] returns the display name for a mention
+ * @param {(name: string) => string} [called] returns the display name for a mention, and sets headings apart
  * @returns {string}
  */
-function visibleText(nodes, called) {
+export function visibleText(nodes, called) {
   const texts = nodes.map(({ type, text = '', value, children = [] }) => {
     if (type === 'markup') return /[\n|]/.test(text) ? ' ' : '';
     if (type === 'mention' && called && value && value !== 'all') return `@${called(value)}`;
+    if (type === 'heading' && called) return `${visibleText(children, called)} \u00b7 `;
     return type === 'emoji' ? (value ?? text) : text + visibleText(children, called);
   });
   return texts.join('');
@@ -56,8 +57,8 @@ function visibleText(nodes, called) {
  * @param {{text: string | null, rich?: RichNode[], files?: {name: string}[]}} message
  * @param {(name: string) => string} [called] returns the display name for a mention
  */
-export function inLine(message, called) {
-  const text = visibleText(treeOf(message), called).replace(/\s+/g, ' ').trim().slice(0, SUMMARY_CHARS_MAX);
+export function inLine(message, called = (name) => name) {
+  const text = visibleText(treeOf(message), called).replace(/\s+/g, ' ').replace(/ \u00b7 $/, '').trim().slice(0, SUMMARY_CHARS_MAX);
   return text || (message.files ?? []).map(({ name }) => name).join(', ');
 }
 

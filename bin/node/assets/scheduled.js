@@ -2,14 +2,15 @@
 
 import { followedByEvents } from './known_index.js';
 import { hasScheduleLevel } from './levels.js';
-import { fullTime } from './local_time.js';
+import { fullTime, zoneName } from './local_time.js';
+import { withNotes } from './not_notified.js';
 import { visible, wellFormed } from './text.js';
 import { t } from './words.js';
 
 /** The preference with the `ended` of the newest alert that the user has seen. */
 const ALERTS_READ = 'alerts-read';
 
-/** @typedef {{id?: string, to?: string, text: string, at?: string, message?: string, thread_only?: boolean}} Draft */
+/** @typedef {{id?: string, to?: string, text: string, at?: string, message?: string, thread_only?: boolean, every?: string}} Draft */
 /** @typedef {Draft & {id: string, at: string, kind: string, state: string, ended?: string, code?: string, reason?: string}} Item */
 
 export class Scheduled {
@@ -63,17 +64,25 @@ export class Scheduled {
   }
 
   /** Creates an item, or changes the one with the draft's id. @param {Draft} draft @param {Date} at */
-  async save({ id, to, text, message, thread_only }, at) {
+  async save({ id, to, text, message, thread_only, every }, at) {
     const { app } = this;
-    const body = { text: wellFormed(text), at: at.toISOString(), ...(!id && { to, message, thread_only }) };
+    const repeats = every !== undefined && every !== 'never';
+    const body = { text: wellFormed(text), at: at.toISOString(), every, ...(repeats && { zone: zoneName() }), ...(!id && { to, message, thread_only }) };
     const json = JSON.stringify([id, body]);
     const request = (this.unsettled = this.unsettled.json === json ? this.unsettled : { json, key: app.ids.next() });
-    await app.api.call(id ? 'PUT' : 'POST', id ? `/v1/scheduled/${id}` : '/v1/scheduled', body, { key: request.key }).catch((error) => {
+    const response = await app.api.call(id ? 'PUT' : 'POST', id ? `/v1/scheduled/${id}` : '/v1/scheduled', body, { key: request.key }).catch((error) => {
       if (error.status >= 400 && error.status < 429) request.json = '';
       throw error;
     });
     request.json = '';
-    app.toast(t('scheduled.saved', { time: fullTime(at) }));
+    if (to && response?.not_notified) app.not_notified = withNotes(app.not_notified, { conversation: to, thread: thread_only ? app.route.thread : undefined }, response.not_notified);
+    const saved = t(to ? 'scheduled.saved' : 'scheduled.saved.reminder', { time: fullTime(at) });
+    app.toast(repeats ? `${saved} ${t(`scheduled.repeats.${every}`)}.` : saved);
+  }
+
+  /** @param {Item} item */
+  sendNow({ id }) {
+    return this.app.api.post(`/v1/scheduled/${id}/send`).catch((error) => this.app.toast(error));
   }
 
   /** @param {Item} item */

@@ -9,7 +9,7 @@
 // - A list of conversations undoes no joining or leaving that was learnt after it was asked for.
 
 import { continues, indexOfSeq, newConversation } from './conversation.js';
-import { answered, pinned, reacted, without } from './extras.js';
+import { answered, isCounted, pinned, reacted, without } from './extras.js';
 
 /** After so many tries that left its fate open, whoever wrote a message is told why it waits. */
 const TRIES_SILENT = 3;
@@ -324,7 +324,7 @@ export class Store {
       }
       this.isLast(one, message);
       const root = this.find(one.label, message.thread);
-      if (root && !message.deleted) this.replace(one, answered(root, 1, message));
+      if (root && !message.deleted && !isCounted(root, message)) this.replace(one, answered(root, 1, message));
     }
     if (!one.is_loaded || one.more_after) return;
     if (message.seq <= one.loaded_upto) this.replace(one, message);

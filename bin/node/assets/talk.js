@@ -143,7 +143,9 @@ export class Talk {
     const fresh = root && (await this.app.get(`/v1/messages/${root.id}`).catch(() => null));
     // Its text may be older than what a frame has brought meanwhile.
     const known = fresh && this.app.store.find(conversation, thread);
-    if (known) this.app.changed({ ...known, replies: fresh.replies, repliers: fresh.repliers, last_reply: fresh.last_reply });
+    // A reply that has arrived meanwhile may be missing from the response.
+    if (known && known.last_reply !== root.last_reply) this.refreshRoot({ conversation, thread });
+    else if (known) this.app.changed({ ...known, replies: fresh.replies, repliers: fresh.repliers, last_reply: fresh.last_reply });
   }
 
   /** Goes to a message, wherever it is. @param {string} id */

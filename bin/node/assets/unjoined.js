@@ -1,19 +1,23 @@
-// Keeps an open public channel current for somebody who has not joined it. Only members get its events, so this polls.
+// Keeps what is shown of public channels current for somebody who has not joined them. Only members get their events, so
+// this polls.
 
 import { pause } from './api.js';
 import { address } from './histories.js';
 import { followedByEvents } from './known_index.js';
 
 const POLL_MS = 2_000;
+/** The previews of linked messages are reloaded with one of this many polls. */
+const POLLS_PER_PREVIEW = 6;
 
 /** @param {import('./app.js').App} app */
 export async function pollUnjoinedChannel(app) {
-  for (;;) {
+  for (let polls = 1; ; polls += 1) {
     await pause(POLL_MS);
     const label = app.route.label ?? '';
     const isShown = app.is_connected && !document.hidden && !app.closed.has(label);
     // A failure is retried by the next poll.
     if (isShown && app.channels.get(label)?.member === false) await refresh(app, label).catch(() => {});
+    if (isShown && polls % POLLS_PER_PREVIEW === 0) await app.previews.refreshUnjoined();
   }
 }
 

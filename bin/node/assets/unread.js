@@ -44,11 +44,12 @@ function alsoSent({ messages, last }, { seq, read_upto }) {
 /**
  * The totals for the tab's title and icon.
  * @param {App} app
+ * @param {string} [except] a conversation that does not count
  */
-export function totals(app) {
+export function totals(app, except) {
   let { unread, urgent } = threadCounts(app);
   for (const conversation of app.store.conversations.values()) {
-    if (!conversation.is_member) continue;
+    if (!conversation.is_member || conversation.label === except) continue;
     unread += app.kept.isQuiet(conversation) ? conversation.mentions : conversation.unread;
     urgent += urgentIn(app, conversation);
   }
@@ -106,4 +107,23 @@ export async function markAllRead(app) {
   app.scheduled.markRead();
   if (hasFollowLevel(app)) await app.api.post('/v1/read-all').catch((error) => app.toast(error));
   else for (const { label } of conversations) markRead(app, label);
+}
+
+/**
+ * The number on the Activity badge.
+ * @param {App} app
+ */
+export function activityCount(app) {
+  let count = threadCounts(app).mentions + app.activity.unread.length + app.scheduled.unread.length;
+  for (const { is_member, mentions } of app.store.conversations.values()) count += is_member ? mentions : 0;
+  return count;
+}
+
+/**
+ * Whether a conversation has something new. A muted one needs a mention.
+ * @param {App} app
+ * @param {import('./conversation.js').Conversation} conversation
+ */
+export function hasNews(app, conversation) {
+  return conversation.is_member && conversation.unread > 0 && (conversation.mentions > 0 || !app.kept.isQuiet(conversation));
 }

@@ -98,7 +98,7 @@ export function native(said) {
  * @param {any} error
  */
 export function reason(error) {
-  const said = error.message ? sentence(error.message) : t('error');
+  const said = error.message ? sentence(error.message.replace(/\x60([^\x60]+)\x60/g, '\u201c$1\u201d')) : t('error');
   // Translations can repeat the parts of the node's message that are not words.
   const [limit, term] = [/limit is (.+)$/, /`(.+)`/].map((pattern) => pattern.exec(error.message ?? '')?.[1]);
   const key = `error.${error.code}`;

@@ -4,14 +4,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { Followed } from "../../../bin/node/assets/followed.js";
-import { notesAfter } from "../../../bin/node/assets/not_notified.js";
+import { NOTES_MAX, notesAfter } from "../../../bin/node/assets/not_notified.js";
 import { matchesPerson } from "../../../bin/node/assets/people_search.js";
 import { Presence, WATCHED_MAX } from "../../../bin/node/assets/presence.js";
 import { Store } from "../../../bin/node/assets/store.js";
 import { totals } from "../../../bin/node/assets/unread.js";
 
 const LABEL = "#general";
-const message = (seq, more = {}) => ({ id: String(100 + seq), conversation: LABEL, seq, author: "bob", time: "2026-01-31T12:00:00Z", text: "text", ...more });
+const message = (seq, more = {}) => ({ id: String(100 + seq), conversation: LABEL, seq, author: "bob", time: new Date(Date.UTC(2026, 0, 31, 12, seq)).toISOString(), text: "text", ...more });
 const reply = (seq, more = {}) => message(seq, { thread: 1, thread_only: true, thread_author: "cy", ...more });
 const frame = (sent) => ({ type: "message", cursor: sent.id, message: sent });
 const seqs = (store) => store.conversation(LABEL).messages.map(({ seq }) => seq);
@@ -35,6 +35,13 @@ test("thread-only replies update their root, and are neither shown nor unread in
   assert.deepEqual([seqs(store), unread, mentions, is_stale], [[1, 7], 1, 0, false]);
   const { replies, repliers } = store.find(LABEL, 1);
   assert.deepEqual([replies, repliers], [5, ["eve", "bob", "cy"]]);
+});
+
+test("replayed replies are not added to a root that counts them already", () => {
+  const store = storeWith([message(1)], 1);
+  const root = message(2, { replies: 3, last_reply: message(5).time });
+  for (const sent of [root, ...[3, 4, 5, 6].map((seq) => reply(seq, { thread: 2 }))]) store.receive(frame(sent));
+  assert.equal(store.find(LABEL, 2).replies, 4);
 });
 
 test("a missed message is noticed among thread-only replies", () => {
@@ -99,8 +106,8 @@ test("presence watches at most the limit, and subscribes again on a new socket",
   assert.deepEqual(watches(), [WATCHED_MAX, WATCHED_MAX]);
 });
 
-test("only the latest ten people who were not notified are listed", () => {
-  const names = Array.from({ length: 11 }, (_, index) => `user-${index}`);
+test("only the latest people who were not notified are listed", () => {
+  const names = Array.from({ length: NOTES_MAX + 1 }, (_, index) => `user-${index}`);
   const notes = notesAfter([], { type: "sent", message: message(1), not_notified: names });
   assert.deepEqual(notes.map(({ name }) => name), names.slice(1));
 });

@@ -381,7 +381,7 @@ test("a list that was requested before a message was marked as unread does not u
 test("answers are counted where their thread began, once each", () => {
   const store = begun([said(1, "bob")]);
   const replies = () => store.conversation(LABEL).messages[0].replies;
-  const answer = (seq) => ({ ...said(seq, "cleo"), thread: 1, reply_to: "101" });
+  const answer = (seq) => ({ ...said(seq, "cleo"), time: `2026-01-31T12:00:0${seq}.000000Z`, thread: 1, reply_to: "101" });
   for (const seq of [2, 3, 3]) store.receive(told(answer(seq)));
   assert.equal(replies(), 2);
   const gone = { id: "102", conversation: LABEL, seq: 2, author: "cleo", time: "2026-01-31T12:00:00Z", deleted: true, text: null };

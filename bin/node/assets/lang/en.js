@@ -8,6 +8,7 @@ import { ERRORS } from './en/errors.js';
 import { IMPORT } from './en/import.js';
 import { INTEGRATIONS } from './en/integrations.js';
 import { MESSAGES } from './en/messages.js';
+import { NAVIGATION } from './en/navigation.js';
 import { PUSH } from './en/push.js';
 import { SCHEDULED } from './en/scheduled.js';
 import { SEARCH } from './en/search.js';
@@ -15,4 +16,4 @@ import { SIGN_IN } from './en/sign_in.js';
 import { TEAM } from './en/team.js';
 import { UNDO } from './en/undo.js';
 
-export const EN = { ...COMMON, ...SEARCH, ...ATTACHMENTS, ...EMOJI, ...ERRORS, ...CLUSTER, ...MESSAGES, ...TEAM, ...INTEGRATIONS, ...SIGN_IN, ...PUSH, ...IMPORT, ...SCHEDULED, ...UNDO };
+export const EN = { ...COMMON, ...SEARCH, ...ATTACHMENTS, ...EMOJI, ...ERRORS, ...CLUSTER, ...MESSAGES, ...TEAM, ...INTEGRATIONS, ...SIGN_IN, ...PUSH, ...IMPORT, ...SCHEDULED, ...UNDO, ...NAVIGATION };

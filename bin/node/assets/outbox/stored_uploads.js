@@ -1,8 +1,14 @@
 // Keeps attachments in the browser's database from when they are chosen until they are sent or removed.
 
+import { pause } from '../api.js';
 import { transact } from './database.js';
 
 /** @typedef {import('../files.js').Upload} Upload */
+
+/** WebKit stores no `Blob` in private browsing. A file up to this size is then stored as bytes, which are held in memory. */
+export const BUFFERED_BYTES_MAX = 32 << 20;
+/** A visible tab takes over an upload that another tab has not advanced for this long. A frozen tab keeps its locks. */
+const STALLED_MS = 8_000;
 
 export class StoredUploads {
   /** @param {import('../app.js').App} app */
@@ -19,10 +25,17 @@ export class StoredUploads {
   /** @param {Upload} upload */
   async add(upload) {
     const [{ key, draft, conversation_id, name, type, bytes, blob }, { owner }] = [upload, this];
+    const put = (/** @type {object} */ contents) => transact('contents', owner, (_, store) => store.put({ key, owner, ...contents }));
+    const putBytes = async (/** @type {unknown} */ error) => {
+      const buffer = bytes <= BUFFERED_BYTES_MAX && (await blob.arrayBuffer());
+      if (!buffer || upload.end.signal.aborted) throw error;
+      await put({ buffer });
+    };
     await Promise.all([
       transact('uploads', owner, (_, store) => store.put({ key, owner, draft, conversation_id, name, type, bytes, file: null })),
-      transact('contents', owner, (_, store) => store.put({ key, owner, blob })),
+      put({ blob }).catch(putBytes),
     ]).then(() => this.saved.add(upload), () => {});
+    this.app.tell();
   }
 
   /**
@@ -47,7 +60,10 @@ export class StoredUploads {
    */
   async all() {
     const [uploads, contents] = await Promise.all([transact('uploads', this.owner, (all) => all), transact('contents', this.owner, (all) => all)]);
-    return uploads.map((upload) => ({ ...upload, blob: contents.find(({ key }) => key === upload.key)?.blob }));
+    return uploads.map((upload) => {
+      const { blob, buffer } = contents.find(({ key }) => key === upload.key) ?? {};
+      return { ...upload, blob: buffer ? new Blob([buffer], { type: upload.type }) : blob };
+    });
   }
 
   /**
@@ -56,14 +72,41 @@ export class StoredUploads {
    * @param {() => Promise<void>} transfer
    */
   async exclusively(upload, transfer) {
-    let hasStarted = false;
-    const run = async () => {
-      hasStarted = true;
-      if (this.saved.has(upload)) upload.file ??= (await this.all().catch(() => [])).find(({ key }) => key === upload.key)?.file ?? null;
-      await transfer();
+    /** @type {Promise<void> | undefined} */
+    let running;
+    const run = () => (running ??= this.learnFile(upload).then(transfer));
+    const [name, waiting] = [`holdfast-upload-${upload.key}`, new AbortController()];
+    const turn = navigator.locks?.request(name, { signal: waiting.signal }, run);
+    const takeOver = async () => {
+      if (!(await this.stalls(upload, () => running !== undefined || waiting.signal.aborted))) return turn;
+      return navigator.locks.request(name, { steal: true }, run);
     };
-    await navigator.locks?.request(`holdfast-upload-${upload.key}`, run).catch((error) => hasStarted && Promise.reject(error));
-    // The browser has no locks, or forbids them.
-    if (!hasStarted) await run();
+    // A request also fails if the browser forbids locks, and when another tab takes this one. Two tabs may upload at once.
+    await Promise.race([turn, takeOver()]).catch(() => {});
+    waiting.abort();
+    await run();
+  }
+
+  /** @param {Upload} upload */
+  async learnFile(upload) {
+    if (this.saved.has(upload)) upload.file ??= (await this.all().catch(() => [])).find(({ key }) => key === upload.key)?.file ?? null;
+  }
+
+  /**
+   * Follows another tab's progress. Returns true once that has stalled while this tab is visible.
+   * @param {Upload} upload
+   * @param {() => boolean} isOver
+   */
+  async stalls(upload, isOver) {
+    for (let before = upload.sent; ; before = upload.sent) {
+      await pause(STALLED_MS);
+      if (isOver() || upload.end.signal.aborted) return false;
+      await this.learnFile(upload);
+      const known = upload.file && (await this.app.files.ask(upload, 'HEAD', `/v1/files/${upload.file.id}`).catch(() => null));
+      if (isOver()) return false;
+      upload.sent = Number(known?.headers.get('upload-offset') ?? before);
+      this.app.tell();
+      if (upload.sent === before && !document.hidden) return true;
+    }
   }
 }

@@ -24,8 +24,8 @@ export class AccountView {
     this.is_shown = false;
     this.who = h('div', { class: 'who' });
     this.profile = new Profile(app);
-    this.calling = new Calling(app);
     this.controls = new NotificationControls(app);
+    this.calling = new Calling(app, this.controls.daysRow);
     this.push = new PushPanel(app);
     this.tokens = new TokenPanel(app);
     this.export = new ExportPanel(app);
@@ -36,7 +36,7 @@ export class AccountView {
     this.password = new PasswordForm(app, () => this.load());
     const sections = {
       profile: [this.profile.element, this.hiding, this.languageChoice()],
-      notifications: [this.calling.element, this.controls.element, this.push.element],
+      notifications: [this.calling.element, this.controls.element, this.calling.quiet, this.push.element],
       security: [this.security.element, this.password.element, this.sessionList()],
       advanced: [this.tokens.element, this.export.element, this.danger()],
     };

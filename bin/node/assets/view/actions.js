@@ -4,7 +4,7 @@
 import { h, iconButton } from '../dom.js';
 import { wholeTime } from '../text.js';
 import { t } from '../words.js';
-import { openActionSheet, quickReactions } from './action_sheet.js';
+import { openActionSheet, openReactions, quickReactions } from './action_sheet.js';
 import { openPicker } from './picker.js';
 import { menu } from './popover.js';
 import { isTouchScreen, onLongPress } from './touch.js';
@@ -18,8 +18,10 @@ export class Actions {
    * @param {any} list its lines are messages, which know their `row`
    * @param {Record<string, (message: any, is_mine: boolean) => void>} on
    * @param {() => {may_remove: boolean, may_write: boolean, may_start: boolean, may_remind: boolean, may_follow: boolean, follows: (message: any) => boolean, can: (what: string) => boolean, saved: Set<string>, is_thread?: boolean}} rights
+   * @param {() => import('../people.js').People} people
    */
-  constructor(list, on, rights) {
+  constructor(list, on, rights, people) {
+    this.people = people;
     this.on = on;
     this.rights = rights;
     /** The line that they stand at. @type {any} */
@@ -28,17 +30,21 @@ export class Actions {
     const move = ({ target }) => this.move(target.closest('.message'));
     list.addEventListener('focusin', (event) => (!isTouchScreen() || event.target.matches(':focus-visible')) && move(event));
     list.addEventListener('pointerover', (event) => (!isTouchScreen() || event.pointerType === 'mouse') && move(event));
-    onLongPress(list, (target) => this.openSheet(target.closest('.message')));
+    onLongPress(list, (target) => this.openSheet(target.closest('.message'), target.closest('.reaction') !== null));
   }
 
-  /** @param {any} line */
-  openSheet(line) {
+  /** @param {any} line @param {boolean} is_on_reaction */
+  openSheet(line, is_on_reaction) {
     const { message, is_mine } = line?.row ?? {};
     if (!message || message.deleted) return;
-    const { may_write, can } = this.rights();
-    const names = [may_write && 'reply', is_mine ? 'edit' : 'link'].filter(Boolean);
-    const first = names.map((name) => ({ sign: name, text: t(`message.${name}`), testid: name, act: () => this.on[name](message, is_mine) }));
-    openActionSheet(line, [...first, ...this.items(message, is_mine)], can('reactions') ? (emoji) => this.on.react(message, emoji) : null);
+    const called = (name) => this.people().called(name);
+    if (is_on_reaction) return openReactions(message, called);
+    const { may_write, may_follow, is_thread, can } = this.rights();
+    const first = (name, text = `message.${name}`) => ({ sign: name, text: t(text), testid: name, act: () => this.on[name](message, is_mine) });
+    const opens_thread = may_write && may_follow && !is_thread;
+    const items = [may_write && first('reply', opens_thread ? 'message.reply.thread' : undefined), first(is_mine ? 'edit' : 'link'), ...this.items(message, is_mine)];
+    const shown = items.filter((item) => item && !(opens_thread && item.testid === 'thread'));
+    openActionSheet(line, shown, can('reactions') ? (emoji) => this.on.react(message, emoji) : null, called);
   }
 
   /** @param {any} line */

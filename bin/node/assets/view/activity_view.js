@@ -1,56 +1,98 @@
-// The Activity view: mentions of the user, additions to channels, reminders, unsent scheduled messages, and actions
-// that can still be undone.
+// The Activity view: mentions of the user, keyword matches, additions to channels, reminders, unsent scheduled messages,
+// and actions that can still be undone.
 
-import { h } from '../dom.js';
-import { path, placeOf } from '../route.js';
+import { h, icon, set, show } from '../dom.js';
+import { hasKeyword } from '../keywords.js';
+import { hasRepeatLevel } from '../levels.js';
+import { path, placeOf, threadPath } from '../route.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { Feed, feedMessage } from './feeds.js';
+import { button } from './forms.js';
+import { keywordsFor } from './marking.js';
 import { showItems } from './scheduled_view.js';
 import { PendingList } from './undo.js';
+
+const MENTIONS = '/v1/mentions';
+const KEYWORD_MATCHES = '/v1/keyword-matches';
+/** The newest matches are listed among the mentions. Their filter has all of them. */
+const MIXED_MATCHES_MAX = 30;
 
 export class ActivityView extends Feed {
   /** @param {import('../app.js').App} app */
   constructor(app) {
-    super(app, 'activity', { path: '/v1/mentions', messages: (message) => [message], isNews: (message) => app.store.isCall(message) });
+    const isNews = (/** @type {any} */ message) => app.store.isCall(message) || hasKeyword(keywordsFor(app, message), message);
+    super(app, 'activity', { path: MENTIONS, messages: (message) => [message], isNews });
+    this.filter = 'all';
+    /** @type {any[]} */
+    this.matches = [];
+    this.filters = ['all', 'mentions', 'keywords'].map((name) => ({ name, element: button(`filter-${name}`, t(`feed.filter.${name}`), () => this.choose(name)) }));
     this.alerts = h('ul', { class: 'cards' });
     this.pending = new PendingList(app);
-    this.note.before(this.pending.element, this.alerts);
+    this.note.before(h('div', { class: 'filters', role: 'group', 'aria-label': t('feed.filter') }, ...this.filters.map(({ element }) => element)), this.pending.element, this.alerts);
+  }
+
+  /** @param {string} filter */
+  choose(filter) {
+    super.hidden();
+    this.filter = filter;
+    this.kind.path = filter === 'keywords' ? KEYWORD_MATCHES : MENTIONS;
+    this.update();
+  }
+
+  listedMessages() {
+    return [...this.items, ...this.matches];
+  }
+
+  noneText() {
+    return t(this.filter === 'keywords' ? 'feed.keywords.none' : 'feed.activity.none');
   }
 
   hidden() {
     if (this.isShown) this.pending.forget();
+    this.matches = [];
     super.hidden();
   }
 
   update() {
     super.update();
+    for (const { name, element } of this.filters) {
+      set(element, 'aria-pressed', String(name === this.filter));
+      show(element, name !== 'keywords' || hasRepeatLevel(this.app));
+    }
     this.drawAlerts();
   }
 
   drawAlerts() {
-    const ended = this.isShown ? this.app.scheduled.items.filter((item) => item.ended) : [];
+    const ended = this.isShown && this.filter === 'all' ? this.app.scheduled.items.filter((item) => item.ended) : [];
     showItems(this.app, this.alerts, ended.reverse());
   }
 
   async complete() {
-    await Promise.all([this.app.activity.loaded, this.pending.load()]);
+    const { app, request } = this;
+    const hasKeywords = this.filter === 'all' && hasRepeatLevel(app) && (!app.kept.is_there || app.kept.items.has('keywords'));
+    const matches = hasKeywords && app.get(`${KEYWORD_MATCHES}?limit=${MIXED_MATCHES_MAX}`).catch((/** @type {unknown} */ error) => app.toast(error));
+    const [page] = await Promise.all([matches, app.activity.loaded, this.pending.load()]);
+    if (request !== this.request) return;
+    this.matches = page ? page.items : [];
+    app.people.hear(this.matches);
   }
 
   markRead() {
-    this.app.activity.markRead(this.items[0]?.id);
+    this.app.activity.markRead(this.filter === 'keywords' ? undefined : this.items[0]?.id);
   }
 
   draw() {
     const { additions, unread } = this.app.activity;
-    // Older additions belong between the mentions of later pages.
-    const listed = this.isShown ? additions.filter(({ id }) => this.next === null || Number(id) > Number(this.next)) : [];
+    // Older additions and matches belong between the mentions of later pages.
+    const isMixedIn = (/** @type {{id: string}} */ { id }) => this.isShown && this.filter === 'all' && (this.next === null || Number(id) > Number(this.next));
+    const matches = this.matches.filter((match) => isMixedIn(match) && !this.items.some(({ id }) => id === match.id));
     const items = [
-      ...this.items.map((message) => ({ ...message, href: placeOf(message) })),
-      ...listed.map((it) => ({ ...it, href: path(it.conversation), author: it.by, text: t('feed.added'), unread: unread.includes(it) })),
+      ...[...this.items, ...matches].map((message) => ({ ...message, href: placeOf(message) })),
+      ...additions.filter(isMixedIn).map((it) => ({ ...it, href: path(it.conversation), author: it.by, text: t('feed.added'), unread: unread.includes(it) })),
     ];
     const focused = this.list.querySelector('a:focus')?.dataset.id;
-    this.list.replaceChildren(...items.sort((one, other) => other.id - one.id).map((item) => h('li', {}, this.card(item))));
+    this.list.replaceChildren(...items.sort((one, other) => other.id - one.id).map((item) => h('li', { class: 'activity-item' }, this.card(item), item.seq && replyLink(item))));
     if (focused) this.list.querySelector(`a[data-id="${focused}"]`)?.focus();
     this.drawAlerts();
     if (items.length > 0 || !this.alerts.hidden || !this.pending.element.hidden) this.showNote('');
@@ -64,4 +106,10 @@ export class ActivityView extends Feed {
     const title = h('p', { class: 'feed-place' }, h('bdi', {}, thread_only ? t('feed.in_thread', { name }) : name), unread && h('span', { class: 'unread' }, t('feed.new')));
     return h('a', { class: 'card', href, 'data-testid': 'feed-item', 'data-id': id, 'data-unread': Number(unread) }, title, feedMessage(this.app, item));
   }
+}
+
+/** Opens a message's thread, with its reply box. @param {{conversation: string, seq: number, thread?: number}} message */
+function replyLink({ conversation, seq, thread }) {
+  const label = t('message.reply.thread');
+  return h('a', { class: 'icon-button', href: threadPath(conversation, thread ?? seq), 'data-testid': 'feed-reply', 'aria-label': label, title: label }, icon('reply', 18));
 }

@@ -3,18 +3,21 @@
 import { h, say, show } from '../dom.js';
 import { needsHomeScreen } from '../push.js';
 import { t } from '../words.js';
+import { field } from './forms.js';
 
 export class Calling {
-  /** @param {import('../app.js').App} app */
-  constructor(app) {
+  /** @param {import('../app.js').App} app @param {HTMLElement} days the row for the hours of single days */
+  constructor(app, days) {
     this.app = app;
     const time = (id) => h('input', { type: 'time', 'data-testid': id, onchange: () => this.save() });
     this.from = time('quiet-from');
     this.to = time('quiet-to');
     this.state = h('p', { class: 'muted' });
     this.ask = h('button', { type: 'button', 'data-testid': 'calling-on', onclick: () => app.notices.ask() }, t('calling.on'));
-    this.quiet = h('div', { class: 'field' }, h('span', {}, t('calling.quiet')), h('div', { class: 'two' }, h('label', {}, t('calling.from'), this.from), h('label', {}, t('calling.to'), this.to)), h('small', { class: 'muted' }, t('calling.quiet.text')));
-    this.element = h('div', { class: 'panel' }, h('h2', {}, t('calling.title')), this.state, this.ask, this.quiet);
+    this.error = h('small', { class: 'error', role: 'alert', 'data-testid': 'quiet-error' });
+    const hours = h('div', { class: 'two' }, field(t('calling.from'), this.from), field(t('calling.to'), this.to));
+    this.quiet = h('div', { class: 'panel notification-controls' }, h('h2', {}, t('calling.quiet')), h('p', { class: 'muted' }, t('calling.quiet.text')), hours, this.error, days);
+    this.element = h('div', { class: 'panel' }, h('h2', {}, t('calling.title')), this.state, this.ask);
   }
 
   update() {
@@ -25,13 +28,15 @@ export class Calling {
     show(this.state, !needsHomeScreen());
     show(this.ask, state === 'default');
     show(this.quiet, kept.is_there);
-    if (this.quiet.contains(document.activeElement)) return;
+    if (this.quiet.contains(document.activeElement) || this.error.textContent) return;
     [this.from.value, this.to.value] = kept.quietHours ?? ['', ''];
   }
 
   /** Both or none. */
   save() {
     const [from, to] = [this.from.value, this.to.value];
-    if ((from === '') === (to === '')) this.app.kept.set('quiet', from && `${from}-${to}`);
+    const is_empty_range = from !== '' && from === to;
+    say(this.error, is_empty_range ? t('error.quiet_hours_empty') : '');
+    if (!is_empty_range && (from === '') === (to === '')) this.app.kept.set('quiet', from && `${from}-${to}`);
   }
 }

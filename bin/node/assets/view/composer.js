@@ -8,6 +8,8 @@ import { visible } from '../text.js';
 import { t } from '../words.js';
 import { inLine } from '../rich.js';
 import { CommandRunner } from './command_runner.js';
+import { DraftPreview } from './draft_preview.js';
+import { continueList, pasteFormatted } from './editing.js';
 import { isInCode } from './field.js';
 import { Hints } from './hints.js';
 import { LongPaste } from './long_paste.js';
@@ -51,13 +53,18 @@ export class Composer {
       enterkeyhint: 'enter',
       onkeydown: (event) => this.key(event),
       oninput: () => this.typed(),
-      onpaste: (event) => this.editing === null && (this.tray.paste(event) || this.longPaste.pasted(event)),
+      onbeforeinput: (event) => continueList(this.input, event),
+      onpaste: (event) => this.paste(event),
     });
     this.tray = new Tray(app, () => this.enable());
     this.longPaste = new LongPaste(this);
     this.runner = new CommandRunner(app, this);
     this.hints = new Hints(app, this.input, () => this.label ?? '', this.runner);
     this.tools = new Tools(this.input);
+    this.preview = new DraftPreview(app, this.input);
+    this.tools.element.querySelector('.rule').before(this.preview.button);
+    /** Whether its height fits its text. It cannot be measured while it is hidden. */
+    this.is_fitted = GROWS;
     this.button = h('button', { type: 'submit', class: 'send', 'data-testid': 'send', 'aria-label': t('write.send'), title: t('write.send') }, icon('send'));
     this.later = iconButton('clock', t('scheduled.new.message'), { class: 'icon-button send-later', 'data-testid': 'send-later', onclick: () => sendLater(this) });
     // The text keeps the focus, so that a phone's keyboard stays open and nothing moves.
@@ -88,6 +95,7 @@ export class Composer {
       this.reply,
       this.hints.element,
       this.longPaste.element,
+      this.preview.element,
       this.count,
       box,
     );
@@ -125,6 +133,8 @@ export class Composer {
     set(this.input, 'aria-label', to);
     set(this.input, 'placeholder', to);
     this.runner.update();
+    this.preview.update();
+    if (!this.is_fitted) this.fit();
     show(this.later, hasScheduleLevel(app) || app.pulse.cluster === null);
     showTyping(this.typing, app, app.presence.typistsIn(label, thread));
     // A draft may have followed a rename since the composer was opened.
@@ -186,6 +196,7 @@ export class Composer {
     this.tray.use('');
     this.runner.forget();
     this.input.value = '';
+    this.preview.update();
     for (const bar of [this.bar, this.reply]) show(bar, false);
   }
 
@@ -240,15 +251,35 @@ export class Composer {
     this.runner.textChanged();
     this.longPaste.update();
     show(this.bar, this.editing !== null);
+    this.is_fitted = GROWS;
     this.update();
     const bytes = encoder.encode(this.input.value).length;
     const is_long = bytes > TEXT_BYTES_MAX;
     say(this.count, bytes > TEXT_BYTES_MAX * 0.9 ? t('write.bytes', { n: bytes, max: TEXT_BYTES_MAX }) : '');
     this.count.classList.toggle('error', is_long);
     this.enable();
-    if (GROWS) return;
-    this.input.style.height = 'auto';
-    this.input.style.height = `${Math.min(this.input.scrollHeight, HEIGHT_MAX_PX)}px`;
+  }
+
+  /** Sets the field's height to that of its text, in a browser that does not do so itself. */
+  fit() {
+    const { input } = this;
+    const box = input.parentElement;
+    if (input.offsetParent === null) return;
+    // If the box shrank while the text is measured, the messages above it would scroll.
+    box.style.minHeight = `${box.offsetHeight}px`;
+    input.style.height = 'auto';
+    input.style.height = `${Math.min(input.scrollHeight, HEIGHT_MAX_PX)}px`;
+    box.style.minHeight = '';
+    this.is_fitted = true;
+  }
+
+  /** @param {ClipboardEvent} event */
+  paste(event) {
+    if (this.editing === null && this.tray.paste(event)) return;
+    const formatted = pasteFormatted(this.input, event);
+    if (this.editing !== null) return;
+    this.longPaste.pasted(formatted ?? event.clipboardData?.getData('text/plain') ?? '');
+    if (formatted !== null) this.longPaste.update();
   }
 
   key(event) {
@@ -298,6 +329,7 @@ export class Composer {
   sendText() {
     const text = this.input.value;
     const { editing } = this;
+    this.preview.sent();
     if (editing) {
       this.save(editing, text);
       this.stopEditing();

@@ -20,9 +20,13 @@ import { NotNotified } from './not_notified.js';
 import { Place } from './place.js';
 import { menu } from './popover.js';
 import { presenceText } from './presence.js';
+import { BackLink } from './phone_navigation.js';
 import { openProfile } from './profile_card.js';
+import { ScheduledBar } from './scheduled_bar.js';
+import { openSectionChoice } from './section_dialogs.js';
 import { Steps } from './steps.js';
 import { ThreadView } from './thread.js';
+import { TopicLine } from './topic.js';
 import { copied } from './written.js';
 
 /** Nearer to the end of what is loaded than this, more is. */
@@ -45,6 +49,9 @@ export class ConversationView {
     this.tag = botTag();
     this.missed = new NotNotified(app);
     this.under = h('p', { class: 'topic', dir: 'auto' });
+    this.topic = new TopicLine(app, this.under);
+    this.scheduled = new ScheduledBar(app);
+    this.back = new BackLink(app);
     const own = () => app.store.conversation(this.label ?? '');
     this.star = iconButton('star', t('talk.favourite'), { 'data-testid': 'favourite', onclick: () => app.kept.setFavourite(own(), !app.kept.isFavourite(own())) });
     this.bell = iconButton('bell', t('talk.notify'), { 'data-testid': 'notify', 'aria-haspopup': 'menu', onclick: () => menu(this.bell, t('talk.notify'), this.notifying(own())) });
@@ -55,7 +62,7 @@ export class ConversationView {
     this.rest = iconButton('more', t('more'), { class: 'icon-button rest', 'data-testid': 'rest', 'aria-haspopup': 'menu', onclick: () => this.openRest(own()) });
     this.top = h('p', { class: 'top muted' });
     this.list = h('ol', { class: 'items', oncopy: (event) => this.copy(event) });
-    this.actions = new Actions(this.list, this.on, () => rights(app, this.label ?? ''));
+    this.actions = new Actions(this.list, this.on, () => rights(app, this.label ?? ''), () => app.people);
     this.scroller = h(
       'div',
       // What comes while somebody listens is told apart, without all that is loaded.
@@ -72,7 +79,7 @@ export class ConversationView {
       h(
         'header',
         { class: 'pane-head' },
-        h('a', { class: 'icon-button back', href: '#/', 'data-testid': 'back', 'aria-label': t('back') }, icon('back')),
+        this.back.element,
         this.sign,
         h('div', { class: 'titles' }, h('h1', {}, this.title, this.tag), this.under),
         this.star,
@@ -84,6 +91,7 @@ export class ConversationView {
       ),
       h('div', { class: 'stage' }, this.scroller, this.jump),
       this.missed.element,
+      this.scheduled.element,
       this.composer.element,
       this.foot,
     );
@@ -122,10 +130,12 @@ export class ConversationView {
     this.thread.update(null);
     this.composer.forget();
     this.missed.update(null);
+    this.scheduled.update(null);
+    this.topic.show('');
     this.label = null;
     this.reset();
     this.clear();
-    for (const part of [this.title, this.under, this.top]) say(part, '');
+    for (const part of [this.title, this.top]) say(part, '');
     this.sign.replaceChildren();
     delete this.sign.dataset.sign;
     this.foot.replaceChildren();
@@ -152,6 +162,8 @@ export class ConversationView {
     this.feet(label, one);
     this.composer.update();
     this.missed.update(label);
+    this.scheduled.update(label);
+    this.back.update(label);
     if (one.is_loaded && app.listing.is_loaded) this.mark(label, one);
     const anchor = this.place.anchor();
     this.draw(label, one);
@@ -241,8 +253,7 @@ export class ConversationView {
     say(this.title, visible(called));
     show(this.tag, this.app.people.isBot(label));
     const count = channel ? t('members', { n: channel.members }) : '';
-    const topic = visible(channel?.topic ?? '');
-    say(this.under, is_channel ? [!is_group && called !== label.slice(1) && label, channel?.private && t('private'), count, topic].filter(Boolean).join(' \u00b7 ') : this.about(label));
+    this.topic.show(is_channel ? [!is_group && called !== label.slice(1) && label, channel?.private && t('private'), count].filter(Boolean).join(' \u00b7 ') : this.about(label), channel?.topic);
     const { kept } = this.app;
     const is_kept = kept.is_there && one.is_member && one.id !== undefined;
     for (const button of [this.star, this.bell]) show(button, is_kept);
@@ -266,8 +277,9 @@ export class ConversationView {
     const favourite = { sign: 'star', text: t('talk.favourite'), testid: 'rest-favourite', is_on: kept.isFavourite(one), act: () => this.star.click() };
     const pins = { sign: 'pin', text: t('pins.title'), testid: 'rest-pins', act: () => this.pins.click() };
     const leave = { sign: 'leave', text: t('talk.leave'), testid: 'rest-leave', act: () => this.quit() };
+    const section = { sign: 'list', text: t('sections.move'), testid: 'move-to-section', act: () => openSectionChoice(this.app, one) };
     const read = { sign: 'check', text: t('read.one'), testid: 'rest-read', act: () => this.markRead() };
-    menu(this.rest, t('more'), [...(one.unread > 0 ? [read] : []), ...(this.star.hidden ? [] : [...this.notifying(one), favourite]), ...(this.pins.hidden ? [] : [pins]), ...(this.leave.hidden ? [] : [leave])]);
+    menu(this.rest, t('more'), [...(one.unread > 0 ? [read] : []), ...(this.star.hidden ? [] : [...this.notifying(one), favourite, section]), ...(this.pins.hidden ? [] : [pins]), ...(this.leave.hidden ? [] : [leave])]);
   }
 
   /** The line about the other person of a direct conversation: name and status. */

@@ -2,12 +2,12 @@
 
 import { h, icon, say, show } from '../dom.js';
 import { hasFollowLevel } from '../levels.js';
-import { inLine } from '../rich.js';
 import { visible } from '../text.js';
 import { reason, t } from '../words.js';
 import { avatar } from './avatar.js';
 import { botTag } from './bot_tag.js';
 import { tagIfImported } from './imported_tag.js';
+import { gist } from './marking.js';
 import { shortTime } from './thread_summary.js';
 
 /** @typedef {import('../app.js').App} App */
@@ -81,7 +81,7 @@ export class Feed {
   /** @param {any} frame */
   receive({ type, message, user }) {
     if (!this.isShown) return;
-    const isListed = () => this.items.some((item) => this.kind.messages(item).some(({ id }) => id === message.id));
+    const isListed = () => this.listedMessages().some(({ id }) => id === message.id);
     const isChanged = message && (this.kind.isNews(message) || isListed());
     if (!isChanged && !OUTDATING.includes(type) && !(type === 'member' && user === this.app.store.me?.name)) return;
     this.timer ??= setTimeout(async () => {
@@ -103,11 +103,20 @@ export class Feed {
       this.app.people.hear(items.flatMap(this.kind.messages));
       this.items = after ? [...this.items, ...items] : items;
       this.next = next;
-      this.showNote(this.items.length === 0 ? t(`feed.${this.name}.none`) : '');
+      this.showNote(this.items.length === 0 ? this.noneText() : '');
       this.draw();
     } catch (error) {
       if (request === this.request) this.showNote(reason(error));
     }
+  }
+
+  listedMessages() {
+    return this.items.flatMap(this.kind.messages);
+  }
+
+  /** The note for an empty list. */
+  noneText() {
+    return t(`feed.${this.name}.none`);
   }
 
   /** @param {string} text */
@@ -137,6 +146,6 @@ export function feedMessage(app, message, body) {
   if (message.deleted) return h('p', { class: 'muted' }, t('message.deleted'));
   const called = message.sender_name ?? app.people.called(message.author);
   const head = h('span', { class: 'head' }, h('b', { 'data-profile': message.author }, visible(called)), message.bot && botTag(true), h('time', { class: 'stamp', datetime: message.time }, shortTime(message.time)), tagIfImported(message));
-  const text = body ?? h('span', { class: 'gist', dir: 'auto' }, visible(inLine(message, (name) => app.people.called(name))));
+  const text = body ?? gist(app, message);
   return h('div', { class: 'feed-message' }, h('span', { 'data-profile': message.author }, avatar(message.author, { called })), h('div', { class: 'card-text' }, head, text));
 }

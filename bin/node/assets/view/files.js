@@ -1,7 +1,7 @@
 // The files of a message: pictures are shown in it, some others have a preview, and all can be downloaded.
 
 import { h, icon } from '../dom.js';
-import { PICTURES, PREVIEW_BYTES_MAX } from '../picture.js';
+import { APPLE_PICTURES, PICTURES, PREVIEW_BYTES_MAX } from '../picture.js';
 import { size, visible } from '../text.js';
 import { t } from '../words.js';
 import { fileName } from './file_name.js';
@@ -25,7 +25,10 @@ const seen = globalThis.IntersectionObserver && new IntersectionObserver((entrie
 
 /** @param {any[]} files @param {import('../app.js').App} app */
 export function shown(files, app) {
-  return h('div', { class: 'files' }, ...files.map((file) => (PICTURES.has(file.type) && (file.preview || file.bytes <= WHOLE_BYTES_MAX) ? picture(file, app) : card(file, app))));
+  const isShown = ({ type, preview, bytes }) => (preview ? PICTURES.has(type) || APPLE_PICTURES.has(type) : PICTURES.has(type) && bytes <= WHOLE_BYTES_MAX);
+  const pictures = files.filter(isShown).map((file) => picture(file, app));
+  const grid = pictures.length > 1 ? [h('div', { class: 'photo-grid', 'data-testid': 'photo-grid', 'data-count': pictures.length }, ...pictures)] : pictures;
+  return h('div', { class: 'files' }, ...grid, ...files.filter((file) => !isShown(file)).map((file) => card(file, app)));
 }
 
 function picture(file, app) {

@@ -14,9 +14,9 @@ import { ownEmoji, teamEmoji } from './faces.js';
 import { isInCode, put } from './field.js';
 
 const LIMIT = 8;
-const BEGUN = /(?:^|[^a-z0-9.+/@:#&=[-])([@:#])([\p{L}\p{M}\p{N}_.+-]*)$/iu;
+const BEGUN = /(?:^|[^a-z0-9.+/@:#&=[-]|.(?=[\uff20\uff03])|@[\w.-]+[+/&](?=@))([@:#\uff20\uff03])([\p{L}\p{M}\p{N}_.+-]*)$/iu;
 /** A display name of up to three words. */
-const BEGUN_NAME = /(?:^|\s)(@)([\p{L}\p{M}.-]+(?: [\p{L}\p{M}.\x27\u2019-]+){1,2})$/u;
+const BEGUN_NAME = /(?:^|\s)([@\uff20])([\p{L}\p{M}.-]+(?: [\p{L}\p{M}.\x27\u2019-]+){1,2})$/u;
 const COMMAND_PREFIX = /^\/([a-z0-9._-]*)$/i;
 
 /** @typedef {{text: string, sign: any, name: string, note: string, tag?: any}} Hint */
@@ -53,8 +53,10 @@ export class Hints {
     const line = value.slice(value.lastIndexOf('\n', caret - 1) + 1, caret);
     // In code everything is what it is.
     const is_code = (line.split('`').length - 1) % 2 === 1 || isInCode(this.input);
-    const [, kind, begun] = (caret === selectionEnd && !is_code && (BEGUN.exec(line) ?? BEGUN_NAME.exec(line))) || [];
-    this.length = (begun ?? '').length + 1;
+    const [, sign, word = ''] = (caret === selectionEnd && !is_code && (BEGUN.exec(line) ?? this.begunName(line))) || [];
+    // An input method writes full-width signs and letters.
+    const [kind, begun] = [sign?.normalize('NFKC'), word.normalize('NFKC')];
+    this.length = word.length + 1;
     this.chosen = 0;
     this.items = [];
     const { app } = this;
@@ -63,6 +65,14 @@ export class Hints {
     if (kind === '#' && /^\p{L}/u.test(begun)) this.suggest(() => this.channels(begun.toLowerCase()), () => app.channelNames.loaded);
     if (caret === selectionEnd) this.suggestCommands(value.slice(0, caret));
     this.draw();
+  }
+
+  /** After a whole username and a space comes the message, unless it continues the display name exactly. @param {string} line */
+  begunName(line) {
+    const found = BEGUN_NAME.exec(line);
+    const first = found?.[2].split(' ')[0].toLowerCase();
+    const { people } = this.app;
+    return found && people.known.has(first) && !people.called(first).startsWith(found[2]) ? null : found;
   }
 
   /** @param {string} typed the text before the caret */

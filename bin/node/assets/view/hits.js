@@ -1,6 +1,7 @@
 // Messages that a search has found: an excerpt with the matches marked, and the names of the attachments.
 
 import { h, icon } from '../dom.js';
+import { withDisplayNames } from '../excerpts.js';
 import { messagePath, path } from '../route.js';
 import { clockTime, dayName, visible } from '../text.js';
 import { t } from '../words.js';
@@ -21,7 +22,7 @@ export function hitContent(app, message, hasProfile = false) {
   const called = message.sender_name ?? app.people.called(author);
   const place = [visible(app.placeName(message.conversation)), message.thread_only && t('search.thread')].filter(Boolean).join(' ');
   // Every second part was looked for.
-  const parts = excerpt.map((part) => part.replace(/\s+/g, ' ')).map((part, at) => (at % 2 === 1 ? h('mark', {}, visible(part)) : visible(part)));
+  const parts = withDisplayNames(excerpt, message.mentions ?? [], (name) => app.people.called(name)).map((part) => part.replace(/\s+/g, ' ')).map((part, at) => (at % 2 === 1 ? h('mark', {}, visible(part)) : visible(part)));
   // If only a file name matches, the excerpt is that name, and is not shown twice.
   const matched = files.find(({ name }) => name === excerpt.join(''));
   const attachment = (file) => h('span', { class: 'hit-file', 'data-testid': 'hit-file' }, icon('clip', 14), file === matched ? h('bdi', { class: 'gist' }, ...parts) : fileName(file.name));

@@ -6,11 +6,13 @@ import { t } from '../words.js';
 import { dialog } from './dialogs.js';
 import { openFinder } from './finder.js';
 import { focusNextRegion } from './regions.js';
+import { shortcut } from './shortcut.js';
 
 /** Keys as they are named on them, and what they do. */
 const HELP = {
   around: [['Alt+↓', 'next'], ['Alt+↑', 'previous'], ['Esc', 'read'], ['Shift+Esc', 'read_all'], ['Ctrl+K', 'find'], ['Ctrl+Shift+F', 'search'], ['F6', 'region'], ['?', 'help']],
   messages: [['Shift+Tab', 'messages'], ['↑ ↓', 'choose'], ['R', 'reply'], ['+', 'react'], ['E', 'edit'], ['L', 'link'], ['T', 'thread'], ['U', 'unread'], ['P', 'profile'], ['Del', 'delete'], ['Esc', 'write']],
+  unreads: [['↑ ↓', 'unreads.choose'], ['R', 'unreads.read'], ['Enter', 'unreads.open']],
   write: [['Enter', 'send'], ['Shift+Enter', 'line'], ['↑', 'mend'], ['Ctrl+B', 'bold'], ['Ctrl+I', 'italic'], ['Ctrl+E', 'code'], ['@', 'names'], [':', 'emoji']],
 };
 
@@ -53,8 +55,8 @@ function isTyping({ tagName, type }) {
 export function openHelp() {
   if (document.querySelector('dialog[open]')) return;
   const row = ([keys, name]) => {
-    const named = keys.split(' ').flatMap((one) => [' ', h('kbd', {}, one)]);
-    return h('div', {}, h('dt', {}, ...named.slice(1)), h('dd', {}, t(`keys.${name}`)));
+    const named = keys.split(' ').flatMap((one) => [' ', h('kbd', {}, shortcut(one))]);
+    return h('div', {}, h('dt', {}, ...named.slice(1)), h('dd', {}, shortcut(t(`keys.${name}`))));
   };
   const parts = Object.entries(HELP).flatMap(([name, list]) => [h('h3', {}, t(`keys.in.${name}`)), h('dl', { class: 'keys' }, ...list.map(row))]);
   dialog('keys-dialog', t('keys.title'), ...parts);

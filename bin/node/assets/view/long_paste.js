@@ -23,10 +23,10 @@ export class LongPaste {
     );
   }
 
-  /** @param {ClipboardEvent} event */
-  pasted(event) {
+  /** @param {string} pasted */
+  pasted(pasted) {
     // A text area normalizes line ends.
-    const text = (event.clipboardData?.getData('text/plain') ?? '').replace(/\r\n?/g, '\n');
+    const text = pasted.replace(/\r\n?/g, '\n');
     if (this.composer.app.files.can && (text.length > LONG_CHARS || text.split('\n').length > LONG_LINES)) this.text = text;
   }
 

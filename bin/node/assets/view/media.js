@@ -4,13 +4,15 @@
 // sender, so that no file can be opened as a document that runs scripts.
 
 import { h, icon, say } from '../dom.js';
-import { streamUrl } from '../downloads.js';
 import { harmless, size, visible } from '../text.js';
+import { decodeText } from '../text_encoding.js';
 import { t } from '../words.js';
 import { fileName } from './file_name.js';
+import { player } from './player.js';
 
 /** @typedef {import('../app.js').App} App */
 /** @typedef {{id: string, name: string, type?: string, bytes: number}} Attachment */
+/** @typedef {(element: HTMLElement, load: () => void) => void} WhenVisible */
 
 /** By extension. Senders' systems disagree about the types of these. */
 const MEDIA_TYPES = new Map(Object.entries({
@@ -29,28 +31,26 @@ const PDF_LIFETIME_MS = 600_000;
 /** A PDF is opened from memory, so a larger one is only offered as a download. */
 const PDF_BYTES_MAX = 100 << 20;
 
-/** Unloads the one file that is being played. A small one is held in memory as a whole. */
-let unload = () => {};
-
 /**
  * Returns what is shown above a file's download button, if anything.
  * @param {Attachment} file
  * @param {App} app
- * @param {(element: HTMLElement, load: () => void) => void} whenVisible
+ * @param {WhenVisible} whenVisible
  * @returns {HTMLElement | null}
  */
 export function filePreview(file, app, whenVisible) {
   const extension = file.name.split('.').slice(1).at(-1)?.toLowerCase() ?? '';
   const mediaType = [...MEDIA_TYPES.values()].find((type) => type === file.type) ?? MEDIA_TYPES.get(extension);
   if (file.bytes === 0) return null;
-  if (mediaType) return player(file, app, mediaType);
+  if (mediaType) return player(file, app, mediaType, whenVisible);
   if (extension === 'pdf' || file.type === PDF) {
-    return navigator.pdfViewerEnabled && file.bytes <= PDF_BYTES_MAX ? h('button', { type: 'button', class: 'open-file', 'data-testid': 'open-pdf', onclick: () => openPdf(file, app) }, t('file.pdf')) : null;
+    // Safari's viewer is a plug-in, which the page's content security policy forbids.
+    return navigator.pdfViewerEnabled && !/^Apple/.test(navigator.vendor) && file.bytes <= PDF_BYTES_MAX ? h('button', { type: 'button', class: 'open-file', 'data-testid': 'open-pdf', onclick: () => openPdf(file, app) }, t('file.pdf')) : null;
   }
   if (!TEXT_NAME.test(file.name) && !file.type?.startsWith('text/')) return null;
   const element = h('pre', { class: 'excerpt', dir: 'ltr', 'data-testid': 'file-excerpt' });
   element.style.height = `${Math.min(EXCERPT_LINES, Math.ceil(file.bytes / SHORT_LINE_BYTES))}lh`;
-  whenVisible(element, () => firstLines(file, app).then((text) => say(element, text), () => {}));
+  whenVisible(element, () => firstLines(file, app).then((text) => (text === null ? element.remove() : say(element, text)), () => {}));
   return element;
 }
 
@@ -61,59 +61,8 @@ export function filePreview(file, app, whenVisible) {
 async function firstLines({ id }, app) {
   const blob = await app.api.call('GET', `/v1/files/${id}`, undefined, { is_file: true, headers: { range: `bytes=0-${EXCERPT_BYTES - 1}` } });
   const bytes = new Uint8Array(await blob.slice(0, EXCERPT_BYTES).arrayBuffer());
-  const encoding = bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf-16le' : bytes[0] === 0xfe && bytes[1] === 0xff ? 'utf-16be' : 'utf-8';
-  const withoutColors = new TextDecoder(encoding).decode(bytes, { stream: true }).replace(/[^\P{Cc}\s]\[[\d;]*m/gu, '');
-  return harmless(withoutColors).split('\n', EXCERPT_LINES).join('\n');
-}
-
-/**
- * @param {Attachment} file
- * @param {App} app
- * @param {string} type
- */
-async function blobUrl({ id }, app, type) {
-  return URL.createObjectURL(new Blob([await app.files.read(`/v1/files/${id}`)], { type }));
-}
-
-/**
- * A media element cannot send the session's token, so the file is streamed or downloaded when the user starts it.
- * @param {Attachment} file
- * @param {App} app
- * @param {string} type
- */
-function player(file, app, type) {
-  const [[kind], name] = [type.split('/'), visible(file.name)];
-  const label = h('span', {}, t('file.play'));
-  const play = async () => {
-    button.disabled = true;
-    say(label, t('loading'));
-    const source = streamUrl(app.api, file).then((url) => url ?? blobUrl(file, app, type));
-    const src = await source.catch((error) => app.toast(error));
-    button.disabled = false;
-    say(label, t('file.play'));
-    if (!src) return;
-    unload();
-    unload = () => {
-      element.replaceChildren(button);
-      URL.revokeObjectURL(src);
-    };
-    if (!element.isConnected) return unload();
-    let resumedAt = 0;
-    // A stream breaks when its ticket expires or its node fails. It resumes if it has played since the last break.
-    const onerror = async (/** @type {Event} */ { target }) => {
-      const media = /** @type {HTMLMediaElement} */ (target);
-      const position = media.currentTime;
-      const url = position === resumedAt ? null : await streamUrl(app.api, file).catch(() => null);
-      if (!url) return element.replaceChildren(h('p', { role: 'alert' }, t('file.unplayable')));
-      resumedAt = position;
-      Object.assign(media, { src: url, currentTime: position });
-    };
-    element.replaceChildren(h(kind, { src, controls: true, autoplay: true, playsinline: true, 'aria-label': name, onerror }));
-    element.firstChild.focus({ preventScroll: true });
-  };
-  const button = h('button', { type: 'button', 'data-testid': 'play', title: name, onclick: play }, icon('play'), label);
-  const element = h('div', { class: `player ${kind}` }, button);
-  return element;
+  const withoutColors = decodeText(bytes)?.replace(/[^\P{Cc}\s]\[[\d;]*m/gu, '');
+  return withoutColors === undefined ? null : harmless(withoutColors).split('\n', EXCERPT_LINES).join('\n');
 }
 
 /**
@@ -127,7 +76,7 @@ async function openPdf(file, app) {
     if (!tab) return await app.files.save(file);
     tab.opener = null;
     tab.document.body.append(t('loading'));
-    const url = await blobUrl(file, app, PDF);
+    const url = URL.createObjectURL(new Blob([await app.files.read(`/v1/files/${file.id}`)], { type: PDF }));
     tab.location.replace(url);
     setTimeout(() => URL.revokeObjectURL(url), PDF_LIFETIME_MS);
   } catch (error) {

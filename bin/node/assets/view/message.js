@@ -11,6 +11,7 @@ import { botTag } from './bot_tag.js';
 import { messageBody } from './cards.js';
 import { ownEmoji, teamEmoji } from './faces.js';
 import { importedTag } from './imported_tag.js';
+import { keywordsFor, markKeywords } from './marking.js';
 import { uploadProgress } from './media.js';
 import { messagePreview } from './message_preview.js';
 import { noticeText } from './notice_line.js';
@@ -133,6 +134,7 @@ export function update(element, row, how) {
   const signature = JSON.stringify([
     previews.map(({ id, text }) => [id, text]),
     uploads.map(({ sent }) => sent),
+    message && keywordsFor(how.app, message),
     message?.mentions?.map((name) => how.people.called(name)),
     has_summary && [message.repliers, message.last_reply, unread_replies], message?.author && how.people.isSuspended(message.author),
     state, row.is_grouped, message?.seq, message?.text, message?.edited, message?.deleted, message?.author,
@@ -178,13 +180,17 @@ export function update(element, row, how) {
     ...gone,
     uploads.length > 0 && uploadProgress(uploads),
     ...previews.map((linked) => messagePreview(how.app, linked)),
+    reactions(message, how),
     summary,
     fate(item, how),
   ];
+  const had_focus = element.contains(document.activeElement);
   element.replaceChildren(
     h('div', { class: 'gutter' }, row.is_grouped ? stamp(time, bareTime) : avatar(author, { called: how.people.called(author) })),
     h('div', { class: 'body' }, ...parts),
   );
+  // The button that had the focus is gone, and keys would go nowhere.
+  if (had_focus && !element.contains(document.activeElement)) element.focus({ preventScroll: true });
   return true;
 }
 
@@ -200,15 +206,19 @@ function brought(element, { files = [], files_gone = 0 }, { on }) {
 
 /** What is said, and behind it in the same line what became of it: so nothing moves when that comes. */
 function text(message, item, how, files) {
-  const element = messageBody(message ?? item, how);
+  const element = markKeywords(messageBody(message ?? item, how), keywordsFor(how.app, message ?? {}));
   const { pinned = false } = message ?? {};
   const marks = [pinned && h('span', { class: 'pinned', role: 'img', 'aria-label': t('message.pinned'), title: t('message.pinned'), 'data-testid': 'pinned' }, icon('pin', 14))].filter(Boolean);
   const note = message?.edited ? t('message.edited') : item?.state === 'pending' && !how.is_held_up && held(item) === null ? t('message.sending') : '';
-  const reactions = Object.entries(message?.reactions ?? {}).map(([emoji, users]) => reaction(message, emoji, users, how));
   // Their words are drawn and no text of the document: who copies the message has the message.
   const end = files || element.querySelector(':scope > .lines:last-child, :scope > ul:last-child > li:last-child:not(:has(ul, .lines))') || element;
-  if (note || reactions.length + marks.length > 0) end.append(h('span', { class: 'after' }, note !== '' && h('small', { class: 'note', 'data-text': note }), ...reactions, ...marks));
+  if (note || marks.length > 0) end.append(h('span', { class: 'after' }, note !== '' && h('small', { class: 'note', 'data-text': note }), ...marks));
   return element;
+}
+
+function reactions(message, how) {
+  const all = Object.entries(message?.reactions ?? {});
+  return all.length > 0 && h('div', { class: 'reactions' }, ...all.map(([emoji, users]) => reaction(message, emoji, users, how)));
 }
 
 function reaction(message, emoji, users, { me, people, on }) {
@@ -244,7 +254,7 @@ function stamp(time, form = clockTime) {
 /** What it answers, in a line. */
 function answered(original, { people, on }) {
   const is_seen = Boolean(original) && !original.deleted;
-  const text = original === undefined ? '\u2026' : is_seen ? inLine(original) : t('message.gone');
+  const text = original === undefined ? '\u2026' : is_seen ? inLine(original, (name) => people.called(name)) : t('message.gone');
   return h(
     'button',
     { type: 'button', class: 'answered', 'data-testid': 'answered', disabled: !is_seen, onclick: () => on.lead(original) },

@@ -22,7 +22,7 @@ export function messagePreview(app, message) {
   const { id, author, author_name, bot, conversation, time } = message;
   const place = conversation.startsWith('@') ? t('talk.direct') : visible(app.placeName(conversation));
   const head = [h('bdi', { class: 'author' }, visible(author_name ?? author)), bot && botTag(true), h('small', { class: 'muted' }, `${place} \u00b7 ${shortTime(time)}`)];
-  return h('a', { class: 'message-preview', href: messagePath(id), 'data-testid': 'message-preview' }, h('span', {}, ...head), h('span', { dir: 'auto' }, visible(inLine(message))));
+  return h('a', { class: 'message-preview', href: messagePath(id), 'data-testid': 'message-preview' }, h('span', {}, ...head), h('span', { dir: 'auto' }, visible(inLine(message, (name) => app.people.called(name)))));
 }
 
 /**

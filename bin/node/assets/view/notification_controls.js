@@ -1,5 +1,6 @@
 // The account page's controls for pausing notifications, quiet hours by weekday, and keywords.
 
+import { ApiError } from '../api.js';
 import { h, say, show } from '../dom.js';
 import { DAYS } from '../kept.js';
 import { hasScheduleLevel } from '../levels.js';
@@ -29,13 +30,15 @@ export class NotificationControls {
       change.setAttribute('aria-label', `${t('controls.change')}: ${t(`controls.${name}`)}`);
       return h('div', { class: 'choice' }, h('span', {}, h('b', {}, t(`controls.${name}`)), state), change);
     };
-    this.element = h('div', { class: 'panel notification-controls' }, row('days', this.days, openDays), row('pause', this.pause, openPause), row('keywords', this.keywords, openKeywords));
+    /** It is shown with the other quiet hours. */
+    this.daysRow = row('days', this.days, openDays);
+    this.element = h('div', { class: 'panel notification-controls' }, row('pause', this.pause, openPause), row('keywords', this.keywords, openKeywords));
   }
 
   update() {
     const { app } = this;
     const { items, is_there } = app.kept;
-    show(this.element, is_there && hasScheduleLevel(app));
+    for (const element of [this.element, this.daysRow]) show(element, is_there && hasScheduleLevel(app));
     const days = WEEK.flatMap((day) => {
       const value = items.get(`quiet:${DAYS[day]}`);
       return value ? `${dayName(day)}: ${DAY_MODES[value] ? t(`controls.day.${DAY_MODES[value]}`) : visible(value)}` : [];
@@ -86,6 +89,7 @@ function openDays({ kept, api }) {
     return h('div', { class: 'quiet-day' }, h('label', { class: 'choice' }, dayName(day), mode), times);
   });
   openForm({ title: t('controls.days'), action: t('channel.save') }, [h('p', { class: 'muted' }, t('controls.days.note')), ...rows], async (values) => {
+    if (DAYS.some((day) => values[day] === 'custom' && values[`${day}-from`] === values[`${day}-to`])) throw new ApiError(400, 'quiet_hours_empty');
     for (const day of DAYS) {
       const value = values[day] === 'custom' ? `${values[`${day}-from`]}-${values[`${day}-to`]}` : values[day];
       if (value !== (kept.items.get(`quiet:${day}`) ?? '')) await api.call('PUT', `/v1/me/preferences/quiet:${day}`, { value });

@@ -14,8 +14,10 @@ import { openClaimed } from './claim.js';
 import { ClusterView } from './cluster.js';
 import { ConversationView } from './conversation.js';
 import { closeAll } from './dialogs.js';
+import { DirectView } from './direct_view.js';
 import { beginFaces } from './faces.js';
 import { globalKey } from './keys.js';
+import { ArrivalBanner, TabBar } from './phone_navigation.js';
 import { showPresence } from './presence.js';
 import { openClickedProfile } from './profile_card.js';
 import { ScheduledView } from './scheduled_view.js';
@@ -27,6 +29,7 @@ import { Start } from './start.js';
 import { TeamView } from './team.js';
 import { ThreadsView } from './threads_view.js';
 import { Toasts } from './toasts.js';
+import { UnreadsView } from './unreads_view.js';
 
 const PRODUCT = 'Holdfast';
 const ANNOUNCED_MS = 5_000;
@@ -40,6 +43,9 @@ export class Page {
     this.banner = new Banner(app);
     this.sidebar = new Sidebar(app);
     this.toasts = new Toasts(app);
+    this.tabs = new TabBar(app);
+    this.arrival = new ArrivalBanner(app);
+    app.notices.onArrival = (message, title, text) => this.arrival.open(message, title, text);
     this.views = {
       list: new Start(app),
       conversation: new ConversationView(app),
@@ -50,11 +56,13 @@ export class Page {
       threads: new ThreadsView(app),
       activity: new ActivityView(app),
       scheduled: new ScheduledView(app),
+      unreads: new UnreadsView(app),
+      dms: new DirectView(app),
       approve: new ApproveView(app),
     };
     this.main = h('div', { class: 'main' }, ...Object.values(this.views).map((view) => view.element));
     app.searchPanel = new SearchPanel(app);
-    this.frame = h('main', { class: 'frame' }, this.banner.frame, this.sidebar.element, this.main, app.searchPanel.element);
+    this.frame = h('main', { class: 'frame' }, this.banner.frame, this.sidebar.element, this.main, app.searchPanel.element, this.tabs.element);
     // New messages, for whoever has the page read out.
     const told = h('div', { class: 'unseen', 'aria-live': 'polite', 'data-testid': 'told' });
     this.told = told;
@@ -64,7 +72,7 @@ export class Page {
       // Once it has been read out, it must not outlive its message.
       setTimeout(() => line.remove(), ANNOUNCED_MS);
     };
-    this.element = h('div', { class: 'page' }, this.sign.element, this.frame, this.toasts.element, told);
+    this.element = h('div', { class: 'page' }, this.sign.element, this.frame, this.arrival.element, this.toasts.element, told);
     this.ends.push(app.watch(() => this.update()), showPresence(app), app.onFrame((frame) => this.receive(frame)));
     app.entry.onSetup = () => openSetup(app);
     app.entry.onClaimed = () => openClaimed(app);
@@ -77,9 +85,8 @@ export class Page {
   }
 
   receive(frame) {
-    const { conversation, threads, activity } = this.views;
-    threads.receive(frame);
-    activity.receive(frame);
+    const { conversation, threads, activity, unreads } = this.views;
+    for (const view of [threads, activity, unreads, this.arrival]) view.receive(frame);
     for (const { composer } of [conversation, conversation.thread, threads]) {
       if (frame.type === 'renamed') composer.rename(frame.conversation, frame.label);
       if (frame.type === 'discarded') composer.discard(frame.conversation);
@@ -113,6 +120,8 @@ export class Page {
     }
     this.banner.update();
     this.sidebar.update();
+    this.tabs.update();
+    this.views.conversation.back.remember(app.route.view);
     app.searchPanel.update();
     for (const [name, view] of Object.entries(this.views)) {
       show(view.element, name === app.route.view);
@@ -131,6 +140,7 @@ export class Page {
     this.app.searchPanel.forget();
     this.sidebar.update();
     this.told.replaceChildren();
+    this.arrival.close();
     showBadge(PRODUCT, 0, 0);
   }
 }

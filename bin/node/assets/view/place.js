@@ -44,7 +44,8 @@ export class Place {
    * goes from the first message of a group when there is one before.
    */
   anchor() {
-    // At the end none is needed, and measuring would lay the page out twice.
+    // The scroll event comes a frame later. Until then, an update must not undo the user's scrolling.
+    if (this.put_at > 0 && this.scroller.scrollTop < this.put_at - END_PX && this.distance() >= END_PX) this.scrolled(() => {});
     if (this.is_at_end) return null;
     const top = this.scroller.getBoundingClientRect().top;
     for (const element of this.list.children) {
@@ -78,8 +79,6 @@ export class Place {
   /** Something has changed: back to what is to be seen. */
   settle(anchor) {
     const { scroller } = this;
-    // The scroll event comes a frame later. Until then, an update must not undo the user's scrolling.
-    if (scroller.scrollTop < this.put_at - END_PX && this.distance() >= END_PX) this.scrolled(() => {});
     const marker = this.held === null ? null : this.list.querySelector(this.held);
     const top = scroller.getBoundingClientRect().top;
     if (marker) {

@@ -2,6 +2,7 @@
 // closes it, and the focus goes back to where it was.
 
 import { h, icon } from '../dom.js';
+import { visibleArea } from './viewport.js';
 
 const GAP_PX = 6;
 /** A click on the button of what is open closes it first: it is not opened again by the same click. */
@@ -36,10 +37,11 @@ export function popover(anchor, attributes, ...children) {
 /** Below the button or above it, wherever there is room, and within the window. */
 function place(element, { left, right, top, bottom }) {
   const { width, height } = element.getBoundingClientRect();
-  const is_below = bottom + GAP_PX + height < innerHeight || top < height + GAP_PX;
-  const start = left + width + GAP_PX < innerWidth ? left : right - width;
-  element.style.left = `${Math.max(GAP_PX, Math.min(start, innerWidth - width - GAP_PX))}px`;
-  element.style.top = `${Math.max(GAP_PX, Math.min(is_below ? bottom + GAP_PX : top - height - GAP_PX, innerHeight - height - GAP_PX))}px`;
+  const area = visibleArea();
+  const is_below = bottom + GAP_PX + height < area.bottom || top - area.top < height + GAP_PX;
+  const start = left + width + GAP_PX < area.right ? left : right - width;
+  element.style.left = `${Math.max(area.left + GAP_PX, Math.min(start, area.right - width - GAP_PX))}px`;
+  element.style.top = `${Math.max(area.top + GAP_PX, Math.min(is_below ? bottom + GAP_PX : top - height - GAP_PX, area.bottom - height - GAP_PX))}px`;
 }
 
 /**

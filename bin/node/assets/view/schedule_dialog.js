@@ -2,7 +2,9 @@
 
 import { ApiError } from '../api.js';
 import { h } from '../dom.js';
-import { MINUTE_MS, daysLater, fieldsOf, localTime, parseReminder } from '../local_time.js';
+import { hasRepeatLevel } from '../levels.js';
+import { MINUTE_MS, daysLater, fieldsOf, firstOccurrence, localTime, zoneName } from '../local_time.js';
+import { parseReminder } from '../reminder_text.js';
 import { parseInvocation } from '../slash_commands.js';
 import { t } from '../words.js';
 import { field, input, openForm, select } from './forms.js';
@@ -19,7 +21,7 @@ const PRESETS = {
 
 /**
  * @param {App} app
- * @param {import('../scheduled.js').Draft & {kind?: string}} draft
+ * @param {import('../scheduled.js').Draft & {kind?: string, note?: string}} draft `note` says why the dialog asks
  * @returns {Promise<boolean>} whether it was saved
  */
 export function openSchedule(app, draft) {
@@ -35,15 +37,19 @@ export function openSchedule(app, draft) {
   preset.addEventListener('change', fill);
   fill();
   const text = h('textarea', { name: 'text', rows: '3', dir: 'auto', required: kind === 'message' || !draft.message }, draft.text);
+  const every = select('every', ['never', 'day', 'weekday', 'week'].map((name) => [name, t(`scheduled.repeats.${name}`)]), draft.every);
+  const mayRepeat = kind === 'reminder' && hasRepeatLevel(app);
   const fields = [
-    field(t('scheduled.when'), preset, Intl.DateTimeFormat().resolvedOptions().timeZone),
+    ...(draft.note ? [h('p', { class: 'notice', 'data-testid': 'schedule-note' }, draft.note)] : []),
+    field(t('scheduled.when'), preset, zoneName()),
     h('div', { class: 'two' }, field(t('scheduled.date'), day), field(t('scheduled.time'), time)),
+    ...(mayRepeat ? [field(t('scheduled.repeat'), every)] : []),
     field(t(`scheduled.text.${kind}`), text),
   ];
   return new Promise((resolve) => {
     let saving = Promise.resolve(false);
     const submit = async () => {
-      const saved = app.scheduled.save({ ...draft, text: text.value }, localTime(day.value, time.value));
+      const saved = app.scheduled.save({ ...draft, text: text.value, every: mayRepeat ? every.value : undefined }, firstOccurrence(localTime(day.value, time.value), every.value));
       saving = saved.then(() => true, () => false);
       await saved;
     };
@@ -63,8 +69,10 @@ export async function sendLater(composer) {
   composer.runner.clearDraft(draft, text);
 }
 
-/** Runs `/remind`, and asks for the time if the text has none. @param {App} app @param {string} typed */
+/** Runs `/remind`, and asks for the time unless the text has a clear one. @param {App} app @param {string} typed */
 export async function remind(app, typed) {
-  const { text, at } = parseReminder(typed, new Date(app.clock.now()));
-  return at ? app.scheduled.save({ text }, at) : openSchedule(app, { text });
+  const people = { me: app.store.me?.name ?? '', isPerson: (/** @type {string} */ name) => app.people.known.has(name) };
+  const { text, at, every, suggestion } = parseReminder(typed, new Date(app.clock.now()), people);
+  if (at) return app.scheduled.save({ text, every }, at);
+  return openSchedule(app, { text, every, at: suggestion?.toISOString(), note: typed === '' ? undefined : t('scheduled.unclear') });
 }

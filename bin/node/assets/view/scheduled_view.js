@@ -1,6 +1,7 @@
 // The list of scheduled messages and reminders. Activity shows those that have ended in the same way.
 
 import { h, icon, reconcile, set, show } from '../dom.js';
+import { hasRepeatLevel } from '../levels.js';
 import { fullTime } from '../local_time.js';
 import { messagePath } from '../route.js';
 import { visible } from '../text.js';
@@ -47,14 +48,14 @@ export class ScheduledView {
 /** @param {App} app @param {HTMLElement} list @param {Item[]} items */
 export function showItems(app, list, items) {
   const { unread } = app.scheduled;
-  const key = (/** @type {Item} */ item) => JSON.stringify([item, item.message && app.previews.get(item.message)?.text]);
+  const key = (/** @type {Item} */ item) => JSON.stringify([item, hasRepeatLevel(app), item.message && app.previews.get(item.message)?.text]);
   show(list, items.length > 0);
   reconcile(list, items, key, (item) => card(app, item), (element, item) => set(element, 'data-unread', Number(unread.includes(item))));
 }
 
 /** @param {App} app @param {Item} item */
 function card(app, item) {
-  const { kind, to, text, at, state, message } = item;
+  const { kind, to, text, at, state, message, every } = item;
   const title = to ? t('scheduled.to', { name: visible(app.placeName(to)) }) : t(kind === 'reminder' ? 'scheduled.alert.reminder' : 'scheduled.text.message');
   const problem = state === 'held' ? t('scheduled.held') : state === 'failed' && t('scheduled.failed', { why: reason({ code: item.code, message: item.reason }) });
   const original = message && app.previews.get(message);
@@ -64,10 +65,10 @@ function card(app, item) {
   return h(
     'li',
     { class: 'card scheduled', 'data-testid': 'scheduled-item', 'data-state': state },
-    h('p', {}, h('b', {}, h('bdi', {}, title)), ' ', h('time', { class: 'muted', datetime: at }, fullTime(at))),
+    h('p', {}, h('b', {}, h('bdi', {}, title)), ' ', h('time', { class: 'muted', datetime: at }, [fullTime(at), every && t(`scheduled.repeats.${every}`)].filter(Boolean).join(' \u00b7 '))),
     problem && h('p', { class: 'error' }, problem),
     text && h('p', { class: 'scheduled-text', dir: 'auto' }, text.split('\n').map(visible).join('\n')),
     message && (original && !original.deleted ? messagePreview(app, original) : h('a', { href: messagePath(message) }, t('scheduled.open'))),
-    h('div', { class: 'acts' }, button('scheduled-edit', t(state === 'pending' ? 'scheduled.edit' : 'scheduled.again'), () => openSchedule(app, item)), button('scheduled-cancel', t(state === 'due' ? 'scheduled.done' : 'scheduled.delete'), remove)),
+    h('div', { class: 'acts' }, to && hasRepeatLevel(app) && button('scheduled-send', t('scheduled.now'), () => app.scheduled.sendNow(item)), button('scheduled-edit', t(state === 'pending' ? 'scheduled.edit' : 'scheduled.again'), () => openSchedule(app, item)), button('scheduled-cancel', t(state === 'due' ? 'scheduled.done' : 'scheduled.delete'), remove)),
   );
 }

@@ -1,4 +1,4 @@
-// The team's name, the conversations in three sections, and the ways to everything else. A conversation
+// The team's name, the conversations in their sections, and the ways to everything else. A conversation
 // keeps its place by its name. If the user groups by unread, it stands above, and stays there while it is open.
 
 import { ambiguousTitles } from '../channel_names.js';
@@ -8,7 +8,7 @@ import { hasFollowLevel, hasScheduleLevel } from '../levels.js';
 import { path } from '../route.js';
 import { isServed, isWhole, standsHow } from '../standing.js';
 import { visible } from '../text.js';
-import { markAllRead, markRead, threadCounts, urgentIn } from '../unread.js';
+import { activityCount, hasNews, markAllRead, markRead, threadCounts, urgentIn } from '../unread.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
 import { botTag } from './bot_tag.js';
@@ -18,11 +18,14 @@ import { openChannelDialog } from './new_channel.js';
 import { openPause, pauseText } from './notification_controls.js';
 import { menu } from './popover.js';
 import { presenceText } from './presence.js';
+import { openNewSection, openSectionChoice, openSectionMenu } from './section_dialogs.js';
 import { Beginnings } from './start.js';
 
 /** Conversations of a section that are shown at first: the latest. */
 const ROWS_MAX = 200;
 const COUNT_MAX = 999;
+/** The type of the data that a dragged row carries. */
+const DRAGGED = 'application/x-holdfast-conversation';
 /** The preference that groups unread conversations at the top. */
 const GROUPING = 'sidebar';
 
@@ -46,12 +49,10 @@ export class Sidebar {
     };
     /** The sections of which every row was asked for. */
     this.whole = new Set();
-    for (const [name, { more }] of Object.entries(this.sections)) {
-      more.addEventListener('click', () => {
-        this.whole.add(name);
-        this.update();
-      });
-    }
+    for (const [name, { more }] of Object.entries(this.sections)) more.addEventListener('click', () => this.showWhole(name));
+    for (const name of ['channels', 'people']) this.takeDrops(this.sections[name].element, '');
+    /** The user's own sections. */
+    this.own = h('div', {});
     this.beginnings = new Beginnings(app);
     this.empty = h('div', { class: 'side-start' }, this.beginnings.element);
     this.loading = h('p', { class: 'empty muted' }, t('loading'));
@@ -66,9 +67,9 @@ export class Sidebar {
     );
     this.look = h('a', { class: 'icon-button', href: '#/team', 'data-testid': 'open-team', 'aria-label': t('team.title'), title: t('team.title') }, icon('people'));
     this.saved = iconButton('save', t('saved.title'), { 'data-testid': 'open-saved', onclick: () => openSaved(app) });
-    this.pause = iconButton('mute', t('controls.pause'), { 'data-testid': 'open-pause', 'aria-haspopup': 'menu', onclick: () => openPause(app, this.pause) });
+    this.pause = iconButton('bell', t('controls.pause'), { 'data-testid': 'open-pause', 'aria-haspopup': 'menu', onclick: () => openPause(app, this.pause) });
     this.options = iconButton('more', t('side.options'), { 'data-testid': 'sidebar-menu', 'aria-haspopup': 'menu', onclick: () => this.openOptions() });
-    this.feeds = { threads: feed('threads', 'thread'), activity: feed('activity', 'at'), scheduled: feed('scheduled', 'clock') };
+    this.feeds = { unreads: feed('unreads', 'unread'), threads: feed('threads', 'thread'), activity: feed('activity', 'at'), scheduled: feed('scheduled', 'clock') };
     /** It leads to a failed message, whose conversation may no longer be listed. */
     this.failed = h('a', { class: 'row-link error', 'data-testid': 'failed-messages', hidden: true });
     /** The conversations with a draft. @type {Set<string>} */
@@ -92,7 +93,7 @@ export class Sidebar {
         iconButton('search', t('side.find'), { 'data-testid': 'open-finder', onclick: () => openFinder(app) }),
         this.options,
       ),
-      h('div', { class: 'sidebar-body' }, this.feeds.threads.link, this.feeds.activity.link, this.feeds.scheduled.link, this.failed, this.empty, ...Object.values(this.sections).map((one) => one.element), this.loading),
+      h('div', { class: 'sidebar-body' }, ...Object.values(this.feeds).map(({ link }) => link), this.failed, this.empty, ...this.sectionElements(), this.loading),
       this.offer,
       h('footer', { class: 'sidebar-foot' }, this.me, this.pause, this.look, this.cluster),
     );
@@ -117,24 +118,60 @@ export class Sidebar {
     set(this.failed, 'href', failed[0] && path(failed[0].to));
     this.ambiguous = ambiguousTitles(items.filter(isChannel).map(({ label }) => [label, app.called(label)]));
     const make = (one) => this.make(one);
-    for (const [name, { element, list, more }] of Object.entries(this.sections)) {
+    const own = app.sections.all;
+    reconcile(this.own, own, ({ id }) => id, ({ id }) => this.makeSection(id), (element, { name }) => say(element.querySelector('h2'), visible(name)));
+    const places = items.map((one) => this.section(one));
+    for (const [name, { element, list, more }] of [...Object.entries(this.sections), ...own.map(({ id }) => [`:${id}`, this.own.held.get(id).parts])]) {
       // The latest come first.
-      const all = items.filter((one) => this.section(one) === name);
+      const all = items.filter((_, at) => places[at] === name);
       const is_shown = ({ label }, place) => place < ROWS_MAX || label === app.route.label || this.whole.has(name);
       const held = all.filter(is_shown).sort((one, other) => this.order(one, other));
       reconcile(list, held, (one) => one.label, make, (row, one) => this.fill(row, one));
       show(more, held.length < all.length);
       say(more, t('side.all', { count: all.length }));
-      show(element, held.length > 0 || name === 'channels' || name === 'people');
+      show(element, held.length > 0 || (name !== 'unread' && name !== 'favourites'));
     }
   }
 
-  /** The links to the Threads and Activity views. */
+  sectionElements() {
+    const { unread, favourites, channels, people } = this.sections;
+    return [unread.element, favourites.element, this.own, channels.element, people.element];
+  }
+
+  /** @param {string} name */
+  showWhole(name) {
+    this.whole.add(name);
+    this.update();
+  }
+
+  /** @param {string} id */
+  makeSection(id) {
+    const options = iconButton('more', t('sections.options'), { 'data-testid': 'section-menu', 'aria-haspopup': 'menu', onclick: () => openSectionMenu(this.app, options, id) });
+    const parts = section('sections.section', options);
+    parts.more.addEventListener('click', () => this.showWhole(`:${id}`));
+    set(parts.element, 'data-testid', 'own-section');
+    this.takeDrops(parts.element, id);
+    return Object.assign(parts.element, { parts });
+  }
+
+  /** A row that is dropped on the element moves to this section. @param {HTMLElement} element @param {string} id */
+  takeDrops(element, id) {
+    const { app } = this;
+    element.addEventListener('dragover', (event) => event.dataTransfer.types.includes(DRAGGED) && event.preventDefault());
+    element.addEventListener('drop', (event) => {
+      const one = app.store.conversations.get(event.dataTransfer.getData(DRAGGED));
+      if (!one?.id) return;
+      event.preventDefault();
+      app.sections.move(one, id).catch((error) => app.toast(error));
+    });
+  }
+
+  /** The links to the views that list messages from all conversations. */
   showFeeds(items) {
     const { app } = this;
     const threads = threadCounts(app);
-    const mentions = items.reduce((sum, one) => sum + one.mentions, threads.mentions + app.activity.unread.length + app.scheduled.unread.length);
-    for (const [name, unread, urgent] of [['threads', threads.unread, threads.urgent], ['activity', mentions, mentions], ['scheduled', 0, 0]]) {
+    const mentions = activityCount(app);
+    for (const [name, unread, urgent] of [['unreads', items.filter((one) => hasNews(app, one)).length, 0], ['threads', threads.unread, threads.urgent], ['activity', mentions, mentions], ['scheduled', 0, 0]]) {
       const { link, badge } = this.feeds[name];
       // Shown before the level is known, so that the rows below do not move.
       show(link, (name === 'scheduled' ? hasScheduleLevel : hasFollowLevel)(app) || app.pulse.cluster === null);
@@ -153,15 +190,22 @@ export class Sidebar {
     menu(this.options, t('side.options'), [
       { sign: 'check', text: t('read.all'), testid: 'mark-all-read', act: () => markAllRead(app) },
       { sign: 'list', text: t(is_grouped ? 'side.ungroup' : 'side.group'), testid: 'group-unread', act: () => app.kept.set(GROUPING, is_grouped ? '' : 'unread') },
+      { sign: 'plus', text: t('sections.new'), testid: 'new-section', act: () => openNewSection(app) },
     ]);
   }
 
-  /** The context menu of an unread conversation. */
+  /** The context menu of a conversation. */
   openRowMenu(event, label) {
-    if (this.app.store.conversation(label).unread === 0) return;
+    const { app } = this;
+    const one = app.store.conversation(label);
+    const items = [
+      one.unread > 0 && { sign: 'check', text: t('read.one'), testid: 'mark-read', act: () => markRead(app, label) },
+      app.kept.is_there && one.id && { sign: 'list', text: t('sections.move'), testid: 'move-to-section', act: () => openSectionChoice(app, one) },
+    ].filter(Boolean);
+    if (items.length === 0) return;
     event.preventDefault();
     const link = event.currentTarget;
-    const open = () => menu(link, t('more'), [{ sign: 'check', text: t('read.one'), testid: 'mark-read', act: () => markRead(this.app, label) }]);
+    const open = () => menu(link, t('more'), items);
     // Releasing the button outside a popover would close it.
     if (event.buttons === 0) open();
     else addEventListener('pointerup', () => setTimeout(open), { once: true });
@@ -192,7 +236,9 @@ export class Sidebar {
     say(this.who, visible(app.people.called(name)));
     show(this.pause, hasScheduleLevel(app));
     set(this.pause, 'title', pauseText(app, name) || t('controls.pause'));
-    this.pause.classList.toggle('paused', pauseText(app, name) !== '');
+    const is_paused = pauseText(app, name) !== '';
+    if (this.pause.classList.contains('paused') !== is_paused) this.pause.replaceChildren(icon(is_paused ? 'mute' : 'bell'));
+    this.pause.classList.toggle('paused', is_paused);
     show(this.look, app.team.is_mine);
     show(this.saved, app.talk.can('saved'));
     set(this.look, 'aria-current', app.route.view === 'team' ? 'page' : null);
@@ -218,6 +264,8 @@ export class Sidebar {
     if (is_grouped && one.label === this.open.label && this.open.was_unread) return 'unread';
     // What is to be quiet calls nobody away.
     if (is_grouped && one.unread > 0 && one.label !== this.open.label && (!kept.isQuiet(one) || one.mentions > 0)) return 'unread';
+    const own = this.app.sections.of(one);
+    if (own !== undefined) return `:${own}`;
     if (kept.isFavourite(one)) return 'favourites';
     return isChannel(one) ? 'channels' : 'people';
   }
@@ -237,7 +285,7 @@ export class Sidebar {
     const draft = h('span', { role: 'img', 'aria-label': t('side.draft'), title: t('side.draft'), 'data-testid': 'draft', hidden: true }, icon('edit', 14));
     const link = h(
       'a',
-      { class: 'row-link', href: path(label), 'data-testid': 'conversation', 'data-conversation': label, oncontextmenu: (event) => this.openRowMenu(event, label) },
+      { class: 'row-link', href: path(label), 'data-testid': 'conversation', 'data-conversation': label, oncontextmenu: (event) => this.openRowMenu(event, label), ondragstart: (event) => event.dataTransfer.setData(DRAGGED, label) },
       sign,
       name,
       presence,

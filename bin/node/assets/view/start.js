@@ -9,6 +9,7 @@ import { openHelp } from './keys.js';
 import { openChannelDialog } from './new_channel.js';
 import { openNextSteps, startButton } from './onboarding.js';
 import { SET_UP, openSetup } from './setup.js';
+import { shortcut } from './shortcut.js';
 
 export class Start {
   /** @param {import('../app.js').App} app */
@@ -24,7 +25,7 @@ export class Start {
       this.title,
       this.text,
       this.beginnings.element,
-      h('p', { class: 'muted' }, before, h('kbd', {}, 'Ctrl'), ' + ', h('kbd', {}, 'K'), after),
+      h('p', { class: 'muted' }, before, h('kbd', {}, shortcut('Ctrl')), ' + ', h('kbd', {}, 'K'), after),
       h('button', { type: 'button', class: 'link', 'data-testid': 'open-keys', onclick: openHelp }, t('keys.title')),
     );
   }

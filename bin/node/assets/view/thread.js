@@ -38,7 +38,7 @@ export class ThreadView {
       leave: () => this.composer.input.focus(),
     };
     this.list = h('ol', { class: 'items', oncopy: (event) => this.copy(event) });
-    this.actions = new Actions(this.list, this.on, () => ({ ...rights(app, this.thread?.label ?? ''), is_thread: true }));
+    this.actions = new Actions(this.list, this.on, () => ({ ...rights(app, this.thread?.label ?? ''), is_thread: true }), () => app.people);
     this.scroller = h('div', { class: 'messages', role: 'log', 'aria-live': 'off', 'aria-label': t('thread.title'), tabindex: '0' }, this.list);
     this.steps = new Steps(this.scroller, this.list, this.on);
     this.place = new Place(this.scroller, this.list, () => this.see());

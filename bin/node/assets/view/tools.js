@@ -5,6 +5,7 @@ import { h, iconButton } from '../dom.js';
 import { t } from '../words.js';
 import { begin, codify, put, wrap } from './field.js';
 import { openPicker } from './picker.js';
+import { shortcut } from './shortcut.js';
 
 /** @type {Record<string, (input: any) => void>} */
 const FORMATS = {
@@ -22,7 +23,7 @@ export class Tools {
   /** @param {any} input */
   constructor(input) {
     this.input = input;
-    const keys = new Map([...KEYS].map(([key, name]) => [name, ` (Ctrl+${key.toUpperCase()})`]));
+    const keys = new Map([...KEYS].map(([key, name]) => [name, shortcut(` (Ctrl+${key.toUpperCase()})`)]));
     const button = (name, sign, act) => {
       const label = t(`write.${name}`);
       return iconButton(sign, label, { 'data-testid': `write-${name}`, title: label + (keys.get(name) ?? ''), onmousedown: (event) => event.preventDefault(), onclick: act });

@@ -3,6 +3,7 @@
 
 import { h, iconButton, s, say, set, show } from '../dom.js';
 import { invalidatedBy } from '../invalidation.js';
+import { APPLE_PICTURES } from '../picture.js';
 import { size, visible } from '../text.js';
 import { reason, t } from '../words.js';
 import { fileName } from './file_name.js';
@@ -12,7 +13,7 @@ const ZOOM_STEP = 1.5;
 const PAN_PX = 80;
 const DOWNLOAD_MS = 10 * 60_000;
 
-/** @typedef {{id: string, name: string, bytes: number, width?: number, height?: number, preview?: string}} Attachment */
+/** @typedef {{id: string, name: string, type?: string, bytes: number, width?: number, height?: number, preview?: string}} Attachment */
 
 /** @type {WeakMap<Element, Attachment>} */
 const attachments = new WeakMap();
@@ -148,6 +149,8 @@ class Viewer {
       const image = await decode(this.url, file);
       if (!signal.aborted) this.zoom.show(image, { width: image.naturalWidth, height: image.naturalHeight });
     } catch (error) {
+      // A browser that cannot decode the original keeps showing the thumbnail.
+      if (error instanceof DOMException && file.preview && APPLE_PICTURES.has(file.type ?? '')) return;
       if (!signal.aborted) say(this.error, error instanceof DOMException ? t('viewer.broken') : reason(error));
     }
   }

@@ -237,4 +237,13 @@ export const MESSAGES = {
   'start.import.check': '1. Vorschau des Imports ansehen',
   'start.import.run': '2. Importieren',
   'start.import.claim': '3. Allen den Link zu ihrem Konto senden',
+  'missed.many': '{count} Personen wurden nicht benachrichtigt.',
+  'missed.title': 'Nicht benachrichtigt',
+  'missed.show': 'Anzeigen',
+  'missed.all': 'Alle hinzufügen',
+  'message.reply.thread': 'Im Thread antworten',
+  'message.reactions': 'Reaktionen',
+  'write.preview': 'Vorschau',
+  'write.emphasis': 'Hier ist *ein Stern* kursiv. Schreibe **fett** und ~~durchgestrichen~~ mit zwei Zeichen.',
+  'error.file_not_stored': 'Dieser Browser konnte die Datei nicht bis zum Hochladen speichern. Hänge sie erneut an.',
 };

@@ -237,4 +237,13 @@ export const MESSAGES = {
   'start.import.check': '1. See what would be imported',
   'start.import.run': '2. Import it',
   'start.import.claim': '3. Send everyone the link to their account',
+  'missed.many': '{count} people were not notified.',
+  'missed.title': 'Not notified',
+  'missed.show': 'Show',
+  'missed.all': 'Add all',
+  'message.reply.thread': 'Reply in thread',
+  'message.reactions': 'Reactions',
+  'write.preview': 'Preview',
+  'write.emphasis': 'Here *one star* is italic. Write **bold** and ~~strikethrough~~ with two signs.',
+  'error.file_not_stored': 'This browser could not keep the file until it was uploaded. Attach it again.',
 };

@@ -1,0 +1,87 @@
+// The user's own sections of the sidebar. They are preferences, so every device shows the same.
+//
+// `section:ID` holds a section's position and name, and `in-section:CONVERSATION_ID` the section of a conversation. Two
+// devices that move different conversations therefore never overwrite each other.
+
+import { ApiError } from './api.js';
+import { wellFormed } from './text.js';
+
+export const SECTIONS_MAX = 20;
+export const NAME_CHARS_MAX = 40;
+const SECTION = 'section:';
+const MEMBER = 'in-section:';
+
+/** @typedef {{id: string, position: number, name: string}} Section */
+/** @typedef {import('./conversation.js').Conversation} Conversation */
+
+export class Sections {
+  /** @param {import('./app.js').App} app */
+  constructor(app) {
+    this.app = app;
+  }
+
+  /** In their order. @returns {Section[]} */
+  get all() {
+    const sections = [...this.app.kept.items].filter(([key]) => key.startsWith(SECTION)).map(([key, value]) => {
+      const [position, ...name] = value.split(' ');
+      return { id: key.slice(SECTION.length), position: Number(position) || 0, name: name.join(' ') };
+    });
+    return sections.sort((one, other) => one.position - other.position || one.id.localeCompare(other.id));
+  }
+
+  /** The id of a conversation's section, unless that was deleted. @param {Conversation} conversation */
+  of({ id }) {
+    const { items } = this.app.kept;
+    const section = items.get(MEMBER + id);
+    return section !== undefined && items.has(SECTION + section) ? section : undefined;
+  }
+
+  /** Returns the new section's id. @param {string} name */
+  async create(name) {
+    const { all } = this;
+    if (all.length >= SECTIONS_MAX) throw new ApiError(400, 'too_many_sections');
+    const id = this.app.ids.next().slice(-8);
+    await this.save({ id, position: (all.at(-1)?.position ?? 0) + 1, name });
+    return id;
+  }
+
+  /** @param {Section} section */
+  save({ id, position, name }) {
+    return this.put(SECTION + id, `${position} ${wellFormed(name)}`);
+  }
+
+  /** @param {string} id @param {-1 | 1} step */
+  async shift(id, step) {
+    const { all } = this;
+    const from = all.findIndex((section) => section.id === id);
+    if (!all[from + step]) return;
+    all.splice(from + step, 0, ...all.splice(from, 1));
+    for (const [position, section] of all.entries()) if (section.position !== position) await this.save({ ...section, position });
+  }
+
+  /** Its conversations return to their usual places. @param {string} id */
+  async remove(id) {
+    const members = [...this.app.kept.items].filter(([key, value]) => key.startsWith(MEMBER) && value === id);
+    for (const key of [SECTION + id, ...members.map(([key]) => key)]) await this.put(key, '');
+  }
+
+  /** @param {Conversation} conversation @param {string} section its id, or empty for the usual place */
+  move({ id }, section) {
+    return this.put(MEMBER + id, section);
+  }
+
+  /** An account has few preferences, so a conversation that the user has left gives up its own. @param {any} frame */
+  receive({ type, user, change, conversation }) {
+    const { store, kept } = this.app;
+    const left = type === 'member' && user === store.me?.name && change !== 'joined' && store.conversations.get(conversation);
+    if (left && kept.items.has(MEMBER + left.id)) this.move(left, '').catch(() => {});
+  }
+
+  /** @param {string} key @param {string} value */
+  async put(key, value) {
+    const { api, kept } = this.app;
+    await api.call('PUT', `/v1/me/preferences/${key}`, { value });
+    kept.told({ key, value });
+    this.app.tell();
+  }
+}

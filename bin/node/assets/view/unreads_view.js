@@ -1,0 +1,156 @@
+// The Unreads view: the new messages of every conversation. Reading them here marks nothing as read until the user says so.
+
+import { h, icon, reconcile, say, show } from '../dom.js';
+import { address } from '../histories.js';
+import { invalidatedBy } from '../invalidation.js';
+import { followedByEvents } from '../known_index.js';
+import { path } from '../route.js';
+import { visible } from '../text.js';
+import { hasNews, markAllRead, urgentIn } from '../unread.js';
+import { reason, t } from '../words.js';
+import { messageBody } from './cards.js';
+import { feedMessage } from './feeds.js';
+import { shown } from './files.js';
+import { button } from './forms.js';
+import { keywordsFor, markKeywords } from './marking.js';
+
+/** @typedef {import('../conversation.js').Conversation} Conversation */
+/** A conversation's loaded messages. `key` names the unread range that they were requested for. @typedef {{key: string, items: any[], upto: number, hasMore: boolean, isLoading: boolean, error: string}} Group */
+
+/** The conversations that are shown at first, and that each click on More adds. */
+export const CONVERSATIONS_STEP = 10;
+/** The messages of one conversation. Marking them as read brings up the next ones. */
+export const MESSAGES_MAX = 50;
+/** @type {Record<string, number>} */
+const MOVES = { ArrowDown: 1, j: 1, ArrowUp: -1, k: -1 };
+
+export class UnreadsView {
+  /** @param {import('../app.js').App} app */
+  constructor(app) {
+    this.app = app;
+    /** By label, in the order in which they appeared, so that nothing moves while the user reads. @type {Map<string, Group>} */
+    this.groups = new Map();
+    this.limit = CONVERSATIONS_STEP;
+    this.isShown = false;
+    this.list = h('ul', { class: 'cards feed', onkeydown: (/** @type {KeyboardEvent} */ event) => this.onKey(event) });
+    this.note = h('p', { class: 'empty muted', role: 'status', tabindex: '-1' });
+    this.more = button('feed-more', t('more'), () => ((this.limit += CONVERSATIONS_STEP), app.tell()));
+    const back = h('a', { class: 'icon-button back', href: '#/', 'data-testid': 'back', 'aria-label': t('back') }, icon('back'));
+    this.element = h(
+      'section',
+      { class: 'page-view', 'data-testid': 'unreads-view', 'aria-label': t('feed.unreads') },
+      h('header', { class: 'pane-head' }, back, h('div', { class: 'titles' }, h('h1', {}, t('feed.unreads'))), button('read-all', t('read.all'), () => markAllRead(app))),
+      h('div', { class: 'scroll' }, h('div', { class: 'narrow' }, this.note, this.list, this.more)),
+    );
+  }
+
+  update() {
+    const { app, groups } = this;
+    const isUrgent = (/** @type {Conversation} */ it) => Number(urgentIn(app, it) > 0);
+    const unread = app.store.list().filter((it) => hasNews(app, it)).sort((one, other) => isUrgent(other) - isUrgent(one));
+    const focused = [...this.list.children].findIndex((card) => card.contains(document.activeElement));
+    const wasEmpty = groups.size === 0;
+    for (const label of groups.keys()) if (!unread.some((it) => it.label === label)) groups.delete(label);
+    for (const conversation of unread) if (groups.has(conversation.label) || groups.size < this.limit) this.refresh(conversation);
+    reconcile(this.list, [...groups], ([label]) => label, ([label]) => this.makeCard(label), (card, [label, group]) => this.fill(card, label, group));
+    show(this.more, unread.length > groups.size);
+    show(this.note, groups.size === 0);
+    say(this.note, t(app.listing.is_loaded ? 'feed.unreads.none' : 'loading'));
+    // The keys go on with the conversation that has taken the place of the one that was read.
+    const isFocusFree = !this.isShown || document.activeElement === document.body || document.activeElement === this.note;
+    if (focused >= 0 ? !this.list.contains(document.activeElement) : wasEmpty && groups.size > 0 && isFocusFree) this.focus(Math.max(0, focused));
+    this.isShown = true;
+  }
+
+  /** Loads a conversation's messages if its unread range has changed. @param {Conversation} conversation */
+  async refresh({ label, read_upto, last_seq }) {
+    const { app } = this;
+    const group = this.groups.get(label) ?? { key: '', items: [], upto: 0, hasMore: false, isLoading: false, error: '' };
+    this.groups.set(label, group);
+    group.items = group.items.filter(({ seq }) => seq > read_upto);
+    const key = `${read_upto} ${last_seq}`;
+    if (group.key === key || group.isLoading) return;
+    Object.assign(group, { key, isLoading: true });
+    try {
+      const page = await app.api.get(`${address(label)}/messages?after=${read_upto}&limit=${MESSAGES_MAX}${app.api.is_rich ? '&collapsed=true' : ''}`, followedByEvents(app));
+      app.people.hear(page.items);
+      const upto = page.more_after ? page.items.at(-1).seq : Math.max(last_seq, page.items.at(-1)?.seq ?? 0);
+      // A frame has changed one of the messages meanwhile if the key is gone.
+      if (group.key === key) Object.assign(group, { items: page.items.filter((/** @type {any} */ it) => !it.deleted), upto, hasMore: page.more_after, error: '' });
+    } catch (error) {
+      group.error = reason(error);
+    }
+    group.isLoading = false;
+    app.tell();
+  }
+
+  /** @param {any} frame */
+  receive(frame) {
+    const isInvalid = invalidatedBy(frame, this.app.store.me?.name);
+    for (const group of this.groups.values()) {
+      if (frame.type === 'resync' || (frame.type === 'ready' && group.error) || (isInvalid && (group.isLoading || group.items.some(isInvalid)))) group.key = '';
+      if (isInvalid && frame.type !== 'edited') group.items = group.items.filter((message) => !isInvalid(message));
+    }
+  }
+
+  /** @param {string} label */
+  makeCard(label) {
+    const header = h('header', { class: 'feed-place' }, h('a', { href: path(label) }), h('span', { class: 'unread' }), button('mark-read', t('read.one'), () => this.markRead(label)));
+    return h('li', { class: 'card unread-group', tabindex: '-1', 'data-testid': 'unread-group', 'data-conversation': label }, header, h('div', { class: 'feed-replies' }), h('p', { class: 'muted' }));
+  }
+
+  /** @param {any} card @param {string} label @param {Group} group */
+  fill(card, label, { items, hasMore, error }) {
+    const { app } = this;
+    const [header, list, foot] = card.children;
+    const conversation = app.store.conversation(label);
+    say(header.children[0], visible(app.placeName(label)));
+    say(header.children[1], t('talk.jump', { n: conversation.unread }));
+    say(foot, error || (hasMore ? t('feed.unreads.more') : ''));
+    show(foot, foot.textContent !== '');
+    const context = { app, me: app.store.me?.name ?? '' };
+    const make = (/** @type {any} */ message) => feedMessage(app, message, h('div', {}, markKeywords(messageBody(message, context), keywordsFor(app, message)), message.files && shown(message.files, app)));
+    // Sending does not move the read marker, so the range can begin with the user's own messages.
+    const first = items.findIndex((message) => message.author !== context.me);
+    reconcile(list, items.slice(Math.max(0, first)), (message) => JSON.stringify([message.id, message.author, message.text]), make, () => {});
+  }
+
+  /** Marks only what is shown as read. @param {string} label */
+  markRead(label) {
+    this.app.store.conversation(label).is_left = false;
+    this.app.seen(label, this.groups.get(label)?.upto ?? 0);
+    this.app.tell();
+  }
+
+  /** @param {KeyboardEvent} event */
+  onKey(event) {
+    const { key, target } = event;
+    const card = target instanceof Element ? target.closest('.unread-group') : null;
+    if (!(card instanceof HTMLElement) || event.ctrlKey || event.metaKey || event.altKey) return;
+    const label = card.dataset.conversation ?? '';
+    if (key in MOVES) this.focus(Math.max(0, [...this.list.children].indexOf(card) + MOVES[key]));
+    else if (key.toLowerCase() === 'r') this.markRead(label);
+    else if (key === 'Enter' && target === card) this.app.go(label);
+    else return;
+    event.preventDefault();
+  }
+
+  /** @param {number} index */
+  focus(index) {
+    const card = this.list.children[index] ?? this.list.lastElementChild ?? this.note;
+    card.focus({ preventScroll: true });
+    card.scrollIntoView({ block: 'nearest' });
+  }
+
+  hidden() {
+    if (!this.isShown) return;
+    this.isShown = false;
+    this.limit = CONVERSATIONS_STEP;
+    this.groups.clear();
+    reconcile(this.list, [], String, String, () => {});
+  }
+
+  forget() {
+    this.hidden();
+  }
+}
