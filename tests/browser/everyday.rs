@@ -1,7 +1,11 @@
-//! Browser scenarios for the outbox, touch screens, and what a team uses in its first week.
+//! Browser scenarios for the outbox, touch screens, WebKit, and what a team uses in its first week.
 
 use serde_json::Value;
-use tests::{browser::run_scenario, cluster::Cluster};
+use tests::{
+    browser::run_scenario,
+    cluster::Cluster,
+    prerequisites::{program, require},
+};
 
 use crate::PROGRAMS;
 
@@ -33,4 +37,36 @@ async fn touch_screens_work_at_every_width() {
 #[tokio::test(flavor = "multi_thread")]
 async fn groups_announcements_pauses_and_reminders_work_through_a_failover() {
     run_scenario(&mut Cluster::start(PROGRAMS, 3).await, "on_call", Value::Null).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_page_that_reconnects_shows_the_same_as_a_fresh_one() {
+    run_scenario(&mut Cluster::start(PROGRAMS, 1).await, "reconnect", Value::Null).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_people_type_and_paste_is_understood() {
+    run_scenario(&mut Cluster::start(PROGRAMS, 3).await, "writing", Value::Null).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn people_catch_up_by_unreads_sections_and_keywords() {
+    run_scenario(&mut Cluster::start(PROGRAMS, 3).await, "catching_up", Value::Null).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_small_phone_shows_what_is_new_elsewhere() {
+    run_scenario(&mut Cluster::start(PROGRAMS, 1).await, "small_screen", Value::Null).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn another_tab_takes_over_a_frozen_upload() {
+    run_scenario(&mut Cluster::start(PROGRAMS, 1).await, "frozen_tab", Value::Null).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn everyday_workflows_work_in_webkit() {
+    require(program("WebKitWebDriver", "webkit2gtk-driver"));
+    require(program("Xvfb", "xvfb"));
+    run_scenario(&mut Cluster::start(PROGRAMS, 3).await, "webkit", Value::Null).await;
 }

@@ -86,7 +86,7 @@ async function isCalled(stage, ben) {
   await ben.send("@cleo", "read elsewhere");
   await account.must("POST", "/v1/direct/ben/read", { upto: 1 });
   await pause(CALL_MS + 500);
-  assert.deepEqual(shown, ["ben in #talk: @Cleo: look"]);
+  assert.deepEqual(shown, ["ben in #talk: @cleo: look"], "a mention is shown by the person's name");
 
   const { id } = (await account.must("GET", "/v1/conversations")).items.find((one) => one.conversation === "#talk");
   await account.must("PUT", `/v1/me/preferences/notify:${id}`, { value: "all" });

@@ -13,7 +13,7 @@ export async function play(stage) {
   await catchesUp(ann, api, ben);
   await usesTheKeyboard(ann);
   await reacts(ann, ben);
-  await opensFiles(ann, ben);
+  await opensFiles(stage, ann, ben);
   await pastesALongText(ann, api);
   await losesItsNode(stage, ann);
 }
@@ -108,7 +108,7 @@ async function reacts(ann, ben) {
   assert.deepEqual(await ann.at("reaction").evaluateAll((all) => all.map(({ dataset }) => dataset.emoji)), ["👍", "🎉", "✅"]);
 }
 
-async function opensFiles(ann, ben) {
+async function opensFiles(stage, ann, ben) {
   const send = async (filename, filetype, bytes) => ben.send("#general", filename, { files: [await upload(ben, Buffer.from(bytes), { filename, filetype })] });
   await send("build.log", "application/octet-stream", `\u001b[31m<b>error</b>\u001b[0m\r\n${"next line\n".repeat(1_000)}`);
   await ann.at("file-excerpt").getByText("error").waitFor();
@@ -125,6 +125,13 @@ async function opensFiles(ann, ben) {
   }
   await inspect(ann, "files");
 
+  await send("streamed.mp4", "text/html", "<script>alert(1)</script>");
+  await ann.sent("streamed.mp4").getByTestId("play").click();
+  await ann.sent("streamed.mp4").getByText("This browser cannot play the file.").waitFor();
+
+  // A node without a seal key issues no tickets, so the page holds the file itself.
+  stage.mayBeRefused(409);
+  await ann.page.route("**/ticket", (route) => route.fulfill({ status: 409, json: { error: { code: "no_seal_key" } } }));
   // A page under another name gets an address whose type no browser runs as a document.
   await ann.page.evaluate(() => {
     const create = URL.createObjectURL;
@@ -138,7 +145,7 @@ async function opensFiles(ann, ben) {
     await ann.sent(name).getByTestId(testid).click();
     assert.equal(await eventually(`${name} is opened`, () => ann.page.evaluate(() => window.blobTypes.pop())), type);
   }
-  await ann.page.getByText("This browser cannot play the file.").waitFor();
+  await ann.sent("page.mp4").getByText("This browser cannot play the file.").waitFor();
 
   const gif = Buffer.concat([Buffer.from("R0lGODlhAQABAIAAAAAAAP///ywAAAAAAQABAAACAUwAOw==", "base64"), Buffer.alloc(70_000)]);
   await ann.at("attach-input").setInputFiles({ name: "large.gif", mimeType: "image/gif", buffer: gif });

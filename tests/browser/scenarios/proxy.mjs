@@ -21,13 +21,13 @@ export async function play(stage) {
     await ann.at("sign-password").fill(director.password);
     await ann.at("sign-invite").fill(director.ownerToken);
     await ann.at("sign-up").click();
-    await ann.at("banner").getByText("The reverse proxy in front of this node drops `Upgrade`").waitFor();
+    await ann.at("banner").getByText("The reverse proxy in front of this node drops “Upgrade”").waitFor();
     proxy.passes_upgrade = true;
     await ann.isConnected();
 
     proxy.passes_port = false;
     await ann.page.reload();
-    await ann.page.getByText("configure it to pass `Host` unchanged, including the port").waitFor();
+    await ann.page.getByText("configure it to pass “Host” unchanged, including the port").waitFor();
     proxy.passes_port = true;
     await ann.isIn("ann");
   } finally {

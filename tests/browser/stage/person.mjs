@@ -66,11 +66,11 @@ export class Person {
   }
 
   /** Holds a finger on an element until the action sheet opens. */
-  async longPress(locator) {
+  async longPress(locator, sheet = "action-sheet") {
     await locator.scrollIntoViewIfNeeded();
     const [{ x, y }, session] = [await locator.boundingBox(), await this.page.context().newCDPSession(this.page)];
     await session.send("Input.dispatchTouchEvent", { type: "touchStart", touchPoints: [{ x: x + 5, y: y + 10 }] });
-    await this.at("action-sheet").waitFor();
+    await this.at(sheet).waitFor();
     await session.send("Input.dispatchTouchEvent", { type: "touchEnd", touchPoints: [] });
   }
 
