@@ -1,4 +1,4 @@
-//! Browser scenarios for the outbox, touch screens, WebKit, and what a team uses in its first week.
+//! Browser scenarios for the outbox, touch screens, other browsers, and what a team uses in its first week.
 
 use serde_json::Value;
 use tests::{
