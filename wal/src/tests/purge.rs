@@ -1,6 +1,11 @@
 //! Purge tests. A checkpoint ends its segment, so whole segments can be dropped.
 
-use std::{fs, path::Path, thread};
+use std::{
+    fs,
+    path::Path,
+    thread,
+    time::{Duration, Instant},
+};
 
 use bytes::Bytes;
 use tempfile::tempdir;
@@ -234,8 +239,13 @@ fn a_writer_purges_between_its_batches() {
         assert_eq!(append.join().unwrap(), Some(800));
         read.join().unwrap();
     });
+    // The files are removed in the background, and a stop leaves the rest to the next start.
+    let deadline = Instant::now() + Duration::from_secs(30);
+    while files(dir.path()) >= before {
+        assert!(Instant::now() < deadline, "the purged segments were not removed");
+        thread::yield_now();
+    }
     writer.stop().unwrap();
-    assert!(files(dir.path()) < before);
     let (_, recovery) = reopen(dir.path(), &small());
     assert_eq!((recovery.base, recovery.last), ((450, 1), (800, 1)));
 }
