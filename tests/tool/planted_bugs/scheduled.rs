@@ -22,7 +22,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "scheduled-stale",
         removed: "the fold's check of a scheduled message's revision",
         caught: Seeds(300),
-        changes: &[("chat", "|| «item.revision != due.revision» ||", "false")],
+        changes: &[("chat", "|| «item.revision != revision» ||", "false")],
     },
     Mutant {
         trap: None,
