@@ -104,7 +104,8 @@ export class Place {
       this.held = null;
       this.put_at = -1;
     }
-    this.is_at_end = this.distance() < END_PX;
+    // The event of the page's own scroll may come after a keyboard has made the list shorter.
+    this.is_at_end = (this.is_at_end && this.put_at >= 0) || this.distance() < END_PX;
     onScroll();
   }
 }
