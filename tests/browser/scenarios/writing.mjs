@@ -107,7 +107,7 @@ async function mentions(stage, ann, cleo) {
   await ann.at("not-notified").getByText("3 people were not notified.").waitFor();
   await inspect(ann, "not-notified");
   await ann.at("add-mentioned").getByText("Add all").click();
-  await ann.at("not-notified").waitFor({ state: "detached" });
+  await eventually("all are added", async () => (await ann.at("not-notified").count()) === 0);
   assert.equal((await cleo.must("GET", "/v1/channels/talk")).members, 6);
 }
 
