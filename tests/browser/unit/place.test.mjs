@@ -1,3 +1,5 @@
+// Tests when a conversation stays at its end.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
