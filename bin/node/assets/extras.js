@@ -25,13 +25,19 @@ export function pinned(message, ids) {
   return is_pinned === Boolean(message.pinned) ? message : { ...message, pinned: is_pinned };
 }
 
-/** Whether a root already counts a reply. A replayed root has its current count. @param {any} root @param {any} reply */
+/**
+ * Whether a root already counts a reply. It counts those up to `last_reply_seq`. A replayed root has its current count,
+ * and may have only the time of its last reply, which other replies can share.
+ * @param {any} root
+ * @param {any} reply
+ */
 export function isCounted(root, reply) {
+  if (root.last_reply_seq !== undefined) return reply.seq <= root.last_reply_seq;
   return root.last_reply !== undefined && reply.time <= root.last_reply;
 }
 
 /** So many more answers stand under it. @param {any} message @param {number} by @param {any} [reply] the new one */
 export function answered(message, by, reply) {
-  const latest = reply?.author && { repliers: [...new Set([reply.author, ...(message.repliers ?? [])])].slice(0, REPLIERS_MAX), last_reply: reply.time };
+  const latest = reply?.author && { repliers: [...new Set([reply.author, ...(message.repliers ?? [])])].slice(0, REPLIERS_MAX), last_reply: reply.time, last_reply_seq: reply.seq };
   return { ...message, replies: Math.max(0, (message.replies ?? 0) + by), ...latest };
 }

@@ -281,6 +281,15 @@ export class Files {
     return this.app.api.call('GET', path, undefined, { is_file: true, try_ms: READ_TRY_MS });
   }
 
+  /**
+   * Downloads a file, and returns a blob URL that the caller must revoke. The URL has the page's origin.
+   * @param {string} id
+   * @param {string} type a media type that does not come from the sender
+   */
+  async blobUrl(id, type) {
+    return URL.createObjectURL(new Blob([await this.read(`/v1/files/${id}`)], { type }));
+  }
+
   /** An address for the small picture at this path. @param {string} path @returns {Promise<string>} */
   picture(path) {
     const known = this.held.get(path) ?? this.read(path).then((blob) => URL.createObjectURL(blob));

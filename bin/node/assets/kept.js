@@ -80,10 +80,22 @@ export class Kept {
     this.told({ key, value });
     this.app.tell();
     try {
-      await this.app.api.call('PUT', `/v1/me/preferences/${key}`, { value });
+      await this.send(key, value);
     } catch (error) {
       this.told({ key, value: before });
       this.app.toast(error);
     }
+  }
+
+  /** Like `set`, but shows the value only once it is stored, and throws on failure. @param {string} key @param {string} value */
+  async put(key, value) {
+    await this.send(key, value);
+    this.told({ key, value });
+    this.app.tell();
+  }
+
+  /** @param {string} key @param {string} value */
+  send(key, value) {
+    return this.app.api.call('PUT', `/v1/me/preferences/${key}`, { value });
   }
 }

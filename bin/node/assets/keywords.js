@@ -4,9 +4,10 @@ import { treeOf, visibleText } from './rich.js';
 import { classOf, foldCase, normalize } from './spelling.js';
 
 /** @typedef {import('./spelling.js').Range} Range */
+/** @typedef {{list: string, words: string[], literals: string[]}} Patterns */
 
-/** The patterns of the last list, which rarely changes. */
-let compiled = { list: '', words: /** @type {string[]} */ ([]), literals: /** @type {string[]} */ ([]) };
+/** The patterns of the user's keywords, which rarely change. */
+let cached = compile('');
 
 /**
  * Whether a message has a keyword, as it was typed or as it is shown.
@@ -25,7 +26,17 @@ export function hasKeyword(list, message) {
  */
 export function keywordRanges(list, text) {
   if (!list) return [];
-  const { words, literals } = compile(list);
+  if (cached.list !== list) cached = compile(list);
+  return patternRanges(cached, text);
+}
+
+/**
+ * Like `keywordRanges`, for a list that the caller has compiled.
+ * @param {Patterns} patterns
+ * @param {string} text
+ * @returns {Range[]}
+ */
+export function patternRanges({ words, literals }, text) {
   // Only a text with other letters than ASCII can have a second spelling.
   const spellings = (/^[\t-~]*$/.test(text) ? [false] : [false, true]).map((isSpelledOut) => normalize(text, isSpelledOut));
   const ranges = spellings.flatMap((spelling) => find(spelling, words, () => true));
@@ -37,10 +48,10 @@ export function keywordRanges(list, text) {
   return ranges.sort(([one], [other]) => one - other);
 }
 
-/** @param {string} list */
-function compile(list) {
-  if (compiled.list === list) return compiled;
-  compiled = { list, words: [], literals: [] };
+/** @param {string} list keywords with commas between them */
+export function compile(list) {
+  /** @type {Patterns} */
+  const compiled = { list, words: [], literals: [] };
   for (const keyword of list.split(',').filter(Boolean)) {
     if (ends(keyword).includes('separator')) compiled.literals.push(foldCase(keyword).text);
     else compiled.words.push(...new Set([false, true].flatMap((isSpelledOut) => wholeWords(normalize(keyword, isSpelledOut).text.trim()))));

@@ -45,11 +45,13 @@ export class Listing {
     this.timer = undefined;
     this.refreshed_at = performance.now();
     const asked = store.tick();
+    // Only the list of direct messages shows last messages. Their Markdown trees would enlarge every first load.
+    const format = app.route.view === 'dms' && app.api.is_rich ? '&format=rich' : '';
     try {
       const items = [];
       let after = '';
       do {
-        const page = await app.api.get(`/v1/conversations?limit=200${after}`, followedByEvents(app));
+        const page = await app.api.get(`/v1/conversations?limit=200${format}${after}`, followedByEvents(app));
         if (store !== app.store) return;
         for (const item of page.items) dropIfReplaced(app, item.conversation, item.id);
         items.push(...page.items);

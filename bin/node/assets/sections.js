@@ -47,7 +47,7 @@ export class Sections {
 
   /** @param {Section} section */
   save({ id, position, name }) {
-    return this.put(SECTION + id, `${position} ${wellFormed(name)}`);
+    return this.app.kept.put(SECTION + id, `${position} ${wellFormed(name)}`);
   }
 
   /** @param {string} id @param {-1 | 1} step */
@@ -62,12 +62,12 @@ export class Sections {
   /** Its conversations return to their usual places. @param {string} id */
   async remove(id) {
     const members = [...this.app.kept.items].filter(([key, value]) => key.startsWith(MEMBER) && value === id);
-    for (const key of [SECTION + id, ...members.map(([key]) => key)]) await this.put(key, '');
+    for (const key of [SECTION + id, ...members.map(([key]) => key)]) await this.app.kept.put(key, '');
   }
 
   /** @param {Conversation} conversation @param {string} section its id, or empty for the usual place */
   move({ id }, section) {
-    return this.put(MEMBER + id, section);
+    return this.app.kept.put(MEMBER + id, section);
   }
 
   /** An account has few preferences, so a conversation that the user has left gives up its own. @param {any} frame */
@@ -75,13 +75,5 @@ export class Sections {
     const { store, kept } = this.app;
     const left = type === 'member' && user === store.me?.name && change !== 'joined' && store.conversations.get(conversation);
     if (left && kept.items.has(MEMBER + left.id)) this.move(left, '').catch(() => {});
-  }
-
-  /** @param {string} key @param {string} value */
-  async put(key, value) {
-    const { api, kept } = this.app;
-    await api.call('PUT', `/v1/me/preferences/${key}`, { value });
-    kept.told({ key, value });
-    this.app.tell();
   }
 }

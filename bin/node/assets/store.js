@@ -31,6 +31,7 @@ const IN_FLIGHT_MAX = 32;
  * @property {string[]} [mentions] for whom it is, as far as nodes say so
  * @property {number} [thread] the place of what began the thread that it is an answer in
  * @property {number} [replies] so many answers stand in the thread that it began
+ * @property {number} [last_reply_seq] `replies` counts the replies up to this sequence number
  * @property {boolean} [pinned]
  * @property {boolean} [imported]
  * @property {any[]} [files]
@@ -210,7 +211,10 @@ export class Store {
   history(label, page, how, from) {
     const one = this.conversation(label);
     if (!continues(one, page.items, how, from)) return;
-    for (const item of page.items) this.adopt(item);
+    for (const item of page.items) {
+      this.adopt(item);
+      if (item.replies > 0) item.last_reply_seq ??= page.last_seq;
+    }
     if (how === 'fresh' || one.messages.length === 0) {
       one.messages = page.items.slice();
       one.begun.clear();

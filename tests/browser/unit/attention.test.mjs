@@ -44,6 +44,15 @@ test("replayed replies are not added to a root that counts them already", () => 
   assert.equal(store.find(LABEL, 2).replies, 4);
 });
 
+test("replies with an equal time are each counted once", () => {
+  const { time } = message(5);
+  for (const root of [message(1), message(1, { replies: 1, last_reply: time })]) {
+    const [store, before] = [storeWith([root], 4), root.replies ?? 0];
+    for (const seq of [5, 6, 6]) store.receive(frame(reply(seq, { time })));
+    assert.equal(store.find(LABEL, 1).replies, before + 2);
+  }
+});
+
 test("a missed message is noticed among thread-only replies", () => {
   const store = storeWith([message(1)], 4);
   store.receive(frame(reply(6)));

@@ -12,13 +12,14 @@ import { shortTime } from './thread_summary.js';
 
 /** Older conversations are found by search. */
 const ROWS_MAX = 200;
+const MAY_HAVE_MARKUP = /^\d|[^\p{L}\p{N} ,.?!]/u;
 
 export class DirectView {
   /** @param {import('../app.js').App} app */
   constructor(app) {
     this.app = app;
-    /** The Markdown trees of the last messages, by text. @type {Map<string, import('../rich.js').RichNode[]> | null} */
-    this.parsed = null;
+    /** Whether the last messages were checked for missing Markdown trees since the view was opened. */
+    this.isChecked = false;
     this.list = h('ul', { class: 'direct-list' });
     this.note = h('p', { class: 'empty muted' });
     const write = iconButton('plus', t('side.write'), { 'data-testid': 'new-direct', onclick: () => openFinder(app, '@') });
@@ -32,32 +33,28 @@ export class DirectView {
 
   update() {
     const { app } = this;
-    if (!this.parsed && app.listing.is_loaded) this.loadParsed();
-    const rows = app.store.list().filter(isDirect).slice(0, ROWS_MAX).map((conversation) => this.describe(conversation));
+    const conversations = app.store.list().filter(isDirect).slice(0, ROWS_MAX);
+    if (!this.isChecked && app.listing.is_loaded) {
+      this.isChecked = true;
+      // The list has trees only if it was loaded while this view was open. Until then, texts are shown as typed.
+      if (conversations.some(({ last }) => last?.text && !last.rich && MAY_HAVE_MARKUP.test(last.text))) app.listing.refreshIn(0);
+    }
+    const rows = conversations.map((conversation) => this.describe(conversation));
     show(this.note, rows.length === 0);
     say(this.note, t(app.listing.is_loaded ? 'nav.dms.none' : 'loading'));
     reconcile(this.list, rows, (row) => JSON.stringify(row), row, () => {});
-  }
-
-  /** The list of conversations is loaded without Markdown, to keep the first load small. Until this ends, texts are shown as typed. */
-  async loadParsed() {
-    const { app } = this;
-    const parsed = (this.parsed = new Map());
-    const page = await app.api.get('/v1/conversations?limit=200&format=rich').catch(() => null);
-    for (const { last } of page?.items ?? []) if (last?.rich) parsed.set(last.text, last.rich);
-    app.tell();
   }
 
   /** @param {import('../conversation.js').Conversation} conversation */
   describe({ label, people, unread, last }) {
     const called = (/** @type {string} */ name) => this.app.people.called(name);
     const author = last?.author === this.app.store.me?.name ? t('you') : people.length > 0 && last?.author && called(last.author);
-    const text = last?.deleted ? t('message.deleted') : last ? [author, inLine({ rich: this.parsed?.get(last.text ?? ''), ...last }, called)].filter(Boolean).join(': ') : '';
+    const text = last?.deleted ? t('message.deleted') : last ? [author, inLine(last, called)].filter(Boolean).join(': ') : '';
     return { label, name: this.app.called(label), isGroup: people.length > 0, unread, text, time: last?.time ? shortTime(last.time) : '' };
   }
 
   hidden() {
-    this.parsed = null;
+    this.isChecked = false;
     reconcile(this.list, [], String, row, () => {});
   }
 

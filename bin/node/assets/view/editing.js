@@ -1,7 +1,7 @@
 // Help with Markdown in the message box: pasting rich text and links, and continuing lists.
 
 import { linkTo, markdownOf } from '../pasted_html.js';
-import { isInCode, put } from './field.js';
+import { isInAnyCode, isInCode, lineBefore, put } from './field.js';
 
 /** The indentation and quote signs, the bullet or number, and a task's box. */
 const LIST_ITEM = /^([ >]*)(?:([-*])|(\d{1,8})([.)])) +(\[[ xX]\] )?/;
@@ -14,8 +14,7 @@ const LIST_ITEM = /^([ >]*)(?:([-*])|(\d{1,8})([.)])) +(\[[ xX]\] )?/;
  */
 export function pasteFormatted(input, event) {
   const { value, selectionStart: start, selectionEnd: end } = input;
-  const isInInlineCode = lineBefore(input).split('`').length % 2 === 0;
-  if (!event.clipboardData || isInCode(input) || isInInlineCode) return null;
+  if (!event.clipboardData || isInAnyCode(input)) return null;
   const selected = value.slice(start, end);
   const [, before, words, after] = /^( *)(\S(?:.*\S)?)( *)$/.exec(selected) ?? [];
   // A URL that is pasted over another one, or over a link's address, replaces it.
@@ -42,10 +41,4 @@ export function continueList(input, event) {
   event.preventDefault();
   if (line === marker && /^(\n|$)/.test(value.slice(end))) put(input, start - line.length, end, '');
   else put(input, start, end, `\n${indent}${bullet ?? `${Number(number) + 1}${dot}`} ${task ? '[ ] ' : ''}`);
-}
-
-/** @param {HTMLTextAreaElement} input */
-function lineBefore({ value, selectionStart }) {
-  const before = value.slice(0, selectionStart);
-  return before.slice(before.lastIndexOf('\n') + 1);
 }

@@ -47,3 +47,14 @@ export function codify(input) {
 export function isInCode({ value, selectionStart }) {
   return value.slice(0, selectionStart).split('```').length % 2 === 0;
 }
+
+/** Whether the caret is in a code block or in inline code. @param {HTMLTextAreaElement} input */
+export function isInAnyCode(input) {
+  return isInCode(input) || lineBefore(input).split('`').length % 2 === 0;
+}
+
+/** The caret's line, up to the caret. @param {HTMLTextAreaElement} input */
+export function lineBefore({ value, selectionStart }) {
+  const before = value.slice(0, selectionStart);
+  return before.slice(before.lastIndexOf('\n') + 1);
+}

@@ -11,7 +11,7 @@ import { avatar } from './avatar.js';
 import { tagIfBot } from './bot_tag.js';
 import { BUILT_IN } from './built_in_commands.js';
 import { ownEmoji, teamEmoji } from './faces.js';
-import { isInCode, put } from './field.js';
+import { isInAnyCode, lineBefore, put } from './field.js';
 
 const LIMIT = 8;
 const BEGUN = /(?:^|[^a-z0-9.+/@:#&=[-]|.(?=[\uff20\uff03])|@[\w.-]+[+/&](?=@))([@:#\uff20\uff03])([\p{L}\p{M}\p{N}_.+-]*)$/iu;
@@ -50,10 +50,8 @@ export class Hints {
   /** Something was typed. */
   typed() {
     const { value, selectionStart: caret, selectionEnd } = this.input;
-    const line = value.slice(value.lastIndexOf('\n', caret - 1) + 1, caret);
-    // In code everything is what it is.
-    const is_code = (line.split('`').length - 1) % 2 === 1 || isInCode(this.input);
-    const [, sign, word = ''] = (caret === selectionEnd && !is_code && (BEGUN.exec(line) ?? this.begunName(line))) || [];
+    const line = lineBefore(this.input);
+    const [, sign, word = ''] = (caret === selectionEnd && !isInAnyCode(this.input) && (BEGUN.exec(line) ?? this.begunName(line))) || [];
     // An input method writes full-width signs and letters.
     const [kind, begun] = [sign?.normalize('NFKC'), word.normalize('NFKC')];
     this.length = word.length + 1;

@@ -1,7 +1,7 @@
 // Highlights keywords and mentions in text that is already rendered.
 
 import { h } from '../dom.js';
-import { keywordRanges } from '../keywords.js';
+import { compile, keywordRanges, patternRanges } from '../keywords.js';
 import { inLine } from '../rich.js';
 import { visible } from '../text.js';
 
@@ -33,7 +33,7 @@ export function gist(app, message) {
   const element = h('span', { class: 'gist', dir: 'auto' }, visible(inLine(message, (name) => app.people.called(name))));
   if (app.store.isCall(message)) {
     const names = [app.people.called(app.store.me?.name ?? ''), ...(message.groups ?? []), ...(message.mentions.includes('all') ? ['all', 'channel', 'everyone'] : [])];
-    mark(element, (text) => keywordRanges(names.map((name) => `@${visible(name)}`).join(), text), { class: 'mention', 'data-testid': 'mention' });
+    mark(element, (text) => patternRanges(compile(names.map((name) => `@${visible(name)}`).join()), text), { class: 'mention', 'data-testid': 'mention' });
   }
   return markKeywords(element, keywordsFor(app, message));
 }

@@ -76,7 +76,7 @@ async function openPdf(file, app) {
     if (!tab) return await app.files.save(file);
     tab.opener = null;
     tab.document.body.append(t('loading'));
-    const url = URL.createObjectURL(new Blob([await app.files.read(`/v1/files/${file.id}`)], { type: PDF }));
+    const url = await app.files.blobUrl(file.id, PDF);
     tab.location.replace(url);
     setTimeout(() => URL.revokeObjectURL(url), PDF_LIFETIME_MS);
   } catch (error) {

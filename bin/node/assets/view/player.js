@@ -37,8 +37,7 @@ export function player(file, app, type, whenVisible) {
     media.play().catch(() => {});
     button.disabled = true;
     say(label, t('loading'));
-    const download = async () => URL.createObjectURL(new Blob([await app.files.read(`/v1/files/${file.id}`)], { type }));
-    const src = await streamUrl(app.api, file, 0).then((url) => url ?? download()).catch((error) => app.toast(error));
+    const src = await streamUrl(app.api, file, 0).then((url) => url ?? app.files.blobUrl(file.id, type)).catch((error) => app.toast(error));
     button.disabled = false;
     say(label, t('file.play'));
     if (!src) return;
