@@ -45,6 +45,8 @@ pub enum Role {
     Admin,
     /// Has every permission. Registering with the owner's token gives this role.
     Owner,
+    /// Sees only their own conversations, and the people in them.
+    Guest,
 }
 
 impl Role {
@@ -55,12 +57,14 @@ impl Role {
             Self::Member => "member",
             Self::Admin => "admin",
             Self::Owner => "owner",
+            Self::Guest => "guest",
         }
     }
 
     /// The gaps are reserved for future roles.
     const fn rank(self) -> u8 {
         match self {
+            Self::Guest => 10,
             Self::Member => 20,
             Self::Admin => 40,
             Self::Owner => 60,
@@ -140,6 +144,8 @@ pub(crate) struct Accounts {
     names_by_ordinal: Map<u32, Name>,
     /// Owners that are neither deleted nor suspended.
     owners: u64,
+    /// Guests that are not deleted. Reads check this small set, so a team without guests pays almost nothing.
+    guests: Map<AccountId, ()>,
 }
 
 impl Accounts {
@@ -189,6 +195,10 @@ impl Accounts {
         &self.by_name
     }
 
+    pub(crate) const fn guests(&self) -> &Map<AccountId, ()> {
+        &self.guests
+    }
+
     /// The ordinal for the next account, or `None` at the account limit.
     pub(crate) fn next_ordinal(&self) -> Option<u32> {
         ordinal_after(self.by_ordinal.len())
@@ -203,7 +213,7 @@ impl Accounts {
         self.owners == 1 && self.get(id).is_some_and(Account::is_acting_owner)
     }
 
-    /// Changes an account's role or suspension, keeping the owner count correct.
+    /// Changes an account's role or suspension, keeping the owner count and the set of guests correct.
     pub(crate) fn update_role_or_suspension(
         &mut self,
         id: AccountId,
@@ -213,6 +223,11 @@ impl Accounts {
             let before = account.is_acting_owner();
             change(account);
             let after = account.is_acting_owner();
+            if account.role == Role::Guest && !account.deleted {
+                self.guests.insert(id, ());
+            } else {
+                self.guests.remove(&id);
+            }
             self.owners = self.owners + u64::from(after) - u64::from(before);
         }
     }
@@ -223,6 +238,7 @@ impl Accounts {
         assert!(!account.deleted, "an account is deleted once");
         self.owners -= u64::from(account.is_acting_owner());
         self.names_by_ordinal.remove(&account.ordinal);
+        self.guests.remove(&id);
         let left = Account {
             password_generation: account.password_generation.wrapping_add(1),
             requests: core::mem::take(&mut account.requests),
@@ -252,6 +268,9 @@ impl Accounts {
         let name = Name::new(&account.name);
         if !account.deleted {
             self.names_by_ordinal.insert(account.ordinal, name);
+            if account.role == Role::Guest {
+                self.guests.insert(id, ());
+            }
         }
         let same_name = self.by_name.insert(name, id);
         assert!(same_name.is_none(), "usernames are unique");

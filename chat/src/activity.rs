@@ -65,7 +65,7 @@ impl State {
         value.and_then(|index| index.parse().ok()).unwrap_or(0)
     }
 
-    fn mention_before(
+    pub(crate) fn mention_before(
         &self,
         account: AccountId,
         id: ConversationId,
@@ -80,7 +80,7 @@ impl State {
             .find(|message| message.body.is_some() && message.author != account)
     }
 
-    fn is_unread(&self, account: AccountId, message: &MessageMeta) -> bool {
+    pub(crate) fn is_unread(&self, account: AccountId, message: &MessageMeta) -> bool {
         let MessageMeta { conversation: id, seq, .. } = *message;
         let conversation = self.conversation_known(id);
         let threads = &conversation.annotations.threads;

@@ -1,7 +1,7 @@
 //! Applies one log entry to the state.
 //!
 //! Every command passes the same checks, in this order: its token's scope, its request id (a retry gets the remembered
-//! outcome and has no effect), its session, then its own rules. A command changes the state only after passing all of
+//! outcome and has no effect), its session, the limits of guests, then its own rules. A command changes the state only after passing all of
 //! them, so a rejection changes nothing but the remembered requests, the token's last use, and the count
 //! of wrong second-factor codes.
 
@@ -125,7 +125,11 @@ impl State {
             }
             Some(Credential::Login | Credential::SlashCommand) => {}
         }
-        let executed = self.apply_action(entry, account, session, action);
+        let executed = if self.is_guest(account) && !action.is_open_to_guests() {
+            Err(Rejection::NotForGuests)
+        } else {
+            self.apply_action(entry, account, session, action)
+        };
         if is_remembered && executed != Err(Rejection::OutOfOrder) {
             let result = executed.map(|(response, _)| response);
             self.remember(account, request, body_hash, result);

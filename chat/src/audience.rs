@@ -38,10 +38,9 @@ impl State {
             Audience::Members(id) => self.is_member(account, id),
             Audience::Readers(id, seq) => self.can_read(account, id, seq),
             Audience::MembersAnd(id, also) => also == account || self.is_member(account, id),
-            Audience::Viewers(id) => {
-                self.conversations.get(&id).is_some_and(|channel| channel.is_visible_to(account))
-            }
+            Audience::Viewers(id) => self.reads(account, id),
             Audience::FormerMembers(index) => self.was_member_at_deletion(account, index),
+            Audience::Everyone if self.is_guest(account) => self.guest_sees(account, event),
             Audience::Everyone => {
                 self.accounts.get(account).is_some_and(|account| !account.deleted)
             }
@@ -121,11 +120,15 @@ impl State {
             ) => AffectedAccounts::Everyone,
             (None, Body::VerifiedSignIn(sign_in)) => match &sign_in.first {
                 FirstFactor::Login(login) => AffectedAccounts::Only([login.account; 2]),
-                FirstFactor::Sso(login) if login.link.is_none() => {
+                FirstFactor::Sso(login) | FirstFactor::RecheckedSso(login, _)
+                    if login.link.is_none() =>
+                {
                     let account = self.sso_account(&login.identity, None, 0);
                     account.map_or(AffectedAccounts::Nobody, |it| AffectedAccounts::Only([it; 2]))
                 }
-                FirstFactor::Reset(_) | FirstFactor::Sso(_) => AffectedAccounts::Everyone,
+                FirstFactor::Reset(_) | FirstFactor::Sso(_) | FirstFactor::RecheckedSso(..) => {
+                    AffectedAccounts::Everyone
+                }
             },
             (None, Body::DeviceSignIn(DeviceSignIn { sign_in, .. })) => match sign_in {
                 SignIn::Register(_) => AffectedAccounts::Nobody,

@@ -207,6 +207,18 @@ pub enum AuditAction {
         /// True if it took effect early, false if it was undone.
         discarded: bool,
     },
+    /// The end of a guest's access was set or removed.
+    GuestEndSet {
+        /// The guest.
+        account: AccountId,
+        /// The time, in microseconds since 1970.
+        until_us: Option<u64>,
+    },
+    /// The single sign-on provider refused an account at a recheck.
+    SsoRefused {
+        /// The account.
+        account: AccountId,
+    },
 }
 
 /// A change to an import. New variants are appended.
@@ -269,6 +281,8 @@ impl AuditAction {
         match self {
             Self::RoleSet { account, .. }
             | Self::Suspended { account, .. }
+            | Self::GuestEndSet { account, .. }
+            | Self::SsoRefused { account }
             | Self::ResetOpened { account }
             | Self::ResetRevoked { account }
             | Self::SecondFactorRemoved { account }

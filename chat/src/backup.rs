@@ -7,7 +7,7 @@ impl State {
     /// that a restore cannot revive one that has since ended.
     ///
     /// Incoming webhooks stay, or alerts would stop just after a disaster. Outgoing webhooks are paused, or a
-    /// rehearsal would call production systems.
+    /// rehearsal would call production systems. For the same reason, e-mail is paused and refresh tokens are removed.
     #[must_use]
     pub fn without_sessions(mut self) -> Self {
         let Self {
@@ -20,6 +20,9 @@ impl State {
             api_tokens,
             scheduled,
             undo,
+            identities,
+            // Its links are removed below.
+            email: _,
             // Paused below. Their cursors stay, so that delivery can resume.
             webhooks: _,
             delivery_cursors: _,
@@ -27,7 +30,6 @@ impl State {
             owner_token: _,
             invites: _,
             second_factors: _,
-            identities: _,
             bots: _,
             slash_commands: _,
             // Content, settings and bookkeeping, which grant no access and start no work.
@@ -60,6 +62,7 @@ impl State {
             notices: _,
             user_groups: _,
             pauses: _,
+            guest_ends: _,
         } = &mut self;
         *tokens = Map::new();
         accounts.end_sessions();
@@ -70,6 +73,8 @@ impl State {
         api_tokens.retain_hooks();
         scheduled.mark_restored();
         undo.mark_restored();
+        identities.remove_refresh_tokens(|_| true);
+        self.pause_email();
         self.pause_all_webhooks();
         self
     }

@@ -225,11 +225,7 @@ impl State {
         name: &str,
     ) -> Result<ConversationId, Rejection> {
         let id = self.channels.get(name.as_bytes()).copied().ok_or(Rejection::NoSuchChannel)?;
-        if self.conversation_known(id).is_visible_to(reader) {
-            Ok(id)
-        } else {
-            Err(Rejection::NoSuchChannel)
-        }
+        if self.reads(reader, id) { Ok(id) } else { Err(Rejection::NoSuchChannel) }
     }
 
     /// All channels by name, followed by those in their undo period.

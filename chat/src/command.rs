@@ -147,7 +147,7 @@ impl Body {
             Self::VerifiedSignIn(sign_in) => match &sign_in.first {
                 FirstFactor::Login(Login { account, .. })
                 | FirstFactor::Reset(Reset { account, .. }) => Some(*account),
-                FirstFactor::Sso(_) => None,
+                FirstFactor::Sso(_) | FirstFactor::RecheckedSso(..) => None,
             },
             Self::Import(step) | Self::SourcedImport(step, _) => Some(step.account),
             Self::Register(_)
@@ -223,6 +223,9 @@ impl Command {
             Body::Reset(_) | Body::Tick(_) => limits::TEAM_LEVEL,
             Body::FileChunk(_) | Body::FileTick(_) => limits::FILES_LEVEL,
             Body::DeviceSignIn(_) => limits::FOLLOW_LEVEL,
+            Body::VerifiedSignIn(it) if matches!(it.first, FirstFactor::RecheckedSso(..)) => {
+                limits::PEOPLE_LEVEL
+            }
             Body::VerifiedSignIn(_) => limits::SIGN_IN_LEVEL,
             Body::Import(_) => limits::IMPORT_LEVEL,
             Body::SourcedImport(..) => limits::SOURCES_LEVEL,

@@ -263,15 +263,6 @@ impl Conversation {
     pub(crate) fn activity(&self, member: &Member) -> u64 {
         self.posts.last_index().max(member.joined)
     }
-
-    /// Whether the account is a member, or the conversation is a public channel.
-    pub(crate) fn is_visible_to(&self, account: AccountId) -> bool {
-        let is_public = match &self.kind {
-            Kind::Channel(channel) => !channel.private,
-            Kind::Direct(..) => false,
-        };
-        is_public || self.members.contains_key(&account)
-    }
 }
 
 impl State {
@@ -320,7 +311,7 @@ impl State {
     ) -> Result<Option<ConversationId>, Rejection> {
         match to {
             Target::User(name) => {
-                let other = self.accounts.id_of(name).ok_or(Rejection::NoSuchUser)?;
+                let other = self.known_user(reader, name)?;
                 // Messages to oneself were introduced at this level.
                 if other == reader && self.level < TEAM_LEVEL {
                     return Err(Rejection::ToSelf);
@@ -387,7 +378,7 @@ impl State {
         reader: AccountId,
         id: ConversationId,
     ) -> Result<&Conversation, Rejection> {
-        let conversation = self.conversations.get(&id).filter(|it| it.is_visible_to(reader));
+        let conversation = self.conversations.get(&id).filter(|it| self.is_visible(it, reader));
         conversation.map(|it| &**it).ok_or(Rejection::NoSuchChannel)
     }
 
@@ -400,7 +391,7 @@ impl State {
         let conversation = self.conversations.get(&id).ok_or(Rejection::NoSuchChannel)?;
         if conversation.members.contains_key(&reader) {
             Ok(conversation)
-        } else if conversation.is_visible_to(reader) {
+        } else if self.is_visible(conversation, reader) {
             Err(Rejection::NotAMember)
         } else {
             Err(Rejection::NoSuchChannel)

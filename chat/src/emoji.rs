@@ -38,7 +38,7 @@ pub struct EmojiView {
     pub name: String,
     /// The image.
     pub file: FileId,
-    /// The name of the user who added it.
+    /// The name of the user who added it; empty if the reader may not know of them.
     pub by: String,
 }
 
@@ -124,18 +124,18 @@ impl State {
 
     /// All custom emoji, sorted by name.
     #[must_use]
-    pub fn emoji(&self) -> Vec<EmojiView> {
-        self.images.all_emoji().map(|(name, emoji)| self.emoji_view(name, &emoji)).collect()
+    pub fn emoji(&self, reader: AccountId) -> Vec<EmojiView> {
+        self.images.all_emoji().map(|(name, emoji)| self.emoji_view(reader, name, &emoji)).collect()
     }
 
     /// The custom emoji with this name.
     #[must_use]
-    pub fn emoji_named(&self, name: &str) -> Option<EmojiView> {
-        self.images.emoji(name).map(|emoji| self.emoji_view(name, emoji))
+    pub fn emoji_named(&self, reader: AccountId, name: &str) -> Option<EmojiView> {
+        self.images.emoji(name).map(|emoji| self.emoji_view(reader, name, emoji))
     }
 
-    fn emoji_view(&self, name: &str, emoji: &Emoji) -> EmojiView {
-        let by = self.name(emoji.by).unwrap_or_default();
+    fn emoji_view(&self, reader: AccountId, name: &str, emoji: &Emoji) -> EmojiView {
+        let by = self.name(emoji.by).filter(|_| self.knows(reader, emoji.by)).unwrap_or_default();
         EmojiView { name: name.into(), file: emoji.image.file, by }
     }
 }

@@ -149,10 +149,13 @@ impl State {
         let is_public = matches!(&conversation.kind, Kind::Channel(channel) if !channel.private);
         let is_member = conversation.members.contains_key(&filter.by);
         let (is_included, omits_hidden) = match filter.scope {
-            ExportScope::Personal => {
-                (is_member || (is_public && exporter.wrote.contains_key(&id)), true)
-            }
-            ExportScope::Team => (is_member || is_public, !is_public),
+            ExportScope::Personal => (
+                is_member
+                    || (self.is_visible(conversation, filter.by)
+                        && exporter.wrote.contains_key(&id)),
+                true,
+            ),
+            ExportScope::Team => (self.is_visible(conversation, filter.by), !is_public),
             ExportScope::Everything => (true, false),
         };
         let only_by =

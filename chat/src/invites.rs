@@ -10,12 +10,14 @@ use crate::{
     apply::{Entry, ExecResult},
     audit::AuditAction,
     checkpoint::section::{Section, all, item},
+    guests::GuestTerms,
     id::{AccountId, ConversationId, InviteId, TokenHash},
     limits::{self, CONVERSATIONS_PER_ACCOUNT_MAX, INVITE_USES_MAX, shrinkable},
     outcome::{Change, CommandResponse, Event},
     permissions::Permission,
     persistent_map::Map,
     rejection::Rejection,
+    scheduled::check_time,
     state::State,
 };
 
@@ -36,6 +38,9 @@ pub(crate) struct Invite {
     pub(crate) uses: u32,
     pub(crate) used: u32,
     pub(crate) channels: Vec<ConversationId>,
+    /// Set if it creates guests. Stored in its own checkpoint section.
+    #[serde(skip)]
+    pub(crate) guest: Option<GuestTerms>,
 }
 
 impl Invite {
@@ -50,6 +55,7 @@ pub(crate) struct InviteTerms<'a> {
     pub(crate) uses: u32,
     pub(crate) lifetime_us: u64,
     pub(crate) channels: &'a [String],
+    pub(crate) guest: Option<GuestTerms>,
 }
 
 /// An invite that can still be used.
@@ -67,6 +73,8 @@ pub struct InviteView {
     pub used: u32,
     /// The invite's channels that the reader can see, without `#`.
     pub channels: Vec<String>,
+    /// Set if it creates guests.
+    pub guest: Option<GuestTerms>,
 }
 
 impl State {
@@ -75,12 +83,20 @@ impl State {
         entry: Entry,
         by: AccountId,
         token: TokenHash,
-        InviteTerms { uses, lifetime_us, channels }: InviteTerms<'_>,
+        InviteTerms { uses, lifetime_us, channels, guest }: InviteTerms<'_>,
     ) -> ExecResult {
         self.check_permission(by, Permission::Invite)?;
         limits::invite(uses, lifetime_us)?;
         if channels.len() > INVITE_CHANNELS_MAX {
             return Err(Rejection::InviteInvalid);
+        }
+        let until_us =
+            guest.and_then(|it| it.until_us).map(|it| check_time(entry, it)).transpose()?;
+        if guest.is_some() {
+            self.check_may_have_guests()?;
+            if channels.is_empty() {
+                return Err(Rejection::GuestInviteInvalid);
+            }
         }
         if self.invites.contains_key(&token) {
             return Err(Rejection::Malformed);
@@ -92,8 +108,11 @@ impl State {
             return Err(Rejection::TooManyInvites);
         }
         self.check_invite_quota(by)?;
-        let (id, expires_us) = (InviteId(entry.index), entry.time_us + lifetime_us);
-        let invite = Invite { id, by, expires_us, uses, used: 0, channels };
+        let (id, expires_us) = (
+            InviteId(entry.index),
+            (entry.time_us + lifetime_us).min(until_us.unwrap_or(u64::MAX)),
+        );
+        let invite = Invite { id, by, expires_us, uses, used: 0, channels, guest };
         self.invites.insert(token, invite);
         self.audit(entry, by, AuditAction::InviteMade { invite: id });
         Ok((CommandResponse::InviteMade { invite: id, expires_us }, None))
@@ -108,17 +127,23 @@ impl State {
         token: &TokenHash,
     ) -> ExecResult {
         if self.owner_token == Some(*token) {
+            if self.is_guest(account) {
+                return Err(Rejection::InviteForMembers);
+            }
             self.check_has_password(account)?;
             return Ok(self.claim_ownership(entry, account));
         }
         let invite = self.open_invite(token, entry.time_us).filter(|it| self.can_invite(it.by));
         let invite = invite.ok_or(Rejection::InviteUnknown)?;
+        if self.is_guest(account) && invite.guest.is_none() {
+            return Err(Rejection::InviteForMembers);
+        }
         let mut channels = invite.channels.clone();
         channels.sort_unstable();
         channels.dedup();
         channels.retain(|id| {
             let channel = self.conversation_known(*id);
-            channel.is_visible_to(invite.by)
+            self.is_visible(channel, invite.by)
                 && channel.has_capacity()
                 && !self.is_member(account, *id)
         });
@@ -134,7 +159,7 @@ impl State {
             self.add_member(entry, account, id);
             self.record_join(id, account, account);
         }
-        if let Some(invite) = self.invites.get_mut(token) {
+        if let Some(invite) = self.invites.get_mut(&self.invite_key(token)) {
             invite.used += 1;
         }
         let event = Event::InviteAccepted { index: entry.index, account };
@@ -145,7 +170,12 @@ impl State {
     #[must_use]
     pub fn joined_invite_channels(&self, account: AccountId, token: &TokenHash) -> Vec<String> {
         let mut labels = Vec::new();
-        for &id in self.invites.get(token).into_iter().flat_map(|invite| &invite.channels) {
+        for &id in self
+            .invites
+            .get(&self.invite_key(token))
+            .into_iter()
+            .flat_map(|invite| &invite.channels)
+        {
             let label = self.label(account, id).filter(|_| self.is_member(account, id));
             labels.extend(label.filter(|label| !labels.contains(label)));
         }
@@ -163,11 +193,15 @@ impl State {
         })
     }
 
-    /// The creator of an invite that can still be used.
+    /// The creator and the guest terms of an invite that can still be used.
     #[must_use]
-    pub fn inviter(&self, token: &TokenHash, now_us: u64) -> Option<AccountId> {
+    pub fn inviter(
+        &self,
+        token: &TokenHash,
+        now_us: u64,
+    ) -> Option<(AccountId, Option<GuestTerms>)> {
         let invite = self.open_invite(token, now_us.max(self.time_us()))?;
-        self.can_invite(invite.by).then_some(invite.by)
+        self.can_invite(invite.by).then_some((invite.by, invite.guest))
     }
 
     /// Gives an invite the token of a retry.
@@ -201,12 +235,14 @@ impl State {
 
     /// Whether the account is active and has the permission to invite.
     pub(crate) fn can_invite(&self, account: AccountId) -> bool {
-        self.is_active(account) && self.check_permission(account, Permission::Invite).is_ok()
+        self.is_active(account)
+            && self.check_not_refused(account).is_ok()
+            && self.check_permission(account, Permission::Invite).is_ok()
     }
 
     /// The invite that this token is for, if it can still be used.
     pub(crate) fn open_invite(&self, token: &TokenHash, time_us: u64) -> Option<&Invite> {
-        self.invites.get(token).filter(|invite| invite.is_open(time_us))
+        self.invites.get(&self.invite_key(token)).filter(|invite| invite.is_open(time_us))
     }
 
     fn token_of_invite(&self, id: InviteId) -> Option<TokenHash> {
@@ -260,6 +296,7 @@ impl State {
                 expires_us: invite.expires_us,
                 uses: invite.uses,
                 used: invite.used,
+                guest: invite.guest,
                 channels: self.visible_channel_names(reader.unwrap_or(invite.by), &invite.channels),
             })
             .collect();
@@ -268,7 +305,7 @@ impl State {
     }
 
     fn visible_channel_names(&self, reader: AccountId, ids: &[ConversationId]) -> Vec<String> {
-        let seen = ids.iter().filter(|id| self.conversation_known(**id).is_visible_to(reader));
+        let seen = ids.iter().filter(|id| self.reads(reader, **id));
         seen.filter_map(|id| self.channel_name(*id)).collect()
     }
 }

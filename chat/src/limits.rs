@@ -163,6 +163,8 @@ pub const SCHEDULE_LEVEL: u16 = 14;
 pub const SAFEGUARDS_LEVEL: u16 = 15;
 /// The feature level that raises the file limits, and stores files apart from messages.
 pub const STORAGE_LEVEL: u16 = 15;
+/// The feature level of guests, e-mail, and rechecks at the single sign-on provider.
+pub const PEOPLE_LEVEL: u16 = 15;
 /// The newest feature level, and so the one that a node of this build understands.
 pub const NEWEST_LEVEL: u16 = SAFEGUARDS_LEVEL;
 

@@ -51,7 +51,7 @@ impl State {
         account: AccountId,
         select: impl Fn(AccountId) -> bool,
     ) -> bool {
-        let counts = |id: &AccountId| !self.bots.contains_key(id) && select(*id);
+        let counts = |id: &AccountId| self.can_moderate(*id) && select(*id);
         let Some(own) = conversation.members.get(&account) else { return false };
         let mut members = conversation.members.iter();
         counts(&account)
@@ -59,14 +59,18 @@ impl State {
                 .any(|(id, member)| (member.joined, *id) < (own.joined, account) && counts(id))
     }
 
-    /// The selected member who joined first. Bots do not count, because they cannot moderate.
+    fn can_moderate(&self, account: AccountId) -> bool {
+        !self.bots.contains_key(&account) && !self.is_guest(account)
+    }
+
+    /// The selected member who joined first, of those who can moderate.
     fn longest_standing(
         &self,
         conversation: &Conversation,
         select: impl Fn(AccountId) -> bool,
     ) -> Option<AccountId> {
         let members = conversation.members.iter().map(|(id, member)| (member.joined, *id));
-        let people = members.filter(|(_, id)| !self.bots.contains_key(id) && select(*id));
+        let people = members.filter(|(_, id)| self.can_moderate(*id) && select(*id));
         people.min().map(|(_, id)| id)
     }
 
@@ -99,6 +103,9 @@ impl State {
         self.check_channel_permission(by, ChannelPermission::ManageModerators, id)?;
         let account = self.existing_user(user)?;
         self.check_not_bot(account)?;
+        if self.is_guest(account) {
+            return Err(Rejection::GuestAccount);
+        }
         let conversation = self.conversation_known(id);
         if !conversation.members.contains_key(&account) {
             return Err(Rejection::NotAMember);
@@ -218,7 +225,10 @@ pub(crate) const MODERATORS: Section = Section {
     },
     load: |state, bytes| {
         let (id, account) = item::<(ConversationId, AccountId)>(bytes)?;
-        (state.channel_at(id).is_some() && state.is_member(account, id)).then_some(())?;
+        (state.channel_at(id).is_some()
+            && state.is_member(account, id)
+            && !state.is_guest(account))
+        .then_some(())?;
         state.channel_known_mut(id)?.moderators.push(account, ()).ok()
     },
 };

@@ -192,6 +192,9 @@ impl State {
         let notices = entries_of(&self.notices.in_channels, self.visible_channel(reader, channel)?);
         let views = notices.filter_map(|(_, notice)| {
             let Notice { after_seq, time_us, by, kind } = notice.clone();
+            // An admin can change a channel without being in it.
+            (matches!(kind, NoticeKind::Joined | NoticeKind::Left) || self.knows(reader, by))
+                .then_some(())?;
             let user = if let NoticeKind::Added(user) | NoticeKind::Removed(user) = kind {
                 self.author_name(user)
             } else {

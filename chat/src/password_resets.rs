@@ -99,7 +99,7 @@ impl State {
         check: Option<CodeCheck>,
     ) -> Applied {
         let Reset { account, link, password_hash, token_hash } = reset;
-        let known = self.find_link(link).filter(|link| link.account == *account).copied();
+        let known = self.find_link(link).filter(|link| link.account == *account);
         let Some(known) = known else { return Applied::rejected(Rejection::ResetUnknown) };
         let body_hash = hash::continued(hash::START, &(Tag::Reset, link, password_hash));
         match self.account_known(*account).requests.admit(request, body_hash, entry) {
@@ -121,7 +121,7 @@ impl State {
                 if let Err(rejection) = allowed {
                     return Applied::rejected(rejection);
                 }
-                self.use_reset_link(*account, *link);
+                self.use_reset_link(entry, *account, *link);
                 self.replace_password(*account, password_hash);
                 let result = self.open_session(entry, *account, *token_hash);
                 self.remember(*account, request, body_hash, result);
@@ -131,7 +131,11 @@ impl State {
     }
 
     /// Uses up a link, and revokes everything that an attacker who held the account may have created to keep access.
-    pub(crate) fn use_reset_link(&mut self, account: AccountId, link: TokenHash) {
+    pub(crate) fn use_reset_link(&mut self, entry: Entry, account: AccountId, link: TokenHash) {
+        // With an address of their own, the attacker could reset the password again.
+        if !self.use_mailed_link(account, &link) {
+            self.drop_address(entry, account);
+        }
         if let Some(&claim) = self.claims.link(&link).filter(|claim| claim.account == account) {
             let expires_us = claim.expires_us.min(self.time_us() + USED_CLAIM_KEPT_US);
             self.claims.revoke_for(account);
@@ -149,8 +153,12 @@ impl State {
     }
 
     /// A password-reset link or a claim link.
-    pub(crate) fn find_link(&self, link: &TokenHash) -> Option<&ResetLink> {
-        self.resets.get(link).or_else(|| self.claims.link(link))
+    pub(crate) fn find_link(&self, link: &TokenHash) -> Option<ResetLink> {
+        self.resets
+            .get(link)
+            .or_else(|| self.claims.link(link))
+            .copied()
+            .or_else(|| self.mailed_reset_link(link))
     }
 
     /// The account of a link that can still be used.
@@ -168,7 +176,9 @@ impl State {
         let is_active = |link: &ResetLink| {
             link.account == account && !link.is_used && entry.time_us < link.expires_us
         };
-        if !self.resets.values().chain(self.claims.link_of(account)).any(is_active) {
+        if !self.resets.values().chain(self.claims.link_of(account)).any(is_active)
+            && !self.has_mailed_reset_link(account, entry.time_us)
+        {
             return Err(Rejection::NoSuchReset);
         }
         self.drop_resets(account);
@@ -195,6 +205,7 @@ impl State {
 
     pub(crate) fn drop_resets(&mut self, account: AccountId) {
         self.claims.revoke_for(account);
+        self.revoke_mailed_links(account);
         let own = self.resets.iter().find(|(_, link)| link.account == account);
         if let Some((&token, _)) = own {
             self.resets.remove(&token);

@@ -44,7 +44,7 @@ pub enum Permission {
     RemoveSecondFactor,
     /// Require a second factor, and set the rules of single sign-on.
     SetSignInPolicy,
-    /// Turn push notifications on, with or without message text.
+    /// Turn push notifications and e-mail on, with or without message text.
     SetPush,
     /// Import history from another service.
     Import,
@@ -61,7 +61,7 @@ pub enum Permission {
 pub enum Scope {
     /// None: the role lacks the permission.
     Nobody,
-    /// Members, but not admins or owners.
+    /// Members and guests, but not admins or owners.
     Members,
     /// All accounts.
     Everybody,
@@ -95,7 +95,7 @@ pub enum ChannelPermission {
 pub enum Holders {
     /// No one.
     Nobody,
-    /// Everyone with an account.
+    /// Its members, and everyone else who is not a guest.
     Everyone,
     /// Its members.
     Members,
@@ -111,7 +111,7 @@ pub enum Holders {
     OwnersWhoAreMembers,
 }
 
-/// The scope of each team permission for members, admins and owners.
+/// The scope of each team permission for members, admins and owners. Guests have none.
 pub const TEAM: [(Permission, [Scope; 3]); 21] = [
     (Permission::Invite, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),
     (Permission::Suspend, [Scope::Nobody, Scope::Members, Scope::Everybody]),
@@ -156,6 +156,7 @@ pub fn scope(role: Role, permission: Permission) -> Scope {
     let row = TEAM.iter().find(|(known, _)| *known == permission);
     let [member, admin, owner] = row.map_or([Scope::Nobody; 3], |(_, row)| *row);
     match role {
+        Role::Guest => Scope::Nobody,
         Role::Member => member,
         Role::Admin => admin,
         Role::Owner => owner,
@@ -182,7 +183,7 @@ impl State {
         let role_of = |id| self.accounts.get(id).map_or(Role::Owner, |account| account.role);
         match scope(role_of(by), permission) {
             Scope::Everybody => Ok(()),
-            Scope::Members if role_of(other) == Role::Member => Ok(()),
+            Scope::Members if role_of(other) <= Role::Member => Ok(()),
             Scope::Members | Scope::Nobody => Err(Rejection::NotAllowed),
         }
     }
@@ -202,7 +203,12 @@ impl State {
         let (is_admin, is_owner) = (role >= Role::Admin, role == Role::Owner);
         let allowed = |holds: bool, why| if holds { Ok(()) } else { Err(why) };
         match conversation.holders(permission) {
-            Holders::Everyone => Ok(()),
+            _ if role == Role::Guest && permission == ChannelPermission::AddMember => {
+                Err(Rejection::NotForGuests)
+            }
+            Holders::Everyone => {
+                allowed(self.is_visible(conversation, by), Rejection::NoSuchChannel)
+            }
             Holders::Nobody => Err(Rejection::NotAllowed),
             Holders::Members => {
                 allowed(conversation.members.contains_key(&by), Rejection::NotAMember)

@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use crate::{conversations::Kind, id::AccountId, state::State};
+use crate::{accounts::Role, conversations::Kind, id::AccountId, state::State};
 
 impl State {
     /// Removes from this earlier state the conversations that `reader` cannot read in `current`, and the profiles
@@ -12,6 +12,9 @@ impl State {
     /// left as they were, so the caller must look those up in `current`.
     #[must_use]
     pub fn restricted(mut self, reader: AccountId, current: &Self) -> Self {
+        if current.is_guest(reader) {
+            self.accounts.update_role_or_suspension(reader, |account| account.role = Role::Guest);
+        }
         let conversations = self.conversations.keys().copied();
         let lost: Vec<_> = conversations
             .filter(|id| self.reads(reader, *id) && !current.reads(reader, *id))
@@ -62,6 +65,7 @@ impl State {
             bots: _,
             slash_commands: _,
             user_groups: _,
+            guest_ends: _,
             // No point-in-time read returns these.
             position: _,
             level: _,
@@ -82,6 +86,7 @@ impl State {
             imports: _,
             claims: _,
             undo: _,
+            email: _,
         } = self;
         scheduled.remove_of(reader, |id, it| {
             current.scheduled_item(reader, id).is_none_or(|now| now.revision != it.revision)

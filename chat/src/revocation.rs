@@ -8,6 +8,7 @@ use alloc::collections::BTreeMap;
 use crate::{
     accounts::Role,
     audit::AuditAction,
+    email::Purpose,
     id::AccountId,
     limits::{ACCESS_LEVEL, RECOVERY_LEVEL},
     password_resets::{RESET_LIFETIME_US, ResetLink},
@@ -38,9 +39,10 @@ impl State {
         }
     }
 
-    fn drop_links_by(&mut self, issuer: AccountId, with_invites: bool) {
+    pub(crate) fn drop_links_by(&mut self, issuer: AccountId, with_invites: bool) {
         self.resets.retain(|link| link.is_used || link.issuer != Some(issuer));
         self.claims.revoke(|link| link.issuer == Some(issuer));
+        self.email.revoke(|mail| mail.by == issuer && matches!(mail.purpose, Purpose::Claim(_)));
         if with_invites {
             self.invites.retain(|invite| invite.by != issuer);
         }

@@ -99,7 +99,7 @@ impl State {
         let conversation = self
             .conversations
             .get(&id)
-            .filter(|conversation| conversation.is_visible_to(reader))?;
+            .filter(|conversation| self.is_visible(conversation, reader))?;
         let post = conversation.posts.find(message)?;
         self.message_at(reader, id, post.seq).filter(|message| message.body.is_some())
     }

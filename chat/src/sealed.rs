@@ -38,7 +38,12 @@ impl State {
         let commands = self.slash_commands.values().map(|command| &command.endpoint);
         let factors = self.second_factors.values().map(|factor| &factor.seed);
         let enrollments = self.enrollments.values().map(|enrollment| &enrollment.seed);
-        let others = webhooks.chain(commands).chain(factors).chain(enrollments);
+        let others = webhooks
+            .chain(commands)
+            .chain(factors)
+            .chain(enrollments)
+            .chain(self.email.sealed_values())
+            .chain(self.identities.sealed_values());
         let mut keys = Vec::new();
         for sealed in self.acme.sealed_values().chain(others).chain(self.push.sealed_values()) {
             if !keys.contains(&sealed.key) {
@@ -66,6 +71,8 @@ impl State {
         }
         Arc::make_mut(&mut self.acme).retain_sealed_with(keep);
         self.push.retain_sealed_with(keep);
+        self.email.remove_sealed(|sealed| sealed.key != keep);
+        self.identities.remove_refresh_tokens(|sealed| sealed.key != keep);
         self.webhooks.retain(|webhook| webhook.endpoint.key == keep);
         self.slash_commands.retain(|command| command.endpoint.key == keep);
         self.enrollments.retain(|enrollment| enrollment.seed.key == keep);
@@ -93,6 +100,8 @@ impl State {
         self.slash_commands = Map::new();
         self.second_factors = Map::new();
         self.enrollments = Map::new();
+        self.email.remove_sealed(|_| true);
+        self.identities.remove_refresh_tokens(|_| true);
         self.push.key = None;
         self.push.remove_subscriptions();
         self

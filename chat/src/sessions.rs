@@ -147,7 +147,8 @@ impl State {
         let &(account, id) = self.tokens.get(token)?;
         let session = self.accounts.get(account)?.sessions.get(&id)?;
         let expires_us = session.token_expires_us(token);
-        if now_us.max(self.time_us()) >= expires_us {
+        let now_us = now_us.max(self.time_us());
+        if now_us >= expires_us || self.has_guest_ended(account, now_us) {
             return None;
         }
         let view = SessionView { id, opened_us: session.opened_us, expires_us };

@@ -11,7 +11,7 @@ use crate::{
     audit::AuditAction,
     checkpoint::section::{Section, all, item},
     id::AccountId,
-    limits::{self, SAFEGUARDS_LEVEL, SIGN_IN_LEVEL, TEAM_LEVEL},
+    limits::{self, PEOPLE_LEVEL, SAFEGUARDS_LEVEL, SIGN_IN_LEVEL, TEAM_LEVEL},
     outcome::CommandResponse,
     permissions::Permission,
     state::State,
@@ -41,6 +41,10 @@ pub enum Setting {
         /// In microseconds; 0 for no delay.
         within_us: u64,
     },
+    /// Send e-mail, if the nodes have a relay.
+    Email(bool),
+    /// Include message text in e-mail notifications.
+    EmailText(bool),
 }
 
 impl Setting {
@@ -52,6 +56,7 @@ impl Setting {
                 SIGN_IN_LEVEL
             }
             Self::UndoWithin { .. } => SAFEGUARDS_LEVEL,
+            Self::Email(_) | Self::EmailText(_) => PEOPLE_LEVEL,
         }
     }
 }
@@ -69,6 +74,10 @@ pub struct Settings {
     pub require_second_factor: bool,
     /// Whether only owners can log in with a password.
     pub sso_only: bool,
+    /// Whether e-mail waits, as it does after a restore.
+    pub email_paused: bool,
+    /// Whether e-mail notifications include message text.
+    pub email_text: bool,
 }
 
 impl State {
@@ -109,6 +118,14 @@ impl State {
                 self.check_permission(by, Permission::SetPush)?;
                 self.settings.push_text = is_on;
             }
+            Setting::Email(is_on) => {
+                self.check_permission(by, Permission::SetPush)?;
+                self.settings.email_paused = !is_on;
+            }
+            Setting::EmailText(is_on) => {
+                self.check_permission(by, Permission::SetPush)?;
+                self.settings.email_text = is_on;
+            }
             Setting::RequireSecondFactor(is_on) => self.require_second_factor(by, is_on)?,
             Setting::SsoOnly(is_on) => {
                 self.check_permission(by, Permission::SetSignInPolicy)?;
@@ -126,6 +143,7 @@ impl State {
         registration: Registration,
     ) -> ExecResult {
         self.check_permission(account, Permission::SetRegistration)?;
+        self.check_signup_rules(entry, registration, &self.sso_signup)?;
         self.registration = registration;
         self.audit_setting(entry, account, AuditAction::RegistrationSet { registration });
         Ok((CommandResponse::SettingChanged, None))
@@ -166,13 +184,31 @@ pub(crate) const RETENTION: Section = Section {
 pub(crate) const SWITCHES: Section = Section {
     tag: 44,
     items: |state| {
-        let Settings { push, push_text, require_second_factor, sso_only, .. } = state.settings;
-        let switches = [push, push_text, require_second_factor, sso_only];
+        let Settings {
+            push,
+            push_text,
+            require_second_factor,
+            sso_only,
+            email_paused,
+            email_text,
+            ..
+        } = state.settings;
+        let switches = [push, push_text, require_second_factor, sso_only, email_paused, email_text];
         all((0_u8..).zip(switches).filter_map(|(number, is_on)| is_on.then_some(number)))
     },
     load: |state, bytes| {
-        let Settings { push, push_text, require_second_factor, sso_only, .. } = &mut state.settings;
-        let mut switches = [push, push_text, require_second_factor, sso_only].into_iter();
+        let Settings {
+            push,
+            push_text,
+            require_second_factor,
+            sso_only,
+            email_paused,
+            email_text,
+            ..
+        } = &mut state.settings;
+        let mut switches =
+            [push, push_text, require_second_factor, sso_only, email_paused, email_text]
+                .into_iter();
         *switches.nth(item::<u8>(bytes)?.into())? = true;
         Some(())
     },

@@ -3,11 +3,15 @@
 //! The proposing node verifies the ID token. An identity is the SHA-256 of issuer and subject, and is never matched to
 //! an account by name or e-mail address.
 
+pub(crate) mod recheck;
+
 use alloc::{format, string::String};
 use core::iter;
 
 use serde::{Deserialize, Serialize};
 
+use self::recheck::Grant;
+pub use self::recheck::{REFRESH_TOKEN_BYTES_MAX, RecheckCounts, Rechecked};
 use crate::{
     accounts::{Account, Role, passwords::NO_PASSWORD},
     apply::{Caller, Entry, ExecResult},
@@ -22,6 +26,7 @@ use crate::{
     profiles::Profile,
     rejection::Rejection,
     request::{self, Admission, RequestId},
+    sealed::Sealed,
     second_factor::CodeCheck,
     state::State,
 };
@@ -93,15 +98,29 @@ struct Linked {
 pub(crate) struct Identities {
     by_account: Map<AccountId, Linked>,
     by_identity: Map<TokenHash, AccountId>,
+    /// Only of linked accounts.
+    grants: Map<AccountId, Grant>,
 }
 
 impl Identities {
-    fn link(&mut self, account: AccountId, identity: TokenHash, signed_in_us: u64) {
+    /// Records a sign-in at the provider, which ends a refusal. Without a new refresh token, the identity keeps its own.
+    fn link(
+        &mut self,
+        account: AccountId,
+        identity: TokenHash,
+        signed_in_us: u64,
+        refresh_token: Option<&Sealed>,
+    ) {
         assert!(
             self.account_of(&identity).is_none_or(|it| it == account),
             "an identity has one account"
         );
+        let own = self.refresh_token(account).filter(|_| self.account_of(&identity).is_some());
+        let refresh_token = refresh_token.or(own).cloned();
         self.put(account, Linked { identity, signed_in_us: Some(signed_in_us) });
+        if let Some(token) = refresh_token {
+            self.grants.insert(account, Grant::Token(token));
+        }
     }
 
     fn put(&mut self, account: AccountId, linked: Linked) {
@@ -113,12 +132,14 @@ impl Identities {
     }
 
     pub(crate) fn unlink(&mut self, account: AccountId) {
+        self.grants.remove(&account);
         if let Some(linked) = self.by_account.get_mut(&account) {
             linked.signed_in_us = None;
         }
     }
 
     pub(crate) fn forget(&mut self, account: AccountId) {
+        self.grants.remove(&account);
         if let Some(linked) = self.by_account.remove(&account) {
             self.by_identity.remove(&linked.identity);
         }
@@ -139,13 +160,14 @@ impl State {
         &mut self,
         entry: Entry,
         request: RequestId,
-        login: &SsoLogin,
+        (login, refresh_token): (&SsoLogin, Option<&Sealed>),
         check: Option<CodeCheck>,
     ) -> Applied {
         let body_hash = hash::continued(hash::START, &(Tag::Sso, login.identity));
         let known = self.sso_account(&login.identity, login.link.as_ref(), entry.time_us);
         if let Some(account) = known {
-            if self.account_known(account).suspended {
+            if self.account_known(account).suspended || self.has_guest_ended(account, entry.time_us)
+            {
                 return Applied::rejected(Rejection::AccountSuspended);
             }
             match self.account_known(account).requests.admit(request, body_hash, entry) {
@@ -157,7 +179,9 @@ impl State {
                 Admission::Fresh => {}
             }
         }
-        if self.tokens.contains_key(&login.token_hash) {
+        if self.tokens.contains_key(&login.token_hash)
+            || !refresh_token.is_none_or(recheck::is_token)
+        {
             return Applied::rejected(Rejection::Malformed);
         }
         let admitted = match known {
@@ -167,7 +191,7 @@ impl State {
             }
         };
         Applied::fresh(admitted.and_then(|account| {
-            self.identities.link(account, login.identity, entry.time_us);
+            self.identities.link(account, login.identity, entry.time_us, refresh_token);
             let expires_us = Some(entry.time_us + SSO_LIFETIME_US);
             let response = self.open_session_until(entry, account, login.token_hash, expires_us)?;
             self.remember(account, request, body_hash, Ok(response));
@@ -188,7 +212,7 @@ impl State {
         if let Some(link) = login.link
             && self.unused_reset_link(&link, entry.time_us).is_some()
         {
-            self.use_reset_link(account, link);
+            self.use_reset_link(entry, account, link);
             // The link replaces all credentials, as it does when it sets a password. An owner keeps the password.
             if self.account_known(account).role != Role::Owner {
                 self.replace_password(account, NO_PASSWORD);
@@ -198,32 +222,29 @@ impl State {
     }
 
     fn sign_up(&mut self, entry: Entry, login: &SsoLogin) -> Result<AccountId, Rejection> {
-        match login.link {
+        let role = match login.link {
             // The owner's token needs a password, so that the team works without the provider.
             Some(_) if login.link == self.owner_token => return Err(Rejection::PasswordRequired),
             // An expired reset link ends here too: its holder must not get a second account.
-            Some(_) => self.initial_role(login.link, entry.time_us).map(drop)?,
+            Some(_) => self.initial_role(login.link, entry.time_us)?,
             None if self.identities.by_identity.contains_key(&login.identity) => {
                 return Err(Rejection::SsoAccountUnknown);
             }
-            None if self.sso_signup.admits(login) => {}
+            None if self.sso_signup.admits(login) => Role::Member,
             None => return Err(Rejection::SsoAccountUnknown),
-        }
+        };
         if !limits::is_name(&login.name) || limits::display_name(&login.display_name).is_err() {
             return Err(Rejection::Malformed);
         }
         let name = self.free_username_like(&login.name, entry).ok_or(Rejection::NameTaken)?;
         let ordinal = self.accounts.next_ordinal().ok_or(Rejection::TooManyAccounts)?;
         let id = AccountId(entry.index);
-        self.accounts.insert(id, Account::new(&name, Role::Member, NO_PASSWORD, ordinal));
+        self.accounts.insert(id, Account::new(&name, role, NO_PASSWORD, ordinal));
         if !login.display_name.is_empty() {
             let display_name = login.display_name.clone();
             self.profiles.insert(id, Profile { display_name, ..Profile::default() });
         }
-        for channel in self.initial_channels(entry, login.link) {
-            self.add_member(entry, id, channel);
-            self.record_join(channel, id, id);
-        }
+        self.admit_newcomer(entry, id, login.link);
         Ok(id)
     }
 
@@ -248,13 +269,17 @@ impl State {
         entry: Entry,
         account: AccountId,
         identity: TokenHash,
+        refresh_token: Option<&Sealed>,
     ) -> ExecResult {
+        if !refresh_token.is_none_or(recheck::is_token) {
+            return Err(Rejection::Malformed);
+        }
         self.check_identity_free(account, &identity)?;
         // Otherwise someone could swap in an identity that the team cannot disable.
         if self.has_identity(account) {
             self.check_password_login(account)?;
         }
-        self.identities.link(account, identity, entry.time_us);
+        self.identities.link(account, identity, entry.time_us, refresh_token);
         Ok((CommandResponse::SettingChanged, None))
     }
 
@@ -278,7 +303,7 @@ impl State {
         if self.identities.account_of(&identity) != Some(caller.account) {
             return Err(Rejection::IdentityMismatch);
         }
-        self.identities.link(caller.account, identity, entry.time_us);
+        self.identities.link(caller.account, identity, entry.time_us, None);
         self.set_confirmed_us(caller, Some(entry.clock_us));
         Ok((CommandResponse::SettingChanged, None))
     }
@@ -293,6 +318,7 @@ impl State {
         if !rule.is_valid() {
             return Err(Rejection::SsoGroupInvalid);
         }
+        self.check_signup_rules(entry, self.registration, rule)?;
         self.sso_signup = rule.clone();
         let (enabled, by_group) = (*rule != SsoSignup::Off, matches!(rule, SsoSignup::Group(_)));
         self.audit(entry, by, AuditAction::SsoSignupSet { enabled, by_group });
@@ -304,7 +330,8 @@ impl State {
     pub(crate) fn has_stale_sso(&self, account: AccountId, time_us: u64) -> bool {
         let person = self.bots.get(&account).copied().unwrap_or(account);
         let until_us = self.identities.trusted_until_us(person);
-        until_us.map_or(self.settings.sso_only, |until_us| time_us >= until_us)
+        (until_us.map_or(self.settings.sso_only, |until_us| time_us >= until_us)
+            || self.identities.is_refused(person))
             && self.account_known(person).role != Role::Owner
     }
 

@@ -23,9 +23,11 @@ use crate::{
     checkpoint::section::Section,
     conversations::Conversation,
     delivery::{self, StreamId},
+    email::{self, Email},
     emoji,
     erasure::Erasure,
     files::{self, Files, images::Images},
+    guests::{self, GuestEnd},
     hash,
     id::{AccountId, ConversationId, FileId, MessageId, SessionId, TokenHash},
     import::{self, Imported, Imports, claims::Claims},
@@ -145,6 +147,8 @@ pub struct State {
     pub(crate) pauses: Map<AccountId, u64>,
     pub(crate) scheduled: Schedules,
     pub(crate) undo: Undo,
+    pub(crate) guest_ends: Map<AccountId, GuestEnd>,
+    pub(crate) email: Email,
 }
 
 impl State {
@@ -198,6 +202,8 @@ impl State {
             pauses: Map::new(),
             scheduled: Schedules::default(),
             undo: Undo::default(),
+            guest_ends: Map::new(),
+            email: Email::default(),
         }
     }
 
@@ -421,4 +427,9 @@ pub(crate) const SECTIONS: &[Section] = &[
     undo::checkpoint::MEMBERS,
     undo::checkpoint::FOLLOWS,
     scheduled::repeat::REPEATS,
+    guests::GUEST_INVITES,
+    guests::GUEST_ENDS,
+    email::checkpoint::ADDRESSES,
+    email::checkpoint::MAILS,
+    sso::recheck::GRANTS,
 ];

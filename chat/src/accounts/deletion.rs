@@ -50,6 +50,10 @@ impl State {
             wrote.insert(*id, member.map_or_else(Authorship::default, |member| member.wrote));
         }
         for (id, wrote) in wrote.iter() {
+            // Only the guests of these conversations may learn of the deletion.
+            for guest in self.guests_in(self.conversation_known(*id)).collect::<Vec<_>>() {
+                self.tombstones.add_member(entry.index, guest);
+            }
             self.remove_files_in(entry, *id, erase_messages.then_some(account));
             if erase_messages {
                 self.conversation_known_mut(*id).delete_by(deleted.ordinal, *wrote);
@@ -73,6 +77,8 @@ impl State {
             identities,
             profiles,
             pauses,
+            guest_ends,
+            email,
             scheduled,
             // Removed by the calls below.
             second_factors: _,
@@ -125,6 +131,8 @@ impl State {
         identities.forget(account);
         profiles.remove(&account);
         pauses.remove(&account);
+        guest_ends.remove(&account);
+        email.forget(account);
         scheduled.remove_of(account, |_, _| true);
         self.drop_second_factor(account);
         self.remove_preferences_of(account);

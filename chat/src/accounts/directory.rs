@@ -37,6 +37,8 @@ pub struct AccountView {
     pub is_bot: bool,
     /// The username of a bot's manager.
     pub manager: Option<String>,
+    /// The end of a guest's access, which may have passed.
+    pub guest_until_us: Option<u64>,
 }
 
 /// The names of an account.
@@ -70,17 +72,18 @@ impl State {
         self.account(self.accounts.id_of(name)?)
     }
 
-    /// Accounts whose names match `pattern`, after the name `after`.
+    /// The accounts that `reader` knows and whose names match `pattern`, after the name `after`.
     ///
     /// # Errors
     /// [`Rejection::GlobInvalid`], [`Rejection::LimitInvalid`].
     pub fn accounts(
         &self,
+        reader: AccountId,
         pattern: &str,
         after: Option<&str>,
         limit: usize,
     ) -> Result<AccountPage, Rejection> {
-        self.accounts_where(pattern, after, limit, |_| true)
+        self.accounts_where(reader, pattern, after, limit, |_| true)
     }
 
     /// Like [`accounts`](Self::accounts), but only those whose names satisfy `matches`.
@@ -89,6 +92,7 @@ impl State {
     /// [`Rejection::GlobInvalid`], [`Rejection::LimitInvalid`].
     pub fn accounts_where(
         &self,
+        reader: AccountId,
         pattern: &str,
         after: Option<&str>,
         limit: usize,
@@ -99,9 +103,9 @@ impl State {
             let account = self.accounts.get(id)?;
             let display_name = self.profiles.get(&id).map_or("", |it| it.display_name.as_str());
             matches(AccountName { username: &account.name, display_name })
-                .then(|| self.account_view(id, account))
+                .then(|| self.known_account_for(reader, id))?
         };
-        let (items, next) = page(self.accounts.names(), &glob, after, limit, view)?;
+        let (items, next) = page(&self.listed_accounts(reader), &glob, after, limit, view)?;
         Ok(AccountPage { items, next })
     }
 
@@ -119,6 +123,7 @@ impl State {
             avatar: self.images.avatar(id).map(|image| image.file),
             is_bot: account.is_bot,
             manager: self.bot_manager(id),
+            guest_until_us: self.guest_until_us(id),
         }
     }
 }

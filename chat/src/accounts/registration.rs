@@ -12,7 +12,7 @@ use crate::{
     accounts::{Account, Role},
     apply::Entry,
     hash::{self, Tag},
-    id::{AccountId, ConversationId, SessionId, TokenHash},
+    id::{AccountId, SessionId, TokenHash},
     limits::{self, TEAM_LEVEL, THREADS_LEVEL},
     outcome::{Applied, CommandResponse, Event},
     persistent_map::Map,
@@ -113,10 +113,7 @@ impl State {
         requests.remember(request, body_hash, Ok(response));
         let account = Account::new(&register.name, role, &register.password_hash, ordinal);
         self.accounts.insert(id, Account { sessions, requests, ..account });
-        for channel in self.initial_channels(entry, register.invite) {
-            self.add_member(entry, id, channel);
-            self.record_join(channel, id, id);
-        }
+        self.admit_newcomer(entry, id, register.invite);
         self.tokens.insert(register.token_hash, (id, session_id));
         if role == Role::Owner {
             self.owner_token = None;
@@ -152,7 +149,7 @@ impl State {
                 if registration == Registration::Closed {
                     return Err(Rejection::RegistrationClosed);
                 }
-                Ok(Role::Member)
+                Ok(if invite.guest.is_some() { Role::Guest } else { Role::Member })
             }
             (None, Registration::Open) => Ok(Role::Member),
             (None, Registration::Invite) => Err(Rejection::InviteRequired),
@@ -160,36 +157,53 @@ impl State {
         }
     }
 
-    /// The channels that a new account joins: the default channels, plus those of its invite that the inviter can
-    /// still see, except full or archived ones. Counts one use of the invite.
-    pub(crate) fn initial_channels(
+    /// Gives an account its first channels: the default channels unless it is a guest, and those of its invite that the
+    /// inviter can still see, except full or archived ones. Counts one use of the invite, and applies its terms.
+    pub(crate) fn admit_newcomer(
         &mut self,
         entry: Entry,
-        invite: Option<TokenHash>,
-    ) -> Vec<ConversationId> {
-        let mut channels: Vec<_> = self.default_channels.keys().copied().collect();
-        if let Some(invite) = invite.and_then(|token| self.invites.get_mut(&token))
+        account: AccountId,
+        token: Option<TokenHash>,
+    ) {
+        let defaults = self.default_channels.keys().copied();
+        let mut channels: Vec<_> = defaults.filter(|_| !self.is_guest(account)).collect();
+        if let Some(token) = token
+            && let Some(invite) = self.invites.get_mut(&self.invite_key(&token))
             && invite.is_open(entry.time_us)
         {
             invite.used += 1;
-            let (by, named) = (invite.by, invite.channels.clone());
-            let visible =
-                named.into_iter().filter(|id| self.conversation_known(*id).is_visible_to(by));
-            channels.extend(visible);
+            let (by, named, guest) = (invite.by, invite.channels.clone(), invite.guest);
+            channels.extend(named.into_iter().filter(|id| self.reads(by, *id)));
+            if self.is_guest(account) {
+                self.store_guest_end(account, guest.and_then(|it| it.until_us));
+            }
+            self.use_mailed_link(account, &token);
         }
         channels.sort_unstable();
         channels.dedup();
-        channels.retain(|id| self.conversation_known(*id).has_capacity());
-        channels
+        for id in channels {
+            if self.conversation_known(id).has_capacity()
+                && !self.is_member(account, id)
+                && self.check_conversation_limit(account).is_ok()
+            {
+                self.add_member(entry, account, id);
+                self.record_join(id, account, account);
+            }
+        }
     }
 
-    /// Checks whether a registration would currently be allowed. A taken username passes, because the request may
-    /// be a retry that must get its first outcome.
+    /// Checks whether a registration would currently be allowed. A retry passes, to get its first outcome. Nobody
+    /// else learns that a username is taken, unless they may register.
     ///
     /// # Errors
     /// If the invite is unknown or missing, or registration is closed.
-    pub fn may_register(&self, name: &str, invite: Option<TokenHash>) -> Result<(), Rejection> {
-        if self.accounts.id_of(name).is_some() {
+    pub fn may_register(
+        &self,
+        request: RequestId,
+        name: &str,
+        invite: Option<TokenHash>,
+    ) -> Result<(), Rejection> {
+        if self.accounts.id_of(name).is_some_and(|id| self.remembers(id, request)) {
             return Ok(());
         }
         self.role_with_password(invite, self.time_us()).map(|_role| ())

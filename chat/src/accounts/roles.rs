@@ -34,7 +34,15 @@ impl State {
         if role == Role::Owner {
             self.check_has_password(account)?;
         }
+        if role == Role::Guest && self.is_active(account) {
+            self.check_may_have_guests()?;
+        }
         self.accounts.update_role_or_suspension(account, |account| account.role = role);
+        if role == Role::Guest {
+            self.demote_to_guest(account);
+        } else {
+            self.store_guest_end(account, None);
+        }
         if role > before {
             self.revoke_reset_for(account);
         } else {
@@ -76,12 +84,10 @@ impl State {
         if suspended && self.accounts.is_last_owner(account) {
             return Err(Rejection::LastOwner);
         }
-        self.accounts.update_role_or_suspension(account, |account| account.suspended = suspended);
-        self.end_all_sessions(account);
-        self.drop_resets(account);
-        if suspended {
-            self.revoke_links_by(account);
+        if !suspended {
+            self.check_guest_may_return(entry, account)?;
         }
+        self.set_suspended(account, suspended);
         Ok(self.audit_account_change(
             entry,
             by,
@@ -90,7 +96,16 @@ impl State {
         ))
     }
 
-    fn audit_account_change(
+    pub(crate) fn set_suspended(&mut self, account: AccountId, suspended: bool) {
+        self.accounts.update_role_or_suspension(account, |account| account.suspended = suspended);
+        self.end_all_sessions(account);
+        self.drop_resets(account);
+        if suspended {
+            self.revoke_links_by(account);
+        }
+    }
+
+    pub(crate) fn audit_account_change(
         &mut self,
         entry: Entry,
         by: AccountId,

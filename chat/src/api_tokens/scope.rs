@@ -62,7 +62,8 @@ impl State {
     pub(crate) fn credential(&self, caller: Caller, time_us: u64) -> Option<Credential> {
         let Caller { account, session } = caller;
         if let Some(login) = self.accounts.get(account)?.sessions.get(&session) {
-            return (!login.has_ended(time_us)).then_some(Credential::Login);
+            let has_ended = login.has_ended(time_us) || self.has_guest_ended(account, time_us);
+            return (!has_ended).then_some(Credential::Login);
         }
         let token = self.token_scope(account, session, time_us).map(Credential::Token);
         token.or_else(|| self.is_slash_command(caller).then_some(Credential::SlashCommand))
@@ -79,6 +80,7 @@ const fn needs_login(action: &Action) -> bool {
         | Action::OpenToken { .. }
         | Action::SetEraseWithin { .. }
         | Action::Account(_)
+        | Action::Email(_)
         | Action::Import(_)
         | Action::File(FileAction::SetLimits(_))
         | Action::Image(ImageAction::RemoveEmoji { .. }) => true,
@@ -122,6 +124,8 @@ const fn team_action_needs_login(action: &TeamAction) -> bool {
         | TeamAction::Suspend { .. }
         | TeamAction::OpenReset { .. }
         | TeamAction::MakeInvite { .. }
+        | TeamAction::MakeGuestInvite { .. }
+        | TeamAction::SetGuestEnd { .. }
         | TeamAction::RevokeInvite { .. }
         | TeamAction::SetChannel(_)
         | TeamAction::SetTitledChannel { .. }

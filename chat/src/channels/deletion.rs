@@ -35,7 +35,8 @@ pub const TOMBSTONE_MEMBERS_MAX: usize = shrinkable(65_536);
 pub(crate) struct Tombstones {
     /// Names of deleted public channels. A name is dropped when its deletion leaves the audit log.
     pub(crate) names: Map<ConversationId, Name>,
-    /// Members at the time of deletion, by the index of the deleting entry. At most [`TOMBSTONE_MEMBERS_MAX`].
+    /// Members at the time of deletion, by the index of the deleting entry, and likewise the guests who knew a deleted
+    /// account. At most [`TOMBSTONE_MEMBERS_MAX`].
     pub(crate) members: Map<(u64, AccountId), ()>,
 }
 

@@ -34,6 +34,8 @@ pub struct ChannelView {
     pub created_us: u64,
     /// The number of members.
     pub members: usize,
+    /// Whether a member is a guest who is not suspended.
+    pub has_guests: bool,
     /// Whether the reader is a member.
     pub joined: bool,
     /// Whether the reader is a moderator.
@@ -97,13 +99,13 @@ impl State {
             let conversation = self.conversation_known(id);
             let has_title =
                 title.as_ref().is_none_or(|it| it.matches(&self.channel_title(id).to_lowercase()));
-            if has_title && conversation.is_visible_to(reader) {
+            if has_title && self.is_visible(conversation, reader) {
                 self.channel_view(reader, id, conversation)
             } else {
                 None
             }
         };
-        let (items, next) = page(&self.channels, &glob, after, limit, seen)?;
+        let (items, next) = page(&self.listed_channels(reader), &glob, after, limit, seen)?;
         Ok(ChannelPage { items, next })
     }
 
@@ -136,7 +138,8 @@ impl State {
         members.sort_unstable();
         let next = members.last().filter(|_| has_more).map(|(name, _)| (*name).to_owned());
         let regular_moderators = self.moderators(conversation);
-        let view = |(_, id)| Some((self.account(id)?, regular_moderators.contains(&id)));
+        let view =
+            |(_, id)| Some((self.known_account_for(reader, id)?, regular_moderators.contains(&id)));
         Ok(MemberPage { items: members.into_iter().filter_map(view).collect(), next })
     }
 
@@ -158,6 +161,7 @@ impl State {
                 private: channel.private,
                 created_us: channel.created_us,
                 members: conversation.members.len(),
+                has_guests: self.guests_in(conversation).any(|id| self.is_active(id)),
                 joined: conversation.members.contains_key(&reader),
                 is_moderator: self.is_moderator(conversation, reader),
                 archived: channel.archived,

@@ -83,6 +83,15 @@ pub enum AccountAction {
     Subscribe(PushTarget),
     /// Remove one of the caller's push subscriptions.
     Unsubscribe(SubscriptionId),
+    /// Like [`LinkIdentity`](Self::LinkIdentity), with a refresh token for rechecks.
+    LinkRecheckedIdentity {
+        /// The generation of the verified password.
+        password_generation: u32,
+        /// SHA-256 of issuer and subject.
+        identity: TokenHash,
+        /// The refresh token.
+        refresh_token: Sealed,
+    },
 }
 
 impl AccountAction {
@@ -99,7 +108,9 @@ impl AccountAction {
                 hash::continued(of_variant("replace-recovery-codes"), recovery_codes)
             }
             Self::DisableSecondFactor { .. } => of_variant("disable-second-factor"),
-            Self::LinkIdentity { identity, .. } => hash::continued(of_variant("link"), identity),
+            Self::LinkIdentity { identity, .. } | Self::LinkRecheckedIdentity { identity, .. } => {
+                hash::continued(of_variant("link"), identity)
+            }
             Self::UnlinkIdentity { .. } => of_variant("unlink"),
             Self::ApproveSession(Approval { token_hash, share_confirmation, .. }) => {
                 hash::continued(of_variant("approve"), &(token_hash, share_confirmation))
@@ -144,7 +155,15 @@ impl State {
             }
             AccountAction::LinkIdentity { password_generation, identity } => {
                 self.check_generation(account, *password_generation)?;
-                self.link_identity(entry, account, *identity)
+                self.link_identity(entry, account, *identity, None)
+            }
+            AccountAction::LinkRecheckedIdentity {
+                password_generation,
+                identity,
+                refresh_token,
+            } => {
+                self.check_generation(account, *password_generation)?;
+                self.link_identity(entry, account, *identity, Some(refresh_token))
             }
             AccountAction::UnlinkIdentity { password_generation } => {
                 self.check_generation(account, *password_generation)?;

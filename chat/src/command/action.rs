@@ -13,12 +13,14 @@ use crate::{
     bots::cards::BotPost,
     channels::NewChannel,
     command::{AccountAction, BotAction, ImageAction, MessageAction, Target, TeamAction},
+    email::EmailAction,
     files::command::FileAction,
     hash,
     id::{AccountId, MessageId, SessionId, TokenHash},
     import::ImportAction,
     limits::{
-        BOTS_LEVEL, IMPORT_LEVEL, SCHEDULE_LEVEL, SIGN_IN_LEVEL, SOURCES_LEVEL, THREADS_LEVEL,
+        BOTS_LEVEL, IMPORT_LEVEL, PEOPLE_LEVEL, SCHEDULE_LEVEL, SIGN_IN_LEVEL, SOURCES_LEVEL,
+        THREADS_LEVEL,
     },
     mentions::Recipients,
     messages::{Draft, Posting},
@@ -145,6 +147,8 @@ pub enum Action {
     UserGroup(String, UserGroupAction),
     /// Schedule, change or cancel a message or a reminder.
     Schedule(ScheduleAction),
+    /// Mail an invite or a claim link, or change the caller's e-mail address.
+    Email(EmailAction),
 }
 
 impl Action {
@@ -171,6 +175,9 @@ impl Action {
             Self::Image(action) => action.level(),
             Self::Bot(BotAction::PostWithByline(..)) => SOURCES_LEVEL,
             Self::Bot(_) => BOTS_LEVEL,
+            Self::Account(AccountAction::LinkRecheckedIdentity { .. }) | Self::Email(_) => {
+                PEOPLE_LEVEL
+            }
             Self::Account(_) => SIGN_IN_LEVEL,
             Self::Import(_) => IMPORT_LEVEL,
             Self::UserGroup(..) => SCHEDULE_LEVEL,
@@ -213,7 +220,11 @@ impl Action {
         matches!(
             self,
             Self::Bot(BotAction::CreateToken(_) | BotAction::CreateHook(_))
-                | Self::Team(TeamAction::MakeInvite { .. } | TeamAction::OpenReset { .. })
+                | Self::Team(
+                    TeamAction::MakeInvite { .. }
+                        | TeamAction::MakeGuestInvite { .. }
+                        | TeamAction::OpenReset { .. }
+                )
         )
     }
 
@@ -268,6 +279,7 @@ impl Action {
             Self::File(action) => hash_of(&Self::File(action.as_retried())),
             Self::Bot(action) => hash_of(&Self::Bot(action.as_retried())),
             Self::Account(action) => action.hash(),
+            Self::Email(action) => hash_of(&Self::Email(action.as_retried())),
             Self::Logout { .. }
             | Self::CreateChannel { .. }
             | Self::Join { .. }
@@ -351,6 +363,7 @@ impl State {
             }
             Action::UserGroup(name, action) => self.change_user_group(entry, caller, name, action),
             Action::Schedule(action) => self.apply_schedule_action(entry, caller, action),
+            Action::Email(action) => self.apply_email_action(entry, account, action),
             Action::Import(action) => self.apply_import_action(entry, account, action),
             Action::Account(action) => self.apply_account_action(entry, caller, action),
         }

@@ -36,7 +36,7 @@ const fn may_replace_text(action: &Action) -> bool {
         Action::Account(action) => in_account(action),
         Action::UserGroup(_, action) => matches!(action, UserGroupAction::Delete),
         Action::File(action) => matches!(action, FileAction::SetMetadata { .. }),
-        Action::SetPassword { .. } => true,
+        Action::SetPassword { .. } | Action::Email(_) => true,
         Action::Logout { .. }
         | Action::CreateChannel { .. }
         | Action::Join { .. }
@@ -69,6 +69,8 @@ const fn in_team(action: &TeamAction) -> bool {
         | TeamAction::Suspend { .. }
         | TeamAction::OpenReset { .. }
         | TeamAction::MakeInvite { .. }
+        | TeamAction::MakeGuestInvite { .. }
+        | TeamAction::SetGuestEnd { .. }
         | TeamAction::RevokeInvite { .. }
         | TeamAction::RemoveMember { .. }
         | TeamAction::SetModerator { .. }
@@ -117,6 +119,7 @@ const fn in_account(action: &AccountAction) -> bool {
         | AccountAction::DisableSecondFactor { .. }
         | AccountAction::RemoveSecondFactor { .. }
         | AccountAction::LinkIdentity { .. }
+        | AccountAction::LinkRecheckedIdentity { .. }
         | AccountAction::UnlinkIdentity { .. }
         | AccountAction::ConfirmIdentity { .. }
         | AccountAction::ApproveSession(_)

@@ -5,8 +5,8 @@
 
 use super::{AccountAction, Action, Body, BotAction, Command, ImageAction, SignIn, TeamAction};
 use crate::{
-    SetChannel, files::command::FileAction, import::ImportAction, scheduled::ScheduleAction,
-    user_groups::UserGroupAction,
+    SetChannel, email::EmailAction, files::command::FileAction, import::ImportAction,
+    scheduled::ScheduleAction, user_groups::UserGroupAction,
 };
 
 impl Command {
@@ -53,9 +53,11 @@ const fn ends_access(action: &Action) -> bool {
             | Action::Leave { .. }
             | Action::SetPassword { .. }
             | Action::SetRegistration { .. }
+            | Action::Email(EmailAction::Remove { .. } | EmailAction::SetNotifications(false))
             | Action::Team(
                 TeamAction::SetRole { .. }
                     | TeamAction::Suspend { .. }
+                    | TeamAction::SetGuestEnd { .. }
                     | TeamAction::OpenReset { .. }
                     | TeamAction::RevokeReset { .. }
                     | TeamAction::RevokeInvite { .. }

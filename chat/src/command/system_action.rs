@@ -9,11 +9,15 @@ use crate::{
     apply::Entry,
     bots::outgoing::Attempt,
     delivery::{Delivered, StreamId},
+    email::MailStep,
     id::AccountId,
-    limits::{BOTS_LEVEL, SAFEGUARDS_LEVEL, SCHEDULE_LEVEL, SIGN_IN_LEVEL, SYSTEM_LEVEL},
+    limits::{
+        BOTS_LEVEL, PEOPLE_LEVEL, SAFEGUARDS_LEVEL, SCHEDULE_LEVEL, SIGN_IN_LEVEL, SYSTEM_LEVEL,
+    },
     outcome::{Applied, CommandResponse},
     push::{Pushed, VapidKey},
     scheduled::RepeatDue,
+    sso::Rechecked,
     state::State,
 };
 
@@ -49,6 +53,12 @@ pub enum SystemAction {
     RestartUndoPeriods,
     /// Fire a repeating reminder, and set its next time.
     Repeat(RepeatDue),
+    /// Suspend this guest, whose access has ended.
+    EndGuest(AccountId),
+    /// Queue a mail for somebody without a session, or record the progress of sending.
+    Mail(MailStep),
+    /// Record the result of a recheck at the single sign-on provider.
+    Rechecked(Rechecked),
 }
 
 impl SystemAction {
@@ -59,6 +69,7 @@ impl SystemAction {
             Self::WebhookAttempts(_) => BOTS_LEVEL,
             Self::PushKey(_) | Self::Pushed(_) => SIGN_IN_LEVEL,
             Self::HoldOverdue => SCHEDULE_LEVEL,
+            Self::EndGuest(_) | Self::Mail(_) | Self::Rechecked(_) => PEOPLE_LEVEL,
             Self::ExpireScheduled(_)
             | Self::EndUndoPeriod(_)
             | Self::RestartUndoPeriods
@@ -90,6 +101,13 @@ impl State {
             SystemAction::EndUndoPeriod(id) => {
                 return Applied::fresh(self.end_undo_period(entry, *id));
             }
+            SystemAction::EndGuest(account) => {
+                return Applied::fresh(self.end_guest(entry, *account));
+            }
+            SystemAction::Rechecked(result) => {
+                return Applied::fresh(self.record_recheck(entry, result));
+            }
+            SystemAction::Mail(step) => self.apply_mail_step(entry, *step),
             SystemAction::RestartUndoPeriods => self.restart_undo_periods(entry),
             SystemAction::PushKey(key) => self.offer_push_key(key),
             SystemAction::Pushed(pushed) => {

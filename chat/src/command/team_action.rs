@@ -8,10 +8,11 @@ use crate::{
     accounts::Role,
     apply::{Caller, Entry, ExecResult},
     channels::{NewChannel, settings::SetChannel},
+    guests::GuestTerms,
     id::{AccountId, InviteId, MessageId, SessionId, TokenHash},
     invites::InviteTerms,
     limits::{
-        ACCESS_LEVEL, FOLLOW_LEVEL, NOTICES_LEVEL, RECOVERY_LEVEL, SAFEGUARDS_LEVEL,
+        ACCESS_LEVEL, FOLLOW_LEVEL, NOTICES_LEVEL, PEOPLE_LEVEL, RECOVERY_LEVEL, SAFEGUARDS_LEVEL,
         SCHEDULE_LEVEL, TEAM_LEVEL,
     },
     moderation::ModeratorChange,
@@ -172,12 +173,35 @@ pub enum TeamAction {
         /// The generation of the password that the caller has confirmed.
         password_generation: u32,
     },
+    /// Create an invite link for guests.
+    MakeGuestInvite {
+        /// SHA-256 of the link's token. A retry carries a new one, which replaces the first.
+        token_hash: TokenHash,
+        /// The maximum number of uses.
+        uses: u32,
+        /// The invite's lifetime, in microseconds. It ends with the guests' access at the latest.
+        lifetime_us: u64,
+        /// The names of the guests' channels, at least one.
+        channels: Vec<String>,
+        /// The terms of the guests' accounts.
+        terms: GuestTerms,
+    },
+    /// Set or remove the end of a guest's access.
+    SetGuestEnd {
+        /// The username.
+        user: String,
+        /// The time, in microseconds since 1970.
+        until_us: Option<u64>,
+    },
 }
 
 impl TeamAction {
     /// The feature level that introduced it.
     pub(crate) const fn level(&self) -> u16 {
         match self {
+            Self::SetRole { role: Role::Guest, .. }
+            | Self::MakeGuestInvite { .. }
+            | Self::SetGuestEnd { .. } => PEOPLE_LEVEL,
             Self::SetRole { .. }
             | Self::Suspend { .. }
             | Self::OpenReset { .. }
@@ -204,8 +228,9 @@ impl TeamAction {
     /// The action without its token, for comparison with a retry.
     pub(crate) fn without_token(&self) -> Self {
         let mut action = self.clone();
-        if let Self::OpenReset { token_hash, .. } | Self::MakeInvite { token_hash, .. } =
-            &mut action
+        if let Self::OpenReset { token_hash, .. }
+        | Self::MakeInvite { token_hash, .. }
+        | Self::MakeGuestInvite { token_hash, .. } = &mut action
         {
             *token_hash = [0; 32];
         }
@@ -230,8 +255,21 @@ impl State {
                 self.open_reset(entry, account, user, *token_hash)
             }
             TeamAction::MakeInvite { token_hash, uses, lifetime_us, channels } => {
-                let terms = InviteTerms { uses: *uses, lifetime_us: *lifetime_us, channels };
+                let terms =
+                    InviteTerms { uses: *uses, lifetime_us: *lifetime_us, channels, guest: None };
                 self.make_invite(entry, account, *token_hash, terms)
+            }
+            TeamAction::MakeGuestInvite { token_hash, uses, lifetime_us, channels, terms } => {
+                let terms = InviteTerms {
+                    uses: *uses,
+                    lifetime_us: *lifetime_us,
+                    channels,
+                    guest: Some(*terms),
+                };
+                self.make_invite(entry, account, *token_hash, terms)
+            }
+            TeamAction::SetGuestEnd { user, until_us } => {
+                self.set_guest_end(entry, account, user, *until_us)
             }
             TeamAction::RevokeInvite { invite } => self.revoke_invite(entry, account, *invite),
             TeamAction::SetProfile(profile) => self.set_profile(entry, account, profile),
@@ -285,8 +323,9 @@ impl State {
         action: &TeamAction,
         response: CommandResponse,
     ) -> Result<CommandResponse, Rejection> {
-        let (TeamAction::OpenReset { token_hash, .. } | TeamAction::MakeInvite { token_hash, .. }) =
-            action
+        let (TeamAction::OpenReset { token_hash, .. }
+        | TeamAction::MakeInvite { token_hash, .. }
+        | TeamAction::MakeGuestInvite { token_hash, .. }) = action
         else {
             return Ok(response);
         };

@@ -101,13 +101,16 @@ pub struct UploadView {
 }
 
 impl State {
-    /// Returns `reader`'s own upload, an attachment of a message that `reader` can read, or any avatar or custom
-    /// emoji.
+    /// Returns `reader`'s own upload, an attachment of a message that `reader` can read, a custom emoji, or the
+    /// avatar of an account that `reader` knows.
     ///
     /// # Errors
     /// [`Rejection::NoSuchFile`].
     pub fn file(&self, reader: AccountId, id: FileId) -> Result<FileSource, Rejection> {
-        if let Some(shown) = self.images.source(id, |account| self.name(account)) {
+        if let Some(shown) = self
+            .images
+            .source(id, |account| self.name(account).filter(|_| self.knows(reader, account)))
+        {
             return Ok(shown);
         }
         let file = self.files.get(id).filter(|file| self.may_read_file(reader, file));
@@ -122,11 +125,8 @@ impl State {
 
     fn may_read_file(&self, reader: AccountId, file: &File) -> bool {
         let Some((id, seq)) = file.attached_to else { return file.by == reader };
-        let is_seen = self
-            .conversations
-            .get(&id)
-            .is_some_and(|conversation| conversation.is_visible_to(reader));
-        is_seen && self.message_at(reader, id, seq).is_some_and(|message| message.body.is_some())
+        self.reads(reader, id)
+            && self.message_at(reader, id, seq).is_some_and(|message| message.body.is_some())
     }
 
     /// A message's attachments, and the number that have expired.

@@ -118,17 +118,12 @@ impl State {
     /// Ends an imported account's unclaimed state at its first sign-in. Like a new account, it joins the default channels.
     pub(crate) fn claim_account(&mut self, entry: Entry, account: AccountId) {
         if self.level >= limits::NOTICES_LEVEL && self.is_unclaimed(account) {
-            for id in self.initial_channels(entry, None) {
-                if !self.is_member(account, id) && self.check_conversation_limit(account).is_ok() {
-                    self.add_member(entry, account, id);
-                    self.record_join(id, account, account);
-                }
-            }
+            self.admit_newcomer(entry, account, None);
         }
         self.claims.remove_account(account);
     }
 
-    fn is_claimable(&self, account: AccountId) -> bool {
+    pub(crate) fn is_claimable(&self, account: AccountId) -> bool {
         self.claims.unclaimed.contains_key(&account) && self.is_active(account)
     }
 

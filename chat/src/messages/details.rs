@@ -41,6 +41,8 @@ pub struct Details {
     pub expired_files: u64,
     /// Its author is a bot.
     pub bot: bool,
+    /// Its author is a guest.
+    pub guest: bool,
     /// It was imported from another service.
     pub imported: bool,
     /// The cards that lay out its text. An edit removes them.
@@ -84,6 +86,7 @@ impl State {
         let by_name = root_mentions.filter(|ordinal| *ordinal != EVERYONE);
         Details {
             bot: self.is_bot(at.author),
+            guest: self.is_guest(at.author),
             imported: conversation.is_imported(at.seq),
             cards: Vec::new(),
             sender: String::new(),

@@ -114,7 +114,7 @@ impl State {
         before: Option<MessageId>,
     ) -> Result<MessageScan, Rejection> {
         let ordinal = |name: &String| {
-            let account = self.undeleted_account(name).ok_or(Rejection::NoSuchUser)?;
+            let account = self.find_user(reader, name).ok_or(Rejection::NoSuchUser)?;
             Ok::<_, Rejection>(self.account_known(account).ordinal)
         };
         let author = filter.author.as_ref().map(ordinal).transpose()?;
@@ -177,7 +177,7 @@ impl State {
     fn readable_by(&self, reader: AccountId) -> Vec<ConversationId> {
         let own = &self.account_known(reader).conversations;
         let others = self.channels.values().filter(|id| !own.contains_key(id));
-        let public = others.filter(|id| self.conversation_known(**id).is_visible_to(reader));
+        let public = others.filter(|id| self.reads(reader, **id));
         own.keys().chain(public).copied().collect()
     }
 }

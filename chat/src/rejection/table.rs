@@ -8,7 +8,7 @@ use crate::{
     api_tokens,
     bots::{self, outgoing, slash_commands},
     channels::titles::TITLE_BYTES_MAX,
-    limits,
+    email, limits,
     notifications::{KEYWORD_BYTES_MAX, KEYWORDS_MAX},
     push,
     rejection::Kind,
@@ -543,4 +543,38 @@ rejections! {
     ChannelAbandoned: Conflict, "channel_abandoned",
         "no former member of this private channel can return to it",
         "unsuspend one of them first";
+    NotForGuests: Forbidden, "not_for_guests",
+        "guests can't do this", "ask a member of the team to do it, or an owner to make you a member";
+    RegistrationOpen: Conflict, "registration_open",
+        "a team can't have both guests and open registration, because a guest could register as a member",
+        "use `chatctl admin settings --registration invite`; to open registration, first suspend or promote every \
+         guest and revoke the guest invites";
+    SsoSignupOpen: Conflict, "sso_signup_open",
+        "a team can't have both guests and single sign-on sign-up for everyone, because a guest could sign up as a member",
+        "limit it with `chatctl admin settings --sso-group NAME`; to admit everyone, first suspend or promote every \
+         guest and revoke the guest invites";
+    GuestInviteInvalid: OutOfBounds, "guest_invite_invalid", "a guest invite needs a channel", "choose at least one";
+    InviteForMembers: Forbidden, "invite_for_members",
+        "a guest can only accept guest invites, because an invite never changes a role",
+        "ask an admin for a guest invite, or an owner to make you a member";
+    NotAGuest: Conflict, "not_a_guest", "only a guest's access has an end date", "make the user a guest first";
+    GuestAccount: Conflict, "guest_account",
+        "a guest can't be a moderator", "choose a member, or ask an owner to make the guest a member";
+    GuestEnded: Conflict, "guest_ended", "this guest's access has ended", "set a later end date first, or remove it";
+    RoleChanged: Conflict, "role_changed", "you have become a guest, or are no longer one", "connect again and reload";
+    EmailTaken: Conflict, "email_taken",
+        "this e-mail address belongs to an account", "use another address, or remove it from that account first";
+    TooManyMails: Conflict, "too_many_mails",
+        at_most(email::MAILS_PER_DAY_MAX, "such mails per address or account and day"), "try again tomorrow";
+    MailQueueFull: Conflict, "mail_queue_full",
+        at_most(email::MAILS_MAX, "mailed links"), "wait until some have expired, or pass the link on yourself";
+    EmailLinkUnknown: Forbidden, "email_link_unknown",
+        "this link is invalid, used or expired, or belongs to another account",
+        "sign in to the account that asked for it, or enter your address again";
+    NoEmail: NotFound, "no_email", "the account has no confirmed e-mail address", "add one in the account settings";
+    NotClaimable: Conflict, "not_claimable",
+        "the account is claimed, suspended or not imported", "unsuspend it, or create a password-reset link";
+    SsoRefused: Forbidden, "sso_refused",
+        "the single sign-on provider no longer accepts this account",
+        "sign in with single sign-on; if that fails, ask an admin";
 }

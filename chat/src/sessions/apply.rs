@@ -44,10 +44,12 @@ impl State {
         if account.deleted || account.is_bot || account.password_generation != password_generation {
             return Applied::rejected(Rejection::BadCredentials);
         }
-        if account.suspended {
+        if account.suspended || self.has_guest_ended(id, entry.time_us) {
             return Applied::rejected(Rejection::AccountSuspended);
         }
-        if let Err(rejection) = self.check_password_login(id) {
+        if let Err(rejection) =
+            self.check_password_login(id).and_then(|()| self.check_not_refused(id))
+        {
             return Applied::rejected(rejection);
         }
         match account.requests.admit(request, body_hash, entry) {

@@ -14,6 +14,7 @@ use crate::{
     password_resets::Reset,
     rejection::Rejection,
     request::RequestId,
+    sealed::Sealed,
     second_factor::CodeCheck,
     sessions::{Login, SESSION_LIFETIME_US},
     sso::SsoLogin,
@@ -32,6 +33,8 @@ pub enum FirstFactor {
     Reset(Reset),
     /// The single sign-on provider.
     Sso(SsoLogin),
+    /// The provider, with a sealed refresh token for rechecks.
+    RecheckedSso(SsoLogin, Sealed),
 }
 
 /// A sign-in with an optional second factor. Only the first factor is part of the request's hash. Otherwise a retry
@@ -75,7 +78,10 @@ impl State {
         let applied = match first {
             FirstFactor::Login(login) => self.login(entry, request, login, *second),
             FirstFactor::Reset(reset) => self.reset(entry, request, reset, *second),
-            FirstFactor::Sso(login) => self.sso_login(entry, request, login, *second),
+            FirstFactor::Sso(login) => self.sso_login(entry, request, (login, None), *second),
+            FirstFactor::RecheckedSso(login, token) => {
+                self.sso_login(entry, request, (login, Some(token)), *second)
+            }
         };
         if let Some(device) = device {
             self.record_device(&applied, device);

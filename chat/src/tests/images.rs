@@ -34,7 +34,7 @@ pub(super) fn check_images(state: &State) {
         assert!(!state.is_deleted(account));
         image.file
     });
-    let emoji = state.emoji();
+    let emoji = state.emoji(crate::AccountId(1));
     let mut all: Vec<FileId> = people.chain(emoji.iter().map(|emoji| emoji.file)).collect();
     for file in &all {
         assert!(state.files.get(*file).is_none() && state.images.contains(*file));
@@ -157,7 +157,7 @@ fn custom_emoji_are_shared_and_usable_as_reactions() {
     let added = world.act("mia", set_emoji("ship", file)).event.unwrap();
     assert!(world.state.sees(world.id("otto"), &added));
     assert_eq!(world.act("max", set_emoji("ship", other)).outcome, Err(Rejection::EmojiExists));
-    let all = world.state.emoji();
+    let all = world.state.emoji(crate::AccountId(1));
     assert_eq!((all.len(), &*all[0].name, &*all[0].by, all[0].file), (1, "ship", "mia", file));
     assert!(world.state.file(world.id("otto"), file).unwrap().view.name == "ship.png");
     react(&mut world, ":ship:").unwrap();
@@ -166,7 +166,7 @@ fn custom_emoji_are_shared_and_usable_as_reactions() {
     // The emoji outlives its creator's account, and an admin can remove it.
     let deletion = Action::DeleteAccount { password_generation: 0, erase_messages: true };
     world.act("mia", deletion).outcome.unwrap();
-    assert_eq!(world.state.emoji().len(), 1);
+    assert_eq!(world.state.emoji(crate::AccountId(1)).len(), 1);
     assert_eq!(world.act("max", remove_emoji("ship")).outcome, Err(Rejection::NotAllowed));
     world.act("anna", remove_emoji("ship")).outcome.unwrap();
     let noted = world.state.audit_log(world.id("anna"), None, 1).unwrap();
@@ -202,7 +202,7 @@ fn custom_emoji_are_limited() {
     let file = upload_file(&mut world, "alice", 1);
     assert_eq!(world.act("alice", set_emoji("more", file)).outcome, Err(Rejection::TooManyEmoji));
     world.act("alice", set_emoji("e7", file)).outcome.unwrap();
-    assert_eq!(world.state.emoji().len(), CUSTOM_EMOJI_MAX);
+    assert_eq!(world.state.emoji(crate::AccountId(1)).len(), CUSTOM_EMOJI_MAX);
 }
 
 #[test]

@@ -88,7 +88,11 @@ fn passwords() {
 fn pages_and_patterns() {
     let world = World::with(&["alice"]);
     for (limit, good) in [(0, false), (1, true), (PAGE_MAX, true), (PAGE_MAX + 1, false)] {
-        assert_eq!(world.state.accounts("*", None, limit).is_ok(), good, "{limit}");
+        assert_eq!(
+            world.state.accounts(crate::AccountId(1), "*", None, limit).is_ok(),
+            good,
+            "{limit}"
+        );
         assert_eq!(world.state.inbox(world.id("alice"), None, limit).is_ok(), good, "{limit}");
     }
     for (pattern, good) in [
@@ -98,7 +102,11 @@ fn pages_and_patterns() {
         (String::from("[a"), false),
         (String::from("[]"), false),
     ] {
-        assert_eq!(world.state.accounts(&pattern, None, 1).is_ok(), good, "{pattern}");
+        assert_eq!(
+            world.state.accounts(crate::AccountId(1), &pattern, None, 1).is_ok(),
+            good,
+            "{pattern}"
+        );
     }
 }
 
@@ -220,9 +228,10 @@ fn members_of_a_channel_and_names_scanned() {
 
     // As many names as may be scanned, and one more: two pages, the first without a match.
     assert_eq!(world.state.accounts.names().len(), NAMES_SCANNED_MAX + 1);
-    let page = world.state.accounts("*u10000", None, 1).unwrap();
+    let page = world.state.accounts(crate::AccountId(1), "*u10000", None, 1).unwrap();
     assert!(page.items.is_empty());
-    let page = world.state.accounts("*u10000", page.next.as_deref(), 1).unwrap();
+    let page =
+        world.state.accounts(crate::AccountId(1), "*u10000", page.next.as_deref(), 1).unwrap();
     assert_eq!(page.items.len(), 1);
     assert_eq!(page.next, None);
 }

@@ -273,7 +273,7 @@ impl Play {
         let mut out = String::new();
         match words.at(1) {
             "users" => {
-                let page = state.accounts(words.at(2), after, limit)?;
+                let page = state.accounts(crate::AccountId(1), words.at(2), after, limit)?;
                 for item in page.items {
                     let deleted = if item.deleted { ", deleted" } else { "" };
                     out += &format!("{} ({}{deleted})\n", item.name, item.role.as_str());

@@ -7,7 +7,9 @@ use std::{collections::BTreeMap, convert::Infallible};
 
 use chat::{
     Body, Command, ConversationId, FileId, FileRetention, RequestId, State, SystemAction,
-    limits::DAY_US, undo::UNDO_WITHIN_US_MAX,
+    email::{MailId, MailStep},
+    limits::DAY_US,
+    undo::UNDO_WITHIN_US_MAX,
 };
 use fastrand::Rng;
 
@@ -104,6 +106,11 @@ pub(crate) fn expiry(mut state: State) {
     while let Some(author) = state.author_of_expired_item(now_us) {
         apply(&mut state, Body::System(SystemAction::ExpireScheduled(author)));
     }
+    while let Some(guest) = state.guest_due(now_us) {
+        apply(&mut state, Body::System(SystemAction::EndGuest(guest)));
+    }
+    apply(&mut state, Body::System(SystemAction::Mail(MailStep::Sweep)));
+    assert!((0..entries).all(|id| state.mail(MailId(id)).is_none()), "a mail never expires");
     for meta in state.bodies(0, u64::MAX) {
         assert!(
             state.retention_us(meta.conversation).is_none(),

@@ -16,6 +16,7 @@ macro_rules! recipes {
 }
 
 mod accounts;
+mod email;
 mod imports;
 mod integrations;
 mod messages;
@@ -23,9 +24,9 @@ mod scheduled;
 mod team;
 
 use chat::{
-    Action, Body, DeviceSignIn, FileId, FileTick, FirstFactor, Registration, Setting, SystemAction,
-    TeamAction, Tick,
-    limits::{DEVICE_BYTES_MAX, SAFEGUARDS_LEVEL, TEXT_BYTES_MAX, TOPIC_BYTES_MAX},
+    Action, Body, DeviceSignIn, FileId, FileTick, FirstFactor, Registration, Role, Setting,
+    SystemAction, TeamAction, Tick,
+    limits::{DEVICE_BYTES_MAX, PEOPLE_LEVEL, SAFEGUARDS_LEVEL, TEXT_BYTES_MAX, TOPIC_BYTES_MAX},
     permissions::Permission,
 };
 
@@ -91,6 +92,7 @@ recipes!(ACTIONS: Action, |d|
     24 => Account(d.variant(accounts::ACTIONS)),
     6 => Import(d.variant(imports::ACTIONS)),
     10 => UserGroup(d.user_group(), d.variant(team::USER_GROUPS)),
+    16 => Email(d.variant(email::ACTIONS)),
     16 => Schedule(d.variant(scheduled::ACTIONS)),
 );
 
@@ -104,6 +106,8 @@ pub(crate) fn kinds() -> impl Iterator<Item = Kind> {
         of(accounts::ACTIONS),
         of(accounts::SIGN_INS),
         of(accounts::FIRST_FACTORS),
+        of(email::ACTIONS),
+        of(email::STEPS),
         of(imports::ACTIONS),
         of(imports::STEPS),
         of(integrations::BOTS),
@@ -141,6 +145,10 @@ impl Draw<'_> {
             && let Some(body) = self.undo_step()
         {
             body
+        } else if luck == 6
+            && let Some(body) = self.mail_step().or_else(|| self.guest_step())
+        {
+            body
         } else {
             self.variant(BODIES)
         }
@@ -172,6 +180,29 @@ impl Draw<'_> {
             }
         };
         Some(Body::Act { account: actor, session: self.session(), action: Action::Team(action) })
+    }
+
+    /// Sometimes draws the next step towards having guests, which open registration would otherwise always prevent.
+    fn guest_step(&mut self) -> Option<Body> {
+        let (state, actor) = (self.state, self.focus.actor);
+        if let Some(guest) = state.guest_due(self.now_us).filter(|_| self.one_in(4)) {
+            self.kinds.push("SystemAction::EndGuest");
+            return Some(Body::System(SystemAction::EndGuest(guest)));
+        }
+        let is_owner = state.check_permission(actor, Permission::SetRole).is_ok();
+        (is_owner && state.data_level() >= PEOPLE_LEVEL && self.favored & 1 == 1).then_some(())?;
+        let action = if state.registration() == Registration::Open {
+            Action::SetRegistration { registration: Registration::Invite }
+        } else if state.is_guest(self.focus.other) {
+            self.kinds.push("TeamAction::SetGuestEnd");
+            Action::Team(TeamAction::SetGuestEnd {
+                user: self.user(),
+                until_us: Some(self.future_us()),
+            })
+        } else {
+            Action::Team(TeamAction::SetRole { user: self.user(), role: Role::Guest })
+        };
+        Some(Body::Act { account: actor, session: self.session(), action })
     }
 
     fn variant<T>(&mut self, recipes: &[Recipe<T>]) -> T {

@@ -10,7 +10,8 @@ use chat::Outcome;
 use crate::commands::{self, Kind};
 
 /// The fold ignores the invalid parts of these commands.
-const NEVER_REJECTED: [Kind; 5] = [
+const NEVER_REJECTED: [Kind; 6] = [
+    "MailStep::Sweep",
     "Body::Tick",
     "Body::FileTick",
     "SystemAction::Delivered",

@@ -5,6 +5,7 @@
 
 use chat::{
     AccountId, FileId, InviteId, MessageId, SessionId, State, Target, TokenHash, Window,
+    email::{MailId, Purpose},
     limits::{DAY_US, NAME_BYTES_MAX, SECOND_US},
     sealed::Sealed,
     second_factor::{Code, CodeCheck},
@@ -212,12 +213,18 @@ impl Draw<'_> {
     }
 
     pub(crate) fn invite_token(&mut self) -> TokenHash {
-        if self.one_in(16) { OWNER_TOKEN } else { token(b't', self.invite().0) }
+        let InviteId(invite) = self.invite();
+        let purpose = if self.state.mail(MailId(invite)).is_some() { b'm' } else { b't' };
+        if self.one_in(16) { OWNER_TOKEN } else { token(purpose, invite) }
     }
 
     /// The token of a reset or claim link for the other account.
     pub(crate) fn link(&mut self) -> TokenHash {
-        token(b'l', self.about(self.focus.other.0))
+        let other = self.focus.other;
+        let mailed = self
+            .mailed_token(Purpose::Reset(other))
+            .or_else(|| self.mailed_token(Purpose::Claim(other)));
+        mailed.unwrap_or_else(|| token(b'l', self.about(other.0)))
     }
 
     pub(crate) fn identity(&mut self) -> TokenHash {

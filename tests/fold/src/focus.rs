@@ -67,7 +67,8 @@ impl Known {
     }
 
     pub(crate) fn focus(&self, state: &State, lead: usize, rng: &mut Rng) -> Focus {
-        let role = [Role::Owner, Role::Admin, Role::Member, Role::Member][rng.usize(..4)];
+        let role =
+            [Role::Owner, Role::Admin, Role::Member, Role::Member, Role::Guest][rng.usize(..5)];
         let can_act =
             |id| state.has_password(id) && state.account(id).is_some_and(|it| !it.suspended);
         let mut actor = pick(rng, &self.accounts, |id| {

@@ -40,7 +40,7 @@ fn encode(state: &State) -> Vec<u8> {
 
 /// Makes every account read its history, message every account, and delete itself.
 fn exercise(mut state: State) {
-    let accounts = state.accounts("*", None, 20).expect("a pattern").items;
+    let accounts = state.accounts(AccountId(1), "*", None, 20).expect("a pattern").items;
     for account in &accounts {
         let inbox = state.inbox(account.id, None, 50).expect("a page");
         for item in inbox.items {

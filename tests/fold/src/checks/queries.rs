@@ -1,6 +1,6 @@
 //! Runs the queries as each account. None may panic, skip an item, or show what the model of readers forbids.
 
-use std::hint::black_box;
+use std::{collections::BTreeSet, hint::black_box};
 
 use chat::{
     AccountId, ConversationId, MessageFilter, MessageMeta, SessionId, State, Target, ThreadFilter,
@@ -44,6 +44,7 @@ pub(crate) fn queries(state: &State, known: &Known, readers: &Readers, rng: &mut
             }
         }
         inbox(state, known, reader, rng);
+        people(state, known, readers, reader);
         lists(state, reader);
     }
 }
@@ -75,6 +76,7 @@ fn across_conversations(
             levels.filter_map(|level| state.newest_to_notify(reader, &span, level, Some(1))),
         );
     }
+    messages.extend(state.missed_messages(reader, IndexRange { after, upto }));
     let mut seen: Vec<_> = messages.iter().map(|meta| meta.conversation).collect();
     let found = state.scan(reader, &MessageFilter::default(), None)?.step(500, |_| true);
     seen.extend(found.iter().flatten().map(|message| message.conversation));
@@ -120,6 +122,33 @@ fn in_conversation(
     messages
 }
 
+/// Checks that a guest finds exactly the people in their conversations.
+fn people(state: &State, known: &Known, readers: &Readers, reader: AccountId) {
+    assert_eq!(state.is_guest(reader), readers.is_guest(reader), "the role of account {reader}");
+    if !readers.is_guest(reader) {
+        return;
+    }
+    let own = known
+        .conversations
+        .iter()
+        .filter(|id| readers.may_read(reader, **id) && state.is_member(reader, **id));
+    let mut expected: BTreeSet<_> =
+        own.flat_map(|id| state.member_ids(*id)).chain([reader]).collect();
+    expected.extend(known.accounts.iter().filter(|id| state.direct(reader, **id).is_some()));
+    let page = |after: Option<String>| {
+        state.accounts(reader, "*", after.as_deref(), PAGE_MAX).expect("the query is valid")
+    };
+    let pages =
+        std::iter::successors(Some(page(None)), |last| last.next.clone().map(Some).map(page));
+    let listed: BTreeSet<_> = pages.flat_map(|page| page.items).map(|it| it.id).collect();
+    assert_eq!(listed, expected, "the people of guest {reader}");
+    for id in known.accounts.iter().take(PAGE_MAX) {
+        let is_found =
+            state.resolve(reader, &Target::User(state.name(*id).unwrap_or_default())).is_ok();
+        assert_eq!(is_found, expected.contains(id), "guest {reader} looks up account {id}");
+    }
+}
+
 /// Checks that the pages of the conversation list are complete.
 fn inbox(state: &State, known: &Known, reader: AccountId, rng: &mut Rng) {
     let joined = known.conversations.iter().filter(|id| state.is_member(reader, **id)).count();
@@ -133,10 +162,13 @@ fn inbox(state: &State, known: &Known, reader: AccountId, rng: &mut Rng) {
 
 /// Runs the queries that show no messages. Most need a role.
 fn lists(state: &State, reader: AccountId) {
-    black_box((state.accounts("*", None, LIMIT).ok(), state.audit_log(reader, None, LIMIT).ok()));
+    black_box((
+        state.accounts(reader, "*", None, LIMIT).ok(),
+        state.audit_log(reader, None, LIMIT).ok(),
+    ));
     black_box((state.invites(reader, 0).ok(), state.largest_files(reader, LIMIT).ok()));
     black_box((state.bots(reader).ok(), state.hooks(reader, SessionId(0), LIMIT).ok()));
-    black_box((state.api_tokens(reader, SessionId(0), LIMIT, 0), state.emoji()));
+    black_box((state.api_tokens(reader, SessionId(0), LIMIT, 0), state.emoji(reader)));
     black_box(state.claimable_accounts(reader, AccountId(0), LIMIT).ok());
     black_box(state.earlier_imports(reader, 0, usize::MAX).ok());
     black_box(state.imported_accounts(reader, 0, LIMIT).ok());

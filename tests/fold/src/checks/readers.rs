@@ -1,13 +1,15 @@
-//! A model of who may read each private conversation. It follows the accepted commands, and asks the state only to
-//! turn names into ids.
+//! A model of who may read each conversation. It follows the accepted commands. It asks the state to turn names into
+//! ids, and for the public channels that a guest had as a member or got from an import.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use chat::{
     AccountId, Action, Body, BotAction, CommandResponse, ConversationId, DeviceSignIn, FirstFactor,
-    SignIn, State, Target, TeamAction, TokenHash,
+    Role, SignIn, State, SystemAction, Target, TeamAction, TokenHash,
+    email::{EmailAction, MailId, MailStep},
     import::{ConversationKind, ImportStep, NewConversation, Origin, SourceId, Step},
     scheduled::Destination,
+    sso::SsoSignup,
 };
 
 #[derive(Debug, Default)]
@@ -16,10 +18,19 @@ pub(crate) struct Readers {
     members: BTreeSet<(AccountId, ConversationId)>,
     /// The deleted channels, by the index of the deletion. Their readers stay above, for a restore.
     deleted: BTreeMap<u64, ConversationId>,
-    /// The creator and the channels of each invite.
-    invites: BTreeMap<TokenHash, (AccountId, Vec<ConversationId>)>,
+    guests: BTreeSet<AccountId>,
+    invites: BTreeMap<TokenHash, Invite>,
+    /// The invites whose tokens the leader draws.
+    mailed: BTreeMap<MailId, Invite>,
     /// The conversation that continues each imported one.
     sources: BTreeMap<SourceId, ConversationId>,
+}
+
+#[derive(Clone, Debug)]
+struct Invite {
+    by: AccountId,
+    channels: Vec<ConversationId>,
+    is_for_guests: bool,
 }
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "no other command may grant access")]
@@ -30,25 +41,36 @@ impl Readers {
 
     /// Whether the account may read the conversation, or could when it was deleted.
     pub(crate) fn was_reader(&self, account: AccountId, id: ConversationId) -> bool {
-        self.public.contains(&id) || self.members.contains(&(account, id))
+        (self.public.contains(&id) && !self.is_guest(account))
+            || self.members.contains(&(account, id))
+    }
+
+    pub(crate) fn is_guest(&self, account: AccountId) -> bool {
+        self.guests.contains(&account)
     }
 
     /// Follows the command that `state` has just accepted.
     pub(crate) fn apply(&mut self, state: &State, body: &Body, response: CommandResponse) {
-        let new_account = AccountId(state.applied());
         match body {
             Body::Act { account, action, .. } => self.act(state, *account, action, response),
             Body::Register(register)
             | Body::DeviceSignIn(DeviceSignIn { sign_in: SignIn::Register(register), .. }) => {
-                self.accept(new_account, register.invite);
+                self.sign_up(state, register.invite);
             }
             Body::Due(due) if let Some(Destination::User(user)) = due.to => {
                 self.create(state, false, [due.account, user]);
             }
             Body::VerifiedSignIn(sign_in) => {
-                if let FirstFactor::Sso(login) = &sign_in.first {
-                    self.accept(new_account, login.link);
+                if let FirstFactor::Sso(login) | FirstFactor::RecheckedSso(login, _) =
+                    &sign_in.first
+                    && state.name(AccountId(state.applied())).is_some()
+                    && (login.link.is_some() || !matches!(state.sso_signup(), SsoSignup::Group(_)))
+                {
+                    self.sign_up(state, login.link);
                 }
+            }
+            Body::System(SystemAction::Mail(MailStep::AddToken(mail, token))) => {
+                self.invites.extend(self.mailed.get(mail).map(|invite| (*token, invite.clone())));
             }
             Body::SourcedImport(import, origin)
                 if let (Step::Conversation(new), Some(source)) = (&import.step, origin.source) =>
@@ -66,6 +88,68 @@ impl Readers {
             },
             _ => {}
         }
+        if matches!(body, Body::Import(_) | Body::SourcedImport(..)) {
+            self.guests
+                .clone()
+                .into_iter()
+                .for_each(|guest| self.keep_public_channels(state, guest));
+        }
+    }
+
+    fn keep_public_channels(&mut self, state: &State, guest: AccountId) {
+        self.members.extend(
+            self.public.iter().filter(|id| state.is_member(guest, **id)).map(|id| (guest, *id)),
+        );
+    }
+
+    fn sign_up(&mut self, state: &State, token: Option<TokenHash>) {
+        let account = AccountId(state.applied());
+        let is_active = |id: &AccountId| state.account(*id).is_some_and(|it| !it.suspended);
+        assert!(
+            token.is_some() || !self.guests.iter().any(is_active),
+            "a guest can become a member"
+        );
+        if token.and_then(|token| self.invites.get(&token)).is_some_and(|it| it.is_for_guests) {
+            self.guests.insert(account);
+        }
+        self.accept(account, token);
+    }
+
+    /// Follows an action that makes an invite or changes a role.
+    fn admit(&mut self, state: &State, by: AccountId, action: &Action) {
+        let invite = |names: &[String], is_for_guests| {
+            let channels = names
+                .iter()
+                .filter_map(|name| state.resolve(by, &Target::channel(name)).ok().flatten());
+            Invite { by, channels: channels.collect(), is_for_guests }
+        };
+        match action {
+            Action::Team(TeamAction::MakeInvite { token_hash, channels, .. }) => {
+                self.invites.insert(*token_hash, invite(channels, false));
+            }
+            Action::Team(TeamAction::MakeGuestInvite { token_hash, channels, .. }) => {
+                self.invites.insert(*token_hash, invite(channels, true));
+            }
+            Action::Email(EmailAction::Invite { channels, guest, .. }) => {
+                self.mailed.insert(MailId(state.applied()), invite(channels, guest.is_some()));
+            }
+            Action::Team(TeamAction::SetRole { user, role }) => {
+                let account = state.undeleted_account(user).unwrap_or_default();
+                if *role != Role::Guest {
+                    self.guests.remove(&account);
+                } else if self.guests.insert(account) {
+                    self.keep_public_channels(state, account);
+                    // A deleted channel has no members, and may come back with them.
+                    self.members.extend(
+                        self.deleted
+                            .values()
+                            .filter(|id| self.public.contains(id))
+                            .map(|id| (account, *id)),
+                    );
+                }
+            }
+            _ => {}
+        }
     }
 
     fn act(&mut self, state: &State, by: AccountId, action: &Action, response: CommandResponse) {
@@ -74,6 +158,7 @@ impl Readers {
         if let Some(Target::User(name)) = action.target() {
             self.create(state, false, [by, id_of(name)]);
         }
+        self.admit(state, by, action);
         match (action, response) {
             (
                 Action::CreateChannel { private, .. }
@@ -89,11 +174,9 @@ impl Readers {
                 let bot = hook.bot.as_ref().map(id_of).or(bot).unwrap_or_default();
                 self.add(by, bot, channel_of(&hook.channel));
             }
-            (Action::Team(TeamAction::MakeInvite { token_hash, channels, .. }), _) => {
-                let channels = channels.iter().filter_map(channel_of).collect();
-                self.invites.insert(*token_hash, (by, channels));
-            }
             (Action::Team(TeamAction::AcceptInvite { token_hash }), _) => {
+                let is_for_guests = self.invites.get(token_hash).is_some_and(|it| it.is_for_guests);
+                assert!(is_for_guests || !self.is_guest(by), "a guest accepts a member's invite");
                 self.accept(by, Some(*token_hash));
             }
             (Action::Leave { .. }, CommandResponse::Left { conversation }) => {
@@ -113,6 +196,7 @@ impl Readers {
             }
             (_, CommandResponse::AccountDeleted { account }) => {
                 self.members.retain(|(member, _)| *member != account);
+                self.guests.remove(&account);
             }
             _ => {}
         }
@@ -168,14 +252,16 @@ impl Readers {
         channels: impl IntoIterator<Item = ConversationId>,
     ) {
         for id in channels {
-            if self.members.contains(&(by, id)) {
+            if self.was_reader(by, id) && !self.is_guest(by) {
                 self.members.insert((account, id));
             }
         }
     }
 
     fn accept(&mut self, account: AccountId, token: Option<TokenHash>) {
-        if let Some((by, channels)) = token.and_then(|token| self.invites.get(&token)).cloned() {
+        if let Some(Invite { by, channels, .. }) =
+            token.and_then(|token| self.invites.get(&token)).cloned()
+        {
             self.add(by, account, channels);
         }
     }

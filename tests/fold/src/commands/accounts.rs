@@ -6,7 +6,7 @@ use chat::{
     push::{PushTarget, SEALED_BYTES_MAX, SubscriptionId},
     second_factor::{RECOVERY_CODES, SEED_BYTES_MAX},
     sessions::Approval,
-    sso::{GROUP_BYTES_MAX, SsoLogin, SsoSignup},
+    sso::{GROUP_BYTES_MAX, REFRESH_TOKEN_BYTES_MAX, SsoLogin, SsoSignup},
 };
 
 use crate::draw::{Draw, token};
@@ -16,14 +16,8 @@ recipes!(SIGN_INS: SignIn, |d| 1 => Register(d.register()), 1 => Login(d.login()
 recipes!(FIRST_FACTORS: FirstFactor, |d|
     1 => Login(d.login()),
     1 => Reset(d.reset()),
-    3 => Sso(SsoLogin {
-        identity: d.identity(),
-        name: d.name(),
-        display_name: d.text(DISPLAY_NAME_BYTES_MAX),
-        group: d.maybe(|d| d.text(GROUP_BYTES_MAX)),
-        link: d.maybe(|d| if d.one_in(2) { d.link() } else { d.invite_token() }),
-        token_hash: d.new_token(),
-    }),
+    3 => Sso(d.sso_login()),
+    2 => RecheckedSso(d.sso_login(), d.sealed(REFRESH_TOKEN_BYTES_MAX)),
 );
 
 recipes!(ACTIONS: AccountAction, |d|
@@ -40,6 +34,11 @@ recipes!(ACTIONS: AccountAction, |d|
     1 => DisableSecondFactor { password_generation: d.generation(), check: d.code() },
     1 => RemoveSecondFactor { user: d.user_where(|state, id| state.second_factor(id).is_some()) },
     1 => LinkIdentity { password_generation: d.generation(), identity: d.identity() },
+    1 => LinkRecheckedIdentity {
+        password_generation: d.generation(),
+        identity: d.identity(),
+        refresh_token: d.sealed(REFRESH_TOKEN_BYTES_MAX),
+    },
     1 => UnlinkIdentity { password_generation: d.generation() },
     1 => ConfirmIdentity { identity: d.identity() },
     1 => ApproveSession(Approval {
@@ -67,6 +66,17 @@ impl Draw<'_> {
             name: self.name(),
             password_hash: self.password_hash(),
             invite: self.maybe(Self::invite_token),
+            token_hash: self.new_token(),
+        }
+    }
+
+    fn sso_login(&mut self) -> SsoLogin {
+        SsoLogin {
+            identity: self.identity(),
+            name: self.name(),
+            display_name: self.text(DISPLAY_NAME_BYTES_MAX),
+            group: self.maybe(|d| d.text(GROUP_BYTES_MAX)),
+            link: self.maybe(|d| if d.one_in(2) { d.link() } else { d.invite_token() }),
             token_hash: self.new_token(),
         }
     }

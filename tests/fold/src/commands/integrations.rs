@@ -13,6 +13,7 @@ use chat::{
     delivery::{DELIVERY_STREAMS_MAX, Delivered, StreamId},
     limits::{DISPLAY_NAME_BYTES_MAX, MENTIONS_MAX, TEXT_BYTES_MAX},
     push::{PUBLIC_KEY_BYTES, Pushed, SEALED_BYTES_MAX, VapidKey},
+    sso::{REFRESH_TOKEN_BYTES_MAX, Rechecked},
 };
 
 use crate::draw::Draw;
@@ -62,6 +63,13 @@ recipes!(BOTS: BotAction, |d|
 
 recipes!(SYSTEM: SystemAction, |d|
     3 => HoldOverdue {},
+    1 => EndGuest(d.focus.other),
+    10 => Mail(d.variant(super::email::STEPS)),
+    4 => Rechecked({
+        let account = d.any(d.state.rechecked_accounts());
+        let redeemed = d.state.refresh_token(account).map_or([0; 12], |it| it.nonce);
+        Rechecked { account, redeemed, successor: d.maybe(|d| d.sealed(REFRESH_TOKEN_BYTES_MAX)) }
+    }),
     3 => EndUndoPeriod(d.pending_action()),
     3 => RestartUndoPeriods {},
     6 => Repeat(d.repeat_due()),

@@ -19,7 +19,7 @@ recipes!(ACTIONS: TeamAction, |d|
     2 => SetAnnouncement { channel: d.channel(), enabled: d.one_in(2) },
     1 => Pause(d.maybe(Draw::future_us)),
     1 => SetKeywords(d.list(KEYWORDS_MAX, |d| d.text(KEYWORD_BYTES_MAX))),
-    2 => SetRole { user: d.user(), role: d.one_of([Role::Member, Role::Member, Role::Admin, Role::Owner]) },
+    2 => SetRole { user: d.user(), role: d.one_of([Role::Member, Role::Member, Role::Admin, Role::Owner, Role::Guest]) },
     2 => Suspend { user: d.user(), suspended: d.one_in(4) },
     3 => OpenReset { user: d.user(), token_hash: d.link() },
     3 => MakeInvite {
@@ -28,6 +28,14 @@ recipes!(ACTIONS: TeamAction, |d|
         lifetime_us: d.duration_us(),
         channels: d.list(INVITE_CHANNELS_MAX, |d| d.channel()),
     },
+    4 => MakeGuestInvite {
+        token_hash: d.new_token(),
+        uses: d.one_of([0, 1, 2, 50, INVITE_USES_MAX]),
+        lifetime_us: d.duration_us(),
+        channels: d.list(INVITE_CHANNELS_MAX, |d| d.channel()),
+        terms: d.guest_terms(),
+    },
+    1 => SetGuestEnd { user: d.user_where(chat::State::is_guest), until_us: d.maybe(Draw::future_us) },
     1 => RevokeInvite { invite: d.invite() },
     1 => SetProfile(SetProfile {
         display_name: d.maybe(|d| d.text(DISPLAY_NAME_BYTES_MAX)),
@@ -76,6 +84,8 @@ recipes!(SETTINGS: Setting, |d|
     1 => KeepFor { within_us: d.duration_us() },
     3 => UndoWithin { within_us: if d.one_in(8) { 0 } else { d.duration_us() } },
     1 => Push(!d.one_in(4)),
+    1 => Email(!d.one_in(4)),
+    1 => EmailText(d.one_in(2)),
     1 => PushText(d.one_in(2)),
     2 => RequireSecondFactor(d.one_in(8)),
     2 => SsoOnly(d.one_in(8)),

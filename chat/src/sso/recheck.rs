@@ -1,0 +1,167 @@
+//! Rechecks: the leader redeems each identity's refresh token from time to time, and a refusal ends the account's
+//! access until its next sign-in at the provider.
+//!
+//! A refusal suspends nobody and deletes no API token. A provider also refuses a token that was used twice, which a
+//! failover can cause, so signing in again must undo it.
+
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use super::Identities;
+use crate::{
+    accounts::Role,
+    apply::{Entry, ExecResult},
+    audit::AuditAction,
+    checkpoint::section::{Section, all, item},
+    id::AccountId,
+    outcome::{CommandResponse, Event},
+    rejection::Rejection,
+    sealed::Sealed,
+    state::State,
+};
+
+/// Maximum size of a sealed refresh token.
+pub const REFRESH_TOKEN_BYTES_MAX: usize = 3_072;
+
+/// The provider's standing consent to an identity.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub(super) enum Grant {
+    Token(Sealed),
+    Refused,
+}
+
+/// The result of a recheck that changes something.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub struct Rechecked {
+    /// The account.
+    pub account: AccountId,
+    /// The nonce of the sealed token that was redeemed. The result does not apply to a later one.
+    pub redeemed: [u8; 12],
+    /// The token that replaces it, or `None` if the provider refused the account.
+    pub successor: Option<Sealed>,
+}
+
+/// The numbers of active accounts that are linked to the provider.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub struct RecheckCounts {
+    /// Those with a refresh token.
+    pub checked: usize,
+    /// Those without one.
+    pub unchecked: usize,
+    /// Those that the provider has refused.
+    pub refused: usize,
+}
+
+pub(super) const fn is_token(token: &Sealed) -> bool {
+    token.ciphertext.len() <= REFRESH_TOKEN_BYTES_MAX
+}
+
+impl Grant {
+    const fn token(&self) -> Option<&Sealed> {
+        match self {
+            Self::Token(token) => Some(token),
+            Self::Refused => None,
+        }
+    }
+}
+
+impl Identities {
+    pub(super) fn refresh_token(&self, account: AccountId) -> Option<&Sealed> {
+        self.grants.get(&account)?.token()
+    }
+
+    pub(super) fn is_refused(&self, account: AccountId) -> bool {
+        self.grants.get(&account) == Some(&Grant::Refused)
+    }
+
+    pub(crate) fn sealed_values(&self) -> impl Iterator<Item = &Sealed> {
+        self.grants.values().filter_map(Grant::token)
+    }
+
+    pub(crate) fn remove_refresh_tokens(&mut self, select: impl Fn(&Sealed) -> bool) {
+        self.grants.retain(|grant| !grant.token().is_some_and(&select));
+    }
+}
+
+impl State {
+    /// The refresh token of an active account.
+    #[must_use]
+    pub fn refresh_token(&self, account: AccountId) -> Option<&Sealed> {
+        self.identities.refresh_token(account).filter(|_| self.is_active(account))
+    }
+
+    /// The accounts that have a [refresh token](Self::refresh_token).
+    pub fn rechecked_accounts(&self) -> impl Iterator<Item = AccountId> {
+        self.identities.grants.keys().copied().filter(|id| self.refresh_token(*id).is_some())
+    }
+
+    /// Counts the linked accounts.
+    #[must_use]
+    pub fn recheck_counts(&self) -> RecheckCounts {
+        let mut counts = RecheckCounts::default();
+        for id in self
+            .identities
+            .by_account
+            .keys()
+            .filter(|id| self.has_identity(**id) && self.is_active(**id))
+        {
+            match self.identities.grants.get(id) {
+                Some(Grant::Token(_)) => counts.checked += 1,
+                Some(Grant::Refused) => counts.refused += 1,
+                None => counts.unchecked += 1,
+            }
+        }
+        counts
+    }
+
+    /// Checks that the provider has not refused the account. Owners are exempt, as they are while it is down.
+    ///
+    /// # Errors
+    /// [`Rejection::SsoRefused`].
+    pub fn check_not_refused(&self, account: AccountId) -> Result<(), Rejection> {
+        let is_refused =
+            self.identities.is_refused(account) && self.account_known(account).role != Role::Owner;
+        if is_refused { Err(Rejection::SsoRefused) } else { Ok(()) }
+    }
+
+    pub(crate) fn record_recheck(&mut self, entry: Entry, result: &Rechecked) -> ExecResult {
+        let account = result.account;
+        let token = self.identities.refresh_token(account).filter(|it| it.nonce == result.redeemed);
+        token.ok_or(Rejection::NoSuchIdentity)?;
+        if let Some(successor) = &result.successor {
+            is_token(successor).then_some(()).ok_or(Rejection::Malformed)?;
+            self.identities.grants.insert(account, Grant::Token(successor.clone()));
+            return Ok((CommandResponse::SettingChanged, None));
+        }
+        self.identities.grants.insert(account, Grant::Refused);
+        if self.account_known(account).role == Role::Owner {
+            let sessions = self.account_known(account).sessions.keys().copied();
+            for session in
+                sessions.filter(|id| !self.is_renewable(account, *id)).collect::<Vec<_>>()
+            {
+                self.end_session(account, session);
+            }
+        } else {
+            self.end_other_sessions(account, None);
+            self.drop_resets(account);
+            self.drop_links_by(account, false);
+        }
+        self.audit_system(entry, AuditAction::SsoRefused { account });
+        // The event wakes the account's connections, which then close.
+        Ok((
+            CommandResponse::SettingChanged,
+            Some(Event::AccountChanged { index: entry.index, account }),
+        ))
+    }
+}
+
+pub(crate) const GRANTS: Section = Section {
+    tag: 83,
+    items: |state| all(state.identities.grants.iter()),
+    load: |state, bytes| {
+        let (account, grant) = item::<(AccountId, Grant)>(bytes)?;
+        (state.has_identity(account) && grant.token().is_none_or(is_token)).then_some(())?;
+        state.identities.grants.push(account, grant).ok()
+    },
+};
