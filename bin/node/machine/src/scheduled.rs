@@ -4,7 +4,11 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-use chat::{AccountId, State, limits::SCHEDULE_LEVEL, scheduled::Due};
+use chat::{
+    AccountId, State, SystemAction,
+    limits::SCHEDULE_LEVEL,
+    scheduled::{Due, Repeat, RepeatDue},
+};
 use replicated_log::{NodeId, clock::Clock, peers::CoreStatus};
 
 /// The pause after a round in which nothing took effect.
@@ -27,6 +31,8 @@ pub struct Surroundings<'a> {
     pub state: &'a State,
     /// Its clock. Nothing is proposed while that has an unconfirmed gap.
     pub clock: &'a Clock,
+    /// Returns the time at which a reminder comes again, from its rule, its first time, and the time to search after.
+    pub next_time: fn(&Repeat, u64, u64) -> Option<u64>,
 }
 
 /// The caller's next task.
@@ -38,8 +44,8 @@ pub enum Step {
     ReadTexts(Vec<(AccountId, u64)>),
     /// Propose this item with its mentions, and pass its outcome and the length of its text to [`Poster::finish`].
     Propose(Box<Due>),
-    /// Propose that the overdue items be held, and pass the outcome and a length of 0 to [`Poster::finish`].
-    HoldOverdue,
+    /// Propose this action, and pass the outcome and a length of 0 to [`Poster::finish`].
+    ProposeSystem(SystemAction),
     /// Wait for the outcome of a proposal.
     AwaitOutcome,
 }
@@ -69,7 +75,7 @@ impl Poster {
             };
             if node.state.must_hold_overdue() {
                 (self.in_flight, self.is_futile) = (1, true);
-                return Step::HoldOverdue;
+                return Step::ProposeSystem(SystemAction::HoldOverdue);
             }
             self.round = node.state.due_scheduled(now_us).into();
             if self.round.is_empty() {
@@ -88,7 +94,10 @@ impl Poster {
             self.texts.pop_front().flatten().filter(|_| due.to.is_some()).unwrap_or_default();
         (self.in_flight, self.in_flight_bytes) =
             (self.in_flight + 1, self.in_flight_bytes + text.len());
-        Step::Propose(Box::new(Due { text, ..due }))
+        match repeat_due(&due, node) {
+            Some(repeat) => Step::ProposeSystem(SystemAction::Repeat(repeat)),
+            None => Step::Propose(Box::new(Due { text, ..due })),
+        }
     }
 
     /// Receives one text per revision of [`Step::ReadTexts`], or `None` for one that is lost.
@@ -102,4 +111,15 @@ impl Poster {
             (self.in_flight - 1, self.in_flight_bytes - text_bytes);
         self.is_futile &= !is_accepted;
     }
+}
+
+/// Adds the next time, if the item is a reminder that repeats. The times that an outage has missed are skipped.
+fn repeat_due(
+    &Due { account, id, revision, .. }: &Due,
+    node: Surroundings<'_>,
+) -> Option<RepeatDue> {
+    let (rule, first_us) = node.state.repeat_of(account, id)?;
+    let after_us =
+        node.state.scheduled_item(account, id)?.due_us.max(node.clock.retention_us().unwrap_or(0));
+    Some(RepeatDue { account, id, revision, next_us: (node.next_time)(rule, first_us, after_us)? })
 }

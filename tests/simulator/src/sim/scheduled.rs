@@ -3,6 +3,7 @@
 //!
 //! Invariants:
 //! - a message is posted at most once, with its last text, not before its time, and not after it was canceled;
+//! - a repeating reminder fires at most once for each of its times, and never early;
 //! - once the faults have healed, every other one is posted;
 //! - one that falls due on a calm cluster with a leader is posted within [`LATE_US_MAX`].
 
@@ -11,8 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use chat::{
     AccountId, Action, Body, Command, CommandResponse, Outcome, Register, RequestId, SessionId,
     State, SystemAction, Target,
-    limits::{SCHEDULE_LEVEL, SECOND_US},
-    scheduled::{Due, ScheduleAction},
+    limits::{SAFEGUARDS_LEVEL, SCHEDULE_LEVEL, SECOND_US},
+    scheduled::{Due, Every, Repeat, RepeatDue, ScheduleAction},
 };
 use election::{NodeId, Term};
 use machine::scheduled::{POLL_INTERVAL, Poster, Step, Surroundings};
@@ -33,6 +34,9 @@ const LATE_US_MAX: u64 = 2 * SECOND_US;
 const POLL_US: u64 = POLL_INTERVAL.subsec_micros() as u64;
 const AHEAD_US_MAX: u64 = 4 * SECOND_US;
 const PENDING_MAX: usize = 6;
+/// The simulated day of a repeating reminder, and the number of times that it comes again.
+const REPEAT_US: u64 = SECOND_US;
+const REPEATS_MAX: u64 = 3;
 
 #[derive(Debug)]
 pub(super) struct Planner {
@@ -42,6 +46,8 @@ pub(super) struct Planner {
     next_us: u64,
     /// The time and text of each message that is still to be posted.
     owed: BTreeMap<u64, (u64, String)>,
+    /// The next time of each reminder that is still to fire.
+    reminders: BTreeMap<u64, u64>,
     /// An old proposal, to be made again.
     delayed: Option<Body>,
     /// The term of a leader without faults, once it has committed and folded everything.
@@ -66,6 +72,7 @@ impl Planner {
             author: None,
             next_us: 0,
             owed: BTreeMap::new(),
+            reminders: BTreeMap::new(),
             delayed: None,
             calm: None,
             due_since: BTreeMap::new(),
@@ -84,11 +91,18 @@ impl Planner {
         };
         let (text, due_us) =
             (self.rng.next_u64().to_string(), wall_us + self.rng.below(AHEAD_US_MAX));
-        let next = state.scheduled_by(account).min_by_key(|(_, it)| it.due_us);
+        let next = state
+            .scheduled_by(account)
+            .filter(|(_, it)| it.to.is_some())
+            .min_by_key(|(_, it)| it.due_us);
         let action = match (self.rng.below(8), next) {
             (0, Some((id, _))) => ScheduleAction::Cancel(id),
             (1, Some((id, _))) => ScheduleAction::Update { id, text, due_us },
             (2..4, Some((id, item))) => ScheduleAction::Update { id, text, due_us: item.due_us },
+            (4, _) if self.reminders.is_empty() && state.data_level() >= SAFEGUARDS_LEVEL => {
+                let repeat = Repeat { every: Every::Day, zone: "UTC".into() };
+                ScheduleAction::CreateRepeating { message: None, text, due_us, repeat }
+            }
             _ if self.owed.len() >= PENDING_MAX => return None,
             _ => create(text, due_us),
         };
@@ -120,6 +134,11 @@ impl Planner {
             None => Ok("a scheduled message was posted"),
         }
     }
+}
+
+/// Stands in for the time zone data. The reminder ends, so that the run can.
+fn next_time(_: &Repeat, first_us: u64, after_us: u64) -> Option<u64> {
+    (1..=REPEATS_MAX).map(|count| first_us + count * REPEAT_US).find(|time_us| *time_us > after_us)
 }
 
 fn create(text: String, due_us: u64) -> ScheduleAction {
@@ -166,6 +185,7 @@ impl World {
                 status,
                 state: &process.runtime.state(),
                 clock,
+                next_time,
             });
             let (bytes, body) = match step {
                 Step::AwaitOutcome => break,
@@ -190,7 +210,7 @@ impl World {
                     continue;
                 }
                 Step::Propose(due) => (due.text.len(), Body::Due(due)),
-                Step::HoldOverdue => (0, Body::System(SystemAction::HoldOverdue)),
+                Step::ProposeSystem(action) => (0, Body::System(action)),
             };
             let Some(planner) = &mut self.planner else { break };
             let command = Command::new(request_id(now, &mut planner.rng), body);
@@ -269,7 +289,7 @@ impl World {
     }
 
     pub(super) fn is_all_posted(&self) -> bool {
-        self.planner.as_ref().is_none_or(|it| it.owed.is_empty())
+        self.planner.as_ref().is_none_or(|it| it.owed.is_empty() && it.reminders.is_empty())
     }
 
     /// Follows an entry that is folded for the first time.
@@ -293,6 +313,30 @@ impl World {
         match (command.body(), accepted.response) {
             (_, CommandResponse::Registered { account, session, .. }) => {
                 planner.author = Some((account, session));
+            }
+            (
+                Body::Act {
+                    action: Action::Schedule(ScheduleAction::CreateRepeating { due_us, .. }),
+                    ..
+                },
+                CommandResponse::Scheduled { id },
+            ) => {
+                planner.reminders.insert(id, *due_us);
+            }
+            (Body::System(SystemAction::Repeat(RepeatDue { account, id, next_us, .. })), _)
+                if planner.author.is_some_and(|it| it.0 == *account) =>
+            {
+                if planner
+                    .reminders
+                    .insert(*id, *next_us)
+                    .is_none_or(|due_us| stamp_us < due_us || *next_us <= due_us)
+                {
+                    return violated(format!("reminder {id} fired early or twice"));
+                }
+                self.trace.count("a reminder repeated");
+            }
+            (Body::Due(due), _) if due.to.is_none() => {
+                planner.reminders.remove(&due.id);
             }
             (
                 Body::Act { action: Action::Schedule(action), .. },

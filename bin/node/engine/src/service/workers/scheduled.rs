@@ -2,10 +2,7 @@
 
 use std::{convert::Infallible, time::Duration};
 
-use chat::{
-    AccountId, Body, Command, SystemAction,
-    scheduled::{Due, RepeatDue},
-};
+use chat::{AccountId, Body, Command};
 use futures_util::{
     FutureExt as _, TryFutureExt as _, TryStreamExt as _, future::BoxFuture,
     stream::FuturesUnordered,
@@ -39,21 +36,6 @@ impl Service {
         }
     }
 
-    /// Adds the next time, if the item is a reminder that repeats. The times that an outage has missed are skipped.
-    fn repeat_due(&self, &Due { account, id, revision, .. }: &Due) -> Option<RepeatDue> {
-        let (rule, first_us, due_us) = {
-            let state = self.inner.fold.state();
-            let (rule, first_us) = state.repeat_of(account, id)?;
-            (rule.clone(), first_us, state.scheduled_item(account, id)?.due_us)
-        };
-        let next_us = repeat::next_us(
-            &rule,
-            first_us,
-            due_us.max(self.inner.clock.retention_us().unwrap_or(0)),
-        )?;
-        Some(RepeatDue { account, id, revision, next_us })
-    }
-
     async fn run_poster(&self) -> Result<Infallible, ServiceError> {
         let mut poster = Poster::default();
         let mut in_flight =
@@ -66,28 +48,24 @@ impl Service {
                 status: &status,
                 state: &self.inner.fold.state(),
                 clock,
+                next_time: repeat::next_us,
             });
             match step {
                 Step::Sleep => sleep(POLL_INTERVAL).await,
                 Step::ReadTexts(revisions) => {
                     poster.set_texts(self.scheduled_texts(AccountId(0), revisions).await?);
                 }
-                Step::Propose(due) if let Some(repeat) = self.repeat_due(&due) => {
-                    let fired = self.submit_system(SystemAction::Repeat(repeat));
-                    in_flight.push(Box::pin(fired.map(|fired| Ok((0, fired.is_ok())))));
-                }
                 Step::Propose(mut due) => {
-                    (due.mentions, due.everyone) = self.mentions_in(&due.text);
+                    (due.mentions, due.everyone) = self.mentions_in(due.account, &due.text);
                     let (size, command) =
                         (due.text.len(), Command::new(self.request_id()?, Body::Due(due)));
                     let submitted = self.submit(&command, Instant::now() + TIMEOUT);
                     in_flight
                         .push(Box::pin(submitted.map_ok(move |it| (size, it.outcome.is_ok()))));
                 }
-                Step::HoldOverdue => {
+                Step::ProposeSystem(action) => {
                     in_flight.push(Box::pin(
-                        self.submit_system(SystemAction::HoldOverdue)
-                            .map(|held| Ok((0, held.is_ok()))),
+                        self.submit_system(action).map(|done| Ok((0, done.is_ok()))),
                     ));
                 }
                 Step::AwaitOutcome => {
