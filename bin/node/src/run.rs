@@ -248,6 +248,10 @@ impl Node {
         gateways.spawn(service.clone().post_scheduled(close_out.clone()).map(Ok));
         let pushes = service.clone().send_pushes(config.push.delay, close_out.clone());
         gateways.spawn(pushes.map(Ok));
+        if let Some(email) = &config.email {
+            gateways.spawn(service.clone().send_mails(email.delay, close_out.clone()).map(Ok));
+        }
+        gateways.spawn(service.clone().recheck_accounts(close_out.clone()).map(Ok));
         let backups =
             service.clone().take_scheduled_backups(config.clone(), log.me.store, close_out.clone());
         gateways.spawn(backups.map(Ok));

@@ -6,6 +6,7 @@ pub mod cluster;
 pub mod delivery;
 pub mod failover;
 pub mod kill_on_exit;
+pub mod mailpit;
 pub mod nginx;
 pub mod operator_cli;
 pub mod prerequisites;

@@ -94,7 +94,7 @@ fn sign_in(part: &'static str, body: &[u8]) -> Result<Person, OidcError> {
         is_fresh_login: true,
     };
     let flow = async {
-        let url = provider.authorization_url(&attempt).await?;
+        let url = provider.authorization_url(&attempt, None).await?;
         // A changed discovery document may lead anywhere.
         let code = if part == PARTS[0] {
             String::new()

@@ -8,6 +8,7 @@ mod acme;
 mod address;
 mod backup;
 mod check;
+mod email;
 mod error;
 mod limits;
 mod network;
@@ -30,6 +31,7 @@ pub use self::{
     acme::{ACME_TEXT_BYTES_MAX, Acme, LETS_ENCRYPT},
     address::{ClientUrl, HostPort, PEER_PORT_DEFAULT},
     backup::Backup,
+    email::Email,
     error::ConfigError,
     limits::{Limits, size},
     network::{NETWORKS_MAX, Outbound, parse_network},
@@ -56,6 +58,8 @@ pub struct Config {
     pub outbound: Outbound,
     /// The single sign-on provider.
     pub sso: Option<Sso>,
+    /// The SMTP relay, if there is one.
+    pub email: Option<Email>,
     /// Web Push.
     pub push: Push,
     /// Scheduled backups.

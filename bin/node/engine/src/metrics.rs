@@ -13,6 +13,7 @@ mod certificates;
 mod clients;
 mod consensus;
 mod disk;
+mod email;
 mod fold;
 mod health;
 mod jobs;
@@ -36,7 +37,7 @@ pub use self::{
     fold::FoldMetrics,
     health::HealthMetrics,
 };
-use self::{jobs::Jobs, process::Process, push::PushMetrics};
+use self::{email::EmailMetrics, jobs::Jobs, process::Process, push::PushMetrics};
 
 /// The media type of `Metrics::text`.
 pub const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -56,6 +57,8 @@ pub struct Metrics {
     pub(crate) jobs: Jobs,
     /// Push notifications.
     pub(crate) push: PushMetrics,
+    /// E-mail.
+    pub(crate) email: EmailMetrics,
     /// The fold.
     pub fold: FoldMetrics,
     /// The client API.
@@ -83,6 +86,7 @@ impl Metrics {
         let certificates = Certificates::register(&mut registry);
         let jobs = Jobs::register(&mut registry);
         let push = PushMetrics::register(&mut registry);
+        let email = EmailMetrics::register(&mut registry);
         Self {
             registry: Arc::new(registry),
             process,
@@ -92,6 +96,7 @@ impl Metrics {
             health,
             jobs,
             push,
+            email,
             fold,
             clients,
         }

@@ -155,6 +155,8 @@ fn section_checksums(setup: SetupReport) -> BTreeMap<&'static str, String> {
 /// Leaves out the order of lists, and the paths and proxy addresses, which may differ between hosts.
 #[must_use]
 pub fn checksums(Config { sso, outbound, push, .. }: &Config) -> [u32; 3] {
+    let recheck =
+        sso.iter().filter_map(|sso| Some(format!("recheck {}", sso.recheck?.as_millis())));
     let sso = sso.iter().flat_map(|Sso { client, required_group, .. }| {
         [&client.issuer, &client.client_id, &client.groups_claim]
             .into_iter()
@@ -165,7 +167,7 @@ pub fn checksums(Config { sso, outbound, push, .. }: &Config) -> [u32; 3] {
     let networks = outbound.allowed_networks.iter().map(ToString::to_string);
     let options = format!("{} {}", outbound.proxy.is_some(), outbound.ca_file.is_some());
     let sections: [BTreeSet<String>; 3] = [
-        sso.cloned().collect(),
+        sso.cloned().chain(recheck).collect(),
         networks.chain(outbound.allowed_hosts.iter().cloned()).chain([options]).collect(),
         push.hosts.iter().cloned().chain([push.delay.as_millis().to_string()]).collect(),
     ];

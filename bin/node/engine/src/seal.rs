@@ -53,6 +53,10 @@ pub enum Purpose {
     PushSubscription(AccountId),
     /// The state of a single sign-on in progress, which the browser holds.
     SsoTicket,
+    /// The refresh token of an identity at the single sign-on provider.
+    RefreshToken,
+    /// An e-mail address. It has no owner, because it moves from an invite to the new account.
+    EmailAddress,
 }
 
 /// The reason why a value cannot be sealed or opened. Each message includes the fix.
@@ -90,6 +94,8 @@ impl Purpose {
             Self::VapidKey => "vapid-key".to_owned(),
             Self::PushSubscription(account) => format!("push-subscription:{}", account.0),
             Self::SsoTicket => "sso-ticket".to_owned(),
+            Self::RefreshToken => "refresh-token".to_owned(),
+            Self::EmailAddress => "email-address".to_owned(),
         }
     }
 }
@@ -169,9 +175,20 @@ impl SealKey {
 
     /// Derives the key that authenticates rescue codes for second factors.
     pub(crate) fn rescue_key(&self) -> hmac::Key {
+        self.hmac_key(b"holdfast rescue code")
+    }
+
+    /// Derives the key that hashes e-mail addresses and authenticates unsubscribe links.
+    pub(crate) fn email_key(&self) -> hmac::Key {
+        self.hmac_key(b"holdfast email")
+    }
+
+    fn hmac_key(&self, purpose: &[u8]) -> hmac::Key {
         let secret = hkdf::Salt::new(hkdf::HKDF_SHA256, &[]).extract(&self.0);
-        let key = secret.expand(&[b"holdfast rescue code"], hmac::HMAC_SHA256);
-        key.expect("HKDF can produce one hash of output").into()
+        secret
+            .expand(&[purpose], hmac::HMAC_SHA256)
+            .expect("HKDF can produce one hash of output")
+            .into()
     }
 
     /// Derives the key of one access token. A large team makes too many of them for random nonces under one key.

@@ -63,7 +63,7 @@ pub use self::{
         account::{Account, NewSession},
         activity, api_tokens,
         channel::{ChangeChannel, NewChannel},
-        claim_links, export,
+        claim_links, email, export,
         file::{Download, FileProgress},
         hooks, import,
         invites::NewInvite,
@@ -214,6 +214,7 @@ struct Shared {
     command_limits: slash_commands::CommandLimits,
     sso: OnceLock<sso::SingleSignOn>,
     push: push::PushShared,
+    mailer: OnceLock<email::Mailer>,
     acme_status: Mutex<Option<AcmeStatus>>,
     backup_status: Mutex<Option<BackupStatus>>,
 }
@@ -254,6 +255,7 @@ impl Service {
             command_limits: slash_commands::CommandLimits::new(),
             sso: OnceLock::new(),
             push: push::PushShared::default(),
+            mailer: OnceLock::new(),
             acme_status: Mutex::default(),
             backup_status: Mutex::default(),
         };

@@ -13,6 +13,8 @@ pub(crate) mod claim_links;
 pub(crate) mod cluster;
 pub(crate) mod commands;
 pub(crate) mod downloads;
+pub(crate) mod email;
+pub(crate) mod email_admin;
 pub(crate) mod emoji;
 pub(crate) mod export;
 pub(crate) mod file_limits;
@@ -126,6 +128,8 @@ const TABLES: &[Table] = &[
     claim_links::TABLE,
     cluster::TABLE,
     commands::TABLE,
+    email::TABLE,
+    email_admin::TABLE,
     emoji::TABLE,
     export::TABLE,
     downloads::TABLE,

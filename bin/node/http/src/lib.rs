@@ -18,6 +18,7 @@ mod auth;
 mod cookie;
 mod error;
 mod forwarded;
+mod guests;
 mod in_flight;
 mod json;
 pub mod limits;
@@ -334,6 +335,7 @@ async fn admit(State(api): State<Api>, mut request: Request, next: Next) -> Resp
                 client_timeout.min(api.request_timeout)
             });
             let call = api.service.request_context(Instant::now() + timeout);
+            let call = if guests::is_open(&request) { call.open_to_guests() } else { call };
             request.extensions_mut().insert(call.clone());
             let mut response = next.run(request).await;
             index = call.index().unwrap_or(index);

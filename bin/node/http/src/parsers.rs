@@ -69,6 +69,18 @@ pub const PARSERS: &[Parser] = &[
     body::<api::undo::UndoAction>("UndoAction"),
     body::<api::undo::DiscardAction>("DiscardAction"),
     body::<api::invites::NewInvite>("NewInvite"),
+    body::<api::email::ConfirmEmail>("ConfirmEmail"),
+    body::<api::email::ChangeEmail>("ChangeEmail"),
+    body::<api::email::RemoveEmail>("RemoveEmail"),
+    body::<api::email::SetEmail>("SetEmail"),
+    body::<api::email_admin::MailClaimLinks>("MailClaimLinks"),
+    body::<api::email_admin::MailInvites>("MailInvites"),
+    body::<api::email_admin::TestEmail>("TestEmail"),
+    parser(RequestPart::Body, "RequestReset", |bytes| {
+        no_action(engine::service::email::parse_address(
+            &request::parse::<api::email::RequestReset>(bytes)?.email,
+        ))
+    }),
     body::<api::bots::NewBot>("NewBot"),
     body::<api::bots::TransferBot>("TransferBot"),
     body::<api::tokens::NewToken>("NewToken"),

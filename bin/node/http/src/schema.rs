@@ -107,7 +107,7 @@ schemas! {
     /// A user's role, which determines their permissions.
     Role => ObjectBuilder::new()
         .schema_type(SchemaType::Type(Type::String))
-        .enum_values(Some(["owner", "admin", "member"])),
+        .enum_values(Some(["owner", "admin", "member", "guest"])),
     /// A message's sequence number in its conversation, starting at 1 with no gaps. 0 means before the first
     /// message.
     Seq => number(0, u64::MAX),

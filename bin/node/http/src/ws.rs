@@ -131,7 +131,7 @@ pub(crate) async fn upgrade(
     let subscriber = match auth::bearer(&api, &headers)? {
         None => None,
         Some(token) => {
-            let caller = api.call().caller(token).await?;
+            let caller = api.call().open_to_guests().caller(token).await?;
             let slot = api.service.websocket_slot(caller)?;
             Some(Subscriber {
                 caller,
@@ -228,7 +228,8 @@ async fn begin<'a>(
     let presence = call.open_presence(caller);
     socket.feed(&ServerFrame::Ready { cursor: subscription.cursor().to_string() }).await?;
     socket.flush().await?;
-    let (echoes, status) = (PendingEchoes::default(), api.cluster_status.watch(cluster));
+    let (echoes, status) =
+        (PendingEchoes::default(), api.cluster_status.watch(cluster, caller.is_guest));
     let is_quiet = Arc::clone(&status.is_quiet);
     Ok((
         Connection {
@@ -257,7 +258,8 @@ async fn read_hello(api: &Api, socket: &mut Socket) -> Result<Subscriber, CloseR
     let Hello::Hello { token, after, cluster, coalesce, settled } = hello
         .await
         .map_err(|_elapsed| ApiError::unauthenticated("no `hello` frame arrived in time"))??;
-    let caller = api.call().caller(api.service.bearer_hash(normalize::word(&token))).await;
+    let caller =
+        api.call().open_to_guests().caller(api.service.bearer_hash(normalize::word(&token))).await;
     let caller = caller.map_err(ApiError::from)?;
     let slot = api.service.websocket_slot(caller).map_err(ApiError::from)?;
     Ok(Subscriber { caller, resume: resume(after, coalesce, settled), cluster, slot })
@@ -443,7 +445,11 @@ impl Connection<'_> {
         text: &[u8],
         requests: &Requests,
     ) -> Result<Option<impl Future<Output = Result<SendAck, CloseReason>> + use<>>, ApiError> {
-        match parse(text)? {
+        let frame: ClientFrame = parse(text)?;
+        if self.caller.is_guest && !frame.is_open_to_guests() {
+            return Err(chat::Rejection::NotForGuests.into());
+        }
+        match frame {
             ClientFrame::Send(params) => return self.begin_send(params, text.len()).map(Some),
             ClientFrame::Request(request) => requests.start(request),
             ClientFrame::Watch { users } => self.presence.watch(users)?,

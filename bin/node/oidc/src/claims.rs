@@ -35,7 +35,16 @@ pub(crate) struct OtherClaims {
 
 impl AdditionalClaims for OtherClaims {}
 
-type Token = IdToken<
+impl OtherClaims {
+    /// The strings of a claim that is a list, or a single value.
+    pub(crate) fn list(&self, name: &str) -> Option<Vec<String>> {
+        let claim = self.by_name.get(name)?;
+        let values = claim.as_array().map_or_else(|| std::slice::from_ref(claim), Vec::as_slice);
+        Some(values.iter().filter_map(Value::as_str).map(str::to_owned).collect())
+    }
+}
+
+pub(crate) type Token = IdToken<
     OtherClaims,
     CoreGenderClaim,
     CoreJweContentEncryptionAlgorithm,
@@ -57,6 +66,8 @@ pub struct Person {
     pub name: Option<String>,
     /// The values of the groups claim, if the provider sent it.
     pub groups: Option<Vec<String>>,
+    /// The refresh token, if the provider sent one.
+    pub refresh_token: Option<crate::RefreshToken>,
 }
 
 impl Person {
@@ -65,17 +76,14 @@ impl Person {
         let username = token.preferred_username().or_else(|| info?.preferred_username());
         let email = token.email().or_else(|| info?.email());
         let name = token.name().or_else(|| info?.name()).and_then(|name| name.get(None));
-        let groups = token.additional_claims().by_name.get(groups_claim);
-        let groups = groups.or_else(|| info?.additional_claims().by_name.get(groups_claim));
-        let groups =
-            groups.map(|it| it.as_array().map_or_else(|| std::slice::from_ref(it), Vec::as_slice));
+        let groups = token.additional_claims().list(groups_claim);
         Self {
             subject: token.subject().to_string(),
             preferred_username: username.map(|username| username.to_string()),
             email: email.map(|email| email.to_string()),
             name: name.map(|name| name.to_string()),
-            groups: groups
-                .map(|it| it.iter().filter_map(Value::as_str).map(str::to_owned).collect()),
+            groups: groups.or_else(|| info?.additional_claims().list(groups_claim)),
+            refresh_token: None,
         }
     }
 }
@@ -85,7 +93,7 @@ pub(crate) fn verify<'t>(
     token: &'t Token,
     provider: &CoreProviderMetadata,
     settings: &Settings,
-    attempt: &Attempt,
+    attempt: Option<&Attempt>,
     now_us: u64,
 ) -> Result<&'t TokenClaims, ClaimsVerificationError> {
     let client_id = &ClientId::new(settings.client_id.clone());
@@ -96,12 +104,17 @@ pub(crate) fn verify<'t>(
         .set_allowed_algs(ALGORITHMS)
         .set_other_audience_verifier_fn(|other| settings.trusted_audiences.contains(other))
         .set_time_fn(move || earliest.into());
-    let claims = token.claims(&verifier, &Nonce::new(attempt.nonce.clone()))?;
+    let claims = match attempt {
+        Some(attempt) => token.claims(&verifier, &Nonce::new(attempt.nonce.clone()))?,
+        None => token.claims(&verifier, |_: Option<&Nonce>| Ok(()))?,
+    };
+    let fresh_login = attempt.filter(|attempt| attempt.is_fresh_login);
 
     let invalid = |problem: &str| Err(ClaimsVerificationError::Other(problem.to_owned()));
     let issued_us = to_us(claims.issue_time().timestamp());
     // The age is measured from `iat`, so that it holds for a provider that backdates its claims.
-    let age_us_max = now_us.saturating_sub(attempt.started_us) + CLOCK_SKEW_US;
+    let age_us_max =
+        now_us.saturating_sub(fresh_login.map_or(0, |attempt| attempt.started_us)) + CLOCK_SKEW_US;
     let is_fresh = |time_s| issued_us.saturating_sub(to_us(time_s)) <= age_us_max;
     if claims.subject().is_empty() {
         return invalid("`sub` is empty");
@@ -115,10 +128,10 @@ pub(crate) fn verify<'t>(
         return invalid("`iat` is too old or in the future: check the clocks");
     }
     match claims.auth_time() {
-        None if attempt.is_fresh_login => {
+        None if fresh_login.is_some() => {
             invalid("`auth_time` is missing, so a fresh sign-in is not proven: see sso.force_login")
         }
-        Some(time) if attempt.is_fresh_login && !is_fresh(time.timestamp()) => {
+        Some(time) if fresh_login.is_some() && !is_fresh(time.timestamp()) => {
             invalid("`auth_time` is old: the provider did not ask you to sign in again")
         }
         Some(_) | None => Ok(claims),

@@ -5,12 +5,14 @@
 //!
 //! Invariants:
 //! - Nothing is stored between the two steps: the caller keeps the [`Attempt`].
-//! - A code is sent to the provider once per call, and the provider's tokens never leave this crate.
+//! - A code is sent to the provider once per call, and of the provider's tokens only the refresh token leaves this
+//!   crate.
 //! - Nothing is fetched before the first sign-in.
 
 mod claims;
 mod discovery;
 mod error;
+mod refresh;
 #[cfg(any(test, feature = "testkit"))]
 pub mod testkit;
 #[cfg(test)]
@@ -38,6 +40,7 @@ pub use crate::{
     claims::{CLOCK_SKEW_US, Person, TOKEN_AGE_US_MAX},
     discovery::{CACHE_US, FAILURE_CACHE_US, KEY_REFETCH_US, is_issuer},
     error::{ERROR_CHARS_MAX, OidcError},
+    refresh::{OfflineAccess, RefreshToken, Refreshed},
     transport::{Clock, HttpClient},
 };
 use crate::{
@@ -161,14 +164,18 @@ impl Provider {
         &self.settings.issuer
     }
 
-    /// Returns the URL at which the person signs in.
+    /// Returns the URL at which the person signs in. With `offline`, it asks for a refresh token.
     ///
     /// # Errors
     /// Discovery failed, or the redirect URI is not a URL.
     ///
     /// # Panics
     /// The verifier has the wrong length.
-    pub async fn authorization_url(&self, attempt: &Attempt) -> Result<String, OidcError> {
+    pub async fn authorization_url(
+        &self,
+        attempt: &Attempt,
+        offline: Option<OfflineAccess>,
+    ) -> Result<String, OidcError> {
         assert!(VERIFIER_BYTES.contains(&attempt.verifier.len()), "the PKCE verifier is valid");
         let metadata = self.discovery.get(&self.http, &self.clock).await?;
         let client = self.client(&metadata);
@@ -186,6 +193,21 @@ impl Provider {
                 .add_prompt(CoreAuthPrompt::Login)
                 .set_max_age(Duration::from_micros(CLOCK_SKEW_US));
         }
+        if let Some(offline) = offline {
+            let is_offline = |scope: &str| scope == refresh::OFFLINE_SCOPE;
+            if !metadata
+                .scopes_supported()
+                .is_none_or(|scopes| scopes.iter().any(|it| is_offline(it)))
+            {
+                // Google refuses the scope, and has this parameter instead.
+                request = request.add_extra_param("access_type", "offline");
+            } else if !self.settings.scopes.iter().any(|it| is_offline(it)) {
+                request = request.add_scope(Scope::new(refresh::OFFLINE_SCOPE.to_owned()));
+            }
+            if offline.prompt_consent {
+                request = request.add_prompt(CoreAuthPrompt::Consent);
+            }
+        }
         Ok(request.url().0.into())
     }
 
@@ -195,29 +217,48 @@ impl Provider {
     /// # Errors
     /// The provider is unavailable or refused the code, or a check failed.
     pub async fn exchange(&self, attempt: &Attempt, code: &str) -> Result<Person, OidcError> {
-        let mut metadata = self.discovery.get(&self.http, &self.clock).await?;
+        let metadata = self.discovery.get(&self.http, &self.clock).await?;
         let tokens = self.request_tokens(&self.client(&metadata), attempt, code).await?;
         let id_token =
             tokens.id_token().ok_or_else(|| OidcError::refused("the provider sent no ID token"))?;
+        let claims = self.verify(id_token, &metadata, Some(attempt)).await?;
+        let refresh_token = tokens.refresh_token().map(|it| RefreshToken(it.secret().clone()));
+        let person = self.person(&metadata, claims, tokens.access_token()).await?;
+        Ok(Person { refresh_token, ..person })
+    }
+
+    /// Verifies an ID token. One from a refresh belongs to no attempt.
+    async fn verify<'t>(
+        &self,
+        token: &'t claims::Token,
+        metadata: &CoreProviderMetadata,
+        attempt: Option<&Attempt>,
+    ) -> Result<&'t claims::TokenClaims, OidcError> {
         let verify = |metadata: &CoreProviderMetadata| {
-            claims::verify(id_token, metadata, &self.settings, attempt, (self.clock)())
+            claims::verify(token, metadata, &self.settings, attempt, (self.clock)())
         };
-        let mut verified = verify(&metadata);
+        let mut verified = verify(metadata);
         if verified.as_ref().is_err_and(claims::is_unknown_key) {
-            metadata = self.discovery.refetch(&self.http, &self.clock).await?;
-            verified = verify(&metadata);
+            verified = verify(&*self.discovery.refetch(&self.http, &self.clock).await?);
         }
-        let claims = verified.map_err(|error| {
+        verified.map_err(|error| {
             OidcError::refused(format!("the ID token is not valid: {}", with_cause(&error)))
-        })?;
+        })
+    }
+
+    async fn person(
+        &self,
+        metadata: &CoreProviderMetadata,
+        claims: &claims::TokenClaims,
+        access_token: &AccessToken,
+    ) -> Result<Person, OidcError> {
         let person = Person::new(claims, None, &self.settings.groups_claim);
         let suffices = person.groups.is_some()
             && (person.preferred_username.is_some() || person.email.is_some());
         if suffices && person.preferred_username.is_some() && person.name.is_some() {
             return Ok(person);
         }
-        match self.user_info(&self.client(&metadata), tokens.access_token(), claims.subject()).await
-        {
+        match self.user_info(&self.client(metadata), access_token, Some(claims.subject())).await {
             Err(OidcError::Unavailable(_)) if suffices => Ok(person),
             info => Ok(Person::new(claims, info?.as_ref(), &self.settings.groups_claim)),
         }
@@ -234,19 +275,7 @@ impl Provider {
             .map_err(OidcError::unavailable)?
             .set_pkce_verifier(PkceCodeVerifier::new(attempt.verifier.clone()))
             .set_redirect_uri(redirect_uri(attempt)?);
-        let failed =
-            |problem| OidcError::unavailable(format!("the token request failed: {problem}"));
-        // An error's description may quote the code, and a parse error may quote a token, so both are left out.
-        request.request_async(&self.http).await.map_err(|error| match error {
-            RequestTokenError::ServerResponse(response) => {
-                OidcError::refused(format!("the provider refused the code: {}", response.error()))
-            }
-            RequestTokenError::Request(error) => failed(error.to_string()),
-            RequestTokenError::Parse(error, _) => {
-                failed(format!("invalid JSON at {}", error.path()))
-            }
-            RequestTokenError::Other(problem) => failed(problem),
-        })
+        request.request_async(&self.http).await.map_err(|error| token_error(error, "the code"))
     }
 
     /// Returns `None` if the provider has no UserInfo endpoint.
@@ -254,13 +283,13 @@ impl Provider {
         &self,
         client: &Client,
         token: &AccessToken,
-        subject: &SubjectIdentifier,
+        subject: Option<&SubjectIdentifier>,
     ) -> Result<Option<UserInfo>, OidcError> {
         // The library panics on a token that cannot be a header value.
         if !token.secret().bytes().all(|byte| byte == b' ' || byte.is_ascii_graphic()) {
             return Err(OidcError::unavailable("the access token has invalid characters"));
         }
-        let Ok(request) = client.user_info(token.clone(), Some(subject.clone())) else {
+        let Ok(request) = client.user_info(token.clone(), subject.cloned()) else {
             return Ok(None);
         };
         match request.request_async(&self.http).await {
@@ -300,4 +329,23 @@ fn redirect_uri(attempt: &Attempt) -> Result<Cow<'static, RedirectUrl>, OidcErro
     let url = RedirectUrl::new(attempt.redirect_uri.clone());
     url.map(Cow::Owned)
         .map_err(|error| OidcError::refused(format!("invalid redirect URI: {error}")))
+}
+
+/// An error's description may quote the code, and a parse error may quote a token, so both are left out.
+fn token_error(
+    error: RequestTokenError<
+        transport::TransportError,
+        StandardErrorResponse<CoreErrorResponseType>,
+    >,
+    grant: &str,
+) -> OidcError {
+    let failed = |problem| OidcError::unavailable(format!("the token request failed: {problem}"));
+    match error {
+        RequestTokenError::ServerResponse(response) => {
+            OidcError::refused(format!("the provider refused {grant}: {}", response.error()))
+        }
+        RequestTokenError::Request(error) => failed(error.to_string()),
+        RequestTokenError::Parse(error, _) => failed(format!("invalid JSON at {}", error.path())),
+        RequestTokenError::Other(problem) => failed(problem),
+    }
 }

@@ -32,6 +32,10 @@ pub struct StandIn {
     codes: BTreeMap<String, (Parameters, Value)>,
     /// The claims of each access token.
     access_tokens: BTreeMap<String, Value>,
+    /// The subject of each unused refresh token.
+    refresh_tokens: BTreeMap<String, String>,
+    /// The current claims of each subject that has a refresh token. Removing one disables the person.
+    pub people: BTreeMap<String, Value>,
     /// Every code and token that was issued.
     pub issued: Vec<String>,
     /// The path of every request.
@@ -57,6 +61,8 @@ impl StandIn {
             key_id: random_text(),
             codes: BTreeMap::new(),
             access_tokens: BTreeMap::new(),
+            refresh_tokens: BTreeMap::new(),
+            people: BTreeMap::new(),
             issued: Vec::new(),
             requests: Vec::new(),
         }
@@ -157,6 +163,12 @@ impl StandIn {
         if authorization != basic && field("client_secret") != CLIENT_SECRET {
             return Err("invalid_client");
         }
+        if field("grant_type") == "refresh_token" {
+            let subject =
+                self.refresh_tokens.remove(field("refresh_token")).ok_or("invalid_grant")?;
+            let claims = self.people.get(&subject).cloned().ok_or("invalid_grant")?;
+            return Ok(self.issue(claims, None, true, now_s));
+        }
         let (request, claims) = self.codes.remove(field("code")).ok_or("invalid_grant")?;
         let challenge = URL_SAFE_NO_PAD.encode(digest(&SHA256, field("code_verifier").as_bytes()));
         if request["code_challenge"] != challenge
@@ -164,8 +176,15 @@ impl StandIn {
         {
             return Err("invalid_grant");
         }
+        let is_offline = request["scope"].contains("offline_access")
+            && request.get("prompt").is_some_and(|it| it == "consent");
+        Ok(self.issue(claims, Some(&request["nonce"]), is_offline, now_s))
+    }
+
+    /// Issues tokens. A refresh token works once.
+    fn issue(&mut self, claims: Value, nonce: Option<&str>, is_offline: bool, now_s: u64) -> Value {
         let mut payload = json!({
-            "iss": self.issuer, "sub": "", "aud": CLIENT_ID, "azp": CLIENT_ID, "nonce": request["nonce"],
+            "iss": self.issuer, "sub": "", "aud": CLIENT_ID, "azp": CLIENT_ID, "nonce": nonce,
             "iat": now_s, "exp": now_s + 300, "auth_time": now_s,
         });
         for (name, value) in claims.as_object().into_iter().flatten() {
@@ -175,8 +194,18 @@ impl StandIn {
         }
         let (id_token, access_token) = (self.sign(payload.to_string().as_bytes()), random_text());
         self.issued.extend([id_token.clone(), access_token.clone()]);
-        self.access_tokens.insert(access_token.clone(), claims);
-        Ok(json!({"token_type": "Bearer", "access_token": access_token, "id_token": id_token}))
+        let mut tokens =
+            json!({"token_type": "Bearer", "access_token": access_token, "id_token": id_token});
+        if is_offline {
+            let (token, subject) =
+                (random_text(), claims["sub"].as_str().unwrap_or_default().to_owned());
+            tokens["refresh_token"] = json!(token);
+            self.issued.push(token.clone());
+            self.refresh_tokens.insert(token, subject.clone());
+            self.people.insert(subject, claims.clone());
+        }
+        self.access_tokens.insert(access_token, claims);
+        tokens
     }
 }
 

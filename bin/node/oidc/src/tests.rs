@@ -102,7 +102,7 @@ impl Fixture {
     }
 
     fn url(&self) -> Result<String, OidcError> {
-        self.provider.authorization_url(&self.attempt).now_or_never().unwrap()
+        self.provider.authorization_url(&self.attempt, None).now_or_never().unwrap()
     }
 
     /// Returns a code for subject 7 with these claims.
@@ -163,6 +163,7 @@ fn claims_come_from_the_id_token_and_then_from_user_info() {
         "email_verified": "true", "updated_at": "2026-01-01T00:00:00Z",
     });
     let expected = Person {
+        refresh_token: None,
         subject: "7".into(),
         preferred_username: Some("ann".into()),
         email: Some("ann@example.org".into()),

@@ -20,6 +20,7 @@
 mod ages;
 mod device;
 mod keywords;
+pub mod mail;
 pub mod preferences;
 #[cfg(test)]
 mod tests;

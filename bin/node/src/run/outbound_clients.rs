@@ -1,4 +1,4 @@
-//! Gives the service its HTTP clients. They share the settings of `[outbound]`, and each has its own request limit.
+//! Gives the service its SMTP and HTTP clients. The latter share the settings of `[outbound]`, and each has its own request limit.
 
 use std::{
     io,
@@ -48,5 +48,26 @@ fn read_credentials(file: &Path) -> io::Result<(String, String)> {
 pub(super) fn install(client: Client, config: &Config, service: &Service) -> Result<(), NodeError> {
     service.set_http_client(Arc::new(BotClient::new(&client)));
     service.set_push_client(Arc::new(PushServices::new(&client, &config.push)));
+    if let Some(email) = &config.email {
+        service.configure_email(email.relay.from.address(), Arc::new(relay(config, email)?));
+    }
     sso_client::configure(client, config, service)
+}
+
+/// Creates the client for `[email]`. The relay is not contacted, so it may be down.
+fn relay(config: &Config, email: &engine::config::Email) -> Result<smtp::Relay, NodeError> {
+    let invalid = |key: &str, file: Option<&PathBuf>, problem: String| {
+        let file = file.map(|file| format!("{}: ", file.display())).unwrap_or_default();
+        NodeError::Usage(format!("{}: check {key}: {file}{problem}", config.file.display()))
+    };
+    let (credentials_file, ca_file) = (email.credentials_file.as_ref(), email.ca.as_ref());
+    let credentials = credentials_file.map(|file| read_credentials(file)).transpose();
+    let credentials = credentials
+        .map_err(|error| invalid("email.credentials_file", credentials_file, error.to_string()))?;
+    let ca = ca_file
+        .map(std::fs::read)
+        .transpose()
+        .map_err(|error| invalid("email.ca", ca_file, error.to_string()))?;
+    smtp::Relay::new(email.relay.clone(), credentials, ca.as_deref())
+        .map_err(|problem| invalid("email.ca", ca_file, problem))
 }

@@ -11,7 +11,7 @@ use toml::Spanned;
 use super::{
     CLUSTER_NAME_ALLOWED, CLUSTER_NODES_MAX, ClientUrl, Cluster, ClusterNode, Config, HostPort,
     LISTEN_NAMES_MAX, Listen, Log, LogFormat, LogLevel, METRICS_TOKEN_FILE, Metrics, NODE_ID_MAX,
-    Node, SEGMENT_ALIGN_BYTES, Storage, Timing, Tls, TlsClient, acme, backup,
+    Node, SEGMENT_ALIGN_BYTES, Storage, Timing, Tls, TlsClient, acme, backup, email,
     error::{ConfigError, Source},
     is_cluster_name, limits, network, numeric_settings, push,
     raw::{RawClusterNode, RawConfig, RawLog, RawMetrics, RawStorage, RawTiming, RawTlsClient},
@@ -44,6 +44,7 @@ pub(super) fn check(source: &Source<'_>, raw: &RawConfig) -> Result<Config, Conf
         acme: acme::check(source, &raw.acme, base_dir)?,
         outbound: network::outbound(source, &raw.outbound, base_dir)?,
         sso: raw.sso.as_ref().map(|raw| sso::check(source, raw, base_dir)).transpose()?,
+        email: raw.email.as_ref().map(|raw| email::check(source, raw, base_dir)).transpose()?,
         push: push::check(source, &raw.push)?,
         backup: backup::check(source, &raw.backup, base_dir)?,
         timing: timing(source, &raw.timing)?,
@@ -101,6 +102,9 @@ pub(super) fn files_present(
             let allowed = "a file whose content is the token, relative to this one";
             return Err(source.at(raw_value, "metrics.token_file", no_file(file), allowed));
         }
+    }
+    if let (Some(raw), Some(email)) = (&raw.email, &config.email) {
+        email::check_files(source, raw, email)?;
     }
     if let (Some(raw), Some(sso)) = (&raw.sso, &config.sso) {
         sso::check_file(source, raw, sso)?;

@@ -45,7 +45,7 @@ pub(super) fn check(source: &Source<'_>, raw: &RawPush) -> Result<Push, ConfigEr
         parse_host(text).ok_or("is not a host name or IP address")
     })?;
     let delay = raw.delay.as_ref().map(|delay| {
-        parse_delay(delay.get_ref()).ok_or_else(|| {
+        parse_duration(delay.get_ref(), &DELAY).ok_or_else(|| {
             let problem = format!("{:?} is not a valid delay", delay.get_ref());
             source.at(delay, "push.delay", problem, "\"100ms\" to \"5m\", such as \"20s\"")
         })
@@ -87,10 +87,10 @@ pub(super) fn parse_host(text: &str) -> Option<String> {
         .then(|| text.to_ascii_lowercase())
 }
 
-fn parse_delay(text: &str) -> Option<Duration> {
+pub(super) fn parse_duration(text: &str, range: &RangeInclusive<Duration>) -> Option<Duration> {
     Duration::try_from(text.parse::<SignedDuration>().ok()?)
         .ok()
-        .filter(|delay| DELAY.contains(delay))
+        .filter(|delay| range.contains(delay))
 }
 
 #[cfg(test)]

@@ -4,8 +4,8 @@ use serde::Deserialize;
 use toml::Spanned;
 
 use super::{
-    acme::RawAcme, backup::RawBackup, limits::RawLimits, network::RawOutbound, push::RawPush,
-    sso::RawSso,
+    acme::RawAcme, backup::RawBackup, email::RawEmail, limits::RawLimits, network::RawOutbound,
+    push::RawPush, sso::RawSso,
 };
 
 #[derive(Debug, Deserialize)]
@@ -23,6 +23,7 @@ pub(super) struct RawConfig {
     #[serde(default)]
     pub(super) push: RawPush,
     pub(super) sso: Option<RawSso>,
+    pub(super) email: Option<RawEmail>,
     #[serde(default)]
     pub(super) backup: RawBackup,
     #[serde(default)]

@@ -1,6 +1,9 @@
 //! `[sso]`: the OpenID Connect provider.
 
-use std::path::{Path, PathBuf};
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use serde::Deserialize;
 use toml::Spanned;
@@ -25,6 +28,10 @@ pub struct Sso {
     pub force_login: bool,
     /// The group that a person needs at every sign-in.
     pub required_group: Option<String>,
+    /// The period within which access ends after the provider refuses an account. `None` turns rechecks off.
+    pub recheck: Option<Duration>,
+    /// Whether a request for a refresh token has `prompt=consent`.
+    pub prompt_consent: bool,
 }
 
 #[derive(Debug, Deserialize)]
@@ -39,6 +46,8 @@ pub(super) struct RawSso {
     force_login: Option<bool>,
     trusted_audiences: Option<Spanned<Vec<String>>>,
     required_group: Option<Spanned<String>>,
+    recheck: Option<Spanned<String>>,
+    prompt_consent: Option<bool>,
 }
 
 pub(super) fn check(
@@ -69,7 +78,18 @@ pub(super) fn check(
         list(source, "sso.trusted_audiences", raw.trusted_audiences.as_ref(), &word, |it| {
             is_word(it).then(|| it.to_owned()).ok_or("is not valid")
         })?;
+    let recheck = raw.recheck.as_ref().map(|it| {
+        let invalid =
+            || source.at(it, "sso.recheck", "is not valid", "\"1s\" to \"24h\", such as \"15m\"");
+        super::push::parse_duration(
+            it.get_ref(),
+            &(Duration::from_secs(1)..=Duration::from_hours(24)),
+        )
+        .ok_or_else(invalid)
+    });
     Ok(Sso {
+        recheck: recheck.transpose()?,
+        prompt_consent: raw.prompt_consent.unwrap_or(true),
         client: oidc::Settings {
             issuer: text("sso.issuer", &raw.issuer, is_issuer, &url)?,
             client_id: text("sso.client_id", &raw.client_id, is_word, &word)?,

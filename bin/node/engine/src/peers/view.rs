@@ -11,7 +11,7 @@ use super::{acme::AcmeStatus, backup::BackupStatus, certificate::PublicCertifica
 use crate::clock::{ClockGap, FrozenTimestamps};
 
 /// The cluster status as one node sees it: the response of `GET /v1/cluster`.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 #[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
 pub struct ClusterView {
     /// The cluster's name.
@@ -101,8 +101,39 @@ pub struct ClusterView {
     pub page: Option<&'static str>,
 }
 
+impl ClusterView {
+    /// Returns only what a client needs to fail over. The rest is the operators' business, and stays empty.
+    #[must_use]
+    pub fn for_guests(self) -> Self {
+        let Self { cluster, node, leader, mode, level, serves, public, page, nodes, .. } = self;
+        let nodes = nodes.into_iter().map(
+            |NodeView { id, role, part, client, reachable, draining, .. }| NodeView {
+                id,
+                role,
+                part,
+                client,
+                reachable,
+                draining,
+                ..NodeView::default()
+            },
+        );
+        Self {
+            cluster,
+            node,
+            leader,
+            mode,
+            level,
+            serves,
+            public,
+            page,
+            nodes: nodes.collect(),
+            ..Self::default()
+        }
+    }
+}
+
 /// One node of a [`ClusterView`].
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 #[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
 pub struct NodeView {
     /// The node id.

@@ -34,6 +34,8 @@ pub struct RequestContext {
     pub(super) device: Option<Arc<str>>,
     /// Whether the request is open to a session that must first set up a second factor.
     pub(super) is_open_before_enrollment: bool,
+    /// Whether the gateway has declared the request fit for guests.
+    pub(super) is_open_to_guests: bool,
 }
 
 /// The consistency level of a read.
@@ -62,6 +64,7 @@ impl Service {
             earlier: None,
             device: None,
             is_open_before_enrollment: false,
+            is_open_to_guests: false,
         }
     }
 }

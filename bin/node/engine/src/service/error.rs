@@ -110,7 +110,7 @@ impl ServiceError {
     #[must_use]
     pub fn may_retry(&self) -> bool {
         matches!(self.kind, Kind::Unavailable | Kind::OutcomeUnknown | Kind::TooFast)
-            || self.code == Rejection::OutOfOrder.code()
+            || [Rejection::OutOfOrder.code(), Rejection::RoleChanged.code()].contains(&self.code)
     }
 
     /// Whether the client caused the error.

@@ -9,6 +9,7 @@ pub(super) mod avatars;
 pub(super) mod bots;
 pub(super) mod channel;
 pub mod claim_links;
+pub mod email;
 pub(super) mod emoji;
 pub mod export;
 pub(super) mod file;

@@ -2,7 +2,9 @@
 
 mod acme;
 pub mod delivery;
+mod mail;
 mod push;
+mod recheck;
 mod retention;
 mod scheduled;
 mod scheduled_backup;

@@ -1,7 +1,10 @@
 //! Accounts: registration, the caller's own account, its password and its deletion.
 
 use axum::{Json, http::StatusCode};
-use engine::service::{Account, Caller, RequestContext};
+use engine::{
+    clock::utc::rfc3339,
+    service::{Account, Caller, RequestContext},
+};
 use serde::{Deserialize, Serialize};
 
 use super::{profiles::Profile, sessions::LoginResponse};
@@ -158,16 +161,37 @@ pub(crate) struct Me {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::TeamName>))]
     pub(crate) team: Option<String>,
+    /// The end of a guest's access; absent if there is none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::Time>))]
+    until: Option<String>,
     #[serde(flatten)]
     pub(crate) profile: Profile,
 }
 
 impl Me {
     pub(crate) fn of(account: Account, team: Option<String>) -> Self {
-        let Account { name, role, unread, display_name, status, picture, paused_until_us, is_bot } =
-            account;
+        let Account {
+            name,
+            role,
+            unread,
+            display_name,
+            status,
+            picture,
+            paused_until_us,
+            is_bot,
+            guest_until_us,
+        } = account;
         let profile = Profile::of(display_name, status, picture, paused_until_us);
-        Self { name, role: role.as_str(), unread, bot: is_bot, team, profile }
+        Self {
+            name,
+            role: role.as_str(),
+            unread,
+            bot: is_bot,
+            until: guest_until_us.map(rfc3339),
+            team,
+            profile,
+        }
     }
 }
 

@@ -71,7 +71,8 @@ pub(crate) struct AuditEntry {
     /// `create_token`, `revoke_token`, `create_hook`, `revoke_hook`, `set_webhook`, `remove_webhook`, `pause_webhook`,
     /// `resume_webhook`, `set_command`, `remove_command`, `remove_second_factor`, `push`, `push_text`,
     /// `require_second_factor`, `password_login`, `sso_signup`, `import_begun`, `import_resumed`, `import_finished`,
-    /// `import_abandoned`, `claim_links_issued`, `exported`, `drop_secrets`, `undo_within`, `undo` or `discard`.
+    /// `import_abandoned`, `claim_links_issued`, `exported`, `drop_secrets`, `undo_within`, `undo`, `discard`,
+    /// `guest_end`, `sso_refused`, `email` or `email_text`.
     act: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
@@ -135,6 +136,10 @@ pub(crate) struct AuditEntry {
     /// Whether new accounts through single sign-on are limited to a group.
     #[serde(skip_serializing_if = "Option::is_none")]
     by_group: Option<bool>,
+    /// The end of a guest's access; absent if there is none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::Time>))]
+    until: Option<String>,
     /// The number of claim links.
     #[serde(skip_serializing_if = "Option::is_none")]
     count: Option<u32>,
@@ -167,6 +172,10 @@ impl AuditEntry {
             }
             AuditAction::Suspended { suspended: true, .. } => Self { act: "suspend", ..self },
             AuditAction::Suspended { suspended: false, .. } => Self { act: "readmit", ..self },
+            AuditAction::GuestEndSet { until_us, .. } => {
+                Self { act: "guest_end", until: until_us.map(rfc3339), ..self }
+            }
+            AuditAction::SsoRefused { .. } => Self { act: "sso_refused", ..self },
             AuditAction::ResetOpened { .. } => Self { act: "reset", ..self },
             AuditAction::ResetRevoked { .. } => Self { act: "revoke_reset", ..self },
             AuditAction::ChannelDeleted { .. } => Self { act: "delete_channel", ..self },
@@ -257,6 +266,8 @@ impl AuditEntry {
                 return Self { act: "undo_within", undo_within: Some(seconds), ..self };
             }
             Setting::Push(is_on) => ("push", is_on),
+            Setting::Email(is_on) => ("email", is_on),
+            Setting::EmailText(is_on) => ("email_text", is_on),
             Setting::PushText(is_on) => ("push_text", is_on),
             Setting::RequireSecondFactor(is_on) => ("require_second_factor", is_on),
             Setting::SsoOnly(is_on) => ("password_login", !is_on),

@@ -343,6 +343,9 @@ pub(crate) struct Channel {
     pub(crate) topic: String,
     pub(crate) members: usize,
     pub(crate) member: bool,
+    /// True if a member is a guest; otherwise absent.
+    #[serde(skip_serializing_if = "is_false")]
+    has_guests: bool,
     /// True if you are a moderator of this channel; otherwise absent.
     #[serde(skip_serializing_if = "is_false")]
     pub(crate) runs: bool,
@@ -386,6 +389,7 @@ impl From<ChannelView> for Channel {
             topic: view.topic,
             members: view.members,
             member: view.joined,
+            has_guests: view.has_guests,
             runs: view.is_moderator,
             people: view.people,
             archived: view.archived,

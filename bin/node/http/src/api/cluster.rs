@@ -49,10 +49,11 @@ async fn ready(State(api): State<Api>) -> impl IntoResponse {
 ))]
 async fn status(
     State(api): State<Api>,
-    _caller: Caller,
+    caller: Caller,
     _: Params<EmptyQuery>,
 ) -> Json<ClusterView> {
-    Json(web_client::cluster(&api.service))
+    let status = web_client::cluster(&api.service);
+    Json(if caller.is_guest { status.for_guests() } else { status })
 }
 
 /// Get this node's state hash at a log index.

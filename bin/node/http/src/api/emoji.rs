@@ -29,10 +29,10 @@ super::table! {
     responses((status = 200, description = "All custom emoji", body = AllEmoji)),
 ))]
 async fn list_emoji(
-    Reader { call, .. }: Reader,
+    Reader { call, caller }: Reader,
     _: Params<ReadQuery>,
 ) -> Result<Json<AllEmoji>, ApiError> {
-    Ok(Json(call.emoji().into()))
+    Ok(Json(call.emoji(caller).into()))
 }
 
 /// Add a custom emoji, or replace the image of one that you added.
@@ -88,7 +88,7 @@ pub(crate) struct TeamEmoji {
     /// The file id of the image.
     #[cfg_attr(test, schema(value_type = schema::DecimalId))]
     file: String,
-    /// The user who added it.
+    /// The user who added it; empty if you are a guest and do not know them.
     by: String,
 }
 

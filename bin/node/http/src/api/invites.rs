@@ -1,7 +1,7 @@
 //! Invite links.
 
 use axum::{Json, http::StatusCode};
-use chat::{InviteId, InviteView, Rejection};
+use chat::{InviteId, InviteView, Rejection, email::Delivery, guests::GuestTerms};
 use engine::{
     clock::utc::rfc3339,
     service,
@@ -14,7 +14,7 @@ use crate::schema;
 use crate::{
     error::ApiError,
     request::{Body, Key, Params, Segment},
-    wire::{EmptyQuery, Page, parse_id},
+    wire::{EmptyQuery, Page, parse_id, parse_time},
 };
 
 super::table! {
@@ -35,7 +35,7 @@ async fn invite(
     key: Key,
     Body(params): Body<NewInvite>,
 ) -> Result<(StatusCode, Json<Invitation>), ApiError> {
-    let (invite, link) = call.create_invite(caller, key.id, params.into()).await?;
+    let (invite, link) = call.create_invite(caller, key.id, params.try_into()?).await?;
     Ok((StatusCode::CREATED, Json(Invitation::of(invite, Some(link)))))
 }
 
@@ -50,7 +50,12 @@ async fn invites(
     _: Params<EmptyQuery>,
 ) -> Result<Json<Page<Invitation>>, ApiError> {
     let invites = call.invites(caller).await?.into_iter();
-    let items = invites.map(|invite| Invitation::of(invite, None)).collect();
+    let items = invites.map(|invite| {
+        let (email, delivery) =
+            call.invite_mail(invite.id).map(|(email, it)| (email, delivery_name(it))).unzip();
+        Invitation { email, delivery, ..Invitation::of(invite, None) }
+    });
+    let items = items.collect();
     Ok(Json(Page { items, next: None }))
 }
 
@@ -86,6 +91,12 @@ pub(crate) struct NewInvite {
     #[serde(default)]
     #[cfg_attr(test, schema(value_type = schema::InviteChannels))]
     channels: Vec<String>,
+    /// Whether the new users are guests, who see only their own conversations. Requires `channels`.
+    #[serde(default)]
+    guest: bool,
+    /// The end of the guests' access, within a year. By default there is none.
+    #[cfg_attr(test, schema(value_type = Option<schema::Time>))]
+    until: Option<String>,
 }
 
 /// An invite. Its token and link are returned only once, when it is created.
@@ -107,11 +118,53 @@ pub(crate) struct Invitation {
     expires: String,
     #[cfg_attr(test, schema(value_type = Vec<schema::Name>))]
     channels: Vec<String>,
+    /// True if it creates guests; otherwise absent.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    guest: bool,
+    /// The end of a guest's access; absent if there is none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::Time>))]
+    until: Option<String>,
+    /// The address to which its link is mailed; absent if it is not.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    email: Option<String>,
+    /// The progress of that mail: `waiting`, `sent`, or `refused` by the relay.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    delivery: Option<&'static str>,
 }
 
-impl From<NewInvite> for service::NewInvite {
-    fn from(params: NewInvite) -> Self {
-        Self { uses: params.uses, lifetime_s: params.expires_in, channels: params.channels }
+impl TryFrom<NewInvite> for service::NewInvite {
+    type Error = ApiError;
+
+    fn try_from(
+        NewInvite { uses, expires_in, channels, guest, until }: NewInvite,
+    ) -> Result<Self, ApiError> {
+        Ok(Self {
+            uses,
+            lifetime_s: expires_in,
+            channels,
+            guest: guest_terms(guest, until.as_deref())?,
+        })
+    }
+}
+
+/// Parses the fields `guest` and `until`.
+pub(super) fn guest_terms(
+    is_guest: bool,
+    until: Option<&str>,
+) -> Result<Option<GuestTerms>, ApiError> {
+    let until_us = until.map(|it| parse_time("until", it)).transpose()?;
+    if until_us.is_some() && !is_guest {
+        return Err(Rejection::NotAGuest.into());
+    }
+    Ok(is_guest.then_some(GuestTerms { until_us }))
+}
+
+const fn delivery_name(delivery: Delivery) -> &'static str {
+    match delivery {
+        Delivery::Waiting => "waiting",
+        Delivery::Sent => "sent",
+        Delivery::Refused => "refused",
     }
 }
 
@@ -127,6 +180,10 @@ impl Invitation {
             used: invite.used,
             expires: rfc3339(invite.expires_us),
             channels: invite.channels,
+            guest: invite.guest.is_some(),
+            until: invite.guest.and_then(|it| it.until_us).map(rfc3339),
+            email: None,
+            delivery: None,
         }
     }
 }

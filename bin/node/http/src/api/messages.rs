@@ -277,6 +277,9 @@ pub(crate) struct VisibleMessage {
     /// True if the author is a bot; otherwise absent.
     #[serde(skip_serializing_if = "is_false")]
     bot: bool,
+    /// True if the author is a guest; otherwise absent.
+    #[serde(skip_serializing_if = "is_false")]
+    guest: bool,
     /// True if it was imported from another chat service; otherwise absent.
     #[serde(skip_serializing_if = "is_false")]
     imported: bool,
@@ -370,6 +373,9 @@ pub(crate) struct Tombstone {
     /// True if the author is a bot; otherwise absent.
     #[serde(skip_serializing_if = "is_false")]
     bot: bool,
+    /// True if the author is a guest; otherwise absent.
+    #[serde(skip_serializing_if = "is_false")]
+    guest: bool,
     /// True if it was imported from another chat service; otherwise absent.
     #[serde(skip_serializing_if = "is_false")]
     imported: bool,
@@ -474,6 +480,7 @@ impl From<MessageView> for Message {
                 author: Some(author).filter(|author| author != DELETED_USER),
                 time,
                 bot: details.bot,
+                guest: details.guest,
                 imported: details.imported,
                 deleted: true,
                 text: (),
@@ -497,6 +504,7 @@ impl From<MessageView> for Message {
                 command: details.command.map(|(_, name)| name),
                 time,
                 bot: details.bot,
+                guest: details.guest,
                 imported: details.imported,
                 cards: Card::all(&details.cards, &content.text),
                 text: chat::normalize::strip_bom(content.text),

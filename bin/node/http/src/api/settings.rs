@@ -88,6 +88,12 @@ pub(crate) struct Settings {
     /// The group at the provider that those people must be in; absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     sso_group: Option<String>,
+    /// Whether e-mail is sent. A restore turns it off. Absent if this node has no relay.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    email: Option<bool>,
+    /// Whether e-mail notifications include message text. Absent if this node has no relay.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    email_text: Option<bool>,
 }
 
 /// The request body of `PATCH /v1/admin/settings`. Omitted fields are unchanged.
@@ -117,6 +123,10 @@ pub(crate) struct ChangeSettings {
     sso_signup: Option<bool>,
     /// The group at the provider that those people must be in; empty for none.
     sso_group: Option<String>,
+    /// Whether e-mail is sent.
+    email: Option<bool>,
+    /// Whether e-mail notifications include message text.
+    email_text: Option<bool>,
 }
 
 /// The registration policy: open to everyone, by invite only, or closed.
@@ -159,6 +169,7 @@ impl From<service::Settings> for Settings {
             undo_within_s,
             notice,
             policies,
+            has_email,
         } = settings;
         Self {
             name,
@@ -172,6 +183,8 @@ impl From<service::Settings> for Settings {
             require_second_factor: policies.as_ref().map(|it| it.require_second_factor),
             password_login: policies.as_ref().map(|it| it.password_login),
             sso_signup: policies.as_ref().map(|it| it.sso_signup),
+            email: policies.as_ref().filter(|_| has_email).map(|it| it.email),
+            email_text: policies.as_ref().filter(|_| has_email).map(|it| it.email_text),
             sso_group: policies.and_then(|it| it.sso_group),
         }
     }
@@ -186,6 +199,8 @@ impl From<ChangeSettings> for service::ChangeSettings {
             password_login: params.password_login,
             sso_signup: params.sso_signup,
             sso_group: params.sso_group,
+            email: params.email,
+            email_text: params.email_text,
         };
         let ChangeSettings { name, registration, erase_within, undo_within, retention, .. } =
             params;

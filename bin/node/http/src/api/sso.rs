@@ -21,7 +21,8 @@ use crate::{
     cookie::{CookiePolicy, SetCookie},
     error::ApiError,
     origin,
-    request::{Body, Key, Remote, SignInContext},
+    request::{Body, Key, Params, Remote, SignInContext},
+    wire::EmptyQuery,
 };
 
 super::table! {
@@ -30,6 +31,28 @@ super::table! {
     post "/v1/sso/verify" => verify,
     delete "/v1/me/identity" => unlink,
     post "/v1/me/approvals" => approve,
+    get "/v1/admin/sso" => recheck_status,
+}
+
+/// Get the state of rechecks at the provider, as this node sees it. Owners and admins only.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/admin/sso", tag = "admin",
+    responses((status = 200, description = "The state of rechecks", body = RecheckStatus)),
+))]
+async fn recheck_status(
+    call: RequestContext,
+    caller: Caller,
+    _: Params<EmptyQuery>,
+) -> Result<Json<RecheckStatus>, ApiError> {
+    let status = call.recheck_status(caller).await?;
+    let chat::sso::RecheckCounts { checked, unchecked, refused } = status.counts;
+    Ok(Json(RecheckStatus {
+        recheck: status.period.map(|it| it.as_secs()),
+        checked,
+        unchecked,
+        refused,
+        error: status.error,
+    }))
 }
 
 /// Begin a sign-in at the single sign-on provider.
@@ -281,6 +304,24 @@ pub(crate) struct ApproveSession {
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 struct Approved {}
+
+/// The state of rechecks. The numbers count active accounts that are linked to the provider.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct RecheckStatus {
+    /// This node's `sso.recheck` in seconds; absent if rechecks are off.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    recheck: Option<u64>,
+    /// Accounts with a refresh token.
+    checked: usize,
+    /// Accounts without one, which cannot be rechecked until they sign in at the provider again.
+    unchecked: usize,
+    /// Accounts that the provider has refused.
+    refused: usize,
+    /// The reason why this node's last recheck failed. Only the leader rechecks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error: Option<String>,
+}
 
 #[cfg(test)]
 mod tests {

@@ -1,7 +1,10 @@
 //! Setting up and joining a team: its public status, and invites for existing accounts.
 
 use axum::{Json, http::HeaderMap};
-use engine::service::{Caller, RequestContext};
+use engine::{
+    clock::utc::rfc3339,
+    service::{Caller, RequestContext},
+};
 use serde::{Deserialize, Serialize};
 
 use super::settings::Registration;
@@ -34,8 +37,14 @@ async fn setup(
     let setup = call.setup().await?;
     let invitation = bearer_text(&headers).ok().flatten().and_then(|token| call.invitation(token));
     Ok(Json(Setup {
-        invitation: invitation.map(|it| Invitation { team: it.team, inviter: it.inviter }),
+        invitation: invitation.map(|it| Invitation {
+            team: it.team,
+            inviter: it.inviter,
+            guest: it.guest.is_some(),
+            until: it.guest.and_then(|it| it.until_us).map(rfc3339),
+        }),
         has_owner: setup.has_owner,
+        email: setup.has_email,
         registration: setup.registration.into(),
         password_login: setup.password_login,
         sso: setup.sso_label.map(|label| SsoProvider { label }),
@@ -69,6 +78,9 @@ pub(crate) struct Setup {
     registration: Registration,
     /// False if only owners can log in with a password.
     password_login: bool,
+    /// True if this node can send e-mail; otherwise absent.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    email: bool,
     /// Absent if this node has no single sign-on provider.
     #[serde(skip_serializing_if = "Option::is_none")]
     sso: Option<SsoProvider>,
@@ -85,6 +97,13 @@ struct Invitation {
     team: Option<String>,
     /// The inviter's display name, or else their username.
     inviter: String,
+    /// True if it creates guests; otherwise absent.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    guest: bool,
+    /// The end of a guest's access; absent if there is none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::Time>))]
+    until: Option<String>,
 }
 
 /// The single sign-on provider.

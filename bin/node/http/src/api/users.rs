@@ -1,8 +1,9 @@
 //! The user list, roles and suspension.
 
 use axum::Json;
-use chat::AccountView;
+use chat::{AccountView, guests::GuestTerms};
 use engine::{
+    clock::utc::rfc3339,
     service,
     service::{Caller, RequestContext},
 };
@@ -17,7 +18,7 @@ use crate::{
     auth::Reader,
     error::ApiError,
     request::{Body, Key, Params, Segment},
-    wire::{Page, is_false},
+    wire::{Page, is_false, parse_time},
 };
 
 super::table! {
@@ -25,7 +26,7 @@ super::table! {
     patch "/v1/admin/users/{name}" => change_user,
 }
 
-/// List users by username, including deleted accounts.
+/// List users by username, including deleted accounts. A guest gets only the people in their conversations.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/users", tag = "account", params(Fresh, UsersQuery),
     responses((status = 200, description = "A page of users", body = Page<UserItem>)),
@@ -36,8 +37,8 @@ async fn users(
 ) -> Result<Json<Page<UserItem>>, ApiError> {
     let (glob, after) = (params.glob.as_deref().unwrap_or("*"), params.after.as_deref());
     let page = match &params.q {
-        Some(text) => call.find_accounts(text, glob, after, params.limit)?,
-        None => call.accounts(glob, after, params.limit)?,
+        Some(text) => call.find_accounts(caller, text, glob, after, params.limit)?,
+        None => call.accounts(caller, glob, after, params.limit)?,
     };
     let unclaimed = call.are_unclaimed(caller, &page.items);
     let items = page.items.into_iter().zip(unclaimed);
@@ -45,7 +46,7 @@ async fn users(
     Ok(Json(Page { items, next: page.next }))
 }
 
-/// Change a user's role, or suspend or unsuspend the user.
+/// Change a user's role or the end of a guest's access, or suspend or unsuspend the user.
 #[cfg_attr(test, utoipa::path(
     patch, path = "/v1/admin/users/{name}", tag = "admin", request_body = ChangeUser,
     params(("name" = schema::Name, Path)),
@@ -58,7 +59,7 @@ async fn change_user(
     Segment(name): Segment,
     Body(params): Body<ChangeUser>,
 ) -> Result<Json<UserItem>, ApiError> {
-    Ok(Json(call.change_user(caller, key.id, &name, params.into()).await?.into()))
+    Ok(Json(call.change_user(caller, key.id, &name, params.try_into()?).await?.into()))
 }
 
 /// Query parameters for the user list.
@@ -106,6 +107,10 @@ pub(crate) struct UserItem {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
     pub(crate) manager: Option<String>,
+    /// The end of a guest's access; absent if there is none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::Time>))]
+    until: Option<String>,
     #[serde(flatten)]
     pub(crate) profile: Profile,
 }
@@ -120,6 +125,7 @@ impl From<AccountView> for UserItem {
             unclaimed: false,
             bot: view.is_bot,
             manager: view.manager,
+            until: view.guest_until_us.map(rfc3339),
             profile: Profile::of(view.display_name, view.status, view.avatar, view.paused_until_us),
         }
     }
@@ -132,24 +138,33 @@ impl From<AccountView> for UserItem {
 pub(crate) struct ChangeUser {
     #[cfg_attr(test, schema(value_type = Option<schema::Role>))]
     role: Option<RoleName>,
+    /// The end of a guest's access: an RFC 3339 time within a year, or `never`.
+    until: Option<String>,
     suspended: Option<bool>,
 }
 
 #[derive(Clone, Copy, Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum RoleName {
+    Guest,
     Member,
     Admin,
     Owner,
 }
 
-impl From<ChangeUser> for service::ChangeUser {
-    fn from(params: ChangeUser) -> Self {
+impl TryFrom<ChangeUser> for service::ChangeUser {
+    type Error = ApiError;
+
+    fn try_from(params: ChangeUser) -> Result<Self, ApiError> {
+        let end =
+            |until: String| (until != "never").then(|| parse_time("until", &until)).transpose();
+        let guest = params.until.map(end).transpose()?.map(|until_us| GuestTerms { until_us });
         let role = params.role.map(|role| match role {
+            RoleName::Guest => chat::Role::Guest,
             RoleName::Member => chat::Role::Member,
             RoleName::Admin => chat::Role::Admin,
             RoleName::Owner => chat::Role::Owner,
         });
-        Self { role, suspended: params.suspended }
+        Ok(Self { role, guest, suspended: params.suspended })
     }
 }

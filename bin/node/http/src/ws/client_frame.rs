@@ -45,6 +45,20 @@ pub(crate) enum ClientFrame {
 }
 
 impl ClientFrame {
+    /// Whether guests may send it. A new frame is closed to them until it is listed here.
+    pub(super) const fn is_open_to_guests(&self) -> bool {
+        matches!(
+            self,
+            Self::Send(_)
+                | Self::Request(_)
+                | Self::Watch { .. }
+                | Self::Viewing { .. }
+                | Self::Typing { .. }
+                | Self::Idle { .. }
+                | Self::Quiet { .. }
+        )
+    }
+
     /// Returns the message that the frame sends, if any.
     pub(crate) fn into_send(self) -> Option<SendFrame> {
         if let Self::Send(send) = self { Some(send) } else { None }

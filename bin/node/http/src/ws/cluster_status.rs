@@ -37,6 +37,8 @@ struct Status {
     frame: Utf8Bytes,
     /// The status without log positions.
     outline: Utf8Bytes,
+    /// The frame for guests, which has none either.
+    guest_frame: Utf8Bytes,
 }
 
 /// Publisher of the latest cluster status frame.
@@ -54,6 +56,7 @@ pub(super) struct StatusSubscription {
     latest: Option<watch::Receiver<Status>>,
     /// The last status that the socket was given.
     sent: Status,
+    is_guest: bool,
     pub(super) is_quiet: Arc<AtomicBool>,
 }
 
@@ -101,7 +104,7 @@ impl StatusPublisher {
     }
 
     /// Returns a socket's subscription. If `is_requested`, its first heartbeat has the status.
-    pub(super) fn watch(&self, is_requested: bool) -> StatusSubscription {
+    pub(super) fn watch(&self, is_requested: bool, is_guest: bool) -> StatusSubscription {
         if is_requested && self.latest.receiver_count() == 0 {
             self.refresh();
         }
@@ -110,6 +113,7 @@ impl StatusPublisher {
             publisher: self.clone(),
             latest,
             sent: Status::default(),
+            is_guest,
             is_quiet: Arc::default(),
         }
     }
@@ -130,7 +134,14 @@ impl StatusPublisher {
             node.hash.clear();
         }
         let Ok(outline) = json(&status) else { return };
-        let status = Status { frame: frame.into(), outline: outline.into() };
+        let Ok(guest_frame) = ServerFrame::Cluster(Box::new(status.for_guests())).json() else {
+            return;
+        };
+        let status = Status {
+            frame: frame.into(),
+            outline: outline.into(),
+            guest_frame: guest_frame.into(),
+        };
         self.latest.send_if_modified(|latest| {
             mem::replace(latest, status) != *latest && !self.is_crowded()
         });
@@ -164,6 +175,15 @@ impl StatusSubscription {
 
     fn take_unsent(&mut self) -> Option<Utf8Bytes> {
         let latest = self.latest.as_mut()?.borrow_and_update().clone();
+        let latest = if self.is_guest {
+            Status {
+                frame: latest.guest_frame.clone(),
+                outline: latest.guest_frame.clone(),
+                ..latest
+            }
+        } else {
+            latest
+        };
         let is_quiet = self.is_quiet.load(Ordering::Relaxed);
         let is_new = if is_quiet {
             latest.outline != self.sent.outline

@@ -90,7 +90,9 @@ impl Connection<'_> {
                 DigestDelivery::Cached(text) => text,
                 DigestDelivery::View { view, settled, version } => {
                     let text = json(&DigestFrame::of(view, settled))?.into();
-                    frame_cache.insert_digest(version, &text);
+                    if let Some(version) = version {
+                        frame_cache.insert_digest(version, &text);
+                    }
                     text
                 }
             };

@@ -35,6 +35,8 @@ pub struct Account {
     pub picture: Option<FileId>,
     /// Whether the account is a bot.
     pub is_bot: bool,
+    /// The end of a guest's access.
+    pub guest_until_us: Option<u64>,
 }
 
 /// A new session, or a short-lived token tied to one.
@@ -77,7 +79,9 @@ impl RequestContext {
         let invite = invite.map(|invite| token_hash(extract_token(invite)));
         // Do not hash a password for a registration that would be rejected anyway.
         self.barrier().await?;
-        if let Err(rejection) = self.read_untracked(|state| state.may_register(&name, invite)) {
+        if let Err(rejection) =
+            self.read_untracked(|state| state.may_register(request, &name, invite))
+        {
             attempt.failed();
             return Err(rejection.into());
         }
@@ -95,7 +99,8 @@ impl RequestContext {
                 other => other?,
             };
         drop(attempt);
-        let CommandResponse::Registered { role, expires_us, .. } = accepted.response else {
+        let CommandResponse::Registered { account, role, expires_us, .. } = accepted.response
+        else {
             return Err(unexpected_result(&accepted));
         };
         let (display_name, status, picture) = (None, None, None);
@@ -108,6 +113,7 @@ impl RequestContext {
             picture,
             is_bot: false,
             paused_until_us: None,
+            guest_until_us: self.read_untracked(|state| state.guest_until_us(account)),
         };
         Ok(self.new_session(account, token, expires_us))
     }
@@ -142,7 +148,9 @@ impl RequestContext {
         };
         drop(attempt);
         // The fold refuses too, but the user would be asked for a code first.
-        self.read_untracked(|state| state.check_password_login(account))?;
+        self.read_untracked(|state| {
+            state.check_password_login(account).and_then(|()| state.check_not_refused(account))
+        })?;
         let (token, token_hash) = generate_token()?;
         let body = chat::Login { account, password_generation, token_hash };
         let command = match self.check_request_code(account, request, code)? {
@@ -237,12 +245,13 @@ impl RequestContext {
     /// `limit` is too large.
     pub fn accounts(
         &self,
+        caller: Caller,
         glob: &str,
         after: Option<&str>,
         limit: Option<usize>,
     ) -> Result<AccountPage, ServiceError> {
         let (glob, limit) = (normalize::name(glob, '@'), page_size(limit)?);
-        Ok(self.read_state(|state| state.accounts(glob, after, limit))?)
+        Ok(self.read_state(|state| state.accounts(caller.account, glob, after, limit))?)
     }
 
     pub(crate) fn new_session(
@@ -270,6 +279,7 @@ impl RequestContext {
                 display_name,
                 status,
                 picture: avatar,
+                guest_until_us: view.guest_until_us,
                 is_bot,
             })
         });

@@ -50,7 +50,7 @@ impl RequestContext {
         let links = accounts.into_iter().zip(tokens).filter_map(|(account, (token, hash))| {
             // The account may have been claimed or suspended meanwhile.
             self.read_untracked(|state| state.reset_link(&hash, 0))?;
-            Some((account, self.claim_link(token, expires_us)))
+            Some((account, self.service.claim_link(token, expires_us)))
         });
         Ok(ClaimLinks { links: links.collect(), next })
     }

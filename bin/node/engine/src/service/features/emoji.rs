@@ -8,8 +8,8 @@ use crate::service::{Caller, RequestContext, ServiceError};
 impl RequestContext {
     /// Lists the custom emoji by name.
     #[must_use]
-    pub fn emoji(&self) -> Vec<EmojiView> {
-        self.read_state(chat::State::emoji)
+    pub fn emoji(&self, caller: Caller) -> Vec<EmojiView> {
+        self.read_state(|state| state.emoji(caller.account))
     }
 
     /// Adds a custom emoji, or replaces the image of one that the caller added.
@@ -26,7 +26,7 @@ impl RequestContext {
         let name = validate_new_name(strip_colons(name))?;
         let action = ImageAction::SetEmoji { name: name.clone(), file };
         self.execute(caller, request, Action::Image(action)).await?;
-        let added = self.read_state(|state| state.emoji_named(&name));
+        let added = self.read_state(|state| state.emoji_named(caller.account, &name));
         Ok(added.ok_or(Rejection::NoSuchEmoji)?)
     }
 

@@ -193,7 +193,7 @@ impl RequestContext {
         let (account, session, scope) =
             self.read_untracked(|state| state.api_token(&token, now_us))?;
         let TokenScope::Post(channel) = scope else { return None };
-        Some((Caller { account, session, scope: Some(scope) }, channel))
+        Some((Caller { account, session, scope: Some(scope), is_guest: false }, channel))
     }
 
     /// Converts a Slack payload and posts it. Returns when the message is on a quorum's disks.

@@ -1,7 +1,8 @@
 //! Invite links.
 
 use chat::{
-    CommandResponse, InviteId, InviteView, Rejection, RequestId, TeamAction, limits::SECOND_US,
+    CommandResponse, InviteId, InviteView, Rejection, RequestId, TeamAction, guests::GuestTerms,
+    limits::SECOND_US,
 };
 
 use super::{channel::lookup_channel_name, session::generate_token};
@@ -19,6 +20,19 @@ pub struct NewInvite {
     pub lifetime_s: Option<u64>,
     /// The channels that invited users join.
     pub channels: Vec<String>,
+    /// Set if it creates guests.
+    pub guest: Option<GuestTerms>,
+}
+
+impl NewInvite {
+    /// Returns the lifetime in microseconds, and the normalized channel names.
+    pub(super) fn terms(&self) -> Result<(u64, Vec<String>), Rejection> {
+        let channels = self.channels.iter().map(|name| lookup_channel_name(name));
+        Ok((
+            self.lifetime_s.unwrap_or(INVITE_LIFETIME_S).saturating_mul(SECOND_US),
+            channels.collect::<Result<_, _>>()?,
+        ))
+    }
 }
 
 impl RequestContext {
@@ -32,15 +46,13 @@ impl RequestContext {
         request: RequestId,
         options: NewInvite,
     ) -> Result<(InviteView, Link), ServiceError> {
-        let lifetime_s = options.lifetime_s.unwrap_or(INVITE_LIFETIME_S);
-        let channels = options.channels.iter().map(|name| lookup_channel_name(name));
-        let channels = channels.collect::<Result<Vec<_>, _>>()?;
+        let (uses, (lifetime_us, channels)) = (options.uses.unwrap_or(1), options.terms()?);
         let (token, token_hash) = generate_token()?;
-        let action = TeamAction::MakeInvite {
-            token_hash,
-            uses: options.uses.unwrap_or(1),
-            lifetime_us: lifetime_s.saturating_mul(SECOND_US),
-            channels,
+        let action = match options.guest {
+            Some(terms) => {
+                TeamAction::MakeGuestInvite { token_hash, uses, lifetime_us, channels, terms }
+            }
+            None => TeamAction::MakeInvite { token_hash, uses, lifetime_us, channels },
         };
         let accepted = self.execute_team_action(caller, request, action).await?;
         let CommandResponse::InviteMade { invite, expires_us } = accepted.response else {
@@ -50,7 +62,7 @@ impl RequestContext {
         let created = created.into_iter().find(|view| view.id == invite);
         // On a late retry the invite may already be used up or revoked.
         let created = created.ok_or(Rejection::NoSuchInvite)?;
-        Ok((created, self.link("invite", token, expires_us)))
+        Ok((created, self.service.link("invite", token, expires_us)))
     }
 
     /// Lists active invites, newest first.

@@ -4,7 +4,7 @@ use std::fmt;
 
 use chat::normalize;
 
-use crate::service::RequestContext;
+use crate::service::Service;
 
 /// The part of a claim link before its token.
 const CLAIM_FRAGMENT: &str = "#/claim/";
@@ -27,22 +27,19 @@ impl fmt::Debug for Link {
     }
 }
 
-impl RequestContext {
+impl Service {
     /// Builds a link with the token in the URL fragment, which never reaches a server's log.
     pub(crate) fn link(&self, kind: &str, token: String, expires_us: u64) -> Link {
-        let url = format!("{}/#{kind}={token}", self.service.address().trim_end_matches('/'));
+        let url = format!("{}/#{kind}={token}", self.address().trim_end_matches('/'));
         Link { token, url, expires_us }
     }
 
     /// Builds a claim link, which also has its token in the URL fragment.
     pub(crate) fn claim_link(&self, token: String, expires_us: u64) -> Link {
-        let address = self.service.address();
-        let url = format!("{}/{CLAIM_FRAGMENT}{token}", address.trim_end_matches('/'));
+        let url = format!("{}/{CLAIM_FRAGMENT}{token}", self.address().trim_end_matches('/'));
         Link { token, url, expires_us }
     }
-}
 
-impl crate::service::Service {
     /// Returns the team's public URL, or this node's if there is none.
     #[must_use]
     pub fn address(&self) -> String {

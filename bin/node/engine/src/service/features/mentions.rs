@@ -61,7 +61,7 @@ impl Service {
         author: AccountId,
         text: &str,
     ) -> Result<(Vec<AccountId>, bool), ServiceError> {
-        let (mentions, everyone) = self.mentions_in(text);
+        let (mentions, everyone) = self.mentions_in(author, text);
         if !mentions.is_empty() {
             let reach = self.inner.fold.state().group_reach(&mentions);
             self.shared.large_mentions.admit(author, reach, Instant::now())?;
@@ -70,10 +70,10 @@ impl Service {
     }
 
     /// Returns the `mentions` and `everyone` of a new message.
-    pub(crate) fn mentions_in(&self, text: &str) -> (Vec<AccountId>, bool) {
+    pub(crate) fn mentions_in(&self, author: AccountId, text: &str) -> (Vec<AccountId>, bool) {
         let Mentioned { mut accounts, everyone, includes_away } = resolve(text, |name| {
             let state = self.inner.fold.state();
-            state.undeleted_account(name).or_else(|| state.user_group_id(name))
+            state.find_user(author, name).or_else(|| state.find_user_group(author, name))
         });
         accounts.extend((everyone && !includes_away).then_some(HERE));
         (accounts, everyone)
@@ -81,21 +81,22 @@ impl Service {
 }
 
 impl RequestContext {
-    /// Parses a text as a message that is sent now. Every existing user or group in it is a mention. Returns the tree,
+    /// Parses a text as a message that is sent now. Every user or group that the caller knows is a mention. Returns the tree,
     /// and the names of the groups.
     ///
     /// # Errors
     /// The text could not be sent.
     pub fn preview(
         &self,
-        _: Caller,
+        Caller { account, .. }: Caller,
         text: &str,
     ) -> Result<(Vec<markdown::Node>, Vec<String>), ServiceError> {
         let (text, mut groups) = (normalize::text(text), Vec::new());
         limits::text(&text)?;
         let nodes = markdown::parse(&text, &mut |name| {
-            let (user, group) = self
-                .read_untracked(|state| (state.undeleted_account(name), state.user_group_id(name)));
+            let (user, group) = self.read_untracked(|state| {
+                (state.find_user(account, name), state.find_user_group(account, name))
+            });
             groups.extend(group.map(|_| name.to_owned()));
             name == EVERYONE || user.or(group).is_some()
         });

@@ -30,7 +30,7 @@ impl RequestContext {
         // A retry succeeds even if the link has been revoked since, so check that the link is still valid.
         self.read_untracked(|state| state.reset_link(&token_hash, 0))
             .ok_or(Rejection::NoSuchReset)?;
-        Ok(self.link("reset", token, expires_us))
+        Ok(self.service.link("reset", token, expires_us))
     }
 
     /// Revokes an account's unused password-reset link.

@@ -81,7 +81,7 @@ impl RequestContext {
         check_count(names.len())?;
         let users: Vec<_> = read_in_session(&self.service, caller, |state| {
             let user = |id| Some((state.name(id)?, Some(id).filter(|id| is_visible(state, *id))));
-            accounts(state, names).filter_map(user).collect()
+            accounts(state, caller.account, names).filter_map(user).collect()
         })?;
         Ok(self.service.shared.presence.update(|tables, _| {
             let presence =
@@ -141,7 +141,8 @@ impl PresenceSession {
         if !is_allowed {
             return;
         }
-        let watched = accounts(&self.service.inner.fold.state(), names).collect();
+        let watched =
+            accounts(&self.service.inner.fold.state(), self.caller.account, names).collect();
         self.watch_allowed_at = self.hub().update(|tables, now| {
             tables.subscribers.watch(self.socket, watched, |id| tables.roster.presence(id));
             now + WATCH_INTERVAL
@@ -203,8 +204,10 @@ impl PresenceSession {
             self.hub().update(|tables, _| tables.subscribers.take(self.socket));
         let reader = self.caller.account;
         read_in_session(&self.service, self.caller, |state| {
-            let users =
-                users.into_iter().filter_map(|(id, presence)| Some((state.name(id)?, presence)));
+            let users = users
+                .into_iter()
+                .filter(|(id, _)| state.knows(reader, *id))
+                .filter_map(|(id, presence)| Some((state.name(id)?, presence)));
             let typing = typing.into_iter().filter_map(|typing| typing_view(state, reader, typing));
             PresenceUpdates { users: users.collect(), typing: typing.collect() }
         })
@@ -246,9 +249,15 @@ fn check_count(names: usize) -> Result<(), ServiceError> {
     )))
 }
 
-/// The accounts that have these names.
-fn accounts(state: &State, names: &[impl AsRef<str>]) -> impl Iterator<Item = AccountId> {
-    names.iter().filter_map(|name| state.undeleted_account(&lookup_username(name.as_ref()).ok()?))
+/// The accounts that have these names, of those that `reader` knows.
+fn accounts(
+    state: &State,
+    reader: AccountId,
+    names: &[impl AsRef<str>],
+) -> impl Iterator<Item = AccountId> {
+    names
+        .iter()
+        .filter_map(move |name| state.find_user(reader, &lookup_username(name.as_ref()).ok()?))
 }
 
 /// Whether others may see the account's presence and typing.
@@ -263,7 +272,7 @@ fn is_visible(state: &State, account: AccountId) -> bool {
 fn resolve(state: &State, reader: AccountId, label: &str) -> Option<ConversationKey> {
     let target = Target::parse(label).ok()?;
     if let Target::User(name) = &target {
-        let other = state.undeleted_account(name)?;
+        let other = state.find_user(reader, name)?;
         return Some(ConversationKey::Direct(reader.min(other), reader.max(other)));
     }
     state.resolve(reader, &target).ok()?.map(ConversationKey::Channel)
@@ -294,5 +303,6 @@ fn may_type(state: &State, account: AccountId, key: ConversationKey) -> bool {
 fn typing_view(state: &State, reader: AccountId, typing: Typing) -> Option<TypingView> {
     let Typing { account, conversation: key, thread } = typing;
     let (conversation, user) = (member_label(state, reader, key)?, state.name(account)?);
-    may_type(state, account, key).then_some(TypingView { conversation, user, thread })
+    (may_type(state, account, key) && state.knows(reader, account) && state.knows(account, reader))
+        .then_some(TypingView { conversation, user, thread })
 }

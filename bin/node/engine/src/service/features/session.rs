@@ -30,25 +30,31 @@ pub struct Caller {
     pub session: SessionId,
     /// The API token's scope, or `None` for a login session.
     pub scope: Option<TokenScope>,
+    /// Whether the account was a guest when it authenticated.
+    pub is_guest: bool,
 }
 
 impl Caller {
     /// Looks up a bearer token. The secret of an incoming webhook is not one, because it must read nothing.
     pub(crate) fn find(state: &State, token: &TokenHash, now_us: u64) -> Option<Self> {
         if let Some((account, session, _)) = state.session(token, now_us) {
-            return Some(Self { account, session, scope: None });
+            return Some(Self { account, session, scope: None, is_guest: state.is_guest(account) });
         }
         let (account, session, scope) = state.api_token(token, now_us)?;
         let is_bearer = matches!(scope, TokenScope::Read | TokenScope::Write);
-        is_bearer.then_some(Self { account, session, scope: Some(scope) })
+        is_bearer.then_some(Self { account, session, scope: Some(scope), is_guest: false })
     }
 
-    /// Checks that the session or token is still valid. Anything that outlasts its request calls this before each step.
+    /// Checks that the session or token is still valid, and that the account has not become a guest or stopped being
+    /// one. Anything that outlasts its request calls this before each step.
     pub(crate) fn check_current(self, state: &State, now_us: u64) -> Result<(), Rejection> {
-        state
-            .is_session(self.account, self.session, now_us)
-            .then_some(())
-            .ok_or(Rejection::SessionEnded)
+        if !state.is_session(self.account, self.session, now_us) {
+            Err(Rejection::SessionEnded)
+        } else if state.is_guest(self.account) == self.is_guest {
+            Ok(())
+        } else {
+            Err(Rejection::RoleChanged)
+        }
     }
 
     /// Like [`check_current`](Self::check_current), and requires at least this role.
@@ -99,6 +105,13 @@ impl RequestContext {
     #[must_use]
     pub fn open_before_enrollment(mut self) -> Self {
         self.is_open_before_enrollment = true;
+        self
+    }
+
+    /// Returns this context for a request that guests may make. Any other refuses them, in every gateway.
+    #[must_use]
+    pub const fn open_to_guests(mut self) -> Self {
+        self.is_open_to_guests = true;
         self
     }
 
@@ -176,6 +189,9 @@ impl RequestContext {
             let is_gated = caller.scope.is_none() && !self.is_open_before_enrollment;
             if is_gated && state.must_enroll(caller.account) {
                 return Err(Rejection::EnrollmentRequired);
+            }
+            if caller.is_guest && !self.is_open_to_guests {
+                return Err(Rejection::NotForGuests);
             }
             Ok(caller)
         })

@@ -37,6 +37,8 @@ pub struct Settings {
     pub notice: Option<&'static str>,
     /// The settings for signing in and push. `None` until every node supports them.
     pub policies: Option<Policies>,
+    /// Whether this node has a relay, without which the settings for e-mail do nothing.
+    pub has_email: bool,
 }
 
 /// Changes to the settings. `None` leaves a field unchanged.
@@ -136,6 +138,7 @@ impl RequestContext {
                 .then(|| state.undo_within_us() / SECOND_US),
             policies: (level >= limits::SIGN_IN_LEVEL).then(|| Policies::of(state)),
             name: state.team_name().unwrap_or(&self.service.inner.cluster_name).to_owned(),
+            has_email: self.service.mailer().is_ok(),
             registration: state.registration(),
             erase_within_s: state.erase_within_us() / SECOND_US,
             retention_s: state.settings().retention_us.map(|us| us / SECOND_US),

@@ -312,7 +312,7 @@ impl RequestContext {
             BotAccess::None => return Err(Rejection::NotAMember.into()),
         }
         let scope = Some(TokenScope::Post(conversation));
-        let bot = Caller { account: command.bot, session: command.id, scope };
+        let bot = Caller { account: command.bot, session: command.id, scope, is_guest: false };
         let request = self.service.request_id()?;
         self.post_as_bot(bot, request, conversation, message.clone(), Some((caller.account, name)))
             .await

@@ -13,9 +13,14 @@
 mod admission;
 mod finish;
 pub mod names;
+mod recheck;
 mod ticket;
 
-use std::{net::IpAddr, sync::Arc};
+use std::{
+    net::IpAddr,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
 use chat::{
     AccountAction, Action, Rejection, RequestId, TokenHash, limits::SIGN_IN_LEVEL,
@@ -30,7 +35,7 @@ use self::{
     admission::Admission,
     ticket::{Goal, REDIRECT_LIFETIME_US, Step, Ticket},
 };
-pub use self::{finish::Finished, ticket::is_ticket};
+pub use self::{finish::Finished, recheck::RecheckStatus, ticket::is_ticket};
 use super::{
     link::extract_token,
     second_factor::Proof,
@@ -56,6 +61,11 @@ pub(crate) struct SingleSignOn {
     label: String,
     force_login: bool,
     required_group: Option<String>,
+    /// The period of rechecks, if they are on.
+    pub(crate) recheck: Option<Duration>,
+    prompt_consent: bool,
+    /// The reason why this node's last recheck failed, if it did.
+    pub(crate) recheck_error: Mutex<Option<String>>,
     admission: Admission,
     /// Keeps anonymous requests from flooding the log.
     warnings: FixedWindows<()>,
@@ -133,6 +143,9 @@ impl Service {
             label: config.label.clone(),
             force_login: config.force_login,
             required_group: config.required_group.clone(),
+            recheck: config.recheck,
+            prompt_consent: config.prompt_consent,
+            recheck_error: Mutex::default(),
             admission: Admission::new(&self.inner.limits, self.inner.metrics.clients.clone()),
             warnings: FixedWindows::per_second(1),
         });
@@ -179,11 +192,15 @@ impl RequestContext {
             started_us: self.service.inner.clock.cluster_time_us(),
             is_fresh_login: sso.force_login && matches!(goal, Goal::Confirm { .. }),
         };
+        // Some providers revoke the previous refresh token when they issue one, and a confirmation stores none.
+        let offline = (self.service.stores_refresh_tokens()
+            && !matches!(goal, Goal::Confirm { .. }))
+        .then_some(oidc::OfflineAccess { prompt_consent: sso.prompt_consent });
         let step = Step::Callback { attempt: attempt.clone(), goal };
         let ticket = self.issue_ticket(step, REDIRECT_LIFETIME_US)?;
         let url = self
             .call_provider(from, |provider| {
-                async move { provider.authorization_url(&attempt).await }.boxed()
+                async move { provider.authorization_url(&attempt, offline).await }.boxed()
             })
             .await?;
         Ok(Redirect { url, ticket })

@@ -108,6 +108,7 @@ impl RequestContext {
         if cursor > now {
             return Err(cursor_ahead(cursor, now));
         }
+        self.read_untracked(|state| caller.check_current(state, self.service.clock_us()))?;
         let settled = settled.or_else(|| coalesce.then_some(cursor));
         let subscriber = self.service.inner.fold.subscribe(caller.account, cursor, settled);
         Ok(Subscription {
@@ -307,7 +308,7 @@ fn resolve_event<T>(
     {
         return Resolved::Edited(meta);
     }
-    let is_for_all = is_same_for_all(state, buffered, meta.as_ref());
+    let is_for_all = is_same_for_all(state, reader, buffered, meta.as_ref());
     let is_own_unedited =
         meta.is_some_and(|it| it.author == reader && it.body == Some(buffered.index));
     // A cached frame still names the files that have expired since it was rendered.
@@ -329,7 +330,12 @@ fn resolve_event<T>(
 
 /// Whether the event looks the same to all subscribers, now and later. It can differ because each side of a DM has
 /// its own label, a message can be hidden for one user, and a deleted account loses its name.
-fn is_same_for_all(state: &State, buffered: &BufferedEvent, meta: Option<&MessageMeta>) -> bool {
+fn is_same_for_all(
+    state: &State,
+    reader: AccountId,
+    buffered: &BufferedEvent,
+    meta: Option<&MessageMeta>,
+) -> bool {
     let has_author = meta.is_some_and(|meta| !state.is_deleted(meta.author));
     match buffered.event {
         Event::Message { conversation, .. } | Event::Edited { conversation, .. } => {
@@ -344,7 +350,8 @@ fn is_same_for_all(state: &State, buffered: &BufferedEvent, meta: Option<&Messag
             state.is_channel(conversation) && !state.is_deleted(account)
         }
         Event::Pins { conversation, .. } => state.is_channel(conversation),
-        Event::Member { .. } | Event::AccountDeleted { .. } => true,
+        Event::Member { conversation, .. } => state.reads(reader, conversation),
+        Event::AccountDeleted { .. } => true,
         Event::Read { .. }
         | Event::Channel { .. }
         | Event::ChannelDeleted { .. }

@@ -1,6 +1,6 @@
 //! Setting up and joining a team: its public status, and invites for existing accounts.
 
-use chat::{Registration, RequestId, Role, TeamAction};
+use chat::{Registration, RequestId, Role, TeamAction, guests::GuestTerms};
 
 use super::link::extract_token;
 use crate::{
@@ -19,6 +19,8 @@ pub struct Setup {
     pub password_login: bool,
     /// The name of the single sign-on provider, if this node has one.
     pub sso_label: Option<String>,
+    /// Whether this node has a relay for e-mail.
+    pub has_email: bool,
 }
 
 /// The origin of an invite, which its holder may know.
@@ -28,6 +30,8 @@ pub struct Invitation {
     pub team: Option<String>,
     /// The inviter's display name, or else their username.
     pub inviter: String,
+    /// Set if it creates guests.
+    pub guest: Option<GuestTerms>,
 }
 
 /// The result of using an invite with an existing account.
@@ -50,6 +54,7 @@ impl RequestContext {
             has_owner: state.has_owner(),
             registration: state.registration(),
             password_login: !state.settings().sso_only,
+            has_email: self.service.mailer().is_ok(),
             sso_label: self.service.sso_label().map(str::to_owned),
         }))
     }
@@ -59,9 +64,9 @@ impl RequestContext {
     pub fn invitation(&self, token: &str) -> Option<Invitation> {
         let (hash, now_us) = (token_hash(token), self.service.clock_us());
         self.read_state(|state| {
-            let by = state.inviter(&hash, now_us)?;
+            let (by, guest) = state.inviter(&hash, now_us)?;
             let inviter = state.display_name(by).or_else(|| state.name(by))?;
-            Some(Invitation { team: state.team_name().map(str::to_owned), inviter })
+            Some(Invitation { team: state.team_name().map(str::to_owned), inviter, guest })
         })
     }
 

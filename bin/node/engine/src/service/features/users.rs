@@ -2,7 +2,10 @@
 
 mod name_query;
 
-use chat::{AccountPage, AccountView, Rejection, RequestId, Role, TeamAction, limits, normalize};
+use chat::{
+    AccountPage, AccountView, Rejection, RequestId, Role, TeamAction, guests::GuestTerms, limits,
+    normalize,
+};
 
 use self::name_query::NameQuery;
 use super::settings::derived_request_id;
@@ -18,6 +21,8 @@ pub struct ChangeUser {
     pub role: Option<Role>,
     /// Whether it is suspended.
     pub suspended: Option<bool>,
+    /// The end of a guest's access.
+    pub guest: Option<GuestTerms>,
 }
 
 impl RequestContext {
@@ -28,6 +33,7 @@ impl RequestContext {
     /// `text` is too long, or `limit` is too large.
     pub fn find_accounts(
         &self,
+        caller: Caller,
         text: &str,
         glob: &str,
         after: Option<&str>,
@@ -40,11 +46,11 @@ impl RequestContext {
         let (query, glob, limit) =
             (NameQuery::new(text), normalize::name(glob, '@'), page_size(limit)?);
         Ok(self.read_state(|state| {
-            state.accounts_where(glob, after, limit, |name| query.matches(name))
+            state.accounts_where(caller.account, glob, after, limit, |name| query.matches(name))
         })?)
     }
 
-    /// Changes an account's role, or suspends or unsuspends it.
+    /// Changes an account's role, then the end of its access as a guest, then its suspension.
     ///
     /// # Errors
     /// The caller may not change this account, or it does not exist.
@@ -58,16 +64,19 @@ impl RequestContext {
         let user = lookup_username(name)?;
         let role = change.role.map(|role| TeamAction::SetRole { user: user.clone(), role });
         let suspend = |suspended| TeamAction::Suspend { user: user.clone(), suspended };
-        let actions = role.into_iter().chain(change.suspended.map(suspend));
-        let mut has_change = false;
-        for (action, request) in actions.zip([request, derived_request_id(request, 1)?]) {
-            self.execute_team_action(caller, request, action).await?;
-            has_change = true;
-        }
-        if !has_change {
+        let end = change
+            .guest
+            .map(|it| TeamAction::SetGuestEnd { user: user.clone(), until_us: it.until_us });
+        // The request ids of the role and the suspension are those that earlier releases derived.
+        let suspension = change.suspended.map(|it| (u8::from(role.is_some()), suspend(it)));
+        let actions = [role.map(|it| (0, it)), end.map(|it| (2, it)), suspension];
+        if actions.iter().all(Option::is_none) {
             return Err(ServiceError::malformed(
-                "specify a role, or whether the account is suspended",
+                "specify a role, an end, or whether the account is suspended",
             ));
+        }
+        for (number, action) in actions.into_iter().flatten() {
+            self.execute_team_action(caller, derived_request_id(request, number)?, action).await?;
         }
         Ok(self.read_state(|state| state.account_named(&user)).ok_or(Rejection::NoSuchUser)?)
     }

@@ -174,6 +174,6 @@ impl Service {
 }
 
 /// Returns a task's result, or `None` if the runtime is shutting down. A panic is passed on.
-fn joined<T>(result: Result<T, JoinError>) -> Option<T> {
+pub(super) fn joined<T>(result: Result<T, JoinError>) -> Option<T> {
     result.map_err(|error| error.try_into_panic().map(resume_unwind)).ok()
 }

@@ -1,5 +1,5 @@
 //! Retention: the leader finds expired messages, files and scheduled items, and proposes their deletion. It
-//! also ends the undo periods.
+//! also ends the undo periods and the access of guests, and removes old mails.
 //!
 //! Expiry is measured by the cluster's clock, never by a log time that is ahead of it. Nothing is deleted while the
 //! clock has an unconfirmed gap.
@@ -7,7 +7,8 @@
 use std::time::Duration;
 
 use chat::{
-    Body, Command, ConversationId, SystemAction,
+    Body, Command, ConversationId, State, SystemAction,
+    email::MailStep,
     limits::{ACCESS_LEVEL, FILES_LEVEL, SAFEGUARDS_LEVEL, SECOND_US, TEAM_LEVEL},
 };
 use tokio::{
@@ -70,8 +71,12 @@ impl Service {
             return false;
         }
         let Some(now_us) = self.inner.clock.retention_us() else { return false };
-        let undo = self.inner.fold.state().undo_due(now_us).filter(|_| level >= SAFEGUARDS_LEVEL);
-        if let Some(action) = undo
+        let due = if level >= SAFEGUARDS_LEVEL {
+            due_action(&self.inner.fold.state(), now_us)
+        } else {
+            None
+        };
+        if let Some(action) = due
             && self.delete(Body::System(action)).await
         {
             return true;
@@ -113,4 +118,14 @@ impl Service {
             }
         }
     }
+}
+
+/// The next action whose time has come. Guests are first, because their open pages wait for it.
+fn due_action(state: &State, now_us: u64) -> Option<SystemAction> {
+    let sweep = || state.unneeded_mails(now_us).next().map(|_| SystemAction::Mail(MailStep::Sweep));
+    state
+        .guest_due(now_us)
+        .map(SystemAction::EndGuest)
+        .or_else(|| state.undo_due(now_us))
+        .or_else(sweep)
 }

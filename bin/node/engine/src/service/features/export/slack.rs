@@ -129,6 +129,7 @@ pub(super) fn user(account: &AccountView, avatar: Option<&FileView>) -> Value {
         "is_bot": account.is_bot,
         "is_admin": account.role >= Role::Admin,
         "is_owner": account.role == Role::Owner,
+        "is_restricted": account.role == Role::Guest,
         "profile": profile,
     })
 }

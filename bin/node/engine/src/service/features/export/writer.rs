@@ -7,7 +7,7 @@ use std::{
 };
 
 use chat::{
-    AccountId, Body, Command, ConversationId, FileView, State,
+    AccountId, AccountView, Body, Command, ConversationId, FileView, Role, State,
     export::{DELETED_AUTHOR, ExportScope, ExportedMessage},
     messages::UNREADABLE_TEXT,
 };
@@ -181,6 +181,18 @@ impl Writer<'_> {
         for account in
             state.exported_accounts().filter(|it| is_team || self.accounts.contains(&it.id))
         {
+            // A guest's export names former authors, and says nothing more about them.
+            let account = if state.knows(filter.by, account.id) {
+                account
+            } else {
+                AccountView {
+                    role: Role::Member,
+                    suspended: false,
+                    display_name: None,
+                    status: None,
+                    ..account
+                }
+            };
             let avatar = account.avatar.filter(|_| is_team || account.id == filter.by);
             let avatar = avatar.and_then(|file| state.file(filter.by, file).ok()).map(|it| it.view);
             self.archive.push(&slack::user(&account, avatar.as_ref()))?;

@@ -1,4 +1,4 @@
-//! The owner's settings for signing in and for push notifications.
+//! The owner's settings for signing in, push notifications and e-mail.
 
 use chat::{
     AccountAction, Action, Rejection, Setting, State, TeamAction, limits, permissions::Permission,
@@ -22,6 +22,10 @@ pub struct Policies {
     pub sso_signup: bool,
     /// The group at the provider that they must be in.
     pub sso_group: Option<String>,
+    /// Whether e-mail is sent.
+    pub email: bool,
+    /// Whether e-mail notifications include message text.
+    pub email_text: bool,
 }
 
 /// Changes to the [`Policies`]. `None` leaves a field unchanged.
@@ -39,12 +43,23 @@ pub struct ChangePolicies {
     pub sso_signup: Option<bool>,
     /// The group at the provider that they must be in, or an empty text for none.
     pub sso_group: Option<String>,
+    /// Whether e-mail is sent.
+    pub email: Option<bool>,
+    /// Whether e-mail notifications include message text.
+    pub email_text: Option<bool>,
 }
 
 impl Policies {
     pub(super) fn of(state: &State) -> Self {
-        let chat::Settings { push, push_text, require_second_factor, sso_only, .. } =
-            state.settings();
+        let chat::Settings {
+            push,
+            push_text,
+            require_second_factor,
+            sso_only,
+            email_paused,
+            email_text,
+            ..
+        } = state.settings();
         let (sso_signup, sso_group) = match state.sso_signup() {
             SsoSignup::Off => (false, None),
             SsoSignup::Everyone => (true, None),
@@ -54,6 +69,8 @@ impl Policies {
             push,
             push_text,
             require_second_factor,
+            email: !email_paused,
+            email_text,
             password_login: !sso_only,
             sso_signup,
             sso_group,
@@ -97,7 +114,12 @@ impl RequestContext {
         let rule = signup_rule(&current, change)?;
         let is_new = self.read_untracked(|state| *state.sso_signup() != rule);
         let signup = is_new.then_some(Action::Account(AccountAction::SetSsoSignup(rule)));
-        Ok(settings.into_iter().chain([signup]).collect())
+        let email = [
+            changed(change.email, current.email).map(Setting::Email),
+            changed(change.email_text, current.email_text).map(Setting::EmailText),
+        ];
+        let email = email.map(|setting| Some(Action::Team(TeamAction::Set(setting?))));
+        Ok(settings.into_iter().chain([signup]).chain(email).collect())
     }
 }
 

@@ -3,7 +3,8 @@
 use std::net::IpAddr;
 
 use chat::{
-    AccountAction, Action, CommandResponse, FirstFactor, Rejection, RequestId, Role,
+    AccountAction, Action, Body, Command, CommandResponse, FirstFactor, Rejection, RequestId, Role,
+    sealed::Sealed,
     second_factor::CodeCheck,
     sso::{SsoLogin, SsoSignup},
 };
@@ -16,7 +17,7 @@ use super::{
 };
 use crate::{
     genesis::token_hash,
-    service::{Caller, Kind, NewSession, RequestContext, ServiceError, context::unexpected_result},
+    service::{Kind, NewSession, RequestContext, ServiceError, context::unexpected_result},
 };
 
 /// The result of a sign-in at the provider.
@@ -81,7 +82,11 @@ impl RequestContext {
     ) -> Result<NewSession, ServiceError> {
         self.throttled(from, async {
             let ticket = self.open_ticket(ticket)?;
-            let Step::SecondFactor(pending) = ticket.step else { return Err(bad_ticket()) };
+            let (pending, refresh_token) = match &ticket.step {
+                Step::SecondFactor(pending) => (*pending, None),
+                Step::RecheckedSecondFactor(pending, token) => (*pending, Some(token.clone())),
+                Step::Callback { .. } => return Err(bad_ticket()),
+            };
             let PendingLogin { identity, link, account, .. } = pending;
             self.barrier().await?;
             let token = ticket.session_token(request, code);
@@ -105,7 +110,8 @@ impl RequestContext {
                 return Err(bad_ticket());
             }
             let check = self.check_code(account, Some(code))?;
-            let result = self.submit_login(ticket.request, login, check, token).await;
+            let result =
+                self.submit_login(ticket.request, (login, refresh_token), check, token).await;
             result.map_err(|error| self.with_lockout_time(account, error))
         })
         .await
@@ -163,6 +169,7 @@ impl RequestContext {
         let sso = self.service.sso()?;
         sso.require_group(person, sso.required_group.as_ref())?;
         let identity = names::identity(sso.provider.issuer(), &person.subject);
+        let refresh_token = self.service.seal_refresh_token(person.refresh_token.as_ref());
         let (account, session, action) = match goal {
             Goal::Login { link } => {
                 let login = SsoLogin {
@@ -173,34 +180,49 @@ impl RequestContext {
                     link,
                     token_hash: token_hash(&token),
                 };
-                return self.log_in_with_provider(request, login, token).await;
+                return self.log_in_with_provider(request, (login, refresh_token), token).await;
             }
             Goal::Link { account, session, password_generation } => {
                 // At a public provider, a private identity would outlast the one that the team can disable.
                 if self.account(account)?.role != Role::Owner {
                     sso.require_group(person, self.signup_group().as_ref())?;
                 }
-                (account, session, AccountAction::LinkIdentity { password_generation, identity })
+                let action = match refresh_token {
+                    Some(refresh_token) => AccountAction::LinkRecheckedIdentity {
+                        password_generation,
+                        identity,
+                        refresh_token,
+                    },
+                    None => AccountAction::LinkIdentity { password_generation, identity },
+                };
+                (account, session, action)
             }
             Goal::Confirm { account, session } => {
                 (account, session, AccountAction::ConfirmIdentity { identity })
             }
         };
         // The fold checks that the session is still open.
-        let caller = Caller { account, session, scope: None };
-        self.execute(caller, request, Action::Account(action)).await?;
+        self.submit(&Command::new(
+            request,
+            Body::Act { account, session, action: Action::Account(action) },
+        ))
+        .await?;
         Ok(Finished::Done)
     }
 
     async fn log_in_with_provider(
         &self,
         request: RequestId,
-        login: SsoLogin,
+        (login, refresh_token): (SsoLogin, Option<Sealed>),
         token: String,
     ) -> Result<Finished, ServiceError> {
-        match self.submit_login(request, login.clone(), None, token).await {
+        match self.submit_login(request, (login.clone(), refresh_token.clone()), None, token).await
+        {
             Err(error) if error.code == Rejection::SecondFactorRequired.code() => {
-                let step = Step::SecondFactor(self.pending_login(&login).ok_or_else(bad_ticket)?);
+                let pending = self.pending_login(&login).ok_or_else(bad_ticket)?;
+                let step = refresh_token.map_or(Step::SecondFactor(pending), |it| {
+                    Step::RecheckedSecondFactor(pending, it)
+                });
                 self.issue_ticket(step, SECOND_FACTOR_LIFETIME_US).map(Finished::SecondFactor)
             }
             result => result.map(Finished::Session),
@@ -210,11 +232,15 @@ impl RequestContext {
     async fn submit_login(
         &self,
         request: RequestId,
-        login: SsoLogin,
+        (login, refresh_token): (SsoLogin, Option<Sealed>),
         check: Option<CodeCheck>,
         token: String,
     ) -> Result<NewSession, ServiceError> {
-        let command = self.verified_sign_in_command(request, FirstFactor::Sso(login), check);
+        let first = match refresh_token {
+            Some(refresh_token) => FirstFactor::RecheckedSso(login, refresh_token),
+            None => FirstFactor::Sso(login),
+        };
+        let command = self.verified_sign_in_command(request, first, check);
         let accepted = self.submit(&command).await?;
         let CommandResponse::LoggedIn { account, expires_us, .. } = accepted.response else {
             return Err(unexpected_result(&accepted));

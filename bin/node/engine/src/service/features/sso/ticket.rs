@@ -13,8 +13,8 @@ use crate::seal::{Purpose, SealError, SealKey};
 pub(super) const REDIRECT_LIFETIME_US: u64 = 600 * SECOND_US;
 /// Time allowed for entering the second factor.
 pub(super) const SECOND_FACTOR_LIFETIME_US: u64 = 300 * SECOND_US;
-/// Maximum length of a ticket. A real one has about 500 characters.
-const TICKET_BYTES_MAX: usize = 2_048;
+/// Maximum length of a ticket. A real one has about 500 characters, without a refresh token.
+const TICKET_BYTES_MAX: usize = 6_144;
 
 /// The content of a ticket. It does not implement `Debug`, because it holds secrets.
 #[derive(Deserialize, Serialize)]
@@ -34,6 +34,8 @@ pub(super) enum Step {
     Callback { attempt: oidc::Attempt, goal: Goal },
     /// A code, after the provider has authenticated the person.
     SecondFactor(PendingLogin),
+    /// The same, with the sealed refresh token of that sign-in.
+    RecheckedSecondFactor(PendingLogin, Sealed),
 }
 
 /// The effect of a sign-in at the provider.

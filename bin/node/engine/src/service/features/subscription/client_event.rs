@@ -168,8 +168,10 @@ pub(super) fn client_event(
         // It is delivered as membership events.
         Event::InviteAccepted { .. } => None,
         Event::Member { conversation, account, change, .. } => Some(ClientEvent::Member {
+            // Somebody who has lost access must not learn a later name.
             conversation: state
                 .label(reader, conversation)
+                .filter(|_| state.reads(reader, conversation))
                 .or_else(|| channel_label_from_command(buffered))?,
             user: state.name(account)?,
             change,
@@ -183,7 +185,7 @@ pub(super) fn client_event(
             state.channel(reader, label.strip_prefix('#')?).ok().map(ClientEvent::Channel)
         }
         Event::AccountChanged { account, .. } => {
-            state.account(account).map(ClientEvent::AccountChanged)
+            state.account_for(reader, account).map(ClientEvent::AccountChanged)
         }
         Event::Expired { conversation, upto, .. } => {
             Some(ClientEvent::Expired { conversation: state.label(reader, conversation)?, upto })
@@ -195,7 +197,7 @@ pub(super) fn client_event(
         Event::Reaction { conversation, seq, account, .. } => {
             reaction(state, reader, buffered, conversation, seq, account)
         }
-        Event::Emoji { .. } => emoji(state, buffered),
+        Event::Emoji { .. } => emoji(state, reader, buffered),
         Event::Preference { .. } | Event::Saved { .. } => private_event(buffered),
     }
 }
@@ -278,7 +280,7 @@ fn private_event(buffered: &BufferedEvent) -> Option<ClientEvent> {
     Some(ClientEvent::Saved { id: *message, saved: *saved })
 }
 
-fn emoji(state: &State, buffered: &BufferedEvent) -> Option<ClientEvent> {
+fn emoji(state: &State, reader: AccountId, buffered: &BufferedEvent) -> Option<ClientEvent> {
     let command = buffered.command();
     let Body::Act { account, action: Action::Image(image_action), .. } = command.body() else {
         return None;
@@ -288,7 +290,11 @@ fn emoji(state: &State, buffered: &BufferedEvent) -> Option<ClientEvent> {
         ImageAction::RemoveEmoji { name } => (name, None),
         ImageAction::SetAvatar { .. } => return None,
     };
-    Some(ClientEvent::Emoji { name: name.clone(), file, by: state.name(*account)? })
+    Some(ClientEvent::Emoji {
+        name: name.clone(),
+        file,
+        by: state.name(*account).filter(|_| state.knows(reader, *account)).unwrap_or_default(),
+    })
 }
 
 fn reaction(

@@ -16,7 +16,7 @@ use crate::{
 /// Emoji with their usernames, in the order of first use.
 pub type Reactors = Vec<(String, BTreeSet<String>)>;
 
-/// Coalesced events. They look the same to all recipients.
+/// Coalesced events. They look the same to all recipients, except that guests get only the people they know.
 #[derive(Clone, Debug)]
 pub enum DigestView {
     /// Reactions to a message were added or removed.
@@ -73,8 +73,8 @@ pub enum DigestDelivery<T> {
         view: DigestView,
         /// The index up to which the client has all events with this digest, deferred or not.
         settled: u64,
-        /// The key under which the rendering can be cached.
-        version: DigestVersion,
+        /// The key under which the rendering can be cached, unless it is for this subscriber alone.
+        version: Option<DigestVersion>,
     },
 }
 
@@ -98,7 +98,9 @@ impl Subscription {
             let delivery = self.read_state(|state| {
                 is_visible(state, reader, digest.topic).then_some(())?;
                 let version = DigestVersion { number: digest.number, applied: state.applied() };
-                cached(version).map(DigestDelivery::Cached).or_else(|| {
+                let version = Some(version)
+                    .filter(|_| !(self.caller.is_guest && digest.topic == Topic::People));
+                version.and_then(&cached).map(DigestDelivery::Cached).or_else(|| {
                     let view = view(state, reader, &digest)?;
                     Some(DigestDelivery::View { view, settled: digest.settled, version })
                 })
@@ -151,7 +153,9 @@ fn view(state: &State, reader: AccountId, digest: &Digest) -> Option<DigestView>
             DigestView::Members { conversation, joined, left, count: state.member_count(channel) }
         }
         Topic::People => {
-            let people: Vec<_> = changes.filter_map(|it| state.account(it.account)).collect();
+            let people: Vec<_> =
+                changes.filter_map(|it| state.account_for(reader, it.account)).collect();
+            (!people.is_empty() || !state.is_guest(reader)).then_some(())?;
             // An account's id is the index of the entry that created it.
             let new = people.iter().filter(|person| person.id.0 >= digest.first);
             DigestView::People { registered: new.map(|it| it.name.clone()).collect(), people }

@@ -102,6 +102,8 @@ struct EventMessage<'a> {
     author: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     author_name: Option<&'a str>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    guest: bool,
     time: String,
     text: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -125,6 +127,7 @@ impl<'a> Event<'a> {
             seq: message.seq,
             author: &message.author,
             author_name: message.author_name.as_deref(),
+            guest: message.details.guest,
             time: rfc3339(message.time_us),
             text: &content.text,
             reply_to: content.reply_to.map(|id| id.to_string()),

@@ -1,0 +1,107 @@
+//! Storing and redeeming refresh tokens. `workers/recheck.rs` decides when.
+
+use std::{sync::PoisonError, time::Duration};
+
+use chat::{
+    AccountId, Role, SystemAction,
+    limits::PEOPLE_LEVEL,
+    sealed::Sealed,
+    sso::{REFRESH_TOKEN_BYTES_MAX, RecheckCounts, Rechecked},
+};
+use oidc::{RefreshToken, Refreshed};
+
+use crate::{
+    seal::Purpose,
+    service::{Caller, RequestContext, Service, ServiceError},
+};
+
+/// The state of rechecks, as one node sees it.
+#[derive(Clone, Debug)]
+pub struct RecheckStatus {
+    /// `sso.recheck`.
+    pub period: Option<Duration>,
+    /// The numbers of linked accounts.
+    pub counts: RecheckCounts,
+    /// The reason why this node's last recheck failed, if it did.
+    pub error: Option<String>,
+}
+
+impl Service {
+    pub(super) fn stores_refresh_tokens(&self) -> bool {
+        self.sso().is_ok_and(|sso| sso.recheck.is_some())
+            && self.inner.core.borrow().level >= PEOPLE_LEVEL
+    }
+
+    /// Seals a refresh token. If that fails, the sign-in goes on, and `doctor` counts the account as unchecked.
+    pub(super) fn seal_refresh_token(&self, token: Option<&RefreshToken>) -> Option<Sealed> {
+        let token = token.filter(|_| self.stores_refresh_tokens())?;
+        let sealed =
+            self.seal(Purpose::RefreshToken, token.0.as_bytes()).map_err(|error| error.to_string());
+        let sealed = sealed.and_then(|it| {
+            let problem = || format!("it has more than {REFRESH_TOKEN_BYTES_MAX} bytes");
+            Some(it).filter(|it| it.ciphertext.len() <= REFRESH_TOKEN_BYTES_MAX).ok_or_else(problem)
+        });
+        sealed.inspect_err(|error| tracing::warn!(error, "cannot store a refresh token")).ok()
+    }
+
+    /// Asks the provider whether it still accepts an account, and commits a new token or a refusal. An error changes
+    /// nothing about the account's access.
+    pub(crate) async fn recheck(&self, account: AccountId) -> Result<(), String> {
+        let sso = self.sso().map_err(|error| error.message)?;
+        let Some(sealed) = self.inner.fold.state().refresh_token(account).cloned() else {
+            return Ok(());
+        };
+        let token =
+            self.unseal(Purpose::RefreshToken, &sealed).map_err(|error| error.to_string())?;
+        let token = RefreshToken(String::from_utf8_lossy(&token).into_owned());
+        let refreshed = sso.provider.refresh(&token, sso.required_group.is_some()).await;
+        let record = async |successor| {
+            // A rejection means that a sign-in has replaced the token meanwhile.
+            drop(
+                self.record(SystemAction::Rechecked(Rechecked {
+                    account,
+                    redeemed: sealed.nonce,
+                    successor,
+                }))
+                .await,
+            );
+        };
+        let has_left = |groups: &Vec<String>| {
+            sso.required_group.as_ref().is_some_and(|group| !groups.contains(group))
+        };
+        match refreshed.map_err(|error| error.to_string())? {
+            Some(Refreshed { successor, groups }) if !groups.as_ref().is_ok_and(has_left) => {
+                if let Some(successor) = self.seal_refresh_token(successor.as_ref()) {
+                    record(Some(successor)).await;
+                }
+                groups.map(drop).map_err(|error| error.to_string())
+            }
+            Some(_) | None => {
+                tracing::info!(
+                    account = account.0,
+                    "the single sign-on provider no longer accepts an account"
+                );
+                record(None).await;
+                Ok(())
+            }
+        }
+    }
+}
+
+impl RequestContext {
+    /// Returns the state of rechecks. Owners and admins only.
+    ///
+    /// # Errors
+    /// The caller lacks the permission.
+    pub async fn recheck_status(&self, caller: Caller) -> Result<RecheckStatus, ServiceError> {
+        self.require_role(caller, Role::Admin).await?;
+        let sso = self.service.sso().ok();
+        Ok(RecheckStatus {
+            period: sso.and_then(|sso| sso.recheck),
+            counts: self.read_state(chat::State::recheck_counts),
+            error: sso.and_then(|sso| {
+                sso.recheck_error.lock().unwrap_or_else(PoisonError::into_inner).clone()
+            }),
+        })
+    }
+}

@@ -1,0 +1,16 @@
+//! E-mail addresses, plain-text mails, and the client for one SMTP relay. The protocol and the formats come from the
+//! `lettre` crate.
+//!
+//! Invariants:
+//! - Nothing is sent without TLS and a verified certificate.
+//! - A failure names neither the recipient nor anything in the mail, so it may be logged.
+
+mod address;
+mod mail;
+mod relay;
+
+pub use crate::{
+    address::{ADDRESS_BYTES_MAX, Address, Sender, split_list},
+    mail::Mail,
+    relay::{Failure, Fault, Relay, Security, Settings, Transport},
+};
