@@ -80,6 +80,7 @@ fn sign_in(part: &'static str, body: &[u8]) -> Result<Person, OidcError> {
             scopes: Vec::new(),
             groups_claim,
             trusted_audiences: Vec::new(),
+            quirks: None,
         },
         CLIENT_SECRET.to_owned(),
         Box::new(Replacing { stand_in: Arc::clone(&stand_in), part, body: body.to_vec() }),

@@ -10,13 +10,13 @@ use openidconnect::{
     SignatureVerificationError, UserInfoClaims,
     core::{
         CoreGenderClaim, CoreIdTokenVerifier, CoreJweContentEncryptionAlgorithm,
-        CoreJwsSigningAlgorithm, CoreProviderMetadata,
+        CoreJwsSigningAlgorithm,
     },
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{Attempt, SECOND_US, Settings};
+use crate::{Attempt, SECOND_US, Settings, discovery::Metadata};
 
 /// The allowed difference between this cluster's clock and the provider's.
 pub const CLOCK_SKEW_US: u64 = 60 * SECOND_US;
@@ -91,7 +91,7 @@ impl Person {
 /// Verifies an ID token for `attempt`. The library checks signature, algorithm, `iss`, `aud`, `exp` and `nonce`.
 pub(crate) fn verify<'t>(
     token: &'t Token,
-    provider: &CoreProviderMetadata,
+    provider: &Metadata,
     settings: &Settings,
     attempt: Option<&Attempt>,
     now_us: u64,

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use futures_util::lock::Mutex;
 use openidconnect::{
-    IssuerUrl,
-    core::CoreProviderMetadata,
+    AdditionalProviderMetadata, IntrospectionUrl, IssuerUrl, ProviderMetadata, core,
     url::{Host, Url},
 };
+use serde::{Deserialize, Serialize};
 
 use crate::{
     OidcError, SECOND_US,
@@ -22,6 +22,35 @@ pub const KEY_REFETCH_US: u64 = 60 * SECOND_US;
 /// Time for which a failed fetch is not repeated, so that the requests that waited for it fail together.
 pub const FAILURE_CACHE_US: u64 = SECOND_US;
 
+/// The library's `CoreProviderMetadata`, with the introspection endpoint.
+pub(crate) type Metadata = ProviderMetadata<
+    OtherMetadata,
+    core::CoreAuthDisplay,
+    core::CoreClientAuthMethod,
+    core::CoreClaimName,
+    core::CoreClaimType,
+    core::CoreGrantType,
+    core::CoreJweContentEncryptionAlgorithm,
+    core::CoreJweKeyManagementAlgorithm,
+    core::CoreJsonWebKey,
+    core::CoreResponseMode,
+    core::CoreResponseType,
+    core::CoreSubjectIdentifierType,
+>;
+
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub(crate) struct OtherMetadata {
+    introspection_endpoint: Option<String>,
+}
+
+impl AdditionalProviderMetadata for OtherMetadata {}
+
+/// Returns the endpoint of RFC 7662. An unusable one is ignored, because sign-ins do not need it.
+pub(crate) fn introspection_url(metadata: &Metadata) -> Option<IntrospectionUrl> {
+    let url = metadata.additional_metadata().introspection_endpoint.clone()?;
+    IntrospectionUrl::new(url).ok().filter(|url| is_secure(url.url(), metadata.issuer().url()))
+}
+
 /// The cache. Its lock is held during a fetch, so at most one is in flight.
 pub(crate) struct Discovery {
     issuer: IssuerUrl,
@@ -31,7 +60,7 @@ pub(crate) struct Discovery {
 #[derive(Default)]
 struct Cache {
     /// The last document and the last failure, each with its time.
-    document: Option<(u64, Arc<CoreProviderMetadata>)>,
+    document: Option<(u64, Arc<Metadata>)>,
     failure: Option<(u64, OidcError)>,
     refetched_us: Option<u64>,
 }
@@ -69,7 +98,7 @@ impl Discovery {
         &self,
         http: &Transport,
         clock: &Clock,
-    ) -> Result<Arc<CoreProviderMetadata>, OidcError> {
+    ) -> Result<Arc<Metadata>, OidcError> {
         let mut cache = self.cache.lock().await;
         // The clock can step in either direction.
         let is_within = |then_us: u64, span_us: u64| clock().abs_diff(then_us) < span_us;
@@ -85,7 +114,7 @@ impl Discovery {
         &self,
         http: &Transport,
         clock: &Clock,
-    ) -> Result<Arc<CoreProviderMetadata>, OidcError> {
+    ) -> Result<Arc<Metadata>, OidcError> {
         let mut cache = self.cache.lock().await;
         if let (Some(at_us), Some((_, document))) = (cache.refetched_us, &cache.document)
             && clock().abs_diff(at_us) < KEY_REFETCH_US
@@ -101,7 +130,7 @@ impl Discovery {
         cache: &mut Cache,
         http: &Transport,
         clock: &Clock,
-    ) -> Result<Arc<CoreProviderMetadata>, OidcError> {
+    ) -> Result<Arc<Metadata>, OidcError> {
         let fetched = self.fetch(http).await.map(Arc::new);
         match &fetched {
             Ok(document) => cache.document = Some((clock(), Arc::clone(document))),
@@ -110,9 +139,9 @@ impl Discovery {
         fetched
     }
 
-    async fn fetch(&self, http: &Transport) -> Result<CoreProviderMetadata, OidcError> {
+    async fn fetch(&self, http: &Transport) -> Result<Metadata, OidcError> {
         let failed = |problem: &str| OidcError::unavailable(format!("discovery failed: {problem}"));
-        let document = CoreProviderMetadata::discover_async(self.issuer.clone(), http)
+        let document = Metadata::discover_async(self.issuer.clone(), http)
             .await
             .map_err(|error| failed(&with_cause(&error)))?;
         let token = document.token_endpoint().ok_or_else(|| failed("no token_endpoint"))?;

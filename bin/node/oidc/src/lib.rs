@@ -30,8 +30,8 @@ use openidconnect::{
     core::{
         CoreAuthDisplay, CoreAuthPrompt, CoreAuthenticationFlow, CoreClientAuthMethod,
         CoreErrorResponseType, CoreGenderClaim, CoreJsonWebKey, CoreJweContentEncryptionAlgorithm,
-        CoreJwsSigningAlgorithm, CoreProviderMetadata, CoreRevocableToken,
-        CoreRevocationErrorResponse, CoreTokenIntrospectionResponse, CoreTokenType,
+        CoreJwsSigningAlgorithm, CoreRevocableToken, CoreRevocationErrorResponse,
+        CoreTokenIntrospectionResponse, CoreTokenType,
     },
 };
 use serde::{Deserialize, Serialize};
@@ -40,12 +40,12 @@ pub use crate::{
     claims::{CLOCK_SKEW_US, Person, TOKEN_AGE_US_MAX},
     discovery::{CACHE_US, FAILURE_CACHE_US, KEY_REFETCH_US, is_issuer},
     error::{ERROR_CHARS_MAX, OidcError},
-    refresh::{OfflineAccess, RefreshToken, Refreshed},
+    refresh::{OfflineAccess, Quirks, RefreshToken, Refreshed},
     transport::{Clock, HttpClient},
 };
 use crate::{
     claims::{OtherClaims, UserInfo},
-    discovery::Discovery,
+    discovery::{Discovery, Metadata},
     error::with_cause,
     transport::Transport,
 };
@@ -64,6 +64,9 @@ type Tokens = StandardTokenResponse<
     >,
     CoreTokenType,
 >;
+
+type TokenError =
+    RequestTokenError<transport::TransportError, StandardErrorResponse<CoreErrorResponseType>>;
 
 /// The library's `CoreClient`, with access to non-standard claims.
 type Client = openidconnect::Client<
@@ -99,6 +102,8 @@ pub struct Settings {
     pub groups_claim: String,
     /// The audiences that an ID token may have in addition to the client id.
     pub trusted_audiences: Vec<String>,
+    /// The provider, if it needs special handling.
+    pub quirks: Option<Quirks>,
 }
 
 /// One sign-in, from the redirect to the callback. Its random values must be unguessable.
@@ -195,10 +200,9 @@ impl Provider {
         }
         if let Some(offline) = offline {
             let is_offline = |scope: &str| scope == refresh::OFFLINE_SCOPE;
-            if !metadata
-                .scopes_supported()
-                .is_none_or(|scopes| scopes.iter().any(|it| is_offline(it)))
-            {
+            let scopes = metadata.scopes_supported();
+            let is_listed = scopes.is_none_or(|scopes| scopes.iter().any(|it| is_offline(it)));
+            if !is_listed && self.settings.quirks != Some(Quirks::LemonLdap) {
                 // Google refuses the scope, and has this parameter instead.
                 request = request.add_extra_param("access_type", "offline");
             } else if !self.settings.scopes.iter().any(|it| is_offline(it)) {
@@ -231,10 +235,10 @@ impl Provider {
     async fn verify<'t>(
         &self,
         token: &'t claims::Token,
-        metadata: &CoreProviderMetadata,
+        metadata: &Metadata,
         attempt: Option<&Attempt>,
     ) -> Result<&'t claims::TokenClaims, OidcError> {
-        let verify = |metadata: &CoreProviderMetadata| {
+        let verify = |metadata: &Metadata| {
             claims::verify(token, metadata, &self.settings, attempt, (self.clock)())
         };
         let mut verified = verify(metadata);
@@ -248,7 +252,7 @@ impl Provider {
 
     async fn person(
         &self,
-        metadata: &CoreProviderMetadata,
+        metadata: &Metadata,
         claims: &claims::TokenClaims,
         access_token: &AccessToken,
     ) -> Result<Person, OidcError> {
@@ -305,7 +309,7 @@ impl Provider {
     }
 
     /// Authenticates with HTTP Basic, the standard's default, unless the provider offers only the form.
-    fn client(&self, metadata: &CoreProviderMetadata) -> Client {
+    fn client(&self, metadata: &Metadata) -> Client {
         let is_form_only =
             metadata.token_endpoint_auth_methods_supported().is_some_and(|methods| {
                 methods.contains(&CoreClientAuthMethod::ClientSecretPost)
@@ -332,13 +336,7 @@ fn redirect_uri(attempt: &Attempt) -> Result<Cow<'static, RedirectUrl>, OidcErro
 }
 
 /// An error's description may quote the code, and a parse error may quote a token, so both are left out.
-fn token_error(
-    error: RequestTokenError<
-        transport::TransportError,
-        StandardErrorResponse<CoreErrorResponseType>,
-    >,
-    grant: &str,
-) -> OidcError {
+fn token_error(error: TokenError, grant: &str) -> OidcError {
     let failed = |problem| OidcError::unavailable(format!("the token request failed: {problem}"));
     match error {
         RequestTokenError::ServerResponse(response) => {

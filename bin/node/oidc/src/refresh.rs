@@ -3,13 +3,28 @@
 use std::fmt;
 
 use openidconnect::{
-    OAuth2TokenResponse, RequestTokenError, TokenResponse,
-    core::{CoreErrorResponseType, CoreProviderMetadata},
+    AccessToken, OAuth2TokenResponse, RequestTokenError, TokenIntrospectionResponse, TokenResponse,
+    core::CoreErrorResponseType::{InvalidGrant, InvalidRequest},
+};
+use serde::Deserialize;
+
+use crate::{
+    OidcError, Provider, TokenError, Tokens, claims,
+    discovery::{Metadata, introspection_url},
+    token_error,
 };
 
-use crate::{OidcError, Provider, Tokens, claims, token_error};
-
 pub(crate) const OFFLINE_SCOPE: &str = "offline_access";
+
+/// A provider whose departures from the standard cannot be detected.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq)]
+pub enum Quirks {
+    /// `LemonLDAP::NG` needs `offline_access` but does not list it. It returns `invalid_grant` for a deleted person, but
+    /// also while its user directory is down. Only in the first case does it delete the token, which then gets
+    /// `invalid_request`. That code alone proves nothing: every token that it cannot load gets it.
+    #[serde(rename = "lemonldap-ng")]
+    LemonLdap,
+}
 
 /// A request for a refresh token.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -49,17 +64,7 @@ impl Provider {
         needs_groups: bool,
     ) -> Result<Option<Refreshed>, OidcError> {
         let metadata = self.discovery.get(&self.http, &self.clock).await?;
-        let (client, secret) =
-            (self.client(&metadata), openidconnect::RefreshToken::new(token.0.clone()));
-        let request = client.exchange_refresh_token(&secret).map_err(OidcError::unavailable)?;
-        let tokens = match request.request_async(&self.http).await {
-            Err(RequestTokenError::ServerResponse(response))
-                if *response.error() == CoreErrorResponseType::InvalidGrant =>
-            {
-                return Ok(None);
-            }
-            tokens => tokens.map_err(|error| token_error(error, "a refresh token"))?,
-        };
+        let Some(tokens) = self.redeem(&metadata, token).await? else { return Ok(None) };
         let successor = tokens
             .refresh_token()
             .map(|it| RefreshToken(it.secret().clone()))
@@ -69,11 +74,53 @@ impl Provider {
         Ok(Some(Refreshed { successor, groups }))
     }
 
-    async fn groups(
+    /// Returns `None` for a refusal.
+    async fn redeem(
         &self,
-        metadata: &CoreProviderMetadata,
-        tokens: &Tokens,
-    ) -> Result<Vec<String>, OidcError> {
+        metadata: &Metadata,
+        token: &RefreshToken,
+    ) -> Result<Option<Tokens>, OidcError> {
+        let client = self.client(metadata);
+        let secret = openidconnect::RefreshToken::new(token.0.clone());
+        let request = || client.exchange_refresh_token(&secret).map_err(OidcError::unavailable);
+        let mut result = request()?.request_async(&self.http).await;
+        let has_code = |result: &Result<_, TokenError>, code| matches!(result, Err(RequestTokenError::ServerResponse(it)) if *it.error() == code);
+        let mut refusal = InvalidGrant;
+        if self.settings.quirks == Some(Quirks::LemonLdap) && has_code(&result, InvalidGrant) {
+            result = request()?.request_async(&self.http).await;
+            refusal = InvalidRequest;
+        }
+        // Glewlwyd sends an empty response both for an unknown token and for a wrong client secret.
+        let is_unexplained =
+            matches!(&result, Err(RequestTokenError::Request(it)) if it.is_empty_bad_request());
+        if has_code(&result, refusal)
+            || (is_unexplained && self.is_inactive(metadata, token).await?)
+        {
+            return Ok(None);
+        }
+        result.map(Some).map_err(|error| token_error(error, "a refresh token"))
+    }
+
+    /// Whether token introspection, which authenticates the client, reports that the token is no longer valid.
+    async fn is_inactive(
+        &self,
+        metadata: &Metadata,
+        token: &RefreshToken,
+    ) -> Result<bool, OidcError> {
+        let Some(url) = introspection_url(metadata) else { return Ok(false) };
+        let client = self.client(metadata).set_introspection_url(url);
+        let token = AccessToken::new(token.0.clone());
+        let request = client.introspect(&token).set_token_type_hint("refresh_token");
+        let response = request.request_async(&self.http).await.ok();
+        response.map(|it| !it.active()).ok_or_else(|| {
+            OidcError::unavailable(
+                "the provider refused a refresh token without a reason, and token introspection failed: \
+                 check the client secret",
+            )
+        })
+    }
+
+    async fn groups(&self, metadata: &Metadata, tokens: &Tokens) -> Result<Vec<String>, OidcError> {
         let claim = &self.settings.groups_claim;
         if let Some(token) = tokens.id_token()
             && let Some(groups) =

@@ -1,7 +1,9 @@
 //! Whole sign-ins against the stand-in provider, with one response changed at a time.
 
+mod refresh;
+
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, VecDeque},
     sync::{Arc, Mutex, MutexGuard},
 };
 
@@ -26,6 +28,8 @@ struct World {
     patches: BTreeMap<&'static str, Value>,
     /// The status of every response, for an outage.
     outage: Option<StatusCode>,
+    /// The status and body of the next responses, which do not reach the stand-in.
+    script: VecDeque<(u16, &'static str)>,
     last_token_request: String,
 }
 
@@ -40,6 +44,10 @@ impl HttpClient for Network {
         let world = &mut *self.0.lock().unwrap();
         if request.uri().path() == "/token" {
             world.last_token_request = String::from_utf8(request.body().clone()).unwrap();
+        }
+        if let Some((status, body)) = world.script.pop_front() {
+            let response = json_response(status.try_into().unwrap(), body.into());
+            return async move { Ok(response) }.boxed();
         }
         let response = world.stand_in.handle(&request, world.now_us / SECOND_US);
         let mut body: Value = serde_json::from_slice(response.body()).unwrap();
@@ -64,6 +72,7 @@ impl Fixture {
             now_us: START_S * SECOND_US,
             patches: BTreeMap::new(),
             outage: None,
+            script: VecDeque::new(),
             last_token_request: String::new(),
         })));
         let [issuer, client_id, groups_claim] = [ISSUER, CLIENT_ID, "teams"].map(str::to_owned);
@@ -73,6 +82,7 @@ impl Fixture {
             scopes: vec!["email".into()],
             groups_claim,
             trusted_audiences: vec!["project".into()],
+            quirks: None,
         };
         let world = Arc::clone(&network.0);
         let clock = Box::new(move || world.lock().unwrap().now_us);

@@ -17,6 +17,14 @@ pub type Clock = Box<dyn Fn() -> u64 + Send + Sync>;
 #[error("{0}")]
 pub(crate) struct TransportError(String);
 
+const EMPTY_BAD_REQUEST: &str = "HTTP status 400 without a reason";
+
+impl TransportError {
+    pub(crate) fn is_empty_bad_request(&self) -> bool {
+        self.0 == EMPTY_BAD_REQUEST
+    }
+}
+
 /// Adapts an [`HttpClient`] to the library. An overloaded or failing server counts as unreachable.
 pub(crate) struct Transport(pub(crate) Box<dyn HttpClient>);
 
@@ -30,6 +38,9 @@ impl<'c> AsyncHttpClient<'c> for Transport {
             let status = response.status();
             if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS {
                 return Err(TransportError(format!("HTTP status {status}")));
+            }
+            if status == StatusCode::BAD_REQUEST && response.body().is_empty() {
+                return Err(TransportError(EMPTY_BAD_REQUEST.to_owned()));
             }
             Ok(response)
         };

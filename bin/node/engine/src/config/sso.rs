@@ -48,6 +48,7 @@ pub(super) struct RawSso {
     required_group: Option<Spanned<String>>,
     recheck: Option<Spanned<String>>,
     prompt_consent: Option<bool>,
+    quirks: Option<oidc::Quirks>,
 }
 
 pub(super) fn check(
@@ -96,6 +97,7 @@ pub(super) fn check(
             scopes: scopes(source, raw.scopes.as_ref())?,
             groups_claim: groups_claim.transpose()?.unwrap_or_else(|| "groups".to_owned()),
             trusted_audiences,
+            quirks: raw.quirks,
         },
         client_secret_file: path(
             source,

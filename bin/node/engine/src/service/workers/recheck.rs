@@ -19,12 +19,18 @@ const POLL_INTERVAL_MAX: Duration = Duration::from_secs(10);
 /// Maximum time until a failed recheck is repeated.
 const RETRY_MAX: Duration = Duration::from_mins(1);
 
+/// An account's next recheck, and the error of its last one.
+struct Next {
+    at: Instant,
+    error: Option<String>,
+}
+
 impl Service {
     /// Rechecks accounts whenever this node is the leader, until `shutdown` is true and the rechecks in flight have
     /// stored their tokens. Returns at once without `sso.recheck`.
     pub async fn recheck_accounts(self, mut shutdown: watch::Receiver<bool>) {
         let Some(period) = self.sso().ok().and_then(|sso| sso.recheck) else { return };
-        let (mut due, mut was_leader) = (BTreeMap::new(), false);
+        let (mut schedule, mut was_leader) = (BTreeMap::new(), false);
         loop {
             tokio::select! {
                 () = sleep(POLL_INTERVAL_MAX.min(period / 10)) => {}
@@ -32,47 +38,49 @@ impl Service {
             }
             let is_leader = self.is_leader();
             if is_leader && was_leader {
-                self.recheck_due(period, &mut due).await;
+                self.recheck_due(period, &mut schedule).await;
             } else {
-                due.clear();
+                schedule.clear();
                 self.set_recheck_error(None);
             }
             was_leader = is_leader;
         }
     }
 
-    async fn recheck_due(&self, period: Duration, due: &mut BTreeMap<AccountId, Instant>) {
+    async fn recheck_due(&self, period: Duration, schedule: &mut BTreeMap<AccountId, Next>) {
         let now = Instant::now();
-        *due = self
+        *schedule = self
             .inner
             .fold
             .state()
             .rechecked_accounts()
-            .map(|id| (id, due.get(&id).copied().unwrap_or(now)))
+            .map(|id| (id, schedule.remove(&id).unwrap_or(Next { at: now, error: None })))
             .collect();
         let accounts: Vec<_> =
-            due.iter().filter(|(_, at)| **at <= now).map(|(id, _)| *id).collect();
-        if accounts.is_empty() {
-            return;
-        }
+            schedule.iter().filter(|(_, next)| next.at <= now).map(|(id, _)| *id).collect();
         let mut results = stream::iter(accounts)
             .take_while(|_| std::future::ready(self.is_leader() && !*self.inner.draining.borrow()))
             .map(async |id| (id, Instant::now(), self.recheck(id).await))
             .buffer_unordered(IN_FLIGHT_MAX);
-        let mut error = None;
+        let mut is_reported = false;
         while let Some((id, started, result)) = results.next().await {
             // The rest of the period is for the poll interval, the queue and the provider's response.
             let pause = if result.is_ok() { period * 3 / 4 } else { RETRY_MAX.min(period / 4) };
-            due.insert(id, started + pause);
-            if let Err(reason) = result
-                && error.is_none()
+            if let Err(reason) = &result
+                && !is_reported
             {
-                tracing::warn!(reason, "cannot recheck an account at the single sign-on provider");
-                error = Some(reason);
-                self.set_recheck_error(error.clone());
+                tracing::warn!(
+                    account = id.0,
+                    reason,
+                    "cannot recheck an account at the single sign-on provider"
+                );
+                self.set_recheck_error(Some(reason.clone()));
+                is_reported = true;
             }
+            schedule.insert(id, Next { at: started + pause, error: result.err() });
         }
-        self.set_recheck_error(error);
+        // One account's success must not hide another's failure.
+        self.set_recheck_error(schedule.values().find_map(|next| next.error.clone()));
     }
 
     fn set_recheck_error(&self, error: Option<String>) {
