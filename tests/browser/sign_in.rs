@@ -31,24 +31,30 @@ async fn two_factor_authentication_works_with_an_authenticator_app() {
 /// Covers sign-up, linking, `chatctl login --sso`, key rotation, the second factor and a provider that is down.
 #[tokio::test(flavor = "multi_thread")]
 async fn single_sign_on_works_with_oidc_provider() {
-    with_provider(1, "sso").await;
+    with_provider(1, "sso", "").await;
 }
 
 /// The leader dies between redirect and callback. The new user then deletes her account without a password.
 #[tokio::test(flavor = "multi_thread")]
 async fn single_sign_on_survives_the_loss_of_its_node() {
-    with_provider(3, "sso_failover").await;
+    with_provider(3, "sso_failover", "").await;
 }
 
-/// Runs a scenario on nodes that are configured for the provider that it starts.
-async fn with_provider(nodes: usize, scenario: &str) {
+/// An open page is signed out when its user is deleted or leaves the group, but not by an outage.
+#[tokio::test(flavor = "multi_thread")]
+async fn rechecks_work_with_oidc_provider() {
+    with_provider(1, "sso_recheck", "recheck = '1s'\nrequired_group = 'staff'").await;
+}
+
+/// Runs a scenario on nodes that are configured for the provider that it starts. `lines` are added to `[sso]`.
+async fn with_provider(nodes: usize, scenario: &str, lines: &str) {
     require_authenticator();
     let mut cluster = Cluster::init(PROGRAMS, nodes);
     let issuer = format!("http://127.0.0.1:{}", free_ports(1)[0] + 1);
     let secret_file = cluster.dir().join("client-secret");
     fs::write(&secret_file, CLIENT_SECRET).unwrap();
     cluster.configure(&format!(
-        "[sso]\nissuer = \"{issuer}\"\nclient_id = \"{CLIENT_ID}\"\nclient_secret_file = \"{}\"\nlabel = \"Acme ID\"",
+        "[sso]\nissuer = \"{issuer}\"\nclient_id = \"{CLIENT_ID}\"\nclient_secret_file = \"{}\"\nlabel = \"Acme ID\"\n{lines}",
         secret_file.display()
     ));
     cluster.spawn_all().await;

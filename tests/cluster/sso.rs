@@ -1,5 +1,7 @@
 //! Single sign-on against the stand-in provider: across nodes, under each policy, and with the provider down.
 
+mod recheck;
+
 use std::fs;
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};

@@ -20,6 +20,8 @@ export class Provider {
   exchanges = 0;
   /** Whether the provider goes down at the next request to the token endpoint. */
   stopAtExchange = false;
+  /** `"outage"` responds with status 503, and `"secret"` makes the client's secret a wrong one. */
+  fault = null;
   #oidc;
   #callback;
   #server = createServer((request, response) => this.#handle(request, response));
@@ -28,6 +30,7 @@ export class Provider {
   static async start(director, clientOrigin, people) {
     const { issuer, clientId, clientSecret } = director.settings;
     const client = { client_id: clientId, client_secret: clientSecret, redirect_uris: [`${clientOrigin}/sso/callback`] };
+    client.grant_types = ["authorization_code", "refresh_token"];
     const provider = Object.assign(new Provider(), { issuer, client, people });
     provider.rotateKey();
     const { hostname, port } = new URL(issuer);
@@ -45,7 +48,7 @@ export class Provider {
   /** Signs with a new key, and no longer publishes the old one. */
   rotateKey() {
     const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
-    const lifetimes = ["AccessToken", "Grant", "IdToken", "Interaction", "Session"].map((kind) => [kind, LIFETIME_S]);
+    const lifetimes = ["AccessToken", "Grant", "IdToken", "Interaction", "RefreshToken", "Session"].map((kind) => [kind, LIFETIME_S]);
     this.#oidc = new OidcProvider(this.issuer, {
       clients: [this.client],
       jwks: { keys: [{ ...privateKey.export({ format: "jwk" }), kid: randomUUID() }] },
@@ -54,19 +57,22 @@ export class Provider {
       features: { devInteractions: { enabled: false } },
       pkce: { required: () => true },
       ttl: Object.fromEntries(lifetimes),
-      findAccount: (_context, sub) => ({ accountId: sub, claims: () => ({ sub, ...this.people[sub] }) }),
+      rotateRefreshToken: true,
+      findAccount: (_context, sub) => this.people[sub] && { accountId: sub, claims: () => ({ sub, ...this.people[sub] }) },
       loadExistingGrant: grantEverything,
     });
     this.#callback = this.#oidc.callback();
   }
 
   async #handle(request, response) {
+    if (this.fault === "outage") return response.writeHead(503).end();
+    if (this.fault === "secret") request.headers.authorization = `Basic ${btoa(`${this.client.client_id}:wrong`)}`;
     if (request.url === "/token") this.exchanges += 1;
     if (request.url === "/token" && this.stopAtExchange) return this.stop();
     if (!request.url.startsWith("/interaction/")) return this.#callback(request, response);
     if (request.method === "GET") return response.setHeader("content-type", "text/html").end(SIGN_IN_PAGE);
     const form = new URLSearchParams(await text(request));
-    const result = form.has("cancel") ? { error: "access_denied" } : { login: { accountId: form.get("login") } };
+    const result = form.has("cancel") ? { error: "access_denied" } : { login: { accountId: form.get("login") }, consent: {} };
     return this.#oidc.interactionFinished(request, response, result);
   }
 }
