@@ -174,7 +174,7 @@ async function looksAfter(ann, ben, cleo) {
   await ann.page.getByText("Saved.").waitFor();
   await ann.at("channel-retention").selectOption("2592000");
   await ann.confirm();
-  await eventually("the channel keeps its messages for a month", () => ann.at("channel-retention").inputValue().then((time) => time === "2592000"));
+  await eventually("the change waits for the undo period", () => ann.at("channel-retention").inputValue().then((time) => time === "forever"));
   await ann.page.keyboard.press("Escape");
   for (const someone of [ann, ben, cleo]) {
     await someone.isAt("#lobby");
@@ -214,6 +214,7 @@ async function revokes(stage, ann, hash) {
   await ann.at("open-team").click();
   await isFit(ann, "the people");
   await ann.at("team-rules").click();
+  await ann.at("pending-action").getByText(/#lobby.*30 days/).waitFor();
   await ann.at("retention").selectOption("2592000");
   await ann.at("cancel").click();
   await eventually("nothing is deleted by a slip", () => ann.at("retention").inputValue().then((time) => time === "forever"));
