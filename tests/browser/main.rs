@@ -5,6 +5,7 @@
 //! request to a host outside the cluster fails the test.
 //!
 //! - `everyday`: the outbox, notices, previews and touch screens
+//! - `guests`: guests and e-mail
 //! - `import`: imported history, claim links and exports
 //! - `media`: search, attachments and emoji
 //! - `push`: the service worker and Web Push
@@ -14,6 +15,7 @@
 #![expect(clippy::unwrap_used, reason = "a test fails loudly")]
 
 mod everyday;
+mod guests;
 mod import;
 mod media;
 mod networks;

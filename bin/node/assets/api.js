@@ -278,9 +278,14 @@ export class Api {
   forget() {
     this.token = null;
     this.user = null;
+    this.index = 0;
+    this.abandonRequests();
+  }
+
+  /** Makes the requests in flight fail with `left`, so that their responses are not used. */
+  abandonRequests() {
     this.who = null;
     this.session += 1;
-    this.index = 0;
     this.renewing = null;
   }
 }

@@ -6,14 +6,16 @@ import { Api, ApiError, pause } from './api.js';
 import { Auth } from './auth.js';
 import { ChannelNames } from './channel_names.js';
 import { ChannelNotices } from './channel_notices.js';
-import { dropIfReplaced, onChannelDeleted } from './deletion.js';
+import { onChannelDeleted } from './deletion.js';
 import { onDigest } from './digests.js';
-import { onChannel, onMember, onPerson, onResync } from './directory.js';
+import { onChannel, onJoined, onMember, onPerson, onResync } from './directory.js';
 import { Drafts } from './drafts.js';
+import { Email } from './email.js';
 import { Entry } from './entry.js';
 import { Fault } from './fault.js';
 import { Files } from './files.js';
 import { Followed } from './followed.js';
+import { Guests, MEMBER_VIEWS } from './guests.js';
 import { Highlights } from './highlights.js';
 import { Histories, address } from './histories.js';
 import { Kept } from './kept.js';
@@ -62,6 +64,8 @@ export class App {
   /** @type {ChannelNotices} */ channelNotices;
   /** @type {MessagePreviews} */ previews;
   /** @type {Sections} */ sections;
+  /** @type {Guests} */ guests;
+  /** @type {Email} */ email;
   /** @type {import('./not_notified.js').Missed[]} */ not_notified;
 
   /** @param {{own: string, nodes: string[]}} where */
@@ -157,6 +161,8 @@ export class App {
     this.channelNotices = new ChannelNotices(this);
     this.previews = new MessagePreviews(this);
     this.sections = new Sections(this);
+    this.guests = new Guests(this);
+    this.email = new Email(this);
     this.not_notified = [];
   }
 
@@ -247,8 +253,13 @@ export class App {
   }
 
   learnMe() {
-    const { people, team } = this;
-    this.api.get('/v1/me').then((me) => (people.learn(me), (team.given_name = me.team ?? team.given_name), this.tell()), () => {});
+    const { guests, people, team } = this;
+    this.api.get('/v1/me').then((me) => {
+      people.learn(me);
+      team.given_name = me.team ?? team.given_name;
+      guests.learnRole(me);
+      this.tell();
+    }, () => {});
   }
 
   async signOut() {
@@ -285,13 +296,18 @@ export class App {
   ended(refusal) {
     if (this.screen !== 'main' && this.screen !== 'enroll') return;
     const why = refusal.code === 'session_taken' ? reason(refusal) : t('session.ended');
-    this.leave(this.parting ?? t('session.again', { why }));
+    this.leave(this.parting ?? this.guests.endNotice ?? t('session.again', { why }));
   }
 
   leave(notice) {
+    this.api.forget();
+    this.close('sign', notice);
+  }
+
+  /** Disconnects, and replaces the main screen. @param {'loading' | 'sign'} screen @param {string} notice */
+  close(screen, notice) {
     this.live.stop();
     this.pulse.stop();
-    this.api.forget();
     this.auth.forget();
     this.entry.left(this.parting !== null);
     this.followed.stop();
@@ -302,7 +318,7 @@ export class App {
     this.was_connected = false;
     this.outbox.claim();
     for (const held of [this.channels, this.closed, this.gone]) held.clear();
-    this.screen = 'sign';
+    this.screen = screen;
     this.notice = notice;
     this.tell();
   }
@@ -333,6 +349,7 @@ export class App {
   }
 
   async refused(error) {
+    if (error.code === 'role_changed') return this.guests.restart();
     if (error.code === 'cursor_ahead') {
       // Another cluster stands here now, or one from a backup.
       this.store = this.store.afresh();
@@ -344,6 +361,8 @@ export class App {
       try {
         await this.api.renew();
       } catch {
+        // The page's own node may be down, and then cannot confirm that the session has ended.
+        if (this.guests.endNotice) this.ended(error);
         if (this.screen !== 'main') return;
         await pause(1000);
       }
@@ -356,6 +375,8 @@ export class App {
     // Imported users, conversations and messages have no frames, which is the same as having missed them.
     if (frame.type === 'import_ended') return this.frame({ ...frame, type: 'resync' });
     if (frame.type === 'failed' && this.outbox.resolveConflict(frame)) return;
+    this.guests.receive(frame);
+    if (this.screen === 'loading') return; // A change of role has restarted the page.
     this.store.isMuted ??= (one) => this.kept.isQuiet(one);
     const was = this.store.outgoing(frame.request_id);
     // A mark that is on its way here is newer than one that comes back.
@@ -468,6 +489,7 @@ export class App {
     this.outbox.claim();
     this.notices.look();
     this.followed.reload();
+    this.email.wake();
     this.live.check();
     this.live.again();
     this.pulse.ask();
@@ -484,6 +506,7 @@ export class App {
   follow() {
     this.ticket = ticketOf(location.hash) ?? this.ticket;
     this.route = routeOf(location.hash);
+    if (this.team.is_guest && MEMBER_VIEWS.includes(this.route.view)) return this.entry.replace('#/');
     if (this.ticket !== null && this.screen === 'main') this.refuseTicket();
     if (this.route.message && this.screen === 'main') this.talk.go(this.route.message);
     this.entry.navigated();
@@ -535,32 +558,22 @@ export class App {
 
   async createChannel(name, topic, is_private, title = '') {
     const channel = await this.api.post('/v1/channels', { name, topic, private: is_private, title: title || undefined });
-    this.joined(channel);
+    onJoined(this, channel);
     return channel;
   }
 
   /** Talks to several people: in the group that there is, or a new one. @param {string[]} users */
   async openGroup(users) {
     const channel = await this.api.post('/v1/groups', { users });
-    this.joined(channel);
+    onJoined(this, channel);
     this.go(`#${channel.name}`);
   }
 
   async join(label) {
     const channel = await this.api.post(`/v1/channels/${label.slice(1)}/join`);
     this.store.conversation(label).is_stale = true;
-    this.joined(channel);
+    onJoined(this, channel);
     await this.histories.open(label);
-  }
-
-  joined(channel) {
-    const label = `#${channel.name}`;
-    dropIfReplaced(this, label, channel.id);
-    this.channels.set(label, channel);
-    this.closed.delete(label);
-    const one = this.store.setMember(label, true);
-    if (one.activity === '0') one.activity = this.store.cursor ?? '0';
-    this.listing.refresh();
   }
 
   async quit(label) {

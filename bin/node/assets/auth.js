@@ -10,7 +10,7 @@ import { redirect, takeCallback } from './sso_redirect.js';
 const SSO_TIMEOUT_MS = 30_000;
 const SETUP_RETRY_MS = 3_000;
 
-/** The response of `GET /v1/setup`. @typedef {{has_owner?: boolean, password_login?: boolean, sso?: {label: string}, invitation?: {team: string | null, inviter: string}}} Setup */
+/** The response of `GET /v1/setup`. @typedef {{has_owner?: boolean, password_login?: boolean, sso?: {label: string}, email?: boolean, invitation?: {team: string | null, inviter: string, guest?: boolean, until?: string}}} Setup */
 
 /**
  * The response of `GET /v1/me/security`.

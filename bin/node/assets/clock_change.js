@@ -5,6 +5,11 @@ const MINUTE_MS = 60_000;
 const WEEK_MINUTES = 7 * 24 * 60;
 const WEEKS_MAX = 53;
 
+/** The browser's offset, in minutes east of UTC. */
+export function utcOffset() {
+  return 0 - new Date().getTimezoneOffset();
+}
+
 /**
  * Returns the preference for the current offset. Its value is empty if that does not change within a year.
  * @param {number} now in milliseconds

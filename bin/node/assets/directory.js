@@ -1,5 +1,6 @@
 // Applies changes of channels, members and users to what the app has cached.
 
+import { dropIfReplaced } from './deletion.js';
 import { path, threadPath } from './route.js';
 import { t } from './words.js';
 
@@ -18,6 +19,21 @@ export function onChannel(app, channel) {
   if (old !== undefined && old !== label) rename(app, old, label);
   app.channels.set(label, channel);
   if (channel.member) app.store.is_dirty = true;
+}
+
+/**
+ * The user has created or joined a channel.
+ * @param {App} app
+ * @param {{id: string, name: string}} channel
+ */
+export function onJoined(app, channel) {
+  const label = `#${channel.name}`;
+  dropIfReplaced(app, label, channel.id);
+  app.channels.set(label, channel);
+  app.closed.delete(label);
+  const one = app.store.setMember(label, true);
+  if (one.activity === '0') one.activity = app.store.cursor ?? '0';
+  app.listing.refresh();
 }
 
 /**
@@ -65,8 +81,6 @@ export function onPerson(app, person) {
   const isNew = !app.people.known.has(person.name);
   app.people.learn(person);
   app.members_version += 1;
-  const { me } = app.store;
-  if (me && person.name === me.name) me.role = person.role;
   // The user may have taken over as moderator of the open channel, or a new account may have joined it.
   if ((person.suspended || isNew) && app.route.label?.startsWith('#')) app.histories.learnChannel(app.route.label);
 }
@@ -91,7 +105,13 @@ export function onMember(app, { conversation, user, change }) {
     if (groups.length > 0) app.store.is_dirty = true;
     return;
   }
-  if (!hasJoined && channel?.private) hideMessages(app, conversation);
+  if (!hasJoined && (channel?.private || app.team.is_guest)) hideMessages(app, conversation);
+  if (app.team.is_guest) {
+    // A guest knows only their own channels.
+    app.channels_version += 1;
+    if (hasJoined) app.histories.learnChannel(conversation);
+    else app.channels.delete(conversation);
+  }
   if (hasJoined && app.closed.delete(conversation)) app.store.conversation(conversation).is_stale = true;
 }
 

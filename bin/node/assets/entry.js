@@ -92,7 +92,7 @@ export class Entry {
     if (app.pulse.cluster && !hasFollowLevel(app)) return app.toast(t('ticket.already', { name: app.store.me?.name }));
     try {
       const { role, channels = [] } = await app.api.post('/v1/me/invites', { token });
-      if (app.store.me) app.store.me.role = role;
+      app.guests.learnRole({ name: app.store.me?.name, role });
       if (kind === 'setup') this.onSetup();
       else this.openOneOf(channels);
       app.tell();

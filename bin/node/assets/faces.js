@@ -4,6 +4,7 @@
 
 import { withoutLocation } from './location.js';
 import { small } from './picture.js';
+import { isAdmin } from './team.js';
 
 /** A picture of somebody is a square; it is shown at half of that at most, for screens with fine dots. */
 const PERSON_PX = 192;
@@ -77,7 +78,7 @@ export class Faces {
   /** @param {TeamEmoji} one */
   mayRemove({ by }) {
     const { name, role } = this.app.store.me ?? {};
-    return by === name || (role ?? 'member') !== 'member';
+    return by === name || isAdmin(role);
   }
 
   /** @param {File | null} chosen a picture of oneself, or none any more */

@@ -269,8 +269,12 @@ export class Files {
   /** Drops all uploads and held files: the user has signed out. */
   clear() {
     for (const { end } of this.uploads) end.abort();
-    for (const address of this.held.values()) forget(address);
     this.uploads = [];
+    this.forgetPictures();
+  }
+
+  forgetPictures() {
+    for (const address of this.held.values()) forget(address);
     this.held.clear();
   }
 

@@ -16,6 +16,8 @@ const SCHEDULE_LEVEL = 14;
 const UNDO_LEVEL = 15;
 /** Repeating reminders, sending a scheduled message now, previews and the list of keyword matches. */
 const REPEAT_LEVEL = 15;
+/** Guests and e-mail. */
+const GUEST_LEVEL = 15;
 
 /** @param {import('./app.js').App} app */
 export function hasFollowLevel(app) {
@@ -60,4 +62,9 @@ export function hasUndoLevel(app) {
 /** @param {import('./app.js').App} app */
 export function hasRepeatLevel(app) {
   return (app.pulse.cluster?.level ?? 0) >= REPEAT_LEVEL;
+}
+
+/** @param {import('./app.js').App} app */
+export function hasGuestLevel(app) {
+  return (app.pulse.cluster?.level ?? 0) >= GUEST_LEVEL;
 }

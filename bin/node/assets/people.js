@@ -3,23 +3,29 @@
 
 export class People {
   constructor() {
-    /** By the accounts' names. @type {Map<string, {display_name?: string, status?: string, status_until?: string, picture?: string, role?: string, suspended?: boolean, bot?: boolean, manager?: string}>} */
+    /** By the accounts' names. @type {Map<string, {display_name?: string, status?: string, status_until?: string, picture?: string, role?: string, suspended?: boolean, bot?: boolean, manager?: string, until?: string, guest?: boolean}>} */
     this.known = new Map();
     /** Whether every account is in `known`. */
     this.is_complete = false;
   }
 
   /** An account, as nodes tell of it. */
-  learn({ name, display_name, status, status_until, picture, role, suspended, deleted, bot, manager, paused_until }) {
+  learn({ name, display_name, status, status_until, picture, role, suspended, deleted, bot, manager, paused_until, until }) {
     if (deleted) this.known.delete(name);
-    else this.known.set(name, { display_name, status, status_until, picture, role, suspended, ...(paused_until && { paused_until }), ...(bot && { bot, manager }) });
+    else this.known.set(name, { display_name, status, status_until, picture, role, suspended, ...(paused_until && { paused_until }), ...(until && { until }), ...(bot && { bot, manager }) });
+  }
+
+  /** Replaces the list of accounts. The others keep their display names, for the messages that they wrote. */
+  replace(accounts) {
+    for (const [name, { display_name, bot }] of this.known) this.known.set(name, { display_name, bot, guest: this.isGuest(name) });
+    for (const account of accounts) this.learn(account);
   }
 
   /** Messages tell how their authors are called now. */
   hear(messages) {
-    for (const { author, author_name, sender_name, deleted, bot } of messages) {
+    for (const { author, author_name, sender_name, deleted, bot, guest } of messages) {
       // A deleted message has no `author_name`, even if its author has one.
-      if (author && !deleted) this.known.set(author, { ...this.known.get(author), ...(!sender_name && { display_name: author_name }), ...(bot && author !== 'deleted user' && { bot }) });
+      if (author && !deleted) this.known.set(author, { ...this.known.get(author), ...(!sender_name && { display_name: author_name }), ...(bot && author !== 'deleted user' && { bot }), ...(guest && { guest }) });
     }
   }
 
@@ -37,6 +43,17 @@ export class People {
   /** @param {string} name with or without `@` */
   isBot(name) {
     return this.known.get(name.replace(/^@/, ''))?.bot === true;
+  }
+
+  /** Whether the account itself was loaded, and not only its messages. @param {string} name with or without `@` */
+  isListed(name) {
+    return this.known.get(name.replace(/^@/, ''))?.role !== undefined;
+  }
+
+  /** @param {string} name with or without `@` */
+  isGuest(name) {
+    const { role, guest = false } = this.known.get(name.replace(/^@/, '')) ?? {};
+    return role === undefined ? guest : role === 'guest';
   }
 
   /** Where somebody's picture is, if they have one. */

@@ -34,7 +34,9 @@ export function matchesPerson({ name, display_name = '' }, query) {
  */
 export function knownPeople(app, query) {
   const all = [...app.people.known].map(([name, profile]) => ({ ...profile, name }));
-  const found = all.filter((person) => person.name !== 'deleted user' && matchesPerson(person, query));
+  // A guest also knows the names of former members from their messages, but cannot reach them.
+  const isReachable = (/** @type {string} */ name) => name !== 'deleted user' && (!app.team?.is_guest || app.people.isListed(name));
+  const found = all.filter((person) => isReachable(person.name) && matchesPerson(person, query));
   return found.sort((one, other) => Number(one.suspended ?? false) - Number(other.suspended ?? false) || one.name.localeCompare(other.name));
 }
 

@@ -4,7 +4,7 @@
 // therefore remembers which account turned push on, and posts the subscription again whenever one of these changes.
 
 import { ApiError, isPassing, pause } from './api.js';
-import { nextClockChange } from './clock_change.js';
+import { nextClockChange, utcOffset } from './clock_change.js';
 import { hasSignInLevel } from './levels.js';
 import { language, t } from './words.js';
 import { hasWorker, workerRegistration } from './worker_registration.js';
@@ -198,11 +198,6 @@ async function browserSubscription(manager, publicKey) {
   const subscription = await Promise.race([subscribe().catch(() => null), pause(SUBSCRIBE_TIMEOUT_MS)]);
   if (!subscription) throw new ApiError(0, 'push_unreachable', t('push.unreachable'));
   return subscription;
-}
-
-/** Minutes east of UTC. */
-function utcOffset() {
-  return -new Date().getTimezoneOffset();
 }
 
 /** @returns {OptIn | null} */

@@ -14,6 +14,7 @@ const NUMBER = /^[1-9]\d{0,15}$/;
  * @property {number} [reply] the seq of the reply to show in that thread
  * @property {string} [section] of the account settings
  * @property {string} [token_hash] the hash of the token that `chatctl login --sso` wants approved
+ * @property {{kind: string, token: string}} [mail] a link from a mail: `confirm-email` or `unsubscribe`
  * @property {string} [message] its id, where the conversation is not known yet
  */
 
@@ -27,6 +28,8 @@ export function routeOf(hash) {
   // Names are lower case, however someone has written them.
   const label = sign + name.toLowerCase();
   if (sign && name !== '') return { view: 'conversation', label, ...(NUMBER.test(place) && { [more === 'thread' ? 'thread' : 'seq']: Number(place) }), ...(more === 'thread' && NUMBER.test(reply) && { reply: Number(reply) }) };
+  const [, action, token] = /^#(confirm-email|unsubscribe)=([\w-][\w.-]*)$/.exec(hash) ?? [];
+  if (token) return { view: 'list', label: null, mail: { kind: action, token } };
   if (kind === 'approve' && /^[0-9a-f]{64}$/.test(name)) return { view: 'approve', label: null, token_hash: name };
   if (kind === 'account' && name !== '') return { view: 'account', label: null, section: name };
   if (kind === 'm' && NUMBER.test(name)) return { view: 'list', label: null, message: name };

@@ -32,8 +32,9 @@ export class SlashCommands {
     this.loading = null;
   }
 
-  /** Reloads the list. Concurrent callers share one request. */
+  /** Reloads the list. Concurrent callers share one request. Guests have only built-in commands. */
   load() {
+    if (this.app.team?.is_guest) return Promise.resolve(void (this.known = []));
     this.loading ??= this.app
       .get('/v1/commands')
       .then(({ items }) => void (this.known = items))

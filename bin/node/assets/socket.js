@@ -156,7 +156,7 @@ export class Live {
       if (refusal?.code === 'cursor_ahead') this.settled = null;
       if (refusal?.code === 'malformed' && coalesce && !is_ready) {
         this.connect(false);
-      } else if (refusal && ['unauthenticated', 'session_ended', 'cursor_ahead'].includes(refusal.code)) {
+      } else if (refusal && ['unauthenticated', 'session_ended', 'cursor_ahead', 'role_changed'].includes(refusal.code)) {
         this.on.onState('reconnecting');
         this.on.onRefused(refusal);
       } else {

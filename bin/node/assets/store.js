@@ -32,6 +32,7 @@ const IN_FLIGHT_MAX = 32;
  * @property {number} [thread] the place of what began the thread that it is an answer in
  * @property {number} [replies] so many answers stand in the thread that it began
  * @property {number} [last_reply_seq] `replies` counts the replies up to this sequence number
+ * @property {import('./rich.js').RichNode[]} [rich]
  * @property {boolean} [pinned]
  * @property {boolean} [imported]
  * @property {any[]} [files]

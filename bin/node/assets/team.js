@@ -10,6 +10,11 @@ import { loadPages } from './pagination.js';
 const LEVEL = 4;
 const PAGES_MAX = 5;
 
+/** Whether a role administers the team. @param {string | undefined} role */
+export function isAdmin(role) {
+  return role === 'admin' || role === 'owner';
+}
+
 export class Team {
   /** @param {import('./app.js').App} app */
   constructor(app) {
@@ -33,14 +38,18 @@ export class Team {
     return this.app.store.me?.role ?? 'member';
   }
 
+  get is_guest() {
+    return this.role === 'guest';
+  }
+
   /** Does whoever looks invite people, and see who did what? */
   get is_mine() {
-    return this.is_there && this.role !== 'member';
+    return this.is_there && isAdmin(this.role);
   }
 
   /** May one suspend this account, or help it to a new password? */
   mayHelp(user) {
-    return this.is_mine && !user.deleted && user.name !== this.app.store.me?.name && (this.role === 'owner' || user.role === 'member');
+    return this.is_mine && !user.deleted && user.name !== this.app.store.me?.name && (this.role === 'owner' || !isAdmin(user.role));
   }
 
   /** Whether the signed-in user can create a claim link for this account. */
@@ -54,7 +63,7 @@ export class Team {
 
   /** May one change this channel, its members and what others wrote there? */
   mayRun(channel) {
-    return this.is_there && Boolean(channel) && (channel.runs === true || (!channel.private && this.role !== 'member'));
+    return this.is_there && Boolean(channel) && (channel.runs === true || (!channel.private && isAdmin(this.role)));
   }
 
   /** Learns of all channels, and how everybody is called as soon as the nodes can say: once for a session. */
@@ -69,14 +78,15 @@ export class Team {
     app.activity.start();
     app.scheduled.refresh();
     if (!this.is_there) return;
-    this.once('users', (one) => app.people.learn(one));
+    if (!this.is_guest) this.once('users', (one) => app.people.learn(one));
+    else if (!this.asked.has('users')) (this.asked.add('users'), app.guests.loadPeople());
     if (app.talk.can('saved') && !this.asked.has('saved')) {
       this.asked.add('saved');
       app.talk.allSaved().catch(() => this.asked.delete('saved'));
     }
     if (this.asked.has('kept')) return;
     this.asked.add('kept');
-    app.kept.load().then(() => app.tell(), () => this.asked.delete('kept'));
+    app.kept.load().then(() => (app.tell(), app.email.savePreferences()), () => this.asked.delete('kept'));
   }
 
   /** Loads the channels and users again. */
@@ -104,9 +114,14 @@ export class Team {
 
   // ---- people --------------------------------------------------------------------------------
 
-  /** @param {{uses: number, expires_in: number, channels: string[]}} asked */
+  /** @param {{uses: number, expires_in: number, channels: string[], guest?: boolean, until?: string}} asked */
   invite(asked) {
     return this.app.api.post('/v1/admin/invites', asked);
+  }
+
+  /** Returns a result for each address. @param {{to: string, expires_in: number, channels: string[], guest?: boolean, until?: string}} asked */
+  async inviteByEmail(asked) {
+    return (await this.app.api.post('/v1/admin/invites/email', asked)).items;
   }
 
   async invites() {
@@ -117,7 +132,7 @@ export class Team {
     return this.app.api.call('DELETE', `/v1/admin/invites/${id}`);
   }
 
-  /** @param {string} name @param {{role?: string, suspended?: boolean}} change */
+  /** @param {string} name @param {{role?: string, until?: string, suspended?: boolean}} change */
   change(name, change) {
     return this.app.api.call('PATCH', `/v1/admin/users/${name}`, change);
   }

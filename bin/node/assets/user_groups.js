@@ -26,7 +26,7 @@ export class UserGroups {
 
   /** Loads them for suggestions, which can do without. */
   refresh() {
-    if (hasScheduleLevel(this.app) && performance.now() - this.loadedAt > FRESH_MS) this.loading = this.load().catch(() => {});
+    if (hasScheduleLevel(this.app) && !this.app.team.is_guest && performance.now() - this.loadedAt > FRESH_MS) this.loading = this.load().catch(() => {});
     return this.loading;
   }
 }

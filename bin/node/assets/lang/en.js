@@ -5,6 +5,7 @@ import { CLUSTER } from './en/cluster.js';
 import { COMMON } from './en/common.js';
 import { EMOJI } from './en/emoji.js';
 import { ERRORS } from './en/errors.js';
+import { GUESTS } from './en/guests.js';
 import { IMPORT } from './en/import.js';
 import { INTEGRATIONS } from './en/integrations.js';
 import { MESSAGES } from './en/messages.js';
@@ -16,4 +17,4 @@ import { SIGN_IN } from './en/sign_in.js';
 import { TEAM } from './en/team.js';
 import { UNDO } from './en/undo.js';
 
-export const EN = { ...COMMON, ...SEARCH, ...ATTACHMENTS, ...EMOJI, ...ERRORS, ...CLUSTER, ...MESSAGES, ...TEAM, ...INTEGRATIONS, ...SIGN_IN, ...PUSH, ...IMPORT, ...SCHEDULED, ...UNDO, ...NAVIGATION };
+export const EN = { ...COMMON, ...SEARCH, ...ATTACHMENTS, ...EMOJI, ...ERRORS, ...CLUSTER, ...MESSAGES, ...TEAM, ...INTEGRATIONS, ...SIGN_IN, ...PUSH, ...IMPORT, ...SCHEDULED, ...UNDO, ...NAVIGATION, ...GUESTS };

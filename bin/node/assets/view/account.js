@@ -1,6 +1,6 @@
 // One's account: password, sessions, the way out.
 
-import { h, icon, reconcile, show } from '../dom.js';
+import { h, icon, reconcile, say, show } from '../dom.js';
 import { hasFollowLevel } from '../levels.js';
 import { visible } from '../text.js';
 import { LANGUAGES, keep, language, locale, t } from '../words.js';
@@ -8,6 +8,7 @@ import { avatar } from './avatar.js';
 import { Calling } from './calling.js';
 import { openDeleteAccount } from './delete_account.js';
 import { confirm } from './dialogs.js';
+import { EmailSettings } from './email.js';
 import { ExportPanel } from './export_panel.js';
 import { NotificationControls } from './notification_controls.js';
 import { PasswordForm } from './password_form.js';
@@ -27,6 +28,8 @@ export class AccountView {
     this.controls = new NotificationControls(app);
     this.calling = new Calling(app, this.controls.daysRow);
     this.push = new PushPanel(app);
+    this.email = new EmailSettings(app);
+    this.language_note = h('small', { class: 'muted' });
     this.tokens = new TokenPanel(app);
     this.export = new ExportPanel(app);
     this.offline = h('input', { type: 'checkbox', 'data-testid': 'appear-offline', onchange: () => app.kept.set('presence', this.offline.checked ? 'hidden' : '') });
@@ -35,8 +38,8 @@ export class AccountView {
     this.security = new SecurityPanel(app, () => this.load());
     this.password = new PasswordForm(app, () => this.load());
     const sections = {
-      profile: [this.profile.element, this.hiding, this.languageChoice()],
-      notifications: [this.calling.element, this.controls.element, this.calling.quiet, this.push.element],
+      profile: [this.profile.element, this.email.address, this.hiding, this.languageChoice()],
+      notifications: [this.calling.element, this.controls.element, this.calling.quiet, this.email.notifications, this.push.element],
       security: [this.security.element, this.password.element, this.sessionList()],
       advanced: [this.tokens.element, this.export.element, this.danger()],
     };
@@ -61,12 +64,13 @@ export class AccountView {
     const choose = ({ target }) => {
       keep(target.value);
       this.app.onLanguage();
+      this.app.email.savePreferences();
     };
     const options = [...LANGUAGES].map(([code, texts]) => h('option', { value: code, lang: code, selected: code === language() }, texts.language));
     return h(
       'label',
       { class: 'panel choice' },
-      h('span', {}, h('b', {}, t('account.language')), h('small', { class: 'muted' }, t('account.language.text'))),
+      h('span', {}, h('b', {}, t('account.language')), this.language_note),
       h('select', { 'data-testid': 'language', onchange: choose }, ...options),
     );
   }
@@ -88,6 +92,7 @@ export class AccountView {
   hidden() {
     this.is_shown = false;
     this.security.forget();
+    this.email.forget();
     this.tokens.forget();
     this.push.forget();
   }
@@ -96,6 +101,7 @@ export class AccountView {
   forget() {
     this.is_shown = false;
     this.security.forget();
+    this.email.forget();
     this.password.clear();
     this.export.cancel();
     this.controls.keywords.replaceChildren();
@@ -115,6 +121,8 @@ export class AccountView {
     this.calling.update();
     this.controls.update();
     this.push.update();
+    this.email.update();
+    say(this.language_note, t(this.app.email.isAvailable ? 'email.language' : 'account.language.text'));
     this.tokens.update();
     this.export.update();
     show(this.hiding, hasFollowLevel(this.app));

@@ -56,8 +56,11 @@ export class AuditLog {
       n: item.count,
       manager: visible(people.called(item.manager ?? '')),
       time: item.undo_within === 0 ? t('undo.off') : kept(item.retention ?? item.erase_within ?? item.undo_within),
+      until: item.until ? time(item.until) : '',
       what: item.action ? t(`undo.kind.${item.action}`) : '',
     };
+    if (item.act === 'suspend' && !item.by) return t('audit.guest_ended', values);
+    if (item.act === 'guest_end' && !item.until) return t('audit.guest_end_removed', values);
     if (item.act === 'backup' && !item.by) return t('audit.scheduled_backup', values);
     if (item.act === 'pause_webhook' && !item.by) return t('audit.webhook_failed', values);
     if (item.act === 'delete_channel' && !item.channel) return t('audit.delete_private_channel', values);

@@ -16,7 +16,7 @@ export class Banner {
     this.text = h('span', { class: 'banner-text' });
     this.element = h(
       'a',
-      { class: 'banner', href: '#/cluster', 'data-testid': 'banner' },
+      { class: 'banner', 'data-testid': 'banner' },
       h('span', { class: 'dot', 'aria-hidden': 'true' }),
       this.text,
     );
@@ -26,6 +26,7 @@ export class Banner {
   update() {
     const { app } = this;
     const { state, node, cluster } = app.pulse;
+    set(this.element, 'href', !app.team.is_guest && '#/cluster');
     set(this.element, 'data-state', state);
     set(this.element, 'data-node', node?.id);
     set(this.element, 'data-endpoint', app.live.node);

@@ -2,6 +2,7 @@
 
 import { h, say, set, show } from '../dom.js';
 import { loadPages } from '../pagination.js';
+import { isAdmin } from '../team.js';
 import { visible } from '../text.js';
 import { maybe, t } from '../words.js';
 import { avatar } from './avatar.js';
@@ -137,7 +138,7 @@ export class BotPanel {
   async openTransferForm() {
     const { app, bot } = this;
     const { items } = await loadPages(app, '/v1/users', USER_PAGES_MAX);
-    const admins = items.filter(({ name, role, suspended, deleted }) => role !== 'member' && !suspended && !deleted && name !== bot.manager);
+    const admins = items.filter(({ name, role, suspended, deleted }) => isAdmin(role) && !suspended && !deleted && name !== bot.manager);
     if (admins.length === 0) return app.toast(t('bot.transfer.nobody'));
     const options = admins.map(({ name, display_name: shown }) => [name, shown ? `${visible(shown)} (@${name})` : `@${name}`]);
     const fields = [field(t('bot.transfer.to'), select('manager', options), t('bot.transfer.text'))];

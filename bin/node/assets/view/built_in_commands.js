@@ -9,7 +9,7 @@ import { remind } from './schedule_dialog.js';
 /** Resolves to false if the user cancels. @typedef {(app: App, label: string, text: string, uploads: import('../files.js').Upload[]) => Promise<unknown>} BuiltIn */
 
 /** @type {Map<string, BuiltIn>} */
-export const BUILT_IN = new Map([
+const BUILT_IN = new Map([
   ['dm', sendDirect],
   ['invite', async (app, label, text) => addPeople(app, label, required(text).split(/[\s,]+/).map(username))],
   ['topic', async (app, label, text) => app.team.setChannel(channel(label), { topic: required(text) })],
@@ -17,6 +17,12 @@ export const BUILT_IN = new Map([
   ['remind', (app, _label, text) => remind(app, text)],
   ['leave', async (app, label) => leaveChannel(app, channel(label))],
 ]);
+const NOT_FOR_GUESTS = ['invite', 'topic'];
+
+/** The commands that the user can run, by name. @param {App} app */
+export function builtInCommands({ team }) {
+  return new Map([...BUILT_IN].filter(([name]) => !team.is_guest || !NOT_FOR_GUESTS.includes(name)));
+}
 
 /** @type {BuiltIn} */
 async function sendDirect(app, _label, text, uploads) {

@@ -1,7 +1,7 @@
 // A channel's own dialog: its members, and for who runs it its name and topic, who leaves, and its end.
 
 import { deleteChannel, mayDelete, supportsDeletion } from '../deletion.js';
-import { h, iconButton, reconcile, say } from '../dom.js';
+import { h, iconButton, reconcile, say, show } from '../dom.js';
 import { hasNoticesLevel, hasScheduleLevel } from '../levels.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
@@ -40,7 +40,7 @@ class ChannelDialog {
     this.error = h('p', { class: 'error', role: 'alert', 'data-testid': 'members-error' });
     const invite = h('button', { type: 'submit', class: 'primary', 'data-testid': 'invite-submit' }, t('members.invite'));
     const picker = new PersonPicker(app, this.name, (name) => !this.members.some((one) => one.name === name));
-    const members = [h('form', { class: 'inline-form', onsubmit: (event) => this.invite(event) }, this.name, invite, picker.element), this.list];
+    const members = [!app.team.is_guest && h('form', { class: 'inline-form', onsubmit: (event) => this.invite(event) }, this.name, invite, picker.element), this.list];
     const settings = [
       this.may_run && !is_group && this.settings(),
       this.may_run && this.keeping(),
@@ -178,6 +178,7 @@ class ChannelDialog {
     const { app } = this;
     const is_me = item.name === app.store.me?.name;
     const parts = { name: h('button', { type: 'button', class: 'person-name', dir: 'auto', 'data-profile': item.name }), presence: h('span', { class: 'unseen' }), status: h('small', { class: 'muted status' }), runs: h('small', { class: 'badge' }, t('members.runs')) };
+    parts.role = h('small', { class: 'badge', 'data-testid': 'member-role' });
     parts.share = !is_me && !item.bot && this.may_run && iconButton('crown', t('members.share', { name: item.name }), { 'data-testid': 'member-runs', onclick: () => this.share(item.name, parts) });
     const row = h(
       'li',
@@ -190,7 +191,7 @@ class ChannelDialog {
         item.bot && botTag(true),
         parts.presence,
         is_me && h('small', { class: 'muted' }, t('you')),
-        item.role !== 'member' && h('small', { class: 'badge' }, t(`role.${item.role}`)),
+        parts.role,
         parts.runs,
         parts.status,
       ),
@@ -207,6 +208,9 @@ class ChannelDialog {
     const is_suspended = people.isSuspended(item.name);
     say(parts.status, is_suspended ? t('team.suspended') : visible(people.status(item.name, clock.now())));
     say(parts.presence, is_suspended ? '' : presenceText(this.app, item.name));
+    say(parts.role, t(`role.${item.role}`));
+    show(parts.role, item.role !== 'member');
+    if (parts.share) show(parts.share, item.role !== 'guest');
     // The control says it by itself.
     parts.runs.hidden = !item.runs || Boolean(parts.share);
     if (parts.share) parts.share.setAttribute('aria-pressed', String(item.runs === true));

@@ -1,8 +1,11 @@
 // Claim links, with which people take over their imported accounts.
 
 import { h } from '../dom.js';
+import { visible } from '../text.js';
 import { reason, t } from '../words.js';
-import { confirm, dialog } from './dialogs.js';
+import { choose, dialog } from './dialogs.js';
+import { addressInput } from './email.js';
+import { field, openForm } from './forms.js';
 import { link } from './invite.js';
 
 /** @typedef {import('../app.js').App} App */
@@ -29,12 +32,14 @@ export function openClaimed(app) {
 }
 
 /**
- * Creates one person's claim link after a confirmation, and shows it.
+ * Creates one person's claim link after a confirmation, and shows or mails it.
  * @param {App} app
  * @param {string} name
  */
 export async function openClaimLink(app, name) {
-  if (!(await confirm({ title: t('claim.link.ask', { name }), text: t('claim.link.text'), act: t('claim.link.act') }))) return;
+  const choice = await choose({ title: t('claim.link.ask', { name }), text: t('claim.link.text'), act: t('claim.link.act') }, app.email.isAvailable ? t('email.claim') : '');
+  if (choice === 'other') mailClaimLink(app, name);
+  if (choice !== 'act') return;
   try {
     const [issued] = (await app.api.post('/v1/admin/claim-links', { users: [name] })).items;
     if (!issued) return app.toast(t('claim.link.none', { name }));
@@ -44,4 +49,17 @@ export async function openClaimLink(app, name) {
   } catch (error) {
     app.toast(error);
   }
+}
+
+/**
+ * @param {App} app
+ * @param {string} name
+ */
+function mailClaimLink(app, name) {
+  const fields = [field(t('email.address'), addressInput(), t('email.claim.text', { name }))];
+  openForm({ title: t('claim.link'), action: t('email.claim') }, fields, async ({ email }) => {
+    const [{ error }] = (await app.api.post('/v1/admin/claim-links/email', { recipients: [{ user: name, email }] })).items;
+    if (error) throw error;
+    app.toast(t('email.claim.done', { email: visible(email) }));
+  });
 }

@@ -5,7 +5,7 @@ import { SlashCommands, parseInvocation } from '../slash_commands.js';
 import { visible } from '../text.js';
 import { reason, t } from '../words.js';
 import { botTag } from './bot_tag.js';
-import { BUILT_IN } from './built_in_commands.js';
+import { builtInCommands } from './built_in_commands.js';
 import { messageBody } from './cards.js';
 
 /** @typedef {import('../slash_commands.js').Invocation} Invocation */
@@ -39,6 +39,7 @@ export class CommandRunner {
 
   /** Clears all replies: the user has signed out. */
   forget() {
+    this.commands.known = null;
     this.running.clear();
     this.notes.clear();
     this.update();
@@ -83,7 +84,7 @@ export class CommandRunner {
     let isSent = false;
     try {
       if (!this.commands.isSupported || !(await this.commands.exists(name))) {
-        const run = BUILT_IN.get(name);
+        const run = builtInCommands(this.app).get(name);
         return run ? { hasRun: (await run(this.app, to, invocation.text, uploads)) !== false, note: null } : null;
       }
       isSent = true;

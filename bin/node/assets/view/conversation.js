@@ -10,10 +10,11 @@ import { t } from '../words.js';
 import { acts, rights } from './acts.js';
 import { Actions } from './actions.js';
 import { avatar } from './avatar.js';
-import { botTag } from './bot_tag.js';
+import { botTag, guestTag } from './bot_tag.js';
 import { openMembers } from './channel.js';
 import { Composer } from './composer.js';
 import { openPins } from './found.js';
+import { GuestNote } from './guests.js';
 import { leaveChannel } from './membership.js';
 import { make, rows, update } from './message.js';
 import { NotNotified } from './not_notified.js';
@@ -47,6 +48,8 @@ export class ConversationView {
     this.sign = h('span', { class: 'title-avatar' });
     this.title = h('button', { type: 'button', class: 'title', 'data-testid': 'conversation-title', 'aria-haspopup': 'dialog', onclick: () => this.openDetails() });
     this.tag = botTag();
+    this.guest_tag = guestTag();
+    this.guests = new GuestNote(app);
     this.missed = new NotNotified(app);
     this.under = h('p', { class: 'topic', dir: 'auto' });
     this.topic = new TopicLine(app, this.under);
@@ -81,7 +84,7 @@ export class ConversationView {
         { class: 'pane-head' },
         this.back.element,
         this.sign,
-        h('div', { class: 'titles' }, h('h1', {}, this.title, this.tag), this.under),
+        h('div', { class: 'titles' }, h('h1', {}, this.title, this.tag, this.guest_tag), this.under),
         this.star,
         this.bell,
         this.pins,
@@ -89,6 +92,7 @@ export class ConversationView {
         this.leave,
         this.rest,
       ),
+      this.guests.element,
       h('div', { class: 'stage' }, this.scroller, this.jump),
       this.missed.element,
       this.scheduled.element,
@@ -163,6 +167,7 @@ export class ConversationView {
     this.composer.update();
     this.missed.update(label);
     this.scheduled.update(label);
+    this.guests.update(label);
     this.back.update(label);
     if (one.is_loaded && app.listing.is_loaded) this.mark(label, one);
     const anchor = this.place.anchor();
@@ -252,6 +257,7 @@ export class ConversationView {
     }
     say(this.title, visible(called));
     show(this.tag, this.app.people.isBot(label));
+    show(this.guest_tag, this.app.people.isGuest(label));
     const count = channel ? t('members', { n: channel.members }) : '';
     this.topic.show(is_channel ? [!is_group && called !== label.slice(1) && label, channel?.private && t('private'), count].filter(Boolean).join(' \u00b7 ') : this.about(label), channel?.topic);
     const { kept } = this.app;

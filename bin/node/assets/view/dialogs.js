@@ -35,6 +35,13 @@ export function keepOpen(element) {
   element.addEventListener('cancel', (event) => event.preventDefault());
 }
 
+/** Opens a dialog that only reports a result. @param {string} title @param {string} text */
+export function inform(title, text) {
+  const done = h('button', { type: 'button', class: 'primary', 'data-testid': 'info-done', onclick: () => element.close() }, t('secret.done'));
+  const element = dialog('info-dialog', title, h('p', {}, text), h('div', { class: 'dialog-foot' }, done));
+  done.focus();
+}
+
 export function closeAll() {
   for (const element of document.querySelectorAll('dialog[open]')) element.close();
 }

@@ -5,7 +5,7 @@ import { hasFollowLevel } from '../levels.js';
 import { visible } from '../text.js';
 import { reason, t } from '../words.js';
 import { avatar } from './avatar.js';
-import { botTag } from './bot_tag.js';
+import { authorTag } from './bot_tag.js';
 import { tagIfImported } from './imported_tag.js';
 import { gist } from './marking.js';
 import { shortTime } from './thread_summary.js';
@@ -145,7 +145,7 @@ export class Feed {
 export function feedMessage(app, message, body) {
   if (message.deleted) return h('p', { class: 'muted' }, t('message.deleted'));
   const called = message.sender_name ?? app.people.called(message.author);
-  const head = h('span', { class: 'head' }, h('b', { 'data-profile': message.author }, visible(called)), message.bot && botTag(true), h('time', { class: 'stamp', datetime: message.time }, shortTime(message.time)), tagIfImported(message));
+  const head = h('span', { class: 'head' }, h('b', { 'data-profile': message.author }, visible(called)), authorTag(message), h('time', { class: 'stamp', datetime: message.time }, shortTime(message.time)), tagIfImported(message));
   const text = body ?? gist(app, message);
   return h('div', { class: 'feed-message' }, h('span', { 'data-profile': message.author }, avatar(message.author, { called })), h('div', { class: 'card-text' }, head, text));
 }

@@ -9,7 +9,7 @@ import { channelsByTitle, recentConversations } from '../switcher.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
-import { botTag } from './bot_tag.js';
+import { authorTag } from './bot_tag.js';
 import { dialog } from './dialogs.js';
 import { heading, hit, hitPath } from './hits.js';
 
@@ -47,7 +47,7 @@ class Finder {
     this.chosen = 0;
     /** To whom one writes at once, where these are several; null for one conversation. @type {Map<string, any> | null} */
     this.picked = null;
-    this.several = h('button', { type: 'button', 'aria-pressed': 'false', 'data-testid': 'finder-several', hidden: !app.team.is_there || Boolean(onForward), onclick: () => this.pickSeveral() }, t('find.several'));
+    this.several = h('button', { type: 'button', 'aria-pressed': 'false', 'data-testid': 'finder-several', hidden: !app.team.is_there || app.team.is_guest || Boolean(onForward), onclick: () => this.pickSeveral() }, t('find.several'));
     this.picks = h('div', { class: 'picks', role: 'group', 'aria-label': t('find.picked') });
     this.write = h('button', { type: 'button', class: 'primary wide', 'data-testid': 'finder-write', hidden: true, onclick: () => this.writeToPicked() });
     this.list = h('ul', { class: 'people finder-list', role: 'listbox', id: 'finder-list', 'aria-label': t('find.list') });
@@ -111,6 +111,7 @@ class Finder {
       note: it.suspended ? t('find.suspended') : '',
       is_suspended: it.suspended,
       is_bot: it.bot,
+      is_guest: it.role === 'guest',
     }));
     const titled = text.startsWith('@') || this.picked ? [] : channelsByTitle(this.app, query, LIMIT);
     const matching = new Map([...titled, ...channels.items].map((it) => [it.name, it]));
@@ -226,7 +227,7 @@ class Finder {
       { ...option, 'data-testid': 'finder-item', 'data-target': item.label },
       avatar(item.label, { is_private: item.is_private, is_group: item.is_group, called: item.called }),
       h('bdi', {}, visible(item.called || item.label.slice(1))),
-      this.app.people.isBot(item.label) || item.is_bot ? botTag(true) : null,
+      authorTag({ bot: item.is_bot || this.app.people.isBot(item.label), guest: item.is_guest || this.app.people.isGuest(item.label) }),
       Boolean(item.called) && !item.is_group && h('small', { class: 'muted' }, visible(item.label)),
       h('small', { class: 'muted push' }, item.note || (item.label.startsWith('@') && !item.is_bot ? t('find.person') : '')),
     );

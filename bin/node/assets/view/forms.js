@@ -47,10 +47,11 @@ export function button(testid, label, onclick) {
 }
 
 /**
- * Opens a dialog with a form. An error leaves it open. Any secrets that `submit` returns are shown next.
+ * Opens a dialog with a form. An error leaves it open. `submit` may return secrets to show next, or a function
+ * to call once the dialog has closed.
  * @param {{title: string, action: string}} labels
  * @param {HTMLElement[]} fields
- * @param {(values: Record<string, string>) => Promise<Secret[] | void>} submit
+ * @param {(values: Record<string, string>) => Promise<Secret[] | (() => void) | void>} submit
  * @returns {HTMLElement} the dialog
  */
 export function openForm({ title, action }, fields, submit) {
@@ -61,9 +62,10 @@ export function openForm({ title, action }, fields, submit) {
     submitButton.disabled = true;
     tellError(error, null);
     try {
-      const secrets = await submit(Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, String(value).trim()])));
+      const next = await submit(Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, String(value).trim()])));
       element.close();
-      if (secrets) showSecrets(title, secrets);
+      if (typeof next === 'function') next();
+      else if (next) showSecrets(title, next);
     } catch (caught) {
       tellError(error, caught);
       submitButton.disabled = false;

@@ -6,7 +6,7 @@ import { clockTime, dayName, visible } from '../text.js';
 import { t } from '../words.js';
 import { inLine } from '../rich.js';
 import { avatar } from './avatar.js';
-import { botTag } from './bot_tag.js';
+import { authorTag } from './bot_tag.js';
 import { dialog } from './dialogs.js';
 import { tagIfImported } from './imported_tag.js';
 
@@ -47,7 +47,7 @@ function row(app, message, onTake) {
       'a',
       { href: placeOf(message), 'data-testid': 'found', 'data-id': message.id, onclick: onTake },
       h('span', { 'data-profile': author }, avatar(author, { called })),
-      h('span', { class: 'card-text' }, h('span', {}, h('b', { 'data-profile': author }, visible(called)), message.bot && botTag(true), tagIfImported(message)), h('span', { class: 'gist', dir: 'auto' }, visible(inLine(message, (name) => app.people.called(name)))), h('small', { class: 'muted' }, [place, dayName(when), clockTime(when)].join(' \u00b7 '))),
+      h('span', { class: 'card-text' }, h('span', {}, h('b', { 'data-profile': author }, visible(called)), authorTag(message), tagIfImported(message)), h('span', { class: 'gist', dir: 'auto' }, visible(inLine(message, (name) => app.people.called(name)))), h('small', { class: 'muted' }, [place, dayName(when), clockTime(when)].join(' \u00b7 '))),
     ),
   );
 }

@@ -8,8 +8,8 @@ import { visible } from '../text.js';
 import { t } from '../words.js';
 import { ALL } from '../rich.js';
 import { avatar } from './avatar.js';
-import { tagIfBot } from './bot_tag.js';
-import { BUILT_IN } from './built_in_commands.js';
+import { personTag } from './bot_tag.js';
+import { builtInCommands } from './built_in_commands.js';
 import { ownEmoji, teamEmoji } from './faces.js';
 import { isInAnyCode, lineBefore, put } from './field.js';
 
@@ -82,7 +82,7 @@ export class Hints {
     const make = ({ name, bot, description }) => ({ text: `/${name} `, sign: bot && avatar(bot, { called: this.app.people.called(bot), size: 'tiny' }), name: `/${name}`, note: visible(description ?? '') });
     const load = async () => (prefix === '' || commands.known === null ? commands.load() : commands.loading);
     const isOffered = (name) => name.startsWith(prefix) && !commands.known?.some((one) => one.name === name);
-    const builtIn = () => [...BUILT_IN.keys()].filter(isOffered).map((name) => ({ name, description: t(`builtin.${name}`) }));
+    const builtIn = () => [...builtInCommands(this.app).keys()].filter(isOffered).map((name) => ({ name, description: t(`builtin.${name}`) }));
     this.suggest(() => [...commands.matching(prefix), ...builtIn()].slice(0, LIMIT).map(make), load);
   }
 
@@ -112,7 +112,7 @@ export class Hints {
     const found = knownPeople(this.app, begun).map(({ name }) => name).filter((name) => name !== store.me?.name);
     found.sort((one, other) => Number(people.isSuspended(one)) - Number(people.isSuspended(other)) || rank(other) - rank(one));
     const note = (name) => (people.isSuspended(name) ? `@${name} \u00b7 ${t('team.suspended')}` : `@${name}`);
-    const make = (name) => ({ text: `@${name} `, sign: avatar(name, { called: people.called(name), size: 'tiny' }), name: visible(people.called(name)), note: note(name), tag: tagIfBot(people, name) });
+    const make = (name) => ({ text: `@${name} `, sign: avatar(name, { called: people.called(name), size: 'tiny' }), name: visible(people.called(name)), note: note(name), tag: personTag(people, name) });
     const all = label.startsWith('#') && begun !== '' ? ALL.filter((word) => word.startsWith(begun)).slice(0, 1) : [];
     const groups = this.app.userGroups.items.filter(({ name }) => name.startsWith(begun)).slice(0, LIMIT);
     const group = ({ name, users }) => ({ text: `@${name} `, sign: icon('people', 16), name: `@${name}`, note: t('members', { n: users.length }) });

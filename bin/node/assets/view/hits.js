@@ -6,7 +6,7 @@ import { messagePath, path } from '../route.js';
 import { clockTime, dayName, visible } from '../text.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
-import { botTag } from './bot_tag.js';
+import { authorTag } from './bot_tag.js';
 import { fileName } from './file_name.js';
 import { tagIfImported } from './imported_tag.js';
 
@@ -32,7 +32,7 @@ export function hitContent(app, message, hasProfile = false) {
     h(
       'span',
       { class: 'card-text' },
-      h('small', { class: 'muted' }, h('b', profile, h('bdi', {}, visible(called))), message.bot && botTag(true), ' \u00b7 ', h('bdi', { class: 'hit-place' }, place), ` \u00b7 ${dayName(when)} \u00b7 ${clockTime(when)}`, tagIfImported(message)),
+      h('small', { class: 'muted' }, h('b', profile, h('bdi', {}, visible(called))), authorTag(message), ' \u00b7 ', h('bdi', { class: 'hit-place' }, place), ` \u00b7 ${dayName(when)} \u00b7 ${clockTime(when)}`, tagIfImported(message)),
       !matched && h('span', { class: 'gist', dir: 'auto' }, ...parts),
       ...files.map(attachment),
     ),

@@ -1,72 +1,134 @@
-// Inviting people: a link for so many, for so long, into these channels; and the links that are out.
+// The dialog that invites members and guests, by link or by e-mail, and lists the active invites.
 
-import { h, icon, reconcile, say, show } from '../dom.js';
+import { h, icon, reconcile, say, set, show } from '../dom.js';
+import { hasGuestLevel } from '../levels.js';
 import { visible } from '../text.js';
-import { locale, t } from '../words.js';
+import { locale, reason, t } from '../words.js';
+import { guestTag } from './bot_tag.js';
 import { confirm, dialog, tellError } from './dialogs.js';
+import { field } from './forms.js';
+import { endField, endOf } from './guests.js';
+import { Tabs } from './tabs.js';
 
 const DAY_S = 86_400;
 const DAYS = [1, 7, 30, 365];
 const CHANNELS_MAX = 16;
+/** No frame reports that a mail was sent, so the open list polls while one is waiting. */
+const DELIVERY_POLL_MS = 2_000;
 
 /** @param {import('../app.js').App} app */
 export function openInvite(app) {
-  const uses = h('input', { type: 'number', min: '1', max: '10000', value: '10', required: true, 'data-testid': 'invite-uses' });
-  const days = h('select', { 'data-testid': 'invite-days' }, ...DAYS.map((n) => h('option', { value: n, selected: n === 7 }, t('invite.days', { n }))));
-  const channels = h('div', { class: 'checks', role: 'group', 'aria-label': t('invite.channels') });
-  const error = h('p', { class: 'error', role: 'alert', 'data-testid': 'invite-error' });
-  const made = link(t('invite.made'));
-  const list = new Invitations(app);
-  const chosen = () => [...channels.querySelectorAll('input:checked')].map((box) => box.value);
-  const submit = async (event) => {
-    event.preventDefault();
-    tellError(error, null);
-    try {
-      const asked = { uses: Number(uses.value), expires_in: Number(days.value) * DAY_S, channels: chosen() };
-      made.tell(await app.team.invite(asked));
-      list.load();
-    } catch (caught) {
-      tellError(error, caught);
-    }
-  };
-  const element = dialog(
-    'invite-dialog',
-    t('invite.title'),
-    h(
+  return new InviteDialog(app).element;
+}
+
+class InviteDialog {
+  /** @param {import('../app.js').App} app */
+  constructor(app) {
+    this.app = app;
+    this.role = h('select', { 'data-testid': 'invite-role', onchange: () => this.changeRole() }, ...['member', 'guest'].map((role) => h('option', { value: role }, t(`invite.role.${role}`))));
+    this.end = endField(app);
+    this.for_guests = h('div', { hidden: true }, h('p', { class: 'notice warning' }, t('invite.role.note')), this.end);
+    this.uses = h('input', { type: 'number', min: '1', max: '10000', value: '10', required: true, 'data-testid': 'invite-uses' });
+    this.to = h('textarea', { rows: '3', required: true, autocapitalize: 'none', spellcheck: 'false', 'data-testid': 'invite-to' });
+    this.days = h('select', { 'data-testid': 'invite-days' }, ...DAYS.map((n) => h('option', { value: n, selected: n === 7 }, t('invite.days', { n }))));
+    this.channels = h('div', { class: 'checks', role: 'group', 'aria-label': t('invite.channels'), onchange: () => this.limitChannels() });
+    /** The default channels, which every new member joins. @type {Set<string>} */
+    this.defaults = new Set();
+    this.error = h('p', { class: 'error', role: 'alert', 'data-testid': 'invite-error' });
+    this.button = h('button', { type: 'submit', class: 'primary wide', 'data-testid': 'invite-make' });
+    this.made = link(t('invite.made'));
+    this.results = h('ul', { class: 'invite-results', 'aria-live': 'polite' });
+    this.list = new Invitations(app);
+    const ways = [['link', field(t('invite.uses'), this.uses)], ['email', field(t('invite.to'), this.to, t('invite.to.note'))]];
+    this.ways = new Tabs(t('invite.way'), ways.map(([name, content]) => ({ name, text: t(`invite.way.${name}`), content: [content] })), (name) => this.chooseWay(name));
+    const form = h(
       'form',
-      { onsubmit: submit },
-      h('div', { class: 'two' }, field(t('invite.uses'), uses), field(t('invite.lasts'), days)),
-      h('fieldset', { class: 'field' }, h('legend', {}, t('invite.channels')), channels),
-      error,
-      h('button', { type: 'submit', class: 'primary wide', 'data-testid': 'invite-make' }, t('invite.make')),
-    ),
-    made.element,
-    list.element,
-  );
-  offer(app, channels).catch((caught) => tellError(error, caught));
-  list.load();
-  uses.focus();
-  return element;
-}
+      { class: 'invite-form', onsubmit: (event) => this.submit(event) },
+      ...this.ways.elements,
+      h('div', { class: 'two' }, hasGuestLevel(app) && field(t('invite.role'), this.role), field(t('invite.lasts'), this.days)),
+      this.for_guests,
+      h('fieldset', { class: 'field' }, h('legend', {}, t('invite.channels')), this.channels),
+      this.error,
+      this.button,
+    );
+    const showWays = () => show(this.ways.elements[0], app.email.isAvailable);
+    showWays();
+    this.element = dialog('invite-dialog', t('invite.title'), form, this.made.element, this.results, this.list.element);
+    this.element.addEventListener('close', app.watch(showWays));
+    this.chooseWay('link');
+    this.changeRole();
+    this.loadChannels().catch((caught) => tellError(this.error, caught));
+    this.list.load();
+    this.uses.focus();
+  }
 
-/** The channels that newcomers could be in from the start; some are in any case. */
-async function offer(app, place) {
-  const { items } = await app.get('/v1/channels?limit=200');
-  const open = items.filter((one) => !one.archived && !one.people);
-  place.replaceChildren(
-    ...open.map(({ name, newcomers }) =>
-      h('label', { class: 'check' }, h('input', { type: 'checkbox', value: name, checked: newcomers, disabled: newcomers }), h('bdi', {}, `#${visible(name)}`)),
-    ),
-  );
-  // What is over the nodes' bound cannot be chosen.
-  place.onchange = () => {
-    const is_full = place.querySelectorAll('input:checked:not(:disabled)').length >= CHANNELS_MAX;
-    for (const box of place.querySelectorAll('input')) if (!box.checked) box.disabled = is_full;
-  };
-}
+  get is_guest() {
+    return this.role.value === 'guest';
+  }
 
-function field(title, input) {
-  return h('label', { class: 'field' }, h('span', {}, title), input);
+  /** @param {string} name */
+  chooseWay(name) {
+    this.is_mailed = name === 'email';
+    this.ways.select(name);
+    // A hidden input that is required would block the form.
+    this.uses.disabled = this.is_mailed;
+    this.to.disabled = !this.is_mailed;
+    say(this.button, t(this.is_mailed ? 'invite.send' : 'invite.make'));
+  }
+
+  /** Guests do not join default channels, unless these are chosen like any other. */
+  changeRole() {
+    show(this.for_guests, this.is_guest);
+    this.end.control.disabled = !this.is_guest;
+    // A link that is still shown was made for the other role.
+    show(this.made.element, false);
+    for (const box of this.channels.querySelectorAll('input')) {
+      if (this.defaults.has(box.value)) box.checked = box.disabled = !this.is_guest;
+    }
+    this.limitChannels();
+  }
+
+  async loadChannels() {
+    const { items } = await this.app.get('/v1/channels?limit=200');
+    const open = items.filter((one) => !one.archived && !one.people);
+    this.defaults = new Set(open.filter(({ newcomers }) => newcomers).map(({ name }) => name));
+    this.channels.replaceChildren(...open.map(({ name }) => h('label', { class: 'check' }, h('input', { type: 'checkbox', value: name }), h('bdi', {}, `#${visible(name)}`))));
+    this.changeRole();
+  }
+
+  limitChannels() {
+    const is_full = this.channels.querySelectorAll('input:checked:not(:disabled)').length >= CHANNELS_MAX;
+    for (const box of this.channels.querySelectorAll('input')) if (!box.checked) box.disabled = is_full;
+  }
+
+  async submit(event) {
+    event.preventDefault();
+    const { team } = this.app;
+    const channels = [...this.channels.querySelectorAll('input:checked')].map((box) => box.value);
+    const terms = { expires_in: Number(this.days.value) * DAY_S, channels, ...(this.is_guest && { guest: true, until: endOf(this.end.control.value) }) };
+    tellError(this.error, null);
+    this.results.replaceChildren();
+    this.button.disabled = true;
+    try {
+      if (this.is_mailed) this.showResults(await team.inviteByEmail({ ...terms, to: this.to.value }));
+      else this.made.tell(await team.invite({ ...terms, uses: Number(this.uses.value) }));
+      this.list.load();
+    } catch (caught) {
+      tellError(this.error, caught);
+    }
+    this.button.disabled = false;
+    if (!this.element.contains(document.activeElement)) this.button.focus();
+  }
+
+  /** The addresses that failed stay in the input, to be corrected. @param {{email: string, error?: any}[]} items */
+  showResults(items) {
+    const row = ({ email, error }) =>
+      h('li', { 'data-testid': 'invite-result', 'data-code': error?.code }, h('bdi', {}, visible(email)), h('span', { class: error ? 'error' : 'done' }, error ? reason(error) : t('invite.queued')));
+    show(this.made.element, false);
+    this.results.replaceChildren(...items.map(row));
+    this.results.scrollIntoView({ block: 'nearest' });
+    this.to.value = items.filter(({ error }) => error).map(({ email }) => email).join('\n');
+  }
 }
 
 /** A secret link, shown once, with a way to take it along. @param {string} title */
@@ -112,22 +174,27 @@ export class Invitations {
     const items = await this.app.team.invites().catch((error) => (this.app.toast(error), []));
     show(this.element, items.length > 0);
     reconcile(this.list, items, (item) => item.id, (item) => this.make(item), (row, item) => {
-      say(row.count, t('invite.used', { used: item.used, n: item.uses }));
+      say(row.count, item.email ? visible(item.email) : t('invite.used', { used: item.used, n: item.uses }));
+      say(row.delivery, item.delivery ? t(`invite.delivery.${item.delivery}`) : '');
+      set(row, 'data-delivery', item.delivery);
+      set(row.delivery, 'class', item.delivery === 'refused' ? 'error' : 'muted');
     });
+    clearTimeout(this.timer);
+    if (items.some(({ delivery }) => delivery === 'waiting')) this.timer = setTimeout(() => this.element.isConnected && this.load(), DELIVERY_POLL_MS);
   }
 
   make(item) {
-    const count = h('span', {});
+    const [count, delivery] = [h('span', {}), h('small', {})];
     const about = [t('invite.by', { name: this.app.people.called(item.by) }), t('link.until', { time: time(item.expires) }), ...item.channels.map((name) => `#${name}`)];
+    const until = item.until && h('small', { class: 'muted' }, t('guest.until', { time: time(item.until) }));
     const row = h(
       'li',
       { class: 'card', 'data-testid': 'invitation', 'data-id': item.id },
       icon('person', 18),
-      h('div', { class: 'card-text' }, count, h('small', { class: 'muted' }, visible(about.join(' \u00b7 ')))),
+      h('div', { class: 'card-text' }, h('span', {}, count, item.guest === true && guestTag(true)), delivery, until, h('small', { class: 'muted' }, visible(about.join(' \u00b7 ')))),
       h('button', { type: 'button', class: 'push', 'data-testid': 'invite-revoke', onclick: () => this.revoke(item) }, t('invite.revoke')),
     );
-    row.count = count;
-    return row;
+    return Object.assign(row, { count, delivery });
   }
 
   async revoke({ id }) {

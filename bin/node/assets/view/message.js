@@ -7,7 +7,7 @@ import { bareTime, clockTime, datedTime, dayName, visible } from '../text.js';
 import { reason, t } from '../words.js';
 import { inLine } from '../rich.js';
 import { avatar } from './avatar.js';
-import { botTag } from './bot_tag.js';
+import { botTag, guestTag } from './bot_tag.js';
 import { messageBody } from './cards.js';
 import { ownEmoji, teamEmoji } from './faces.js';
 import { importedTag } from './imported_tag.js';
@@ -136,7 +136,7 @@ export function update(element, row, how) {
     uploads.map(({ sent }) => sent),
     message && keywordsFor(how.app, message),
     message?.mentions?.map((name) => how.people.called(name)),
-    has_summary && [message.repliers, message.last_reply, unread_replies], message?.author && how.people.isSuspended(message.author),
+    has_summary && [message.repliers, message.last_reply, unread_replies], message?.author && how.people.isSuspended(message.author), how.people.isGuest(message?.author ?? how.me),
     state, row.is_grouped, message?.seq, message?.text, message?.edited, message?.deleted, message?.author,
     message?.author && how.people.called(message.author), original && inLine(original), original && how.people.called(original.author ?? ''), how.target === message?.seq,
     item?.error?.code, item && held(item)?.code, item && how.is_held_up, how.editing === message?.id,
@@ -235,6 +235,7 @@ function head(author, time, is_mine, people, { bot, imported, sender_name, comma
     { class: 'head' },
     h('bdi', { class: is_mine ? 'author mine' : 'author', 'data-testid': 'message-author', 'data-profile': author !== DELETED && author }, visible(sender_name ?? (author === DELETED ? t('message.by.deleted') : people.called(author)))),
     Boolean(bot || sender_name) && botTag(true),
+    people.isGuest(author) && guestTag(true),
     command && h('small', { class: 'muted', 'data-testid': 'ran-command' }, t('command.ran_by', { name: visible(command_by === DELETED ? t('message.by.deleted') : people.called(command_by)), command })),
     people.isSuspended(author) && h('small', { class: 'badge suspended', 'data-testid': 'suspended' }, t('team.suspended')),
     // Imported history may be years old, and its date separator may be out of view.

@@ -6,7 +6,7 @@ import { inLine } from '../rich.js';
 import { messagePath } from '../route.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
-import { botTag } from './bot_tag.js';
+import { authorTag } from './bot_tag.js';
 import { openFinder } from './finder.js';
 import { field, input, openForm } from './forms.js';
 import { shortTime } from './thread_summary.js';
@@ -19,9 +19,9 @@ import { shortTime } from './thread_summary.js';
  * @returns {HTMLElement}
  */
 export function messagePreview(app, message) {
-  const { id, author, author_name, bot, conversation, time } = message;
+  const { id, author, author_name, conversation, time } = message;
   const place = conversation.startsWith('@') ? t('talk.direct') : visible(app.placeName(conversation));
-  const head = [h('bdi', { class: 'author' }, visible(author_name ?? author)), bot && botTag(true), h('small', { class: 'muted' }, `${place} \u00b7 ${shortTime(time)}`)];
+  const head = [h('bdi', { class: 'author' }, visible(author_name ?? author)), authorTag(message), h('small', { class: 'muted' }, `${place} \u00b7 ${shortTime(time)}`)];
   return h('a', { class: 'message-preview', href: messagePath(id), 'data-testid': 'message-preview' }, h('span', {}, ...head), h('span', { dir: 'auto' }, visible(inLine(message, (name) => app.people.called(name)))));
 }
 

@@ -36,7 +36,7 @@ export class NotNotified {
     const [{ conversation, name }] = notes;
     const names = notes.map((note) => note.name);
     const isChannel = conversation.startsWith('#') && !app.channels.get(conversation)?.people;
-    const addable = names.filter((user) => isChannel && !app.people.isSuspended(user));
+    const addable = names.filter((user) => isChannel && !app.team.is_guest && !app.people.isSuspended(user));
     const describe = (/** @type {string} */ user) => t(app.people.isSuspended(user) ? 'missed.suspended' : 'missed.outside', { name: visible(app.people.called(user)) });
     const list = () => dialog('not-notified-dialog', t('missed.title'), ...names.map((user) => h('p', {}, describe(user))));
     const isOne = notes.length === 1;

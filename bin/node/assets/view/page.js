@@ -15,6 +15,7 @@ import { ClusterView } from './cluster.js';
 import { ConversationView } from './conversation.js';
 import { closeAll } from './dialogs.js';
 import { DirectView } from './direct_view.js';
+import { MailLinkDialog } from './email.js';
 import { beginFaces } from './faces.js';
 import { globalKey } from './keys.js';
 import { ArrivalBanner, TabBar } from './phone_navigation.js';
@@ -40,6 +41,7 @@ export class Page {
     this.app = app;
     this.ends = [beginFaces(app)];
     this.sign = new SignView(app);
+    this.mail_link = new MailLinkDialog(app);
     this.banner = new Banner(app);
     this.sidebar = new Sidebar(app);
     this.toasts = new Toasts(app);
@@ -114,10 +116,9 @@ export class Page {
     this.sign.update();
     const was_main = this.is_main;
     this.is_main = is_main;
-    if (!is_main) {
-      if (was_main) this.forget();
-      return;
-    }
+    if (was_main && !is_main) this.forget();
+    this.mail_link.update();
+    if (!is_main) return;
     this.banner.update();
     this.sidebar.update();
     this.tabs.update();

@@ -5,7 +5,7 @@ import { findPeople } from '../people_search.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
-import { tagIfBot } from './bot_tag.js';
+import { personTag } from './bot_tag.js';
 
 const LIMIT = 6;
 
@@ -61,7 +61,7 @@ export class PersonPicker {
       { id: `${this.element.id}-${index}`, role: 'option', 'aria-selected': String(index === this.chosen), 'data-testid': 'person-option', 'data-user': name, onmousedown },
       avatar(name, { called, size: 'tiny' }),
       h('bdi', {}, visible(called)),
-      tagIfBot(this.app.people, name),
+      personTag(this.app.people, name),
       h('small', { class: 'muted' }, `@${name}`),
     );
   }

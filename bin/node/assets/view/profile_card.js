@@ -51,7 +51,7 @@ export function openProfile(app, anchor, name) {
   };
   const action = h('button', { type: 'button', 'data-testid': 'profile-action', onclick }, t(isMe ? 'person.edit' : 'members.write'));
   const update = () => {
-    const given = app.people.known.get(name)?.role ?? 'member';
+    const given = app.people.isGuest(name) ? 'guest' : (app.people.known.get(name)?.role ?? 'member');
     say(title, visible(app.people.called(name)));
     say(role, t(`role.${given}`));
     show(role, given !== 'member');
@@ -59,6 +59,7 @@ export function openProfile(app, anchor, name) {
     show(tag, app.people.isBot(name));
     show(manager, managedBy !== undefined);
     say(manager, managedBy ? t('bot.manager', { name: visible(app.people.called(managedBy)) }) : '');
+    show(action, !app.team.is_guest || app.people.isListed(name));
     say(presence, presenceText(app, name));
     say(status, visible(app.people.status(name, app.clock.now())));
   };

@@ -5,7 +5,7 @@ import { findPeople } from '../people_search.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
-import { tagIfBot } from './bot_tag.js';
+import { personTag } from './bot_tag.js';
 
 const SUGGESTIONS_MAX = 8;
 /** A filter that ends at the caret. */
@@ -99,7 +99,7 @@ export class SearchBox {
       // Without its `@`, a user named `me` would mean the signed-in user.
       value: (name === 'me' ? '@' : prefix) + name,
       label: display_name || name,
-      tag: tagIfBot(this.app.people, name),
+      tag: personTag(this.app.people, name),
       note: suspended ? `@${name} \u00b7 ${t('find.suspended')}` : `@${name}`,
       icon: avatar(name, { called: display_name || name, size: 'tiny' }),
     }));

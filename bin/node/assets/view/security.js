@@ -5,6 +5,7 @@ import { hasSignInLevel } from '../levels.js';
 import { t } from '../words.js';
 import { openDeleteAccount } from './delete_account.js';
 import { tellError } from './dialogs.js';
+import { removeAddress, setAddress } from './email.js';
 import { button } from './forms.js';
 import { Reauthentication, askInDialog } from './reauthentication.js';
 import { replaceRecoveryCodes, setUpTwoFactor, turnOffTwoFactor } from './two_factor.js';
@@ -21,6 +22,8 @@ const DIALOGS = new Map(Object.entries({
   'totp-off': turnOffTwoFactor,
   'sso-link': linkProvider,
   'sso-unlink': unlinkProvider,
+  'email-set': setAddress,
+  'email-remove': removeAddress,
   delete: openDeleteAccount,
 }));
 

@@ -11,9 +11,10 @@ import { visible } from '../text.js';
 import { activityCount, hasNews, markAllRead, markRead, threadCounts, urgentIn } from '../unread.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
-import { botTag } from './bot_tag.js';
+import { botTag, guestTag } from './bot_tag.js';
 import { openFinder } from './finder.js';
 import { openSaved } from './found.js';
+import { time } from './invite.js';
 import { openChannelDialog } from './new_channel.js';
 import { openPause, pauseText } from './notification_controls.js';
 import { menu } from './popover.js';
@@ -37,14 +38,16 @@ export class Sidebar {
     this.open = { label: /** @type {string | null} */ (null), was_unread: false };
     this.names = new Intl.Collator();
     this.team = h('h1', { 'data-testid': 'team' });
+    /** The controls that guests do not have. */
+    this.for_members = [
+      h('a', { class: 'icon-button', href: '#/channels', 'data-testid': 'open-channels', 'aria-label': t('side.browse'), title: t('side.browse') }, icon('hash', 17)),
+      iconButton('plus', t('side.create'), { 'data-testid': 'create-channel', onclick: () => openChannelDialog(app) }),
+    ];
+    this.until = h('p', { class: 'guest-note', 'data-testid': 'guest-until', hidden: true });
     this.sections = {
       unread: section('side.unread'),
       favourites: section('side.favourites'),
-      channels: section(
-        'side.channels',
-        h('a', { class: 'icon-button', href: '#/channels', 'data-testid': 'open-channels', 'aria-label': t('side.browse'), title: t('side.browse') }, icon('hash', 17)),
-        iconButton('plus', t('side.create'), { 'data-testid': 'create-channel', onclick: () => openChannelDialog(app) }),
-      ),
+      channels: section('side.channels', ...this.for_members),
       people: section('side.people', iconButton('plus', t('side.write'), { onclick: () => openFinder(app, '@') })),
     };
     /** The sections of which every row was asked for. */
@@ -95,6 +98,7 @@ export class Sidebar {
       ),
       h('div', { class: 'sidebar-body' }, ...Object.values(this.feeds).map(({ link }) => link), this.failed, this.empty, ...this.sectionElements(), this.loading),
       this.offer,
+      this.until,
       h('footer', { class: 'sidebar-foot' }, this.me, this.pause, this.look, this.cluster),
     );
   }
@@ -240,6 +244,10 @@ export class Sidebar {
     if (this.pause.classList.contains('paused') !== is_paused) this.pause.replaceChildren(icon(is_paused ? 'mute' : 'bell'));
     this.pause.classList.toggle('paused', is_paused);
     show(this.look, app.team.is_mine);
+    for (const control of [...this.for_members, this.cluster]) show(control, !app.team.is_guest);
+    const { until } = app.guests;
+    say(this.until, until ? t('guest.until', { time: time(until) }) : '');
+    show(this.until, Boolean(until));
     show(this.saved, app.talk.can('saved'));
     set(this.look, 'aria-current', app.route.view === 'team' ? 'page' : null);
     set(this.me, 'title', t('side.account', { name }));
@@ -308,6 +316,8 @@ export class Sidebar {
       say(name, visible(called));
     }
     if (people.isBot(one.label) && !element.parts.tag) name.after((element.parts.tag = botTag(true)));
+    if (people.isGuest(one.label) && !element.parts.guest) name.after((element.parts.guest = guestTag()));
+    if (element.parts.guest) show(element.parts.guest, people.isGuest(one.label));
     const is_suspended = people.isSuspended(one.label);
     say(status, this.ambiguous.has(one.label) ? one.label : is_suspended ? t('team.suspended') : visible(people.status(one.label, clock.now())));
     say(presence, one.label.startsWith('@') && !is_suspended ? presenceText(this.app, one.label.slice(1)) : '');

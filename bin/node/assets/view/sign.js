@@ -4,6 +4,8 @@ import { h, say, set, show } from '../dom.js';
 import { visible } from '../text.js';
 import { maybe, t } from '../words.js';
 import { signInError } from './claim.js';
+import { openResetRequest } from './email.js';
+import { time } from './invite.js';
 import { CodeStep, EnrollmentStep, SsoChoice } from './sign_steps.js';
 
 /** What the form is for: its button, and what the password is to a browser. */
@@ -33,7 +35,9 @@ export class SignView {
     this.tabs = [tab('in', t('sign.in')), tab('up', t('sign.up'))];
     this.tab_list = h('div', { class: 'tabs', role: 'tablist', 'aria-label': t('sign.tabs') }, ...this.tabs);
     this.forgotten = h('details', { class: 'forgotten muted' }, h('summary', {}, t('sign.forgotten')), t('sign.forgotten.text'));
-    this.fields = h('div', {}, this.tab_list, this.name, this.display, this.password, this.invite, this.error, this.submit, this.forgotten);
+    this.request = h('button', { type: 'button', class: 'link forgotten', 'data-testid': 'sign-forgotten', onclick: () => openResetRequest(app) }, t('sign.forgotten'));
+    this.guest = h('p', { class: 'notice warning', 'data-testid': 'sign-guest' });
+    this.fields = h('div', {}, this.tab_list, this.name, this.display, this.password, this.invite, this.error, this.submit, this.forgotten, this.request);
     this.sso = new SsoChoice(app, () => (this.update(), this.focus()));
     this.code = new CodeStep(app);
     this.enrollment = new EnrollmentStep(app);
@@ -54,6 +58,7 @@ export class SignView {
         h('h1', {}, 'Holdfast'),
         h('p', { class: 'muted' }, t('sign.claim')),
         this.notice,
+        this.guest,
         this.form,
         this.code.element,
         this.enrollment.element,
@@ -86,7 +91,13 @@ export class SignView {
     show(this.name, !this.has_account_link);
     show(this.claimed, this.mode === 'claim');
     this.input(this.name).required = !this.has_account_link;
-    show(this.forgotten, this.mode === 'in');
+    const { email, password_login, invitation } = app.auth.setup ?? {};
+    const can_mail = email === true && password_login !== false;
+    show(this.forgotten, this.mode === 'in' && !can_mail);
+    show(this.request, this.mode === 'in' && can_mail);
+    const { guest = false, until } = (!this.form.hidden && app.ticket?.kind === 'invite' && invitation) || {};
+    show(this.guest, guest);
+    say(this.guest, [guest && t('guest.invited'), until && t('guest.invited.until', { time: time(until) })].filter(Boolean).join(' '));
     show(this.display, this.mode === 'up');
     say(this.invite.lastElementChild, t(app.auth.setup?.has_owner === false ? 'sign.invite.ownerless' : 'sign.invite.note'));
     show(this.invite, this.mode === 'up' && app.ticket === null);
@@ -102,6 +113,7 @@ export class SignView {
     const { notice, route, screen, ticket } = this.app;
     if (screen === 'loading') return notice || t('moment');
     if (screen === 'enroll' || this.code.isShown) return '';
+    if (route.mail?.kind === 'confirm-email') return t('email.link.sign_in');
     if (route.view === 'approve') return notice || t('approve.sign_in');
     if (ticket?.kind === 'reset' && this.sso.isOffered) return notice || t(this.sso.hidesPassword ? 'sso.reset' : 'sso.reset_or_password', { provider: this.app.auth.provider });
     if (ticket?.kind === 'claim' && this.sso.isOffered) return notice || t(this.sso.hidesPassword ? 'claim.sso' : 'claim.sso_or_password', { provider: this.app.auth.provider });

@@ -49,15 +49,17 @@ export class Beginnings {
     this.setup = startButton('setup', 'crown', () => openSetup(app));
     this.invite = startButton('invite', 'people', () => openInvite(app));
     this.next = startButton('next', 'list', () => openNextSteps(app));
+    this.create = startButton('channel', 'plus', () => openChannelDialog(app));
+    this.browse = startButton('browse', 'hash', () => (location.hash = '#/channels'));
     this.element = h(
       'div',
       { class: 'beginnings' },
       this.setup,
       this.invite,
       this.next,
-      startButton('channel', 'plus', () => openChannelDialog(app)),
+      this.create,
       startButton('person', 'person', () => openFinder(app, '@')),
-      startButton('browse', 'hash', () => (location.hash = '#/channels')),
+      this.browse,
     );
   }
 
@@ -66,6 +68,7 @@ export class Beginnings {
     const { team, kept } = this.app;
     show(this.setup, team.is_there && team.role === 'owner' && kept.is_there && !kept.items.has(SET_UP));
     show(this.invite, team.is_mine);
+    for (const button of [this.create, this.browse]) show(button, !team.is_guest);
     show(this.next, team.role === 'owner' && kept.items.has(SET_UP));
   }
 }

@@ -1,7 +1,7 @@
 // The team, for who looks after it: its people, who may join, who did what, and the cluster's settings.
 
 import { h, icon, reconcile, say, set, show } from '../dom.js';
-import { hasBotsLevel, hasFollowLevel, hasScheduleLevel, hasSignInLevel } from '../levels.js';
+import { hasBotsLevel, hasFollowLevel, hasGuestLevel, hasScheduleLevel, hasSignInLevel } from '../levels.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { AuditLog } from './audit.js';
@@ -9,14 +9,15 @@ import { avatar } from './avatar.js';
 import { botTag } from './bot_tag.js';
 import { openClaimLink } from './claim.js';
 import { confirm, dialog } from './dialogs.js';
+import { openGuestEnd } from './guests.js';
 import { Integrations } from './integrations.js';
-import { link, openInvite } from './invite.js';
+import { link, openInvite, time } from './invite.js';
 import { Rules } from './rules.js';
 import { removeTwoFactor } from './two_factor.js';
 import { UserGroupsPanel } from './user_groups.js';
 
 const WAIT_MS = 150;
-const ROLES = ['member', 'admin', 'owner'];
+const ROLES = ['guest', 'member', 'admin', 'owner'];
 
 export class TeamView {
   /** @param {import('../app.js').App} app */
@@ -102,7 +103,10 @@ class People {
     /** Counts what was asked for: only the last answer is shown. */
     this.turn = (this.turn ?? 0) + 1;
     this.version = -1;
-    if (this.filter) this.filter.value = '';
+    if (!this.filter) return;
+    this.filter.value = '';
+    // The rows may show addresses.
+    this.draw();
   }
 
   changed() {
@@ -130,9 +134,11 @@ class People {
 
   update() {
     if (this.version !== this.app.members_version) this.load();
+    if (this.has_email !== this.app.email.isAvailable) this.draw();
   }
 
   draw() {
+    this.has_email = this.app.email.isAvailable;
     const shown = this.items.filter((one) => !one.deleted);
     reconcile(this.list, shown, (item) => item.name, (item) => this.make(item), (row, item) => this.fill(row, item));
     show(this.more, Boolean(this.next));
@@ -143,6 +149,10 @@ class People {
     const parts = {
       name: h('bdi', { 'data-profile': name }),
       note: h('small', { class: 'muted' }),
+      until: h('small', { class: 'muted', 'data-testid': 'person-until' }),
+      address: h('small', { class: 'muted', role: 'status', 'data-testid': 'person-email' }),
+      reveal: h('button', { type: 'button', class: 'link', 'data-testid': 'show-email', onclick: () => this.showAddress(name, parts) }, t('email.show')),
+      end: h('button', { type: 'button', 'data-testid': 'set-guest-end' }, t('guest.end')),
       role: h('select', { 'data-testid': 'role', 'aria-label': t('team.role', { name }), onchange: ({ target }) => this.give(name, target) }),
       badge: h('small', { class: 'badge' }),
       reset: h('button', { type: 'button', 'data-testid': 'reset-password', onclick: () => this.reset(name) }, t('team.reset')),
@@ -155,8 +165,8 @@ class People {
       'li',
       { class: 'card person', 'data-testid': 'person', 'data-user': name },
       avatar(name, { called: app.people.called(name), has_presence: true }),
-      h('div', { class: 'card-text' }, bot ? h('span', {}, parts.name, botTag(true)) : parts.name, parts.note),
-      h('div', { class: 'push acts' }, parts.badge, parts.role, parts.claim, parts.reset, parts.totp, parts.suspend),
+      h('div', { class: 'card-text' }, bot ? h('span', {}, parts.name, botTag(true)) : parts.name, parts.note, parts.until, parts.address, parts.reveal),
+      h('div', { class: 'push acts' }, parts.badge, parts.role, parts.end, parts.claim, parts.reset, parts.totp, parts.suspend),
     );
     row.parts = parts;
     return row;
@@ -171,6 +181,12 @@ class People {
     say(parts.note, [`@${item.name}`, is_suspended && t('team.suspended'), item.unclaimed && t('claim.unclaimed')].filter(Boolean).join(' \u00b7 '));
     say(parts.badge, t(`role.${item.role}`));
     parts.role.value = item.role;
+    show(parts.role.querySelector('[value="guest"]'), hasGuestLevel(this.app));
+    const has_ended = Date.parse(item.until) <= this.app.clock.now();
+    say(parts.until, item.until ? t(has_ended ? 'guest.over' : 'guest.until', { time: time(item.until) }) : '');
+    show(parts.end, may_help && item.role === 'guest' && !has_ended);
+    parts.end.onclick = () => openGuestEnd(this.app, item, () => this.load());
+    show(parts.reveal, this.has_email && !item.bot && !item.unclaimed && parts.address.textContent === '');
     show(parts.role, team.maySetRole(item));
     show(parts.badge, !team.maySetRole(item) && item.role !== 'member');
     const has_sign_in = !is_suspended && !item.bot && !item.unclaimed;
@@ -179,7 +195,18 @@ class People {
     show(parts.totp, may_help && has_sign_in && hasSignInLevel(this.app));
     show(parts.suspend, may_help);
     say(parts.suspend, t(is_suspended ? 'team.readmit' : 'team.suspend'));
-    parts.suspend.onclick = () => this.suspend(item.name, !is_suspended, item.bot);
+    // A guest whose access has ended can return only with another end date.
+    parts.suspend.onclick = () => (is_suspended && has_ended ? openGuestEnd(this.app, item, () => this.load(), true) : this.suspend(item.name, !is_suspended, item.bot));
+  }
+
+  async showAddress(name, { address, reveal }) {
+    try {
+      const { email } = await this.app.get(`/v1/admin/users/${name}/email`);
+      say(address, email ? visible(email) : t('email.none'));
+      show(reveal, false);
+    } catch (error) {
+      this.app.toast(error);
+    }
   }
 
   /** Does something to somebody, and shows what became of it, or of the try. */

@@ -8,6 +8,7 @@ import { t } from '../words.js';
 import { acts, rights } from './acts.js';
 import { Actions } from './actions.js';
 import { Composer } from './composer.js';
+import { GuestNote } from './guests.js';
 import { make, rows, update } from './message.js';
 import { NotNotified } from './not_notified.js';
 import { Place } from './place.js';
@@ -31,6 +32,7 @@ export class ThreadView {
     this.also_row = h('label', { class: 'check also-send' }, this.also, this.also_text);
     this.composer.element.append(this.also_row);
     this.missed = new NotNotified(app);
+    this.guests = new GuestNote(app);
     this.follow = iconButton('bell', t('thread.follow'), { 'data-testid': 'follow-thread', onclick: () => this.on.follow(this.thread?.root) });
     this.on = {
       ...acts(app, this.composer, (message) => this.list.querySelector(`[data-seq="${message.seq}"]`)?.scrollIntoView({ block: 'center' })),
@@ -45,7 +47,7 @@ export class ThreadView {
     this.under = h('p', { class: 'topic' });
     this.close = h('a', { class: 'icon-button', 'data-testid': 'close-thread', 'aria-label': t('close'), title: t('close') }, icon('close'));
     /** They are in the document while there is a thread to be seen. */
-    this.parts = [h('header', { class: 'pane-head' }, h('div', { class: 'titles' }, h('h2', {}, t('thread.title')), this.under), this.follow, this.close), this.scroller, this.missed.element, this.composer.element];
+    this.parts = [h('header', { class: 'pane-head' }, h('div', { class: 'titles' }, h('h2', {}, t('thread.title')), this.under), this.follow, this.close), this.guests.element, this.scroller, this.missed.element, this.composer.element];
     this.element = h('aside', { class: 'conversation thread', 'data-testid': 'thread', 'aria-label': t('thread.title'), hidden: true, onkeydown: (event) => this.key(event) });
     this.composer.tray.catch(this.element);
     new ResizeObserver(() => this.place.settle(null)).observe(this.scroller);
@@ -84,6 +86,7 @@ export class ThreadView {
     set(this.follow, 'aria-pressed', String(app.followed.get(label, seq) !== undefined));
     this.composer.update();
     this.missed.update(label, seq);
+    this.guests.update(label);
     const me = app.store.me?.name ?? '';
     const ids = new Set(thread.messages.map(({ id }) => id));
     const unsent = app.store.unsent(label).filter((item) => ids.has(item.reply_to ?? ''));

@@ -93,7 +93,7 @@ export class TokenPanel {
   }
 
   update() {
-    const isSupported = hasBotsLevel(this.app);
+    const isSupported = hasBotsLevel(this.app) && !this.app.team.is_guest;
     show(this.element, isSupported);
     if (isSupported && !this.isLoaded) this.load();
   }

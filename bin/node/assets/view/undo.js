@@ -55,7 +55,7 @@ export class PendingList {
 
   async load() {
     const request = (this.request += 1);
-    const page = hasUndoLevel(this.app) && (await this.app.get(`/v1/undo?limit=${PENDING_MAX}`).catch(() => null));
+    const page = hasUndoLevel(this.app) && !this.app.team.is_guest && (await this.app.get(`/v1/undo?limit=${PENDING_MAX}`).catch(() => null));
     if (page && request === this.request) this.draw(page.items.reverse());
   }
 
