@@ -5,10 +5,11 @@ mod frames;
 
 use axum::{Json, Router, routing::post};
 use chatctl::{
-    AccountSecurity, ApiToken, Attachment, Audited, Bot, Channel, ClusterStatus, CollapsedHistory,
-    CommandReply, Conversation, Found, History, Hook, Invitation, Login, LoginResponse, Me,
-    Mention, Message, Outgoing, Page, Person, PushDevice, RecoveryCodes, ResetLink, SigningSecret,
-    SlashCommand, StateHash, Target, TeamEmoji, TeamSettings, Thread, TotpEnrollment, Usage, User,
+    AccountEmail, AccountSecurity, ApiToken, Attachment, Audited, Bot, Channel, ClusterStatus,
+    CollapsedHistory, CommandReply, Conversation, EmailStatus, Found, History, Hook, Invitation,
+    Login, LoginResponse, Me, Mention, Message, Outgoing, Page, Person, PushDevice, RecheckStatus,
+    RecoveryCodes, ResetLink, SigningSecret, SlashCommand, StateHash, Target, TeamEmoji,
+    TeamSettings, Thread, TotpEnrollment, Usage, User,
 };
 use reqwest::{Method, RequestBuilder};
 use serde::{Serialize, de::DeserializeOwned};
@@ -70,6 +71,9 @@ async fn team_responses_round_trip() {
     reader.lists::<Invitation>("/v1/admin/invites").await;
     reader.lists::<Audited>("/v1/admin/audit").await;
     reader.lists::<Usage>("/v1/admin/usage").await;
+    reader.reads::<AccountEmail>("/v1/me/email").await;
+    reader.reads::<EmailStatus>("/v1/admin/email").await;
+    reader.reads::<RecheckStatus>("/v1/admin/sso").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -5,7 +5,8 @@ use std::{env, time::Duration};
 use serde::Serialize;
 
 use crate::{
-    Client, ClientError, ENDPOINTS_MAX, Endpoint, LoginResponse, Options, PAGE_ITEMS_MAX, Page,
+    Client, ClientError, ENDPOINTS_MAX, Endpoint, LoginResponse, Message, Options, PAGE_ITEMS_MAX,
+    Page,
     args::Global,
     config::Config,
     output::{Output, visible_line},
@@ -41,7 +42,7 @@ pub(crate) struct App {
 }
 
 impl App {
-    pub(crate) fn new(global: &Global, output: Output) -> Result<Self, ClientError> {
+    pub(crate) fn new(global: &Global, mut output: Output) -> Result<Self, ClientError> {
         let config = Config::load(global)?;
         let api_token = api_token()?;
         let uses_api_token = api_token.is_some();
@@ -60,6 +61,7 @@ impl App {
         if global.timeout <= FAIL_FAST_TIMEOUT {
             client.enable_fail_fast();
         }
+        output.guests = client.guest_authors();
         client.saw(session.as_ref().map_or(0, |session| session.index));
         let (user, nodes) = session.map(|session| (session.user, session.endpoints)).unzip();
         let nodes = nodes.unwrap_or_default();
@@ -168,6 +170,22 @@ impl App {
         let next = visible_line(&after.unwrap_or_default());
         self.output.note(&format!("more results: continue with --after {next}"));
         Ok(())
+    }
+
+    /// Like [`list`](Self::list), for items that are or extend a message.
+    pub(crate) async fn list_messages<T: Serialize>(
+        &self,
+        pagination: Pagination,
+        fetch: impl AsyncFn(Option<&str>, u64) -> Result<Page<T>, ClientError>,
+        message: impl Fn(&T) -> &Message,
+        text: impl Fn(&T) -> String,
+    ) -> Result<(), ClientError> {
+        let fetch = async |after: Option<&str>, limit| {
+            let Page { items, next } = fetch(after, limit).await?;
+            let items = items.into_iter().map(|item| self.output.marked(item, &message)).collect();
+            Ok(Page { items, next })
+        };
+        self.list(pagination, fetch, |marked| text(&marked.item)).await
     }
 
     /// The command line that logs in with this profile.

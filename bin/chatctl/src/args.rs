@@ -123,6 +123,20 @@ pub(crate) enum Format {
     Json,
 }
 
+/// A boolean setting.
+#[derive(Clone, Copy, Debug, serde::Serialize, ValueEnum)]
+#[serde(into = "bool")]
+pub(crate) enum Switch {
+    On,
+    Off,
+}
+
+impl From<Switch> for bool {
+    fn from(switch: Switch) -> Self {
+        matches!(switch, Switch::On)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -55,7 +55,7 @@ pub(crate) enum Command {
     Login(login::LoginArgs),
     /// Set a new password with a reset link or a claim link, and log in
     #[command(
-        after_help = "Example:\n  chatctl reset-password 'https://chat.example.org/#reset=TOKEN'"
+        after_help = "Example:\n  chatctl reset-password --email alice@example.org   # mails a link\n  chatctl reset-password 'https://chat.example.org/#reset=TOKEN'"
     )]
     ResetPassword(passwords::ResetArgs),
     /// Log out
@@ -231,7 +231,7 @@ pub(crate) enum Command {
     /// Show cluster status, and manage membership and leadership
     #[command(subcommand, after_help = "Example:\n  chatctl cluster status --watch")]
     Cluster(cluster::ClusterCommand),
-    /// Diagnose problems with DNS, ports, TLS, clocks, versions, login, backups and quorum
+    /// Diagnose problems with DNS, ports, TLS, clocks, versions, login, backups, e-mail and quorum
     #[command(after_help = "Example:\n  chatctl doctor\n  chatctl doctor -o json --endpoint \
          https://chat1.example.org:7411\n\nExit codes: 0 no check failed, 3 no node is reachable, 1 any other \
          failure.")]

@@ -12,7 +12,7 @@ use jiff::{SignedDuration, Timestamp, tz::TimeZone};
 use serde::Serialize;
 
 use crate::{
-    Attachment, ClientError, Message, Secret,
+    Attachment, ClientError, GuestAuthors, Message, Secret,
     args::{Format, Global, when},
 };
 
@@ -23,6 +23,16 @@ pub(crate) struct Output {
     colors: bool,
     quiet: bool,
     zone: TimeZone,
+    pub(crate) guests: GuestAuthors,
+}
+
+/// A message, or an item that extends one, with the guest mark that [`Message`] has no field for.
+#[derive(Serialize)]
+pub(crate) struct Marked<T> {
+    #[serde(flatten)]
+    pub(crate) item: T,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    guest: bool,
 }
 
 impl Output {
@@ -33,6 +43,7 @@ impl Output {
             colors: !global.no_color && !no_color_env && io::stdout().is_terminal(),
             quiet: global.quiet,
             zone: when::zone(),
+            guests: GuestAuthors::default(),
         }
     }
 
@@ -118,12 +129,21 @@ impl Output {
     /// Prints a message. Continuation lines are indented, so that they cannot spoof another message.
     pub(crate) fn message(&self, message: &Message) -> Result<(), ClientError> {
         let text = if self.is_json() { String::new() } else { self.message_text(message) };
-        self.item(message, &text)
+        self.item(&self.marked(message, |it| it), &text)
+    }
+
+    pub(crate) fn marked<T>(&self, item: T, message: impl Fn(&T) -> &Message) -> Marked<T> {
+        Marked { guest: self.guests.wrote(message(&item)), item }
+    }
+
+    /// Escapes the name of a message's author, and marks a bot or a guest.
+    pub(crate) fn author(&self, message: &Message) -> String {
+        account_name(&message.author, message.bot) + guest_mark(self.guests.wrote(message))
     }
 
     pub(crate) fn message_text(&self, message: &Message) -> String {
         let conversation = visible_line(&message.conversation);
-        let mut author = self.bold(&account_name(&message.author, message.bot));
+        let mut author = self.bold(&self.author(message));
         // One imported bot may have relayed the words of several people.
         if let Some(sender) = message
             .author_name
@@ -198,6 +218,11 @@ impl Output {
 /// Escapes a username and marks a bot. No username contains brackets, so the mark cannot be spoofed.
 pub(crate) fn account_name(name: &str, is_bot: bool) -> String {
     if is_bot { format!("{} [bot]", visible_line(name)) } else { visible_line(name) }
+}
+
+/// The mark after a guest's username.
+pub(crate) const fn guest_mark(is_guest: bool) -> &'static str {
+    if is_guest { " [guest]" } else { "" }
 }
 
 /// Formats a message's reactions, attachments, thread and pin.

@@ -11,7 +11,7 @@ use crate::{Client, ClientError, client::call::IdempotencyKey};
 pub struct Me {
     /// The name.
     pub name: String,
-    /// `owner`, `admin` or `member`.
+    /// `owner`, `admin`, `member` or `guest`.
     pub role: String,
     /// Unread messages.
     #[serde(default)]

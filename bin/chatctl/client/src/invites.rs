@@ -27,9 +27,29 @@ pub struct Invitation {
     /// The channels that invited users join.
     #[serde(default)]
     pub channels: Vec<String>,
-    /// Additional fields.
+    /// `by`; for a guest invite also `guest` and `until`; for a mailed one also `email` and `delivery`.
     #[serde(flatten)]
     pub more: Map<String, Value>,
+}
+
+/// The terms of a new invite. The default admits one member for seven days.
+#[derive(Clone, Debug, Default, Eq, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct InviteTerms {
+    /// Maximum number of uses. A mailed invite must not set it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub uses: Option<u32>,
+    /// Seconds until the invite expires.
+    #[serde(rename = "expires_in", skip_serializing_if = "Option::is_none")]
+    pub expires_in_s: Option<u64>,
+    /// The channels that invited users join. A guest invite needs one.
+    pub channels: Vec<String>,
+    /// Whether it creates guests.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub guest: bool,
+    /// The end of the guests' access, in RFC 3339.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub until: Option<String>,
 }
 
 /// The result of using an invite with an existing account.
@@ -63,16 +83,24 @@ impl Client {
         expires_in_s: Option<u64>,
         channels: &[String],
     ) -> Result<Invitation, ClientError> {
-        let mut body = json!({"channels": channels});
-        if let Some(uses) = uses {
-            body["uses"] = uses.into();
-        }
-        if let Some(seconds) = expires_in_s {
-            body["expires_in"] = seconds.into();
-        }
-        self.write(Method::POST, vec!["admin", "invites"], Some(body), IdempotencyKey::Fresh)
-            .await?
-            .json()
+        let channels = channels.to_vec();
+        self.create_invite(&InviteTerms { uses, expires_in_s, channels, ..InviteTerms::default() })
+            .await
+    }
+
+    /// Like [`make_invite`](Self::make_invite), and also for guests.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn create_invite(&self, terms: &InviteTerms) -> Result<Invitation, ClientError> {
+        self.write(
+            Method::POST,
+            vec!["admin", "invites"],
+            Some(json!(terms)),
+            IdempotencyKey::Fresh,
+        )
+        .await?
+        .json()
     }
 
     /// Lists active invites, newest first.

@@ -55,6 +55,7 @@ mod cluster;
 mod conversations;
 mod decimal;
 mod digests;
+mod email;
 mod emoji;
 mod error;
 mod events;
@@ -62,6 +63,7 @@ mod export;
 mod file_quota;
 mod files;
 mod group_dms;
+mod guests;
 mod hooks;
 mod import;
 mod invites;
@@ -102,12 +104,12 @@ mod users;
 )]
 pub use self::{
     account::*, activity::*, audit::*, avatars::*, backup::*, bots::*, cards::*, channels::*,
-    claim_links::*, client::*, cluster::*, conversations::*, digests::*, emoji::*, error::*,
-    events::*, file_quota::*, files::*, group_dms::*, hooks::*, import::*, invites::*, load::*,
-    messages::*, pagination::*, passwords::*, pins::*, preferences::*, presence::*, probe::*,
-    push::*, reactions::*, read_markers::*, saved::*, scheduled::*, search::*, second_factor::*,
-    secret::*, sessions::*, settings::*, slash_commands::*, sso::*, stream::*, threads::*,
-    tokens::*, undo::*, usage::*, user_groups::*, users::*,
+    claim_links::*, client::*, cluster::*, conversations::*, digests::*, email::*, emoji::*,
+    error::*, events::*, file_quota::*, files::*, group_dms::*, guests::*, hooks::*, import::*,
+    invites::*, load::*, messages::*, pagination::*, passwords::*, pins::*, preferences::*,
+    presence::*, probe::*, push::*, reactions::*, read_markers::*, saved::*, scheduled::*,
+    search::*, second_factor::*, secret::*, sessions::*, settings::*, slash_commands::*, sso::*,
+    stream::*, threads::*, tokens::*, undo::*, usage::*, user_groups::*, users::*,
 };
 // Former names.
 pub use self::{

@@ -77,6 +77,12 @@ pub struct TeamSettings {
     /// The group at the provider that these people must be in, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sso_group: Option<String>,
+    /// Whether e-mail is sent; a restore turns it off. A node without a relay omits this and the next field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub email: Option<bool>,
+    /// Whether e-mail notifications include the message's text.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub email_text: Option<bool>,
 }
 
 impl Client {

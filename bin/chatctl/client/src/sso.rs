@@ -7,7 +7,7 @@ use std::{fmt, io, sync::atomic::Ordering, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use reqwest::{Method, Url};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 use tokio::time::{Instant, sleep_until};
@@ -44,6 +44,25 @@ impl fmt::Debug for BrowserLogin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("BrowserLogin").field("url", &self.url).finish_non_exhaustive()
     }
+}
+
+/// The state of the periodic check that the provider still accepts each linked account.
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct RecheckStatus {
+    /// The period in seconds; `None` if the check is off on the responding node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub recheck: Option<u64>,
+    /// Linked accounts with a refresh token.
+    pub checked: u64,
+    /// Linked accounts without one.
+    pub unchecked: u64,
+    /// Accounts that the provider has refused.
+    pub refused: u64,
+    /// The last failure, which only the leader has.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -143,6 +162,14 @@ impl Client {
             }
             sleep_until(next_poll).await;
         }
+    }
+
+    /// Returns the state of the recheck, for owners and admins. An older node responds with status 404.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn recheck_status(&self) -> Result<RecheckStatus, ClientError> {
+        self.get(vec!["admin", "sso"], Vec::new()).await
     }
 
     /// Unlinks the account from its identity at the provider. `password` may be `None` while

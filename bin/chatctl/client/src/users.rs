@@ -11,7 +11,7 @@ use crate::{Client, ClientError, Page, client::call::IdempotencyKey, pagination:
 pub struct User {
     /// The name.
     pub name: String,
-    /// `owner`, `admin` or `member`.
+    /// `owner`, `admin`, `member` or `guest`.
     #[serde(default)]
     pub role: String,
     /// Whether the account was deleted.
@@ -26,7 +26,7 @@ pub struct Person {
     #[serde(flatten)]
     pub user: User,
     /// `display_name`, `status`, `status_until`, `picture` and `suspended`; for a bot also `bot` and `manager`; for a
-    /// channel member also `runs` (is a moderator). Admins also get `unclaimed` for an imported account.
+    /// channel member also `runs` (is a moderator). A guest may have `until`. Admins also get `unclaimed` for an imported account.
     #[serde(flatten)]
     pub more: Map<String, Value>,
 }
@@ -36,6 +36,18 @@ impl Person {
     #[must_use]
     pub fn is_bot(&self) -> bool {
         self.more.get("bot") == Some(&Value::Bool(true))
+    }
+
+    /// Whether the account is a guest.
+    #[must_use]
+    pub fn is_guest(&self) -> bool {
+        self.user.role == "guest"
+    }
+
+    /// Whether the account is suspended.
+    #[must_use]
+    pub fn is_suspended(&self) -> bool {
+        self.more.get("suspended") == Some(&Value::Bool(true))
     }
 }
 
@@ -81,7 +93,7 @@ impl Client {
         self.get(vec!["users"], query).await
     }
 
-    /// Changes an account: `{"role": …}` or `{"suspended": …}`.
+    /// Changes an account: `{"role": …}`, `{"suspended": …}`, or a guest's end, `{"until": …}`.
     ///
     /// # Errors
     /// See [`ClientError`].

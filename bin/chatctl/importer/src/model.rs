@@ -36,6 +36,23 @@ pub struct User {
     pub is_bot: bool,
     /// Whether it is deactivated, a guest, or from another organization.
     pub suspended: bool,
+    /// Set for a guest.
+    pub guest: Option<Guest>,
+}
+
+/// The state of a guest at the source.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Guest {
+    /// The guest can sign in.
+    Active,
+    /// The guest is deactivated, or from another organization.
+    Inactive,
+}
+
+impl Guest {
+    pub(crate) const fn new(is_inactive: bool) -> Self {
+        if is_inactive { Self::Inactive } else { Self::Active }
+    }
 }
 
 /// A conversation at the source.

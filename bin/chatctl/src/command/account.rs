@@ -2,6 +2,7 @@
 
 mod avatar;
 mod delete;
+mod email;
 mod invite;
 mod preferences;
 mod profile;
@@ -28,6 +29,9 @@ pub(crate) enum AccountCommand {
     /// Set or remove your avatar
     #[command(after_help = avatar::HELP)]
     Picture(avatar::AvatarArgs),
+    /// Show, set, confirm or remove your e-mail address, or turn e-mail notifications on or off
+    #[command(after_help = email::HELP)]
+    Email(email::EmailArgs),
     /// Add a conversation to your favorites, at the top of the list
     #[command(
         after_help = "Example:\n  chatctl account favourite '#general'\n  chatctl account favourite @bob --undo"
@@ -87,6 +91,7 @@ pub(super) async fn run(app: &mut App, command: AccountCommand) -> Result<(), Cl
         AccountCommand::Name(args) => profile::name(app, args).await,
         AccountCommand::Status(args) => profile::status(app, args).await,
         AccountCommand::Picture(args) => avatar::set(app, args).await,
+        AccountCommand::Email(args) => email::run(app, args).await,
         AccountCommand::Favourite(args) => preferences::favorite(app, args).await,
         AccountCommand::Notify(args) => preferences::notify(app, args).await,
         AccountCommand::Quiet(args) => preferences::quiet(app, args).await,

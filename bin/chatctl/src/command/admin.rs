@@ -2,6 +2,7 @@
 
 mod audit;
 mod claim_links;
+mod email;
 mod file_quota;
 mod invites;
 mod password_reset;
@@ -21,16 +22,14 @@ pub(crate) enum AdminCommand {
     /// Show or change the team's settings
     #[command(after_help = settings::HELP)]
     Settings(settings::SettingsArgs),
-    /// Create an invite link, or revoke one
-    #[command(
-        after_help = "Example:\n  chatctl admin invite\n  chatctl admin invite --uses 20 --expires 7d --channel general\n  chatctl admin invite --revoke 4711"
-    )]
+    /// Invite members or guests with a link or by e-mail, or revoke an invite
+    #[command(after_help = invites::HELP)]
     Invite(invites::InviteArgs),
     /// List active invites
     #[command(after_help = "Example:\n  chatctl admin invites")]
     Invites,
-    /// Change a user's role (owners only)
-    #[command(after_help = "Example:\n  chatctl admin role bob admin")]
+    /// Change a user's role (owners only), or the end of a guest's access
+    #[command(after_help = users::ROLE_HELP)]
     Role(users::RoleArgs),
     /// Suspend or unsuspend a user
     #[command(
@@ -42,9 +41,12 @@ pub(crate) enum AdminCommand {
         after_help = "Example:\n  chatctl admin reset-password bob\n  chatctl admin reset-password bob --revoke"
     )]
     ResetPassword(password_reset::ResetArgs),
-    /// Create the links with which people take over their imported accounts (owners only)
+    /// Create or mail the links with which people take over their imported accounts (owners only)
     #[command(after_help = claim_links::HELP)]
     ClaimLinks(claim_links::ClaimLinksArgs),
+    /// Show the mail queue, send a test mail, or show a user's e-mail address
+    #[command(after_help = email::HELP)]
+    Email(email::EmailArgs),
     /// Remove the second factor of a user who has lost their authenticator app and recovery codes
     #[command(name = "remove-2fa", after_help = "Example:\n  chatctl admin remove-2fa bob")]
     RemoveSecondFactor(second_factor::RemoveArgs),
@@ -73,6 +75,7 @@ pub(super) async fn run(app: &App, command: AdminCommand) -> Result<(), ClientEr
         AdminCommand::Suspend(args) => users::suspend(app, args).await,
         AdminCommand::ResetPassword(args) => password_reset::run(app, args).await,
         AdminCommand::ClaimLinks(args) => claim_links::run(app, args).await,
+        AdminCommand::Email(args) => email::run(app, args).await,
         AdminCommand::RemoveSecondFactor(args) => second_factor::remove(app, args).await,
         AdminCommand::Files(args) => file_quota::quota(app, &args).await,
         AdminCommand::Usage => usage::usage(app).await,

@@ -13,7 +13,7 @@ use crate::{
     args::{ChannelName, Name, RetentionPeriod},
     command::group_dm::participants,
     confirm::confirm_name,
-    output::{account_name, format_retention, visible_line},
+    output::{account_name, format_retention, guest_mark, visible_line},
 };
 
 #[derive(Debug, Subcommand)]
@@ -178,13 +178,15 @@ fn text(channel: &Channel) -> String {
     });
     let is_announcement = channel.more.get("posting").is_some_and(|who| who == "moderators");
     let posting = if is_announcement { " (announcements)" } else { "" };
+    let has_guests = channel.more.get("has_guests") == Some(&Value::Bool(true));
+    let guests = if has_guests { " (has guests)" } else { "" };
     let title = channel.more.get("title").and_then(Value::as_str);
     let title = title.map_or(String::new(), |title| format!(" \"{}\"", visible_line(title)));
     let name = participants(&channel.more).map_or_else(
         || format!("#{}{title}{private}{posting}", visible_line(&channel.name)),
         |people| format!("{people} (group DM)"),
     );
-    format!("{name}{archived}{retention}{topic}")
+    format!("{name}{guests}{archived}{retention}{topic}")
 }
 
 /// Text without a letter or digit is more likely a mistake than a title.
@@ -280,7 +282,9 @@ async fn members(app: &App, name: &str) -> Result<(), ClientError> {
     loop {
         let page = client.channel_people(name, after.as_deref()).await?;
         for person in &page.items {
-            app.output.item(person, &account_name(&person.user.name, person.is_bot()))?;
+            let name =
+                account_name(&person.user.name, person.is_bot()) + guest_mark(person.is_guest());
+            app.output.item(person, &name)?;
         }
         after = page.next;
         if after.is_none() {

@@ -5,6 +5,7 @@
 mod acme;
 mod backups;
 mod certificates;
+mod email;
 mod failover;
 mod forks;
 mod frozen_timestamps;
@@ -257,7 +258,12 @@ async fn cluster_checks(report: &mut DoctorReport<'_>) -> Result<(), ClientError
         Ok(state) => {
             // Checking the session needs a quorum, so it would only time out during an outage.
             let me = if state.outage().is_none() { Some(client.me().await) } else { None };
+            let role = me.iter().flatten().next().map(|me| me.role.clone()).unwrap_or_default();
             report.add(&login(app.user().unwrap_or("API token"), me))?;
+            if role == "guest" {
+                // A guest's cluster status has only what failover needs.
+                return Ok(());
+            }
             report.add(&versions(&state.status))?;
             for line in [disks(&state.status), frozen_timestamps::check(&state.status)]
                 .into_iter()
@@ -284,6 +290,11 @@ async fn cluster_checks(report: &mut DoctorReport<'_>) -> Result<(), ClientError
             report.add(&quorum(&state))?;
             if state.outage().is_some() {
                 return Ok(());
+            }
+            if matches!(&*role, "owner" | "admin") {
+                let nodes = views::connect(client, &views).await;
+                let lines = [email::check(&nodes, now).await, sso::check_offboarding(&nodes).await];
+                lines.iter().flatten().try_for_each(|line| report.add(line))?;
             }
             // Only owners and admins can read or change the settings.
             let delays = client.cluster_settings().await.map(|all| failover::check_delays(&all));

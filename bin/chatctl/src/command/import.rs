@@ -4,6 +4,7 @@
 //! confirmation, and sends the steps.
 
 mod download;
+mod guests;
 mod report;
 mod survey;
 mod transfer;
@@ -172,8 +173,8 @@ async fn import(app: &App, format: Format, args: &ArchiveArgs) -> Result<(), Cli
     let path = Some(mapping_path(args)).filter(|path| args.map.is_some() || path.exists());
     let (archive, mut plan) = read(app, format, args, path).await?;
     let owner = running.as_ref().map_or_else(|| app.user(), |state| Ok(&state.by))?;
-    let has_sources = client.cluster().await?.level >= Some(SOURCES_LEVEL);
-    if has_sources {
+    let level = client.cluster().await?.level;
+    if level >= Some(SOURCES_LEVEL) {
         let applied_steps = running.as_ref().map_or(0, |state| state.next_step);
         plan.continue_after(
             &client.earlier_imports().await?,
@@ -185,7 +186,7 @@ async fn import(app: &App, format: Format, args: &ArchiveArgs) -> Result<(), Cli
     } else if running.is_none() && !args.separate {
         check_first_import(app).await?;
     }
-    let survey = Survey::take(client, &plan, owner, has_sources).await?;
+    let survey = Survey::take(client, &plan, owner, level).await?;
     let preview = match &running {
         Some(state) => check_resumable(app, state, &plan)?,
         None => review(args, &mut plan, &survey)?,
@@ -200,6 +201,7 @@ async fn import(app: &App, format: Format, args: &ArchiveArgs) -> Result<(), Cli
     if let Some(preview) = preview {
         app.output.note(&preview);
     }
+    let guest_steps = guests::prerequisites(&survey);
     let job = transfer::Job {
         archive,
         path: args.archive.clone(),
@@ -208,11 +210,11 @@ async fn import(app: &App, format: Format, args: &ArchiveArgs) -> Result<(), Cli
         downloader,
         skip_failed_files: args.skip_failed_files,
     };
-    let counts = tokio::select! {
-        counts = Box::pin(transfer::run(app, job, &state)) => counts.map_err(explain_stop)?,
+    let outcome = tokio::select! {
+        outcome = Box::pin(transfer::run(app, job, &state)) => outcome.map_err(explain_stop)?,
         Ok(()) = tokio::signal::ctrl_c() => return Err(unfinished("the import was interrupted".to_owned())),
     };
-    app.output.done(&counts, &report::finished(&counts))
+    app.output.done(&outcome, &report::finished(&outcome, &guest_steps))
 }
 
 /// Refuses to duplicate an earlier import in a cluster that cannot continue it yet.

@@ -6,7 +6,7 @@ use crate::{
     Client, ClientError, Conversation, Message,
     app::App,
     command::group_dm::participants,
-    output::{account_name, columns, visible, visible_line},
+    output::{columns, visible, visible_line},
 };
 
 /// Characters of the newest message that the inbox shows.
@@ -28,7 +28,7 @@ pub(super) async fn inbox(app: &App) -> Result<(), ClientError> {
             display_label(conversation),
             conversation.unread.to_string(),
             conversation.mentions.to_string(),
-            excerpt(conversation.last.as_ref()),
+            excerpt(app, conversation.last.as_ref()),
         ]);
     }
     app.output.line(&columns(&table))
@@ -52,9 +52,9 @@ pub(super) fn display_label(conversation: &Conversation) -> String {
     participants(&conversation.more).unwrap_or_else(|| visible_line(&conversation.conversation))
 }
 
-pub(super) fn excerpt(message: Option<&Message>) -> String {
+pub(super) fn excerpt(app: &App, message: Option<&Message>) -> String {
     let Some(message) = message else { return String::new() };
-    let author = account_name(&message.author, message.bot);
+    let author = app.output.author(message);
     let Some(text) = message.text.as_deref() else {
         return format!("{author} (deleted)").trim_start().to_owned();
     };

@@ -150,7 +150,13 @@ pub(super) async fn logout(app: &mut App) -> Result<(), ClientError> {
 
 pub(super) async fn whoami(app: &App) -> Result<(), ClientError> {
     let me = app.client()?.me().await?;
-    let text =
-        format!("{} ({}), {} unread", visible_line(&me.name), visible_line(&me.role), me.unread);
+    let until = me.more.get("until").and_then(|end| end.as_str());
+    let until = until.map_or_else(String::new, |end| format!(" until {}", app.output.time(end)));
+    let text = format!(
+        "{} ({}{until}), {} unread",
+        visible_line(&me.name),
+        visible_line(&me.role),
+        me.unread
+    );
     app.output.item(&me, &text)
 }

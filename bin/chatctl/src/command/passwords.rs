@@ -38,7 +38,11 @@ pub(super) async fn passwd(app: &App, args: &NewPasswordArgs) -> Result<(), Clie
 #[derive(Args, Debug)]
 pub(crate) struct ResetArgs {
     /// Single-use reset link or claim link, or its token
-    link: String,
+    #[arg(required_unless_present = "email")]
+    link: Option<String>,
+    /// Request a reset link by mail instead
+    #[arg(long, value_name = "ADDRESS", conflicts_with_all = ["link", "password_stdin", "code"])]
+    email: Option<String>,
     #[command(flatten)]
     password: PasswordArgs,
     #[command(flatten)]
@@ -46,7 +50,8 @@ pub(crate) struct ResetArgs {
 }
 
 pub(super) async fn reset(app: &mut App, args: ResetArgs) -> Result<(), ClientError> {
-    let ResetArgs { link, password, code } = args;
+    let ResetArgs { link, email, password, code } = args;
+    let Some(link) = link else { return request_link(app, &email.unwrap_or_default()).await };
     let password = password_input::obtain(app, &password, "this account", true)?;
     let client = app.anonymous();
     let with_code =
@@ -54,4 +59,13 @@ pub(super) async fn reset(app: &mut App, args: ResetArgs) -> Result<(), ClientEr
     let response =
         code_input::sign_in(app, &code, client.reset_password(&link, &password), with_code).await?;
     finish_login(app, &response, "password changed; logged in").await
+}
+
+async fn request_link(app: &App, address: &str) -> Result<(), ClientError> {
+    app.anonymous().request_reset(address).await?;
+    let text = format!(
+        "if {} is the confirmed address of an account without single sign-on, it gets a reset link",
+        visible_line(address)
+    );
+    app.output.done(&json!({"email": address, "requested": true}), &text)
 }

@@ -8,7 +8,7 @@ use crate::{
     ClientError, Found, PAGE_ITEMS_MAX, SearchQuery, Target,
     app::App,
     args::{Name, when},
-    output::{Output, account_name, columns, visible, visible_line},
+    output::{Output, columns, visible, visible_line},
 };
 
 pub(super) const HELP: &str = "\
@@ -89,7 +89,7 @@ pub(super) async fn search(app: &App, args: SearchArgs) -> Result<(), ClientErro
         left = left.saturating_sub(u64::try_from(page.items.len()).unwrap_or(u64::MAX));
         for found in &page.items {
             if app.output.is_json() {
-                app.output.item(found, "")?;
+                app.output.item(&app.output.marked(found, |it| &it.message), "")?;
             } else {
                 table.add_row(row(&app.output, found));
             }
@@ -120,7 +120,7 @@ fn row(output: &Output, found: &Found) -> [String; 5] {
         message.id.to_string(),
         output.time(&message.time),
         visible_line(&message.conversation),
-        account_name(&message.author, message.bot),
+        output.author(message),
         found.excerpt.iter().enumerate().map(part).collect(),
     ]
 }

@@ -101,7 +101,7 @@ pub(super) async fn list(app: &App, args: ThreadsArgs) -> Result<(), ClientError
             thread.root.replies.to_string(),
             thread.unread.to_string(),
             thread.mentions.to_string(),
-            excerpt(Some(&thread.root)),
+            excerpt(app, Some(&thread.root)),
         ]);
     }
     app.output.line(&columns(&table))

@@ -37,12 +37,12 @@ pub(super) async fn list(app: &App, args: UsersArgs) -> Result<(), ClientError> 
     let text = |person: &Person| {
         let Person { user, more } = person;
         let field = |key: &str| more.get(key).and_then(Value::as_str).map(visible_line);
-        let is_suspended = more.get("suspended") == Some(&Value::Bool(true));
         let is_ahead =
             |time: &String| time.parse().is_ok_and(|time: Timestamp| time > Timestamp::now());
         let notes = [
             user.deleted.then(|| "deleted".to_owned()),
-            is_suspended.then(|| "suspended".to_owned()),
+            person.is_suspended().then(|| "suspended".to_owned()),
+            field("until").map(|end| format!("until {}", app.output.time(&end))),
             field("display_name"),
             field("status").filter(|_| field("status_until").as_ref().is_none_or(is_ahead)),
             field("paused_until")

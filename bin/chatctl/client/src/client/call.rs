@@ -65,7 +65,11 @@ impl Call<'_> {
             // A chunk of a file is sized to take up to half of the longest attempt.
             Some(Body::Bytes { bytes, .. }) => !bytes.is_empty(),
             // Password hashes queue on a busy node, and an abandoned one still runs to its end.
-            Some(Body::Json(body)) => PASSWORD_KEYS.iter().any(|key| body.get(key).is_some()),
+            // A list of addresses takes one commit for each.
+            Some(Body::Json(body)) => {
+                PASSWORD_KEYS.iter().any(|key| body.get(key).is_some())
+                    || matches!(self.path[..], ["admin", _, "email"])
+            }
             None => false,
         };
         let total = if is_slow {
@@ -186,6 +190,7 @@ impl Client {
                 match self.attempt(at, call, key, limits, deadline).await {
                     AttemptOutcome::Done(response) => {
                         self.inner.endpoints.prefer(at);
+                        self.record_guests(&response.body);
                         return Ok(response);
                     }
                     AttemptOutcome::ClockSkew(_) if renewable && !reasons.maybe_applied => {
@@ -265,7 +270,7 @@ impl Client {
                 }
                 let failure = failure(status, &body);
                 // Even a 503 may come after the effect, from a proxy or from the write that follows it.
-                if !status.is_server_error() {
+                if !status.is_server_error() || failure.code == "email_failed" {
                     return Err(failure.into_error(status.as_u16()));
                 }
                 failure.message

@@ -41,6 +41,7 @@ pub(crate) struct Socket {
     /// The node's first frame.
     pub(crate) ready: Event,
     handshake_time: Duration,
+    client: Client,
 }
 
 impl Socket {
@@ -94,7 +95,8 @@ impl Socket {
             retry: false,
             more: serde_json::Map::new(),
         };
-        let mut socket = Self { ws, at, ready, handshake_time: Duration::ZERO };
+        let mut socket =
+            Self { ws, at, ready, handshake_time: Duration::ZERO, client: client.clone() };
         let mut hello = serde_json::json!({"type": "hello", "token": client.token()});
         if let Some(after) = after {
             hello["after"] = after.to_string().into();
@@ -151,6 +153,7 @@ impl Socket {
         };
         let event: Event = serde_json::from_str(&text)
             .map_err(|error| SocketError::Down(format!("invalid frame: {error}")))?;
+        self.client.record_guests(text.as_bytes());
         match (event.kind, event.error) {
             (EventKind::Error, Some(failure)) if !event.retry => {
                 Err(SocketError::Refused(failure.into_error(0)))

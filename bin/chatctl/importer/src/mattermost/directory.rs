@@ -8,7 +8,7 @@ use super::{
     record::{self, Channel, DirectChannel, Line, Post},
     text,
 };
-use crate::model::{Conversation, Directory, Skipped, User};
+use crate::model::{Conversation, Directory, Guest, Skipped, User};
 
 /// Maximum number of bots that are created for the names of webhooks. Posts under further names are attributed to the
 /// webhook's creator.
@@ -109,6 +109,7 @@ impl Builder {
             email,
             is_bot,
             suspended: is_guest || record.delete_at > 0,
+            guest: is_guest.then_some(Guest::new(record.delete_at > 0)),
         };
         self.users.insert(username, user);
         Some(())

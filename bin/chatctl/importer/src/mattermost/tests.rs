@@ -127,6 +127,8 @@ fn guests_deactivated_and_unknown_users_are_suspended() {
     assert_eq!(suspended.map(|it| &*it.key).collect::<Vec<_>>(), ["fan", "gone", "gus", "old"]);
     assert_eq!(parsed.user("eve").display_name, "Éve Li");
     assert_eq!(parsed.user("gus").display_name, "G");
+    let guests = ["gus", "old"].map(|key| parsed.user(key).guest);
+    assert_eq!(guests, [Some(crate::model::Guest::Active), None]);
 }
 
 #[test]

@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use crate::{
     mapping::{Decision, Mapping},
-    model::{Conversation, Directory, Names, Skipped, User, UserIndex},
+    model::{Conversation, Directory, Guest, Names, Skipped, User, UserIndex},
     names::{self, Namespace},
     source_key::{self, Part},
 };
@@ -45,6 +45,9 @@ pub struct PlannedAccount {
     pub(super) merge: Option<bool>,
     pub(crate) suspended: bool,
     pub(crate) is_bot: bool,
+    /// Set for a guest. Its step creates a suspended member, whose role is changed afterwards.
+    #[serde(skip)]
+    pub guest: Option<Guest>,
     /// The hash of its email address, unless other users of the export have it too.
     #[serde(skip)]
     pub(crate) address: Option<Part>,
@@ -265,6 +268,7 @@ fn account(user: &User, name: String, mapping: &Mapping) -> PlannedAccount {
         merge: mapping.users.get(&user.key).and_then(|entry| entry.merge),
         suspended: user.suspended,
         is_bot: user.is_bot,
+        guest: user.guest.filter(|_| !user.is_bot),
         address: source_key::hash_address(&user.email),
         decision: mapping.user_decision(&user.key),
     }

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     error::ImportError,
-    model::{Skipped, User, UserIndex},
+    model::{Guest, Skipped, User, UserIndex},
     source::Source,
 };
 
@@ -105,8 +105,8 @@ impl Users {
     fn add_listed(&mut self, record: UserRecord, path: &str) -> Result<(), ImportError> {
         let Profile { real_name, display_name, email, bot_id, .. } =
             record.profile.unwrap_or_default();
-        let inactive =
-            [record.deleted, record.is_restricted, record.is_ultra_restricted, record.is_stranger];
+        let is_inactive = [record.deleted, record.is_stranger].contains(&Some(true));
+        let is_guest = [record.is_restricted, record.is_ultra_restricted].contains(&Some(true));
         let user = User {
             name: first_of([&record.name.0, &display_name.0, &record.id.0]).to_owned(),
             display_name: first_of([&real_name.0, &record.real_name.0, &display_name.0]).to_owned(),
@@ -114,7 +114,8 @@ impl Users {
             is_bot: record.is_bot == Some(true)
                 || record.is_app_user == Some(true)
                 || record.id.0 == SLACKBOT,
-            suspended: inactive.contains(&Some(true)),
+            suspended: is_inactive || is_guest,
+            guest: is_guest.then_some(Guest::new(is_inactive)),
             key: record.id.0,
         };
         let index = self.add(user, path)?;
@@ -144,5 +145,5 @@ fn unlisted(key: String, name: &str, display_name: &str, is_bot: bool) -> User {
     let is_bot = is_bot || key == SLACKBOT;
     let name = first_of([name, if key == SLACKBOT { "slackbot" } else { &key }]).to_owned();
     let display_name = display_name.to_owned();
-    User { key, name, display_name, email: String::new(), is_bot, suspended: !is_bot }
+    User { key, name, display_name, email: String::new(), is_bot, suspended: !is_bot, guest: None }
 }

@@ -2,6 +2,7 @@
 
 use chat::notifications::KEYWORDS_PREFERENCE;
 use clap::{Args, ValueEnum};
+use jiff::Zoned;
 use serde_json::json;
 
 use crate::{
@@ -80,6 +81,9 @@ pub(super) async fn quiet(app: &App, args: QuietArgs) -> Result<(), ClientError>
             return Err(ClientError::usage_hint(format!("{hours:?} is not a time range"), hint));
         }
     };
+    if !matches!(hours, "" | "off") {
+        store_time_zone(app).await;
+    }
     if !args.day.is_empty() {
         for day in &args.day {
             app.client()?.set_preference(&format!("quiet:{day}"), hours).await?;
@@ -94,6 +98,30 @@ pub(super) async fn quiet(app: &App, args: QuietArgs) -> Result<(), ClientError>
         format!("quiet hours: {hours}")
     };
     app.output.done(&json!({"quiet": hours}), &text)
+}
+
+/// Stores this machine's time zone, in which quiet hours apply to e-mail. A failure is only a warning.
+pub(super) async fn store_time_zone(app: &App) {
+    for (key, value) in time_zone_preferences(&when::now()) {
+        if let Err(error) = app.anonymous().set_preference(&key, &value).await {
+            let warning = format!("warning: cannot store your time zone: {error}");
+            return app.output.note(&visible_line(&warning));
+        }
+    }
+}
+
+/// The offset from UTC in minutes, and its next change.
+fn time_zone_preferences(now: &Zoned) -> Vec<(String, String)> {
+    if now.time_zone().is_unknown() {
+        return Vec::new();
+    }
+    let offset = now.offset().seconds() / 60;
+    let change = now.time_zone().following(now.timestamp()).next().map(|change| {
+        let value =
+            format!("{} {}", change.timestamp().as_second(), change.offset().seconds() / 60);
+        (format!("clock-change:{offset}"), value)
+    });
+    [("utc-offset".to_owned(), offset.to_string())].into_iter().chain(change).collect()
 }
 
 pub(super) async fn pause(app: &App, until: &str) -> Result<(), ClientError> {
@@ -164,6 +192,14 @@ async fn conversation_id(app: &App, to: &Target) -> Result<String, ClientError> 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_time_zone_is_stored_with_its_next_clock_change() {
+        let berlin = jiff::tz::TimeZone::posix("CET-1CEST,M3.5.0,M10.5.0/3").unwrap();
+        let now = "2027-01-01T00:00Z".parse::<jiff::Timestamp>().unwrap().to_zoned(berlin);
+        let expected = json!([["utc-offset", "60"], ["clock-change:60", "1806195600 120"]]);
+        assert_eq!(json!(time_zone_preferences(&now)), expected);
+    }
 
     #[test]
     fn quiet_hours_are_a_range_of_two_times() {

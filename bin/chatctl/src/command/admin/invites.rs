@@ -1,15 +1,31 @@
 //! Invite links: `admin invite` and `admin invites`.
 
+use std::io::{self, Read as _};
+
 use clap::Args;
 use comfy_table::{Table, presets};
+use jiff::Timestamp;
 use serde_json::{Value, json};
 
+use super::email;
 use crate::{
-    ClientError,
+    ClientError, Invitation, InviteTerms,
     app::App,
-    args::{ChannelName, whole_seconds},
+    args::{ChannelName, when, whole_seconds},
     output::{columns, visible_line},
 };
+
+/// Maximum size of a list of addresses on stdin.
+const LIST_BYTES_MAX: usize = 64 << 10;
+
+pub(super) const HELP: &str = "\
+Example:
+  chatctl admin invite
+  chatctl admin invite --uses 20 --expires 7d --channel general
+  chatctl admin invite --email alice@example.org --email 'Bob <bob@example.org>, carol@example.org'
+  chatctl admin invite --email - < addresses.txt
+  chatctl admin invite --guest --channel launch --until '2027-03-31 18:00'
+  chatctl admin invite --revoke 4711";
 
 #[derive(Args, Debug)]
 pub(crate) struct InviteArgs {
@@ -22,8 +38,17 @@ pub(crate) struct InviteArgs {
     /// Add invited users to this channel; repeat for several channels
     #[arg(long, value_name = "NAME")]
     channel: Vec<ChannelName>,
+    /// Invite guests, who see only their own conversations and the people in them
+    #[arg(long, requires = "channel")]
+    guest: bool,
+    /// End the guests' access at this time, such as 'tomorrow 18:00' or '2027-03-01 14:30'
+    #[arg(long, value_name = "TIME", requires = "guest", value_parser = |text: &str| when::at(text, &when::now()))]
+    until: Option<Timestamp>,
+    /// Mail a single-use link to this address, or to each in a list; repeat for more, or use - for stdin
+    #[arg(long, value_name = "ADDRESS", conflicts_with = "uses")]
+    email: Vec<String>,
     /// Revoke this invite instead of creating one
-    #[arg(long, value_name = "ID", conflicts_with_all = ["uses", "expires", "channel"])]
+    #[arg(long, value_name = "ID", conflicts_with_all = ["uses", "expires", "channel", "guest", "until", "email"])]
     revoke: Option<u64>,
 }
 
@@ -34,9 +59,58 @@ pub(super) async fn invite(app: &App, args: &InviteArgs) -> Result<(), ClientErr
         let text = format!("revoked invite {id}");
         return app.output.done(&json!({"id": id.to_string(), "revoked": true}), &text);
     }
-    let channels: Vec<String> = args.channel.iter().map(|name| name.0.clone()).collect();
-    let invite = client.make_invite(args.uses, args.expires, &channels).await?;
-    app.output.item(&invite, &visible_line(invite.link.as_deref().unwrap_or_default()))?;
+    let mut terms = InviteTerms::default();
+    (terms.uses, terms.expires_in_s, terms.guest) = (args.uses, args.expires, args.guest);
+    terms.channels = args.channel.iter().map(|name| name.0.clone()).collect();
+    terms.until = args.until.map(|end| format!("{end:.3}"));
+    if args.email.is_empty() {
+        print_link(app, &client.create_invite(&terms).await?)?;
+        note_end(app, &terms);
+        return Ok(());
+    }
+    let results = client.mail_invites(&address_list(&args.email)?, &terms).await?;
+    let failed = email::print_results(app, &results)?;
+    if failed < results.len() {
+        note_end(app, &terms);
+    }
+    email::conclude(failed, results.len())
+}
+
+fn note_end(app: &App, terms: &InviteTerms) {
+    if let Some(end) = &terms.until {
+        app.output.note(&format!("guest access ends {}", app.output.time_with_offset(end)));
+    }
+}
+
+/// Joins the values of `--email` into one list, which the node splits.
+fn address_list(values: &[String]) -> Result<String, ClientError> {
+    let mut list = String::new();
+    for value in values {
+        if value == "-" {
+            let read = io::stdin().lock().take(LIST_BYTES_MAX as u64 + 1).read_to_string(&mut list);
+            let read = read.map_err(|error| {
+                ClientError::usage_hint(
+                    format!("cannot read the addresses from stdin: {error}"),
+                    "the list must be UTF-8 text",
+                )
+            })?;
+            if read > LIST_BYTES_MAX {
+                return Err(ClientError::usage_hint(
+                    "the list on stdin is longer than 64 KB",
+                    "split it",
+                ));
+            }
+        } else {
+            list.push_str(value);
+        }
+        list.push('\n');
+    }
+    // Windows programs begin a text file with a byte order mark.
+    Ok(list.replace('\u{feff}', ""))
+}
+
+fn print_link(app: &App, invite: &Invitation) -> Result<(), ClientError> {
+    app.output.item(invite, &visible_line(invite.link.as_deref().unwrap_or_default()))?;
     let people =
         if invite.uses == 1 { "one person".into() } else { format!("{} people", invite.uses) };
     app.output.note(&format!("valid for {people}, until {}", app.output.time(&invite.expires)));
@@ -48,18 +122,30 @@ pub(super) async fn list(app: &App) -> Result<(), ClientError> {
     if app.output.is_json() {
         return invites.iter().try_for_each(|invite| app.output.item(invite, ""));
     }
+    let any_has = |key| invites.iter().any(|invite| invite.more.contains_key(key));
+    let (has_guests, has_mails) = (any_has("guest"), any_has("email"));
+    let mut header = vec!["id", "used", "until", "by", "channels"];
+    header.extend(has_guests.then_some("role"));
+    header.extend(has_mails.then_some(["email", "delivery"]).into_iter().flatten());
     let mut table = Table::new();
-    table.load_style(presets::NOTHING).set_header(["id", "used", "until", "by", "channels"]);
+    table.load_style(presets::NOTHING).set_header(header);
     for invite in &invites {
-        let by = invite.more.get("by").and_then(Value::as_str).unwrap_or_default();
+        let field = |key| invite.more.get(key).and_then(Value::as_str).map(visible_line);
         let channels: Vec<_> = invite.channels.iter().map(|name| format!("#{name}")).collect();
-        table.add_row([
+        let mut row = vec![
             invite.id.to_string(),
             format!("{} of {}", invite.used, invite.uses),
             app.output.time(&invite.expires),
-            visible_line(by),
+            field("by").unwrap_or_default(),
             visible_line(&channels.join(" ")),
-        ]);
+        ];
+        row.extend(has_guests.then(|| match field("until") {
+            Some(end) => format!("guest until {}", app.output.time(&end)),
+            None if invite.more.get("guest") == Some(&Value::Bool(true)) => "guest".to_owned(),
+            None => "member".to_owned(),
+        }));
+        row.extend(field("email").into_iter().chain(field("delivery")));
+        table.add_row(row);
     }
     app.output.line(&columns(&table))
 }

@@ -1,6 +1,6 @@
 //! `admin settings`: shows or changes the team settings.
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 use serde::Serialize;
 use serde_json::json;
 
@@ -11,7 +11,7 @@ use super::{
 use crate::{
     ClientError, Registration, Settings, TeamSettings,
     app::App,
-    args::{RetentionPeriod, whole_seconds},
+    args::{RetentionPeriod, Switch, whole_seconds},
     output::{format_retention, format_seconds, visible_line},
 };
 
@@ -39,6 +39,12 @@ pub(crate) struct SettingsArgs {
     /// Include the message's text in push notifications
     #[arg(long, value_name = "SWITCH")]
     push_text: Option<Switch>,
+    /// Send e-mail; a restore turns it off, and mails wait while it is off
+    #[arg(long, value_name = "SWITCH")]
+    email: Option<Switch>,
+    /// Include the message's text in e-mail notifications
+    #[arg(long, value_name = "SWITCH")]
+    email_text: Option<Switch>,
     /// Require two-factor authentication; turning it on logs out everyone who has not set it up
     #[arg(long = "require-2fa", value_name = "SWITCH")]
     require_second_factor: Option<Switch>,
@@ -55,20 +61,6 @@ pub(crate) struct SettingsArgs {
 
 fn seconds_or_zero(text: &str) -> Result<u64, String> {
     if text == "0" { Ok(0) } else { whole_seconds(text) }
-}
-
-/// A boolean setting.
-#[derive(Clone, Copy, Debug, Serialize, ValueEnum)]
-#[serde(into = "bool")]
-enum Switch {
-    On,
-    Off,
-}
-
-impl From<Switch> for bool {
-    fn from(switch: Switch) -> Self {
-        matches!(switch, Switch::On)
-    }
 }
 
 pub(super) const HELP: &str = "\
@@ -120,6 +112,8 @@ fn text(settings: &TeamSettings) -> String {
         ("name", settings.name.as_deref().map(visible_line)),
         ("push", switch(settings.push)),
         ("push-text", switch(settings.push_text)),
+        ("email", switch(settings.email)),
+        ("email-text", switch(settings.email_text)),
         ("require-2fa", switch(settings.require_second_factor)),
         ("password-login", switch(settings.password_login)),
         ("sso-signup", switch(settings.sso_signup)),

@@ -1,9 +1,22 @@
 //! Roles and suspension: `admin role` and `admin suspend`.
 
 use clap::{Args, ValueEnum};
+use jiff::Timestamp;
 use serde_json::json;
 
-use crate::{ClientError, app::App, args::Name};
+use crate::{
+    ClientError, Person,
+    app::App,
+    args::{Name, when},
+};
+
+pub(super) const ROLE_HELP: &str = "\
+Example:
+  chatctl admin role bob admin
+  chatctl admin role gus guest --until '2027-03-31 18:00'
+  chatctl admin role gus guest --until never
+
+Admins can also use --until, for a user who is a guest already.";
 
 /// A user's role.
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -11,6 +24,7 @@ enum RoleName {
     Owner,
     Admin,
     Member,
+    Guest,
 }
 
 impl RoleName {
@@ -19,6 +33,7 @@ impl RoleName {
             Self::Owner => "owner",
             Self::Admin => "admin",
             Self::Member => "member",
+            Self::Guest => "guest",
         }
     }
 }
@@ -28,13 +43,63 @@ pub(crate) struct RoleArgs {
     user: Name,
     /// The new role
     role: RoleName,
+    /// End a guest's access at this time, such as 'tomorrow 18:00' or '2027-03-01 14:30', or never
+    #[arg(long, value_name = "TIME", value_parser = guest_end)]
+    until: Option<GuestEnd>,
+}
+
+/// The end of a guest's access; `None` means never.
+#[derive(Clone, Copy, Debug)]
+struct GuestEnd(Option<Timestamp>);
+
+fn guest_end(text: &str) -> Result<GuestEnd, String> {
+    (text != "never").then(|| when::at(text, &when::now())).transpose().map(GuestEnd)
+}
+
+/// Checks the end before anything is sent, because a node changes the role before it checks the end.
+fn check_end(end: Timestamp) -> Result<String, ClientError> {
+    let ahead_us = u64::try_from(end.as_microsecond() - Timestamp::now().as_microsecond());
+    if !ahead_us.is_ok_and(|it| (1..=chat::scheduled::AHEAD_US_MAX).contains(&it)) {
+        return Err(ClientError::usage("--until must be in the future, and at most a year ahead"));
+    }
+    Ok(format!("{end:.3}"))
 }
 
 pub(super) async fn role(app: &App, args: RoleArgs) -> Result<(), ClientError> {
-    let RoleArgs { user: Name(user), role } = args;
+    let RoleArgs { user: Name(user), role, until } = args;
+    match (role, until) {
+        (RoleName::Guest, Some(until)) => return set_guest_end(app, &user, until).await,
+        (_, Some(_)) => return Err(ClientError::usage("--until is only for the role guest")),
+        (_, None) => {}
+    }
     let role = role.as_str();
     let changed = app.client()?.change_user(&user, json!({"role": role})).await?;
     app.output.done(&changed, &format!("{user} now has the role {role}"))
+}
+
+/// Makes the user a guest with this end. The role is sent only if it changes, because that needs an owner.
+async fn set_guest_end(app: &App, user: &str, GuestEnd(end): GuestEnd) -> Result<(), ClientError> {
+    let until = end.map(check_end).transpose()?;
+    let until = until.as_deref().unwrap_or("never");
+    let client = app.client()?;
+    let before = client.people(Some(user), None, 1).await?.items.pop();
+    let mut change = json!({"until": until});
+    if !before.as_ref().is_some_and(Person::is_guest) {
+        change["role"] = "guest".into();
+    }
+    let mut changed = json!(client.change_user(user, change).await?);
+    let end = if until == "never" {
+        "without an end date".to_owned()
+    } else {
+        changed["until"] = until.into();
+        format!("until {}", app.output.time_with_offset(until))
+    };
+    app.output.done(&changed, &format!("{user} is a guest {end}"))?;
+    if before.is_some_and(|it| it.is_suspended()) {
+        app.output
+            .note(&format!("{user} is still suspended: run `chatctl admin suspend {user} --undo`"));
+    }
+    Ok(())
 }
 
 #[derive(Args, Debug)]

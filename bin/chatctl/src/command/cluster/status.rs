@@ -34,7 +34,15 @@ pub(super) async fn status(app: &App, args: StatusArgs) -> Result<(), ClientErro
     let client = app.client()?;
     if !watch {
         let state = health::fetch(client).await?;
-        app.output.item(&state.status, &text(&state.status))?;
+        // A guest's status has zeros in place of the terms and log positions.
+        let is_reduced = state.status.leader.is_some()
+            && state.status.nodes.iter().all(|node| node.applied.unwrap_or(0) == 0);
+        let text = if is_reduced && client.me().await.is_ok_and(|me| me.role == "guest") {
+            "chat is up; guests cannot see the cluster's details".to_owned()
+        } else {
+            text(&state.status)
+        };
+        app.output.item(&state.status, &text)?;
         return state.check_available();
     }
     let mut ticks = tokio::time::interval(WATCH_INTERVAL);

@@ -1,9 +1,9 @@
-//! Checks that each node can begin a sign-in at the single sign-on provider.
+//! Checks that each node can begin a sign-in at the single sign-on provider, and that the recheck works.
 
 use futures_util::future::join_all;
 
 use super::{CheckResult, Verdict};
-use crate::{Client, ClientError, Endpoint};
+use crate::{Client, ClientError, Endpoint, RecheckStatus, output::format_seconds};
 
 pub(super) async fn check(client: &Client, endpoints: Vec<&Endpoint>) -> Vec<CheckResult> {
     let checks = endpoints.into_iter().map(async |endpoint| {
@@ -23,4 +23,56 @@ pub(super) async fn check(client: &Client, endpoints: Vec<&Endpoint>) -> Vec<Che
         }
     });
     join_all(checks).await.into_iter().flatten().collect()
+}
+
+/// Reports nothing unless a node has `sso.recheck`.
+pub(super) async fn check_offboarding(nodes: &[(&str, Client)]) -> Vec<CheckResult> {
+    let requests = nodes
+        .iter()
+        .map(async |(subject, client)| Some((*subject, client.recheck_status().await.ok()?)));
+    recheck_lines(&Vec::from_iter(join_all(requests).await.into_iter().flatten()))
+}
+
+fn recheck_lines(nodes: &[(&str, RecheckStatus)]) -> Vec<CheckResult> {
+    let Some((period, status)) = nodes.iter().find_map(|(_, it)| Some((it.recheck?, it))) else {
+        return Vec::new();
+    };
+    let errors = nodes.iter().filter_map(|(subject, it)| {
+        let line = CheckResult::new("recheck", subject, Verdict::Warn, it.error.clone()?);
+        Some(line.fix("nobody loses access while the check fails; check the provider and [sso]"))
+    });
+    let RecheckStatus { checked, unchecked, refused, .. } = status;
+    let detail = format!(
+        "linked accounts: {checked} checked every {}, {refused} refused, {unchecked} without a refresh token",
+        format_seconds(period)
+    );
+    let counts = if *unchecked == 0 {
+        CheckResult::new("recheck", "cluster", Verdict::Pass, detail)
+    } else {
+        CheckResult::new("recheck", "cluster", Verdict::Warn, detail).fix(
+            "those are checked from their next sign-in at the provider, which must allow offline_access",
+        )
+    };
+    errors.chain([counts]).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    #[test]
+    fn unchecked_accounts_and_errors_are_warnings_only_with_recheck() {
+        let verdicts = |status: Value| {
+            let lines = recheck_lines(&[("node 1", serde_json::from_value(status).unwrap())]);
+            Vec::from_iter(lines.iter().map(|line| line.verdict))
+        };
+        assert_eq!(verdicts(json!({"unchecked": 2})), []);
+        assert_eq!(verdicts(json!({"recheck": 900, "checked": 2})), [Verdict::Pass]);
+        assert_eq!(
+            verdicts(json!({"recheck": 900, "unchecked": 2, "error": "down"})),
+            [Verdict::Warn; 2]
+        );
+    }
 }

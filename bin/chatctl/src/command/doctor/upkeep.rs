@@ -20,7 +20,7 @@ pub(super) fn check(status: &ClusterStatus) -> Vec<CheckResult> {
         let line = warn("expiry", format!("retention is overdue by {hours} h"));
         lines.push(line.fix("unless it was just shortened, check the clocks and the leader's log"));
     }
-    for section in ["sso", "outbound", "push"] {
+    for section in ["sso", "outbound", "push", "email"] {
         let mut groups = BTreeMap::<&str, Vec<u64>>::new();
         for node in &status.nodes {
             if let Some(checksum) = node.more.get("config").and_then(|all| all[section].as_str()) {

@@ -57,6 +57,30 @@ async fn collect_with(
     (views.into_iter().map(view).collect(), warning)
 }
 
+/// Returns each view's subject, with a client that is connected to that node.
+pub(super) async fn connect<'a>(client: &Client, views: &'a [NodeView]) -> Vec<(&'a str, Client)> {
+    let connections = views.iter().map(async |view| {
+        let id = responder(&view.status)?;
+        let own = view.status.nodes.iter().find(|node| node.id == id);
+        let own = own.and_then(|node| node.client.as_deref()?.parse::<Endpoint>().ok());
+        // Its own URL may be unreachable from here, if it has responded through a proxy.
+        for endpoint in own.iter().chain([client.preferred()]) {
+            for _ in 0..REQUESTS_PER_NODE_MAX {
+                let connected = client.reconnect(endpoint).ok()?;
+                match connected.cluster().await {
+                    Ok(status) if responder(&status) == Some(id) => {
+                        return Some((&*view.subject, connected));
+                    }
+                    Ok(_another_node) => {}
+                    Err(_unreachable) => break,
+                }
+            }
+        }
+        None
+    });
+    join_all(connections).await.into_iter().flatten().collect()
+}
+
 /// The node that sent a status. Nodes before 0.3.0 do not report it.
 fn responder(status: &ClusterStatus) -> Option<u64> {
     status.more.get("node")?.as_u64()

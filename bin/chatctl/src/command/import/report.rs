@@ -7,8 +7,9 @@ use chat::{
 use importer::plan::{Counts, LeftOut, Plan, Roster};
 
 use super::{
-    ArchiveArgs,
+    ArchiveArgs, guests,
     survey::{ExpectedNames, REPLACED_MESSAGES_MAX, Survey},
+    transfer::Outcome,
 };
 use crate::output::{format_size, visible_line};
 
@@ -337,6 +338,7 @@ pub(super) fn preview(plan: &Plan, survey: &Survey, args: &ArchiveArgs) -> Strin
         )
     });
     report.section("Files", space.into_iter().chain(left_behind(plan, args.download_files)));
+    report.lines.extend(guests::warning(plan, survey));
     report.text()
 }
 
@@ -349,9 +351,17 @@ pub(super) fn retention_warning(expiring_messages: u64) -> Option<String> {
     })
 }
 
-pub(super) fn finished(counts: &Counts) -> String {
+/// `guest_steps` are the steps that let the team have guests.
+pub(super) fn finished(outcome: &Outcome, guest_steps: &[&str]) -> String {
     let mut report = Report::default();
-    report.counts("Imported", counts, None);
+    report.counts("Imported", &outcome.counts, None);
+    if !outcome.suspended_guests.is_empty() {
+        report.whole_section("Guests who are still suspended", outcome.suspended_guests.clone());
+        let first: String = guest_steps.iter().flat_map(|step| [step, ", then "]).collect();
+        report.lines.push(format!(
+            "To admit one, {first}run `chatctl admin role NAME guest` and `chatctl admin suspend NAME --undo`."
+        ));
+    }
     report.lines.push(
         "Next, `chatctl admin claim-links` creates a sign-in link for each person.".to_owned(),
     );

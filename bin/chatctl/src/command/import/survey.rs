@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use chat::{
     import::{ConversationKind, free_name},
-    limits::{FILES_MAX, SECOND_US},
+    limits::{FILES_MAX, PEOPLE_LEVEL, SECOND_US, SOURCES_LEVEL},
 };
 use importer::plan::{Plan, PlannedConversation};
 use serde_json::Value;
 
 use super::archive_error;
 use crate::{
-    Channel, Client, ClientError, FileQuota, PAGE_ITEMS_MAX, Usage, app::all_pages,
+    Channel, Client, ClientError, FileQuota, PAGE_ITEMS_MAX, TeamSettings, Usage, app::all_pages,
     output::format_size,
 };
 
@@ -25,6 +25,9 @@ pub(super) struct Survey {
     pub(super) owner: String,
     /// Whether the cluster has the feature level for source ids.
     pub(super) has_sources: bool,
+    /// Whether it has the feature level for guests.
+    pub(super) has_guest_role: bool,
+    pub(super) settings: TeamSettings,
     pub(super) quota: FileQuota,
     /// The channels that an imported one replaces, by name.
     pub(super) replaced: BTreeMap<String, Replaced>,
@@ -32,7 +35,6 @@ pub(super) struct Survey {
     /// The channels that the owner can see.
     channels: BTreeSet<String>,
     usage: Vec<Usage>,
-    retention_s: Option<u64>,
 }
 
 /// An existing channel that an imported one replaces.
@@ -55,7 +57,7 @@ impl Survey {
         client: &Client,
         plan: &Plan,
         owner: &str,
-        has_sources: bool,
+        level: Option<u16>,
     ) -> Result<Self, ClientError> {
         let limit = Some(PAGE_ITEMS_MAX);
         let users = all_pages(async |after| client.users(None, after, limit).await).await?;
@@ -71,13 +73,14 @@ impl Survey {
             .collect();
         Ok(Self {
             owner: owner.to_owned(),
-            has_sources,
+            has_sources: level >= Some(SOURCES_LEVEL),
+            has_guest_role: level >= Some(PEOPLE_LEVEL),
             quota: client.file_quota().await?,
             replaced,
             usernames: users.into_iter().map(|user| user.name).collect(),
             channels: channels.into_iter().map(|channel| channel.name).collect(),
             usage: client.usage().await?,
-            retention_s: client.team_settings().await?.retention,
+            settings: client.team_settings().await?,
         })
     }
 
@@ -165,14 +168,16 @@ impl Survey {
         plan: &mut Plan,
         now_us: u64,
     ) -> Result<u64, ClientError> {
-        if self.retention_s.is_none() && self.replaced.values().all(|it| it.retention_s.is_none()) {
+        if self.settings.retention.is_none()
+            && self.replaced.values().all(|it| it.retention_s.is_none())
+        {
             return Ok(0);
         }
         let cutoff_us = |conversation: &PlannedConversation| {
             // Only an empty channel is reused, and so keeps its own setting.
             let reused = self.replaced.get(&conversation.name);
             let reused = reused.filter(|it| it.messages == 0 && self.replaces(conversation));
-            let retention_s = reused.map_or(self.retention_s, |channel| channel.retention_s);
+            let retention_s = reused.map_or(self.settings.retention, |channel| channel.retention_s);
             retention_s
                 .map_or(0, |seconds| now_us.saturating_sub(seconds.saturating_mul(SECOND_US)))
         };

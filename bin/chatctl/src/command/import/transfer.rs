@@ -12,13 +12,15 @@ use chat::{
 use importer::{
     archive::Archive,
     error::ImportError,
+    model::Guest,
     plan::{Assigned, Counts, PendingStep, Plan},
 };
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use jiff::Timestamp;
+use serde::Serialize;
 use tokio::sync::mpsc;
 
-use super::{blocking, download::Downloader, survey::Survey, uploads::Uploader};
+use super::{blocking, download::Downloader, guests, survey::Survey, uploads::Uploader};
 use crate::{Client, ClientError, IMPORT_STEPS_MAX, ImportState, app::App, output::visible_line};
 
 /// A batch ends when it has this many files.
@@ -44,8 +46,18 @@ pub(super) struct Job {
     pub(super) skip_failed_files: bool,
 }
 
-/// Runs the import to its end, and returns the counts.
-pub(super) async fn run(app: &App, job: Job, state: &ImportState) -> Result<Counts, ClientError> {
+/// The result of a finished import.
+#[derive(Serialize)]
+pub(super) struct Outcome {
+    #[serde(flatten)]
+    pub(super) counts: Counts,
+    /// The guests who were active at the source, and cannot claim their accounts yet.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) suspended_guests: Vec<String>,
+}
+
+/// Runs the import to its end.
+pub(super) async fn run(app: &App, job: Job, state: &ImportState) -> Result<Outcome, ClientError> {
     let Job { mut archive, path, mut plan, survey, downloader, skip_failed_files } = job;
     let client = app.client()?;
     let progress = progress(app, plan.summary().steps, state.next_step);
@@ -56,7 +68,7 @@ pub(super) async fn run(app: &App, job: Job, state: &ImportState) -> Result<Coun
         has_sources: survey.has_sources,
         progress: &progress,
     };
-    let assigned = create(&mut sender, &plan, &survey, state).await?;
+    let (assigned, new_guests) = create(&mut sender, &plan, &survey, state).await?;
     if state.next_step == 0 {
         progress.suspend(|| note_unexpected_names(app, &plan, &survey, &assigned));
     }
@@ -86,17 +98,19 @@ pub(super) async fn run(app: &App, job: Job, state: &ImportState) -> Result<Coun
         counts.skipped.add("channel_deleted", last.skipped_messages);
         counts.skipped.add("over_limit", last.skipped_other);
     }
+    let suspended_guests = guests::still_suspended(client, &new_guests).await?;
     sender.send(&[(Step::Finish, Origin::default())]).await?;
-    Ok(counts)
+    Ok(Outcome { counts, suspended_guests })
 }
 
-/// Creates the accounts and conversations that do not exist yet, and returns the ids and names of all.
+/// Creates the accounts and conversations that do not exist yet, and returns the ids and names of all, and the
+/// new guests.
 async fn create(
     sender: &mut Sender<'_>,
     plan: &Plan,
     survey: &Survey,
     state: &ImportState,
-) -> Result<Assigned, ClientError> {
+) -> Result<(Assigned, Vec<(String, Guest)>), ClientError> {
     let client = sender.client;
     let invalid = |detail: &str| ClientError::Protocol {
         endpoint: client.preferred().to_string(),
@@ -107,6 +121,11 @@ async fn create(
     let accounts = retry(async || client.imported_accounts().await).await?;
     if accounts.len() != steps.len() {
         return Err(invalid("the import has other accounts than the archive"));
+    }
+    let new_guests = guests::imported(plan, &survey.owner, state.id, &accounts);
+    // A run that resumes later must not undo what an admin has changed since.
+    if survey.has_guest_role && sender.next == accounts.len() as u64 {
+        guests::admit(client, &new_guests).await?;
     }
     let steps = plan.conversation_steps(state.id, &accounts, |it| survey.replaces(it));
     sender.send_phase(accounts.len() as u64, &steps).await?;
@@ -122,7 +141,7 @@ async fn create(
     } else {
         Vec::new()
     };
-    Ok(Assigned { accounts, conversations, began_us, import: state.id, earlier })
+    Ok((Assigned { accounts, conversations, began_us, import: state.id, earlier }, new_guests))
 }
 
 /// Reports the names that differ from those in the confirmation, such as one that a private channel has.

@@ -1,0 +1,217 @@
+//! E-mail: the account's address, mailed links, and the state of the relay.
+
+use reqwest::Method;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::{
+    Client, ClientError, FailureBody, InviteTerms, Page,
+    client::call::{Body, Call, IdempotencyKey},
+    second_factor::credentials,
+};
+
+/// Maximum number of recipients in one request.
+pub const MAIL_RECIPIENTS_MAX: usize = 200;
+
+/// The current user's e-mail settings.
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct AccountEmail {
+    /// Whether the responding node has a relay.
+    pub available: bool,
+    /// The confirmed address.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub email: Option<String>,
+    /// An address whose confirmation link is unused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unconfirmed: Option<String>,
+    /// Whether unread mentions and direct messages are announced by mail.
+    pub notifications: bool,
+}
+
+/// The result of mailing a link to one address. Without an `error`, the mail is queued.
+#[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct MailedLink {
+    /// The address.
+    pub email: String,
+    /// For an invite: its id, in decimal.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub invite: Option<String>,
+    /// For a claim link: the username.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user: Option<String>,
+    /// The reason why no mail is sent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<FailureBody>,
+}
+
+/// The mail queue, as one node sees it.
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct EmailStatus {
+    /// Whether the node has a relay.
+    pub configured: bool,
+    /// The sender's address.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub from: Option<String>,
+    /// Whether sending is turned off, as it is after a restore.
+    pub paused: bool,
+    /// The number of queued mails.
+    pub waiting: u64,
+    /// The time at which the oldest of them was queued, in RFC 3339.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub oldest_waiting: Option<String>,
+    /// The number of mails that the relay has refused permanently.
+    pub refused: u64,
+    /// The node's last failure. Only the leader sends, so only the leader has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+}
+
+impl Client {
+    /// Returns the current user's address and notification setting.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn email(&self) -> Result<AccountEmail, ClientError> {
+        self.get(vec!["me", "email"], Vec::new()).await
+    }
+
+    /// Mails a confirmation link to a new address. `password` may be `None` while
+    /// [`AccountSecurity::confirmed`](crate::AccountSecurity::confirmed) is true.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn set_email(
+        &self,
+        address: &str,
+        password: Option<&str>,
+    ) -> Result<(), ClientError> {
+        let mut body = credentials(password, None);
+        body["email"] = address.into();
+        self.write(Method::PUT, vec!["me", "email"], Some(body), IdempotencyKey::Fresh)
+            .await
+            .map(drop)
+    }
+
+    /// Confirms an address with the link that was mailed to it, or with that link's token.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn confirm_email(&self, link: &str) -> Result<(), ClientError> {
+        let body = Some(json!({"token": link}));
+        self.write(Method::POST, vec!["me", "email", "confirm"], body, IdempotencyKey::Fresh)
+            .await
+            .map(drop)
+    }
+
+    /// Removes the current user's address. `password` is as for [`set_email`](Self::set_email).
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn remove_email(&self, password: Option<&str>) -> Result<(), ClientError> {
+        let body = Some(credentials(password, None));
+        self.write(Method::DELETE, vec!["me", "email"], body, IdempotencyKey::Fresh).await.map(drop)
+    }
+
+    /// Turns the current user's e-mail notifications on or off.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn set_email_notifications(&self, is_on: bool) -> Result<(), ClientError> {
+        let body = Some(json!({"notifications": is_on}));
+        self.write(Method::PATCH, vec!["me", "email"], body, IdempotencyKey::Fresh).await.map(drop)
+    }
+
+    /// Requests a password reset link by mail, without a session. The result does not reveal whether an account has
+    /// this address.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn request_reset(&self, address: &str) -> Result<(), ClientError> {
+        let call = Call {
+            method: Method::POST,
+            path: vec!["reset", "request"],
+            query: Vec::new(),
+            body: Some(Body::Json(json!({"email": address}))),
+            key: IdempotencyKey::Fresh,
+            anonymous: true,
+        };
+        self.call(&call).await.map(drop)
+    }
+
+    /// Mails a single-use invite to each address in `list`, which the node splits at commas, semicolons and white
+    /// space. It may have up to [`MAIL_RECIPIENTS_MAX`] addresses, also in the form `Name <address>`.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn mail_invites(
+        &self,
+        list: &str,
+        terms: &InviteTerms,
+    ) -> Result<Vec<MailedLink>, ClientError> {
+        let mut body = json!(terms);
+        body["to"] = list.into();
+        let path = vec!["admin", "invites", "email"];
+        let page: Page<MailedLink> =
+            self.write(Method::POST, path, Some(body), IdempotencyKey::Fresh).await?.json()?;
+        Ok(page.items)
+    }
+
+    /// Mails a claim link for each of up to [`MAIL_RECIPIENTS_MAX`] pairs of a username and an address.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn mail_claim_links(
+        &self,
+        recipients: &[(&str, &str)],
+    ) -> Result<Vec<MailedLink>, ClientError> {
+        let recipients =
+            recipients.iter().map(|(user, email)| json!({"user": user, "email": email}));
+        let body = Some(json!({"recipients": Vec::from_iter(recipients)}));
+        let path = vec!["admin", "claim-links", "email"];
+        let page: Page<MailedLink> =
+            self.write(Method::POST, path, body, IdempotencyKey::Fresh).await?.json()?;
+        Ok(page.items)
+    }
+
+    /// Returns a user's confirmed address, for owners and admins.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn email_of(&self, user: &str) -> Result<Option<String>, ClientError> {
+        let response: AccountEmail =
+            self.get(vec!["admin", "users", user, "email"], Vec::new()).await?;
+        Ok(response.email)
+    }
+
+    /// Returns the state of the mail queue, for owners and admins. An older node responds with status 404.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn email_status(&self) -> Result<EmailStatus, ClientError> {
+        self.get(vec!["admin", "email"], Vec::new()).await
+    }
+
+    /// Makes the [preferred](Self::preferred) node send a test mail, or without an address only connect to its relay
+    /// and log in. The request is never retried.
+    ///
+    /// # Errors
+    /// `email_failed`, with the cause. See also [`ClientError`].
+    pub async fn test_email(&self, address: Option<&str>) -> Result<(), ClientError> {
+        let call = Call {
+            method: Method::POST,
+            path: vec!["admin", "email", "test"],
+            query: Vec::new(),
+            body: Some(Body::Json(
+                address.map_or_else(|| json!({}), |address| json!({"email": address})),
+            )),
+            key: IdempotencyKey::Fresh,
+            anonymous: false,
+        };
+        self.call_once(&call).await.map(drop)
+    }
+}
