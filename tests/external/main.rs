@@ -5,6 +5,7 @@
 //! - `bolt`: an app of Slack's Bolt library answers a slash command, and the manual's snippet verifies it
 //! - `bots`: the API guide's example bots reply exactly once through a failover and a restart
 //! - `containers`: the image runs under runc, and the generated manifests are valid
+//! - `email`: links and notifications reach Mailpit, through outages of the relay, a failover and a restore
 //! - `export`: `slack-export-viewer` renders an export, and a new cluster imports it without loss
 //! - `firefox`: the web client works in Firefox, and receives push notifications there
 //! - `monitoring`: Prometheus scrapes the nodes as the manual says, and its alerts fire
@@ -25,6 +26,7 @@ mod api_guide;
 mod bolt;
 mod bots;
 mod containers;
+mod email;
 mod export;
 mod firefox;
 mod monitoring;
