@@ -27,6 +27,14 @@ pub(crate) fn notice(contents: &Contents) -> String {
     if contents.seal_keys.len() > 1 {
         text.push_str("Some secrets need another seal key. Give them up with `chatctl cluster drop-secrets`.\n\n");
     }
+    if !contents.seal_keys.is_empty() {
+        text.push_str(
+            "If the team uses e-mail, sending is paused, so that a rehearsal mails nobody, and links that were mailed \
+             no longer work. Resume with `chatctl admin settings --email on`.\n\n\
+             Refresh tokens are not restored. With `sso.recheck`, each person is checked again from their next \
+             sign-in at the provider.\n\n",
+        );
+    }
     text + &format_notice(&contents.hooks, contents.outgoing_webhooks)
 }
 
