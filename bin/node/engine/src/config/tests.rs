@@ -436,9 +436,12 @@ fn the_example_shows_the_sso_defaults() {
         .filter(|line| line.contains(" = "))
         .collect();
     let sso = |keys: &[&str]| parse(&format!("{MINIMAL}[sso]\n{}", keys.join("\n"))).unwrap().sso;
-    assert_eq!(keys.len(), 9);
+    assert_eq!(keys.len(), 12);
     assert_eq!(sso(&keys[..7]), sso(&keys[..3]));
-    assert_ne!(sso(&keys), sso(&keys[..7]), "the last two are unset by default");
+    for key in &keys[7..] {
+        let is_default = sso(&[&keys[..3], &[*key]].concat()) == sso(&keys[..3]);
+        assert_eq!(is_default, key.starts_with("prompt_consent"), "{key}");
+    }
 }
 
 #[test]
