@@ -5,6 +5,8 @@
 //!
 //! Invariant: a target depends only on its input, never panics, and never allocates above its limit.
 
+#[cfg(feature = "node-parsers")]
+mod address_list;
 mod archive_files;
 mod checkpoint;
 #[cfg(feature = "node-parsers")]
@@ -92,6 +94,8 @@ pub const TARGETS: &[Target] = &[
     sso::TICKET,
     #[cfg(feature = "node-parsers")]
     one_time_code::TARGET,
+    #[cfg(feature = "node-parsers")]
+    address_list::TARGET,
     #[cfg(feature = "node-parsers")]
     push::SUBSCRIPTION,
     #[cfg(feature = "node-parsers")]

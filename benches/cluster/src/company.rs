@@ -42,7 +42,7 @@ use tokio::time::{Instant, interval, sleep, sleep_until};
 
 use crate::kit::{
     build::Build,
-    endpoint::Endpoint,
+    endpoint::{Endpoint, number_in},
     process::{allow_files, cpu_time},
 };
 
@@ -121,6 +121,9 @@ pub(crate) struct Args {
     /// Turn push on, and give everybody 20 keywords and 10 scheduled messages.
     #[arg(long)]
     keywords: bool,
+    /// Make a tenth of the accounts guests. They stay in their channels.
+    #[arg(long)]
+    guests: bool,
 }
 
 /// One thread generates the load, so that the nodes have the rest of the machine.
@@ -170,7 +173,7 @@ pub(crate) async fn run(build: &Build, args: &Args) -> Result<()> {
 impl Office {
     async fn open(build: &Build, args: &Args) -> Result<Self> {
         let (accounts, divisor) = if is_full_run() { (FULL_SIZE, 1) } else { (20, 100) };
-        let staff = Staff::new(args.accounts.unwrap_or(accounts).max(NODES));
+        let mut staff = Staff::new(args.accounts.unwrap_or(accounts).max(NODES));
         let scaled = |seconds| Duration::from_secs(seconds) / divisor;
         let plan = Plan { phase: scaled(30), typing: scaled(4), reading: scaled(10) };
         let files = usize::try_from(allow_files((2 * staff.accounts + SPARE_FILES) as u64)?)?;
@@ -191,9 +194,21 @@ impl Office {
                 .await?
                 .error_for_status()?;
         }
+        if args.guests {
+            let sessions = cluster.http().get(format!("{}/v1/me/sessions", cluster.url(1)));
+            let sessions = sessions.bearer_auth(owner.token().context("the owner is signed in")?);
+            // An account has the id of its first session.
+            let id = number_in(&sessions.send().await?.text().await?, r#""id":""#);
+            staff.guests_by = Some(id.context("the owner has a session")? as u64);
+        }
         let actions = if args.keywords { staff::keywords_and_schedules } else { |_, _| Vec::new() };
         staff.install(&mut cluster, actions).await?;
         let level = cluster.converged(&owner).await.level;
+        if args.guests {
+            let me = cluster.http().get(format!("{}/v1/me", cluster.url(1)));
+            let me = me.bearer_auth(staff::token(9)).send().await?.text().await?;
+            ensure!(me.contains(r#""role":"guest""#), "the account is not a guest: {me}");
+        }
 
         let company = Arc::new(Company {
             plan,

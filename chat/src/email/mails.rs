@@ -403,3 +403,14 @@ impl State {
         });
     }
 }
+
+#[cfg(test)]
+impl State {
+    /// Copies the oldest mail until there are `count`, which is quicker than queuing them.
+    pub(crate) fn fill_mails(&mut self, count: usize) {
+        let (id, mail) = self.email.mails.iter().next().map(|(id, it)| (*id, it.clone())).unwrap();
+        for number in (id.0 + 1_000_000..).take(count - self.email.mails.len()) {
+            self.email.mails.insert(MailId(number), mail.clone());
+        }
+    }
+}

@@ -116,7 +116,8 @@ impl State {
         account: AccountId,
         id: FileId,
     ) -> Result<Image, Rejection> {
-        if self.images.contains(id) {
+        // The image may be the picture of somebody who is hidden from a guest.
+        if self.images.contains(id) && !self.is_guest(account) {
             return Err(Rejection::FileSent);
         }
         let file = self.files.get(id).filter(|file| file.by == account);

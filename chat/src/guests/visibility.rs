@@ -34,6 +34,13 @@ impl State {
             || self.account_known(reader).conversations.keys().any(|id| self.is_member(account, *id))
     }
 
+    /// The number of members in the account's largest channel. A guest knows that the team is at least this large.
+    #[must_use]
+    pub fn largest_channel_of(&self, account: AccountId) -> usize {
+        let conversations = self.account_known(account).conversations.keys();
+        conversations.map(|id| self.member_count(*id)).max().unwrap_or(0)
+    }
+
     /// Looks up a username as `reader`. The account may be deleted.
     pub(crate) fn known_user(&self, reader: AccountId, name: &str) -> Result<AccountId, Rejection> {
         self.accounts.id_of(name).filter(|id| self.knows(reader, *id)).ok_or(Rejection::NoSuchUser)

@@ -27,6 +27,8 @@ pub struct Details {
     pub repliers: Vec<String>,
     /// The log time of the thread's last reply.
     pub last_reply_us: Option<u64>,
+    /// The `seq` of that reply.
+    pub last_reply_seq: Option<u64>,
     /// For a reply, the username of its root's author, unless that account is deleted.
     pub thread_author: Option<String>,
     /// For a thread's first reply, the usernames that its root mentions. That reply makes them follow the thread.
@@ -100,6 +102,7 @@ impl State {
             replies: summary.replies,
             repliers: summary.repliers().filter_map(|it| self.name_by_ordinal(it)).collect(),
             last_reply_us: post(summary.last()).map(|last| last.time_us),
+            last_reply_seq: summary.last(),
             thread,
             thread_author: post(thread).and_then(|root| self.name_by_ordinal(root.author)),
             thread_mentions: by_name.filter_map(|it| self.name_by_ordinal(it)).collect(),

@@ -8,8 +8,8 @@ use std::{
 
 use anyhow::Result;
 use chat::{
-    AccountId, Action, Body, Command, Register, RequestId, SessionId, Target, TeamAction,
-    limits::DAY_US, notifications::KEYWORDS_MAX, scheduled::ScheduleAction,
+    AccountId, Action, Body, Command, Register, Registration, RequestId, Role, SessionId, Target,
+    TeamAction, limits::DAY_US, notifications::KEYWORDS_MAX, scheduled::ScheduleAction,
 };
 use harness::cluster::Cluster;
 use sha2::{Digest as _, Sha256};
@@ -35,6 +35,8 @@ pub(super) struct Staff {
     pub(super) accounts: usize,
     /// The members of each channel.
     pub(super) channels: Vec<Vec<usize>>,
+    /// The id of an owner, if that owner makes a tenth of the accounts guests.
+    pub(super) guests_by: Option<u64>,
 }
 
 impl Staff {
@@ -47,7 +49,7 @@ impl Staff {
                 channels.push(turns.by_ref().take(members.min(accounts)).collect());
             }
         }
-        Self { accounts, channels }
+        Self { accounts, channels, guests_by: None }
     }
 
     /// Returns the channels of each account, with [`EVERYBODY`] first.
@@ -124,6 +126,14 @@ impl Staff {
             commands.extend(members[1..].iter().map(|member| act(member, join.clone())));
             let authors = members.iter().cycle().take(HISTORY);
             commands.extend(authors.map(|author| act(author, send.clone())));
+        }
+        if let Some(owner) = self.guests_by {
+            let close = Action::SetRegistration { registration: Registration::Invite };
+            let demote = |account| {
+                Action::Team(TeamAction::SetRole { user: username(account), role: Role::Guest })
+            };
+            let actions = [close].into_iter().chain((9..self.accounts).step_by(10).map(demote));
+            commands.extend(actions.map(|action| act_as(owner, action)));
         }
         commands
     }

@@ -1,5 +1,6 @@
 //! Tests of the schedule against a real chat state. The simulator runs it through failures of leaders.
 
+mod mail;
 mod team;
 
 use chat::{

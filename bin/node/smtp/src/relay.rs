@@ -182,8 +182,8 @@ impl Relay {
         error: &dyn fmt::Display,
         fix: &'static str,
     ) -> Failure {
-        // A response often repeats the recipient.
-        let error = error.to_string();
+        // `lettre` prefixes this at each level. A response often repeats the recipient.
+        let error = error.to_string().replace("Connection error: ", "");
         let words: Vec<_> = error
             .split_whitespace()
             .map(|word| if word.contains('@') { "[address]" } else { word })

@@ -12,6 +12,7 @@ use super::invites::guest_terms;
 use crate::schema;
 use crate::{
     error::{ApiError, ErrorObject},
+    json::Object,
     request::{Body, Key, Params, Segment},
     wire::{EmptyQuery, Page},
 };
@@ -67,6 +68,7 @@ async fn mail_claim_links(
     key: Key,
     Body(MailClaimLinks { recipients }): Body<MailClaimLinks>,
 ) -> Result<Json<Page<Mailed>>, ApiError> {
+    let recipients: Vec<_> = recipients.into_iter().map(|Object(it)| it).collect();
     let pairs: Vec<_> = recipients.iter().map(|it| (it.user.as_str(), it.email.as_str())).collect();
     let results = call.mail_claim_links(caller, key.id, &pairs).await?;
     let items = recipients.into_iter().zip(results).map(|(Claimant { user, email }, result)| {
@@ -163,8 +165,8 @@ pub(crate) struct MailInvites {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct MailClaimLinks {
-    #[cfg_attr(test, schema(min_items = 1, max_items = 200))]
-    recipients: Vec<Claimant>,
+    #[cfg_attr(test, schema(value_type = Vec<Claimant>, min_items = 1, max_items = 200))]
+    recipients: Vec<Object<Claimant>>,
 }
 
 /// An imported account, and the address of its owner.

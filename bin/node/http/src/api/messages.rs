@@ -319,6 +319,9 @@ pub(crate) struct VisibleMessage {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Time>))]
     last_reply: Option<String>,
+    /// The `seq` of the last reply; absent without replies.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_reply_seq: Option<u64>,
     /// The `seq` of the thread's first message; absent if the message is not in a thread.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Seq>))]
@@ -397,6 +400,9 @@ pub(crate) struct Tombstone {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Time>))]
     last_reply: Option<String>,
+    /// The `seq` of the last reply; absent without replies.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_reply_seq: Option<u64>,
     /// The `seq` of the thread's first message; absent if the message is not in a thread.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Seq>))]
@@ -487,6 +493,7 @@ impl From<MessageView> for Message {
                 replies: details.replies,
                 repliers: details.repliers,
                 last_reply: details.last_reply_us.map(rfc3339),
+                last_reply_seq: details.last_reply_seq,
                 thread: details.thread,
                 thread_only: details.thread_only,
                 request_id: None,
@@ -518,6 +525,7 @@ impl From<MessageView> for Message {
                 replies: details.replies,
                 repliers: details.repliers,
                 last_reply: details.last_reply_us.map(rfc3339),
+                last_reply_seq: details.last_reply_seq,
                 thread: details.thread,
                 thread_only: details.thread_only,
                 thread_author: details.thread_author,

@@ -10,7 +10,9 @@ use super::{
 };
 
 /// Routes that need no token. The WebSocket may receive one later, in a frame.
-const OPEN: [&str; 12] = [
+const OPEN: [&str; 14] = [
+    "/v1/reset/request",
+    "/v1/email/unsubscribe/{token}",
     "/v1/files/{id}/download",
     "/healthz",
     "/readyz",
@@ -68,6 +70,7 @@ impl Route {
         let path = self
             .path
             .replace("{name}/totp", "bob/totp")
+            .replace("{token}", &format!("1.{}", "A".repeat(43)))
             .replace("{name}", "general")
             .replace("{user}", "bob")
             .replace("{node}", "1")
@@ -92,6 +95,11 @@ impl Fixture {
     async fn start() -> Self {
         let node = Node::start();
         node.service.set_seal_key(Some(engine::seal::SealKey::generate()));
+        node.service.configure_email(
+            "chat@example.org",
+            std::sync::Arc::new(super::email::Outbox::default()),
+        );
+        node.core.report();
         let owner = json!({"name": "ann", "password": PASSWORD, "invite": OWNER_TOKEN});
         let owner = node.call(Method::POST, "/v1/register", None, Some(owner)).await;
         let token = owner.json["token"].as_str().unwrap().to_owned();
@@ -181,7 +189,7 @@ fn assert_error_format(response: &TestResponse, what: &str) {
 }
 
 /// Returns a valid body for a schema, choosing values by field name.
-fn body_of(schema: &Value) -> Value {
+pub(super) fn body_of(schema: &Value) -> Value {
     let value = |field: &String| match field.as_str() {
         "name" => json!("carol"),
         // A single sign-on login takes no password.
@@ -196,7 +204,11 @@ fn body_of(schema: &Value) -> Value {
         "bot" => json!("general"),
         "label" => json!("CI"),
         "password_login" | "push" | "push_text" | "require_second_factor" => json!(null),
-        "sso_group" | "sso_signup" => json!(null),
+        "email" if schema["properties"]["push"].is_object() => json!(null),
+        "email" => json!("ann@example.org"),
+        "recipients" => json!([{"user": "bob", "email": "bob@example.org"}]),
+        "guest" | "notifications" => json!(false),
+        "email_text" | "sso_group" | "sso_signup" => json!(null),
         "code" => json!("287082"),
         "scope" => json!("read"),
         "url" => json!("https://bot.test/hook"),
@@ -434,6 +446,9 @@ async fn without_a_leader(fixture: &Fixture, route: Route) {
     } else if route.method == "options" {
         let response = TestResponse::of(request(&route.filled())).await;
         assert_eq!(response.status, StatusCode::NO_CONTENT, "{}: it needs no leader", route.name());
+    } else if route.name() == "get /v1/email/unsubscribe/{token}" {
+        let response = request(&route.filled()).send().await.unwrap();
+        assert_eq!(response.url().path(), "/", "its redirect needs no leader");
     } else if route.path.ends_with("/download") {
         let ticket = fixture.node.get("/v1/files/6/ticket?consistency=stale", &fixture.token).await;
         let request = request(ticket.json["url"].as_str().unwrap());

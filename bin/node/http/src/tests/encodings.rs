@@ -135,6 +135,14 @@ fn objects_of_a_team() -> Vec<(&'static str, Vec<(&'static str, Value)>)> {
         ("BeginImport", vec![("digest", json!("0a".repeat(32)))]),
         ("ImportSteps", vec![("import", json!("1")), ("first", json!(0)), ("steps", json!([]))]),
         ("IssueClaimLinks", vec![("after", json!("1"))]),
+        ("MailInvites", vec![("to", json!("ann@example.org"))]),
+        ("MailClaimLinks", vec![("recipients", json!([]))]),
+        ("SetEmail", vec![("email", json!("ann@example.org"))]),
+        ("ChangeEmail", vec![("notifications", json!(true))]),
+        ("RemoveEmail", vec![("password", json!("secret"))]),
+        ("ConfirmEmail", vec![("token", json!("secret"))]),
+        ("RequestReset", vec![("email", json!("ann@example.org"))]),
+        ("TestEmail", vec![("email", json!("ann@example.org"))]),
         ("PauseWebhook", vec![("paused", json!(true))]),
         ("SetCommand", vec![("bot", json!("deploy")), ("url", json!("https://example.org"))]),
         ("RunCommand", vec![("to", json!("#ops")), ("text", json!("web"))]),
@@ -195,7 +203,8 @@ fn request_objects_are_not_nested() {
             assert!(!text.contains("\"properties\""), "{name}.{field}");
             for referred in text.split("#/components/schemas/").skip(1) {
                 let referred = referred.split('"').next().unwrap();
-                let is_wrapped = matches!(referred, "PushKeys" | "ImportStep" | "StepOrigin");
+                let is_wrapped =
+                    matches!(referred, "PushKeys" | "ImportStep" | "StepOrigin" | "Claimant");
                 assert!(
                     is_wrapped || schemas[referred]["properties"].is_null(),
                     "{name}.{field}: {referred}"

@@ -72,7 +72,11 @@ impl Node {
 
     /// A node whose fold applies the rules of the newest feature level.
     pub(super) fn at_newest_level() -> Self {
-        Self::serve(bind(&options()).unwrap(), true)
+        Self::at_newest_level_with(&options())
+    }
+
+    pub(super) fn at_newest_level_with(options: &Options) -> Self {
+        Self::serve(bind(options).unwrap(), true)
     }
 
     pub(super) fn on(listener: Listener) -> Self {

@@ -122,7 +122,11 @@ fn every_operation_is_fully_documented() {
             }
             assert!(response["description"].is_string(), "{at} {status}");
             let has_content = response["content"].is_object();
-            assert_eq!(has_content, !matches!(status.as_str(), "101" | "204"), "{at} {status}");
+            assert_eq!(
+                has_content,
+                !matches!(status.as_str(), "101" | "204" | "303"),
+                "{at} {status}"
+            );
             for header in ["Holdfast-Index", "Holdfast-Time"] {
                 assert!(response["headers"][header].is_object(), "{at} {status}");
             }
@@ -139,6 +143,8 @@ fn every_operation_is_fully_documented() {
             "/v1/register",
             "/v1/login",
             "/v1/reset",
+            "/v1/reset/request",
+            "/v1/email/unsubscribe/{token}",
             "/v1/setup",
             "/v1/sso/start",
             "/v1/sso/finish",

@@ -58,10 +58,13 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/admin/backup", "", Needs::Record),
     ("/v1/admin/cluster/bodies", "", Needs::Admin),
     ("/v1/admin/cluster/settings", "", Needs::Admin),
+    ("/v1/admin/email", "", Needs::Admin),
     ("/v1/admin/files", "", Needs::Admin),
     ("/v1/admin/invites", "", Needs::Admin),
     ("/v1/admin/settings", "", Needs::Admin),
+    ("/v1/admin/sso", "", Needs::Admin),
     ("/v1/admin/usage", "", Needs::Admin),
+    ("/v1/admin/users/{name}/email", "", Needs::Admin),
     ("/v1/admin/users/{name}/totp", "", Needs::Admin),
     ("/v1/bots", "", Needs::Admin),
     ("/v1/channel-name", "?title=Sales", Needs::Session),
@@ -79,6 +82,7 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/conversations", "", Needs::Session),
     ("/v1/direct/{user}/messages", "", Needs::Session),
     ("/v1/direct/{user}/pins", "", Needs::Session),
+    ("/v1/email/unsubscribe/{token}", "", Needs::Nothing),
     ("/v1/emoji", "", Needs::Session),
     ("/v1/events", "", Needs::Session),
     ("/v1/files/{id}", "", Needs::Attachment),
@@ -93,6 +97,7 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/import/earlier", "", Needs::Admin),
     ("/v1/me", "", Needs::Session),
     ("/v1/me/additions", "", Needs::Session),
+    ("/v1/me/email", "", Needs::Session),
     ("/v1/me/export", "", Needs::Session),
     ("/v1/me/preferences", "", Needs::Session),
     ("/v1/me/push", "", Needs::Session),
@@ -345,6 +350,7 @@ impl Team {
             };
             let path = pattern.replace("users/{name}", "users/ann");
             let path = path.replace("{name}", CHANNEL).replace("{user}", "cat");
+            let path = path.replace("{token}", &format!("1.{}", "A".repeat(43)));
             let path = path.replace("{id}", id) + query;
             let path = if pattern.ends_with("/download") { self.ticket.clone() } else { path };
             let parameters = document["paths"][pattern]["get"]["parameters"].as_array().unwrap();

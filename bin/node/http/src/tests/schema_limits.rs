@@ -24,6 +24,9 @@ const FIELDS: &[(&str, &str, &str)] = &[
     ("post /v1/admin/invites", "uses", "{}"),
     ("post /v1/admin/invites", "expires_in", "{}"),
     ("post /v1/admin/invites", "channels", "{}"),
+    ("post /v1/admin/invites/email", "expires_in", r#"{"to":"ann@example.org"}"#),
+    ("post /v1/admin/invites/email", "channels", r#"{"to":"ann@example.org"}"#),
+    ("post /v1/admin/claim-links/email", "recipients", "{}"),
     ("patch /v1/admin/settings", "erase_within", "{}"),
     ("patch /v1/admin/settings", "undo_within", "{}"),
     ("patch /v1/admin/settings", "name", "{}"),
@@ -60,6 +63,7 @@ struct Probe {
 impl Probe {
     async fn start() -> Self {
         let node = Node::at_newest_level();
+        super::email::connect_outbox(&node);
         let owner = json!({"name": "ann", "password": PASSWORD, "invite": OWNER_TOKEN});
         let owner = node.call(Method::POST, "/v1/register", None, Some(owner)).await;
         let token = owner.json["token"].as_str().unwrap().to_owned();
@@ -107,6 +111,8 @@ impl Probe {
         let count = usize::try_from(size).unwrap();
         if field == "origins" {
             return vec![json!({}); count].into();
+        } else if field == "recipients" {
+            return vec![json!({"user": "ann", "email": "ann@example.org"}); count].into();
         } else if field == "steps" {
             return vec![json!({"type": "finish"}); count].into();
         } else if field == "keywords" || (field == "users" && schema["uniqueItems"] != true) {

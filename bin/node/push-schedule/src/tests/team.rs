@@ -6,7 +6,7 @@ use chat::{
     AccountAction, AccountId, Action, Body, Command, CommandResponse, ConversationId, Genesis,
     MessageAction, MessageId, MessageMeta, Posting, Register, Registration, RequestId, SessionId,
     Setting, State, SystemAction, Target, TeamAction,
-    limits::SCHEDULE_LEVEL,
+    limits::NEWEST_LEVEL,
     mentions::HERE,
     push::{PUBLIC_KEY_BYTES, PushTarget, VapidKey},
     sealed::Sealed,
@@ -63,7 +63,7 @@ impl Team {
             ops: ConversationId(0),
             facts: Facts::default(),
         };
-        team.state.pass_level(1, SCHEDULE_LEVEL);
+        team.state.pass_level(1, NEWEST_LEVEL);
         team.register("ann");
         team.register("bob");
         team.ops = team.channel(OPS);

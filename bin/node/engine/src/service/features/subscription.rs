@@ -13,6 +13,7 @@ mod digest;
 use std::{future::poll_fn, task::Poll};
 
 use chat::{AccountId, Event, MessageMeta, MessageView, State};
+use machine::SMALL_AUDIENCE_MAX;
 use tokio::sync::watch;
 
 use self::client_event::{client_event, member_events};
@@ -108,8 +109,14 @@ impl RequestContext {
         if cursor > now {
             return Err(cursor_ahead(cursor, now));
         }
-        self.read_untracked(|state| caller.check_current(state, self.service.clock_us()))?;
-        let settled = settled.or_else(|| coalesce.then_some(cursor));
+        let may_coalesce = self.read_untracked(|state| {
+            caller.check_current(state, self.service.clock_us())?;
+            // Only a large team has digests, so a guest gets them only if a channel shows the same.
+            Ok::<_, ServiceError>(
+                !caller.is_guest || state.largest_channel_of(caller.account) > SMALL_AUDIENCE_MAX,
+            )
+        })?;
+        let settled = settled.or_else(|| coalesce.then_some(cursor)).filter(|_| may_coalesce);
         let subscriber = self.service.inner.fold.subscribe(caller.account, cursor, settled);
         Ok(Subscription {
             context: self.clone(),

@@ -1,0 +1,275 @@
+//! E-mail through the API and the real worker, into an outbox in memory. `tests/external` uses a real relay.
+
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use engine::service::email::{Failure, Fault, Mail, RECIPIENTS_MAX, Transport};
+use futures_util::{FutureExt, future::BoxFuture};
+use reqwest::Method;
+use serde_json::{Value, json};
+use tokio::sync::watch;
+
+use super::harness::{Node, OWNER_TOKEN, PASSWORD, TestResponse, eventually};
+
+/// Keeps every mail, except those to `unknown@`.
+#[derive(Default)]
+pub(super) struct Outbox(Mutex<Vec<Mail>>);
+
+impl std::fmt::Debug for Outbox {
+    fn fmt(&self, to: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        to.write_str("an outbox")
+    }
+}
+
+impl Transport for Outbox {
+    fn send<'a>(&'a self, mail: Option<&'a Mail>) -> BoxFuture<'a, Result<(), Failure>> {
+        let is_unknown = mail.is_some_and(|it| it.to.as_str().starts_with("unknown@"));
+        self.0.lock().unwrap().extend(mail.filter(|_| !is_unknown).cloned());
+        let failure = Failure {
+            fault: Fault::Recipient,
+            reason: "no such user".into(),
+            fix: "check the address",
+        };
+        std::future::ready(if is_unknown { Err(failure) } else { Ok(()) }).boxed()
+    }
+}
+
+pub(super) fn connect_outbox(node: &Node) -> Arc<Outbox> {
+    let outbox = Arc::new(Outbox::default());
+    node.service.set_seal_key(Some(engine::seal::SealKey::generate()));
+    node.core.report();
+    node.service.configure_email("chat@example.org", Arc::<Outbox>::clone(&outbox));
+    outbox
+}
+
+struct Team {
+    node: Node,
+    ann: String,
+    outbox: Arc<Outbox>,
+    _stop: watch::Sender<bool>,
+}
+
+impl Team {
+    async fn start() -> Self {
+        let (node, (stop, stopped)) = (Node::at_newest_level(), watch::channel(false));
+        let outbox = connect_outbox(&node);
+        tokio::spawn(node.service.clone().send_mails(Duration::from_millis(100), stopped));
+        let owner = json!({"name": "ann", "password": PASSWORD, "invite": OWNER_TOKEN});
+        let ann = node.call(Method::POST, "/v1/register", None, Some(owner)).await.json["token"]
+            .as_str()
+            .unwrap()
+            .to_owned();
+        Self { node, ann, outbox, _stop: stop }
+    }
+
+    async fn open(&self, path: &str, body: Value) -> TestResponse {
+        self.node.call(Method::POST, path, None, Some(body)).await
+    }
+
+    /// Waits for a mail to this address that contains `part`, and removes it.
+    async fn mail(&self, address: &str, part: &str) -> Mail {
+        let mut found = None;
+        eventually(async || {
+            let mut mails = self.outbox.0.lock().unwrap();
+            found = mails
+                .iter()
+                .position(|it| it.to.as_str() == address && it.text.contains(part))
+                .map(|at| mails.remove(at));
+            found.is_some()
+        })
+        .await;
+        found.unwrap()
+    }
+
+    async fn link(&self, address: &str, kind: &str) -> String {
+        self.mail(address, kind)
+            .await
+            .text
+            .lines()
+            .find(|line| line.contains(kind))
+            .unwrap()
+            .to_owned()
+    }
+
+    /// Invites Bob by mail, and returns his token.
+    async fn bob(&self) -> String {
+        self.node
+            .write(&self.ann, "POST /v1/admin/invites/email", json!({"to": "bob@example.org"}))
+            .await;
+        let invite = self.link("bob@example.org", "#invite=").await;
+        let bob = self
+            .open("/v1/register", json!({"name": "bob", "password": PASSWORD, "invite": invite}))
+            .await;
+        bob.json["token"].as_str().unwrap().to_owned()
+    }
+}
+
+#[tokio::test]
+async fn each_address_of_a_list_gets_a_result_and_no_link_is_returned() {
+    let team = Team::start().await;
+    let bob = team.bob().await;
+    let to = "Cy <cy@example.org>, CY@example.org\nnonsense; Bob@Example.org unknown@example.org";
+    let results =
+        team.node.write(&team.ann, "POST /v1/admin/invites/email", json!({"to": to})).await;
+    let result = |it: &Value| {
+        format!(
+            "{} {}",
+            it["email"].as_str().unwrap(),
+            it["error"]["code"].as_str().unwrap_or("ok")
+        )
+    };
+    let expected = [
+        "cy@example.org ok",
+        "nonsense email_invalid",
+        "Bob@example.org email_taken",
+        "unknown@example.org ok",
+    ];
+    assert_eq!(
+        results["items"].as_array().unwrap().iter().map(result).collect::<Vec<_>>(),
+        expected
+    );
+    eventually(async || {
+        let invites = team.node.get("/v1/admin/invites", &team.ann).await.json;
+        assert!(!invites.to_string().contains("#invite="));
+        [&invites["items"][0]["delivery"], &invites["items"][1]["delivery"]] == ["refused", "sent"]
+    })
+    .await;
+    assert_eq!(
+        team.node.get("/v1/admin/users/bob/email", &team.ann).await.json["email"],
+        "bob@example.org"
+    );
+    assert_eq!(team.node.get("/v1/admin/users/bob/email", &bob).await.code(), "not_allowed");
+    assert!(!team.node.get("/v1/users", &bob).await.json.to_string().contains("example.org"));
+
+    let list = |count| json!({"to": (0..count).map(|it| format!("u{it}@example.org")).collect::<Vec<_>>().join("\n")});
+    assert_eq!(
+        team.node.post("/v1/admin/invites/email", &team.ann, list(RECIPIENTS_MAX + 1)).await.code(),
+        "malformed"
+    );
+    let most =
+        team.node.write(&team.ann, "POST /v1/admin/invites/email", list(RECIPIENTS_MAX)).await;
+    assert!(most["items"].as_array().unwrap().iter().all(|it| it["invite"].is_string()));
+    let guests = json!({"to": "g@example.org", "guest": true});
+    assert_eq!(
+        team.node.post("/v1/admin/invites/email", &team.ann, guests).await.code(),
+        "registration_open"
+    );
+}
+
+#[tokio::test]
+async fn a_reset_is_answered_alike_for_every_address_until_the_rate_limit() {
+    let team = Team::start().await;
+    let bob = team.bob().await;
+    for address in ["nobody@example.org", "BOB@example.org"] {
+        assert_eq!(team.open("/v1/reset/request", json!({"email": address})).await.status, 204);
+    }
+    let reset = json!({"token": team.link("bob@example.org", "#reset=").await, "new_password": "another long password"});
+    assert_eq!(team.open("/v1/reset", reset.clone()).await.status, 200);
+    assert_eq!(team.open("/v1/reset", reset).await.code(), "reset_unknown");
+    assert_eq!(team.node.get("/v1/me", &bob).await.code(), "session_ended");
+
+    let (before, mut accepted) =
+        (team.node.service.query(|state| state.waiting_mails(0).count()), 2);
+    while team.open("/v1/reset/request", json!({"email": "nobody@example.org"})).await.status == 204
+    {
+        accepted += 1;
+        assert!(accepted < 70, "there is no limit");
+    }
+    assert!(
+        accepted >= 60 && team.node.service.query(|state| state.waiting_mails(0).count()) <= before
+    );
+}
+
+#[tokio::test]
+async fn changing_an_address_needs_the_password_and_tells_the_old_one() {
+    let team = Team::start().await;
+    let bob = team.bob().await;
+    let set = async |password: Option<&str>| {
+        team.node
+            .call(
+                Method::PUT,
+                "/v1/me/email",
+                Some(&bob),
+                Some(json!({"email": "new@example.org", "password": password})),
+            )
+            .await
+    };
+    assert_eq!(set(None).await.code(), "confirmation_required");
+    assert_eq!(set(Some(PASSWORD)).await.status, 204);
+    let own = json!({"available": true, "email": "bob@example.org", "unconfirmed": "new@example.org", "notifications": true});
+    assert_eq!(team.node.get("/v1/me/email", &bob).await.json, own);
+    let confirm = json!({"token": team.link("new@example.org", "#confirm-email=").await});
+    assert_eq!(
+        team.node.post("/v1/me/email/confirm", &team.ann, confirm.clone()).await.code(),
+        "email_link_unknown"
+    );
+    team.node.write(&bob, "POST /v1/me/email/confirm", confirm).await;
+    assert!(!team.mail("bob@example.org", "no longer").await.text.contains("new@"));
+    assert_eq!(team.node.get("/v1/me/email", &bob).await.json["email"], "new@example.org");
+}
+
+#[tokio::test]
+async fn a_notification_has_text_only_if_the_team_allows_it_and_one_click_ends_them() {
+    for has_text in [false, true] {
+        let team = Team::start().await;
+        let bob = team.bob().await;
+        team.node
+            .write(&team.ann, "PATCH /v1/admin/settings", json!({"email_text": has_text}))
+            .await;
+        team.node.write(&bob, "PUT /v1/me/preferences/language", json!({"value": "de"})).await;
+        let id = team.node.send(&team.ann, "@bob", "**plans**\n\nDiese E-Mails abbestellen:").await;
+        let mail = team.mail("bob@example.org", &format!("/#/m/{id}")).await;
+        assert_eq!(mail.subject, "[team] Ungelesene Nachricht von ann");
+        assert_eq!(
+            mail.text.contains("\n> plans Diese E-Mails abbestellen:\n"),
+            has_text,
+            "{}",
+            mail.text
+        );
+        assert_eq!(mail.text.contains("plans"), has_text);
+
+        let url = mail.unsubscribe.unwrap();
+        let path = url.strip_prefix("http://127.0.0.1:7411").unwrap();
+        let notifications =
+            async || team.node.get("/v1/me/email", &bob).await.json["notifications"].clone();
+        team.node.call(Method::GET, path, None, None).await;
+        assert_eq!(
+            team.node.call(Method::POST, &format!("{path}x"), None, None).await.code(),
+            "email_link_unknown"
+        );
+        assert_eq!(notifications().await, true);
+        let click = team.node.request(Method::POST, path).body("List-Unsubscribe=One-Click");
+        assert_eq!(TestResponse::of(click).await.status, 204);
+        assert_eq!(notifications().await, false);
+    }
+}
+
+#[tokio::test]
+async fn test_mails_are_limited() {
+    let team = Team::start().await;
+    let test =
+        async |to| team.node.post("/v1/admin/email/test", &team.ann, json!({"email": to})).await;
+    assert_eq!(test("unknown@example.org").await.code(), "email_failed");
+    for _ in 1..10 {
+        assert_eq!(test("ann@example.org").await.status, 204);
+    }
+    assert_eq!(test("ann@example.org").await.code(), "too_fast");
+}
+
+#[tokio::test]
+async fn without_a_relay_nothing_is_offered_or_queued() {
+    let node = Node::at_newest_level();
+    let ann = node.register("ann").await;
+    assert_eq!(node.get("/v1/setup", &ann).await.json.get("email"), None);
+    let address = Some(json!({"email": "ann@example.org"}));
+    assert_eq!(
+        node.call(Method::PUT, "/v1/me/email", Some(&ann), address.clone()).await.code(),
+        "email_not_configured"
+    );
+    assert_eq!(
+        node.call(Method::POST, "/v1/reset/request", None, address).await.code(),
+        "email_not_configured"
+    );
+}

@@ -1,0 +1,176 @@
+//! The mail schedule: who is told of missed messages and when, and how failures wait.
+
+use std::{iter, time::Duration};
+
+use chat::{
+    Action, Body, MessageAction, MessageId, SystemAction, Target, TeamAction,
+    email::{Address, Delivery, EmailAction, MailId, MailStep},
+    limits::{DAY_US, SECOND_US},
+    sealed::Sealed,
+};
+
+use super::team::{ANN, BOB, OPS, Team};
+use crate::{
+    RETRY_MIN,
+    mail::{IN_FLIGHT_MAX, Job, MailSchedule, Outcome, missed},
+};
+
+const MINUTE: Duration = Duration::from_mins(1);
+
+struct Mailer {
+    team: Team,
+    schedule: MailSchedule,
+}
+
+fn address(number: u8) -> Address {
+    Address {
+        sealed: Sealed { key: [0; 8], nonce: [0; 12], ciphertext: Vec::new() },
+        hash: [number; 32],
+        mailbox: [number; 8],
+    }
+}
+
+impl Mailer {
+    /// Bob has an address.
+    fn new() -> Self {
+        let mut it = Self { team: Team::new(), schedule: MailSchedule::new(15 * MINUTE) };
+        it.team
+            .act(BOB, Action::Email(EmailAction::Set { to: address(0), password_generation: 0 }));
+        it.step(MailStep::AddToken(MailId(it.team.state.applied()), [1; 32]));
+        it.team.act(BOB, Action::Email(EmailAction::Confirm { token_hash: [1; 32] }));
+        it
+    }
+
+    fn step(&mut self, step: MailStep) {
+        self.team.apply(Body::System(SystemAction::Mail(step)));
+    }
+
+    fn wait(&mut self, time: Duration) {
+        self.team.now.monotonic += time;
+        self.team.now.wall_us += u64::try_from(time.as_micros()).unwrap();
+        self.schedule.plan(&self.team.state, self.team.now);
+    }
+
+    /// Waits, sends Bob's notification if there is one, and returns the ids of its messages.
+    fn notified(&mut self, minutes: u32) -> Vec<u64> {
+        self.wait(minutes * MINUTE);
+        let Some((job @ Job::Notification(bob), range)) = self.schedule.start(self.team.now) else {
+            return Vec::new();
+        };
+        let messages = missed(&self.team.state, bob, range, self.team.now);
+        self.step(MailStep::Notified(bob, range.upto));
+        self.schedule.finish(job, Outcome::Done, self.team.now);
+        messages.iter().map(|it| it.id.0).collect()
+    }
+
+    fn post(&mut self, mentions: &[chat::AccountId], everyone: bool) -> u64 {
+        let to = Target::parse(OPS).unwrap();
+        let posting = chat::Posting {
+            to,
+            text: "hi".into(),
+            reply_to: None,
+            after_request: None,
+            mentions: mentions.into(),
+            everyone,
+        };
+        self.team.act(ANN, Action::Message(MessageAction::Post(posting)));
+        self.team.state.applied()
+    }
+
+    fn jobs(&mut self) -> Vec<Job> {
+        iter::from_fn(|| Some(self.schedule.start(self.team.now)?.0)).collect()
+    }
+}
+
+#[test]
+fn unread_mentions_and_direct_messages_cause_one_mail_an_hour() {
+    let mut it = Mailer::new();
+    let bob = it.team.people[BOB].0;
+    let (direct, mention) = (it.team.direct(), it.post(&[bob], false));
+    it.post(&[], false);
+    it.post(&[chat::mentions::HERE], true);
+    assert_eq!(it.notified(14), []);
+    assert_eq!(it.notified(2), [mention, direct]);
+    let later = it.team.direct();
+    assert_eq!(it.notified(59), []);
+    // A new leader knows what was sent, and when.
+    it.schedule = MailSchedule::new(15 * MINUTE);
+    assert_eq!(it.notified(0), []);
+    assert_eq!(it.notified(1), [later]);
+    assert_eq!(it.notified(120), []);
+}
+
+#[test]
+fn a_message_that_is_no_longer_news_causes_none() {
+    let steps: [fn(&mut Mailer, MessageId); 6] = [
+        |it, _| it.team.act(BOB, Action::Message(MessageAction::MarkAll)),
+        |it, message| it.team.act(ANN, Action::Delete { message }),
+        |it, _| it.team.act(BOB, Action::Leave { channel: "ops".into() }),
+        |it, _| it.team.prefer(&format!("notify:{}", it.team.ops), "none"),
+        |it, _| it.step(MailStep::Unsubscribe(it.team.people[BOB].0)),
+        |it, message| {
+            it.team.act(BOB, Action::Message(MessageAction::MarkAll));
+            it.team.act(BOB, Action::Message(MessageAction::Unread { message }));
+        },
+    ];
+    for (number, step) in steps.into_iter().enumerate() {
+        let mut it = Mailer::new();
+        let message = it.post(&[it.team.people[BOB].0], false);
+        step(&mut it, MessageId(message));
+        assert_eq!(it.notified(16), [], "step {number}");
+    }
+}
+
+#[test]
+fn a_mail_waits_for_the_end_of_pauses_and_quiet_hours_for_up_to_a_week() {
+    let mut it = Mailer::new();
+    // The test's clock starts at 08:00 UTC.
+    it.team.prefer("utc-offset", "-120");
+    it.team.prefer("quiet", "22:00-07:00");
+    let message = it.team.direct();
+    assert_eq!(it.notified(59), []);
+    it.team.act(BOB, Action::Team(TeamAction::Pause(Some(it.team.now.wall_us + 600 * SECOND_US))));
+    assert_eq!(it.notified(9), []);
+    assert_eq!(it.notified(2), [message]);
+
+    it.team.act(BOB, Action::Team(TeamAction::Pause(Some(it.team.now.wall_us + 8 * DAY_US))));
+    it.team.direct();
+    assert_eq!(it.notified(8 * 24 * 60 + 1), []);
+}
+
+#[test]
+fn links_go_first_and_only_a_failing_relay_delays_other_mails() {
+    let mut it = Mailer::new();
+    it.team.direct();
+    let queued: Vec<_> = (1..=4)
+        .map(|number| {
+            it.team.act(
+                ANN,
+                Action::Email(EmailAction::Invite {
+                    to: address(number),
+                    lifetime_us: DAY_US,
+                    channels: Vec::new(),
+                    guest: None,
+                }),
+            );
+            MailId(it.team.state.applied())
+        })
+        .collect();
+    let jobs: Vec<_> = queued.iter().copied().map(Job::Queued).collect();
+    it.wait(16 * MINUTE);
+    assert_eq!(it.jobs(), jobs[..IN_FLIGHT_MAX]);
+    it.schedule.finish(jobs[0], Outcome::Failed, it.team.now);
+    it.step(MailStep::Finish(queued[1], Delivery::Refused));
+    it.schedule.finish(jobs[1], Outcome::Done, it.team.now);
+    it.wait(Duration::ZERO);
+    let notification = Job::Notification(it.team.people[BOB].0);
+    assert_eq!(it.jobs(), [jobs[3], notification]);
+
+    for job in [jobs[2], jobs[3], notification] {
+        it.schedule.finish(job, Outcome::RelayDown, it.team.now);
+    }
+    it.wait(RETRY_MIN);
+    assert_eq!(it.jobs(), []);
+    it.wait(4 * RETRY_MIN);
+    assert_eq!(it.jobs(), [jobs[0]], "one attempt finds out whether the relay is back");
+}
