@@ -21,6 +21,7 @@ impl State {
             scheduled,
             undo,
             identities,
+            bot_clients,
             // Its links are removed below.
             email: _,
             // Paused below. Their cursors stay, so that delivery can resume.
@@ -71,6 +72,7 @@ impl State {
         *resets = Map::new();
         claims.revoke(|_| true);
         api_tokens.retain_hooks();
+        *bot_clients = Map::new();
         scheduled.mark_restored();
         undo.mark_restored();
         identities.remove_refresh_tokens(|_| true);

@@ -10,8 +10,10 @@
 
 pub mod cards;
 pub mod incoming;
+pub mod layout;
 pub mod outgoing;
 pub mod slash_commands;
+pub mod sockets;
 
 use alloc::{string::String, vec::Vec};
 
@@ -53,6 +55,8 @@ pub struct BotView {
     pub suspended: bool,
     /// Its outgoing webhook.
     pub webhook: Option<Webhook>,
+    /// The methods of Slack's API that it has called and that do not exist here.
+    pub unknown_methods: Vec<String>,
 }
 
 impl State {
@@ -204,6 +208,7 @@ impl State {
     pub(crate) fn revoke_bot_secrets(&mut self, bot: AccountId) {
         self.api_tokens.remove_of(bot, |token| !token.scope.is_hook());
         self.webhooks.remove(&bot);
+        self.bot_clients.remove(&bot);
         self.slash_commands.retain(|command| command.bot != bot);
     }
 
@@ -289,6 +294,7 @@ impl State {
             is_unmanaged: self.is_unmanaged(id),
             suspended: account.suspended,
             webhook: self.webhooks.get(&id).cloned(),
+            unknown_methods: self.unknown_methods(id).to_vec(),
         }
     }
 }

@@ -34,7 +34,10 @@ pub use self::{
 };
 use crate::{
     accounts::registration::Register,
-    bots::cards::{Byline, Card},
+    bots::{
+        cards::{Byline, Card},
+        layout::{Button, Layout},
+    },
     files::command::{FileAction, FileChunk, FileTick},
     id::{AccountId, SessionId},
     import::{ImportStep, NewMessage, Origin, Step},
@@ -279,8 +282,10 @@ impl Command {
             return Some(due.text.as_str());
         }
         let Some((_, action)) = self.body().action() else { return None };
-        if let Action::Send { text, .. } | Action::Edit { text, .. } = action {
+        if let Action::Send { text, .. } = action {
             Some(text.as_str())
+        } else if let Some((_, text)) = action.edit() {
+            Some(text)
         } else if let Action::Schedule(action) = action {
             action.text()
         } else if let Some(posting) = action.posting() {
@@ -299,7 +304,18 @@ impl Command {
             return &message.cards;
         }
         let post = self.body().action().and_then(|(_, action)| action.bot_post());
-        post.map_or(&[], |post| &post.cards)
+        let cards = post.map(|post| &post.cards).or_else(|| Some(&self.layout()?.cards));
+        cards.map_or(&[], Vec::as_slice)
+    }
+
+    /// The buttons of the message in this command.
+    #[must_use]
+    pub fn buttons(&self) -> &[Button] {
+        self.layout().map_or(&[], |layout| &layout.buttons)
+    }
+
+    fn layout(&self) -> Option<&Layout> {
+        self.body().action()?.1.layout()
     }
 
     /// The byline of the message in this command. Like its cards, it stays in the log.
@@ -312,7 +328,8 @@ impl Command {
         {
             Byline::clone(byline)
         } else {
-            Byline::default()
+            let sender = self.layout().map(|layout| layout.sender.clone());
+            Byline { sender: sender.unwrap_or_default(), command: None }
         }
     }
 

@@ -165,6 +165,8 @@ pub const SAFEGUARDS_LEVEL: u16 = 15;
 pub const STORAGE_LEVEL: u16 = 15;
 /// The feature level of guests, e-mail, and rechecks at the single sign-on provider.
 pub const PEOPLE_LEVEL: u16 = 15;
+/// Bots' sockets, buttons, and edits that carry cards.
+pub const SOCKETS_LEVEL: u16 = 15;
 /// The newest feature level, and so the one that a node of this build understands.
 pub const NEWEST_LEVEL: u16 = SAFEGUARDS_LEVEL;
 

@@ -67,6 +67,7 @@ impl State {
             user_groups: _,
             guest_ends: _,
             // No point-in-time read returns these.
+            bot_clients: _,
             position: _,
             level: _,
             reached_level: _,

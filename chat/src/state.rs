@@ -149,6 +149,7 @@ pub struct State {
     pub(crate) undo: Undo,
     pub(crate) guest_ends: Map<AccountId, GuestEnd>,
     pub(crate) email: Email,
+    pub(crate) bot_clients: Map<AccountId, bots::sockets::BotClient>,
 }
 
 impl State {
@@ -204,6 +205,7 @@ impl State {
             undo: Undo::default(),
             guest_ends: Map::new(),
             email: Email::default(),
+            bot_clients: Map::new(),
         }
     }
 
@@ -432,4 +434,5 @@ pub(crate) const SECTIONS: &[Section] = &[
     email::checkpoint::ADDRESSES,
     email::checkpoint::MAILS,
     sso::recheck::GRANTS,
+    bots::sockets::BOT_CLIENTS,
 ];

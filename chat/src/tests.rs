@@ -6,6 +6,7 @@ mod access_properties;
 mod annotations;
 mod api_tokens;
 mod bodies;
+mod bot_sockets;
 mod bots;
 mod channel_deletion;
 mod checkpoint;

@@ -21,6 +21,8 @@ mod one_time_code;
 mod parsers;
 #[cfg(feature = "node-parsers")]
 mod push;
+#[cfg(feature = "node-parsers")]
+mod slack_api;
 mod slack_payload;
 #[cfg(feature = "node-parsers")]
 mod sso;
@@ -72,6 +74,8 @@ pub const TARGETS: &[Target] = &[
     parsers::CLUSTER_CONFIG,
     parsers::NAMES,
     slack_payload::TARGET,
+    #[cfg(feature = "node-parsers")]
+    slack_api::TARGET,
     #[cfg(feature = "node-parsers")]
     node::TOML,
     #[cfg(feature = "node-parsers")]

@@ -24,6 +24,24 @@ const SKIN_TONES: [(&str, &str, SkinTone); 5] = [
 /// client).
 const ALIASES: &str = include_str!("emoji/aliases.txt");
 
+/// Slack's names for the emoji whose shortcode means another emoji there, and for common ones whose shortcode it lacks.
+const SLACK_NAMES: [(&str, &str); 14] = [
+    ("☔", "umbrella_with_rain_drops"),
+    ("☂️", "umbrella"),
+    ("⛄", "snowman_without_snow"),
+    ("📧", "e-mail"),
+    ("📡", "satellite_antenna"),
+    ("👰‍♀️", "woman_with_veil"),
+    ("👳‍♂️", "man-wearing-turban"),
+    ("💂‍♂️", "male-guard"),
+    ("🙆‍♀️", "woman-gesturing-ok"),
+    ("🤔", "thinking_face"),
+    ("🤗", "hugging_face"),
+    ("🤦", "face_palm"),
+    ("🤖", "robot_face"),
+    ("🤣", "rolling_on_the_floor_laughing"),
+];
+
 /// Every emoji by its names, with `_` between words.
 static BY_NAME: LazyLock<HashMap<String, &'static Emoji>> = LazyLock::new(|| {
     let unicode = emojis::iter().map(|emoji| {
@@ -49,6 +67,26 @@ pub fn reaction(name: &str) -> Option<String> {
     }
     let custom = name.split("::").next()?;
     chat::limits::is_name(custom).then(|| format!(":{custom}:"))
+}
+
+/// Returns an emoji's shortcode. A symbol without one, or an emoji with two skin tones, is its own name.
+#[must_use]
+pub fn reaction_name(stored: &str) -> String {
+    let standard = || {
+        let emoji = emojis::get(stored)?;
+        let Some(tone) = emoji.skin_tone().filter(|tone| *tone != SkinTone::Default) else {
+            return slack_name(emoji).map(str::to_owned);
+        };
+        let (suffix, ..) = SKIN_TONES.iter().find(|(.., known)| *known == tone)?;
+        Some(format!("{}::{suffix}", slack_name(emoji.with_skin_tone(SkinTone::Default)?)?))
+    };
+    standard()
+        .unwrap_or_else(|| chat::limits::custom_emoji_name(stored).unwrap_or(stored).to_owned())
+}
+
+fn slack_name(emoji: &Emoji) -> Option<&str> {
+    let special = SLACK_NAMES.iter().find(|(known, _)| *known == emoji.as_str());
+    special.map(|(_, name)| *name).or_else(|| emoji.shortcode())
 }
 
 /// Reads the `:name:` or `:name::skin-tone-N:` that begins a text. Returns its emoji and its length.
@@ -153,6 +191,19 @@ mod tests {
         for line in ALIASES.lines() {
             let (name, emoji) = line.split_once(' ').unwrap();
             assert_eq!(reaction(name).as_deref(), Some(emoji), "{name}");
+        }
+    }
+
+    #[test]
+    fn reactions_have_slack_names() {
+        for (stored, name) in [
+            ("👍", "+1"),
+            ("👍🏽", "+1::skin-tone-4"),
+            ("❤", "heart"),
+            (":ship-it:", "ship-it"),
+            ("★", "★"),
+        ] {
+            assert_eq!(reaction_name(stored), name);
         }
     }
 }

@@ -12,12 +12,14 @@
 //! - a card's link is an `http` or `https` URL;
 //! - an unknown field, a field of an unexpected type or a long text never causes an error.
 
+pub mod api;
 mod attachments;
 mod blocks;
 mod date;
 pub mod emoji;
 mod escape;
 pub mod history;
+pub mod id;
 mod inline;
 mod json;
 mod layout;
@@ -68,7 +70,7 @@ pub struct Reply {
 pub fn webhook(body: &[u8]) -> Result<Message, PayloadError> {
     let body = String::from_utf8_lossy(body);
     let payload = json::object(&body).or_else(|| json::form_payload(&body));
-    convert(&payload.ok_or(PayloadError::Invalid)?).ok_or(PayloadError::NoText)
+    convert(&payload.ok_or(PayloadError::Invalid)?, Dialect::Mixed).ok_or(PayloadError::NoText)
 }
 
 /// Converts the response to a slash command: a JSON payload, plain text, or nothing. `workspace` knows the ids that
@@ -77,7 +79,10 @@ pub fn command_reply(body: &[u8], workspace: &impl Workspace) -> Reply {
     let body = String::from_utf8_lossy(body);
     let mut payload = json::object(&body).unwrap_or_else(|| Value::from_iter([("text", body)]));
     history::resolve(&mut payload, workspace);
-    Reply { message: convert(&payload), in_channel: payload["response_type"] == "in_channel" }
+    Reply {
+        message: convert(&payload, Dialect::Mixed),
+        in_channel: payload["response_type"] == "in_channel",
+    }
 }
 
 /// Returns a sender's name as a valid display name.
@@ -88,11 +93,10 @@ pub fn sender_name(name: &str) -> String {
     name.trim_end().to_owned()
 }
 
-fn convert(payload: &Value) -> Option<Message> {
-    let (text, drafts) = text_and_drafts(payload, Dialect::Mixed);
-    let message = layout::message(&text, drafts).or_else(|| {
-        layout::message(&json::markdown(&payload["fallback"], Dialect::Mixed), Vec::new())
-    })?;
+fn convert(payload: &Value, dialect: Dialect) -> Option<Message> {
+    let (text, drafts) = text_and_drafts(payload, dialect);
+    let message = layout::message(&text, drafts)
+        .or_else(|| layout::message(&json::markdown(&payload["fallback"], dialect), Vec::new()))?;
     Some(Message {
         sender: sender_name(payload["username"].as_str().unwrap_or_default()),
         ..message

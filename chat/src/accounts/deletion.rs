@@ -78,6 +78,7 @@ impl State {
             profiles,
             pauses,
             guest_ends,
+            bot_clients,
             email,
             scheduled,
             // Removed by the calls below.
@@ -132,6 +133,7 @@ impl State {
         profiles.remove(&account);
         pauses.remove(&account);
         guest_ends.remove(&account);
+        bot_clients.remove(&account);
         email.forget(account);
         scheduled.remove_of(account, |_, _| true);
         self.drop_second_factor(account);

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     accounts::registration::Registration,
     apply::{Caller, Entry, ExecResult},
-    bots::cards::BotPost,
+    bots::{cards::BotPost, layout::Layout},
     channels::NewChannel,
     command::{AccountAction, BotAction, ImageAction, MessageAction, Target, TeamAction},
     email::EmailAction,
@@ -189,7 +189,9 @@ impl Action {
     #[must_use]
     pub const fn posting(&self) -> Option<&Posting> {
         if let Self::Message(
-            MessageAction::Post(posting) | MessageAction::PostInThread { posting, .. },
+            MessageAction::Post(posting)
+            | MessageAction::PostInThread { posting, .. }
+            | MessageAction::PostWithLayout { posting, .. },
         )
         | Self::File(FileAction::Post { posting, .. }) = self
         {
@@ -204,6 +206,31 @@ impl Action {
     pub const fn bot_post(&self) -> Option<&BotPost> {
         if let Self::Bot(BotAction::Post(post) | BotAction::PostWithByline(post, _)) = self {
             Some(post)
+        } else {
+            None
+        }
+    }
+
+    /// The message and its new body, if the action edits one.
+    #[must_use]
+    pub const fn edit(&self) -> Option<(MessageId, &str)> {
+        if let Self::Edit { message, text }
+        | Self::Message(MessageAction::EditWithLayout { message, text, .. }) = self
+        {
+            Some((*message, text.as_str()))
+        } else {
+            None
+        }
+    }
+
+    /// The layout, if the action sends or edits a message with one.
+    pub(crate) fn layout(&self) -> Option<&Layout> {
+        if let Self::Message(
+            MessageAction::PostWithLayout { layout, .. }
+            | MessageAction::EditWithLayout { layout, .. },
+        ) = self
+        {
+            Some(layout)
         } else {
             None
         }
@@ -274,6 +301,15 @@ impl Action {
                 hash_of(&Self::Message(MessageAction::PostInThread {
                     posting,
                     files: files.clone(),
+                }))
+            }
+            Self::Message(MessageAction::PostWithLayout { posting, thread_only, layout }) => {
+                let posting = Posting { mentions: Vec::new(), everyone: false, ..posting.clone() };
+                let (thread_only, layout) = (*thread_only, layout.clone());
+                hash_of(&Self::Message(MessageAction::PostWithLayout {
+                    posting,
+                    thread_only,
+                    layout,
                 }))
             }
             Self::File(action) => hash_of(&Self::File(action.as_retried())),

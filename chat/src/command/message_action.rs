@@ -1,14 +1,15 @@
 //! The actions on a message: their encoding, feature levels and dispatch.
 
-use alloc::{string::String, vec::Vec};
+use alloc::{boxed::Box, string::String, vec::Vec};
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
     apply::{Entry, ExecResult},
+    bots::layout::Layout,
     command::Target,
     id::{AccountId, FileId, MessageId},
-    limits::{FOLLOW_LEVEL, SCALE_LEVEL, THREADS_LEVEL},
+    limits::{FOLLOW_LEVEL, SCALE_LEVEL, SOCKETS_LEVEL, THREADS_LEVEL},
     messages::Posting,
     reactions::ReactionChange,
     state::State,
@@ -80,6 +81,24 @@ pub enum MessageAction {
         /// The newest log index that the client knew.
         as_of: u64,
     },
+    /// Send a bot's message with a layout.
+    PostWithLayout {
+        /// The message.
+        posting: Posting,
+        /// Whether it is a reply that appears only in its thread.
+        thread_only: bool,
+        /// The layout.
+        layout: Box<Layout>,
+    },
+    /// Replace the text and the layout of a bot's own message.
+    EditWithLayout {
+        /// The message.
+        message: MessageId,
+        /// The new body.
+        text: String,
+        /// The new layout.
+        layout: Box<Layout>,
+    },
 }
 
 impl MessageAction {
@@ -96,6 +115,7 @@ impl MessageAction {
             | Self::MarkThread { .. }
             | Self::MarkAll => FOLLOW_LEVEL,
             Self::MarkAsOf { .. } => SCALE_LEVEL,
+            Self::PostWithLayout { .. } | Self::EditWithLayout { .. } => SOCKETS_LEVEL,
         }
     }
 }
@@ -121,6 +141,18 @@ impl State {
             }
             MessageAction::PostInThread { posting, files } => {
                 self.send_thread_only(entry, account, posting, files)
+            }
+            MessageAction::PostWithLayout { posting, thread_only, layout } => {
+                self.check_layout(account, layout, &posting.text)?;
+                if *thread_only {
+                    self.send_thread_only(entry, account, posting, &[])
+                } else {
+                    self.send_posting(entry, account, posting, posting.recipients())
+                }
+            }
+            MessageAction::EditWithLayout { message, text, layout } => {
+                self.check_layout(account, layout, text)?;
+                self.edit(entry, account, *message, text)
             }
             MessageAction::Follow { message, following } => {
                 self.follow(entry, account, *message, *following)

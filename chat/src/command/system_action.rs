@@ -7,12 +7,13 @@ use serde::{Deserialize, Serialize};
 use crate::{
     acme::AcmeRecord,
     apply::Entry,
-    bots::outgoing::Attempt,
+    bots::{outgoing::Attempt, sockets::SocketStep},
     delivery::{Delivered, StreamId},
     email::MailStep,
     id::AccountId,
     limits::{
-        BOTS_LEVEL, PEOPLE_LEVEL, SAFEGUARDS_LEVEL, SCHEDULE_LEVEL, SIGN_IN_LEVEL, SYSTEM_LEVEL,
+        BOTS_LEVEL, PEOPLE_LEVEL, SAFEGUARDS_LEVEL, SCHEDULE_LEVEL, SIGN_IN_LEVEL, SOCKETS_LEVEL,
+        SYSTEM_LEVEL,
     },
     outcome::{Applied, CommandResponse},
     push::{Pushed, VapidKey},
@@ -59,6 +60,8 @@ pub enum SystemAction {
     Mail(MailStep),
     /// Record the result of a recheck at the single sign-on provider.
     Rechecked(Rechecked),
+    /// Record a change of this bot's sockets.
+    Socket(AccountId, SocketStep),
 }
 
 impl SystemAction {
@@ -69,6 +72,7 @@ impl SystemAction {
             Self::WebhookAttempts(_) => BOTS_LEVEL,
             Self::PushKey(_) | Self::Pushed(_) => SIGN_IN_LEVEL,
             Self::HoldOverdue => SCHEDULE_LEVEL,
+            Self::Socket(..) => SOCKETS_LEVEL,
             Self::EndGuest(_) | Self::Mail(_) | Self::Rechecked(_) => PEOPLE_LEVEL,
             Self::ExpireScheduled(_)
             | Self::EndUndoPeriod(_)
@@ -107,6 +111,7 @@ impl State {
             SystemAction::Rechecked(result) => {
                 return Applied::fresh(self.record_recheck(entry, result));
             }
+            SystemAction::Socket(bot, step) => self.apply_socket_step(entry, *bot, step),
             SystemAction::Mail(step) => self.apply_mail_step(entry, *step),
             SystemAction::RestartUndoPeriods => self.restart_undo_periods(entry),
             SystemAction::PushKey(key) => self.offer_push_key(key),

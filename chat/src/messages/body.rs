@@ -2,7 +2,7 @@
 //! shown. The check is independent of replication, so a node that holds entries of another history leaks nothing.
 
 use crate::{
-    command::{Action, Body, Command, Target},
+    command::{Body, Command, Target},
     conversations::Kind,
     id::AccountId,
     messages::history::MessageMeta,
@@ -23,8 +23,8 @@ impl State {
             return command.text().filter(|_| self.is_body_of(due, at));
         }
         let (account, action) = command.body().action()?;
-        let belongs = if let Action::Edit { message, .. } = action {
-            *message == at.id
+        let belongs = if let Some((message, _)) = action.edit() {
+            message == at.id
         } else if let Some(post) = action.bot_post() {
             post.conversation == at.conversation
         } else {

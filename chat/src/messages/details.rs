@@ -3,7 +3,7 @@
 use alloc::{borrow::ToOwned, string::String, vec::Vec};
 
 use crate::{
-    bots::cards::Card,
+    bots::{cards::Card, layout::Button},
     files::query::FileView,
     mentions::{EVERYONE, HERE},
     messages::history::MessageMeta,
@@ -47,8 +47,10 @@ pub struct Details {
     pub guest: bool,
     /// It was imported from another service.
     pub imported: bool,
-    /// The cards that lay out its text. An edit removes them.
+    /// The cards that lay out its text. An edit replaces them.
     pub cards: Vec<Card>,
+    /// The buttons, each with its id. The id changes with every edit.
+    pub buttons: Vec<(String, Button)>,
     /// The name under which a bot posted it, or empty.
     pub sender: String,
     /// For the reply to a slash command, the username of its caller and its name.
@@ -91,6 +93,7 @@ impl State {
             guest: self.is_guest(at.author),
             imported: conversation.is_imported(at.seq),
             cards: Vec::new(),
+            buttons: Vec::new(),
             sender: String::new(),
             command: None,
             unreadable: false,

@@ -1,7 +1,7 @@
 //! Message history: pagination, single messages, and catch-up for subscribers. Bodies are stored in the log, so
 //! these queries return the index of the entry to read.
 
-use alloc::{borrow::ToOwned, boxed::Box, collections::BTreeMap, string::String, vec::Vec};
+use alloc::{borrow::ToOwned, boxed::Box, collections::BTreeMap, format, string::String, vec::Vec};
 
 use crate::{
     bots::cards::Byline,
@@ -176,6 +176,23 @@ impl State {
         self.for_reader(reader, id, post).ok_or(Rejection::NoSuchMessage)
     }
 
+    /// The last message up to the log time `time_us` in the conversation that `reader` calls `to`.
+    ///
+    /// # Errors
+    /// As [`State::resolve`].
+    pub fn message_until(
+        &self,
+        reader: AccountId,
+        to: &Target,
+        time_us: u64,
+    ) -> Result<Option<MessageMeta>, Rejection> {
+        let Some(id) = self.resolve(reader, to)? else { return Ok(None) };
+        let posts = &self.visible_conversation(reader, id)?.posts;
+        Ok(posts
+            .last_where(|post| post.time_us <= time_us)
+            .and_then(|it| self.for_reader(reader, id, it)))
+    }
+
     /// The message `seq` of a conversation, as `reader` sees it. Does not check membership.
     #[must_use]
     pub fn message_at(
@@ -225,6 +242,8 @@ impl State {
         };
         let body = body.filter(|_| content.is_some());
         let cards = body.map(Command::cards).unwrap_or_default();
+        let buttons = body.map(Command::buttons).unwrap_or_default().iter().enumerate();
+        let button_id = |number| format!("{}-{number}", at.body.unwrap_or_default());
         let Byline { sender, command } = body.map(Command::byline).unwrap_or_default();
         let command = command.and_then(|(by, name)| Some((self.author_name(by)?, name)));
         Some(MessageView {
@@ -237,6 +256,7 @@ impl State {
             content,
             details: Box::new(Details {
                 cards: cards.to_vec(),
+                buttons: buttons.map(|(number, it)| (button_id(number), it.clone())).collect(),
                 sender,
                 command,
                 ..self.details(at)

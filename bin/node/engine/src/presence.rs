@@ -18,7 +18,7 @@ use std::{
     time::Instant,
 };
 
-use chat::{AccountId, ConversationId};
+use chat::{AccountId, ConversationId, bots::cards::Card};
 use replicated_log::{node::Broadcast, threads::broadcast::BroadcastChannels};
 use serde::{Deserialize, Serialize};
 use tokio::{sync::Notify, time::sleep_until};
@@ -53,11 +53,26 @@ impl Presence {
 
 /// A conversation that can be viewed and typed in.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
-pub(crate) enum ConversationKey {
+pub enum ConversationKey {
     /// A channel or group DM.
     Channel(ConversationId),
     /// A direct conversation, the lower account id first. It has no id of its own before its first message.
     Direct(AccountId, AccountId),
+}
+
+/// A bot's message that only one user sees, and that is not stored.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub struct Ephemeral {
+    /// The user who sees it.
+    pub user: AccountId,
+    /// The conversation in which it appears.
+    pub conversation: ConversationKey,
+    /// The `seq` of the thread's root.
+    pub thread: Option<u64>,
+    /// Its Markdown.
+    pub text: String,
+    /// The cards that lay out the text.
+    pub cards: Vec<Card>,
 }
 
 /// A typing notification.
@@ -126,14 +141,15 @@ impl Hub {
         result
     }
 
-    /// Exchanges packets with the peers and delivers changes to the sockets. Never returns.
-    pub(crate) async fn run(&self, mut peers: BroadcastChannels) {
+    /// Exchanges packets with the peers and delivers changes to the sockets. Packets that are not about presence
+    /// go to `other`. Never returns.
+    pub(crate) async fn run(&self, mut peers: BroadcastChannels, other: impl Fn(&[u8]) + Sync) {
         loop {
             let deadline = self.lock().deadline();
             tokio::select! {
                 () = sleep_until(deadline.into()) => {}
                 () = self.rescheduled.notified() => {}
-                Some(event) = peers.incoming.recv() => self.on_peer(event),
+                Some(event) = peers.incoming.recv() => self.on_peer(event, &other),
             }
             for packet in self.tick() {
                 // The peers detect a dropped update by its version.
@@ -142,15 +158,13 @@ impl Hub {
         }
     }
 
-    fn on_peer(&self, event: Broadcast) {
+    fn on_peer(&self, event: Broadcast, other: impl Fn(&[u8])) {
         match event {
             Broadcast::Connected => self.lock().roster.announce(now()),
-            Broadcast::Packet(bytes) => {
-                // A packet that cannot be decoded may come from a newer version.
-                if let Some(packet) = Packet::decode(&bytes) {
-                    self.lock().roster.receive(packet, now());
-                }
-            }
+            Broadcast::Packet(bytes) => match Packet::decode(&bytes) {
+                Some(packet) => self.lock().roster.receive(packet, now()),
+                None => other(&bytes),
+            },
         }
     }
 

@@ -7,6 +7,7 @@ pub(crate) mod audit;
 pub(crate) mod avatars;
 pub(crate) mod backup;
 pub(crate) mod bots;
+pub(crate) mod buttons;
 pub(crate) mod cards;
 pub(crate) mod channels;
 pub(crate) mod claim_links;
@@ -124,6 +125,7 @@ const TABLES: &[Table] = &[
     avatars::TABLE,
     backup::TABLE,
     bots::TABLE,
+    buttons::TABLE,
     channels::TABLE,
     claim_links::TABLE,
     cluster::TABLE,
@@ -168,14 +170,16 @@ const TABLES: &[Table] = &[
     webhooks::TABLE,
 ];
 
-/// Returns the routes of the API and the web client.
+/// Returns the routes of the API, of Slack's API and of the web client.
 pub(crate) fn routes() -> Router<Api> {
     let web_client_routes = Router::new()
         .route("/", get(web_client::index))
         .route("/service-worker.js", get(web_client::service_worker))
         .route(engine::service::sso::CALLBACK_PATH, get(web_client::sso_callback))
         .route("/assets/{*name}", get(web_client::asset));
-    TABLES.iter().fold(web_client_routes, |router, table| (table.add_to)(router))
+    TABLES.iter().fold(web_client_routes.merge(crate::slack::routes()), |router, table| {
+        (table.add_to)(router)
+    })
 }
 
 /// Collects the OpenAPI descriptions of all handlers.

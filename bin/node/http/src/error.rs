@@ -116,6 +116,8 @@ pub(crate) const NODE_CODES: &[(&str, u16)] = &[
     ("no_seal_key", 409),
     ("sso_not_configured", 409),
     ("command_failed", 409),
+    ("bot_silent", 409),
+    ("no_such_button", 404),
     ("fence_self", 409),
     ("fence_not_configured", 409),
     ("fence_running", 409),

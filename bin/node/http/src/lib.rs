@@ -4,6 +4,7 @@
 //! ```text
 //! client -> listener (TLS, connection limits) -> forwarded -> origin -> routes -> api::* -> service
 //!                                                                              -> ws -> service
+//!                                                                              -> slack -> slack_api -> service
 //!                                                                              -> web_client
 //! ```
 //!
@@ -32,6 +33,7 @@ mod range;
 mod request;
 #[cfg(test)]
 mod schema;
+mod slack;
 mod timeouts;
 mod tls;
 mod tunnel;
@@ -228,6 +230,7 @@ struct ApiState {
     metrics_token: Option<TokenHash>,
     request_timeout: Duration,
     allows_private_receivers: bool,
+    has_tls: bool,
     timeouts: Timeouts,
     sockets: WebSocketTimeouts,
     cluster_status: ws::StatusPublisher,
@@ -267,6 +270,7 @@ impl Api {
             metrics_token: options.metrics_token,
             request_timeout: options.request_timeout,
             allows_private_receivers: options.allows_private_receivers,
+            has_tls: !matches!(options.tls, Tls::Off),
             timeouts: options.timeouts,
             sockets: options.sockets,
             cluster_status,
@@ -375,7 +379,7 @@ struct Admitted {
 
 fn try_admit(api: &Api, request: &mut Request) -> Result<Admitted, ApiError> {
     request::check_header_count(request.headers(), size(api.limits.headers))?;
-    if api::hooks::is_post(request) {
+    if api::hooks::is_post(request) || slack::is_route(request) {
         return Ok(Admitted { permits: None, key: None, timeout: None });
     }
     let bytes = request_cost(request, size(api.limits.body_bytes));

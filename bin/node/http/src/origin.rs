@@ -68,6 +68,13 @@ impl Names {
             || urls(clients).any(|url| is_same_node(&url, origin))
     }
 
+    /// Whether this is the host of the team's public URL, and that URL uses HTTPS.
+    pub(crate) fn is_public_https(&self, authority: &str) -> bool {
+        self.public
+            .as_ref()
+            .is_some_and(|it| it.https && host(authority).as_ref() == Some(&it.at.host))
+    }
+
     /// Whether the node may be reached under this host name.
     fn allows_host(&self, host: &str, clients: &[String]) -> bool {
         is_ip(host)

@@ -41,6 +41,7 @@ mod schema_limits;
 mod search;
 mod settings;
 mod shares;
+mod slack;
 mod slow_clients;
 mod socket_requests;
 mod sso;

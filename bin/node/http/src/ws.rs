@@ -17,7 +17,7 @@ mod digest;
 mod echo;
 pub(crate) mod frame;
 mod frame_cache;
-mod handshake;
+pub(crate) mod handshake;
 mod poll_on_wake;
 mod presence;
 mod proxy;
@@ -125,9 +125,7 @@ pub(crate) async fn upgrade(
     let headers = request.into_parts().0.headers;
     let handshake = handshake.map_err(|problem| api.proxy.handshake_error(&headers, problem))?;
     let address_permit = address_permit(&api, connection, client)?;
-    let permit = api.websockets.take().ok_or_else(|| {
-        ApiError::unavailable("busy", "this node has reached its limit of open WebSockets")
-    })?;
+    let permit = node_permit(&api)?;
     let subscriber = match auth::bearer(&api, &headers)? {
         None => None,
         Some(token) => {
@@ -158,8 +156,15 @@ pub(crate) async fn upgrade(
     Ok(response)
 }
 
+/// Counts a WebSocket against the node's limit.
+pub(crate) fn node_permit(api: &Api) -> Result<tokio::sync::OwnedSemaphorePermit, ApiError> {
+    api.websockets.take().ok_or_else(|| {
+        ApiError::unavailable("busy", "this node has reached its limit of open WebSockets")
+    })
+}
+
 /// Returns the permit of the WebSocket's connection. Behind a proxy, takes one for the client's address.
-fn address_permit(
+pub(crate) fn address_permit(
     api: &Api,
     connection: Option<AddressPermit>,
     client: IpAddr,

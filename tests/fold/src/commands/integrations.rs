@@ -7,8 +7,10 @@ use chat::{
     bots::{
         cards::{BotPost, Byline, CARDS_MAX, Card, Span},
         incoming::NewHook,
+        layout::{BUTTON_LABEL_BYTES_MAX, BUTTONS_MAX, Button, Layout},
         outgoing::{Attempt, ENDPOINT_BYTES_MAX, TRIGGER_WORD_BYTES_MAX, Trigger, WEBHOOKS_MAX},
         slash_commands::{DESCRIPTION_BYTES_MAX, SetSlashCommand},
+        sockets::{METHOD_BYTES_MAX, Position, Progress, SocketId, SocketStep, UNACKNOWLEDGED_MAX},
     },
     delivery::{DELIVERY_STREAMS_MAX, Delivered, StreamId},
     limits::{DISPLAY_NAME_BYTES_MAX, MENTIONS_MAX, TEXT_BYTES_MAX},
@@ -63,6 +65,7 @@ recipes!(BOTS: BotAction, |d|
 
 recipes!(SYSTEM: SystemAction, |d|
     3 => HoldOverdue {},
+    8 => Socket(d.any_bot(), d.socket_step()),
     1 => EndGuest(d.focus.other),
     10 => Mail(d.variant(super::email::STEPS)),
     4 => Rechecked({
@@ -97,6 +100,48 @@ impl Draw<'_> {
     pub(super) fn card(&mut self) -> Card {
         let end = if self.one_in(24) { u16::MAX } else { 1 };
         Card { title: Span { start: 0, end }, ..Card::default() }
+    }
+
+    fn any_bot(&mut self) -> chat::AccountId {
+        let name = self.bot();
+        self.state.account_named(&name).map_or(self.focus.other, |bot| bot.id)
+    }
+
+    /// There are few socket ids, so that a step often names the active one.
+    fn socket_step(&mut self) -> SocketStep {
+        let [one, other] = [(); 2].map(|()| SocketId(self.rng.u64(..2)));
+        let position =
+            |d: &mut Self| Position { index: d.rng.u64(..=d.index() + 1), is_second: d.one_in(2) };
+        let mut unacknowledged = self.list(UNACKNOWLEDGED_MAX, position);
+        unacknowledged.sort_unstable();
+        let progress = Progress {
+            upto: Position { index: self.about(self.state.applied()), is_second: true },
+            unacknowledged,
+        };
+        let method = if self.one_in(8) {
+            self.text(METHOD_BYTES_MAX)
+        } else {
+            format!("views.open{}", self.rng.u64(..64))
+        };
+        self.one_of([
+            SocketStep::Open(one),
+            SocketStep::TakeOver { ended: one, by: other },
+            SocketStep::Acknowledge(one, progress),
+            SocketStep::UnknownMethod(method),
+        ])
+    }
+
+    pub(super) fn layout(&mut self) -> Box<Layout> {
+        let button = |d: &mut Self| Button {
+            label: d.text(BUTTON_LABEL_BYTES_MAX),
+            value: d.name(),
+            ..Button::default()
+        };
+        Box::new(Layout {
+            cards: self.list(CARDS_MAX, Draw::card),
+            buttons: self.list(BUTTONS_MAX, button),
+            sender: self.name(),
+        })
     }
 
     fn stream(&mut self) -> StreamId {

@@ -57,6 +57,13 @@ pub(crate) struct EventBuffer {
 }
 
 impl BufferedEvent {
+    /// For a reaction, returns the entry's index and the time in its request id, in microseconds.
+    #[must_use]
+    pub fn reaction_time(&self) -> Option<(u64, u64)> {
+        matches!(self.event, Event::Reaction { .. })
+            .then(|| (self.index, self.command().request().time_us()))
+    }
+
     /// Decodes the command that caused the event. A read marker's is not kept.
     pub(crate) fn command(&self) -> Command {
         Command::decode(&self.command).expect("the fold already decoded it")

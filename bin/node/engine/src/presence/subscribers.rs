@@ -6,15 +6,18 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     mem,
+    sync::Arc,
     time::Instant,
 };
 
 use chat::AccountId;
 
-use super::{ConversationKey, Presence, Typing, Wakeup};
+use super::{ConversationKey, Ephemeral, Presence, Typing, Wakeup};
 
 /// Typing notifications that wait for one socket. Further ones are dropped.
 pub(super) const PENDING_TYPING_MAX: usize = 32;
+/// Ephemeral messages that wait for one socket. Further ones are dropped.
+pub(super) const PENDING_EPHEMERAL_MAX: usize = 16;
 /// A conversation with more viewers on this node shows quiet sockets no typing.
 pub(super) const TYPING_VIEWERS_MAX: usize = 100;
 
@@ -27,6 +30,8 @@ pub(crate) struct SocketId(u64);
 pub(crate) struct Pending {
     pub(crate) users: BTreeMap<AccountId, Presence>,
     pub(crate) typing: Vec<Typing>,
+    /// Each with its bot.
+    pub(crate) ephemeral: Vec<(AccountId, Arc<Ephemeral>)>,
 }
 
 /// All sockets and their subscriptions.
@@ -47,6 +52,8 @@ struct Subscriber {
     /// In ascending order.
     watched: Vec<AccountId>,
     viewing: Option<ConversationKey>,
+    /// Whether the client has reported what it views, and so expects frames that are not in the log.
+    has_view: bool,
     is_quiet: bool,
     pending: Pending,
     wakeup: Wakeup,
@@ -59,7 +66,15 @@ impl Subscribers {
         let (watched, pending) = (Vec::new(), Pending::default());
         self.sockets.insert(
             id,
-            Subscriber { account, watched, viewing: None, is_quiet: false, pending, wakeup },
+            Subscriber {
+                account,
+                watched,
+                viewing: None,
+                has_view: false,
+                is_quiet: false,
+                pending,
+                wakeup,
+            },
         );
         id
     }
@@ -103,6 +118,7 @@ impl Subscribers {
     /// Sets the conversation whose typing notifications a socket receives.
     pub(crate) fn view(&mut self, id: SocketId, conversation: Option<ConversationKey>) {
         let Some(socket) = self.sockets.get_mut(&id) else { return };
+        socket.has_view = true;
         if let Some(old) = mem::replace(&mut socket.viewing, conversation) {
             self.viewers.remove(&(old, id));
         }
@@ -144,6 +160,18 @@ impl Subscribers {
                     socket.pending.typing.push(*typing);
                     socket.wakeup.wake();
                 }
+            }
+        }
+    }
+
+    /// Queues a bot's message for the sockets of its user.
+    pub(crate) fn show(&mut self, bot: AccountId, message: &Arc<Ephemeral>) {
+        for socket in
+            self.sockets.values_mut().filter(|it| it.account == message.user && it.has_view)
+        {
+            if socket.pending.ephemeral.len() < PENDING_EPHEMERAL_MAX {
+                socket.pending.ephemeral.push((bot, Arc::clone(message)));
+                socket.wakeup.wake();
             }
         }
     }

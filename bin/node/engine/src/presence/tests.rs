@@ -237,7 +237,8 @@ fn only_subscribers_are_woken_and_their_queues_are_limited() {
     assert_eq!(woken(), [false, false]);
     subscribers.publish(&[(ANN, Online), (ANN, Offline)], &[typing(ANN); PENDING_TYPING_MAX + 1]);
     let users = [(ANN, Offline)].into();
-    let expected = Pending { users, typing: vec![typing(ANN); PENDING_TYPING_MAX] };
+    let expected =
+        Pending { ephemeral: Vec::new(), users, typing: vec![typing(ANN); PENDING_TYPING_MAX] };
     assert_eq!((woken(), subscribers.take(watcher)), ([true, false], expected));
     subscribers.close(watcher);
     subscribers.close(other);
@@ -278,4 +279,23 @@ proptest! {
         prop_assert!(changes.iter().all(|(_, presence)| *presence == Offline));
         prop_assert_eq!(roster.deadline(), later + HEARTBEAT_INTERVAL);
     }
+}
+
+#[test]
+fn a_socket_that_does_not_read_holds_a_limited_number_of_ephemeral_messages() {
+    use super::{
+        Ephemeral, Wakeup,
+        subscribers::{PENDING_EPHEMERAL_MAX, Subscribers},
+    };
+    let (user, mut subscribers) = (AccountId(1), Subscribers::default());
+    let [page, program] = [(); 2].map(|()| subscribers.open(user, Wakeup::default()));
+    subscribers.view(page, None);
+    let conversation = ConversationKey::Direct(user, AccountId(2));
+    let message =
+        Ephemeral { user, conversation, thread: None, text: "hi".into(), cards: Vec::new() }.into();
+    (0..=PENDING_EPHEMERAL_MAX).for_each(|_| subscribers.show(AccountId(2), &message));
+    assert_eq!(
+        [page, program].map(|id| subscribers.take(id).ephemeral.len()),
+        [PENDING_EPHEMERAL_MAX, 0]
+    );
 }

@@ -130,6 +130,9 @@ pub(crate) struct Bot {
     suspended: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     webhook: Option<WebhookStatus>,
+    /// The first 32 methods of Slack's API that it has called and that Holdfast lacks; absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    unknown_methods: Vec<String>,
 }
 
 /// A bot's outgoing webhook, without its secret URL.
@@ -171,6 +174,7 @@ impl From<BotView> for Bot {
             unmanaged: view.is_unmanaged,
             suspended: view.suspended,
             webhook: view.webhook.map(WebhookStatus::from),
+            unknown_methods: view.unknown_methods,
         }
     }
 }

@@ -61,7 +61,7 @@ async fn set_command(
     Body(SetCommand { bot, url, description }): Body<SetCommand>,
 ) -> Result<Json<CommandSecrets>, ApiError> {
     let command = CommandView { name, bot, description: description.unwrap_or_default() };
-    let secrets = call.set_slash_command(caller, key.id, command, &url).await?;
+    let secrets = call.set_slash_command(caller, key.id, command, url.as_deref()).await?;
     Ok(Json(CommandSecrets { secret: secrets.secret, token: secrets.token }))
 }
 
@@ -120,9 +120,10 @@ struct SlashCommand {
 pub(crate) struct SetCommand {
     #[cfg_attr(test, schema(value_type = schema::Name))]
     bot: String,
-    /// The receiver's URL, of at most 2,048 bytes. It is never shown again.
-    #[cfg_attr(test, schema(value_type = schema::ReceiverUrl))]
-    url: String,
+    /// The receiver's URL, of at most 2,048 bytes. It is never shown again. Without one, the command goes to the bot's
+    /// Socket Mode connection.
+    #[cfg_attr(test, schema(value_type = Option<schema::ReceiverUrl>))]
+    url: Option<String>,
     /// One line of at most 128 UTF-8 bytes, for the composer's suggestions.
     description: Option<String>,
 }

@@ -91,7 +91,7 @@ async fn create_upload(
     let is_retry = received > 0 && key.is_client_supplied && !is_tus;
     if (received < about.bytes || about.bytes == 0) && body_bytes != Some(0) {
         let upload = call.upload(caller, id, None).await?;
-        received = receive(&api, upload, body, 0).await?;
+        received = receive(&api, upload, body.into_data_stream(), 0).await?;
     }
     let status = if is_retry { StatusCode::OK } else { StatusCode::CREATED };
     let mut response = (status, Json(File::from(about))).into_response();
@@ -184,7 +184,7 @@ async fn upload_chunk(
         Err(api_error) => return Err(drain_body(&api, &headers, body, api_error).await),
     };
     let offset = upload.received();
-    let received = receive(&api, upload, body, offset).await?;
+    let received = receive(&api, upload, body.into_data_stream(), offset).await?;
     let mut response = StatusCode::NO_CONTENT.into_response();
     insert_progress_headers(
         response.headers_mut(),
@@ -216,8 +216,12 @@ async fn resume(
 
 /// Streams a body that starts at offset `from` of the file into the log, skipping bytes that are already stored. If
 /// the body ends early, the bytes received so far are kept.
-async fn receive(api: &Api, mut upload: Upload, body: Body, from: u64) -> Result<u64, ApiError> {
-    let mut stream = body.into_data_stream();
+pub(crate) async fn receive<E: Send>(
+    api: &Api,
+    mut upload: Upload,
+    mut stream: impl futures_util::Stream<Item = Result<bytes::Bytes, E>> + Send + Unpin,
+    from: u64,
+) -> Result<u64, ApiError> {
     let mut read_error = None;
     let mut bytes_to_skip = upload.received() - from;
     loop {
@@ -291,7 +295,7 @@ async fn download(
 }
 
 /// The response with a complete file, or with the part of it that the request's headers select.
-pub(super) async fn contents(
+pub(crate) async fn contents(
     call: &RequestContext,
     caller: Caller,
     about: &FileView,

@@ -11,7 +11,7 @@ use engine::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::{cards::Card, files::File};
+use super::{buttons::Button, cards::Card, files::File};
 #[cfg(test)]
 use crate::request::Fresh;
 #[cfg(test)]
@@ -292,6 +292,9 @@ pub(crate) struct VisibleMessage {
     /// The layout of an alert from a webhook; absent if there is none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     cards: Vec<Card>,
+    /// A bot's buttons; absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    buttons: Vec<Button>,
     edited: bool,
     #[cfg_attr(test, schema(value_type = Option<schema::DecimalId>))]
     reply_to: Option<String>,
@@ -514,6 +517,7 @@ impl From<MessageView> for Message {
                 guest: details.guest,
                 imported: details.imported,
                 cards: Card::all(&details.cards, &content.text),
+                buttons: details.buttons.into_iter().map(Button::from).collect(),
                 text: chat::normalize::strip_bom(content.text),
                 rich: None,
                 edited: content.edited,

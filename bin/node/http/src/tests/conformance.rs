@@ -71,6 +71,7 @@ impl Route {
             .path
             .replace("{name}/totp", "bob/totp")
             .replace("{token}", &format!("1.{}", "A".repeat(43)))
+            .replace("{button}", "5-0")
             .replace("{name}", "general")
             .replace("{user}", "bob")
             .replace("{node}", "1")

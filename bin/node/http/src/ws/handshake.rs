@@ -14,18 +14,18 @@ use tokio_tungstenite::{
 const NEEDS_HTTP_1: &str = "a WebSocket needs HTTP/1.1";
 
 /// An upgraded connection.
-pub(super) type WebSocket = WebSocketStream<TokioIo<Upgraded>>;
+pub(crate) type WebSocket = WebSocketStream<TokioIo<Upgraded>>;
 
 /// A valid WebSocket upgrade request.
 #[derive(Debug)]
-pub(super) struct Handshake {
+pub(crate) struct Handshake {
     response: Response,
     connection: OnUpgrade,
 }
 
 impl Handshake {
     /// Validates the request and takes over its connection. The error describes what is missing.
-    pub(super) fn of(request: &mut Request) -> Result<Self, String> {
+    pub(crate) fn of(request: &mut Request) -> Result<Self, String> {
         if request.version() != Version::HTTP_11 {
             return Err(NEEDS_HTTP_1.to_owned());
         }
@@ -36,7 +36,7 @@ impl Handshake {
     }
 
     /// Returns the response, and a future that yields the socket, or `None` if the client disconnects first.
-    pub(super) fn accept(
+    pub(crate) fn accept(
         self,
         config: WebSocketConfig,
     ) -> (Response, impl Future<Output = Option<WebSocket>>) {

@@ -1,8 +1,11 @@
-//! The `presence` and `typing` frames. They are not in the log, so they have no cursor.
+//! The `presence`, `typing` and `ephemeral` frames. They are not in the log, so they have no cursor.
 
 use std::collections::BTreeMap;
 
-use engine::service::presence::{PresenceSession, PresenceUpdates, TypingView};
+use engine::service::{
+    ephemeral::EphemeralView,
+    presence::{PresenceSession, PresenceUpdates, TypingView},
+};
 use serde::Serialize;
 #[cfg(test)]
 use utoipa::ToSchema;
@@ -11,7 +14,7 @@ use super::{
     frame::json,
     socket::{CloseReason, Socket},
 };
-use crate::error::ApiError;
+use crate::{api::cards::Card, error::ApiError};
 
 /// A frame that the node sends only after the client has sent `watch` or `viewing`.
 #[derive(Debug, Serialize)]
@@ -31,6 +34,21 @@ pub(super) enum PresenceFrame {
         #[serde(skip_serializing_if = "Option::is_none")]
         thread: Option<u64>,
     },
+    /// A bot's message for you alone, in any of your conversations. It is not stored. It follows only `viewing`.
+    Ephemeral {
+        conversation: String,
+        /// The bot's username.
+        bot: String,
+        /// The `seq` of the thread's root. Absent outside threads.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        thread: Option<u64>,
+        text: String,
+        /// The parsed Markdown of `text`.
+        rich: Vec<engine::markdown::Node>,
+        /// The cards to show instead of `text`.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        cards: Vec<Card>,
+    },
 }
 
 /// Buffers the session's pending frames.
@@ -38,13 +56,22 @@ pub(super) async fn write(
     session: &mut PresenceSession,
     socket: &mut Socket,
 ) -> Result<(), CloseReason> {
-    let PresenceUpdates { users, typing } = session.take_updates().map_err(ApiError::from)?;
+    let PresenceUpdates { users, typing, ephemeral } =
+        session.take_updates().map_err(ApiError::from)?;
     if !users.is_empty() {
         let users = users.into_iter().map(|(name, presence)| (name, presence.as_str())).collect();
         socket.feed_text(json(&PresenceFrame::Presence { users })?.into()).await?;
     }
     for TypingView { conversation, user, thread } in typing {
         let frame = PresenceFrame::Typing { conversation, user, thread };
+        socket.feed_text(json(&frame)?.into()).await?;
+    }
+    for EphemeralView { conversation, bot, message } in ephemeral {
+        let (thread, text) = (message.thread, message.text.clone());
+        let (rich, mut cards) =
+            (engine::markdown::parse_sent(&text, &[]), Card::all(&message.cards, &text));
+        cards.iter_mut().for_each(|card| card.add_rich(&[]));
+        let frame = PresenceFrame::Ephemeral { conversation, bot, thread, text, rich, cards };
         socket.feed_text(json(&frame)?.into()).await?;
     }
     Ok(())

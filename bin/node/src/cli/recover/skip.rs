@@ -64,12 +64,8 @@ fn only_adds(command: &Command) -> bool {
     command.body().action().is_some_and(|(_, action)| {
         action.target().is_some()
             || action.bot_post().is_some()
-            || matches!(
-                action,
-                Action::Mark { .. }
-                    | Action::Message(_)
-                    | Action::Team(TeamAction::OpenGroup { .. })
-            )
+            || (matches!(action, Action::Message(_)) && action.edit().is_none())
+            || matches!(action, Action::Mark { .. } | Action::Team(TeamAction::OpenGroup { .. }))
     })
 }
 

@@ -6,6 +6,8 @@
 //! A *download ticket* is sealed in the same way, but opens only for one file. It goes into a URL, because a browser
 //! cannot add a header to a download.
 //!
+//! Other *tickets* are for the URLs of Slack's API. Each holds a token, and opens only for its purpose.
+//!
 //! Invariants:
 //! - every use looks up the login token, so an access token ends with its session;
 //! - the state has only the login token's hash, so the seal key and a copy of the data cannot make a token.
@@ -41,14 +43,38 @@ impl Service {
 
     fn login_token_in(&self, token: &str) -> Option<String> {
         let sealed = token.strip_prefix(PREFIX)?;
-        open(&self.seal_key().ok()?, sealed, None, self.clock_us())
+        open(&self.seal_key().ok()?, sealed, "", self.clock_us())
     }
 
     /// Returns the hash of the token in a download ticket for this file, unless the ticket is invalid or has expired.
     #[must_use]
     pub fn ticket_hash(&self, ticket: &str, file: FileId) -> Option<TokenHash> {
-        let token = open(&self.seal_key().ok()?, ticket, Some(file), self.clock_us())?;
-        Some(token_hash(&token))
+        Some(token_hash(&self.open_ticket(&download_purpose(file), ticket)?))
+    }
+
+    /// Seals `content` for a URL that works on every node. `purpose` must not be empty, as that of access tokens is.
+    ///
+    /// # Errors
+    /// This node has no seal key.
+    pub fn seal_ticket(
+        &self,
+        purpose: &str,
+        content: &str,
+        lifetime_us: u64,
+    ) -> Result<String, ServiceError> {
+        Ok(seal(
+            &self.seal_key()?,
+            random()?,
+            content,
+            purpose,
+            self.clock_us().saturating_add(lifetime_us),
+        ))
+    }
+
+    /// Returns the content of a ticket for this purpose, unless the ticket is invalid or has expired.
+    #[must_use]
+    pub fn open_ticket(&self, purpose: &str, ticket: &str) -> Option<String> {
+        open(&self.seal_key().ok()?, ticket, purpose, self.clock_us())
     }
 
     /// Returns the key for a new token, if the other nodes can open it. A renewal does not need every voter's report:
@@ -92,7 +118,7 @@ impl RequestContext {
         let (key, inner) = (self.service.seal_key()?, self.service.login_token_in(token));
         let expires_us = self.service.clock_us().saturating_add(TICKET_LIFETIME_US);
         let token = inner.as_deref().unwrap_or(token);
-        Ok((seal(&key, random()?, token, Some(file), expires_us), expires_us))
+        Ok((seal(&key, random()?, token, &download_purpose(file), expires_us), expires_us))
     }
 
     async fn sealed_token(&self, token: &str) -> Result<Option<(String, u64)>, ServiceError> {
@@ -110,7 +136,7 @@ impl RequestContext {
         let pace = if renewed.is_some() { self.background_pace() } else { Pace::Now };
         self.service.paced_barrier(self.deadline, pace).await?;
         let expires_us = expiry().ok_or_else(ServiceError::session_ended)?;
-        let sealed = seal(&key, random()?, login_token, None, expires_us);
+        let sealed = seal(&key, random()?, login_token, "", expires_us);
         Ok(Some((format!("{PREFIX}{sealed}"), expires_us)))
     }
 
@@ -134,29 +160,32 @@ fn nonce() -> Nonce {
 }
 
 /// Binds a ticket to its file, so that it opens neither for another one nor as an access token.
-fn scope(file: Option<FileId>) -> Aad<String> {
-    Aad::from(file.map(|file| format!("file:{}", file.0)).unwrap_or_default())
+fn download_purpose(file: FileId) -> String {
+    format!("file:{}", file.0)
 }
 
 fn seal(
     key: &SealKey,
     salt: [u8; SALT_BYTES],
     login_token: &str,
-    file: Option<FileId>,
+    purpose: &str,
     expires_us: u64,
 ) -> String {
     let mut bytes = [&expires_us.to_be_bytes(), login_token.as_bytes()].concat();
-    let sealed =
-        key.access_token_key(&salt).seal_in_place_append_tag(nonce(), scope(file), &mut bytes);
+    let sealed = key.access_token_key(&salt).seal_in_place_append_tag(
+        nonce(),
+        Aad::from(purpose),
+        &mut bytes,
+    );
     sealed.expect("a token is far below the cipher's size limit");
     URL_SAFE_NO_PAD.encode([&salt[..], &bytes].concat())
 }
 
-fn open(key: &SealKey, sealed: &str, file: Option<FileId>, now_us: u64) -> Option<String> {
+fn open(key: &SealKey, sealed: &str, purpose: &str, now_us: u64) -> Option<String> {
     let mut bytes = URL_SAFE_NO_PAD.decode(sealed).ok()?;
     let (salt, ciphertext) = bytes.split_at_mut_checked(SALT_BYTES)?;
     let plaintext =
-        key.access_token_key(salt).open_in_place(nonce(), scope(file), ciphertext).ok()?;
+        key.access_token_key(salt).open_in_place(nonce(), Aad::from(purpose), ciphertext).ok()?;
     let (expires_us, login_token) = plaintext.split_first_chunk()?;
     (now_us < u64::from_be_bytes(*expires_us)).then_some(())?;
     String::from_utf8(login_token.to_vec()).ok()
@@ -169,24 +198,24 @@ mod tests {
     #[test]
     fn a_token_opens_only_unchanged_with_its_key_and_before_its_expiry() {
         let key = SealKey::generate();
-        let sealed = seal(&key, [7; SALT_BYTES], "login", None, 100);
-        assert_eq!(open(&key, &sealed, None, 99).as_deref(), Some("login"));
-        assert_eq!(open(&key, &sealed, None, 100), None);
-        assert_eq!(open(&SealKey::generate(), &sealed, None, 0), None);
+        let sealed = seal(&key, [7; SALT_BYTES], "login", "", 100);
+        assert_eq!(open(&key, &sealed, "", 99).as_deref(), Some("login"));
+        assert_eq!(open(&key, &sealed, "", 100), None);
+        assert_eq!(open(&SealKey::generate(), &sealed, "", 0), None);
         for at in 0..sealed.len() {
             let (head, tail) = sealed.split_at(at);
             let other = if tail.starts_with('A') { 'B' } else { 'A' };
-            assert_eq!(open(&key, head, None, 0), None);
-            assert_eq!(open(&key, &format!("{head}{other}{}", tail.split_at(1).1), None, 0), None);
+            assert_eq!(open(&key, head, "", 0), None);
+            assert_eq!(open(&key, &format!("{head}{other}{}", tail.split_at(1).1), "", 0), None);
         }
     }
 
     #[test]
     fn a_ticket_opens_only_for_its_file() {
-        let (key, file) = (SealKey::generate(), Some(FileId(7)));
+        let (key, file) = (SealKey::generate(), "file:7");
         let ticket = seal(&key, [7; SALT_BYTES], "login", file, 100);
         assert_eq!(open(&key, &ticket, file, 99).as_deref(), Some("login"));
-        for (other, now_us) in [(file, 100), (Some(FileId(8)), 0), (None, 0)] {
+        for (other, now_us) in [(file, 100), ("file:8", 0), ("", 0)] {
             assert_eq!(open(&key, &ticket, other, now_us), None);
         }
     }

@@ -12,7 +12,6 @@
 //! - The zip's central directory is sent only if everything else was, so an aborted export is not a valid zip.
 
 mod archive;
-mod mrkdwn;
 mod paths;
 mod slack;
 mod writer;

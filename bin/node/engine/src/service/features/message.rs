@@ -180,7 +180,7 @@ impl RequestContext {
     }
 
     /// Builds the result of a send from its outcome.
-    async fn send_result(
+    pub(super) async fn send_result(
         &self,
         author: AccountId,
         command: Command,

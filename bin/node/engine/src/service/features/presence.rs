@@ -9,7 +9,7 @@ use chat::{AccountId, State, Target};
 use replicated_log::threads::broadcast::BroadcastChannels;
 use tokio::sync::watch;
 
-use super::users::lookup_username;
+use super::{ephemeral::EphemeralView, users::lookup_username};
 pub use crate::presence::Presence;
 use crate::{
     presence::{ConversationKey, Hub, Pending, SocketId, Typing, Wakeup},
@@ -41,6 +41,8 @@ pub struct PresenceUpdates {
     pub users: Vec<(String, Presence)>,
     /// The members who are typing in the viewed conversation.
     pub typing: Vec<TypingView>,
+    /// The messages of bots that are for this user alone.
+    pub ephemeral: Vec<EphemeralView>,
 }
 
 /// A typing notification as its recipient sees it.
@@ -61,8 +63,9 @@ impl Service {
         peers: BroadcastChannels,
         mut stop: watch::Receiver<bool>,
     ) {
+        self.shared.relay.connect(peers.outgoing.clone());
         tokio::select! {
-            () = self.shared.presence.run(peers) => {}
+            () = self.shared.presence.run(peers, |packet| self.receive_signal(packet)) => {}
             _ = stop.wait_for(|stop| *stop) => {}
         }
     }
@@ -200,7 +203,7 @@ impl PresenceSession {
     /// The session has ended.
     pub fn take_updates(&mut self) -> Result<PresenceUpdates, ServiceError> {
         self.apply_watch();
-        let Pending { users, typing } =
+        let Pending { users, typing, ephemeral } =
             self.hub().update(|tables, _| tables.subscribers.take(self.socket));
         let reader = self.caller.account;
         read_in_session(&self.service, self.caller, |state| {
@@ -209,7 +212,13 @@ impl PresenceSession {
                 .filter(|(id, _)| state.knows(reader, *id))
                 .filter_map(|(id, presence)| Some((state.name(id)?, presence)));
             let typing = typing.into_iter().filter_map(|typing| typing_view(state, reader, typing));
-            PresenceUpdates { users: users.collect(), typing: typing.collect() }
+            let ephemeral =
+                ephemeral.into_iter().filter_map(|(bot, it)| EphemeralView::of(state, bot, it));
+            PresenceUpdates {
+                users: users.collect(),
+                typing: typing.collect(),
+                ephemeral: ephemeral.collect(),
+            }
         })
     }
 
@@ -269,7 +278,7 @@ fn is_visible(state: &State, account: AccountId) -> bool {
 }
 
 /// The conversation that `reader` calls `label`, if it is visible.
-fn resolve(state: &State, reader: AccountId, label: &str) -> Option<ConversationKey> {
+pub(super) fn resolve(state: &State, reader: AccountId, label: &str) -> Option<ConversationKey> {
     let target = Target::parse(label).ok()?;
     if let Target::User(name) = &target {
         let other = state.find_user(reader, name)?;
@@ -279,7 +288,11 @@ fn resolve(state: &State, reader: AccountId, label: &str) -> Option<Conversation
 }
 
 /// The conversation's label for one of its members, or `None` for anybody else.
-fn member_label(state: &State, account: AccountId, key: ConversationKey) -> Option<String> {
+pub(super) fn member_label(
+    state: &State,
+    account: AccountId,
+    key: ConversationKey,
+) -> Option<String> {
     match key {
         ConversationKey::Channel(id) => {
             state.is_member(account, id).then(|| state.label(account, id))?

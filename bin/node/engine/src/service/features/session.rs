@@ -69,6 +69,15 @@ impl Caller {
         if actual >= role { Ok(()) } else { Err(Rejection::NotAllowed) }
     }
 
+    /// Rejects read-only tokens, for the writes that the fold does not see.
+    pub(crate) const fn require_write(self) -> Result<(), Rejection> {
+        if matches!(self.scope, None | Some(TokenScope::Write)) {
+            Ok(())
+        } else {
+            Err(Rejection::TokenScope)
+        }
+    }
+
     /// Rejects API tokens. The fold does this for commands; reads and cluster operations must call it.
     pub(crate) const fn require_session(self) -> Result<(), Rejection> {
         if self.scope.is_none() { Ok(()) } else { Err(Rejection::SessionRequired) }

@@ -1,4 +1,5 @@
-//! Slash commands: managing them, and running one by posting Slack's form fields to its URL.
+//! Slash commands: managing them, and running one by posting Slack's form fields to its URL, or through its bot's
+//! socket.
 //!
 //! Invariants:
 //! - The URL is called at most once per request, and no error after that call invites a retry.
@@ -22,7 +23,11 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
-use super::webhooks::{HttpRequest, HttpResponse, Traffic};
+use super::{
+    bot_sockets::{Interaction, InteractionKind},
+    presence::resolve,
+    webhooks::{HttpRequest, HttpResponse, Traffic, endpoint::Endpoint},
+};
 use crate::{
     seal::Purpose,
     service::{
@@ -88,7 +93,7 @@ impl CommandLimits {
         }
     }
 
-    fn take(&self, account: AccountId, command: u64) -> Result<Permits, ServiceError> {
+    pub(super) fn take(&self, account: AccountId, command: u64) -> Result<Permits, ServiceError> {
         let own = self.accounts.take(account).ok_or_else(|| {
             ServiceError::too_fast(format!("you already run {RUNNING_PER_ACCOUNT_MAX} commands"))
         })?;
@@ -104,6 +109,15 @@ struct Origin {
     /// The name that the bot may know.
     name: String,
     bot_access: BotAccess,
+}
+
+/// One run of a command.
+struct Call<'a> {
+    name: &'a str,
+    text: &'a str,
+    to: &'a Target,
+    origin: &'a Origin,
+    user: (AccountId, &'a str),
 }
 
 enum BotAccess {
@@ -175,7 +189,7 @@ impl RequestContext {
         })
     }
 
-    /// Adds or replaces a command, and returns its new secrets.
+    /// Adds or replaces a command, and returns its new secrets. Without a URL, it goes to the bot's socket.
     ///
     /// # Errors
     /// The caller does not manage the bot, a value is not allowed, or there is no seal key.
@@ -184,7 +198,7 @@ impl RequestContext {
         caller: Caller,
         request: RequestId,
         CommandView { name, bot, description }: CommandView,
-        url: &str,
+        url: Option<&str>,
     ) -> Result<CommandSecrets, ServiceError> {
         let (bot, id) = self.bot_for_endpoint(caller, &bot).await?;
         let name = limits::name(normalize::name(&name, '/'))?;
@@ -192,7 +206,12 @@ impl RequestContext {
             return Err(Rejection::CommandInvalid.into());
         }
         let purpose = Purpose::SlashCommand(id);
-        let endpoint = self.service.seal_endpoint(purpose, url)?;
+        let endpoint = if let Some(url) = url {
+            self.service.seal_endpoint(purpose, url)?
+        } else {
+            self.service.await_level(limits::SOCKETS_LEVEL, self.deadline).await?;
+            self.service.seal_unchecked(purpose, "")?
+        };
         let command =
             SetSlashCommand { name: name.clone(), bot: bot.clone(), description, endpoint };
         self.execute_bot_action(caller, request, BotAction::SetCommand(command)).await?;
@@ -202,7 +221,8 @@ impl RequestContext {
             let stored = state.slash_commands().find(|it| it.0 == name && it.1.bot == bot);
             stored.map(|(_, command)| command.endpoint.clone()).ok_or(Rejection::NoSuchCommand)
         })?;
-        let endpoint = self.service.open_stored_endpoint(purpose, &stored, url)?;
+        let endpoint =
+            self.service.open_stored_endpoint(purpose, &stored, url.unwrap_or_default())?;
         Ok(CommandSecrets { secret: endpoint.secret(), token: endpoint.token() })
     }
 
@@ -236,9 +256,7 @@ impl RequestContext {
         limits::caption(&text)?;
         self.barrier().await?;
         let caller = self.caller(token).await?;
-        if caller.scope.is_some_and(|scope| scope != TokenScope::Write) {
-            return Err(Rejection::TokenScope.into());
-        }
+        caller.require_write()?;
         let (command, origin, user_name) = self.read_state(|state| {
             let command = state.slash_command(&name)?.clone();
             let origin = Origin::of(state, caller.account, command.bot, &to)?;
@@ -248,9 +266,59 @@ impl RequestContext {
         let _permits = service.shared.command_limits.take(caller.account, command.id.0)?;
         let endpoint =
             service.open_endpoint(Purpose::SlashCommand(command.bot), &command.endpoint)?;
-        let channel_name = if let Target::Channel(name) = &to { name } else { &origin.name };
+        let call = Call {
+            name: &name,
+            text: &text,
+            to: &to,
+            origin: &origin,
+            user: (caller.account, &user_name),
+        };
+        let Reply { message, in_channel } = if endpoint.is_socket() {
+            self.call_over_socket(command.bot, call).await?
+        } else {
+            self.call_url(&endpoint, request, call).await?
+        };
+        // The command has run, so a reply that cannot be posted goes to the caller.
+        if let Some(message) = message.as_ref().filter(|_| in_channel)
+            && self.post_reply(caller, (name, &command), origin, message).await.is_ok()
+        {
+            return Ok(CommandReply::Posted);
+        }
+        Ok(CommandReply::Ephemeral(message))
+    }
+
+    async fn call_over_socket(
+        &self,
+        bot: AccountId,
+        call: Call<'_>,
+    ) -> Result<Reply, ServiceError> {
+        let (user, user_name) = call.user;
+        let interaction = Interaction {
+            user,
+            user_name: user_name.to_owned(),
+            conversation: self
+                .read_untracked(|state| resolve(state, user, &call.to.to_string()))
+                .ok_or(Rejection::NoSuchChannel)?,
+            kind: InteractionKind::Command {
+                name: call.name.to_owned(),
+                text: call.text.to_owned(),
+                channel_name: call.origin.name.clone(),
+            },
+        };
+        let reply = self.call_bot(bot, interaction).await?;
+        Ok(slack_format::command_reply(reply.as_bytes(), &self.names_in(bot, &reply)))
+    }
+
+    async fn call_url(
+        &self,
+        endpoint: &Endpoint,
+        request: RequestId,
+        Call { name, text, to, origin, user: (user, user_name) }: Call<'_>,
+    ) -> Result<Reply, ServiceError> {
+        let service = &self.service;
+        let channel_name = if let Target::Channel(name) = to { name } else { &origin.name };
         let names = RequestNames {
-            user: (caller.account.0.to_string(), &user_name),
+            user: (user.0.to_string(), user_name),
             channel: (origin.id.map(|id| id.0.to_string()).unwrap_or_default(), channel_name),
         };
         let form = form_urlencoded::Serializer::new(String::new())
@@ -260,21 +328,13 @@ impl RequestContext {
             .append_pair("channel_id", &names.channel.0)
             .append_pair("channel_name", &origin.name)
             .append_pair("user_id", &names.user.0)
-            .append_pair("user_name", &user_name)
+            .append_pair("user_name", user_name)
             .append_pair("command", &format!("/{name}"))
-            .append_pair("text", &text)
+            .append_pair("text", text)
             .finish();
-        let id = format!("cmd_{}_{request}", caller.account.0);
+        let id = format!("cmd_{}_{request}", user.0);
         let request = endpoint.request(Traffic::Command, id, service.clock_us(), form);
-        let Reply { message, in_channel } =
-            slack_format::command_reply(&self.call_receiver(&name, request).await?, &names);
-        // The command has run, so a reply that cannot be posted goes to the caller.
-        if let Some(message) = message.as_ref().filter(|_| in_channel)
-            && self.post_reply(caller, (name, &command), origin, message).await.is_ok()
-        {
-            return Ok(CommandReply::Posted);
-        }
-        Ok(CommandReply::Ephemeral(message))
+        Ok(slack_format::command_reply(&self.call_receiver(name, request).await?, &names))
     }
 
     async fn call_receiver(&self, name: &str, request: HttpRequest) -> Result<Bytes, ServiceError> {

@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use chat::{ConversationId, FileView, import::ConversationKind};
-
-use super::slack::{self, Id};
+use slack_format::id::Id;
 
 /// Maximum length of a file's name. It leaves room for a suffix within the usual limit of 255 bytes.
 const NAME_BYTES_MAX: usize = 200;
@@ -30,7 +29,7 @@ impl Directories {
         all.sort_by_key(|(_, kind, name)| (*kind != ConversationKind::Direct, !is_safe(name)));
         let (mut directories, mut taken) = (Self::default(), BTreeSet::new());
         for (conversation, kind, name) in all {
-            let id = slack::conversation_id(conversation, kind);
+            let id = Id::conversation(conversation, kind);
             let mut directory =
                 if kind == ConversationKind::Direct { id.to_string() } else { file_name(&name) };
             while !is_safe(&directory) || !taken.insert(directory.to_ascii_lowercase()) {
@@ -63,7 +62,7 @@ impl Directories {
 
 /// The entry with a file's content.
 pub(super) fn upload(file: &FileView) -> String {
-    format!("__uploads/{}/{}", slack::file_id(file.id), file_name(&file.name))
+    format!("__uploads/{}/{}", Id::file(file.id), file_name(&file.name))
 }
 
 /// Converts a name to a single path component.

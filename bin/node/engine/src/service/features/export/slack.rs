@@ -1,21 +1,21 @@
 //! The JSON objects of Slack's export format.
 
-use std::fmt;
-
 use chat::{
-    AccountId, AccountView, ConversationId, DELETED_USER, FileId, FileView, Role,
+    AccountId, AccountView, DELETED_USER, FileView, Role,
     bots::cards::Card,
     export::{DELETED_AUTHOR, ExportedConversation, ExportedMessage},
     import::ConversationKind,
-    limits::{self, SECOND_US},
+    limits::SECOND_US,
 };
-use emojis::{Emoji, SkinTone};
 use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
-use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
+use slack_format::{
+    emoji::reaction_name,
+    id::{Id, ts},
+};
 
 use super::{
-    mrkdwn::{self, References},
+    super::mrkdwn::{self, References},
     paths::{self, Directories},
 };
 
@@ -27,37 +27,6 @@ pub(super) const LISTS: [(&str, ConversationKind); 4] = [
     ("dms.json", ConversationKind::Direct),
 ];
 
-/// The skin tones that Slack numbers from 2.
-const SKIN_TONES: [SkinTone; 5] = [
-    SkinTone::Light,
-    SkinTone::MediumLight,
-    SkinTone::Medium,
-    SkinTone::MediumDark,
-    SkinTone::Dark,
-];
-
-/// Slack's names for the emoji whose shortcode means another emoji there, and for common ones whose shortcode it lacks.
-const SLACK_NAMES: [(&str, &str); 14] = [
-    ("☔", "umbrella_with_rain_drops"),
-    ("☂️", "umbrella"),
-    ("⛄", "snowman_without_snow"),
-    ("📧", "e-mail"),
-    ("📡", "satellite_antenna"),
-    ("👰‍♀️", "woman_with_veil"),
-    ("👳‍♂️", "man-wearing-turban"),
-    ("💂‍♂️", "male-guard"),
-    ("🙆‍♀️", "woman-gesturing-ok"),
-    ("🤔", "thinking_face"),
-    ("🤗", "hugging_face"),
-    ("🤦", "face_palm"),
-    ("🤖", "robot_face"),
-    ("🤣", "rolling_on_the_floor_laughing"),
-];
-
-/// An id in Slack's form: a letter for the type, then Holdfast's id.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Id(char, u64);
-
 /// The body of a message.
 #[derive(Debug)]
 pub(super) struct MessageBody {
@@ -68,43 +37,9 @@ pub(super) struct MessageBody {
     pub(super) edited: bool,
 }
 
-impl fmt::Display for Id {
-    fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(to, "{}{:010}", self.0, self.1)
-    }
-}
-
-impl Serialize for Id {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(self)
-    }
-}
-
-pub(super) const fn user_id(account: AccountId) -> Id {
-    Id('U', account.0)
-}
-
-pub(super) const fn file_id(file: FileId) -> Id {
-    Id('F', file.0)
-}
-
-pub(super) const fn conversation_id(conversation: ConversationId, kind: ConversationKind) -> Id {
-    let letter = match kind {
-        ConversationKind::Public | ConversationKind::Private => 'C',
-        ConversationKind::Group => 'G',
-        ConversationKind::Direct => 'D',
-    };
-    Id(letter, conversation.0)
-}
-
 pub(super) fn utc(time_us: u64) -> DateTime {
     let time = i64::try_from(time_us).ok().and_then(|us| Timestamp::from_microsecond(us).ok());
     TimeZone::UTC.to_datetime(time.unwrap_or(Timestamp::MAX))
-}
-
-/// A message's time, which is also its id within the conversation.
-fn ts(time_us: u64) -> String {
-    format!("{}.{:06}", time_us / SECOND_US, time_us % SECOND_US)
 }
 
 /// An item of `users.json`. Slack's `deleted` means that the account cannot log in.
@@ -119,10 +54,10 @@ pub(super) fn user(account: &AccountView, avatar: Option<&FileView>) -> Value {
         profile["image_original"] = json!(paths::upload(avatar));
     }
     if account.is_bot {
-        profile["bot_id"] = json!(Id('B', account.id.0));
+        profile["bot_id"] = json!(Id::bot(account.id));
     }
     json!({
-        "id": user_id(account.id),
+        "id": Id::user(account.id),
         "name": account.name,
         "real_name": real_name,
         "deleted": account.deleted || account.suspended,
@@ -136,12 +71,12 @@ pub(super) fn user(account: &AccountView, avatar: Option<&FileView>) -> Value {
 
 /// The user who stands in for all deleted authors.
 pub(super) fn deleted_author() -> Value {
-    json!({"id": user_id(DELETED_AUTHOR), "name": DELETED_USER, "deleted": true, "is_bot": false, "profile": {}})
+    json!({"id": Id::user(DELETED_AUTHOR), "name": DELETED_USER, "deleted": true, "is_bot": false, "profile": {}})
 }
 
 /// An item of one of the [`LISTS`].
 pub(super) fn conversation(conversation: &ExportedConversation, id: Id, name: &str) -> Value {
-    let members: Vec<Id> = conversation.members.iter().copied().map(user_id).collect();
+    let members: Vec<Id> = conversation.members.iter().copied().map(Id::user).collect();
     let pins: Vec<Value> =
         conversation.pins.iter().map(|us| json!({"id": ts(*us), "type": "C"})).collect();
     let created = conversation.created_us / SECOND_US;
@@ -170,7 +105,7 @@ pub(super) fn message(
     conversation: Id,
     channels: &Directories,
 ) -> Value {
-    let (user, time_us) = (user_id(message.author), message.meta.time_us);
+    let (user, time_us) = (Id::user(message.author), message.meta.time_us);
     let mut json = json!({"type": "message", "user": user, "ts": ts(time_us)});
     add_thread(&mut json, message);
     let Some(MessageBody { text, cards, sender, edited }) = body else {
@@ -179,8 +114,12 @@ pub(super) fn message(
         json["hidden"] = json!(true);
         return json;
     };
-    let users = message.mentions.iter().map(|(id, name)| (name.as_str(), user_id(*id))).collect();
-    let references = References { users, everyone: message.everyone, channels };
+    let mentioned = |name: &str| message.mentions.iter().find(|(_, known)| known == name);
+    let references = References {
+        user: &|name| mentioned(name).map(|(id, _)| Id::user(*id)),
+        everyone: message.everyone,
+        channel: &|name| channels.channel(name).map(|(id, name)| (id, name.to_owned())),
+    };
     json["text"] = json!(chat::normalize::marks::strip(&mrkdwn::from_markdown(text, &references)));
     // The conversion loses detail, so Holdfast's importer reads this instead.
     json["holdfast"] = json!({"text": text, "cards": cards});
@@ -189,7 +128,7 @@ pub(super) fn message(
         json["edited"] = json!({"user": user, "ts": ts(time_us)});
     }
     if message.by_bot {
-        json["bot_id"] = json!(Id('B', message.author.0));
+        json["bot_id"] = json!(Id::bot(message.author));
     }
     if !sender.is_empty() {
         json["username"] = json!(sender);
@@ -219,45 +158,24 @@ fn add_thread(json: &mut Value, message: &ExportedMessage) {
     repliers.sort_unstable();
     repliers.dedup();
     let reply =
-        |(by, time_us): &(AccountId, u64)| json!({"user": user_id(*by), "ts": ts(*time_us)});
+        |(by, time_us): &(AccountId, u64)| json!({"user": Id::user(*by), "ts": ts(*time_us)});
     json["thread_ts"] = json!(ts(message.meta.time_us));
     json["reply_count"] = json!(message.replies.len());
     json["reply_users_count"] = json!(repliers.len());
-    json["reply_users"] = repliers.into_iter().map(|by| json!(user_id(by))).collect();
+    json["reply_users"] = repliers.into_iter().map(|by| json!(Id::user(by))).collect();
     json["latest_reply"] = json!(ts(*latest_us));
     json["replies"] = message.replies.iter().map(reply).collect();
 }
 
 fn reaction(emoji: &str, by: &[AccountId]) -> Value {
-    let users: Vec<Id> = by.iter().copied().map(user_id).collect();
+    let users: Vec<Id> = by.iter().copied().map(Id::user).collect();
     json!({"name": reaction_name(emoji), "count": users.len(), "users": users})
-}
-
-/// Returns an emoji's shortcode. A symbol without one, or an emoji with two skin tones, is its own name.
-fn reaction_name(stored: &str) -> String {
-    let standard = || {
-        let emoji = emojis::get(stored)?;
-        let Some(tone) = emoji.skin_tone().filter(|tone| *tone != SkinTone::Default) else {
-            return shortcode(emoji).map(str::to_owned);
-        };
-        let number = SKIN_TONES.iter().position(|known| *known == tone)? + 2;
-        Some(format!(
-            "{}::skin-tone-{number}",
-            shortcode(emoji.with_skin_tone(SkinTone::Default)?)?
-        ))
-    };
-    standard().unwrap_or_else(|| limits::custom_emoji_name(stored).unwrap_or(stored).to_owned())
-}
-
-fn shortcode(emoji: &Emoji) -> Option<&str> {
-    let special = SLACK_NAMES.iter().find(|(known, _)| *known == emoji.as_str());
-    special.map(|(_, name)| *name).or_else(|| emoji.shortcode())
 }
 
 fn file(file: &FileView, user: Id, time_us: u64) -> Value {
     let extension = file.name.rsplit_once('.').map(|(_, extension)| extension.to_lowercase());
     let mut json = json!({
-        "id": file_id(file.id),
+        "id": Id::file(file.id),
         "name": file.name,
         "title": file.name,
         "mimetype": file.kind,
@@ -272,27 +190,4 @@ fn file(file: &FileView, user: Id, time_us: u64) -> Value {
         (json["original_w"], json["original_h"]) = (json!(width), json!(height));
     }
     json
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn reactions_have_slack_names() {
-        for (stored, name) in [
-            ("👍", "+1"),
-            ("👍🏽", "+1::skin-tone-4"),
-            ("❤", "heart"),
-            (":ship-it:", "ship-it"),
-            ("★", "★"),
-        ] {
-            assert_eq!(reaction_name(stored), name);
-        }
-    }
-
-    #[test]
-    fn timestamps_keep_every_microsecond() {
-        assert_eq!(ts(1_700_000_000_000_042), "1700000000.000042");
-    }
 }

@@ -12,12 +12,13 @@ use chat::{
     messages::UNREADABLE_TEXT,
 };
 use jiff::civil::Date;
+use slack_format::id::Id;
 
 use super::{
     Export, ExportFailed,
     archive::Archive,
     paths::{self, Directories},
-    slack::{self, Id, MessageBody},
+    slack::{self, MessageBody},
 };
 use crate::{fold::bodies_at, history::StateError};
 

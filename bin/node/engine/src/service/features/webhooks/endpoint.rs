@@ -24,6 +24,11 @@ pub(crate) struct Endpoint {
 }
 
 impl Endpoint {
+    /// Whether it has no URL, because the bot gets its requests on a socket.
+    pub(crate) const fn is_socket(&self) -> bool {
+        self.url.is_empty()
+    }
+
     /// The signing key in the form that Standard Webhooks libraries take.
     pub(crate) fn secret(&self) -> String {
         format!("whsec_{}", STANDARD.encode(self.key))
@@ -85,6 +90,14 @@ impl Service {
             return Err(refused(format!("the URL is longer than {URL_BYTES_MAX} bytes")));
         }
         self.http_client()?.check(url).map_err(refused)?;
+        self.seal_unchecked(purpose, url)
+    }
+
+    pub(crate) fn seal_unchecked(
+        &self,
+        purpose: Purpose,
+        url: &str,
+    ) -> Result<Sealed, ServiceError> {
         let mut key = [0; KEY_BYTES];
         getrandom::fill(&mut key).expect("the kernel provides random bytes");
         Ok(self.seal(purpose, &[&key, url.as_bytes()].concat())?)

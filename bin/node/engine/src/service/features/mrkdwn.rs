@@ -2,35 +2,34 @@
 //!
 //! `mrkdwn` has no lists, tables or headings. Lists and tables stay as typed, and a heading becomes bold.
 
-use super::{paths::Directories, slack::Id};
+use slack_format::id::Id;
+
 use crate::markdown::{self, EVERYONE, Kind, Node};
 
 /// The things that a message's text can refer to.
 pub(super) struct References<'a> {
-    /// The mentioned users, by name.
-    pub(super) users: Vec<(&'a str, Id)>,
+    /// Looks up a mentioned user by name.
+    pub(super) user: &'a dyn Fn(&str) -> Option<Id>,
     /// Whether everybody is mentioned.
     pub(super) everyone: bool,
-    pub(super) channels: &'a Directories,
+    /// Looks up a channel by name, and returns the name to show with its id.
+    pub(super) channel: &'a dyn Fn(&str) -> Option<(Id, String)>,
 }
 
 pub(super) fn from_markdown(text: &str, references: &References<'_>) -> String {
     let mut is_mentioned = |name: &str| {
-        if name == EVERYONE { references.everyone } else { references.user(name).is_some() }
+        if name == EVERYONE { references.everyone } else { (references.user)(name).is_some() }
     };
     references.nodes(&markdown::parse(text, &mut is_mentioned), false)
 }
 
 /// Escapes the three characters that Slack reserves.
-pub(super) fn escape(text: &str) -> String {
+#[must_use]
+pub fn escape(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
 impl References<'_> {
-    fn user(&self, name: &str) -> Option<Id> {
-        self.users.iter().find(|(known, _)| *known == name).map(|(_, id)| *id)
-    }
-
     fn nodes(&self, nodes: &[Node], is_bold: bool) -> String {
         nodes.iter().map(|node| self.node(node, is_bold)).collect()
     }
@@ -40,9 +39,9 @@ impl References<'_> {
         match node.kind {
             Kind::Text | Kind::Markup | Kind::Emoji => escape(&node.text),
             Kind::Mention => {
-                self.user(value).map_or_else(|| "<!channel>".to_owned(), |id| format!("<@{id}>"))
+                (self.user)(value).map_or_else(|| "<!channel>".to_owned(), |id| format!("<@{id}>"))
             }
-            Kind::Channel => match self.channels.channel(value) {
+            Kind::Channel => match (self.channel)(value) {
                 Some((id, name)) => format!("<#{id}|{name}>"),
                 None => escape(&node.text),
             },
@@ -88,16 +87,15 @@ fn link(node: &Node, url: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use chat::{AccountId, ConversationId, import::ConversationKind};
-
-    use super::{super::slack::user_id, *};
+    use super::*;
 
     #[test]
     fn markdown_becomes_mrkdwn() {
-        let general = (ConversationId(7), ConversationKind::Public, "general".to_owned());
-        let channels = Directories::new(vec![general]);
-        let users = vec![("bob", user_id(AccountId(2)))];
-        let references = References { users, everyone: true, channels: &channels };
+        let references = References {
+            user: &|name| (name == "bob").then_some(Id('U', 2)),
+            everyone: true,
+            channel: &|name| (name == "general").then(|| (Id('C', 7), name.to_owned())),
+        };
         for (markdown, mrkdwn) in [
             ("**a** *b* _c_ ~~d~~ ***e***", "*a* _b_ _c_ ~d~ _*e*_"),
             ("a < b && <@U1> <!here>", "a &lt; b &amp;&amp; &lt;@U1&gt; &lt;!here&gt;"),

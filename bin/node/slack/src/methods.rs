@@ -1,0 +1,93 @@
+//! The methods of the Web API.
+
+mod conversations;
+mod files;
+mod history;
+mod messages;
+mod users;
+
+use serde_json::{Value, json};
+
+pub use self::messages::respond;
+use crate::{Arguments, Bot, Error, Request, objects::merged, ticket::SocketTicket};
+
+/// The largest page of users or conversations. Many bots read only the first.
+const LIST_MAX: usize = 1_000;
+
+/// Calls a method, and returns the body of the response. Without a `bearer` token, the argument `token` has it.
+///
+/// # Errors
+/// The method does not exist or fails.
+pub async fn call(
+    request: Request,
+    name: &str,
+    bearer: Option<&str>,
+    arguments: &Arguments,
+) -> Result<Value, Error> {
+    let token = bearer.or(arguments.text("token")?);
+    let token = token.ok_or_else(|| Error::new("not_authed", "the request has no token"))?;
+    let bot = &request.bot(token).await?;
+    let response = match name {
+        "apps.connections.open" => open_connection(bot),
+        "auth.test" => users::own_identity(bot),
+        "bots.info" => users::bot(bot, arguments),
+        "chat.delete" => messages::delete(bot, arguments).await,
+        "chat.postEphemeral" => messages::post_ephemeral(bot, arguments).await,
+        "chat.postMessage" => messages::post(bot, arguments).await,
+        "chat.update" => messages::update(bot, arguments).await,
+        "conversations.history" => history::history(bot, arguments).await,
+        "conversations.info" => conversations::info(bot, arguments),
+        "conversations.join" => conversations::join(bot, arguments).await,
+        "conversations.list" => conversations::list(bot, arguments).await,
+        "conversations.members" => conversations::members(bot, arguments),
+        "conversations.open" => conversations::open(bot, arguments).await,
+        "conversations.replies" => history::replies(bot, arguments).await,
+        "files.completeUploadExternal" => files::complete(bot, arguments).await,
+        "files.getUploadURLExternal" => files::begin(bot, arguments).await,
+        "reactions.add" => messages::react(bot, arguments, true).await,
+        "reactions.remove" => messages::react(bot, arguments, false).await,
+        "team.info" => Ok(users::team(bot)),
+        "users.info" => users::info(bot, arguments),
+        "users.list" => users::list(bot, arguments),
+        _ => {
+            bot.context().record_unknown_method(bot.caller, name).await;
+            Err(Error::new(
+                "unknown_method",
+                "Holdfast has only a part of Slack's API: see its manual",
+            ))
+        }
+    };
+    Ok(merged(json!({"ok": true}), response?))
+}
+
+fn open_connection(bot: &Bot) -> Result<Value, Error> {
+    Ok(json!({"url": bot.url(&SocketTicket)?.replacen("http", "ws", 1)}))
+}
+
+/// The response with a page of a list. The last page has an empty cursor.
+fn page(name: &str, items: Vec<Value>, next: Option<String>) -> Value {
+    let metadata = json!({"next_cursor": next.unwrap_or_default()});
+    Value::from_iter([(name, items.into()), ("response_metadata", metadata)])
+}
+
+/// Joins the service's pages into one of up to `limit` items. `read` gets a cursor and a size.
+fn read_pages<T>(
+    mut cursor: Option<String>,
+    limit: usize,
+    read: impl Fn(Option<&str>, usize) -> Result<(Vec<T>, Option<String>), Error>,
+) -> Result<(Vec<T>, Option<String>), Error> {
+    let mut items = Vec::new();
+    loop {
+        let (more, next) =
+            read(cursor.as_deref(), (limit - items.len()).min(chat::limits::PAGE_MAX))?;
+        items.extend(more);
+        cursor = next;
+        if cursor.is_none() || items.len() == limit {
+            return Ok((items, cursor));
+        }
+    }
+}
+
+fn invalid_cursor() -> Error {
+    Error::new("invalid_cursor", "use the `next_cursor` of the previous page")
+}

@@ -1,0 +1,80 @@
+//! The history of a conversation or a thread. A cursor is a `seq`, so any node continues from it.
+
+use std::ops::RangeInclusive;
+
+use chat::{MessageView, Window, limits::PAGE_MAX};
+use serde_json::{Value, json};
+
+use super::{invalid_cursor, page};
+use crate::{Arguments, Bot, Error, ids::Conversation};
+
+const PAGE_DEFAULT: usize = 100;
+
+/// Returns the newest messages first, without thread-only replies.
+pub(super) async fn history(bot: &Bot, arguments: &Arguments) -> Result<Value, Error> {
+    let conversation = bot.conversation(arguments.required("channel")?)?;
+    let (range, limit) =
+        (range(bot, &conversation, arguments)?, arguments.limit(PAGE_DEFAULT, PAGE_MAX)?);
+    let window = Window::Before(cursor(arguments)?.unwrap_or(u64::MAX).min(range.end() + 1));
+    let found =
+        bot.context().collapsed_history(bot.caller, &conversation.to, window, Some(limit)).await?;
+    let next = (found.more_before && found.first > *range.start()).then_some(found.first);
+    Ok(messages(
+        bot,
+        &conversation,
+        found.items.iter().rev().filter(|it| range.contains(&it.seq)),
+        next,
+    ))
+}
+
+/// Returns a thread's oldest messages first, beginning with its root.
+pub(super) async fn replies(bot: &Bot, arguments: &Arguments) -> Result<Value, Error> {
+    let conversation = bot.conversation(arguments.required("channel")?)?;
+    let message = bot
+        .message_at(&conversation, arguments, "ts")
+        .map_err(|it| it.renamed("message_not_found", "thread_not_found"))?;
+    let (range, limit) =
+        (range(bot, &conversation, arguments)?, arguments.limit(PAGE_MAX, PAGE_MAX)?);
+    let window = Window::After(cursor(arguments)?.unwrap_or(0).max(range.start() - 1));
+    let found = bot
+        .context()
+        .thread(bot.caller, &conversation.to, message.seq, window, Some(limit))
+        .await?;
+    let next = (found.more_after && found.last < *range.end()).then_some(found.last);
+    Ok(messages(bot, &conversation, found.items.iter().filter(|it| range.contains(&it.seq)), next))
+}
+
+fn cursor(arguments: &Arguments) -> Result<Option<u64>, Error> {
+    arguments.number("cursor").map_err(|_invalid| invalid_cursor())
+}
+
+/// Returns the sequence numbers between `oldest` and `latest`.
+fn range(
+    bot: &Bot,
+    conversation: &Conversation,
+    arguments: &Arguments,
+) -> Result<RangeInclusive<u64>, Error> {
+    let is_inclusive = arguments.is_set("inclusive")?;
+    let seq_until = |time_us| {
+        let last = bot.context().message_until(bot.caller, &conversation.to, time_us)?;
+        Ok::<_, Error>(last.map_or(0, |message| message.seq))
+    };
+    let before_first = arguments.time("oldest")?.unwrap_or(0).saturating_sub(is_inclusive.into());
+    // Slack takes 0 for the present.
+    let latest = arguments.time("latest")?.filter(|time_us| *time_us > 0).unwrap_or(u64::MAX);
+    Ok(seq_until(before_first)? + 1..=seq_until(latest - u64::from(!is_inclusive))?)
+}
+
+/// A deleted message is omitted, unless it is the root of a thread.
+fn messages<'a>(
+    bot: &Bot,
+    conversation: &Conversation,
+    found: impl Iterator<Item = &'a MessageView>,
+    next: Option<u64>,
+) -> Value {
+    let shown = found.filter(|it| it.content.is_some() || it.details.replies > 0);
+    let items = shown.map(|message| bot.message_json(conversation, message)).collect();
+    let mut response = page("messages", items, next.map(|seq| seq.to_string()));
+    response["has_more"] = json!(next.is_some());
+    response
+}
