@@ -158,6 +158,12 @@ async fn integrations_are_managed_and_used() {
     run_scenario(&mut cluster, "integrations", Value::Null).await;
 }
 
+/// Buttons, ephemeral messages and a slash command, with a real Bolt bot on another node than the pages.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_slack_bot_is_connected_and_its_buttons_work() {
+    on_three_nodes("slack_bot").await;
+}
+
 /// A private channel, keyboard-only use, a password change, and two sessions of one account.
 #[tokio::test(flavor = "multi_thread")]
 async fn one_account_is_managed_from_two_screens() {

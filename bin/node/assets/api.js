@@ -27,6 +27,7 @@ const WRONG_INPUT = ['bad_credentials', 'second_factor_required', 'second_factor
  * @property {Record<string, string>} [headers]
  * @property {boolean} [is_file] the answer is no JSON but bytes
  * @property {AbortSignal} [signal] ends it
+ * @property {boolean} [by_socket] whether to use the WebSocket; by default, only a crowded node's is used
  */
 
 /** What a node refused, or that no node answered. */

@@ -26,8 +26,8 @@ export function pinned(message, ids) {
 }
 
 /**
- * Whether a root already counts a reply. It counts those up to `last_reply_seq`. A replayed root has its current count,
- * and may have only the time of its last reply, which other replies can share.
+ * Whether a root already counts a reply. It counts those up to `last_reply_seq`. During a rolling upgrade, an older
+ * node sends only the time of the last reply.
  * @param {any} root
  * @param {any} reply
  */

@@ -18,6 +18,8 @@ const UNDO_LEVEL = 15;
 const REPEAT_LEVEL = 15;
 /** Guests and e-mail. */
 const GUEST_LEVEL = 15;
+/** Slack's Web API and Socket Mode. */
+const SLACK_LEVEL = 15;
 
 /** @param {import('./app.js').App} app */
 export function hasFollowLevel(app) {
@@ -67,4 +69,9 @@ export function hasRepeatLevel(app) {
 /** @param {import('./app.js').App} app */
 export function hasGuestLevel(app) {
   return (app.pulse.cluster?.level ?? 0) >= GUEST_LEVEL;
+}
+
+/** @param {import('./app.js').App} app */
+export function hasSlackLevel(app) {
+  return (app.pulse.cluster?.level ?? 0) >= SLACK_LEVEL;
 }

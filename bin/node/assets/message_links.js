@@ -12,13 +12,20 @@ export const PREVIEWS_PER_MESSAGE_MAX = 3;
 export const PREVIEWS_MAX = 100;
 
 /**
- * Returns a link to a message. If the page's own node is down, it names the one in use.
+ * Returns the origin for links to this team. If the page's own node is down, it names the one in use.
+ * @param {App} app
+ */
+export function teamOrigin({ nodes, live, pulse }) {
+  const own = pulse.cluster?.nodes.find((/** @type {any} */ node) => nodes.reach(node.client) === nodes.own);
+  return (own && live.node) || nodes.own;
+}
+
+/**
  * @param {App} app
  * @param {string} id
  */
-export function messageLink({ nodes, live, pulse }, id) {
-  const own = pulse.cluster?.nodes.find((/** @type {any} */ node) => nodes.reach(node.client) === nodes.own);
-  return `${(own && live.node) || nodes.own}/${messagePath(id)}`;
+export function messageLink(app, id) {
+  return `${teamOrigin(app)}/${messagePath(id)}`;
 }
 
 /**

@@ -1,5 +1,7 @@
-// Presence and typing indicators. A node keeps them per socket, so the settings are sent again after a reconnect.
+// Presence, typing indicators and ephemeral messages, none of which is in the log. A node keeps a socket's settings
+// only while it is open, so they are sent again after a reconnect.
 
+import { EphemeralMessages } from './ephemeral.js';
 import { hasFollowLevel, hasScaleLevel } from './levels.js';
 
 /** The most users that one socket may watch. */
@@ -22,6 +24,7 @@ export class Presence {
     this.typists = new Map();
     /** @type {string[]} */
     this.watched = [];
+    this.ephemeral = new EphemeralMessages();
     this.isIdle = false;
     /** By frame type: the last one sent on this socket. @type {Map<string, string>} */
     this.sent = new Map();
@@ -83,8 +86,11 @@ export class Presence {
 
   /** @param {any} frame */
   receive(frame) {
+    this.ephemeral.receive(frame, this.app.store.me?.name);
     if (frame.type === 'ready') {
       this.sent.clear();
+      // Ephemeral messages are lost until the node has `viewing`, and a background tab's timers can be a minute late.
+      this.sync();
     } else if (frame.type === 'presence') {
       for (const [name, status] of Object.entries(frame.users)) this.statuses.set(name, status);
     } else if (frame.type === 'typing') {

@@ -212,10 +212,7 @@ export class Store {
   history(label, page, how, from) {
     const one = this.conversation(label);
     if (!continues(one, page.items, how, from)) return;
-    for (const item of page.items) {
-      this.adopt(item);
-      if (item.replies > 0) item.last_reply_seq ??= page.last_seq;
-    }
+    for (const item of page.items) this.adopt(item);
     if (how === 'fresh' || one.messages.length === 0) {
       one.messages = page.items.slice();
       one.begun.clear();

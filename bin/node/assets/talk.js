@@ -144,7 +144,7 @@ export class Talk {
     // Its text may be older than what a frame has brought meanwhile.
     const known = fresh && this.app.store.find(conversation, thread);
     // A reply that has arrived meanwhile may be missing from the response.
-    if (known && (known.last_reply !== root.last_reply || known.last_reply_seq !== root.last_reply_seq)) this.refreshRoot({ conversation, thread });
+    if (known && known.last_reply_seq !== root.last_reply_seq) this.refreshRoot({ conversation, thread });
     else if (known) this.app.changed({ ...known, replies: fresh.replies, repliers: fresh.repliers, last_reply: fresh.last_reply, last_reply_seq: fresh.last_reply_seq });
   }
 

@@ -38,15 +38,18 @@ test("thread-only replies update their root, and are neither shown nor unread in
 });
 
 test("replayed replies are not added to a root that counts them already", () => {
-  const store = storeWith([message(1)], 1);
-  const root = message(2, { replies: 3, last_reply: message(5).time });
-  for (const sent of [root, ...[3, 4, 5, 6].map((seq) => reply(seq, { thread: 2 }))]) store.receive(frame(sent));
-  assert.equal(store.find(LABEL, 2).replies, 4);
+  // An older node does not send `last_reply_seq`.
+  for (const last_reply_seq of [5, undefined]) {
+    const store = storeWith([message(1)], 1);
+    const root = message(2, { replies: 3, last_reply: message(5).time, last_reply_seq });
+    for (const sent of [root, ...[3, 4, 5, 6].map((seq) => reply(seq, { thread: 2 }))]) store.receive(frame(sent));
+    assert.equal(store.find(LABEL, 2).replies, 4);
+  }
 });
 
 test("replies with an equal time are each counted once", () => {
   const { time } = message(5);
-  for (const root of [message(1), message(1, { replies: 1, last_reply: time })]) {
+  for (const root of [message(1), message(1, { replies: 1, last_reply: time, last_reply_seq: 4 })]) {
     const [store, before] = [storeWith([root], 4), root.replies ?? 0];
     for (const seq of [5, 6, 6]) store.receive(frame(reply(seq, { time })));
     assert.equal(store.find(LABEL, 1).replies, before + 2);

@@ -1,6 +1,8 @@
 // One bot on the Integrations page, with its tokens, outgoing webhook and slash commands.
 
 import { h, say, set, show } from '../dom.js';
+import { hasSlackLevel } from '../levels.js';
+import { teamOrigin } from '../message_links.js';
 import { loadPages } from '../pagination.js';
 import { isAdmin } from '../team.js';
 import { visible } from '../text.js';
@@ -8,13 +10,13 @@ import { maybe, t } from '../words.js';
 import { avatar } from './avatar.js';
 import { botTag } from './bot_tag.js';
 import { confirm } from './dialogs.js';
-import { button, field, input, openForm, select, showRows } from './forms.js';
+import { button, field, input, openForm, select, showRows, showSecrets } from './forms.js';
 import { time } from './invite.js';
 import { openTokenForm, showTokens } from './tokens.js';
 
 /** @typedef {{time: string, ok: boolean, status?: number, error?: string}} Result */
 /** @typedef {{on: string, paused: boolean, last_result?: Result, failing_since?: string}} Webhook */
-/** @typedef {{name: string, display_name?: string, manager: string, unmanaged?: boolean, suspended?: boolean, webhook?: Webhook}} Bot */
+/** @typedef {{name: string, display_name?: string, manager: string, unmanaged?: boolean, suspended?: boolean, webhook?: Webhook, unknown_methods?: string[]}} Bot */
 
 const WORD_PREFIX = 'word:';
 const USER_PAGES_MAX = 50;
@@ -37,10 +39,14 @@ export class BotPanel {
     this.tokens = listSection(t('token.title'));
     this.webhook = listSection(t('webhook.title'));
     this.commands = listSection(t('command.title'));
+    this.methods = listSection(t('slack.methods'));
+    this.isConnecting = false;
+    this.connect = button('slack-connect', t('slack.connect'), () => this.connectSlackBot());
     this.addWebhook = button('webhook-set', t('webhook.add'), () => this.openWebhookForm());
     this.additions = h(
       'div',
       { class: 'acts' },
+      this.connect,
       button('token-create', t('token.create'), () => openTokenForm(app, bot.name, reload)),
       this.addWebhook,
       button('command-add', t('command.add'), () => this.openCommandForm()),
@@ -52,7 +58,7 @@ export class BotPanel {
       h('div', { class: 'card-text' }, h('h3', {}, this.title, botTag(true)), this.details),
       h('div', { class: 'acts' }, this.suspend, this.transfer, this.remove),
     );
-    this.element = h('li', { class: 'bot-panel', 'data-testid': 'bot', 'data-user': bot.name }, head, this.tokens.section, this.webhook.section, this.commands.section, this.additions);
+    this.element = h('li', { class: 'bot-panel', 'data-testid': 'bot', 'data-user': bot.name }, head, this.tokens.section, this.webhook.section, this.commands.section, this.methods.section, this.additions);
   }
 
   get isManager() {
@@ -75,12 +81,15 @@ export class BotPanel {
     show(this.transfer, isManager || (isOwner && bot.unmanaged === true));
     show(this.remove, isManager || isOwner);
     show(this.additions, isManager && !bot.suspended);
+    show(this.connect, hasSlackLevel(app));
     show(this.addWebhook, !bot.webhook);
     showTokens(app, this.tokens.list, tokens, this.reload);
     showRows(this.webhook.list, 'webhook', bot.webhook ? [this.webhookRow(bot.webhook)] : []);
     set(this.webhook.list, 'data-failing', bot.webhook?.last_result?.ok === false);
     showRows(this.commands.list, 'command', commands.map((command) => this.commandRow(command)));
-    for (const { list, section } of [this.tokens, this.webhook, this.commands]) show(section, list.childElementCount > 0);
+    const methods = bot.unknown_methods?.join(', ');
+    showRows(this.methods.list, 'unknown-methods', methods ? [{ id: '', title: methods, details: [t('slack.methods.text')], actions: () => [] }] : []);
+    for (const { list, section } of [this.tokens, this.webhook, this.commands, this.methods]) show(section, list.childElementCount > 0);
   }
 
   /**
@@ -120,6 +129,24 @@ export class BotPanel {
    */
   async request(method, path, body) {
     await this.app.api.call(method, path, body).catch((error) => this.app.toast(error));
+    this.reload();
+  }
+
+  /** Creates a token, and shows the settings that point Slack's libraries at this team. */
+  async connectSlackBot() {
+    const { app } = this;
+    if (this.isConnecting) return;
+    this.isConnecting = true;
+    try {
+      const { token } = await app.api.post('/v1/tokens', { label: t('slack.token'), scope: 'write', bot: this.bot.name });
+      // Some libraries accept only Slack's prefixes, and no underscore.
+      const hex = [...new TextEncoder().encode(token)].map((byte) => byte.toString(16).padStart(2, '0')).join('');
+      const value = `SLACK_API_URL=${teamOrigin(app)}/slack/api/\nSLACK_BOT_TOKEN=xoxb-${hex}\nSLACK_APP_TOKEN=xapp-${hex}`;
+      showSecrets(t('slack.connect'), [{ label: t('slack.settings'), value }], h('p', { class: 'notice warning' }, t('slack.warning')));
+    } catch (error) {
+      app.toast(error);
+    }
+    this.isConnecting = false;
     this.reload();
   }
 
@@ -169,16 +196,17 @@ export class BotPanel {
   }
 
   openCommandForm() {
+    const hasSockets = hasSlackLevel(this.app);
     const fields = [
       field(t('command.name'), input('name', { placeholder: '/deploy', pattern: '/?[A-Za-z0-9][A-Za-z0-9._\\-]*' }), t('command.name.text')),
-      field(t('webhook.url'), input('url', { type: 'url' })),
+      field(t(hasSockets ? 'command.url' : 'webhook.url'), input('url', { type: 'url', required: !hasSockets }), hasSockets ? t('command.url.text') : ''),
       field(t('command.description'), input('description', { required: false, maxlength: 128 })),
     ];
     openForm({ title: t('command.add'), action: t('integrations.save') }, fields, async ({ name, url, description }) => {
       const path = `/v1/commands/${name.replace(/^\//, '').toLowerCase()}`;
-      const { secret, token } = await this.app.api.call('PUT', path, { bot: this.bot.name, url, description });
+      const { secret, token } = await this.app.api.call('PUT', path, { bot: this.bot.name, url: url || undefined, description });
       this.reload();
-      return [{ label: t('webhook.secret'), value: secret }, { label: t('command.token'), value: token }];
+      return url ? [{ label: t('webhook.secret'), value: secret }, { label: t('command.token'), value: token }] : undefined;
     });
   }
 }

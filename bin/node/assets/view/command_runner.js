@@ -1,12 +1,12 @@
 // Runs the slash commands typed in a composer, and shows their private replies above it.
 
-import { h, iconButton, set } from '../dom.js';
+import { h, set } from '../dom.js';
 import { SlashCommands, parseInvocation } from '../slash_commands.js';
 import { visible } from '../text.js';
 import { reason, t } from '../words.js';
-import { botTag } from './bot_tag.js';
 import { builtInCommands } from './built_in_commands.js';
 import { messageBody } from './cards.js';
+import { privateReply } from './private_reply.js';
 
 /** @typedef {import('../slash_commands.js').Invocation} Invocation */
 
@@ -31,7 +31,10 @@ export class CommandRunner {
 
   /** Shows the state of the composer's current draft. */
   update() {
-    const { draft, input } = this.composer;
+    const { draft, input, label } = this.composer;
+    // Many bots acknowledge a command without a text, and reply with an ephemeral message.
+    const after = Number(this.notes.get(draft)?.dataset.after);
+    if (after >= 0 && this.app.presence.ephemeral.in(label).some(({ number }) => number > after)) this.notes.delete(draft);
     const note = this.notes.get(draft) ?? null;
     if (this.element.firstChild !== note) this.element.replaceChildren(...(note ? [note] : []));
     set(input, 'readonly', this.running.has(draft));
@@ -88,14 +91,17 @@ export class CommandRunner {
         return run ? { hasRun: (await run(this.app, to, invocation.text, uploads)) !== false, note: null } : null;
       }
       isSent = true;
+      const { received } = this.app.presence.ephemeral;
       const reply = await this.commands.run(to, invocation);
       if (reply.posted) return { hasRun: true, note: null };
       const context = { app: this.app, me: this.app.store.me?.name ?? '' };
       const body = reply.text ? messageBody({ ...reply, id: this.app.ids.next() }, context) : h('p', {}, t('command.done', { name }));
-      return { hasRun: true, note: this.note(name, body) };
+      const note = this.note(name, body);
+      set(note, 'data-after', !reply.text && received);
+      return { hasRun: true, note };
     } catch (/** @type {any} */ error) {
       const why = error.code === 'command_usage' ? t(`builtin.${name}`) : reason(error);
-      const key = isSent && UNCERTAIN_STATUSES.includes(error.status) ? 'command.uncertain' : 'command.failed';
+      const key = isSent && (UNCERTAIN_STATUSES.includes(error.status) || error.code === 'bot_silent') ? 'command.uncertain' : 'command.failed';
       const body = h('p', { class: 'error', 'data-testid': 'command-error', 'data-code': error.code }, t(key, { name, why }));
       return { hasRun: false, note: this.note(name, body) };
     }
@@ -151,8 +157,6 @@ export class CommandRunner {
       this.update();
       this.composer.focus();
     };
-    const author = bot ? [h('bdi', { class: 'author' }, visible(this.app.people.called(bot))), botTag(true)] : [];
-    const head = h('p', { class: 'head' }, ...author, h('small', { class: 'muted' }, t('command.private')));
-    return h('div', { class: 'command-reply', 'data-testid': 'command-reply' }, h('div', { tabindex: '0' }, head, body), iconButton('close', t('close'), { onclick: dismiss }));
+    return privateReply(this.app, bot, body, dismiss);
   }
 }

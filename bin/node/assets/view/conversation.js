@@ -22,6 +22,7 @@ import { Place } from './place.js';
 import { menu } from './popover.js';
 import { presenceText } from './presence.js';
 import { BackLink } from './phone_navigation.js';
+import { EphemeralList } from './private_reply.js';
 import { openProfile } from './profile_card.js';
 import { ScheduledBar } from './scheduled_bar.js';
 import { openSectionChoice } from './section_dialogs.js';
@@ -74,6 +75,7 @@ export class ConversationView {
       this.list,
     );
     this.steps = new Steps(this.scroller, this.list, { ...this.on, leave: () => this.composer.input.focus() });
+    this.ephemeral = new EphemeralList(app, this.composer, this.scroller);
     this.jump = h('button', { type: 'button', class: 'jump', hidden: true, 'data-testid': 'jump-newest', onclick: () => this.toEnd() }, icon('down', 18), h('span', {}));
     this.foot = h('div', { class: 'closed' });
     this.pane = h(
@@ -94,6 +96,7 @@ export class ConversationView {
       ),
       this.guests.element,
       h('div', { class: 'stage' }, this.scroller, this.jump),
+      this.ephemeral.element,
       this.missed.element,
       this.scheduled.element,
       this.composer.element,
@@ -133,6 +136,7 @@ export class ConversationView {
   forget() {
     this.thread.update(null);
     this.composer.forget();
+    this.ephemeral.update(null);
     this.missed.update(null);
     this.scheduled.update(null);
     this.topic.show('');
@@ -165,6 +169,7 @@ export class ConversationView {
     this.head(label, one);
     this.feet(label, one);
     this.composer.update();
+    this.ephemeral.update(label);
     this.missed.update(label);
     this.scheduled.update(label);
     this.guests.update(label);

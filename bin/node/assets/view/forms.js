@@ -80,10 +80,14 @@ export function openForm({ title, action }, fields, submit) {
 /**
  * @param {string} title
  * @param {Secret[]} secrets
+ * @param {HTMLElement[]} notes shown below the secrets
  */
-function showSecrets(title, secrets) {
+export function showSecrets(title, secrets, ...notes) {
   const rows = secrets.map(({ label, value }) => {
-    const text = h('input', { readonly: true, value, 'data-testid': 'secret', 'aria-label': label, onfocus: () => text.setSelectionRange(0, value.length, 'backward') });
+    const attributes = { readonly: true, 'data-testid': 'secret', 'aria-label': label, onfocus: () => text.setSelectionRange(0, value.length, 'backward') };
+    const lines = value.split('\n').length;
+    /** @type {HTMLInputElement | HTMLTextAreaElement} */
+    const text = lines > 1 ? h('textarea', { ...attributes, rows: lines, wrap: 'off' }, value) : h('input', { ...attributes, value });
     const status = h('small', { class: 'muted', role: 'status' });
     const copy = button('copy-secret', t('link.copy'), async () => {
       text.focus();
@@ -94,7 +98,7 @@ function showSecrets(title, secrets) {
     return h('div', { class: 'made-link' }, h('b', {}, label), h('div', { class: 'inline-form' }, text, copy), status);
   });
   const done = h('button', { type: 'button', class: 'primary', 'data-testid': 'secret-done', onclick: () => element.close() }, t('secret.done'));
-  const element = dialog('secret-dialog', title, h('p', {}, t('secret.once')), ...rows, h('div', { class: 'dialog-foot' }, done));
+  const element = dialog('secret-dialog', title, h('p', {}, t('secret.once')), ...rows, ...notes, h('div', { class: 'dialog-foot' }, done));
   keepOpen(element);
   element.querySelector('[data-testid="copy-secret"]').focus();
 }

@@ -8,6 +8,7 @@ import { reason, t } from '../words.js';
 import { inLine } from '../rich.js';
 import { avatar } from './avatar.js';
 import { botTag, guestTag } from './bot_tag.js';
+import { messageButtons } from './buttons.js';
 import { messageBody } from './cards.js';
 import { ownEmoji, teamEmoji } from './faces.js';
 import { importedTag } from './imported_tag.js';
@@ -131,7 +132,9 @@ export function update(element, row, how) {
   const unread_replies = has_summary ? (how.app.followed.get(message.conversation, message.seq)?.unread ?? 0) : 0;
   const previews = how.app.previews.of(message);
   const uploads = item?.files.length === 0 ? how.app.files.withKeys(item.uploads) : [];
+  const buttons = messageButtons(how.app, element, message);
   const signature = JSON.stringify([
+    buttons?.ids,
     previews.map(({ id, text }) => [id, text]),
     uploads.map(({ sent }) => sent),
     message && keywordsFor(how.app, message),
@@ -140,7 +143,7 @@ export function update(element, row, how) {
     state, row.is_grouped, message?.seq, message?.text, message?.edited, message?.deleted, message?.author,
     message?.author && how.people.called(message.author), original && inLine(original), original && how.people.called(original.author ?? ''), how.target === message?.seq,
     item?.error?.code, item && held(item)?.code, item && how.is_held_up, how.editing === message?.id,
-    message?.bot, message?.imported, message?.time, message?.cards?.length, Boolean(message?.rich), message?.text?.includes('#') && how.app.channelNames.version, message?.reactions, message?.replies, message?.pinned,
+    message?.bot, message?.imported, message?.time, message?.cards, Boolean(message?.rich), message?.text?.includes('#') && how.app.channelNames.version, message?.reactions, message?.replies, message?.pinned,
     (message?.reactions || (message ?? item).text?.includes(':')) && teamEmoji()?.version, (message ?? item).files?.map(({ id }) => id), message?.files_gone,
   ]);
   if (element.signature === signature) return false;
@@ -179,18 +182,19 @@ export function update(element, row, how) {
     files,
     ...gone,
     uploads.length > 0 && uploadProgress(uploads),
+    buttons?.element,
     ...previews.map((linked) => messagePreview(how.app, linked)),
     reactions(message, how),
     summary,
     fate(item, how),
   ];
-  const had_focus = element.contains(document.activeElement);
+  const focused = element.contains(document.activeElement) ? document.activeElement : null;
   element.replaceChildren(
     h('div', { class: 'gutter' }, row.is_grouped ? stamp(time, bareTime) : avatar(author, { called: how.people.called(author) })),
     h('div', { class: 'body' }, ...parts),
   );
-  // The button that had the focus is gone, and keys would go nowhere.
-  if (had_focus && !element.contains(document.activeElement)) element.focus({ preventScroll: true });
+  // An element loses the focus when it moves. If it is gone, its line gets the focus.
+  if (focused) (element.contains(focused) ? focused : element).focus({ preventScroll: true });
   return true;
 }
 

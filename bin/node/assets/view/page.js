@@ -20,6 +20,7 @@ import { beginFaces } from './faces.js';
 import { globalKey } from './keys.js';
 import { ArrivalBanner, TabBar } from './phone_navigation.js';
 import { showPresence } from './presence.js';
+import { announceElsewhere } from './private_reply.js';
 import { openClickedProfile } from './profile_card.js';
 import { ScheduledView } from './scheduled_view.js';
 import { SearchPanel } from './search_panel.js';
@@ -89,6 +90,7 @@ export class Page {
   receive(frame) {
     const { conversation, threads, activity, unreads } = this.views;
     for (const view of [threads, activity, unreads, this.arrival]) view.receive(frame);
+    if (frame.type === 'ephemeral') announceElsewhere(this.app, frame);
     for (const { composer } of [conversation, conversation.thread, threads]) {
       if (frame.type === 'renamed') composer.rename(frame.conversation, frame.label);
       if (frame.type === 'discarded') composer.discard(frame.conversation);

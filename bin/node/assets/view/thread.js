@@ -12,6 +12,7 @@ import { GuestNote } from './guests.js';
 import { make, rows, update } from './message.js';
 import { NotNotified } from './not_notified.js';
 import { Place } from './place.js';
+import { EphemeralList } from './private_reply.js';
 import { Steps } from './steps.js';
 import { copied } from './written.js';
 
@@ -44,10 +45,11 @@ export class ThreadView {
     this.scroller = h('div', { class: 'messages', role: 'log', 'aria-live': 'off', 'aria-label': t('thread.title'), tabindex: '0' }, this.list);
     this.steps = new Steps(this.scroller, this.list, this.on);
     this.place = new Place(this.scroller, this.list, () => this.see());
+    this.ephemeral = new EphemeralList(app, this.composer, this.scroller);
     this.under = h('p', { class: 'topic' });
     this.close = h('a', { class: 'icon-button', 'data-testid': 'close-thread', 'aria-label': t('close'), title: t('close') }, icon('close'));
     /** They are in the document while there is a thread to be seen. */
-    this.parts = [h('header', { class: 'pane-head' }, h('div', { class: 'titles' }, h('h2', {}, t('thread.title')), this.under), this.follow, this.close), this.guests.element, this.scroller, this.missed.element, this.composer.element];
+    this.parts = [h('header', { class: 'pane-head' }, h('div', { class: 'titles' }, h('h2', {}, t('thread.title')), this.under), this.follow, this.close), this.guests.element, this.scroller, this.ephemeral.element, this.missed.element, this.composer.element];
     this.element = h('aside', { class: 'conversation thread', 'data-testid': 'thread', 'aria-label': t('thread.title'), hidden: true, onkeydown: (event) => this.key(event) });
     this.composer.tray.catch(this.element);
     new ResizeObserver(() => this.place.settle(null)).observe(this.scroller);
@@ -85,6 +87,7 @@ export class ThreadView {
     show(this.follow, may_follow && root !== undefined);
     set(this.follow, 'aria-pressed', String(app.followed.get(label, seq) !== undefined));
     this.composer.update();
+    this.ephemeral.update(label, seq);
     this.missed.update(label, seq);
     this.guests.update(label);
     const me = app.store.me?.name ?? '';
@@ -126,6 +129,7 @@ export class ThreadView {
     this.composer.leave();
     this.thread = null;
     this.composer.forget();
+    this.ephemeral.update(null);
     this.also.checked = false;
     this.list.held = new Map();
     this.list.replaceChildren();

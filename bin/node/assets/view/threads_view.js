@@ -118,7 +118,7 @@ export class ThreadsView extends Feed {
     const context = { app, me: app.store.me?.name ?? '' };
     const make = (/** @type {any} */ reply) => feedMessage(app, reply, h('div', {}, messageBody(reply, context), reply.files && shown(reply.files, app)));
     // An unchanged reply keeps its element, so that its video plays on.
-    reconcile(list, replies, (/** @type {any} */ reply) => JSON.stringify([reply.id, reply.author, reply.text, reply.files_gone]), make, () => {});
+    reconcile(list, replies, (/** @type {any} */ reply) => JSON.stringify([reply.id, reply.author, reply.text, reply.cards, reply.files_gone]), make, () => {});
   }
 }
 

@@ -112,7 +112,7 @@ export class UnreadsView {
     const make = (/** @type {any} */ message) => feedMessage(app, message, h('div', {}, markKeywords(messageBody(message, context), keywordsFor(app, message)), message.files && shown(message.files, app)));
     // Sending does not move the read marker, so the range can begin with the user's own messages.
     const first = items.findIndex((message) => message.author !== context.me);
-    reconcile(list, items.slice(Math.max(0, first)), (message) => JSON.stringify([message.id, message.author, message.text]), make, () => {});
+    reconcile(list, items.slice(Math.max(0, first)), (message) => JSON.stringify([message.id, message.author, message.text, message.cards]), make, () => {});
   }
 
   /** Marks only what is shown as read. @param {string} label */

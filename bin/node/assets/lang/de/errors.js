@@ -96,6 +96,8 @@ export const ERRORS = {
   'error.trigger_invalid': 'Das Auslösewort ist leer, zu lang oder enthält Leerzeichen.',
   'error.too_many_webhooks': 'Das Limit an ausgehenden Webhooks ist erreicht. Entferne einen ungenutzten.',
   'error.no_such_command': 'Dieser Slash-Befehl existiert nicht mehr.',
+  'error.bot_silent': 'Der Bot hat nicht geantwortet. Er ist vielleicht offline oder langsam. Prüfe das Ergebnis, bevor du es erneut versuchst.',
+  'error.no_such_button': 'Diese Schaltfläche existiert nicht mehr. Der Bot hat seine Nachricht geändert.',
   'error.command_exists': 'Der Bot eines anderen Admins hat diesen Slash-Befehl bereits. Wähle einen anderen Namen.',
   'error.command_invalid': 'Die Beschreibung ist zu lang oder hat mehr als eine Zeile.',
   'error.too_many_commands': 'Das Limit an Slash-Befehlen ist erreicht. Entferne einen ungenutzten.',

@@ -87,6 +87,8 @@ export const INTEGRATIONS = {
   'command.name': 'Befehl',
   'command.name.text': 'Buchstaben, Ziffern, Punkte, Binde- und Unterstriche.',
   'command.description': 'Beschreibung (optional)',
+  'command.url': 'Anfrage-URL (optional)',
+  'command.url.text': 'Lass das Feld für einen Slack-Bot im Socket Mode leer.',
   'command.token': 'Verifizierungstoken',
   'command.remove.ask': '/{name} entfernen?',
   'command.remove.text': 'Niemand kann diesen Befehl danach noch ausführen.',
@@ -94,6 +96,18 @@ export const INTEGRATIONS = {
   'command.done': '/{name} wurde ohne Antwort ausgeführt.',
   'command.failed': '/{name} ist fehlgeschlagen. {why}',
   'command.uncertain': 'Es ist unklar, ob /{name} ausgeführt wurde. {why}',
+
+  'button.confirm': 'Bist du sicher?',
+  'button.uncertain': 'Es ist unklar, ob dein Klick den Bot erreicht hat. {why}',
+  'ephemeral.in': '{name} hat dir in {place} privat geantwortet.',
+  'ephemeral.in_thread': '{name} hat dir in einem Thread in {place} privat geantwortet.',
+
+  'slack.connect': 'Slack-Bot verbinden',
+  'slack.token': 'Slack-Bot',
+  'slack.settings': 'Umgebungsvariablen',
+  'slack.warning': 'Eine Bibliothek, die diese URL nicht verwendet, sendet das Token an Slack. Bolt für JavaScript liest SLACK_API_URL. Bei anderen Bibliotheken legst du die URL im Code fest.',
+  'slack.methods': 'Nicht unterstützte Slack-Methoden',
+  'slack.methods.text': 'Der Bot hat diese Methoden aufgerufen und einen Fehler erhalten.',
 
   'audit.create_bot': '{by} hat den Bot {user} erstellt',
   'audit.delete_bot': '{by} hat den Bot {user} gelöscht',

@@ -96,6 +96,8 @@ export const ERRORS = {
   'error.trigger_invalid': '{said}',
   'error.too_many_webhooks': 'The limit of outgoing webhooks has been reached. Remove an unused one.',
   'error.no_such_command': 'This slash command no longer exists.',
+  'error.bot_silent': 'The bot did not answer. It may be offline or slow, so check the result before you try again.',
+  'error.no_such_button': 'This button no longer exists. The bot has changed its message.',
   'error.command_exists': 'Another admin’s bot already has this slash command. Choose another name.',
   'error.command_invalid': '{said}',
   'error.too_many_commands': 'The limit of slash commands has been reached. Remove an unused one.',

@@ -87,6 +87,8 @@ export const INTEGRATIONS = {
   'command.name': 'Command',
   'command.name.text': 'Letters, digits, dots, hyphens and underscores.',
   'command.description': 'Description (optional)',
+  'command.url': 'Request URL (optional)',
+  'command.url.text': 'Leave it empty for a Slack bot that uses Socket Mode.',
   'command.token': 'Verification token',
   'command.remove.ask': 'Remove /{name}?',
   'command.remove.text': 'Nobody will be able to run this command.',
@@ -94,6 +96,18 @@ export const INTEGRATIONS = {
   'command.done': '/{name} ran without a reply.',
   'command.failed': '/{name} failed. {why}',
   'command.uncertain': '/{name} may or may not have run. {why}',
+
+  'button.confirm': 'Are you sure?',
+  'button.uncertain': 'Your click may or may not have reached the bot. {why}',
+  'ephemeral.in': '{name} sent you a private reply in {place}.',
+  'ephemeral.in_thread': '{name} sent you a private reply in a thread in {place}.',
+
+  'slack.connect': 'Connect a Slack bot',
+  'slack.token': 'Slack bot',
+  'slack.settings': 'Environment variables',
+  'slack.warning': 'A library that does not use this URL sends the token to Slack. Bolt for JavaScript reads SLACK_API_URL. In other libraries, set the URL in the code.',
+  'slack.methods': 'Unsupported Slack methods',
+  'slack.methods.text': 'The bot called these methods, and got an error.',
 
   'audit.create_bot': '{by} created the bot {user}',
   'audit.delete_bot': '{by} deleted the bot {user}',

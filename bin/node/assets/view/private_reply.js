@@ -1,0 +1,70 @@
+// Replies that only the user sees: those of slash commands, and bots' ephemeral messages.
+
+import { h, iconButton, reconcile } from '../dom.js';
+import { visible } from '../text.js';
+import { t } from '../words.js';
+import { botTag } from './bot_tag.js';
+import { messageBody } from './cards.js';
+
+/** @typedef {import('../app.js').App} App */
+/** @typedef {import('../ephemeral.js').Ephemeral} Ephemeral */
+
+/**
+ * @param {App} app
+ * @param {string | undefined} bot
+ * @param {HTMLElement} body
+ * @param {() => void} dismiss
+ * @returns {HTMLElement}
+ */
+export function privateReply(app, bot, body, dismiss) {
+  const author = bot ? [h('bdi', { class: 'author' }, visible(app.people.called(bot))), botTag(true)] : [];
+  const head = h('p', { class: 'head' }, ...author, h('small', { class: 'muted' }, t('command.private')));
+  return h('div', { class: 'command-reply', 'data-testid': 'command-reply' }, h('div', { tabindex: '0' }, head, body), iconButton('close', t('close'), { onclick: dismiss }));
+}
+
+/**
+ * Points to an ephemeral message that is not in the open conversation or thread.
+ * @param {App} app
+ * @param {Ephemeral} message
+ */
+export function announceElsewhere(app, { conversation, thread, bot }) {
+  if (conversation === app.route.label && thread === app.route.thread) return;
+  app.toast(t(thread ? 'ephemeral.in_thread' : 'ephemeral.in', { name: visible(app.people.called(bot)), place: visible(app.placeName(conversation)) }));
+}
+
+/** The ephemeral messages of one conversation or thread. It is outside the composer, which announcement channels hide. */
+export class EphemeralList {
+  /**
+   * @param {App} app
+   * @param {import('./composer.js').Composer} composer
+   * @param {HTMLElement} messages gets the focus after a dismissal if the composer does not
+   */
+  constructor(app, composer, messages) {
+    this.app = app;
+    this.refocus = () => {
+      messages.focus({ preventScroll: true });
+      composer.focus();
+    };
+    this.element = h('div', { class: 'ephemeral', 'data-testid': 'ephemeral', 'aria-live': 'polite' });
+  }
+
+  /**
+   * @param {string | null} label null clears the list
+   * @param {number} [thread]
+   */
+  update(label, thread) {
+    const { app, element } = this;
+    const { ephemeral } = app.presence;
+    let hasNew = false;
+    const make = (/** @type {Ephemeral} */ message) => {
+      hasNew = true;
+      return privateReply(app, message.bot, messageBody({ ...message, id: app.ids.next() }, { app, me: app.store.me?.name ?? '' }), () => {
+        ephemeral.dismiss(message);
+        this.refocus();
+        app.tell();
+      });
+    };
+    reconcile(element, ephemeral.in(label, thread), ({ number }) => String(number), make, () => {});
+    if (hasNew) element.scrollTop = element.lastElementChild.offsetTop;
+  }
+}
