@@ -255,7 +255,8 @@ fn read<T: DeserializeOwned>(place: &str, json: &Value) -> T {
 fn same(place: &str, json: &Value, read: &Value) {
     match (json, read) {
         (Value::Object(json), Value::Object(read)) => {
-            for (key, value) in json {
+            // The released struct `Message` is exhaustive, so it cannot gain this field.
+            for (key, value) in json.iter().filter(|(key, _)| *key != "last_reply_seq") {
                 let place = format!("{place} {key}");
                 same(&place, value, read.get(key).unwrap_or_else(|| panic!("{place} was dropped")));
             }

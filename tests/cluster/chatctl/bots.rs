@@ -29,6 +29,7 @@ pub(super) async fn run(cli: &Profiles<'_>) {
     hooks(cli).await;
     outgoing_webhook(cli, &receiver).await;
     slash_commands(cli, &receiver);
+    slack_settings(cli).await;
     transfer_and_delete(cli);
     server.abort();
 }
@@ -140,6 +141,43 @@ fn slash_commands(cli: &Profiles<'_>, receiver: &str) {
     assert_eq!(cli.failure("alice", &["bot", "command", "alerts", "/broken", "--remove"]).0, 2);
     cli.stdout("alice", &["bot", "command", "ci", "/broken", "--remove"]);
     assert_eq!(cli.failure("bob", &broken), (1, "no_such_command".to_owned()));
+}
+
+async fn slack_settings(cli: &Profiles<'_>) {
+    let create = ["token", "create", "--bot", "ci", "--slack"];
+    let output = cli.command("alice", &create).output().unwrap();
+    let [stdout, stderr] = [output.stdout, output.stderr].map(|it| String::from_utf8(it).unwrap());
+    let (names, values): (Vec<_>, Vec<_>) =
+        stdout.lines().map(|line| line.split_once('=').unwrap()).unzip();
+    assert_eq!(names, ["SLACK_API_URL", "SLACK_BOT_TOKEN", "SLACK_APP_TOKEN"], "{stderr}");
+    assert!(values[1].starts_with("xoxb-") && values[2].starts_with("xapp-"), "{stdout}");
+    assert!(stderr.contains("sends this token to slack.com") && !stderr.contains("xoxb"));
+    let call = async |method: &str, token: &str| -> Value {
+        let request = cli.cluster.http().post(format!("{}{method}", values[0])).bearer_auth(token);
+        let request = request.json(&json!({"channel": "#general", "text": "through Slack's API"}));
+        request.send().await.unwrap().json().await.unwrap()
+    };
+    assert_eq!(call("chat.postMessage", values[1]).await["ok"], true);
+    assert_eq!(call("auth.test", values[2]).await["user"], "ci");
+
+    let reader = cli.json("alice", &[&create[..], &["--scope", "read"]].concat()).remove(0);
+    assert_eq!([&reader["label"], &reader["slack_api_url"]], ["Slack API", values[0]]);
+    let refusal = call("chat.postMessage", reader["slack_bot_token"].as_str().unwrap()).await;
+    assert_eq!(refusal["error"], "missing_scope");
+    assert_eq!(cli.failure("alice", &["token", "create", "--slack"]).0, 2);
+    assert_eq!(cli.failure("alice", &["token", "create", "--bot", "ci"]).0, 2);
+
+    assert_eq!(call("views.open", values[1]).await["error"], "unknown_method");
+    eventually("the method is listed", async || {
+        cli.stdout("alice", &["bots"]).contains("views.open")
+    })
+    .await;
+    assert_eq!(cli.json("alice", &["bots"])[0]["unknown_methods"], json!(["views.open"]));
+
+    let set = cli.stdout("alice", &["bot", "command", "ci", "/build", "--socket"]);
+    assert_eq!(set, "set /build; it goes to the socket of ci\n");
+    let silent = cli.failure("bob", &["command", "#general", "/build"]);
+    assert_eq!(silent, (1, "bot_silent".to_owned()));
 }
 
 fn transfer_and_delete(cli: &Profiles<'_>) {

@@ -27,6 +27,9 @@ pub struct Bot {
     /// Its outgoing webhook.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub webhook: Option<OutgoingWebhook>,
+    /// The methods of Slack's Web API that it has called and that Holdfast lacks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unknown_methods: Vec<String>,
     /// Additional fields.
     #[serde(flatten)]
     pub more: Map<String, Value>,

@@ -63,7 +63,28 @@ impl Client {
         url: &str,
         description: Option<&str>,
     ) -> Result<SigningSecret, ClientError> {
-        let mut body = json!({"bot": bot, "url": url});
+        self.put_slash_command(name, json!({"bot": bot, "url": url}), description).await
+    }
+
+    /// Adds or replaces a slash command that goes to the bot's Socket Mode connection. `name` has no `/`.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn set_socket_command(
+        &self,
+        name: &str,
+        bot: &str,
+        description: Option<&str>,
+    ) -> Result<(), ClientError> {
+        self.put_slash_command(name, json!({"bot": bot}), description).await.map(drop)
+    }
+
+    async fn put_slash_command(
+        &self,
+        name: &str,
+        mut body: Value,
+        description: Option<&str>,
+    ) -> Result<SigningSecret, ClientError> {
         if let Some(description) = description {
             body["description"] = description.into();
         }

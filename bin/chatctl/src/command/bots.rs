@@ -25,6 +25,7 @@ Setting the URL replaces the signing secret and resumes a paused webhook.";
 const COMMAND_HELP: &str = "\
 Examples:
   chatctl bot command deploy /deploy https://bots.example.org/deploy --description 'Deploy an app'
+  chatctl bot command deploy /deploy --socket
   chatctl bot command deploy /deploy --remove
 
 Setting the URL replaces the signing secret. On a terminal and with -o json, the output also has
@@ -98,13 +99,16 @@ pub(crate) struct SlashCommandArgs {
     /// The slash command, such as /deploy
     command: CommandName,
     /// The receiver's URL; - reads it from stdin, for a URL that contains a secret
-    #[arg(required_unless_present = "remove")]
+    #[arg(required_unless_present_any = ["socket", "remove"])]
     url: Option<String>,
+    /// Send the command to the bot's Socket Mode connection instead of a URL
+    #[arg(long, conflicts_with = "url")]
+    socket: bool,
     /// One line for the list of commands
     #[arg(long, value_name = "TEXT")]
     description: Option<String>,
     /// Remove the command
-    #[arg(long, conflicts_with_all = ["url", "description"])]
+    #[arg(long, conflicts_with_all = ["url", "socket", "description"])]
     remove: bool,
 }
 
@@ -164,8 +168,13 @@ async fn webhook(app: &App, args: WebhookArgs) -> Result<(), ClientError> {
 }
 
 async fn slash_command(app: &App, args: SlashCommandArgs) -> Result<(), ClientError> {
-    let SlashCommandArgs { name: Name(bot), command: CommandName(name), url, description, .. } =
-        args;
+    let SlashCommandArgs { name: Name(bot), command, url, socket, description, .. } = args;
+    let CommandName(name) = command;
+    if socket {
+        app.client()?.set_socket_command(&name, &bot, description.as_deref()).await?;
+        let object = json!({"name": name, "bot": bot, "socket": true});
+        return app.output.done(&object, &format!("set /{name}; it goes to the socket of {bot}"));
+    }
     let Some(url) = url else { return remove_slash_command(app, &bot, &name).await };
     let (client, url) = (app.client()?, receiver_url(app, url)?);
     let signing = client.set_slash_command(&name, &bot, &url, description.as_deref()).await?;
@@ -201,14 +210,16 @@ pub(super) async fn list(app: &App) -> Result<(), ClientError> {
         let webhook = bot.webhook.as_ref();
         let trigger = webhook.map(|webhook| noted(&webhook.on, webhook.paused, "paused"));
         let result = webhook.and_then(|webhook| last_result(&app.output, webhook));
+        let unknown = visible_line(&bot.unknown_methods.join(", "));
         [
             noted(&bot.name, bot.suspended, "suspended"),
             noted(&bot.manager, bot.unmanaged, "no longer manages it"),
             trigger.unwrap_or_else(|| "-".to_owned()),
             result.unwrap_or_else(|| "-".to_owned()),
+            if unknown.is_empty() { "-".to_owned() } else { unknown },
         ]
     };
-    app.output.table(&bots, ["name", "manager", "trigger", "last result"], row)
+    app.output.table(&bots, ["name", "manager", "trigger", "last result", "unknown methods"], row)
 }
 
 /// Escapes `text`, and appends `note` if it applies.
@@ -255,7 +266,10 @@ mod tests {
             ("webhook ci --pause --resume", false),
             ("command ci /go https://a.example", true),
             ("command ci go --remove", true),
+            ("command ci /go --socket --description Go", true),
             ("command ci /go", false),
+            ("command ci /go https://a.example --socket", false),
+            ("command ci /go --socket --remove", false),
             ("command ci /etc/hosts https://a.example", false),
             ("command ci /go https://a.example --remove", false),
         ] {

@@ -1,26 +1,32 @@
 //! `token` and `tokens`: API tokens.
 
 use clap::Subcommand;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::{
-    ApiToken, ClientError, PAGE_ITEMS_MAX, TokenScope,
+    ApiToken, Client, ClientError, PAGE_ITEMS_MAX, Secret, TokenScope,
     app::{App, all_pages},
     args::{Name, whole_seconds},
     output::visible_line,
 };
+
+/// The default label of a token that is created with `--slack`.
+const SLACK_LABEL: &str = "Slack API";
+const SLACK_WARNING: &str =
+    "warning: a program that does not use SLACK_API_URL sends this token to slack.com";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum TokenCommand {
     /// Create an API token and print it; it is shown only once
     #[command(
         after_help = "Example:\n  chatctl token create --label laptop --scope read --expires 90d\n  export \
-        HOLDFAST_TOKEN=\"$(chatctl token create --label ci --bot deploy)\""
+        HOLDFAST_TOKEN=\"$(chatctl token create --label ci --bot deploy)\"\n  chatctl token create --bot deploy \
+        --slack > deploy.env"
     )]
     Create {
         /// A description of the token's use
-        #[arg(long)]
-        label: String,
+        #[arg(long, required_unless_present = "slack")]
+        label: Option<String>,
         /// Create it for this bot, which you manage, instead of your own account
         #[arg(long, value_name = "NAME")]
         bot: Option<Name>,
@@ -30,6 +36,9 @@ pub(crate) enum TokenCommand {
         /// Time until the token expires, such as 90d (never if omitted)
         #[arg(long, value_name = "TIME", value_parser = whole_seconds)]
         expires: Option<u64>,
+        /// Print the three environment variables that a bot written for Slack needs
+        #[arg(long, requires = "bot")]
+        slack: bool,
     },
     /// Revoke an API token and close its connections
     #[command(after_help = "Example:\n  chatctl token revoke 4711")]
@@ -42,11 +51,17 @@ pub(crate) enum TokenCommand {
 pub(super) async fn run(app: &App, command: TokenCommand) -> Result<(), ClientError> {
     let client = app.client()?;
     match command {
-        TokenCommand::Create { label, bot, scope, expires } => {
+        TokenCommand::Create { label, bot, scope, expires, slack } => {
             let bot = bot.map(|name| name.0);
+            let label = label.unwrap_or_else(|| SLACK_LABEL.to_owned());
+            // This comes first, so that a failure leaves no token that nobody has seen.
+            let slack_url = if slack { Some(slack_api_url(client).await?) } else { None };
             let created = client.create_token(&label, scope, bot.as_deref(), expires).await?;
             let note = format!("created token {}; it is shown only once", created.id);
-            app.output.secret(&created, created.token.as_ref(), &note)
+            match slack_url {
+                Some(url) => print_slack_settings(app, &created, url, &note),
+                None => app.output.secret(&created, created.token.as_ref(), &note),
+            }
         }
         TokenCommand::Revoke { id } => {
             client.revoke_token(id).await?;
@@ -54,6 +69,38 @@ pub(super) async fn run(app: &App, command: TokenCommand) -> Result<(), ClientEr
             app.output.done(&object, &format!("revoked token {id}"))
         }
     }
+}
+
+/// Uses the team's public URL, or else that of the node that responded.
+async fn slack_api_url(client: &Client) -> Result<String, ClientError> {
+    let status = client.cluster().await?;
+    let public = status.more.get("public").and_then(Value::as_str);
+    let base = public.map_or_else(|| client.preferred().to_string(), visible_line);
+    Ok(format!("{}/slack/api/", base.trim_end_matches('/')))
+}
+
+fn print_slack_settings(
+    app: &App,
+    token: &ApiToken,
+    url: String,
+    note: &str,
+) -> Result<(), ClientError> {
+    // Slack's libraries insist on these prefixes, and some refuse an underscore.
+    let digits = hex::encode(token.token.as_ref().map(Secret::expose).unwrap_or_default());
+    let settings = [
+        ("SLACK_API_URL", url),
+        ("SLACK_BOT_TOKEN", format!("xoxb-{digits}")),
+        ("SLACK_APP_TOKEN", format!("xapp-{digits}")),
+    ];
+    let mut object = json!(token);
+    for (name, value) in &settings {
+        object[name.to_lowercase()] = json!(value);
+    }
+    app.output
+        .item(&object, &settings.map(|(name, value)| format!("{name}={value}")).join("\n"))?;
+    app.output.note(note);
+    app.output.note(SLACK_WARNING);
+    Ok(())
 }
 
 pub(super) async fn list(app: &App) -> Result<(), ClientError> {
