@@ -1,4 +1,4 @@
-//! Slash commands: names such as `/deploy`, each with the URL of a bot.
+//! Slash commands: names such as `/deploy`, each with the URL of a bot. An empty URL stands for its socket.
 //!
 //! Running one is not replicated: the node that receives it calls the URL once. Only a reply that the bot posts enters
 //! the log.

@@ -60,7 +60,7 @@ fn only_the_active_socket_moves_the_progress_and_only_forward() {
     assert_eq!(
         world.state.clone().without_sessions().bot_socket(bot(&world)),
         None,
-        "a restore starts anew"
+        "a restore starts at the present"
     );
     must(&mut world, "olga", set_role("adam", Role::Member));
     assert_eq!(

@@ -149,6 +149,15 @@ impl Draw<'_> {
             && let Some(body) = self.mail_step().or_else(|| self.guest_step())
         {
             body
+        } else if luck == 5
+            && let Some(body) = self.layout_step()
+        {
+            body
+        } else if luck == 4
+            && let Some(author) = state.author_of_expired_item(self.now_us)
+        {
+            self.kinds.push("SystemAction::ExpireScheduled");
+            Body::System(SystemAction::ExpireScheduled(author))
         } else {
             self.variant(BODIES)
         }

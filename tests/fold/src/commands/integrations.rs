@@ -1,7 +1,7 @@
 //! Bots, tokens and webhooks, and the commands that nodes propose themselves.
 
 use chat::{
-    BotAction, SessionId, SystemAction,
+    Action, Body, BotAction, MessageAction, Posting, SessionId, SystemAction, Target,
     acme::{AcmeCertificate, AcmeRecord, CHAIN_CERTIFICATES_MAX, ITEM_BYTES_MAX},
     api_tokens::{LABEL_BYTES_MAX, NewToken},
     bots::{
@@ -13,7 +13,7 @@ use chat::{
         sockets::{METHOD_BYTES_MAX, Position, Progress, SocketId, SocketStep, UNACKNOWLEDGED_MAX},
     },
     delivery::{DELIVERY_STREAMS_MAX, Delivered, StreamId},
-    limits::{DISPLAY_NAME_BYTES_MAX, MENTIONS_MAX, TEXT_BYTES_MAX},
+    limits::{DISPLAY_NAME_BYTES_MAX, MENTIONS_MAX, SOCKETS_LEVEL, TEXT_BYTES_MAX},
     push::{PUBLIC_KEY_BYTES, Pushed, SEALED_BYTES_MAX, VapidKey},
     sso::{REFRESH_TOKEN_BYTES_MAX, Rechecked},
 };
@@ -100,6 +100,48 @@ impl Draw<'_> {
     pub(super) fn card(&mut self) -> Card {
         let end = if self.one_in(24) { u16::MAX } else { 1 };
         Card { title: Span { start: 0, end }, ..Card::default() }
+    }
+
+    /// Sometimes draws the next step towards a message with a layout, which needs a bot with a token that can write.
+    pub(super) fn layout_step(&mut self) -> Option<Body> {
+        let (state, actor) = (self.state, self.focus.actor);
+        (state.data_level() >= SOCKETS_LEVEL && self.favored & 2 == 2).then_some(())?;
+        let bot = state
+            .bots(actor)
+            .ok()?
+            .into_iter()
+            .find(|bot| state.managed_bot(actor, &bot.name).is_ok())?;
+        let tokens = state.api_tokens(actor, SessionId(0), usize::MAX, self.now_us);
+        let Some(token) =
+            tokens.iter().find(|it| it.can_write && it.bot.as_ref() == Some(&bot.name))
+        else {
+            let (label, token_hash) = ("bot".into(), self.new_token());
+            let new = NewToken {
+                bot: Some(bot.name),
+                label,
+                can_write: true,
+                lifetime_us: None,
+                token_hash,
+            };
+            let action = Action::Bot(BotAction::CreateToken(new));
+            return Some(Body::Act { account: actor, session: self.session(), action });
+        };
+        let (to, text, layout) =
+            (Target::User(state.name(actor)?), self.text(TEXT_BYTES_MAX), self.layout());
+        let last =
+            state.message_until(bot.id, &to, u64::MAX).ok().flatten().filter(|_| self.one_in(2));
+        let action = if let Some(last) = last {
+            self.kinds.push("MessageAction::EditWithLayout");
+            MessageAction::EditWithLayout { message: last.id, text, layout }
+        } else {
+            self.kinds.push("MessageAction::PostWithLayout");
+            MessageAction::PostWithLayout {
+                posting: Posting { to, text, ..self.posting() },
+                thread_only: false,
+                layout,
+            }
+        };
+        Some(Body::Act { account: bot.id, session: token.id, action: Action::Message(action) })
     }
 
     fn any_bot(&mut self) -> chat::AccountId {

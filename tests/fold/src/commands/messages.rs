@@ -56,7 +56,7 @@ recipes!(IMAGES: ImageAction, |d|
 );
 
 impl Draw<'_> {
-    fn posting(&mut self) -> Posting {
+    pub(super) fn posting(&mut self) -> Posting {
         Posting {
             to: self.target(),
             text: self.text(TEXT_BYTES_MAX),

@@ -67,6 +67,7 @@ async fn own_message_is_permanently_deleted_for_everyone() {
         tombstone["replies"] = 1.into();
         tombstone["repliers"] = json!(["bob"]);
         tombstone["last_reply"] = reply["time"].clone();
+        tombstone["last_reply_seq"] = reply["seq"].clone();
         tombstone
     };
     for _ in 0..2 {

@@ -40,6 +40,8 @@ impl Team {
         let token = node
             .write(&ann, "POST /v1/tokens", json!({"bot": "robot", "label": "x", "scope": "write"}))
             .await;
+        // The first use of a token is logged in the background, which would disturb the counts of entries.
+        node.write(&text(&token["token"]), "POST /v1/channels/ops/join", Value::Null).await;
         Self { node, ann, bob, token_id: text(&token["id"]), token: text(&token["token"]) }
     }
 

@@ -489,7 +489,9 @@ async fn a_member_can() {
 
 #[tokio::test]
 async fn a_guest_in_a_large_channel_gets_digests_without_strangers() {
-    let team = Team::start(true, "guest").await;
+    let (team, (_stop, stopped)) =
+        (Team::start(true, "guest").await, tokio::sync::watch::channel(false));
+    tokio::spawn(team.node.service.clone().pace_fan_out(stopped));
     for number in 0..100 {
         team.write(&format!("secret-{number}"), "POST /v1/channels/project/join", Value::Null)
             .await;

@@ -14,7 +14,7 @@ const LOSSES: [(&str, &str, bool); 10] = [
     ("POST /v1/channels/ops/leave", "", false),
     ("DELETE /v1/channels/ops", "", false),
     ("PATCH /v1/channels/ops", r#"{"archived":true}"#, false),
-    ("PATCH /v1/channels/ops", r#"{"announcement":true}"#, false),
+    ("PATCH /v1/channels/ops", r#"{"posting":"moderators"}"#, false),
     ("DELETE /v1/messages/MESSAGE", "", false),
     ("DELETE /v1/tokens/TOKEN", "", true),
     ("PATCH /v1/admin/users/robot", r#"{"suspended":true}"#, true),
@@ -102,7 +102,12 @@ async fn check(private: bool, (request, body, ends_token): (&str, &str, bool)) {
         assert!(team.try_connect(&spare_url).await.is_none(), "{request}");
     } else {
         node.send(&team.bob, "@robot", "end").await;
-        let is_member = node.get("/v1/channels/ops", &team.token).await.json["joined"] == true;
+        let is_member = node
+            .get("/v1/channels/ops/members", &team.token)
+            .await
+            .json
+            .to_string()
+            .contains("robot");
         for expected in
             (is_member && sent.status.is_success()).then_some("later").into_iter().chain(["end"])
         {
