@@ -33,7 +33,7 @@ app.action(/./, async ({ ack, action, body, client, respond }) => {
   await ack();
   const [channel, { ts, thread_ts }] = [body.channel.id, body.message];
   if (action.action_id === "details") await client.chat.postEphemeral({ channel, thread_ts, user: user.id, text: `Secret *plan* for ${user.name}` });
-  else if (action.action_id === "reject") await respond({ text: `Rejected by ${user.name}` });
+  else if (action.action_id === "reject") await respond({ text: `Rejected by ${user.name}`, replace_original: true });
   else await client.chat.update({ channel, ts, ...withButtons(`Approved by ${user.name}`, [button("undo", "Roll back")]), attachments: [{ color: "good", text: "Rolling out" }] });
 });
 

@@ -61,7 +61,9 @@ pub async fn call(
 }
 
 fn open_connection(bot: &Bot) -> Result<Value, Error> {
-    Ok(json!({"url": bot.url(&SocketTicket)?.replacen("http", "ws", 1)}))
+    Ok(
+        json!({"url": bot.url(&SocketTicket(bot.request.origin.clone()))?.replacen("http", "ws", 1)}),
+    )
 }
 
 /// The response with a page of a list. The last page has an empty cursor.

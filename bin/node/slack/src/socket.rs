@@ -94,7 +94,8 @@ impl Socket {
     /// # Errors
     /// The ticket or its token has ended, the bot has too many sockets, or the write timed out.
     pub async fn open(request: Request, ticket: &str) -> Result<Self, Error> {
-        let (bot, SocketTicket) = request.redeem(ticket).await?;
+        let (mut bot, SocketTicket(origin)) = request.redeem(ticket).await?;
+        bot.request.origin = origin;
         let link = bot.context().open_bot_socket(bot.caller).await?;
         Ok(Self {
             bot,

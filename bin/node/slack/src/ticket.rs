@@ -13,8 +13,9 @@ pub(crate) trait Ticket: Serialize + DeserializeOwned {
     const LIFETIME_US: u64;
 }
 
+/// The origin under which the bot called the Web API. Python's socket client leaves the port out of its own request.
 #[derive(Deserialize, Serialize)]
-pub(crate) struct SocketTicket;
+pub(crate) struct SocketTicket(pub(crate) String);
 
 impl Ticket for SocketTicket {
     const PATH: &str = "/slack/socket";

@@ -57,11 +57,18 @@ pub(crate) struct EventBuffer {
 }
 
 impl BufferedEvent {
-    /// For a reaction, returns the entry's index and the time in its request id, in microseconds.
+    /// For a reaction, a join or a changed account, returns the entry's index and the time in its request id, in
+    /// microseconds.
     #[must_use]
-    pub fn reaction_time(&self) -> Option<(u64, u64)> {
-        matches!(self.event, Event::Reaction { .. })
-            .then(|| (self.index, self.command().request().time_us()))
+    pub fn minor_event_time(&self) -> Option<(u64, u64)> {
+        matches!(
+            self.event,
+            Event::Reaction { .. }
+                | Event::Member { .. }
+                | Event::InviteAccepted { .. }
+                | Event::AccountChanged { .. }
+        )
+        .then(|| (self.index, self.command().request().time_us()))
     }
 
     /// Decodes the command that caused the event. A read marker's is not kept.

@@ -186,13 +186,20 @@ impl Bot {
                     .await
                     .map(drop)?);
             }
-            // Slack replaces by default. A response that is marked as ephemeral must never become public that way.
-            if kind != Some("ephemeral") && arguments.flag("replace_original")?.unwrap_or(true) {
+            // A response that is marked as ephemeral must not become public by replacing a message.
+            if kind != Some("ephemeral") && arguments.is_set("replace_original")? {
                 return self.update(original, arguments).await.map(drop);
             }
         }
         if kind == Some("in_channel") {
-            return self.post(&self.conversation_at(key)?, arguments).await.map(drop);
+            let conversation = self.conversation_at(key)?;
+            // In Slack, a command can answer in a public channel that its bot is not in.
+            if let Some(channel) = conversation.channel.as_ref().filter(|it| !it.joined) {
+                self.context()
+                    .join(self.caller, self.request.service.request_id()?, &channel.name)
+                    .await?;
+            }
+            return self.post(&conversation, arguments).await.map(drop);
         }
         let (text, Layout { cards, .. }) = self.convert(arguments, "text")?;
         let thread = match original {

@@ -80,10 +80,10 @@ impl Feed {
                 return Ok(messages.map(|it| (it.id.0, Some(ClientEvent::Message(it)))).collect());
             }
         };
-        // The progress skips old messages. It cannot skip old reactions, because the state has no times for those.
+        // The progress skips old messages. It cannot skip other old events, because the state has no times for those.
         let oldest_us = bot.request.service.clock_us().saturating_sub(REPLAY_AGE_US_MAX);
         events.retain(|it| {
-            it.reaction_time()
+            it.minor_event_time()
                 .is_none_or(|(index, time_us)| index > self.started_at || time_us >= oldest_us)
         });
         let deliveries = self.subscription.resolve(&events, |_| None::<Infallible>).await?;

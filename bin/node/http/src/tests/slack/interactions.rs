@@ -74,13 +74,13 @@ async fn the_bot_learns_who_clicked_and_replaces_its_message() {
     let before = team.last().await;
     for private in [
         json!({"text": "no", "response_type": "ephemeral", "replace_original": true}),
-        json!({"text": "no", "replace_original": false}),
+        json!({"text": "no"}),
     ] {
         team.respond(&payload, private).await;
         assert_eq!(next(&mut page, "ephemeral").await["text"], "no");
     }
     assert_eq!(team.last().await, before, "a private reply is never public");
-    team.respond(&payload, json!({"blocks": approval(2)})).await;
+    team.respond(&payload, json!({"blocks": approval(2), "replace_original": true})).await;
     assert_eq!(next(&mut page, "edited").await["message"]["buttons"].as_array().unwrap().len(), 2);
     assert_eq!(
         team.click(&team.bob, &path).await.code(),
@@ -156,6 +156,12 @@ async fn a_command_and_its_private_replies_stay_out_of_the_log() {
         );
     }
     assert_eq!(team.last().await["seq"], 2);
+
+    node.write(&team.ann, "DELETE /v1/channels/ops/members/robot", Value::Null).await;
+    let (_, payload) =
+        tokio::join!(run("#ops"), answer(&mut socket, "slash_commands", Value::Null));
+    team.respond(&payload, json!({"text": "late", "response_type": "in_channel"})).await;
+    assert_eq!(team.last().await["text"], "late", "the bot joins a public channel to answer");
 }
 
 #[tokio::test]
