@@ -14,6 +14,7 @@
 //! - `push`: notifications arrive through a failover and a restore, and `http_ece` decrypts them
 //! - `rsync`: a copy of the backup directory restores, although backups ran while it was made
 //! - `schemas`: `jsonschema` refuses request bodies that the node refuses
+//! - `slack`: Bolt and Alertmanager use Slack's API, and every mention is answered although two nodes are killed
 //! - `totp`: two-factor authentication works with `oathtool`, through a failover and a restore
 //! - `uploads`: uploads and downloads with curl and `tus-js-client`, and through nginx
 //! - `webhooks`: Alertmanager, Apprise, `slack_sdk` and curl post to a hook, and no alert is lost in a failover
@@ -35,6 +36,7 @@ mod proxies;
 mod push;
 mod rsync;
 mod schemas;
+mod slack;
 mod totp;
 mod uploads;
 mod webhooks;
