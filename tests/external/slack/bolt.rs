@@ -71,7 +71,7 @@ async fn bolt_for_python() {
     team.assert_no_unknown_methods().await;
 }
 
-/// This client uses TLS only on port 443. It also leaves the port out of `Host`, so its `response_url` is wrong here.
+/// This client uses TLS only on port 443. It also leaves the port out of `Host`, which must not affect `response_url`.
 #[tokio::test(flavor = "multi_thread")]
 async fn bolt_for_python_with_the_built_in_socket_client() {
     require(python_module("slack_bolt"));
@@ -80,7 +80,7 @@ async fn bolt_for_python_with_the_built_in_socket_client() {
     assert_ne!(code, example("bot.py"));
     let mut bot = Program::new(&team, &["python3", "-c", &code]).start();
     check_mention(&team, &mut bot).await;
-    check_command(&team).await;
+    check_click(&team, check_command(&team).await).await;
 }
 
 async fn check_mention(team: &Team, bot: &mut Program) {
