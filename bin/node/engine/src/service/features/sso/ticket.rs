@@ -14,7 +14,7 @@ pub(super) const REDIRECT_LIFETIME_US: u64 = 600 * SECOND_US;
 /// Time allowed for entering the second factor.
 pub(super) const SECOND_FACTOR_LIFETIME_US: u64 = 300 * SECOND_US;
 /// Maximum length of a ticket. A real one has about 500 characters, without a refresh token.
-const TICKET_BYTES_MAX: usize = 6_144;
+const TICKET_BYTES_MAX: usize = 5_000;
 
 /// The content of a ticket. It does not implement `Debug`, because it holds secrets.
 #[derive(Deserialize, Serialize)]
@@ -134,10 +134,21 @@ mod tests {
     }
 
     #[test]
-    fn size_limit_allows_the_longest_host_name() {
+    fn size_limit_allows_the_longest_host_name_and_refresh_token() {
         let key = SealKey::generate();
         assert!(is_ticket(&ticket("a".repeat(300)).seal(&key).unwrap(), &key));
-        assert!(!is_ticket(&ticket("a".repeat(TICKET_BYTES_MAX)).seal(&key).unwrap(), &key));
+        let of_limit = "a".repeat(TICKET_BYTES_MAX * 3 / 4);
+        assert!(!is_ticket(&ticket(of_limit).seal(&key).unwrap(), &key));
+        let login = PendingLogin {
+            identity: [1; 32],
+            link: Some([1; 32]),
+            account: AccountId(u64::MAX),
+            factor: [1; 12],
+        };
+        let token =
+            key.seal(Purpose::RefreshToken, &[0; chat::sso::REFRESH_TOKEN_BYTES_MAX]).unwrap();
+        let step = Step::RecheckedSecondFactor(login, token);
+        assert!(is_ticket(&Ticket { step, ..ticket(String::new()) }.seal(&key).unwrap(), &key));
     }
 
     #[test]
