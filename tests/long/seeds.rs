@@ -64,7 +64,7 @@ const REQUIRED_COUNTERS: &[&str] = &[
     "a push found its subscription gone",
     // Scheduled messages.
     "a scheduled message was on time",
-    "a reminder repeated",
+    "a scheduled reminder repeated",
     // Imports.
     "an import step was repeated",
     "an import step came too early",

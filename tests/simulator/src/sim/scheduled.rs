@@ -333,7 +333,7 @@ impl World {
                 {
                     return violated(format!("reminder {id} fired early or twice"));
                 }
-                self.trace.count("a reminder repeated");
+                self.trace.count("a scheduled reminder repeated");
             }
             (Body::Due(due), _) if due.to.is_none() => {
                 planner.reminders.remove(&due.id);
