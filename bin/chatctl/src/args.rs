@@ -170,4 +170,14 @@ mod tests {
         assert!(!parse(&["text"]));
         assert!(!parse(&["--reply-to", "1"]));
     }
+
+    #[test]
+    fn favorite_has_both_spellings() {
+        for word in ["favorite", "favourite"] {
+            let words = ["chatctl", "account", word, "#general"];
+            let matches = command().try_get_matches_from(words).unwrap();
+            let account = matches.subcommand_matches("account").unwrap();
+            assert_eq!(account.subcommand_name(), Some("favourite"));
+        }
+    }
 }

@@ -34,6 +34,7 @@ pub(crate) enum AccountCommand {
     Email(email::EmailArgs),
     /// Add a conversation to your favorites, at the top of the list
     #[command(
+        alias = "favorite",
         after_help = "Example:\n  chatctl account favourite '#general'\n  chatctl account favourite @bob --undo"
     )]
     Favourite(preferences::FavoriteArgs),
