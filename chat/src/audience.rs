@@ -71,8 +71,10 @@ impl State {
         self.accounts.len()
     }
 
-    /// The only two accounts that can ever receive `event` (the same one twice, if there is one). `None` if there
-    /// may be others.
+    /// Returns the recipients of `event` if it can never reach more than two accounts.
+    ///
+    /// A direct message between Alice and Bob returns `[alice, bob]`, and an event for Alice alone returns
+    /// `[alice, alice]`. A channel message returns `None`, because more people can join the channel.
     #[must_use]
     pub fn only_for(&self, event: &Event) -> Option<[AccountId; 2]> {
         match event.audience() {

@@ -22,7 +22,12 @@
 //! 1. write [`Effect::Persist`] operations to one log, in ticket order;
 //! 2. hold back an effect with `after = n` until everything up to ticket `n` is durable, and report durability with
 //!    [`Input::Durable`];
-//! 3. end the process on an I/O error, and never retry a failed fsync.
+//! 3. end the process on an I/O error, and never retry a failed fsync;
+//! 4. greet each newly connected peer with the last known watermark of that peer's store, before it sends the peer
+//!    any vote request;
+//! 5. supply fresh random bits often, with [`Input::Entropy`];
+//! 6. report each purge of the log with [`Input::Purged`], and newly found corruption with [`Input::Damaged`];
+//! 7. sync the log before it writes a checkpoint.
 //!
 //! Each file in `core` lists its invariants. Together they guarantee that no node reports an entry as committed
 //! unless it is durable on a commit quorum of the active configuration.

@@ -1,7 +1,8 @@
 //! Status reports exchanged between nodes, and the health that is derived from them.
 //!
-//! Reports are informational: no write or commit depends on them. Each also carries the sender's durable watermark,
-//! which the other nodes persist (`node/watermarks.rs`).
+//! No commit depends on a report, but reports do affect availability. A node refuses writes at once while they show
+//! that the cluster is down, and stops if its state hash differs from that of a majority (`peers/divergence.rs`).
+//! Each report also carries the sender's durable watermark, which the other nodes persist (`node/watermarks.rs`).
 
 mod codec;
 mod core_status;

@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-/// Places that are recorded for one reason. Further losses are only counted.
+/// The maximum number of places, such as `users.json, line 7`, that are recorded for one reason. Further losses are
+/// still counted, but their places are not kept.
 const PLACES_MAX: usize = 10_000;
-/// Reasons, beyond which unknown types are counted together.
+/// Each unknown element type gets its own reason, such as `unknown_element:poll`, until there are this many reasons.
+/// Further types are counted together as `unknown_element:other`.
 const REASONS_MAX: usize = 100;
-/// The reasons whose counts are numbers of messages.
+/// The reasons for which each counted item is a whole message, and not a reaction or a pin, for example.
 const OF_MESSAGES: [&str; 7] = [
     "channel_deleted",
     "direct_without_members",

@@ -294,7 +294,8 @@ impl VoterView {
             return Vec::new();
         }
         if self.can_continue(&responsive) {
-            // A voter that is allowed to continue alone and has not done so by now lacks proof, or is unable to.
+            // One of the last two voters normally continues alone after `solo_after`. If it still has not, it is
+            // stuck: for example, it cannot prove that its peer is down. The operator must then start that peer.
             let late = DOWN_MS + self.voting.solo_after_ms;
             let is_stuck = self.voting.mode != VotingMode::Majority
                 && down_voters.iter().all(|node| self.silence(*node) >= late);
