@@ -17,7 +17,6 @@ use std::{
 
 use anyhow::{Result, ensure};
 use bytes::Bytes;
-use rustix::fs::{Advice, fadvise};
 use wal::{Entry, EntryKind, Identity, Io, Log, Op, Options, Reader, RealIo};
 
 use crate::{is_full_run, payload};
@@ -184,13 +183,16 @@ pub fn raw_scan(files: &[(PathBuf, u64)]) -> io::Result<u64> {
 /// A file cannot be read, or the cache cannot be dropped.
 pub fn set_cache(dir: &Path, cache: Cache) -> io::Result<()> {
     let paths = fs::read_dir(dir)?.map(|file| Ok(file?.path())).collect::<io::Result<Vec<_>>>()?;
+    if matches!(cache, Cache::Cold) && replicated_log::threads::platform::IS_FALLBACK {
+        crate::report_line("this system cannot drop its page cache, so the cold reads are warm");
+    }
     for path in &paths {
         let file = File::open(path)?;
         match cache {
             Cache::Warm => drop(raw_scan(&[(path.clone(), file.metadata()?.len())])?),
             Cache::Cold => {
                 file.sync_all()?;
-                fadvise(&file, 0, None, Advice::DontNeed)?;
+                replicated_log::threads::platform::drop_cache(&file);
             }
         }
     }

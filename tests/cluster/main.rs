@@ -64,6 +64,7 @@ mod cut_off;
 mod dev;
 mod diagnostics;
 mod disk_copies;
+#[cfg(target_os = "linux")]
 mod fencing;
 mod files;
 mod fold_bugs;
@@ -76,6 +77,7 @@ mod level_hold;
 mod lost_disk;
 mod membership;
 mod metrics;
+#[cfg(target_os = "linux")]
 mod orphan_processes;
 mod piped_sends;
 mod presence;
@@ -83,6 +85,7 @@ mod purged_logs;
 mod reads;
 mod recover;
 mod released;
+#[cfg(target_os = "linux")]
 mod resource_budget;
 mod revocation;
 mod scheduled;

@@ -18,7 +18,7 @@ mod sim;
 
 use std::{env, process::ExitCode};
 
-use rustix::process::{Pid, Signal, getppid, set_parent_process_death_signal};
+use rustix::process::{Pid, getppid};
 use tests::crash::Allocations;
 
 #[global_allocator]
@@ -46,8 +46,19 @@ fn main() -> ExitCode {
 
 /// Requests SIGKILL when the test that started this process dies.
 fn end_with_parent() {
-    set_parent_process_death_signal(Some(Signal::KILL))
+    #[cfg(target_os = "linux")]
+    rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL))
         .expect("the parent-death signal can be set");
+    #[cfg(not(target_os = "linux"))]
+    {
+        let parent = getppid();
+        std::thread::spawn(move || {
+            while getppid() == parent {
+                std::thread::sleep(std::time::Duration::from_millis(100));
+            }
+            std::process::abort()
+        });
+    }
     // In a container, the parent is not visible.
     assert!(!getppid().is_some_and(Pid::is_init), "the test that started this program has ended");
 }

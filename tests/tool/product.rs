@@ -11,6 +11,7 @@ use std::{
 };
 
 use chat::{Action, Command, TeamAction};
+#[cfg(target_os = "linux")]
 use rustix::thread::{CapabilitySet, CapabilitySets, set_capabilities};
 use tests::{
     cluster::{FATAL_NAME, FEATURE_LEVEL_VAR},
@@ -18,13 +19,16 @@ use tests::{
 };
 
 pub(crate) fn main() -> ExitCode {
-    // Under `node dev`, the product later replaces this parent-death signal with its own.
-    crate::end_with_parent();
+    // A node of `node dev` must end with its parent by its own means, which a test checks.
+    if env::var_os("HOLDFAST_DEV_PARENT").is_none() {
+        crate::end_with_parent();
+    }
     engine::fold::inject_fault_for_test(panic_at_fatal_name);
     let invoked_as = env::args_os().next().unwrap_or_default();
     match Path::new(&invoked_as).file_name().and_then(|name| name.to_str()) {
         Some("chatctl") => chatctl::main(),
         Some("word_count") => word_count::main().report(),
+        #[cfg(target_os = "linux")]
         Some("unprivileged-node") => {
             let none = CapabilitySet::empty();
             let sets = CapabilitySets { effective: none, permitted: none, inheritable: none };

@@ -105,6 +105,9 @@ async fn serve(
         return Err(CoreError::Halted { node: config.node.id, halt }.into());
     }
     let mut signals = Signals::listen()?;
+    if replicated_log::threads::platform::IS_FALLBACK && !crate::cli::dev::is_child() {
+        tracing::warn!("only Linux is tested for production: use this system only to try Holdfast");
+    }
     nofile_limit::raise(config.limits);
     if !port::wait_for_addresses(config, &mut signals).await
         || !join::fetch(config, &mut signals).await?

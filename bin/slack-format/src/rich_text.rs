@@ -156,9 +156,10 @@ fn piece(element: &Value) -> Piece {
         "user" => return mrkdwn::named("@", &field("user_id")),
         "usergroup" => return mrkdwn::named("@", &field("usergroup_id")),
         "channel" => return mrkdwn::named("#", &field("channel_id")),
-        "broadcast" if let Some(everyone) = mrkdwn::special(&field("range"), "") => {
-            return everyone;
-        }
+        "broadcast" => match mrkdwn::special(&field("range"), "") {
+            Some(everyone) => return everyone,
+            None => visible(),
+        },
         "emoji" => return emoji(element),
         "color" | "raw_number" if element["text"].is_null() => field("value").into_owned(),
         "date" => date::format(&field("timestamp"), &field("format")).unwrap_or_else(visible),

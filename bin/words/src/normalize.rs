@@ -80,14 +80,13 @@ pub fn normalize(text: &str, spelled: bool, on_origin: impl FnMut(Origin)) -> (S
             }
             continue;
         }
-        decompose_compatible(c, |part| match pending {
-            Some((before, first, _)) if let Some(joined) = compose(before, part) => {
+        decompose_compatible(c, |part| {
+            if let Some((before, first, _)) = pending
+                && let Some(joined) = compose(before, part)
+            {
                 pending = Some((joined, first, end));
-            }
-            _ => {
-                if let Some((before, start, end)) = pending.replace((part, start, end)) {
-                    normalizer.push(before, start, end);
-                }
+            } else if let Some((before, start, end)) = pending.replace((part, start, end)) {
+                normalizer.push(before, start, end);
             }
         });
     }

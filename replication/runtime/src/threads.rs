@@ -16,6 +16,7 @@ mod latency_window;
 pub mod membership;
 mod monitor;
 mod open;
+pub mod platform;
 pub mod resync;
 mod scrub;
 pub mod system_time;

@@ -95,15 +95,19 @@ pub(crate) fn command(args: &DevArgs) -> Result<(), NodeError> {
     runtime.block_on(supervise(&cluster))
 }
 
+/// Whether this process is a node of `node dev`.
+pub(crate) fn is_child() -> bool {
+    std::env::var_os(PARENT_VARIABLE).is_some()
+}
+
 /// In a child of `node dev`, arranges for SIGTERM when the parent dies. Call it on the main thread, before other
 /// threads start.
 pub(crate) fn exit_with_parent() -> Result<(), NodeError> {
     let Some(parent) = std::env::var_os(PARENT_VARIABLE) else {
         return Ok(());
     };
-    rustix::process::set_parent_process_death_signal(Some(Signal::TERM)).map_err(|error| {
-        NodeError::System { action: "watch the parent process", source: error.into() }
-    })?;
+    replicated_log::threads::platform::terminate_with_parent()
+        .map_err(|source| NodeError::System { action: "watch the parent process", source })?;
     let now = rustix::process::getppid().map(|pid| pid.as_raw_nonzero().to_string());
     // The parent may have died before the line above.
     if now.as_deref() == parent.to_str() {

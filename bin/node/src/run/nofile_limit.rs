@@ -1,6 +1,8 @@
 //! Raises the open file limit (`RLIMIT_NOFILE`), since every client connection needs a descriptor. The soft limit
 //! is often 1,024.
 
+use std::iter;
+
 use engine::config::Limits;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
@@ -14,10 +16,14 @@ const DEFAULT_WEBSOCKETS_MIN: u64 = 3_072;
 /// Raises the soft limit to fit the connections, up to the hard limit. Logs it if that is not enough.
 pub(super) fn raise(limits: Limits) {
     let limit = getrlimit(Resource::Nofile);
-    if let Some(raised) = raised(limit, limits.connections + OTHER_FILES)
-        && let Err(error) = setrlimit(Resource::Nofile, raised)
-    {
-        tracing::warn!(%error, "cannot raise the open file limit");
+    // macOS refuses a limit above `kern.maxfilesperproc`, although its hard limit is infinite.
+    let targets =
+        iter::successors(Some(limits.connections + OTHER_FILES), |it| (*it > 0).then_some(it / 2));
+    for raised in targets.map_while(|target| raised(limit, target)) {
+        match setrlimit(Resource::Nofile, raised) {
+            Ok(()) => break,
+            Err(error) => tracing::debug!(%error, ?raised, "cannot raise the open file limit"),
+        }
     }
     let Limits { connections, websockets, .. } = fit(limits);
     if connections == limits.connections {

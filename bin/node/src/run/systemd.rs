@@ -6,14 +6,13 @@ use std::{
     env,
     ffi::OsStr,
     io,
-    os::{
-        linux::net::SocketAddrExt,
-        unix::{
-            ffi::OsStrExt,
-            net::{SocketAddr, UnixDatagram},
-        },
+    os::unix::{
+        ffi::OsStrExt,
+        net::{SocketAddr, UnixDatagram},
     },
 };
+
+use replicated_log::threads::platform;
 
 /// Startup is complete.
 pub(crate) const READY: &str = "READY=1";
@@ -33,7 +32,7 @@ pub(crate) fn notify(state: &str) {
 
 fn send(socket: &OsStr, state: &str) -> io::Result<()> {
     let address = match socket.as_bytes().strip_prefix(b"@") {
-        Some(name) => SocketAddr::from_abstract_name(name)?,
+        Some(name) => platform::abstract_socket(name)?,
         None => SocketAddr::from_pathname(socket)?,
     };
     UnixDatagram::unbound()?.send_to_addr(state.as_bytes(), &address)?;
@@ -49,11 +48,11 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("notify");
         let name = format!("holdfast-test-{}", std::process::id());
-        let named = SocketAddr::from_abstract_name(&name).unwrap();
-        let sockets = [
-            (path.clone().into_os_string(), UnixDatagram::bind(&path).unwrap()),
-            (format!("@{name}").into(), UnixDatagram::bind_addr(&named).unwrap()),
-        ];
+        let mut sockets = vec![(path.clone().into_os_string(), UnixDatagram::bind(&path).unwrap())];
+        if !platform::IS_FALLBACK {
+            let named = platform::abstract_socket(name.as_bytes()).unwrap();
+            sockets.push((format!("@{name}").into(), UnixDatagram::bind_addr(&named).unwrap()));
+        }
         for (address, socket) in sockets {
             send(&address, READY).unwrap();
             let mut buffer = [0; 32];

@@ -11,6 +11,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use super::platform::file_system;
+
 /// The temporary probe file.
 const NAME: &str = "probe.tmp";
 const SYNCS: usize = 9;
@@ -18,15 +20,15 @@ const SYNCS: usize = 9;
 const SYNC_MIN: Duration = Duration::from_micros(8);
 
 /// The `statfs` magic numbers of non-persistent file systems.
-const TMPFS: i64 = 0x0102_1994;
-const RAMFS: i64 = 0x8584_58f6;
-const OVERLAYFS: i64 = 0x794c_7630;
+const TMPFS: i128 = 0x0102_1994;
+const RAMFS: i128 = 0x8584_58f6;
+const OVERLAYFS: i128 = 0x794c_7630;
 
 /// Logs a warning if `data_dir` may not be durable.
 pub(super) fn check(data_dir: &Path) {
-    let measured = file_system(data_dir).and_then(|kind| Ok((kind, sync_time(data_dir)?)));
-    match measured {
-        Ok((kind, sync)) => {
+    let kind = file_system(data_dir).unwrap_or_default();
+    match sync_time(data_dir) {
+        Ok(sync) => {
             let sync_us = sync.as_micros();
             tracing::debug!(sync_us, "measured fsync latency");
             if let Some(warning) = durability_warning(kind, sync) {
@@ -39,7 +41,7 @@ pub(super) fn check(data_dir: &Path) {
 }
 
 /// The warning for this file system and fsync latency, if any.
-fn durability_warning(kind: i64, sync: Duration) -> Option<&'static str> {
+fn durability_warning(kind: i128, sync: Duration) -> Option<&'static str> {
     match kind {
         TMPFS | RAMFS => Some(
             "the data directory is in memory and will be lost on power failure. Put it on a disk",
@@ -54,10 +56,6 @@ fn durability_warning(kind: i64, sync: Duration) -> Option<&'static str> {
         ),
         _ => None,
     }
-}
-
-fn file_system(dir: &Path) -> io::Result<i64> {
-    Ok(rustix::fs::statfs(dir)?.f_type)
 }
 
 /// Returns the median fsync latency of a few small writes.
@@ -86,7 +84,7 @@ mod tests {
     /// Non-durable storage is detected (F24).
     #[test]
     fn implausibly_fast_or_in_memory_storage_causes_a_warning() {
-        const EXT4: i64 = 0xef53;
+        const EXT4: i128 = 0xef53;
         let (fast, slow) = (Duration::from_micros(1), Duration::from_micros(100));
         assert!(durability_warning(EXT4, slow).is_none());
         assert!(
@@ -105,7 +103,7 @@ mod tests {
     #[test]
     fn the_probe_leaves_no_file() {
         let dir = tempfile::tempdir().unwrap();
-        file_system(dir.path()).unwrap();
+        assert_eq!(file_system(dir.path()).is_none(), super::super::platform::IS_FALLBACK);
         sync_time(dir.path()).unwrap();
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
         // Without a directory there is an error and no panic.

@@ -41,10 +41,7 @@ impl ScrubThread {
         let mut pass = ScrubPass::new(store, history.clone());
         let (stop, stopped) = sync_channel::<()>(0);
         let run = move || {
-            // This affects only the current thread. If it fails, the rate limit still applies.
-            if let Err(error) = rustix::process::setpriority_process(None, 19) {
-                tracing::debug!(%error, "cannot lower the scrub's priority");
-            }
+            super::platform::lower_thread_priority(19);
             let (started, mut pacer, mut is_cached) =
                 (Instant::now(), ScrubPacer::new(bytes_per_s), false);
             loop {

@@ -7,7 +7,7 @@ use std::{
 
 use election::Micros;
 use jiff::Timestamp;
-use rustix::time::{ClockId, clock_gettime};
+use rustix::time::clock_gettime;
 
 use crate::clock::{Clock, TimeSource};
 
@@ -27,7 +27,7 @@ impl TimeSource for SystemTime {
     }
 
     fn boot_time(&self) -> Micros {
-        let now = clock_gettime(ClockId::Boottime);
+        let now = clock_gettime(super::platform::BOOT_CLOCK);
         let seconds = u64::try_from(now.tv_sec).unwrap_or_default();
         Micros(seconds * 1_000_000 + u64::try_from(now.tv_nsec).unwrap_or_default() / 1_000)
     }

@@ -1,14 +1,12 @@
 //! Process metrics: version, start time and memory.
 
-use std::{
-    fs,
-    time::{SystemTime, UNIX_EPOCH},
-};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use prometheus_client::{
     metrics::info::Info,
     registry::{Registry, Unit},
 };
+use replicated_log::threads::platform;
 
 use super::{IntGauge, SecondsGauge, bytes};
 
@@ -30,11 +28,9 @@ impl Process {
         Self { resident: bytes(registry, "process_resident_memory", help) }
     }
 
-    /// Samples resident memory. It stays at zero on systems without `/proc`.
+    /// Samples resident memory. It stays at zero on other systems than Linux.
     pub(super) fn sample(&self) {
-        let statm = fs::read_to_string("/proc/self/statm").unwrap_or_default();
-        let pages = statm.split(' ').nth(1).and_then(|pages| pages.parse::<u64>().ok());
-        if let Some(pages) = pages {
+        if let Some(pages) = platform::resident_pages() {
             let page_bytes = super::count(rustix::param::page_size());
             self.resident.set(pages.saturating_mul(page_bytes));
         }

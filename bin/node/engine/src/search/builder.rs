@@ -152,10 +152,7 @@ impl Builder {
     }
 
     fn run(mut self) {
-        // This affects only the current thread.
-        if let Err(error) = rustix::process::setpriority_process(None, NICE) {
-            tracing::debug!(%error, "cannot lower the search indexer's priority");
-        }
+        replicated_log::threads::platform::lower_thread_priority(NICE);
         if let Err(error) = self.open() {
             tracing::warn!(%error, "folder" = %self.directory.display(), "no search index: every search reads all messages");
             return;

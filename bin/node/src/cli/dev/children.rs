@@ -10,6 +10,7 @@ use std::{
 
 use election::NodeId;
 use futures_util::FutureExt as _;
+use replicated_log::threads::platform::own_program;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::{
     process::{Child, Command},
@@ -151,8 +152,8 @@ fn spawn(cluster: &Cluster, node: NodeId) -> Result<Child, NodeError> {
     let path = cluster.log(node);
     let log = OpenOptions::new().create(true).append(true).open(&path);
     let log = log.map_err(NodeError::io("open", &path))?;
-    // This runs the same binary as the parent, even if the file has been rebuilt.
-    Command::new("/proc/self/exe")
+    let program = own_program().or_else(|| std::env::args_os().next().map(Into::into));
+    Command::new(program.unwrap_or_default())
         .arg0("node")
         .arg("--config")
         .arg(cluster.node_dir(node).join("node.toml"))

@@ -244,9 +244,7 @@ async fn clean(
 }
 
 fn lower_priority() {
-    if let Err(error) = rustix::process::setpriority_process(None, NICE) {
-        tracing::debug!(%error, "cannot lower the priority of the backup thread");
-    }
+    replicated_log::threads::platform::lower_thread_priority(NICE);
 }
 
 /// Runs `work` on a new thread. Its argument returns true once the result is no longer awaited.

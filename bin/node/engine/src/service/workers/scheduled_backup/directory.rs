@@ -22,6 +22,7 @@ use std::{
 
 use election::StoreId;
 use jiff::{Timestamp, civil::DateTime, tz::Offset};
+use replicated_log::threads::platform::file_system;
 
 use super::ScheduledError;
 use crate::{
@@ -227,8 +228,8 @@ pub(super) fn data_disk_floor(storage: &Storage) -> u64 {
 
 /// Whether writing to one directory may reduce the free space of the other.
 fn shares_space(one: &Path, other: &Path) -> io::Result<bool> {
-    let kind = |path: &Path| rustix::fs::statfs(path).map(|found| i128::from(found.f_type));
-    let one_kind = kind(one)?;
-    let may_share_pool = POOLED_FILE_SYSTEMS.contains(&one_kind) && one_kind == kind(other)?;
+    let may_share_pool = file_system(one).is_some_and(|kind| {
+        POOLED_FILE_SYSTEMS.contains(&kind) && file_system(other) == Some(kind)
+    });
     Ok(may_share_pool || fs::metadata(one)?.dev() == fs::metadata(other)?.dev())
 }

@@ -14,7 +14,6 @@ use std::{
 };
 
 use bytes::Bytes;
-use rustix::fs::{Advice, fadvise};
 
 use super::{
     ScheduledError,
@@ -135,7 +134,5 @@ pub(super) fn uncached<T>(
 
 /// Drops a synced file from the page cache, where it would displace the log and hide a bad write.
 fn evict(file: &File) {
-    if let Err(error) = fadvise(file, 0, None, Advice::DontNeed) {
-        tracing::debug!(%error, "cannot drop a backup from the page cache");
-    }
+    replicated_log::threads::platform::drop_cache(file);
 }

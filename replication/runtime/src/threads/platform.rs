@@ -1,0 +1,147 @@
+//! The calls of a node that only Linux has, and their fallback for other Unix systems.
+//!
+//! The feature `portable` selects the fallback on Linux too, so that it can be tested there.
+
+#[cfg(all(target_os = "linux", not(feature = "portable")))]
+pub use self::linux::*;
+#[cfg(any(not(target_os = "linux"), feature = "portable"))]
+pub use self::portable::*;
+
+/// Whether this build uses the fallback.
+pub const IS_FALLBACK: bool = cfg!(any(not(target_os = "linux"), feature = "portable"));
+
+#[cfg(all(target_os = "linux", not(feature = "portable")))]
+mod linux {
+    use std::{
+        fs::{self, File},
+        io,
+        os::{linux::net::SocketAddrExt as _, unix::net::SocketAddr},
+        path::{Path, PathBuf},
+    };
+
+    use rustix::{
+        fs::{Advice, fadvise, statfs},
+        process::{Signal, set_parent_process_death_signal, setpriority_process},
+        time::ClockId,
+    };
+
+    /// A monotonic clock that keeps running while the host is suspended.
+    pub const BOOT_CLOCK: ClockId = ClockId::Boottime;
+
+    /// Lowers the priority of the current thread. A failure is harmless, and only logged.
+    pub fn lower_thread_priority(nice: i32) {
+        if let Err(error) = setpriority_process(None, nice) {
+            tracing::debug!(%error, "cannot lower a thread's priority");
+        }
+    }
+
+    /// Drops a synced file from the page cache. A failure is harmless, and only logged.
+    pub fn drop_cache(file: &File) {
+        if let Err(error) = fadvise(file, 0, None, Advice::DontNeed) {
+            tracing::debug!(%error, "cannot drop a file from the page cache");
+        }
+    }
+
+    /// Returns Linux's magic number of the file system, if the path exists.
+    #[must_use]
+    pub fn file_system(path: &Path) -> Option<i128> {
+        statfs(path).ok().map(|found| found.f_type.into())
+    }
+
+    /// Returns the number of this process's pages that are resident.
+    #[must_use]
+    pub fn resident_pages() -> Option<u64> {
+        fs::read_to_string("/proc/self/statm").ok()?.split(' ').nth(1)?.parse().ok()
+    }
+
+    /// Returns a path that runs this program, even if its file has been rebuilt.
+    #[must_use]
+    pub fn own_program() -> Option<PathBuf> {
+        Some("/proc/self/exe".into())
+    }
+
+    /// Returns the address of an abstract socket.
+    ///
+    /// # Errors
+    /// The name is too long.
+    pub fn abstract_socket(name: &[u8]) -> io::Result<SocketAddr> {
+        SocketAddr::from_abstract_name(name)
+    }
+
+    /// Arranges for SIGTERM when the parent dies. Call it on the main thread.
+    ///
+    /// # Errors
+    /// The system refuses.
+    pub fn terminate_with_parent() -> io::Result<()> {
+        Ok(set_parent_process_death_signal(Some(Signal::TERM))?)
+    }
+}
+
+#[cfg(any(not(target_os = "linux"), feature = "portable"))]
+mod portable {
+    use std::{
+        env,
+        fs::File,
+        io,
+        os::unix::net::SocketAddr,
+        path::{Path, PathBuf},
+        thread,
+        time::Duration,
+    };
+
+    use rustix::{
+        process::{Signal, getpid, getppid, kill_process},
+        time::ClockId,
+    };
+
+    /// On macOS, this clock keeps running while the host sleeps.
+    pub const BOOT_CLOCK: ClockId = ClockId::Monotonic;
+    const PARENT_POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+    /// Does nothing, because `setpriority` would slow the whole process.
+    pub const fn lower_thread_priority(_nice: i32) {}
+
+    /// Does nothing, because there is no portable call for it.
+    pub const fn drop_cache(_file: &File) {}
+
+    /// Returns `None`, because every system numbers its file systems differently.
+    #[must_use]
+    pub const fn file_system(_path: &Path) -> Option<i128> {
+        None
+    }
+
+    /// Returns `None`, because there is no portable call for it.
+    #[must_use]
+    pub const fn resident_pages() -> Option<u64> {
+        None
+    }
+
+    /// Returns the path of this program's file.
+    #[must_use]
+    pub fn own_program() -> Option<PathBuf> {
+        env::current_exe().ok()
+    }
+
+    /// Fails, because only Linux has abstract sockets.
+    ///
+    /// # Errors
+    /// Always.
+    pub fn abstract_socket(_name: &[u8]) -> io::Result<SocketAddr> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
+    /// Starts a thread that sends SIGTERM when the parent dies. An orphan gets another parent.
+    ///
+    /// # Errors
+    /// The thread cannot be started.
+    pub fn terminate_with_parent() -> io::Result<()> {
+        let parent = getppid();
+        let watch = move || {
+            while getppid() == parent {
+                thread::sleep(PARENT_POLL_INTERVAL);
+            }
+            kill_process(getpid(), Signal::TERM)
+        };
+        thread::Builder::new().name("parent watch".to_owned()).spawn(watch).map(drop)
+    }
+}
