@@ -10,10 +10,13 @@ use std::{
     process::{Command, Stdio},
 };
 
-use rustix::fs::statvfs;
+use rustix::fs::{FallocateFlags, fallocate, statvfs};
 use tempfile::TempDir;
 
 use crate::prerequisites::{Missing, program, require};
+
+/// The end of a ballast that is written in small steps, so that the free space ends at the requested amount.
+const WRITTEN_BYTES: u64 = 1 << 20;
 
 /// A mounted scratch file system.
 #[derive(Debug)]
@@ -109,6 +112,13 @@ impl SmallDisk {
     pub fn fill_up_to(&self, free_bytes: u64) {
         let mut ballast =
             File::options().append(true).create(true).open(self.ballast()).expect("a ballast");
+        // Writing gigabytes through a loop device takes longer than a test may wait, so the bulk is only allocated.
+        let bulk = self.free_bytes().saturating_sub(free_bytes + WRITTEN_BYTES);
+        if bulk > 0 {
+            let end = ballast.metadata().expect("a ballast").len();
+            let allocated = fallocate(&ballast, FallocateFlags::empty(), end, bulk);
+            unless_full(allocated.map_err(Into::into));
+        }
         let chunk = vec![1; 1 << 16];
         let mut is_synced = false;
         loop {
