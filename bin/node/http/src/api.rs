@@ -1,5 +1,5 @@
-//! HTTP routes, one file per feature. A file lists its routes in a table at the top, followed by their handlers and
-//! JSON types. Each handler turns its request into a service call and the result into JSON.
+//! HTTP routes, one file per feature. A file describes its routes in a table at the top, followed by their handlers
+//! and JSON types. Each handler turns its request into a service call and the result into JSON.
 
 pub(crate) mod accounts;
 pub(crate) mod activity;
@@ -69,17 +69,17 @@ use super::{
 
 /// The routes of one file.
 pub(crate) struct Table {
-    add_to: fn(Router<Api>) -> Router<Api>,
+    pub(crate) add_to: fn(Router<Api>) -> Router<Api>,
     #[cfg(test)]
-    describe: fn() -> Description,
+    pub(crate) describe: fn() -> Description,
     /// The method and path of each route.
     #[cfg(test)]
-    rows: &'static [(&'static str, &'static str)],
+    pub(crate) rows: &'static [(&'static str, &'static str)],
 }
 
 /// A type-erased handler, so that axum's layers are compiled once instead of once per route.
 #[derive(Clone)]
-pub(crate) struct BoxedHandler(fn(Request, Api) -> BoxFuture<'static, Response>);
+pub(crate) struct BoxedHandler(pub(crate) fn(Request, Api) -> BoxFuture<'static, Response>);
 
 impl Handler<Self, Api> for BoxedHandler {
     type Future = BoxFuture<'static, Response>;
@@ -89,36 +89,39 @@ impl Handler<Self, Api> for BoxedHandler {
     }
 }
 
-/// Defines a file's `TABLE` from one list of routes. It feeds the router, the OpenAPI document (with
-/// `#[utoipa::path]` on each handler) and the tests that iterate over all routes.
+/// Defines a file's `TABLE` from one list of routes. It feeds the router, the OpenAPI document and the tests that
+/// iterate over all routes. A route's doc comment and the arguments in its braces go to `#[utoipa::path]`, which only
+/// tests compile.
 macro_rules! table {
-    ($($method:ident $path:literal => $($handler:ident)::+,)+) => {
-        #[cfg(test)]
-        #[derive(utoipa::OpenApi)]
-        #[openapi(paths($($($handler)::+),+))]
-        struct ApiDoc;
-
+    ($($(#[doc = $doc:tt])+ $method:ident $path:literal => $handler:ident { $($description:tt)+ })+) => {
         pub(crate) const TABLE: $crate::api::Table = $crate::api::Table {
             add_to: |router| router$(.route($path, axum::routing::$method(
-                $crate::api::BoxedHandler(|request, api| axum::handler::Handler::call($($handler)::+, request, api))
+                $crate::api::BoxedHandler(|request, api| axum::handler::Handler::call($handler, request, api))
             )))+,
             #[cfg(test)]
-            describe: <ApiDoc as utoipa::OpenApi>::openapi,
+            describe: || {
+                $(
+                    $(#[doc = $doc])+
+                    #[utoipa::path($method, path = $path, $($description)+)]
+                    #[expect(dead_code, reason = "the attribute needs a function, whose name is the operation id")]
+                    fn $handler() {}
+                )+
+                #[derive(utoipa::OpenApi)]
+                #[openapi(paths($($handler),+))]
+                struct ApiDoc;
+                <ApiDoc as utoipa::OpenApi>::openapi()
+            },
             #[cfg(test)]
             rows: &[$((stringify!($method), $path)),+],
         };
     };
 }
-use table;
-
-table! {
-    get "/metrics" => metrics::guarded,
-    get "/v1/openapi.json" => openapi::serve,
-    get "/v1/events" => ws::upgrade,
-}
+pub(crate) use table;
 
 const TABLES: &[Table] = &[
-    TABLE,
+    metrics::TABLE,
+    openapi::TABLE,
+    ws::TABLE,
     accounts::TABLE,
     activity::TABLE,
     audit::TABLE,
@@ -182,7 +185,7 @@ pub(crate) fn routes() -> Router<Api> {
     })
 }
 
-/// Collects the OpenAPI descriptions of all handlers.
+/// Collects the OpenAPI descriptions of all routes.
 #[cfg(test)]
 pub(crate) fn description() -> Description {
     #[derive(OpenApi)]

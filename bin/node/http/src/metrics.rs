@@ -17,15 +17,18 @@ use super::{Api, auth, error::ApiError, origin, request::Params, wire};
 /// The path on both listeners.
 pub(crate) const PATH: &str = "/metrics";
 
-/// Get this node's metrics. Accepts any user's token or the metrics token.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/metrics", tag = "node",
-    responses((
-        status = 200, description = "The metrics in OpenMetrics text format", body = String,
-        content_type = "application/openmetrics-text",
-    )),
-))]
-pub(crate) async fn guarded(
+crate::api::table! {
+    /// Get this node's metrics. Accepts any user's token or the metrics token.
+    get "/metrics" => guarded {
+        tag = "node",
+        responses((
+            status = 200, description = "The metrics in OpenMetrics text format", body = String,
+            content_type = "application/openmetrics-text",
+        )),
+    }
+}
+
+async fn guarded(
     State(api): State<Api>,
     headers: HeaderMap,
     _: Params<wire::EmptyQuery>,

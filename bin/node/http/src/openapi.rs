@@ -22,12 +22,15 @@ const PUBLIC_URL: &str = concat!(
     "(:([0-9]{1,4}|[1-5][0-9]{4}|6[0-4][0-9]{3}))?([/?][A-Za-z0-9._~!$&'()*+,;=:@%/?-]*)?$",
 );
 
-/// Get this OpenAPI 3.1 document.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/openapi.json", tag = "node", security(()),
-    responses((status = 200, description = "The OpenAPI document", body = serde_json::Value)),
-))]
-pub(crate) async fn serve(State(api): State<Api>, _: Params<EmptyQuery>) -> impl IntoResponse {
+crate::api::table! {
+    /// Get this OpenAPI 3.1 document.
+    get "/v1/openapi.json" => serve {
+        tag = "node", security(()),
+        responses((status = 200, description = "The OpenAPI document", body = serde_json::Value)),
+    }
+}
+
+async fn serve(State(api): State<Api>, _: Params<EmptyQuery>) -> impl IntoResponse {
     static FOR_PUBLIC_RECEIVERS: LazyLock<String> =
         LazyLock::new(|| DOCUMENT.replace(ANY_URL, PUBLIC_URL));
     let document =

@@ -98,22 +98,25 @@ struct Subscriber {
 )))]
 pub(crate) struct Frames;
 
-/// Open a WebSocket for live events and pipelined sends.
-///
-/// All frames are JSON text. The client's first frame is a `Hello`, unless it sends its token in the
-/// `Authorization` header. Every later frame is a `ClientFrame`; many may be in flight. The node sends
-/// `ServerFrame`s: `ready` first, and `error` before it closes the socket. To reconnect without gaps or duplicates,
-/// set `after` to the last cursor received. A client that sends `watch` or `viewing` also gets `PresenceFrame`s,
-/// one that sets `coalesce` gets `DigestFrame`s, and one that sends `request` gets `ResponseFrame`s.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/events", tag = "message", security(("token" = []), ()),
-    params(wire::EventsQuery),
-    responses(
-        (status = 101, description = "The WebSocket is open"),
-        (status = 429, description = "The account has too many open WebSockets"),
-    ),
-))]
-pub(crate) async fn upgrade(
+crate::api::table! {
+    /// Open a WebSocket for live events and pipelined sends.
+    ///
+    /// All frames are JSON text. The client's first frame is a `Hello`, unless it sends its token in the
+    /// `Authorization` header. Every later frame is a `ClientFrame`; many may be in flight. The node sends
+    /// `ServerFrame`s: `ready` first, and `error` before it closes the socket. To reconnect without gaps or duplicates,
+    /// set `after` to the last cursor received. A client that sends `watch` or `viewing` also gets `PresenceFrame`s,
+    /// one that sets `coalesce` gets `DigestFrame`s, and one that sends `request` gets `ResponseFrame`s.
+    get "/v1/events" => upgrade {
+        tag = "message", security(("token" = []), ()),
+        params(wire::EventsQuery),
+        responses(
+            (status = 101, description = "The WebSocket is open"),
+            (status = 429, description = "The account has too many open WebSockets"),
+        ),
+    }
+}
+
+async fn upgrade(
     State(api): State<Api>,
     Params(query): Params<wire::EventsQuery>,
     Remote(client): Remote,

@@ -21,20 +21,39 @@ use crate::{
 };
 
 super::table! {
-    post "/v1/register" => register,
-    get "/v1/me" => me,
-    delete "/v1/me" => delete,
-    put "/v1/me/password" => set_password,
+    /// Create an account and its first session.
+    ///
+    /// To register the first owner, pass the one-time setup token as `invite`.
+    post "/v1/register" => register {
+        tag = "account", security(()),
+        request_body = Register,
+        responses((status = 201, description = "The new account and its session token", body = LoginResponse)),
+    }
+
+    /// Get your account.
+    get "/v1/me" => me {
+        tag = "account", params(Fresh),
+        responses((status = 200, description = "Your account", body = Me)),
+    }
+
+    /// Permanently delete your account.
+    ///
+    /// The username cannot be reused. Your messages are either kept without an author or deleted with the account. If a
+    /// retry finds that the session has ended, the deletion succeeded.
+    delete "/v1/me" => delete {
+        tag = "account", operation_id = "delete_account",
+        request_body = DeleteAccount,
+        responses((status = 204, description = "The account was deleted")),
+    }
+
+    /// Change your password and end all your other sessions.
+    put "/v1/me/password" => set_password {
+        tag = "account",
+        request_body = SetPassword,
+        responses((status = 204, description = "The password was changed")),
+    }
 }
 
-/// Create an account and its first session.
-///
-/// To register the first owner, pass the one-time setup token as `invite`.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/register", tag = "account", security(()),
-    request_body = Register,
-    responses((status = 201, description = "The new account and its session token", body = LoginResponse)),
-))]
 async fn register(
     SignInContext(call): SignInContext,
     key: Key,
@@ -48,11 +67,6 @@ async fn register(
     Ok((StatusCode::CREATED, cookie, Json(LoginResponse::of(new_session, false))))
 }
 
-/// Get your account.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/me", tag = "account", params(Fresh),
-    responses((status = 200, description = "Your account", body = Me)),
-))]
 async fn me(
     BeforeEnrollment(Reader { caller, call }): BeforeEnrollment<Reader>,
     _: Params<ReadQuery>,
@@ -60,15 +74,6 @@ async fn me(
     Ok(Json(Me::of(call.me(caller)?, call.team_name())))
 }
 
-/// Permanently delete your account.
-///
-/// The username cannot be reused. Your messages are either kept without an author or deleted with the account. If a
-/// retry finds that the session has ended, the deletion succeeded.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/me", tag = "account", operation_id = "delete_account",
-    request_body = DeleteAccount,
-    responses((status = 204, description = "The account was deleted")),
-))]
 async fn delete(
     call: RequestContext,
     caller: Caller,
@@ -81,12 +86,6 @@ async fn delete(
     Ok((cookies.clear_cookie(), StatusCode::NO_CONTENT))
 }
 
-/// Change your password and end all your other sessions.
-#[cfg_attr(test, utoipa::path(
-    put, path = "/v1/me/password", tag = "account",
-    request_body = SetPassword,
-    responses((status = 204, description = "The password was changed")),
-))]
 async fn set_password(
     call: RequestContext,
     caller: Caller,

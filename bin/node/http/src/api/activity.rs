@@ -15,18 +15,25 @@ use crate::{
 };
 
 super::table! {
-    get "/v1/mentions" => mentions,
-    get "/v1/keyword-matches" => keyword_matches,
+    /// List the messages that mention you, newest first.
+    ///
+    /// Includes mentions by name, `@all`, and replies that notify you as a thread participant, in the conversations
+    /// that you are in now. Your own, deleted and hidden messages are omitted.
+    get "/v1/mentions" => mentions {
+        tag = "message", params(Fresh, InboxQuery),
+        responses((status = 200, description = "A page of messages", body = Page<Message>)),
+    }
+
+    /// List the messages that have one of your keywords, newest first.
+    ///
+    /// Covers other people's messages of the last 14 days, in the conversations that you are in now. As in a search, a
+    /// page may be short or empty although more follow.
+    get "/v1/keyword-matches" => keyword_matches {
+        tag = "message", params(Fresh, InboxQuery),
+        responses((status = 200, description = "A page of messages", body = Page<Message>)),
+    }
 }
 
-/// List the messages that mention you, newest first.
-///
-/// Includes mentions by name, `@all`, and replies that notify you as a thread participant, in the conversations that
-/// you are in now. Your own, deleted and hidden messages are omitted.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/mentions", tag = "message", params(Fresh, InboxQuery),
-    responses((status = 200, description = "A page of messages", body = Page<Message>)),
-))]
 async fn mentions(
     Reader { caller, call }: Reader,
     Params(params): Params<InboxQuery>,
@@ -38,14 +45,6 @@ async fn mentions(
     Ok(Json(Page { items, next: next.map(|id| id.to_string()) }))
 }
 
-/// List the messages that have one of your keywords, newest first.
-///
-/// Covers other people's messages of the last 14 days, in the conversations that you are in now. As in a search, a page
-/// may be short or empty although more follow.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/keyword-matches", tag = "message", params(Fresh, InboxQuery),
-    responses((status = 200, description = "A page of messages", body = Page<Message>)),
-))]
 async fn keyword_matches(
     Reader { caller, call }: Reader,
     Params(params): Params<InboxQuery>,

@@ -21,14 +21,13 @@ use crate::{
 };
 
 super::table! {
-    get "/v1/admin/audit" => audit,
+    /// List the audit log of owner and admin actions, newest first.
+    get "/v1/admin/audit" => audit {
+        tag = "admin", params(AuditQuery),
+        responses((status = 200, description = "A page of audit log entries", body = Page<AuditEntry>)),
+    }
 }
 
-/// List the audit log of owner and admin actions, newest first.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/admin/audit", tag = "admin", params(AuditQuery),
-    responses((status = 200, description = "A page of audit log entries", body = Page<AuditEntry>)),
-))]
 async fn audit(
     call: RequestContext,
     caller: Caller,

@@ -15,18 +15,22 @@ use crate::{
 };
 
 super::table! {
-    put "/v1/me/picture" => set_avatar,
-    delete "/v1/me/picture" => remove_avatar,
+    /// Set your avatar.
+    ///
+    /// The file must be one that you have fully uploaded and not attached to a message: a PNG, JPEG, GIF, WebP or AVIF
+    /// image of at most 60 KiB. It becomes visible to the whole team and no longer counts as an uploaded file.
+    put "/v1/me/picture" => set_avatar {
+        tag = "account", operation_id = "set_picture", request_body = SetImage,
+        responses((status = 200, description = "The updated account", body = Me)),
+    }
+
+    /// Remove your avatar. Succeeds if you have none.
+    delete "/v1/me/picture" => remove_avatar {
+        tag = "account", operation_id = "remove_picture",
+        responses((status = 200, description = "The updated account", body = Me)),
+    }
 }
 
-/// Set your avatar.
-///
-/// The file must be one that you have fully uploaded and not attached to a message: a PNG, JPEG, GIF, WebP or AVIF
-/// image of at most 60 KiB. It becomes visible to the whole team and no longer counts as an uploaded file.
-#[cfg_attr(test, utoipa::path(
-    put, path = "/v1/me/picture", tag = "account", operation_id = "set_picture", request_body = SetImage,
-    responses((status = 200, description = "The updated account", body = Me)),
-))]
 async fn set_avatar(
     call: RequestContext,
     caller: Caller,
@@ -36,11 +40,6 @@ async fn set_avatar(
     Ok(Json(Me::of(call.set_avatar(caller, key.id, Some(params.file())).await?, call.team_name())))
 }
 
-/// Remove your avatar. Succeeds if you have none.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/me/picture", tag = "account", operation_id = "remove_picture",
-    responses((status = 200, description = "The updated account", body = Me)),
-))]
 async fn remove_avatar(
     call: RequestContext,
     caller: Caller,

@@ -24,25 +24,25 @@ use tokio::{
 use crate::{error::ApiError, limits, request::Params};
 
 super::table! {
-    get "/v1/admin/backup" => download,
+    /// Download a backup.
+    ///
+    /// The backup is one file with all accounts, channels, messages and settings, including every write acknowledged
+    /// before the request. `chatctl backup` verifies it while downloading, and `holdfast restore` creates a new cluster
+    /// from it.
+    ///
+    /// A node serves one backup at a time. A truncated response is not a valid backup. The audit log records the
+    /// request.
+    get "/v1/admin/backup" => download {
+        tag = "admin", params(BackupQuery),
+        responses((
+            status = 200, description = "The backup", body = String,
+            content_type = "application/octet-stream",
+        )),
+    }
 }
 
 type ChunkSender = mpsc::Sender<Result<Bytes, io::Error>>;
 
-/// Download a backup.
-///
-/// The backup is one file with all accounts, channels, messages and settings, including every write acknowledged
-/// before the request. `chatctl backup` verifies it while downloading, and `holdfast restore` creates a new cluster
-/// from it.
-///
-/// A node serves one backup at a time. A truncated response is not a valid backup. The audit log records the request.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/admin/backup", tag = "admin", params(BackupQuery),
-    responses((
-        status = 200, description = "The backup", body = String,
-        content_type = "application/octet-stream",
-    )),
-))]
 async fn download(
     call: RequestContext,
     caller: Caller,

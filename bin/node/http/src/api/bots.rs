@@ -20,17 +20,36 @@ use crate::{
 };
 
 super::table! {
-    post "/v1/bots" => create_bot,
-    get "/v1/bots" => bots,
-    patch "/v1/bots/{name}" => transfer_bot,
-    delete "/v1/bots/{name}" => delete_bot,
+    /// Create a bot that you manage. Owners and admins only.
+    post "/v1/bots" => create_bot {
+        tag = "admin", request_body = NewBot,
+        responses((status = 201, description = "The new bot", body = Bot)),
+    }
+
+    /// List all bots, oldest first. Owners and admins only.
+    get "/v1/bots" => bots {
+        tag = "admin",
+        responses((status = 200, description = "All bots", body = Page<Bot>)),
+    }
+
+    /// Give a bot another manager.
+    ///
+    /// Its API tokens, outgoing webhook and slash commands are revoked, and it leaves the private channels that the new
+    /// manager is not in. Its incoming webhooks stay.
+    patch "/v1/bots/{name}" => transfer_bot {
+        tag = "admin", request_body = TransferBot,
+        params(("name" = schema::Name, Path)),
+        responses((status = 200, description = "The updated bot", body = Bot)),
+    }
+
+    /// Permanently delete a bot. Its messages stay.
+    delete "/v1/bots/{name}" => delete_bot {
+        tag = "admin",
+        params(("name" = schema::Name, Path)),
+        responses((status = 204, description = "The bot was deleted")),
+    }
 }
 
-/// Create a bot that you manage. Owners and admins only.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/bots", tag = "admin", request_body = NewBot,
-    responses((status = 201, description = "The new bot", body = Bot)),
-))]
 async fn create_bot(
     call: RequestContext,
     caller: Caller,
@@ -42,11 +61,6 @@ async fn create_bot(
     Ok((StatusCode::CREATED, Json(bot.into())))
 }
 
-/// List all bots, oldest first. Owners and admins only.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/bots", tag = "admin",
-    responses((status = 200, description = "All bots", body = Page<Bot>)),
-))]
 async fn bots(
     call: RequestContext,
     caller: Caller,
@@ -56,15 +70,6 @@ async fn bots(
     Ok(Json(Page { items, next: None }))
 }
 
-/// Give a bot another manager.
-///
-/// Its API tokens, outgoing webhook and slash commands are revoked, and it leaves the private channels that the new
-/// manager is not in. Its incoming webhooks stay.
-#[cfg_attr(test, utoipa::path(
-    patch, path = "/v1/bots/{name}", tag = "admin", request_body = TransferBot,
-    params(("name" = schema::Name, Path)),
-    responses((status = 200, description = "The updated bot", body = Bot)),
-))]
 async fn transfer_bot(
     call: RequestContext,
     caller: Caller,
@@ -75,12 +80,6 @@ async fn transfer_bot(
     Ok(Json(call.transfer_bot(caller, key.id, &name, &params.manager).await?.into()))
 }
 
-/// Permanently delete a bot. Its messages stay.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/bots/{name}", tag = "admin",
-    params(("name" = schema::Name, Path)),
-    responses((status = 204, description = "The bot was deleted")),
-))]
 async fn delete_bot(
     call: RequestContext,
     caller: Caller,

@@ -18,17 +18,16 @@ use crate::{
 };
 
 super::table! {
-    post "/v1/messages/{id}/buttons/{button}" => click,
+    /// Click a button, in a conversation that you can write to. Its bot learns who clicked.
+    ///
+    /// This request is not idempotent: a retry is another click, even with the same key.
+    post "/v1/messages/{id}/buttons/{button}" => click {
+        tag = "message",
+        params(("id" = schema::DecimalId, Path), ("button" = String, Path, description = "The button's id")),
+        responses((status = 204, description = "The bot has acknowledged the click")),
+    }
 }
 
-/// Click a button, in a conversation that you can write to. Its bot learns who clicked.
-///
-/// This request is not idempotent: a retry is another click, even with the same key.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/messages/{id}/buttons/{button}", tag = "message",
-    params(("id" = schema::DecimalId, Path), ("button" = String, Path, description = "The button's id")),
-    responses((status = 204, description = "The bot has acknowledged the click")),
-))]
 async fn click(
     State(api): State<Api>,
     Writer { call, .. }: Writer,

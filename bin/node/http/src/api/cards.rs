@@ -79,6 +79,13 @@ impl Card {
         cards.iter().map(card).collect()
     }
 
+    /// Fills the cards of an ephemeral message, which always has parsed Markdown and notifies nobody.
+    pub(crate) fn all_ephemeral(cards: &[cards::Card], text: &str) -> Vec<Self> {
+        let mut cards = Self::all(cards, text);
+        cards.iter_mut().for_each(|card| card.add_rich(&[]));
+        cards
+    }
+
     /// Adds the parsed Markdown. `mentions` are the names that the message notified.
     pub(crate) fn add_rich(&mut self, mentions: &[String]) {
         let parse = |text: &str| markdown::parse_sent(text, mentions);

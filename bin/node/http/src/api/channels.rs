@@ -22,28 +22,114 @@ use crate::{
 };
 
 super::table! {
-    post "/v1/groups" => open_group,
-    get "/v1/channels" => list,
-    post "/v1/channels" => create,
-    get "/v1/channel-name" => derive_name,
-    get "/v1/channels/{name}" => get_channel,
-    patch "/v1/channels/{name}" => change,
-    delete "/v1/channels/{name}" => delete_channel,
-    post "/v1/channels/{name}/join" => join,
-    post "/v1/channels/{name}/leave" => leave,
-    get "/v1/channels/{name}/members" => members,
-    delete "/v1/channels/{name}/members/{user}" => remove_member,
-    put "/v1/channels/{name}/runners/{user}" => add_moderator,
-    delete "/v1/channels/{name}/runners/{user}" => remove_moderator,
-    post "/v1/channels/{name}/invites" => invite,
+    /// Open a group DM.
+    ///
+    /// Returns the private channel of exactly these users and you, creating it if necessary.
+    post "/v1/groups" => open_group {
+        tag = "channel", request_body = OpenGroup,
+        responses((status = 200, description = "The group DM", body = Channel)),
+    }
+
+    /// List channels by name: all public channels, and the private channels you belong to.
+    get "/v1/channels" => list {
+        tag = "channel", operation_id = "channels",
+        params(Fresh, Listing),
+        responses((status = 200, description = "A page of channels", body = Page<Channel>)),
+    }
+
+    /// Create a channel. You become its first member.
+    post "/v1/channels" => create {
+        tag = "channel",
+        request_body = CreateChannel,
+        responses((status = 201, description = "The new channel", body = Channel)),
+    }
+
+    /// Derive a channel name from a title in any script.
+    ///
+    /// The name gets a number if a channel with another title has it.
+    get "/v1/channel-name" => derive_name {
+        tag = "channel", params(TitleQuery),
+        responses((status = 200, description = "A valid name", body = DerivedName)),
+    }
+
+    /// Get a channel.
+    get "/v1/channels/{name}" => get_channel {
+        tag = "channel", operation_id = "channel",
+        params(("name" = schema::Name, Path), Fresh),
+        responses((status = 200, description = "The channel", body = Channel)),
+    }
+
+    /// Update a channel: rename it, set its title or topic, archive or unarchive it, or make it a default channel.
+    patch "/v1/channels/{name}" => change {
+        tag = "channel", operation_id = "change_channel",
+        params(("name" = schema::Name, Path)),
+        request_body = ChangeChannel,
+        responses((status = 200, description = "The updated channel", body = Channel)),
+    }
+
+    /// Delete a channel with its messages and files.
+    ///
+    /// Owners only. To delete a private channel, the owner must be a member. The deletion is permanent once the team's
+    /// undo period has ended.
+    delete "/v1/channels/{name}" => delete_channel {
+        tag = "channel",
+        params(("name" = schema::Name, Path)),
+        responses((status = 204, description = "The channel was deleted and its name can be reused")),
+    }
+
+    /// Join a channel.
+    ///
+    /// Members can read the whole history. Joining a channel you are already in succeeds.
+    post "/v1/channels/{name}/join" => join {
+        tag = "channel",
+        params(("name" = schema::Name, Path)),
+        responses((status = 200, description = "The channel", body = Channel)),
+    }
+
+    /// Leave a channel. A private channel is deleted when its last member leaves.
+    post "/v1/channels/{name}/leave" => leave {
+        tag = "channel",
+        params(("name" = schema::Name, Path)),
+        responses((status = 204, description = "You left the channel")),
+    }
+
+    /// List the members of a channel.
+    get "/v1/channels/{name}/members" => members {
+        tag = "channel",
+        params(("name" = schema::Name, Path), Fresh, Paging),
+        responses((status = 200, description = "A page of members", body = Page<MemberItem>)),
+    }
+
+    /// Remove a user from a channel.
+    delete "/v1/channels/{name}/members/{user}" => remove_member {
+        tag = "channel",
+        params(("name" = schema::Name, Path), ("user" = schema::Name, Path)),
+        responses((status = 204, description = "The user is no longer a member")),
+    }
+
+    /// Make a member a channel moderator.
+    put "/v1/channels/{name}/runners/{user}" => add_moderator {
+        tag = "channel", operation_id = "add_runner",
+        params(("name" = schema::Name, Path), ("user" = schema::Name, Path)),
+        responses((status = 204, description = "The user is a moderator")),
+    }
+
+    /// Remove a member's channel moderator role.
+    delete "/v1/channels/{name}/runners/{user}" => remove_moderator {
+        tag = "channel", operation_id = "remove_runner",
+        params(("name" = schema::Name, Path), ("user" = schema::Name, Path)),
+        responses((status = 204, description = "The user is a regular member")),
+    }
+
+    /// Add a user to a channel.
+    post "/v1/channels/{name}/invites" => invite {
+        tag = "channel",
+        params(("name" = schema::Name, Path)),
+        request_body = Invite,
+        responses((status = 204, description = "The user is a member")),
+    }
 }
 
-/// Create a channel. You become its first member.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/channels", tag = "channel",
-    request_body = CreateChannel,
-    responses((status = 201, description = "The new channel", body = Channel)),
-))]
 async fn create(
     call: RequestContext,
     caller: Caller,
@@ -56,13 +142,6 @@ async fn create(
     Ok((StatusCode::CREATED, Json(channel.into())))
 }
 
-/// Derive a channel name from a title in any script.
-///
-/// The name gets a number if a channel with another title has it.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/channel-name", tag = "channel", params(TitleQuery),
-    responses((status = 200, description = "A valid name", body = DerivedName)),
-))]
 async fn derive_name(
     call: RequestContext,
     caller: Caller,
@@ -71,12 +150,6 @@ async fn derive_name(
     Ok(Json(DerivedName { name: call.channel_name_for(caller, &params.title)? }))
 }
 
-/// List channels by name: all public channels, and the private channels you belong to.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/channels", tag = "channel", operation_id = "channels",
-    params(Fresh, Listing),
-    responses((status = 200, description = "A page of channels", body = Page<Channel>)),
-))]
 async fn list(
     Reader { caller, call }: Reader,
     Params(params): Params<Listing>,
@@ -86,12 +159,6 @@ async fn list(
     Ok(Json(Page { items, next: page.next }))
 }
 
-/// Get a channel.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/channels/{name}", tag = "channel", operation_id = "channel",
-    params(("name" = schema::Name, Path), Fresh),
-    responses((status = 200, description = "The channel", body = Channel)),
-))]
 async fn get_channel(
     Reader { caller, call }: Reader,
     Segment(name): Segment,
@@ -100,14 +167,6 @@ async fn get_channel(
     Ok(Json(call.channel(caller, &name)?.into()))
 }
 
-/// Join a channel.
-///
-/// Members can read the whole history. Joining a channel you are already in succeeds.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/channels/{name}/join", tag = "channel",
-    params(("name" = schema::Name, Path)),
-    responses((status = 200, description = "The channel", body = Channel)),
-))]
 async fn join(
     call: RequestContext,
     caller: Caller,
@@ -117,12 +176,6 @@ async fn join(
     Ok(Json(call.join(caller, key.id, &name).await?.into()))
 }
 
-/// Leave a channel. A private channel is deleted when its last member leaves.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/channels/{name}/leave", tag = "channel",
-    params(("name" = schema::Name, Path)),
-    responses((status = 204, description = "You left the channel")),
-))]
 async fn leave(
     call: RequestContext,
     caller: Caller,
@@ -133,12 +186,6 @@ async fn leave(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// List the members of a channel.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/channels/{name}/members", tag = "channel",
-    params(("name" = schema::Name, Path), Fresh, Paging),
-    responses((status = 200, description = "A page of members", body = Page<MemberItem>)),
-))]
 async fn members(
     Reader { caller, call }: Reader,
     Segment(name): Segment,
@@ -147,13 +194,6 @@ async fn members(
     Ok(Json(call.members(caller, &name, params.after.as_deref(), params.limit)?.into()))
 }
 
-/// Add a user to a channel.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/channels/{name}/invites", tag = "channel",
-    params(("name" = schema::Name, Path)),
-    request_body = Invite,
-    responses((status = 204, description = "The user is a member")),
-))]
 async fn invite(
     call: RequestContext,
     caller: Caller,
@@ -165,13 +205,6 @@ async fn invite(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Update a channel: rename it, set its title or topic, archive or unarchive it, or make it a default channel.
-#[cfg_attr(test, utoipa::path(
-    patch, path = "/v1/channels/{name}", tag = "channel", operation_id = "change_channel",
-    params(("name" = schema::Name, Path)),
-    request_body = ChangeChannel,
-    responses((status = 200, description = "The updated channel", body = Channel)),
-))]
 async fn change(
     call: RequestContext,
     caller: Caller,
@@ -182,15 +215,6 @@ async fn change(
     Ok(Json(call.change_channel(caller, key.id, &name, params.into()).await?.into()))
 }
 
-/// Delete a channel with its messages and files.
-///
-/// Owners only. To delete a private channel, the owner must be a member. The deletion is permanent once the team's undo
-/// period has ended.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/channels/{name}", tag = "channel",
-    params(("name" = schema::Name, Path)),
-    responses((status = 204, description = "The channel was deleted and its name can be reused")),
-))]
 async fn delete_channel(
     call: RequestContext,
     caller: Caller,
@@ -201,12 +225,6 @@ async fn delete_channel(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Remove a user from a channel.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/channels/{name}/members/{user}", tag = "channel",
-    params(("name" = schema::Name, Path), ("user" = schema::Name, Path)),
-    responses((status = 204, description = "The user is no longer a member")),
-))]
 async fn remove_member(
     call: RequestContext,
     caller: Caller,
@@ -217,12 +235,6 @@ async fn remove_member(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Make a member a channel moderator.
-#[cfg_attr(test, utoipa::path(
-    put, path = "/v1/channels/{name}/runners/{user}", tag = "channel", operation_id = "add_runner",
-    params(("name" = schema::Name, Path), ("user" = schema::Name, Path)),
-    responses((status = 204, description = "The user is a moderator")),
-))]
 async fn add_moderator(
     call: RequestContext,
     caller: Caller,
@@ -233,12 +245,6 @@ async fn add_moderator(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Remove a member's channel moderator role.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/channels/{name}/runners/{user}", tag = "channel", operation_id = "remove_runner",
-    params(("name" = schema::Name, Path), ("user" = schema::Name, Path)),
-    responses((status = 204, description = "The user is a regular member")),
-))]
 async fn remove_moderator(
     call: RequestContext,
     caller: Caller,
@@ -249,13 +255,6 @@ async fn remove_moderator(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Open a group DM.
-///
-/// Returns the private channel of exactly these users and you, creating it if necessary.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/groups", tag = "channel", request_body = OpenGroup,
-    responses((status = 200, description = "The group DM", body = Channel)),
-))]
 async fn open_group(
     call: RequestContext,
     caller: Caller,

@@ -17,17 +17,16 @@ use crate::{
 };
 
 super::table! {
-    post "/v1/admin/claim-links" => issue_claim_links,
+    /// Issue links with which people take over their imported accounts. For owners only.
+    ///
+    /// A link replaces the account's earlier one, works once, and expires after 30 days. `POST /v1/reset` and
+    /// `POST /v1/sso/start` accept it like a password-reset link. Claimed and suspended accounts get none.
+    post "/v1/admin/claim-links" => issue_claim_links {
+        tag = "admin", request_body = IssueClaimLinks,
+        responses((status = 200, description = "A page of new links", body = Page<ClaimLink>)),
+    }
 }
 
-/// Issue links with which people take over their imported accounts. For owners only.
-///
-/// A link replaces the account's earlier one, works once, and expires after 30 days. `POST /v1/reset` and
-/// `POST /v1/sso/start` accept it like a password-reset link. Claimed and suspended accounts get none.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/admin/claim-links", tag = "admin", request_body = IssueClaimLinks,
-    responses((status = 200, description = "A page of new links", body = Page<ClaimLink>)),
-))]
 async fn issue_claim_links(
     call: RequestContext,
     caller: Caller,

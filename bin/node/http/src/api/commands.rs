@@ -29,17 +29,36 @@ use crate::{
 };
 
 super::table! {
-    get "/v1/commands" => commands,
-    put "/v1/commands/{name}" => set_command,
-    post "/v1/commands/{name}" => run_command,
-    delete "/v1/commands/{name}" => remove_command,
+    /// List the slash commands that you can run, by name.
+    get "/v1/commands" => commands {
+        tag = "message", params(Fresh),
+        responses((status = 200, description = "All slash commands", body = Page<SlashCommand>)),
+    }
+
+    /// Add or replace a slash command. Only for its bot's manager.
+    put "/v1/commands/{name}" => set_command {
+        tag = "admin", request_body = SetCommand,
+        params(("name" = schema::Name, Path, description = "The command's name, without the slash")),
+        responses((status = 200, description = "The command's new secrets", body = CommandSecrets)),
+    }
+
+    /// Run a slash command in a conversation that you can write to.
+    ///
+    /// This request is not idempotent: a retry runs the command again, even with the same key.
+    post "/v1/commands/{name}" => run_command {
+        tag = "message", request_body = RunCommand,
+        params(("name" = schema::Name, Path, description = "The command's name, without the slash")),
+        responses((status = 200, description = "The bot's reply", body = CommandResult)),
+    }
+
+    /// Remove a slash command. Only for its bot's manager.
+    delete "/v1/commands/{name}" => remove_command {
+        tag = "admin",
+        params(("name" = schema::Name, Path, description = "The command's name, without the slash")),
+        responses((status = 204, description = "The command was removed")),
+    }
 }
 
-/// List the slash commands that you can run, by name.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/commands", tag = "message", params(Fresh),
-    responses((status = 200, description = "All slash commands", body = Page<SlashCommand>)),
-))]
 async fn commands(Reader { call, .. }: Reader, _: Params<ReadQuery>) -> Json<Page<SlashCommand>> {
     let views = call.slash_commands().into_iter();
     let items =
@@ -47,12 +66,6 @@ async fn commands(Reader { call, .. }: Reader, _: Params<ReadQuery>) -> Json<Pag
     Json(Page { items: items.collect(), next: None })
 }
 
-/// Add or replace a slash command. Only for its bot's manager.
-#[cfg_attr(test, utoipa::path(
-    put, path = "/v1/commands/{name}", tag = "admin", request_body = SetCommand,
-    params(("name" = schema::Name, Path, description = "The command's name, without the slash")),
-    responses((status = 200, description = "The command's new secrets", body = CommandSecrets)),
-))]
 async fn set_command(
     call: RequestContext,
     caller: Caller,
@@ -65,14 +78,6 @@ async fn set_command(
     Ok(Json(CommandSecrets { secret: secrets.secret, token: secrets.token }))
 }
 
-/// Run a slash command in a conversation that you can write to.
-///
-/// This request is not idempotent: a retry runs the command again, even with the same key.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/commands/{name}", tag = "message", request_body = RunCommand,
-    params(("name" = schema::Name, Path, description = "The command's name, without the slash")),
-    responses((status = 200, description = "The bot's reply", body = CommandResult)),
-))]
 async fn run_command(
     State(api): State<Api>,
     Writer { call, .. }: Writer,
@@ -86,12 +91,6 @@ async fn run_command(
     Ok(Json(reply.into()))
 }
 
-/// Remove a slash command. Only for its bot's manager.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/commands/{name}", tag = "admin",
-    params(("name" = schema::Name, Path, description = "The command's name, without the slash")),
-    responses((status = 204, description = "The command was removed")),
-))]
 async fn remove_command(
     call: RequestContext,
     caller: Caller,
@@ -174,8 +173,7 @@ impl From<CommandReply> for CommandResult {
             CommandReply::Posted => Self { posted: true, ..Self::default() },
             CommandReply::Ephemeral(None) => Self::default(),
             CommandReply::Ephemeral(Some(message)) => {
-                let mut cards = Card::all(&message.cards, &message.text);
-                cards.iter_mut().for_each(|card| card.add_rich(&[]));
+                let cards = Card::all_ephemeral(&message.cards, &message.text);
                 let rich = Some(markdown::parse_sent(&message.text, &[]));
                 Self { posted: false, text: Some(message.text), rich, cards }
             }

@@ -24,18 +24,33 @@ use crate::{
 use crate::{request::Fresh, schema};
 
 super::table! {
-    get "/v1/files/{id}/ticket" => create_ticket,
-    get "/v1/files/{id}/download" => download,
+    /// Get a URL from which a browser can download one file without a token.
+    ///
+    /// The URL works on every node for ten minutes, while your session lasts and you may read the file.
+    get "/v1/files/{id}/ticket" => create_ticket {
+        tag = "file", operation_id = "download_ticket",
+        params(("id" = schema::DecimalId, Path), Fresh),
+        responses((status = 200, description = "The URL", body = DownloadTicket)),
+    }
+
+    /// Download a file or a byte range with a ticket.
+    ///
+    /// Every file is served as a download. Audio and video keep their content type, so that a page can play them.
+    get "/v1/files/{id}/download" => download {
+        tag = "file", operation_id = "download_with_ticket", security(()),
+        params(("id" = schema::DecimalId, Path), TicketQuery),
+        responses(
+            (status = 200, description = "The file", body = String, content_type = "application/octet-stream"),
+            (
+                status = 206, description = "The requested range", body = String,
+                content_type = "application/octet-stream",
+            ),
+            (status = 401, description = "The ticket is invalid or has expired, or its session has ended"),
+            (status = 416, description = "The range is outside the file"),
+        ),
+    }
 }
 
-/// Get a URL from which a browser can download one file without a token.
-///
-/// The URL works on every node for ten minutes, while your session lasts and you may read the file.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/files/{id}/ticket", tag = "file", operation_id = "download_ticket",
-    params(("id" = schema::DecimalId, Path), Fresh),
-    responses((status = 200, description = "The URL", body = DownloadTicket)),
-))]
 async fn create_ticket(
     headers: HeaderMap,
     Reader { caller, call }: Reader,
@@ -48,19 +63,6 @@ async fn create_ticket(
     Ok(Json(DownloadTicket { url, expires: rfc3339(expires_us) }))
 }
 
-/// Download a file or a byte range with a ticket.
-///
-/// Every file is served as a download. Audio and video keep their content type, so that a page can play them.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/files/{id}/download", tag = "file", operation_id = "download_with_ticket", security(()),
-    params(("id" = schema::DecimalId, Path), TicketQuery),
-    responses(
-        (status = 200, description = "The file", body = String, content_type = "application/octet-stream"),
-        (status = 206, description = "The requested range", body = String, content_type = "application/octet-stream"),
-        (status = 401, description = "The ticket is invalid or has expired, or its session has ended"),
-        (status = 416, description = "The range is outside the file"),
-    ),
-))]
 async fn download(
     State(api): State<Api>,
     headers: HeaderMap,

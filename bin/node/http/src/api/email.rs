@@ -15,21 +15,60 @@ use crate::{
 use crate::{request::Fresh, schema};
 
 super::table! {
-    get "/v1/me/email" => own_email,
-    put "/v1/me/email" => set_email,
-    patch "/v1/me/email" => change_email,
-    delete "/v1/me/email" => remove_email,
-    post "/v1/me/email/confirm" => confirm_email,
-    post "/v1/reset/request" => request_reset,
-    post "/v1/email/unsubscribe/{token}" => unsubscribe,
-    get "/v1/email/unsubscribe/{token}" => unsubscribe_page,
+    /// Get your e-mail address and settings.
+    get "/v1/me/email" => own_email {
+        tag = "account", params(Fresh),
+        responses((status = 200, description = "Your address and settings", body = OwnEmail)),
+    }
+
+    /// Add or change your e-mail address.
+    ///
+    /// The address gets a link that works for a day. It becomes yours when you confirm it, and your old one is told.
+    put "/v1/me/email" => set_email {
+        tag = "account", request_body = SetEmail,
+        responses((status = 204, description = "The link is on its way")),
+    }
+
+    /// Turn your e-mail notifications on or off.
+    patch "/v1/me/email" => change_email {
+        tag = "account", request_body = ChangeEmail,
+        responses((status = 204, description = "The setting was changed")),
+    }
+
+    /// Remove your e-mail address, and revoke the links that were mailed to you.
+    delete "/v1/me/email" => remove_email {
+        tag = "account", request_body = RemoveEmail,
+        responses((status = 204, description = "You have no address")),
+    }
+
+    /// Confirm your e-mail address with the link that it got.
+    post "/v1/me/email/confirm" => confirm_email {
+        tag = "account", request_body = ConfirmEmail,
+        responses((status = 204, description = "The address is yours")),
+    }
+
+    /// Request a password-reset link by mail. Needs no token.
+    ///
+    /// The response is the same for every address. An account that uses single sign-on gets no link.
+    post "/v1/reset/request" => request_reset {
+        tag = "account", security(()), request_body = RequestReset,
+        responses((status = 204, description = "If the address belongs to an account, a link is on its way")),
+    }
+
+    /// Turn e-mail notifications off with the link in one of them, as in RFC 8058. Needs no token, and ignores the
+    /// body.
+    post "/v1/email/unsubscribe/{token}" => unsubscribe {
+        tag = "account", security(()), params(("token" = String, Path)),
+        responses((status = 204, description = "Notifications are off")),
+    }
+
+    /// Open the page for unsubscribing. This changes nothing, because mail scanners open links.
+    get "/v1/email/unsubscribe/{token}" => unsubscribe_page {
+        tag = "account", security(()), params(("token" = String, Path)),
+        responses((status = 303, description = "The page is at `Location`")),
+    }
 }
 
-/// Get your e-mail address and settings.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/me/email", tag = "account", params(Fresh),
-    responses((status = 200, description = "Your address and settings", body = OwnEmail)),
-))]
 async fn own_email(
     Reader { caller, call }: Reader,
     _: Params<ReadQuery>,
@@ -43,13 +82,6 @@ async fn own_email(
     }))
 }
 
-/// Add or change your e-mail address.
-///
-/// The address gets a link that works for a day. It becomes yours when you confirm it, and your old one is told.
-#[cfg_attr(test, utoipa::path(
-    put, path = "/v1/me/email", tag = "account", request_body = SetEmail,
-    responses((status = 204, description = "The link is on its way")),
-))]
 async fn set_email(
     call: RequestContext,
     caller: Caller,
@@ -60,11 +92,6 @@ async fn set_email(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Turn your e-mail notifications on or off.
-#[cfg_attr(test, utoipa::path(
-    patch, path = "/v1/me/email", tag = "account", request_body = ChangeEmail,
-    responses((status = 204, description = "The setting was changed")),
-))]
 async fn change_email(
     call: RequestContext,
     caller: Caller,
@@ -75,11 +102,6 @@ async fn change_email(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Remove your e-mail address, and revoke the links that were mailed to you.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/me/email", tag = "account", request_body = RemoveEmail,
-    responses((status = 204, description = "You have no address")),
-))]
 async fn remove_email(
     call: RequestContext,
     caller: Caller,
@@ -90,11 +112,6 @@ async fn remove_email(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Confirm your e-mail address with the link that it got.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/me/email/confirm", tag = "account", request_body = ConfirmEmail,
-    responses((status = 204, description = "The address is yours")),
-))]
 async fn confirm_email(
     call: RequestContext,
     caller: Caller,
@@ -105,13 +122,6 @@ async fn confirm_email(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Request a password-reset link by mail. Needs no token.
-///
-/// The response is the same for every address. An account that uses single sign-on gets no link.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/reset/request", tag = "account", security(()), request_body = RequestReset,
-    responses((status = 204, description = "If the address belongs to an account, a link is on its way")),
-))]
 async fn request_reset(
     call: RequestContext,
     _: Key,
@@ -122,11 +132,6 @@ async fn request_reset(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Turn e-mail notifications off with the link in one of them, as in RFC 8058. Needs no token, and ignores the body.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/email/unsubscribe/{token}", tag = "account", security(()), params(("token" = String, Path)),
-    responses((status = 204, description = "Notifications are off")),
-))]
 async fn unsubscribe(
     call: RequestContext,
     _: Key,
@@ -136,11 +141,6 @@ async fn unsubscribe(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Open the page for unsubscribing. This changes nothing, because mail scanners open links.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/email/unsubscribe/{token}", tag = "account", security(()), params(("token" = String, Path)),
-    responses((status = 303, description = "The page is at `Location`")),
-))]
 async fn unsubscribe_page(
     Segment(token): Segment,
     _: Params<EmptyQuery>,

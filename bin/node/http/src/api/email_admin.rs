@@ -18,20 +18,44 @@ use crate::{
 };
 
 super::table! {
-    post "/v1/admin/invites/email" => mail_invites,
-    post "/v1/admin/claim-links/email" => mail_claim_links,
-    get "/v1/admin/users/{name}/email" => user_email,
-    get "/v1/admin/email" => email_status,
-    post "/v1/admin/email/test" => test_email,
+    /// Mail an invite for one person to each address of a list. Owners and admins only.
+    ///
+    /// The links are not returned, so using one confirms its address.
+    post "/v1/admin/invites/email" => mail_invites {
+        tag = "admin", request_body = MailInvites,
+        responses((status = 200, description = "The result for each address", body = Page<Mailed>)),
+    }
+
+    /// Mail the links with which people take over their imported accounts. Owners only.
+    ///
+    /// A link works for 30 days. One that goes to another address revokes the account's earlier mailed links.
+    post "/v1/admin/claim-links/email" => mail_claim_links {
+        tag = "admin", request_body = MailClaimLinks,
+        responses((status = 200, description = "The result for each recipient", body = Page<Mailed>)),
+    }
+
+    /// Get a user's confirmed e-mail address. Owners and admins only.
+    get "/v1/admin/users/{name}/email" => user_email {
+        tag = "admin", params(("name" = schema::Name, Path)),
+        responses((status = 200, description = "The address", body = UserEmail)),
+    }
+
+    /// Get the state of e-mail, as this node sees it. Owners and admins only.
+    get "/v1/admin/email" => email_status {
+        tag = "admin",
+        responses((status = 200, description = "The state of e-mail", body = EmailStatus)),
+    }
+
+    /// Send a test mail from this node now, or only connect to the relay and log in. Owners and admins only.
+    post "/v1/admin/email/test" => test_email {
+        tag = "admin", request_body = TestEmail,
+        responses(
+            (status = 204, description = "The relay accepted it"),
+            (status = 502, description = "The relay failed; the error has the cause"),
+        ),
+    }
 }
 
-/// Mail an invite for one person to each address of a list. Owners and admins only.
-///
-/// The links are not returned, so using one confirms its address.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/admin/invites/email", tag = "admin", request_body = MailInvites,
-    responses((status = 200, description = "The result for each address", body = Page<Mailed>)),
-))]
 async fn mail_invites(
     call: RequestContext,
     caller: Caller,
@@ -55,13 +79,6 @@ async fn mail_invites(
     Ok(Json(Page { items: items.collect(), next: None }))
 }
 
-/// Mail the links with which people take over their imported accounts. Owners only.
-///
-/// A link works for 30 days. One that goes to another address revokes the account's earlier mailed links.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/admin/claim-links/email", tag = "admin", request_body = MailClaimLinks,
-    responses((status = 200, description = "The result for each recipient", body = Page<Mailed>)),
-))]
 async fn mail_claim_links(
     call: RequestContext,
     caller: Caller,
@@ -77,11 +94,6 @@ async fn mail_claim_links(
     Ok(Json(Page { items: items.collect(), next: None }))
 }
 
-/// Get a user's confirmed e-mail address. Owners and admins only.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/admin/users/{name}/email", tag = "admin", params(("name" = schema::Name, Path)),
-    responses((status = 200, description = "The address", body = UserEmail)),
-))]
 async fn user_email(
     call: RequestContext,
     caller: Caller,
@@ -91,11 +103,6 @@ async fn user_email(
     Ok(Json(UserEmail { email: call.user_email(caller, &name).await? }))
 }
 
-/// Get the state of e-mail, as this node sees it. Owners and admins only.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/admin/email", tag = "admin",
-    responses((status = 200, description = "The state of e-mail", body = EmailStatus)),
-))]
 async fn email_status(
     call: RequestContext,
     caller: Caller,
@@ -115,14 +122,6 @@ async fn email_status(
     }))
 }
 
-/// Send a test mail from this node now, or only connect to the relay and log in. Owners and admins only.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/admin/email/test", tag = "admin", request_body = TestEmail,
-    responses(
-        (status = 204, description = "The relay accepted it"),
-        (status = 502, description = "The relay failed; the error has the cause"),
-    ),
-))]
 async fn test_email(
     call: RequestContext,
     caller: Caller,

@@ -18,16 +18,31 @@ use crate::{
 };
 
 super::table! {
-    get "/v1/emoji" => list_emoji,
-    put "/v1/emoji/{name}" => add,
-    delete "/v1/emoji/{name}" => remove,
+    /// List custom emoji by name.
+    get "/v1/emoji" => list_emoji {
+        tag = "emoji", operation_id = "emoji", params(Fresh),
+        responses((status = 200, description = "All custom emoji", body = AllEmoji)),
+    }
+
+    /// Add a custom emoji, or replace the image of one that you added.
+    ///
+    /// The file must meet the same requirements as an avatar.
+    put "/v1/emoji/{name}" => add {
+        tag = "emoji", operation_id = "add_emoji",
+        params(("name" = schema::Name, Path)), request_body = SetImage,
+        responses((status = 200, description = "The custom emoji", body = TeamEmoji)),
+    }
+
+    /// Remove a custom emoji.
+    ///
+    /// You can remove your own; admins can remove any. Existing reactions are kept.
+    delete "/v1/emoji/{name}" => remove {
+        tag = "emoji", operation_id = "remove_emoji",
+        params(("name" = schema::Name, Path)),
+        responses((status = 204, description = "The emoji was removed")),
+    }
 }
 
-/// List custom emoji by name.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/emoji", tag = "emoji", operation_id = "emoji", params(Fresh),
-    responses((status = 200, description = "All custom emoji", body = AllEmoji)),
-))]
 async fn list_emoji(
     Reader { call, caller }: Reader,
     _: Params<ReadQuery>,
@@ -35,14 +50,6 @@ async fn list_emoji(
     Ok(Json(call.emoji(caller).into()))
 }
 
-/// Add a custom emoji, or replace the image of one that you added.
-///
-/// The file must meet the same requirements as an avatar.
-#[cfg_attr(test, utoipa::path(
-    put, path = "/v1/emoji/{name}", tag = "emoji", operation_id = "add_emoji",
-    params(("name" = schema::Name, Path)), request_body = SetImage,
-    responses((status = 200, description = "The custom emoji", body = TeamEmoji)),
-))]
 async fn add(
     call: RequestContext,
     caller: Caller,
@@ -53,14 +60,6 @@ async fn add(
     Ok(Json(call.add_emoji(caller, key.id, &name, params.file()).await?.into()))
 }
 
-/// Remove a custom emoji.
-///
-/// You can remove your own; admins can remove any. Existing reactions are kept.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/emoji/{name}", tag = "emoji", operation_id = "remove_emoji",
-    params(("name" = schema::Name, Path)),
-    responses((status = 204, description = "The emoji was removed")),
-))]
 async fn remove(
     call: RequestContext,
     caller: Caller,

@@ -26,21 +26,30 @@ use crate::{
 };
 
 super::table! {
-    post "/v1/admin/export" => export_team,
-    get "/v1/me/export" => export_personal,
+    /// Export the team's history.
+    ///
+    /// The response is a zip in Slack's export format, with the files. It holds the public channels and your own
+    /// conversations, and with `private` everybody else's too. Owners only. The audit log records every request that
+    /// succeeds, also if it repeats an idempotency key.
+    ///
+    /// A node serves one team export at a time. If an export fails, the response is aborted and is not a valid zip.
+    post "/v1/admin/export" => export_team {
+        tag = "admin", request_body = ExportTeam,
+        responses((status = 200, description = "The export", body = String, content_type = "application/zip")),
+    }
+
+    /// Export your own data.
+    ///
+    /// The response is a zip in Slack's export format, with the files. It holds your profile, your direct messages,
+    /// group DMs and private channels, and your own messages in public channels. It never shows an earlier state.
+    ///
+    /// An account runs one export at a time. If an export fails, the response is aborted and is not a valid zip.
+    get "/v1/me/export" => export_personal {
+        tag = "account", params(Fresh),
+        responses((status = 200, description = "The export", body = String, content_type = "application/zip")),
+    }
 }
 
-/// Export the team's history.
-///
-/// The response is a zip in Slack's export format, with the files. It holds the public channels and your own
-/// conversations, and with `private` everybody else's too. Owners only. The audit log records every request that
-/// succeeds, also if it repeats an idempotency key.
-///
-/// A node serves one team export at a time. If an export fails, the response is aborted and is not a valid zip.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/admin/export", tag = "admin", request_body = ExportTeam,
-    responses((status = 200, description = "The export", body = String, content_type = "application/zip")),
-))]
 async fn export_team(
     Writer { caller, call }: Writer,
     _: Key,
@@ -49,16 +58,6 @@ async fn export_team(
     Ok(respond(caller, call.export_team(caller, body.private.unwrap_or(false)).await?))
 }
 
-/// Export your own data.
-///
-/// The response is a zip in Slack's export format, with the files. It holds your profile, your direct messages, group
-/// DMs and private channels, and your own messages in public channels. It never shows an earlier state.
-///
-/// An account runs one export at a time. If an export fails, the response is aborted and is not a valid zip.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/me/export", tag = "account", params(Fresh),
-    responses((status = 200, description = "The export", body = String, content_type = "application/zip")),
-))]
 async fn export_personal(
     Reader { caller, call }: Reader,
     _: Params<ReadQuery>,

@@ -18,18 +18,23 @@ use crate::{
 };
 
 super::table! {
-    get "/v1/admin/files" => file_usage,
-    patch "/v1/admin/files" => change,
+    /// Get file storage usage, file limits and the largest files. Owners and admins only.
+    get "/v1/admin/files" => file_usage {
+        tag = "admin", operation_id = "files", params(FilesQuery),
+        responses((status = 200, description = "Usage, limits and the largest files", body = Files)),
+    }
+
+    /// Change the file size limits and file retention. Existing files are kept.
+    patch "/v1/admin/files" => change {
+        tag = "admin", operation_id = "change_files",
+        request_body = ChangeFiles,
+        responses((status = 200, description = "Usage and the updated limits", body = Files)),
+    }
 }
 
 /// File quota usage, in percent, at which admins are warned.
 const WARN_PERCENT: u64 = 80;
 
-/// Get file storage usage, file limits and the largest files. Owners and admins only.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/admin/files", tag = "admin", operation_id = "files", params(FilesQuery),
-    responses((status = 200, description = "Usage, limits and the largest files", body = Files)),
-))]
 async fn file_usage(
     call: RequestContext,
     caller: Caller,
@@ -39,12 +44,6 @@ async fn file_usage(
     Ok(Json(Files::of(&usage, largest, call.node_short_of_file_space(&usage))))
 }
 
-/// Change the file size limits and file retention. Existing files are kept.
-#[cfg_attr(test, utoipa::path(
-    patch, path = "/v1/admin/files", tag = "admin", operation_id = "change_files",
-    request_body = ChangeFiles,
-    responses((status = 200, description = "Usage and the updated limits", body = Files)),
-))]
 async fn change(
     call: RequestContext,
     caller: Caller,

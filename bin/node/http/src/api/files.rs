@@ -41,38 +41,101 @@ use crate::{
 };
 
 super::table! {
-    post "/v1/files" => create_upload,
-    options "/v1/files" => capabilities,
-    options "/v1/files/{id}" => file_capabilities,
-    get "/v1/files/{id}" => download,
-    patch "/v1/files/{id}" => upload_chunk,
-    delete "/v1/files/{id}" => delete_upload,
-    get "/v1/files/{id}/preview" => thumbnail,
-    put "/v1/files/{id}/preview" => add_thumbnail,
+    /// Create an upload, or upload a whole file.
+    ///
+    /// `Upload-Metadata` describes the file as in tus 1.0, with base64 values: `filename`, `filetype` and, for images,
+    /// `width` and `height`.
+    ///
+    /// With `Upload-Length`, this creates a resumable upload; send its chunks with `PATCH` to any node. Without it, the
+    /// request body is the file, and a retry with the same `Idempotency-Key` resumes where the upload stopped.
+    post "/v1/files" => create_upload {
+        tag = "file", operation_id = "begin_file",
+        params(
+            ("Upload-Length" = Option<schema::FileBytes>, Header),
+            ("Upload-Metadata" = Option<schema::UploadMetadata>, Header),
+        ),
+        responses(
+            (status = 201, description = "The new file; `Location` contains its URL", body = File),
+            (status = 200, description = "The file, if this is a retry", body = File),
+            (status = 412, description = "Unsupported tus version"),
+        ),
+    }
+
+    /// Get the supported tus version, extensions and maximum file size.
+    options "/v1/files" => capabilities {
+        tag = "file", operation_id = "upload_options", security(()),
+        responses((status = 204, description = "See `Tus-Version`, `Tus-Extension` and `Tus-Max-Size`")),
+    }
+
+    /// Get the supported tus version, extensions and maximum file size (same as for `/v1/files`).
+    options "/v1/files/{id}" => file_capabilities {
+        tag = "file", operation_id = "file_options", security(()),
+        params(("id" = schema::DecimalId, Path)),
+        responses((status = 204, description = "See `Tus-Version`, `Tus-Extension` and `Tus-Max-Size`")),
+    }
+
+    /// Download a file or a byte range.
+    ///
+    /// Images (PNG, JPEG, GIF, WebP, AVIF) are served inline with their content type; all other files are served as
+    /// downloads. `HEAD` returns the progress of an upload.
+    get "/v1/files/{id}" => download {
+        tag = "file", operation_id = "file",
+        params(("id" = schema::DecimalId, Path), Fresh),
+        responses(
+            (status = 200, description = "The file", body = String, content_type = "application/octet-stream"),
+            (
+                status = 206, description = "The requested range", body = String,
+                content_type = "application/octet-stream",
+            ),
+            (status = 412, description = "Unsupported tus version"),
+            (status = 416, description = "The range is outside the file"),
+        ),
+    }
+
+    /// Upload the next chunk of a file.
+    ///
+    /// `Upload-Offset` must equal the number of bytes received so far, which `HEAD` returns.
+    patch "/v1/files/{id}" => upload_chunk {
+        tag = "file", operation_id = "go_on_with_file",
+        params(("id" = schema::DecimalId, Path), ("Upload-Offset" = u64, Header)),
+        responses(
+            (status = 204, description = "The chunk was stored; `Upload-Offset` contains the new offset"),
+            (status = 412, description = "Unsupported tus version"),
+        ),
+    }
+
+    /// Delete an upload that is not attached to a message.
+    delete "/v1/files/{id}" => delete_upload {
+        tag = "file", operation_id = "give_up_file",
+        params(("id" = schema::DecimalId, Path)),
+        responses(
+            (status = 204, description = "The file was deleted"),
+            (status = 412, description = "Unsupported tus version"),
+        ),
+    }
+
+    /// Get a file's thumbnail, as supplied by its uploader.
+    get "/v1/files/{id}/preview" => thumbnail {
+        tag = "file", operation_id = "preview",
+        params(("id" = schema::DecimalId, Path), Fresh),
+        responses((status = 200, description = "The thumbnail", body = String, content_type = "image/*")),
+    }
+
+    /// Add a thumbnail to a file before attaching it to a message.
+    ///
+    /// The body is a PNG, JPEG, GIF, WebP or AVIF image of at most 60 KiB, with a matching `Content-Type`. Only the
+    /// first thumbnail is kept.
+    put "/v1/files/{id}/preview" => add_thumbnail {
+        tag = "file", operation_id = "add_preview",
+        params(("id" = schema::DecimalId, Path)),
+        request_body(content = Option<schema::Thumbnail>, content_type = "image/*"),
+        responses((status = 204, description = "The file has a thumbnail")),
+    }
 }
 
 /// Content security policy that lets a browser display a file and nothing else.
 const SANDBOX: &str = "sandbox; default-src 'none'; img-src 'self'; style-src 'unsafe-inline'";
 
-/// Create an upload, or upload a whole file.
-///
-/// `Upload-Metadata` describes the file as in tus 1.0, with base64 values: `filename`, `filetype` and, for images,
-/// `width` and `height`.
-///
-/// With `Upload-Length`, this creates a resumable upload; send its chunks with `PATCH` to any node. Without it, the
-/// request body is the file, and a retry with the same `Idempotency-Key` resumes where the upload stopped.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/files", tag = "file", operation_id = "begin_file",
-    params(
-        ("Upload-Length" = Option<schema::FileBytes>, Header),
-        ("Upload-Metadata" = Option<schema::UploadMetadata>, Header),
-    ),
-    responses(
-        (status = 201, description = "The new file; `Location` contains its URL", body = File),
-        (status = 200, description = "The file, if this is a retry", body = File),
-        (status = 412, description = "Unsupported tus version"),
-    ),
-))]
 async fn create_upload(
     State(api): State<Api>,
     call: RequestContext,
@@ -141,36 +204,14 @@ async fn drain_body(api: &Api, headers: &HeaderMap, body: Body, api_error: ApiEr
     api_error
 }
 
-/// Get the supported tus version, extensions and maximum file size.
-#[cfg_attr(test, utoipa::path(
-    options, path = "/v1/files", tag = "file", operation_id = "upload_options", security(()),
-    responses((status = 204, description = "See `Tus-Version`, `Tus-Extension` and `Tus-Max-Size`")),
-))]
 async fn capabilities(call: RequestContext, _: Params<EmptyQuery>) -> Response {
     tus::capabilities(call.file_bytes_max())
 }
 
-/// Get the supported tus version, extensions and maximum file size (same as for `/v1/files`).
-#[cfg_attr(test, utoipa::path(
-    options, path = "/v1/files/{id}", tag = "file", operation_id = "file_options", security(()),
-    params(("id" = schema::DecimalId, Path)),
-    responses((status = 204, description = "See `Tus-Version`, `Tus-Extension` and `Tus-Max-Size`")),
-))]
 async fn file_capabilities(call: RequestContext, query: Params<EmptyQuery>) -> Response {
     capabilities(call, query).await
 }
 
-/// Upload the next chunk of a file.
-///
-/// `Upload-Offset` must equal the number of bytes received so far, which `HEAD` returns.
-#[cfg_attr(test, utoipa::path(
-    patch, path = "/v1/files/{id}", tag = "file", operation_id = "go_on_with_file",
-    params(("id" = schema::DecimalId, Path), ("Upload-Offset" = u64, Header)),
-    responses(
-        (status = 204, description = "The chunk was stored; `Upload-Offset` contains the new offset"),
-        (status = 412, description = "Unsupported tus version"),
-    ),
-))]
 async fn upload_chunk(
     State(api): State<Api>,
     Writer { call, caller }: Writer,
@@ -253,20 +294,6 @@ fn insert_progress_headers(headers: &mut HeaderMap, received: u64, unsent: Optio
     }
 }
 
-/// Download a file or a byte range.
-///
-/// Images (PNG, JPEG, GIF, WebP, AVIF) are served inline with their content type; all other files are served as
-/// downloads. `HEAD` returns the progress of an upload.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/files/{id}", tag = "file", operation_id = "file",
-    params(("id" = schema::DecimalId, Path), Fresh),
-    responses(
-        (status = 200, description = "The file", body = String, content_type = "application/octet-stream"),
-        (status = 206, description = "The requested range", body = String, content_type = "application/octet-stream"),
-        (status = 412, description = "Unsupported tus version"),
-        (status = 416, description = "The range is outside the file"),
-    ),
-))]
 async fn download(
     method: Method,
     headers: HeaderMap,
@@ -395,15 +422,6 @@ fn insert_header(headers: &mut HeaderMap, name: HeaderName, value: String) {
     headers.extend(HeaderValue::try_from(value).ok().map(|value| (name, value)));
 }
 
-/// Delete an upload that is not attached to a message.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/files/{id}", tag = "file", operation_id = "give_up_file",
-    params(("id" = schema::DecimalId, Path)),
-    responses(
-        (status = 204, description = "The file was deleted"),
-        (status = 412, description = "Unsupported tus version"),
-    ),
-))]
 async fn delete_upload(
     call: RequestContext,
     caller: Caller,
@@ -416,12 +434,6 @@ async fn delete_upload(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Get a file's thumbnail, as supplied by its uploader.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/files/{id}/preview", tag = "file", operation_id = "preview",
-    params(("id" = schema::DecimalId, Path), Fresh),
-    responses((status = 200, description = "The thumbnail", body = String, content_type = "image/*")),
-))]
 async fn thumbnail(
     Reader { caller, call }: Reader,
     Segment(id): Segment,
@@ -433,16 +445,6 @@ async fn thumbnail(
     Ok(response)
 }
 
-/// Add a thumbnail to a file before attaching it to a message.
-///
-/// The body is a PNG, JPEG, GIF, WebP or AVIF image of at most 60 KiB, with a matching `Content-Type`. Only the
-/// first thumbnail is kept.
-#[cfg_attr(test, utoipa::path(
-    put, path = "/v1/files/{id}/preview", tag = "file", operation_id = "add_preview",
-    params(("id" = schema::DecimalId, Path)),
-    request_body(content = Option<schema::Thumbnail>, content_type = "image/*"),
-    responses((status = 204, description = "The file has a thumbnail")),
-))]
 async fn add_thumbnail(
     State(api): State<Api>,
     Writer { call, caller }: Writer,

@@ -21,17 +21,27 @@ use crate::{
 };
 
 super::table! {
-    get "/v1/channels/{name}/messages" => channel_history,
-    get "/v1/direct/{user}/messages" => direct_history,
-    get "/v1/conversations" => conversations,
+    /// Get a page of a channel's history, by ascending `seq`. Returns the newest messages by default.
+    get "/v1/channels/{name}/messages" => channel_history {
+        tag = "message",
+        params(("name" = schema::Name, Path), Fresh, HistoryQuery),
+        responses((status = 200, description = "The messages", body = History)),
+    }
+
+    /// Get a page of a direct conversation's history, by ascending `seq`. Returns the newest messages by default.
+    get "/v1/direct/{user}/messages" => direct_history {
+        tag = "message",
+        params(("user" = schema::Name, Path), Fresh, HistoryQuery),
+        responses((status = 200, description = "The messages", body = History)),
+    }
+
+    /// List your conversations, most recently active first.
+    get "/v1/conversations" => conversations {
+        tag = "message", params(Fresh, InboxQuery),
+        responses((status = 200, description = "A page of conversations", body = Page<Conversation>)),
+    }
 }
 
-/// Get a page of a channel's history, by ascending `seq`. Returns the newest messages by default.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/channels/{name}/messages", tag = "message",
-    params(("name" = schema::Name, Path), Fresh, HistoryQuery),
-    responses((status = 200, description = "The messages", body = History)),
-))]
 async fn channel_history(
     Reader { caller, call }: Reader,
     Segment(name): Segment,
@@ -40,12 +50,6 @@ async fn channel_history(
     history(&call, caller, &service::channel(&name)?, &params).await
 }
 
-/// Get a page of a direct conversation's history, by ascending `seq`. Returns the newest messages by default.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/direct/{user}/messages", tag = "message",
-    params(("user" = schema::Name, Path), Fresh, HistoryQuery),
-    responses((status = 200, description = "The messages", body = History)),
-))]
 async fn direct_history(
     Reader { caller, call }: Reader,
     Segment(name): Segment,
@@ -54,11 +58,6 @@ async fn direct_history(
     history(&call, caller, &service::user(&name)?, &params).await
 }
 
-/// List your conversations, most recently active first.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/conversations", tag = "message", params(Fresh, InboxQuery),
-    responses((status = 200, description = "A page of conversations", body = Page<Conversation>)),
-))]
 async fn conversations(
     Reader { caller, call }: Reader,
     Params(params): Params<InboxQuery>,

@@ -29,17 +29,40 @@ use crate::{
 };
 
 super::table! {
-    post "/v1/hooks" => create_hook,
-    get "/v1/hooks" => hooks,
-    delete "/v1/hooks/{id}" => revoke_hook,
-    post "/v1/hooks/{id}" => post_to_hook,
+    /// Create an incoming webhook, and add its bot to the channel. Owners and admins only.
+    post "/v1/hooks" => create_hook {
+        tag = "admin", request_body = NewHook,
+        responses((status = 201, description = "The webhook with its secret URL", body = Hook)),
+    }
+
+    /// List the incoming webhooks of your bots and of the channels that you can see, oldest first. Owners and admins
+    /// only.
+    get "/v1/hooks" => hooks {
+        tag = "admin", params(IdPaging),
+        responses((status = 200, description = "A page of webhooks", body = Page<Hook>)),
+    }
+
+    /// Revoke an incoming webhook. Owners and admins only.
+    delete "/v1/hooks/{id}" => revoke_hook {
+        tag = "admin",
+        params(("id" = schema::DecimalId, Path, description = "The webhook's id")),
+        responses((status = 204, description = "The webhook was revoked")),
+    }
+
+    /// Post a message in Slack's format, as JSON or as a form with the field `payload`.
+    ///
+    /// Unlike the rest of the API, this route ignores unknown fields, and responds with one of Slack's words in plain
+    /// text, also for errors. The header `Holdfast-Not-Notified` lists up to 50 mentioned people who were left out.
+    post "/v1/hooks/{id}" => post_to_hook {
+        tag = "message", security(()),
+        params(("id" = schema::Token, Path, description = "The secret at the end of the webhook's URL")),
+        responses((
+            status = 200, description = "`ok`: the message is on a quorum's disks", body = String,
+            content_type = "text/plain",
+        )),
+    }
 }
 
-/// Create an incoming webhook, and add its bot to the channel. Owners and admins only.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/hooks", tag = "admin", request_body = NewHook,
-    responses((status = 201, description = "The webhook with its secret URL", body = Hook)),
-))]
 async fn create_hook(
     call: RequestContext,
     caller: Caller,
@@ -50,11 +73,6 @@ async fn create_hook(
     Ok((StatusCode::CREATED, Json(Hook { url: Some(url), ..hook.into() })))
 }
 
-/// List the incoming webhooks of your bots and of the channels that you can see, oldest first. Owners and admins only.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/hooks", tag = "admin", params(IdPaging),
-    responses((status = 200, description = "A page of webhooks", body = Page<Hook>)),
-))]
 async fn hooks(
     call: RequestContext,
     caller: Caller,
@@ -65,12 +83,6 @@ async fn hooks(
     Ok(Json(Page { items, next: next.map(|id| id.to_string()) }))
 }
 
-/// Revoke an incoming webhook. Owners and admins only.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/hooks/{id}", tag = "admin",
-    params(("id" = schema::DecimalId, Path, description = "The webhook's id")),
-    responses((status = 204, description = "The webhook was revoked")),
-))]
 async fn revoke_hook(
     call: RequestContext,
     caller: Caller,
@@ -82,15 +94,6 @@ async fn revoke_hook(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Post a message in Slack's format, as JSON or as a form with the field `payload`.
-///
-/// Unlike the rest of the API, this route ignores unknown fields, and responds with one of Slack's words in plain
-/// text, also for errors. The header `Holdfast-Not-Notified` lists up to 50 mentioned people who were left out.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/hooks/{id}", tag = "message", security(()),
-    params(("id" = schema::Token, Path, description = "The secret at the end of the webhook's URL")),
-    responses((status = 200, description = "`ok`: the message is on a quorum's disks", body = String, content_type = "text/plain")),
-))]
 async fn post_to_hook(
     State(api): State<Api>,
     call: RequestContext,

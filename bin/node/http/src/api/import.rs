@@ -28,20 +28,61 @@ use crate::{
 };
 
 super::table! {
-    post "/v1/import" => begin_import,
-    get "/v1/import" => import_status,
-    delete "/v1/import" => abandon_import,
-    post "/v1/import/steps" => import_steps,
-    get "/v1/import/accounts" => imported_accounts,
-    get "/v1/import/conversations" => imported_conversations,
-    get "/v1/import/earlier" => earlier_imports,
+    /// Begin an import, or resume the running one if it has this digest.
+    post "/v1/import" => begin_import {
+        tag = "admin", request_body = BeginImport,
+        responses((status = 200, description = "The running import", body = ImportState)),
+    }
+
+    /// Get the progress of the running import.
+    get "/v1/import" => import_status {
+        tag = "admin",
+        responses(
+            (status = 200, description = "The running import", body = ImportState),
+            (status = 404, description = "No import is running", body = crate::error::ErrorBody),
+        ),
+    }
+
+    /// End the running import early. Everything that it has imported stays, and its conversations are unlocked.
+    delete "/v1/import" => abandon_import {
+        tag = "admin",
+        responses((status = 204, description = "The import was abandoned")),
+    }
+
+    /// Apply steps of the running import in order.
+    ///
+    /// Steps that were applied before are ignored, so the request can be repeated at any time and with any key. A
+    /// rejection names the number of its step, and earlier steps may have been applied.
+    post "/v1/import/steps" => import_steps {
+        tag = "admin", request_body = ImportSteps,
+        responses((status = 204, description = "Every step has been applied")),
+    }
+
+    /// List the id and final username that each account step of the running import gave, in step order.
+    get "/v1/import/accounts" => imported_accounts {
+        tag = "admin", params(ImportedQuery),
+        responses(
+            (status = 200, description = "A page of accounts", body = Page<ImportedItem>),
+            (status = 404, description = "No import is running", body = crate::error::ErrorBody),
+        ),
+    }
+
+    /// List the id and final channel name that each conversation step of the running import gave, in step order.
+    get "/v1/import/conversations" => imported_conversations {
+        tag = "admin", params(ImportedQuery),
+        responses(
+            (status = 200, description = "A page of conversations", body = Page<ImportedItem>),
+            (status = 404, description = "No import is running", body = crate::error::ErrorBody),
+        ),
+    }
+
+    /// List the accounts and conversations that earlier imports have brought, 2,000 at a time by default.
+    get "/v1/import/earlier" => earlier_imports {
+        tag = "admin", params(ImportedQuery),
+        responses((status = 200, description = "A page of accounts and conversations", body = Page<EarlierImport>)),
+    }
 }
 
-/// Begin an import, or resume the running one if it has this digest.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/import", tag = "admin", request_body = BeginImport,
-    responses((status = 200, description = "The running import", body = ImportState)),
-))]
 async fn begin_import(
     call: RequestContext,
     caller: Caller,
@@ -51,14 +92,6 @@ async fn begin_import(
     Ok(Json(call.begin_import(caller, key.id, params.digest()?).await?.into()))
 }
 
-/// Get the progress of the running import.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/import", tag = "admin",
-    responses(
-        (status = 200, description = "The running import", body = ImportState),
-        (status = 404, description = "No import is running", body = crate::error::ErrorBody),
-    ),
-))]
 async fn import_status(
     call: RequestContext,
     caller: Caller,
@@ -67,11 +100,6 @@ async fn import_status(
     Ok(Json(call.import_status(caller).await?.into()))
 }
 
-/// End the running import early. Everything that it has imported stays, and its conversations are unlocked.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/import", tag = "admin",
-    responses((status = 204, description = "The import was abandoned")),
-))]
 async fn abandon_import(
     call: RequestContext,
     caller: Caller,
@@ -81,14 +109,6 @@ async fn abandon_import(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Apply steps of the running import in order.
-///
-/// Steps that were applied before are ignored, so the request can be repeated at any time and with any key. A
-/// rejection names the number of its step, and earlier steps may have been applied.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/import/steps", tag = "admin", request_body = ImportSteps,
-    responses((status = 204, description = "Every step has been applied")),
-))]
 async fn import_steps(
     call: RequestContext,
     caller: Caller,
@@ -100,14 +120,6 @@ async fn import_steps(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// List the id and final username that each account step of the running import gave, in step order.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/import/accounts", tag = "admin", params(ImportedQuery),
-    responses(
-        (status = 200, description = "A page of accounts", body = Page<ImportedItem>),
-        (status = 404, description = "No import is running", body = crate::error::ErrorBody),
-    ),
-))]
 async fn imported_accounts(
     call: RequestContext,
     caller: Caller,
@@ -117,14 +129,6 @@ async fn imported_accounts(
     Ok(Json(page_of(page, |(id, name)| ImportedItem { id: id.0.to_string(), name: Some(name) })))
 }
 
-/// List the id and final channel name that each conversation step of the running import gave, in step order.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/import/conversations", tag = "admin", params(ImportedQuery),
-    responses(
-        (status = 200, description = "A page of conversations", body = Page<ImportedItem>),
-        (status = 404, description = "No import is running", body = crate::error::ErrorBody),
-    ),
-))]
 async fn imported_conversations(
     call: RequestContext,
     caller: Caller,
@@ -134,11 +138,6 @@ async fn imported_conversations(
     Ok(Json(page_of(page, |(id, name)| ImportedItem { id: id.0.to_string(), name })))
 }
 
-/// List the accounts and conversations that earlier imports have brought, 2,000 at a time by default.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/import/earlier", tag = "admin", params(ImportedQuery),
-    responses((status = 200, description = "A page of accounts and conversations", body = Page<EarlierImport>)),
-))]
 async fn earlier_imports(
     call: RequestContext,
     caller: Caller,

@@ -18,17 +18,27 @@ use crate::{
 };
 
 super::table! {
-    post "/v1/admin/invites" => invite,
-    get "/v1/admin/invites" => invites,
-    delete "/v1/admin/invites/{id}" => revoke,
+    /// Create an invite link. Owners and admins only.
+    post "/v1/admin/invites" => invite {
+        tag = "admin", operation_id = "make_invite",
+        request_body = NewInvite,
+        responses((status = 201, description = "The invite and its link", body = Invitation)),
+    }
+
+    /// List active invites, newest first. Owners and admins only.
+    get "/v1/admin/invites" => invites {
+        tag = "admin", operation_id = "invites",
+        responses((status = 200, description = "All active invites", body = Page<Invitation>)),
+    }
+
+    /// Revoke an invite.
+    delete "/v1/admin/invites/{id}" => revoke {
+        tag = "admin",
+        params(("id" = schema::DecimalId, Path, description = "The invite id")),
+        responses((status = 204, description = "The invite was revoked")),
+    }
 }
 
-/// Create an invite link. Owners and admins only.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/admin/invites", tag = "admin", operation_id = "make_invite",
-    request_body = NewInvite,
-    responses((status = 201, description = "The invite and its link", body = Invitation)),
-))]
 async fn invite(
     call: RequestContext,
     caller: Caller,
@@ -39,11 +49,6 @@ async fn invite(
     Ok((StatusCode::CREATED, Json(Invitation::of(invite, Some(link)))))
 }
 
-/// List active invites, newest first. Owners and admins only.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/admin/invites", tag = "admin", operation_id = "invites",
-    responses((status = 200, description = "All active invites", body = Page<Invitation>)),
-))]
 async fn invites(
     call: RequestContext,
     caller: Caller,
@@ -59,12 +64,6 @@ async fn invites(
     Ok(Json(Page { items, next: None }))
 }
 
-/// Revoke an invite.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/admin/invites/{id}", tag = "admin",
-    params(("id" = schema::DecimalId, Path, description = "The invite id")),
-    responses((status = 204, description = "The invite was revoked")),
-))]
 async fn revoke(
     call: RequestContext,
     caller: Caller,

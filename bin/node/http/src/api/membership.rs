@@ -22,28 +22,107 @@ use crate::{
 };
 
 super::table! {
-    post "/v1/admin/cluster/nodes" => add,
-    delete "/v1/admin/cluster/nodes/{node}" => remove,
-    post "/v1/admin/cluster/nodes/{node}/replace" => replace,
-    post "/v1/admin/cluster/nodes/{node}/drain" => drain,
-    delete "/v1/admin/cluster/nodes/{node}/drain" => undrain,
-    post "/v1/admin/cluster/transfer" => transfer,
-    get "/v1/admin/cluster/settings" => cluster_settings,
-    post "/v1/admin/cluster/settings" => set,
-    post "/v1/admin/cluster/nodes/{node}/fence" => fence,
-    post "/v1/admin/cluster/confirm-time" => confirm_time,
-    post "/v1/admin/cluster/hold-level" => hold_level,
-    post "/v1/admin/cluster/release-level" => release_level,
-    post "/v1/admin/cluster/drop-secrets" => drop_secrets,
+    /// Add a node to the cluster.
+    ///
+    /// It joins as a learner and is promoted to voter automatically once it has caught up.
+    post "/v1/admin/cluster/nodes" => add {
+        tag = "admin", request_body = AddNode,
+        responses((status = 201, description = "The node was added as a learner", body = ClusterChanged)),
+    }
+
+    /// Permanently remove a node from the cluster.
+    delete "/v1/admin/cluster/nodes/{node}" => remove {
+        tag = "admin",
+        params(("node" = schema::NodeNumber, Path, description = "The node id")),
+        responses((status = 200, description = "The node is no longer a member", body = ClusterChanged)),
+    }
+
+    /// Re-admit a node that lost its disk, with the same id and addresses.
+    ///
+    /// The node's old data no longer counts, and it rejoins as a learner. If the node already has a different disk id
+    /// from the one in the request, nothing changes.
+    post "/v1/admin/cluster/nodes/{node}/replace" => replace {
+        tag = "admin",
+        request_body = Replace,
+        params(("node" = schema::NodeNumber, Path, description = "The node id")),
+        responses((status = 200, description = "The node rejoins as a learner", body = ClusterChanged)),
+    }
+
+    /// Drain a node.
+    ///
+    /// The node does not become leader until it is undrained or restarted. It remains a voter and keeps serving
+    /// clients.
+    post "/v1/admin/cluster/nodes/{node}/drain" => drain {
+        tag = "admin",
+        params(("node" = schema::NodeNumber, Path, description = "The node id")),
+        responses((status = 204, description = "The node is drained")),
+    }
+
+    /// Undrain a node, so that it can become leader again.
+    delete "/v1/admin/cluster/nodes/{node}/drain" => undrain {
+        tag = "admin",
+        params(("node" = schema::NodeNumber, Path, description = "The node id")),
+        responses((status = 204, description = "The node is no longer drained")),
+    }
+
+    /// Transfer leadership to the given node, or to the best candidate.
+    post "/v1/admin/cluster/transfer" => transfer {
+        tag = "admin", request_body = Transfer,
+        responses((status = 200, description = "The leader is transferring leadership", body = ClusterChanged)),
+    }
+
+    /// Get the cluster's failover settings.
+    get "/v1/admin/cluster/settings" => cluster_settings {
+        tag = "admin",
+        responses((status = 200, description = "The settings", body = ClusterSettings)),
+    }
+
+    /// Change the failover settings, which control how the cluster handles unresponsive nodes.
+    post "/v1/admin/cluster/settings" => set {
+        tag = "admin", request_body = SetCluster,
+        responses((status = 200, description = "The settings apply to all nodes", body = ClusterChanged)),
+    }
+
+    /// Start a fence drill.
+    ///
+    /// The node that receives this request runs its fence command against the given node, which powers that node off.
+    /// The result appears in `GET /v1/cluster`, in `fence.drill` of the receiving node.
+    post "/v1/admin/cluster/nodes/{node}/fence" => fence {
+        tag = "admin",
+        params(("node" = schema::NodeNumber, Path, description = "The id of the node to power off")),
+        responses((status = 202, description = "The fence command was started", body = DrillStarted)),
+    }
+
+    /// Confirm the receiving node's clock after a gap of more than seven days.
+    ///
+    /// Retention then resumes using that clock. Owners only.
+    post "/v1/admin/cluster/confirm-time" => confirm_time {
+        tag = "admin",
+        responses((status = 200, description = "The node trusts its clock", body = TimeConfirmed)),
+    }
+
+    /// Keep the feature level from rising, so that an upgrade can be undone.
+    post "/v1/admin/cluster/hold-level" => hold_level {
+        tag = "admin",
+        responses((status = 204, description = "The reachable nodes have stored the hold")),
+    }
+
+    /// Let the feature level rise once the voters and learners support a higher one.
+    post "/v1/admin/cluster/release-level" => release_level {
+        tag = "admin",
+        responses((status = 204, description = "The reachable nodes have stored the release")),
+    }
+
+    /// Drop the secrets that the nodes' seal key cannot open.
+    ///
+    /// This deletes such second factors, push subscriptions, outgoing webhooks and slash commands. From feature level
+    /// 15 on it also ends every session but the caller's, because access tokens are sealed too. Owners only.
+    post "/v1/admin/cluster/drop-secrets" => drop_secrets {
+        tag = "admin",
+        responses((status = 204, description = "All remaining secrets can be opened")),
+    }
 }
 
-/// Add a node to the cluster.
-///
-/// It joins as a learner and is promoted to voter automatically once it has caught up.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/admin/cluster/nodes", tag = "admin", request_body = AddNode,
-    responses((status = 201, description = "The node was added as a learner", body = ClusterChanged)),
-))]
 async fn add(
     call: RequestContext,
     caller: Caller,
@@ -68,12 +147,6 @@ async fn add(
     Ok((StatusCode::CREATED, changed))
 }
 
-/// Permanently remove a node from the cluster.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/admin/cluster/nodes/{node}", tag = "admin",
-    params(("node" = schema::NodeNumber, Path, description = "The node id")),
-    responses((status = 200, description = "The node is no longer a member", body = ClusterChanged)),
-))]
 async fn remove(
     call: RequestContext,
     caller: Caller,
@@ -83,16 +156,6 @@ async fn remove(
     change(&call, caller, Change::Remove(parse_node_id(&node)?)).await
 }
 
-/// Re-admit a node that lost its disk, with the same id and addresses.
-///
-/// The node's old data no longer counts, and it rejoins as a learner. If the node already has a different disk id
-/// from the one in the request, nothing changes.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/admin/cluster/nodes/{node}/replace", tag = "admin",
-    request_body = Replace,
-    params(("node" = schema::NodeNumber, Path, description = "The node id")),
-    responses((status = 200, description = "The node rejoins as a learner", body = ClusterChanged)),
-))]
 async fn replace(
     call: RequestContext,
     caller: Caller,
@@ -104,11 +167,6 @@ async fn replace(
     change(&call, caller, Change::Replace(parse_node_id(&node)?, lost)).await
 }
 
-/// Transfer leadership to the given node, or to the best candidate.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/admin/cluster/transfer", tag = "admin", request_body = Transfer,
-    responses((status = 200, description = "The leader is transferring leadership", body = ClusterChanged)),
-))]
 async fn transfer(
     call: RequestContext,
     caller: Caller,
@@ -118,11 +176,6 @@ async fn transfer(
     change(&call, caller, Change::Transfer(params.to.map(NodeId))).await
 }
 
-/// Get the cluster's failover settings.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/admin/cluster/settings", tag = "admin",
-    responses((status = 200, description = "The settings", body = ClusterSettings)),
-))]
 async fn cluster_settings(
     call: RequestContext,
     caller: Caller,
@@ -138,15 +191,6 @@ async fn cluster_settings(
     }))
 }
 
-/// Start a fence drill.
-///
-/// The node that receives this request runs its fence command against the given node, which powers that node off.
-/// The result appears in `GET /v1/cluster`, in `fence.drill` of the receiving node.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/admin/cluster/nodes/{node}/fence", tag = "admin",
-    params(("node" = schema::NodeNumber, Path, description = "The id of the node to power off")),
-    responses((status = 202, description = "The fence command was started", body = DrillStarted)),
-))]
 async fn fence(
     call: RequestContext,
     caller: Caller,
@@ -157,13 +201,6 @@ async fn fence(
     Ok((StatusCode::ACCEPTED, Json(DrillStarted { by: by.0, drill })))
 }
 
-/// Confirm the receiving node's clock after a gap of more than seven days.
-///
-/// Retention then resumes using that clock. Owners only.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/admin/cluster/confirm-time", tag = "admin",
-    responses((status = 200, description = "The node trusts its clock", body = TimeConfirmed)),
-))]
 async fn confirm_time(
     call: RequestContext,
     caller: Caller,
@@ -173,21 +210,11 @@ async fn confirm_time(
     Ok(Json(TimeConfirmed { node: node.0, confirmed, time: rfc3339(time_us) }))
 }
 
-/// Keep the feature level from rising, so that an upgrade can be undone.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/admin/cluster/hold-level", tag = "admin",
-    responses((status = 204, description = "The reachable nodes have stored the hold")),
-))]
 async fn hold_level(call: RequestContext, caller: Caller, _: Key) -> Result<StatusCode, ApiError> {
     call.hold_level(caller, true).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Let the feature level rise once the voters and learners support a higher one.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/admin/cluster/release-level", tag = "admin",
-    responses((status = 204, description = "The reachable nodes have stored the release")),
-))]
 async fn release_level(
     call: RequestContext,
     caller: Caller,
@@ -197,14 +224,6 @@ async fn release_level(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Drop the secrets that the nodes' seal key cannot open.
-///
-/// This deletes such second factors, push subscriptions, outgoing webhooks and slash commands. From
-/// feature level 15 on it also ends every session but the caller's, because access tokens are sealed too. Owners only.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/admin/cluster/drop-secrets", tag = "admin",
-    responses((status = 204, description = "All remaining secrets can be opened")),
-))]
 async fn drop_secrets(
     call: RequestContext,
     caller: Caller,
@@ -214,11 +233,6 @@ async fn drop_secrets(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Change the failover settings, which control how the cluster handles unresponsive nodes.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/admin/cluster/settings", tag = "admin", request_body = SetCluster,
-    responses((status = 200, description = "The settings apply to all nodes", body = ClusterChanged)),
-))]
 async fn set(
     call: RequestContext,
     caller: Caller,
@@ -238,15 +252,6 @@ async fn set(
     changed(call.set_cluster(caller, &settings).await?)
 }
 
-/// Drain a node.
-///
-/// The node does not become leader until it is undrained or restarted. It remains a voter and keeps serving
-/// clients.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/admin/cluster/nodes/{node}/drain", tag = "admin",
-    params(("node" = schema::NodeNumber, Path, description = "The node id")),
-    responses((status = 204, description = "The node is drained")),
-))]
 async fn drain(
     call: RequestContext,
     caller: Caller,
@@ -256,12 +261,6 @@ async fn drain(
     drain_or_undo(&call, caller, &node, false).await
 }
 
-/// Undrain a node, so that it can become leader again.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/admin/cluster/nodes/{node}/drain", tag = "admin",
-    params(("node" = schema::NodeNumber, Path, description = "The node id")),
-    responses((status = 204, description = "The node is no longer drained")),
-))]
 async fn undrain(
     call: RequestContext,
     caller: Caller,

@@ -27,24 +27,66 @@ use crate::{
 };
 
 super::table! {
-    post "/v1/messages" => send,
-    get "/v1/messages/{id}" => get_message,
-    get "/v1/messages/{id}/highlights" => highlights,
-    patch "/v1/messages/{id}" => edit,
-    delete "/v1/messages/{id}" => delete,
-    post "/v1/messages/{id}/remove" => remove,
-    post "/v1/preview" => preview,
+    /// Send a message.
+    post "/v1/messages" => send {
+        tag = "message",
+        request_body = SendMessage,
+        responses(
+            (status = 201, description = "The new message", body = Message),
+            (status = 200, description = "The original message, if this is a retry", body = Message),
+        ),
+    }
+
+    /// Get a message of one of your conversations, or of a public channel.
+    get "/v1/messages/{id}" => get_message {
+        tag = "message", operation_id = "message",
+        params(("id" = schema::DecimalId, Path), Fresh, FormatQuery),
+        responses((status = 200, description = "The message", body = Message)),
+    }
+
+    /// Get the syntax highlighting of a message.
+    ///
+    /// Returns one list of tokens for each `code_block` of the message's `rich` tree, in order.
+    get "/v1/messages/{id}/highlights" => highlights {
+        tag = "message",
+        params(("id" = schema::DecimalId, Path), Fresh),
+        responses((status = 200, description = "The code blocks", body = Page<HighlightedCode>)),
+    }
+
+    /// Edit one of your messages. A message can be edited any number of times until it is deleted.
+    patch "/v1/messages/{id}" => edit {
+        tag = "message",
+        params(("id" = schema::DecimalId, Path)),
+        request_body = EditMessage,
+        responses((status = 200, description = "The updated message", body = Message)),
+    }
+
+    /// Delete a message.
+    ///
+    /// Your own message is deleted for everyone; another user's message is hidden only for you. The message keeps its
+    /// `seq`. Deleting it again succeeds.
+    delete "/v1/messages/{id}" => delete {
+        tag = "message", operation_id = "delete_message",
+        params(("id" = schema::DecimalId, Path)),
+        responses((status = 200, description = "The deleted message", body = Message)),
+    }
+
+    /// Delete another user's message for everyone.
+    ///
+    /// Allowed for the channel's moderators and, in public channels, for admins.
+    post "/v1/messages/{id}/remove" => remove {
+        tag = "message", operation_id = "remove_message",
+        params(("id" = schema::DecimalId, Path)),
+        responses((status = 200, description = "The deleted message", body = Message)),
+    }
+
+    /// Parse a text as a message, without sending it.
+    post "/v1/preview" => preview {
+        tag = "message", operation_id = "preview_message", request_body = PreviewText,
+        responses((status = 200, description = "The parsed text", body = Preview)),
+    }
 }
 
-/// Send a message.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/messages", tag = "message",
-    request_body = SendMessage,
-    responses(
-        (status = 201, description = "The new message", body = Message),
-        (status = 200, description = "The original message, if this is a retry", body = Message),
-    ),
-))]
 async fn send(
     call: RequestContext,
     caller: Caller,
@@ -59,12 +101,6 @@ async fn send(
     Ok((status, Json(message.with_request_id(key.id))))
 }
 
-/// Get a message of one of your conversations, or of a public channel.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/messages/{id}", tag = "message", operation_id = "message",
-    params(("id" = schema::DecimalId, Path), Fresh, FormatQuery),
-    responses((status = 200, description = "The message", body = Message)),
-))]
 async fn get_message(
     Reader { caller, call }: Reader,
     Segment(id): Segment,
@@ -73,14 +109,6 @@ async fn get_message(
     Ok(Json(Message::from(call.message(caller, message_id(&id)?).await?).in_format(params.format)))
 }
 
-/// Get the syntax highlighting of a message.
-///
-/// Returns one list of tokens for each `code_block` of the message's `rich` tree, in order.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/messages/{id}/highlights", tag = "message",
-    params(("id" = schema::DecimalId, Path), Fresh),
-    responses((status = 200, description = "The code blocks", body = Page<HighlightedCode>)),
-))]
 async fn highlights(
     Reader { caller, call }: Reader,
     Segment(id): Segment,
@@ -91,13 +119,6 @@ async fn highlights(
     Ok(Json(Page { items, next: None }))
 }
 
-/// Edit one of your messages. A message can be edited any number of times until it is deleted.
-#[cfg_attr(test, utoipa::path(
-    patch, path = "/v1/messages/{id}", tag = "message",
-    params(("id" = schema::DecimalId, Path)),
-    request_body = EditMessage,
-    responses((status = 200, description = "The updated message", body = Message)),
-))]
 async fn edit(
     call: RequestContext,
     caller: Caller,
@@ -108,15 +129,6 @@ async fn edit(
     Ok(Json(call.edit(caller, key.id, message_id(&id)?, params.text.as_str()).await?.into()))
 }
 
-/// Delete a message.
-///
-/// Your own message is deleted for everyone; another user's message is hidden only for you. The message keeps its
-/// `seq`. Deleting it again succeeds.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/messages/{id}", tag = "message", operation_id = "delete_message",
-    params(("id" = schema::DecimalId, Path)),
-    responses((status = 200, description = "The deleted message", body = Message)),
-))]
 async fn delete(
     call: RequestContext,
     caller: Caller,
@@ -126,14 +138,6 @@ async fn delete(
     Ok(Json(call.delete(caller, key.id, message_id(&id)?).await?.into()))
 }
 
-/// Delete another user's message for everyone.
-///
-/// Allowed for the channel's moderators and, in public channels, for admins.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/messages/{id}/remove", tag = "message", operation_id = "remove_message",
-    params(("id" = schema::DecimalId, Path)),
-    responses((status = 200, description = "The deleted message", body = Message)),
-))]
 async fn remove(
     call: RequestContext,
     caller: Caller,
@@ -143,11 +147,6 @@ async fn remove(
     Ok(Json(call.remove_message(caller, key.id, message_id(&id)?).await?.into()))
 }
 
-/// Parse a text as a message, without sending it.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/preview", tag = "message", operation_id = "preview_message", request_body = PreviewText,
-    responses((status = 200, description = "The parsed text", body = Preview)),
-))]
 async fn preview(
     call: RequestContext,
     caller: Caller,

@@ -15,18 +15,22 @@ use crate::{
 use crate::{request::Fresh, schema};
 
 super::table! {
-    get "/v1/channels/{name}/notices" => notices,
-    get "/v1/me/additions" => additions,
+    /// List a channel's latest 100 changes of members and settings, oldest first.
+    ///
+    /// A channel with more than 100 members gets no notices about them. Notices expire with the channel's messages.
+    get "/v1/channels/{name}/notices" => notices {
+        tag = "channel",
+        params(("name" = schema::Name, Path), Fresh),
+        responses((status = 200, description = "The notices", body = Page<Notice>)),
+    }
+
+    /// List the latest 20 channels that others have added you to, newest first, without those that you have left.
+    get "/v1/me/additions" => additions {
+        tag = "channel", params(Fresh),
+        responses((status = 200, description = "The additions", body = Page<Addition>)),
+    }
 }
 
-/// List a channel's latest 100 changes of members and settings, oldest first.
-///
-/// A channel with more than 100 members gets no notices about them. Notices expire with the channel's messages.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/channels/{name}/notices", tag = "channel",
-    params(("name" = schema::Name, Path), Fresh),
-    responses((status = 200, description = "The notices", body = Page<Notice>)),
-))]
 async fn notices(
     Reader { caller, call }: Reader,
     Segment(name): Segment,
@@ -36,11 +40,6 @@ async fn notices(
     Ok(Json(Page { items, next: None }))
 }
 
-/// List the latest 20 channels that others have added you to, newest first, without those that you have left.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/me/additions", tag = "channel", params(Fresh),
-    responses((status = 200, description = "The additions", body = Page<Addition>)),
-))]
 async fn additions(Reader { caller, call }: Reader, _: Params<ReadQuery>) -> Json<Page<Addition>> {
     let json = |AdditionView { index, conversation, time_us, by }| Addition {
         id: index.to_string(),

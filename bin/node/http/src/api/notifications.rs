@@ -13,15 +13,19 @@ use crate::{
 };
 
 super::table! {
-    put "/v1/me/pause" => pause_notifications,
-    put "/v1/me/keywords" => set_keywords,
+    /// Pause or resume your notifications. Others see a pause as `paused_until`.
+    put "/v1/me/pause" => pause_notifications {
+        tag = "account", request_body = PauseNotifications,
+        responses((status = 204, description = "The pause was set")),
+    }
+
+    /// Replace your keywords. The preference `keywords` has them, separated by commas.
+    put "/v1/me/keywords" => set_keywords {
+        tag = "account", request_body = SetKeywords,
+        responses((status = 204, description = "The keywords were set")),
+    }
 }
 
-/// Pause or resume your notifications. Others see a pause as `paused_until`.
-#[cfg_attr(test, utoipa::path(
-    put, path = "/v1/me/pause", tag = "account", request_body = PauseNotifications,
-    responses((status = 204, description = "The pause was set")),
-))]
 async fn pause_notifications(
     call: RequestContext,
     caller: Caller,
@@ -33,11 +37,6 @@ async fn pause_notifications(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Replace your keywords. The preference `keywords` has them, separated by commas.
-#[cfg_attr(test, utoipa::path(
-    put, path = "/v1/me/keywords", tag = "account", request_body = SetKeywords,
-    responses((status = 204, description = "The keywords were set")),
-))]
 async fn set_keywords(
     call: RequestContext,
     caller: Caller,

@@ -18,17 +18,28 @@ use crate::{
 };
 
 super::table! {
-    post "/v1/admin/users/{name}/reset" => open_reset,
-    delete "/v1/admin/users/{name}/reset" => revoke_reset,
-    post "/v1/reset" => reset,
+    /// Create a password-reset link for a user. The link works once and expires after a day.
+    post "/v1/admin/users/{name}/reset" => open_reset {
+        tag = "admin",
+        params(("name" = schema::Name, Path)),
+        responses((status = 201, description = "The link", body = Link)),
+    }
+
+    /// Revoke an account's unused password-reset link.
+    delete "/v1/admin/users/{name}/reset" => revoke_reset {
+        tag = "admin",
+        params(("name" = schema::Name, Path)),
+        responses((status = 204, description = "The link was revoked")),
+    }
+
+    /// Set a new password with a password-reset link or a claim link, and log in. All other sessions of the account
+    /// end.
+    post "/v1/reset" => reset {
+        tag = "account", security(()), request_body = Reset,
+        responses((status = 200, description = "The account and its session token", body = LoginResponse)),
+    }
 }
 
-/// Create a password-reset link for a user. The link works once and expires after a day.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/admin/users/{name}/reset", tag = "admin",
-    params(("name" = schema::Name, Path)),
-    responses((status = 201, description = "The link", body = Link)),
-))]
 async fn open_reset(
     call: RequestContext,
     caller: Caller,
@@ -38,12 +49,6 @@ async fn open_reset(
     Ok((StatusCode::CREATED, Json(call.create_reset_link(caller, key.id, &name).await?.into())))
 }
 
-/// Revoke an account's unused password-reset link.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/admin/users/{name}/reset", tag = "admin",
-    params(("name" = schema::Name, Path)),
-    responses((status = 204, description = "The link was revoked")),
-))]
 async fn revoke_reset(
     call: RequestContext,
     caller: Caller,
@@ -54,11 +59,6 @@ async fn revoke_reset(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Set a new password with a password-reset link or a claim link, and log in. All other sessions of the account end.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/reset", tag = "account", security(()), request_body = Reset,
-    responses((status = 200, description = "The account and its session token", body = LoginResponse)),
-))]
 async fn reset(
     SignInContext(call): SignInContext,
     key: Key,

@@ -20,18 +20,35 @@ use crate::{
 };
 
 super::table! {
-    get "/v1/channels/{name}/pins" => channel_pins,
-    get "/v1/direct/{user}/pins" => direct_pins,
-    put "/v1/messages/{id}/pin" => pin,
-    delete "/v1/messages/{id}/pin" => unpin,
+    /// List all pinned messages of a channel, by ascending `seq`.
+    get "/v1/channels/{name}/pins" => channel_pins {
+        tag = "message",
+        params(("name" = schema::Name, Path), Fresh, FormatQuery),
+        responses((status = 200, description = "The pinned messages", body = Page<Message>)),
+    }
+
+    /// List all pinned messages of a direct conversation, by ascending `seq`.
+    get "/v1/direct/{user}/pins" => direct_pins {
+        tag = "message",
+        params(("user" = schema::Name, Path), Fresh, FormatQuery),
+        responses((status = 200, description = "The pinned messages", body = Page<Message>)),
+    }
+
+    /// Pin a message for everyone in its conversation. Succeeds if it is already pinned.
+    put "/v1/messages/{id}/pin" => pin {
+        tag = "message",
+        params(("id" = schema::DecimalId, Path)),
+        responses((status = 200, description = "The updated message", body = Message)),
+    }
+
+    /// Unpin a message. Succeeds if it is not pinned.
+    delete "/v1/messages/{id}/pin" => unpin {
+        tag = "message",
+        params(("id" = schema::DecimalId, Path)),
+        responses((status = 200, description = "The updated message", body = Message)),
+    }
 }
 
-/// Pin a message for everyone in its conversation. Succeeds if it is already pinned.
-#[cfg_attr(test, utoipa::path(
-    put, path = "/v1/messages/{id}/pin", tag = "message",
-    params(("id" = schema::DecimalId, Path)),
-    responses((status = 200, description = "The updated message", body = Message)),
-))]
 async fn pin(
     call: RequestContext,
     caller: Caller,
@@ -41,12 +58,6 @@ async fn pin(
     Ok(Json(call.pin(caller, key.id, message_id(&id)?, true).await?.into()))
 }
 
-/// Unpin a message. Succeeds if it is not pinned.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/messages/{id}/pin", tag = "message",
-    params(("id" = schema::DecimalId, Path)),
-    responses((status = 200, description = "The updated message", body = Message)),
-))]
 async fn unpin(
     call: RequestContext,
     caller: Caller,
@@ -56,12 +67,6 @@ async fn unpin(
     Ok(Json(call.pin(caller, key.id, message_id(&id)?, false).await?.into()))
 }
 
-/// List all pinned messages of a channel, by ascending `seq`.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/channels/{name}/pins", tag = "message",
-    params(("name" = schema::Name, Path), Fresh, FormatQuery),
-    responses((status = 200, description = "The pinned messages", body = Page<Message>)),
-))]
 async fn channel_pins(
     Reader { caller, call }: Reader,
     Segment(name): Segment,
@@ -70,12 +75,6 @@ async fn channel_pins(
     pins(&call, caller, &service::channel(&name)?, params.format).await
 }
 
-/// List all pinned messages of a direct conversation, by ascending `seq`.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/direct/{user}/pins", tag = "message",
-    params(("user" = schema::Name, Path), Fresh, FormatQuery),
-    responses((status = 200, description = "The pinned messages", body = Page<Message>)),
-))]
 async fn direct_pins(
     Reader { caller, call }: Reader,
     Segment(name): Segment,

@@ -18,28 +18,27 @@ use crate::{
 };
 
 super::table! {
-    get "/v1/me/preferences" => preferences,
-    put "/v1/me/preferences/{key}" => set_preference,
+    /// List your preferences, which are shared between your devices.
+    get "/v1/me/preferences" => preferences {
+        tag = "account", params(Fresh),
+        responses((status = 200, description = "All your preferences", body = Preferences)),
+    }
+
+    /// Set a preference.
+    ///
+    /// Keys in use: `notify:ID` (`all`, `mentions` or `none`) and `favourite:ID` (`1`), where `ID` is a conversation
+    /// id, and `quiet` (quiet hours, such as `22:00-07:00`).
+    put "/v1/me/preferences/{key}" => set_preference {
+        tag = "account", request_body = SetPreference,
+        params(("key" = schema::PreferenceKey, Path, description = "The preference key")),
+        responses((status = 204, description = "The preference was saved")),
+    }
 }
 
-/// List your preferences, which are shared between your devices.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/me/preferences", tag = "account", params(Fresh),
-    responses((status = 200, description = "All your preferences", body = Preferences)),
-))]
 async fn preferences(Reader { caller, call }: Reader, _: Params<ReadQuery>) -> Json<Preferences> {
     Json(Preferences { items: call.preferences(caller) })
 }
 
-/// Set a preference.
-///
-/// Keys in use: `notify:ID` (`all`, `mentions` or `none`) and `favourite:ID` (`1`), where `ID` is a conversation
-/// id, and `quiet` (quiet hours, such as `22:00-07:00`).
-#[cfg_attr(test, utoipa::path(
-    put, path = "/v1/me/preferences/{key}", tag = "account", request_body = SetPreference,
-    params(("key" = schema::PreferenceKey, Path, description = "The preference key")),
-    responses((status = 204, description = "The preference was saved")),
-))]
 async fn set_preference(
     call: RequestContext,
     caller: Caller,

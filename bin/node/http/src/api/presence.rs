@@ -10,16 +10,15 @@ use crate::schema;
 use crate::{auth::Reader, error::ApiError, request::Params, wire::Page};
 
 super::table! {
-    get "/v1/presence" => presence,
+    /// Get whether users are online, away or offline.
+    ///
+    /// Presence is not in the log, so it is always the current one. Unknown names are omitted.
+    get "/v1/presence" => presence {
+        tag = "account", params(Fresh, PresenceQuery),
+        responses((status = 200, description = "The users, in the given order", body = Page<UserPresence>)),
+    }
 }
 
-/// Get whether users are online, away or offline.
-///
-/// Presence is not in the log, so it is always the current one. Unknown names are omitted.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/presence", tag = "account", params(Fresh, PresenceQuery),
-    responses((status = 200, description = "The users, in the given order", body = Page<UserPresence>)),
-))]
 async fn presence(
     Reader { caller, call }: Reader,
     Params(params): Params<PresenceQuery>,

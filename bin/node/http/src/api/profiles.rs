@@ -18,14 +18,13 @@ use crate::{
 };
 
 super::table! {
-    patch "/v1/me" => set_profile,
+    /// Update your display name or status.
+    patch "/v1/me" => set_profile {
+        tag = "account", request_body = SetProfile,
+        responses((status = 200, description = "The updated account", body = Me)),
+    }
 }
 
-/// Update your display name or status.
-#[cfg_attr(test, utoipa::path(
-    patch, path = "/v1/me", tag = "account", request_body = SetProfile,
-    responses((status = 200, description = "The updated account", body = Me)),
-))]
 async fn set_profile(
     call: RequestContext,
     caller: Caller,

@@ -24,18 +24,43 @@ use crate::{
 };
 
 super::table! {
-    get "/v1/push" => push_status,
-    post "/v1/me/push" => add_push_device,
-    get "/v1/me/push" => push_devices,
-    delete "/v1/me/push/{id}" => remove_push_device,
-    post "/v1/me/push/{id}/test" => test_push_device,
+    /// Get the team's push settings and the key that browsers subscribe with.
+    get "/v1/push" => push_status {
+        tag = "account", params(Fresh),
+        responses((status = 200, description = "The push settings", body = PushStatus)),
+    }
+
+    /// Send push notifications to a device until this session ends.
+    ///
+    /// A request with a known endpoint updates that device.
+    post "/v1/me/push" => add_push_device {
+        tag = "account", request_body = NewPushDevice,
+        responses((status = 200, description = "The device", body = PushDevice)),
+    }
+
+    /// List your devices that receive push notifications, oldest first.
+    get "/v1/me/push" => push_devices {
+        tag = "account", params(Fresh),
+        responses((status = 200, description = "All devices", body = Page<PushDevice>)),
+    }
+
+    /// Stop push notifications to one of your devices.
+    delete "/v1/me/push/{id}" => remove_push_device {
+        tag = "account",
+        params(("id" = schema::DecimalId, Path, description = "The device's id")),
+        responses((status = 204, description = "The device was removed")),
+    }
+
+    /// Send a test notification to one of your devices.
+    ///
+    /// It is sent once per request, and ignores quiet hours.
+    post "/v1/me/push/{id}/test" => test_push_device {
+        tag = "account",
+        params(("id" = schema::DecimalId, Path, description = "The device's id")),
+        responses((status = 204, description = "The push service accepted the notification")),
+    }
 }
 
-/// Get the team's push settings and the key that browsers subscribe with.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/push", tag = "account", params(Fresh),
-    responses((status = 200, description = "The push settings", body = PushStatus)),
-))]
 async fn push_status(
     Reader { caller, call }: Reader,
     _: Params<ReadQuery>,
@@ -48,13 +73,6 @@ async fn push_status(
     }))
 }
 
-/// Send push notifications to a device until this session ends.
-///
-/// A request with a known endpoint updates that device.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/me/push", tag = "account", request_body = NewPushDevice,
-    responses((status = 200, description = "The device", body = PushDevice)),
-))]
 async fn add_push_device(
     call: RequestContext,
     caller: Caller,
@@ -64,11 +82,6 @@ async fn add_push_device(
     Ok(Json(call.add_push_device(caller, key.id, &params.into()).await?.into()))
 }
 
-/// List your devices that receive push notifications, oldest first.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/me/push", tag = "account", params(Fresh),
-    responses((status = 200, description = "All devices", body = Page<PushDevice>)),
-))]
 async fn push_devices(
     Reader { caller, call }: Reader,
     _: Params<ReadQuery>,
@@ -77,12 +90,6 @@ async fn push_devices(
     Ok(Json(Page { items, next: None }))
 }
 
-/// Stop push notifications to one of your devices.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/me/push/{id}", tag = "account",
-    params(("id" = schema::DecimalId, Path, description = "The device's id")),
-    responses((status = 204, description = "The device was removed")),
-))]
 async fn remove_push_device(
     call: RequestContext,
     caller: Caller,
@@ -93,14 +100,6 @@ async fn remove_push_device(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Send a test notification to one of your devices.
-///
-/// It is sent once per request, and ignores quiet hours.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/me/push/{id}/test", tag = "account",
-    params(("id" = schema::DecimalId, Path, description = "The device's id")),
-    responses((status = 204, description = "The push service accepted the notification")),
-))]
 async fn test_push_device(
     call: RequestContext,
     caller: Caller,

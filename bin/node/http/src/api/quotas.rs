@@ -11,14 +11,13 @@ use crate::{
 };
 
 super::table! {
-    get "/v1/admin/usage" => usage,
+    /// Get the team's usage of each quota. Owners and admins only.
+    get "/v1/admin/usage" => usage {
+        tag = "admin",
+        responses((status = 200, description = "The usage of all quotas", body = Page<Usage>)),
+    }
 }
 
-/// Get the team's usage of each quota. Owners and admins only.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/admin/usage", tag = "admin",
-    responses((status = 200, description = "The usage of all quotas", body = Page<Usage>)),
-))]
 async fn usage(
     call: RequestContext,
     caller: Caller,

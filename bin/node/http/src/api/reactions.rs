@@ -12,18 +12,23 @@ use crate::{
 };
 
 super::table! {
-    put "/v1/messages/{id}/reactions/{emoji}" => react,
-    delete "/v1/messages/{id}/reactions/{emoji}" => remove_reaction,
+    /// Add a reaction to a message.
+    ///
+    /// The emoji in the path is percent-encoded UTF-8. Adding the same reaction again succeeds.
+    put "/v1/messages/{id}/reactions/{emoji}" => react {
+        tag = "message",
+        params(("id" = schema::DecimalId, Path), ("emoji" = schema::Emoji, Path)),
+        responses((status = 200, description = "The updated message", body = Message)),
+    }
+
+    /// Remove your reaction from a message. Succeeds if there is none.
+    delete "/v1/messages/{id}/reactions/{emoji}" => remove_reaction {
+        tag = "message", operation_id = "take_back",
+        params(("id" = schema::DecimalId, Path), ("emoji" = schema::Emoji, Path)),
+        responses((status = 200, description = "The updated message", body = Message)),
+    }
 }
 
-/// Add a reaction to a message.
-///
-/// The emoji in the path is percent-encoded UTF-8. Adding the same reaction again succeeds.
-#[cfg_attr(test, utoipa::path(
-    put, path = "/v1/messages/{id}/reactions/{emoji}", tag = "message",
-    params(("id" = schema::DecimalId, Path), ("emoji" = schema::Emoji, Path)),
-    responses((status = 200, description = "The updated message", body = Message)),
-))]
 async fn react(
     call: RequestContext,
     caller: Caller,
@@ -33,12 +38,6 @@ async fn react(
     Ok(Json(call.react(caller, key.id, message_id(&id)?, &emoji, true).await?.into()))
 }
 
-/// Remove your reaction from a message. Succeeds if there is none.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/messages/{id}/reactions/{emoji}", tag = "message", operation_id = "take_back",
-    params(("id" = schema::DecimalId, Path), ("emoji" = schema::Emoji, Path)),
-    responses((status = 200, description = "The updated message", body = Message)),
-))]
 async fn remove_reaction(
     call: RequestContext,
     caller: Caller,

@@ -18,19 +18,36 @@ use crate::{
 };
 
 super::table! {
-    post "/v1/channels/{name}/read" => mark_channel,
-    post "/v1/direct/{user}/read" => mark_direct,
-    post "/v1/messages/{id}/unread" => unread,
-    post "/v1/read-all" => mark_all,
+    /// Mark a channel as read up to a message. The read marker never moves back.
+    post "/v1/channels/{name}/read" => mark_channel {
+        tag = "message",
+        params(("name" = schema::Name, Path)),
+        request_body = MarkRead,
+        responses((status = 204, description = "The read marker was updated")),
+    }
+
+    /// Mark a direct conversation as read up to a message. The read marker never moves back.
+    post "/v1/direct/{user}/read" => mark_direct {
+        tag = "message",
+        params(("user" = schema::Name, Path)),
+        request_body = MarkRead,
+        responses((status = 204, description = "The read marker was updated")),
+    }
+
+    /// Mark a message and all later ones in its conversation as unread. This moves the read marker back.
+    post "/v1/messages/{id}/unread" => unread {
+        tag = "message",
+        params(("id" = schema::DecimalId, Path)),
+        responses((status = 204, description = "The messages are marked as unread")),
+    }
+
+    /// Mark all your conversations and followed threads as read.
+    post "/v1/read-all" => mark_all {
+        tag = "message",
+        responses((status = 204, description = "Everything is marked as read")),
+    }
 }
 
-/// Mark a channel as read up to a message. The read marker never moves back.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/channels/{name}/read", tag = "message",
-    params(("name" = schema::Name, Path)),
-    request_body = MarkRead,
-    responses((status = 204, description = "The read marker was updated")),
-))]
 async fn mark_channel(
     call: RequestContext,
     caller: Caller,
@@ -41,13 +58,6 @@ async fn mark_channel(
     mark(&call, caller, key, service::channel(&name)?, params).await
 }
 
-/// Mark a direct conversation as read up to a message. The read marker never moves back.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/direct/{user}/read", tag = "message",
-    params(("user" = schema::Name, Path)),
-    request_body = MarkRead,
-    responses((status = 204, description = "The read marker was updated")),
-))]
 async fn mark_direct(
     call: RequestContext,
     caller: Caller,
@@ -72,12 +82,6 @@ async fn mark(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Mark a message and all later ones in its conversation as unread. This moves the read marker back.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/messages/{id}/unread", tag = "message",
-    params(("id" = schema::DecimalId, Path)),
-    responses((status = 204, description = "The messages are marked as unread")),
-))]
 async fn unread(
     call: RequestContext,
     caller: Caller,
@@ -88,11 +92,6 @@ async fn unread(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Mark all your conversations and followed threads as read.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/read-all", tag = "message",
-    responses((status = 204, description = "Everything is marked as read")),
-))]
 async fn mark_all(call: RequestContext, caller: Caller, key: Key) -> Result<StatusCode, ApiError> {
     call.mark_all_read(caller, key.id).await?;
     Ok(StatusCode::NO_CONTENT)

@@ -17,17 +17,27 @@ use crate::{
 };
 
 super::table! {
-    get "/v1/me/saved" => saved,
-    put "/v1/messages/{id}/saved" => save,
-    delete "/v1/messages/{id}/saved" => unsave,
+    /// List your saved messages that you can still read, newest first.
+    get "/v1/me/saved" => saved {
+        tag = "message", params(Fresh, InboxQuery),
+        responses((status = 200, description = "A page of messages", body = Page<Message>)),
+    }
+
+    /// Add a message to your private list of saved messages. Succeeds if it is already saved.
+    put "/v1/messages/{id}/saved" => save {
+        tag = "message",
+        params(("id" = schema::DecimalId, Path)),
+        responses((status = 204, description = "The message is saved")),
+    }
+
+    /// Remove a message from your saved messages. Succeeds if it is not saved.
+    delete "/v1/messages/{id}/saved" => unsave {
+        tag = "message",
+        params(("id" = schema::DecimalId, Path)),
+        responses((status = 204, description = "The message is not saved")),
+    }
 }
 
-/// Add a message to your private list of saved messages. Succeeds if it is already saved.
-#[cfg_attr(test, utoipa::path(
-    put, path = "/v1/messages/{id}/saved", tag = "message",
-    params(("id" = schema::DecimalId, Path)),
-    responses((status = 204, description = "The message is saved")),
-))]
 async fn save(
     call: RequestContext,
     caller: Caller,
@@ -38,12 +48,6 @@ async fn save(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Remove a message from your saved messages. Succeeds if it is not saved.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/messages/{id}/saved", tag = "message",
-    params(("id" = schema::DecimalId, Path)),
-    responses((status = 204, description = "The message is not saved")),
-))]
 async fn unsave(
     call: RequestContext,
     caller: Caller,
@@ -54,11 +58,6 @@ async fn unsave(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// List your saved messages that you can still read, newest first.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/me/saved", tag = "message", params(Fresh, InboxQuery),
-    responses((status = 200, description = "A page of messages", body = Page<Message>)),
-))]
 async fn saved(
     Reader { caller, call }: Reader,
     Params(params): Params<InboxQuery>,

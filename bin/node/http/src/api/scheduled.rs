@@ -21,19 +21,43 @@ use crate::{
 use crate::{request::Fresh, schema};
 
 super::table! {
-    get "/v1/scheduled" => scheduled,
-    post "/v1/scheduled" => schedule,
-    put "/v1/scheduled/{id}" => reschedule,
-    delete "/v1/scheduled/{id}" => cancel_scheduled,
-    post "/v1/scheduled/{id}/send" => send_scheduled,
+    /// List your scheduled messages and reminders by time. A message leaves the list when it is posted.
+    get "/v1/scheduled" => scheduled {
+        tag = "message",
+        params(Fresh),
+        responses((status = 200, description = "All items", body = Page<ScheduledItem>)),
+    }
+
+    /// Schedule a message, or without `to` a reminder.
+    post "/v1/scheduled" => schedule {
+        tag = "message", request_body = NewScheduled,
+        responses((status = 201, description = "The id", body = ScheduledId)),
+    }
+
+    /// Replace an item's text and time. One that has ended is pending again.
+    ///
+    /// Without `every`, a reminder that repeats keeps its days and its time zone.
+    put "/v1/scheduled/{id}" => reschedule {
+        tag = "message", request_body = Reschedule,
+        params(("id" = schema::DecimalId, Path)),
+        responses((status = 204, description = "The item was changed")),
+    }
+
+    /// Cancel a pending item, or delete one that has ended.
+    delete "/v1/scheduled/{id}" => cancel_scheduled {
+        tag = "message",
+        params(("id" = schema::DecimalId, Path)),
+        responses((status = 204, description = "The item was deleted")),
+    }
+
+    /// Send a scheduled message now, also one that has failed or is held. It is posted once, within a second.
+    post "/v1/scheduled/{id}/send" => send_scheduled {
+        tag = "message",
+        params(("id" = schema::DecimalId, Path)),
+        responses((status = 204, description = "The message is due")),
+    }
 }
 
-/// List your scheduled messages and reminders by time. A message leaves the list when it is posted.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/scheduled", tag = "message",
-    params(Fresh),
-    responses((status = 200, description = "All items", body = Page<ScheduledItem>)),
-))]
 async fn scheduled(
     Reader { caller, call }: Reader,
     _: Params<ReadQuery>,
@@ -42,11 +66,6 @@ async fn scheduled(
     Ok(Json(Page { items, next: None }))
 }
 
-/// Schedule a message, or without `to` a reminder.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/scheduled", tag = "message", request_body = NewScheduled,
-    responses((status = 201, description = "The id", body = ScheduledId)),
-))]
 async fn schedule(
     call: RequestContext,
     caller: Caller,
@@ -78,14 +97,6 @@ fn repeat(interval: Option<Interval>, zone: Option<String>) -> Result<Option<Rep
     Ok(every.zip(zone).map(|(every, zone)| Repeat { every, zone }))
 }
 
-/// Replace an item's text and time. One that has ended is pending again.
-///
-/// Without `every`, a reminder that repeats keeps its days and its time zone.
-#[cfg_attr(test, utoipa::path(
-    put, path = "/v1/scheduled/{id}", tag = "message", request_body = Reschedule,
-    params(("id" = schema::DecimalId, Path)),
-    responses((status = 204, description = "The item was changed")),
-))]
 async fn reschedule(
     call: RequestContext,
     caller: Caller,
@@ -103,12 +114,6 @@ async fn reschedule(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Send a scheduled message now, also one that has failed or is held. It is posted once, within a second.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/scheduled/{id}/send", tag = "message",
-    params(("id" = schema::DecimalId, Path)),
-    responses((status = 204, description = "The message is due")),
-))]
 async fn send_scheduled(
     call: RequestContext,
     caller: Caller,
@@ -120,12 +125,6 @@ async fn send_scheduled(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Cancel a pending item, or delete one that has ended.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/scheduled/{id}", tag = "message",
-    params(("id" = schema::DecimalId, Path)),
-    responses((status = 204, description = "The item was deleted")),
-))]
 async fn cancel_scheduled(
     call: RequestContext,
     caller: Caller,

@@ -18,17 +18,17 @@ use crate::{
 };
 
 super::table! {
-    get "/v1/search" => search,
+    /// Search messages.
+    ///
+    /// Searches the messages and file names in your conversations and all public channels, newest first. A page may
+    /// have fewer items than requested, or none, and still have a `next` cursor. Only a page without `next` is the last
+    /// one.
+    get "/v1/search" => search {
+        tag = "message", params(Fresh, SearchQuery),
+        responses((status = 200, description = "A page of results", body = Page<SearchResult>)),
+    }
 }
 
-/// Search messages.
-///
-/// Searches the messages and file names in your conversations and all public channels, newest first. A page may have
-/// fewer items than requested, or none, and still have a `next` cursor. Only a page without `next` is the last one.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/search", tag = "message", params(Fresh, SearchQuery),
-    responses((status = 200, description = "A page of results", body = Page<SearchResult>)),
-))]
 async fn search(
     Reader { caller, call }: Reader,
     Params(query): Params<SearchQuery>,

@@ -19,20 +19,56 @@ use crate::{
 };
 
 super::table! {
-    get "/v1/me/security" => security,
-    post "/v1/me/totp" => begin_totp,
-    put "/v1/me/totp" => confirm_totp,
-    delete "/v1/me/totp" => disable_totp,
-    post "/v1/me/totp/recovery-codes" => replace_recovery_codes,
-    get "/v1/admin/users/{name}/totp" => user_totp,
-    delete "/v1/admin/users/{name}/totp" => remove_user_totp,
+    /// Get your sign-in methods.
+    get "/v1/me/security" => security {
+        tag = "account", params(Fresh),
+        responses((status = 200, description = "Your sign-in methods", body = Security)),
+    }
+
+    /// Begin to set up two-factor authentication.
+    ///
+    /// Nothing changes until this session confirms the seed with `PUT /v1/me/totp`. To replace an existing factor, pass
+    /// one of its codes. A retry with the same idempotency key returns the same seed.
+    post "/v1/me/totp" => begin_totp {
+        tag = "account", request_body = ChangeTotp,
+        responses((status = 200, description = "The seed for an authenticator app", body = TotpSeed)),
+    }
+
+    /// Turn two-factor authentication on with the first code of the new seed.
+    ///
+    /// Your other sessions end. A retry with the same idempotency key returns the same recovery codes.
+    put "/v1/me/totp" => confirm_totp {
+        tag = "account", request_body = ConfirmTotp,
+        responses((status = 200, description = "Your recovery codes", body = RecoveryCodes)),
+    }
+
+    /// Turn two-factor authentication off, unless the team requires it.
+    delete "/v1/me/totp" => disable_totp {
+        tag = "account", request_body = ChangeTotp,
+        responses((status = 204, description = "Two-factor authentication is off")),
+    }
+
+    /// Replace all your recovery codes.
+    post "/v1/me/totp/recovery-codes" => replace_recovery_codes {
+        tag = "account", request_body = ChangeTotp,
+        responses((status = 200, description = "Your new recovery codes", body = RecoveryCodes)),
+    }
+
+    /// Check whether a user has a second factor. Requires the permission to remove it.
+    get "/v1/admin/users/{name}/totp" => user_totp {
+        tag = "admin",
+        params(("name" = schema::Name, Path), Fresh),
+        responses((status = 200, description = "The user's status", body = UserTotp)),
+    }
+
+    /// Remove another user's second factor and recovery codes. The audit log records it.
+    delete "/v1/admin/users/{name}/totp" => remove_user_totp {
+        tag = "admin",
+        params(("name" = schema::Name, Path)),
+        responses((status = 204, description = "The second factor was removed")),
+    }
 }
 
-/// Get your sign-in methods.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/me/security", tag = "account", params(Fresh),
-    responses((status = 200, description = "Your sign-in methods", body = Security)),
-))]
 async fn security(
     BeforeEnrollment(Reader { caller, call }): BeforeEnrollment<Reader>,
     _: Params<ReadQuery>,
@@ -40,14 +76,6 @@ async fn security(
     Ok(Json(call.security(caller)?.into()))
 }
 
-/// Begin to set up two-factor authentication.
-///
-/// Nothing changes until this session confirms the seed with `PUT /v1/me/totp`. To replace an existing factor, pass one
-/// of its codes. A retry with the same idempotency key returns the same seed.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/me/totp", tag = "account", request_body = ChangeTotp,
-    responses((status = 200, description = "The seed for an authenticator app", body = TotpSeed)),
-))]
 async fn begin_totp(
     call: RequestContext,
     BeforeEnrollment(caller): BeforeEnrollment<Caller>,
@@ -59,13 +87,6 @@ async fn begin_totp(
     Ok(Json(TotpSeed { secret, uri, qr }))
 }
 
-/// Turn two-factor authentication on with the first code of the new seed.
-///
-/// Your other sessions end. A retry with the same idempotency key returns the same recovery codes.
-#[cfg_attr(test, utoipa::path(
-    put, path = "/v1/me/totp", tag = "account", request_body = ConfirmTotp,
-    responses((status = 200, description = "Your recovery codes", body = RecoveryCodes)),
-))]
 async fn confirm_totp(
     call: RequestContext,
     BeforeEnrollment(caller): BeforeEnrollment<Caller>,
@@ -76,11 +97,6 @@ async fn confirm_totp(
     Ok(Json(RecoveryCodes { recovery_codes }))
 }
 
-/// Turn two-factor authentication off, unless the team requires it.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/me/totp", tag = "account", request_body = ChangeTotp,
-    responses((status = 204, description = "Two-factor authentication is off")),
-))]
 async fn disable_totp(
     call: RequestContext,
     caller: Caller,
@@ -91,11 +107,6 @@ async fn disable_totp(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Replace all your recovery codes.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/me/totp/recovery-codes", tag = "account", request_body = ChangeTotp,
-    responses((status = 200, description = "Your new recovery codes", body = RecoveryCodes)),
-))]
 async fn replace_recovery_codes(
     call: RequestContext,
     caller: Caller,
@@ -106,12 +117,6 @@ async fn replace_recovery_codes(
     Ok(Json(RecoveryCodes { recovery_codes }))
 }
 
-/// Check whether a user has a second factor. Requires the permission to remove it.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/admin/users/{name}/totp", tag = "admin",
-    params(("name" = schema::Name, Path), Fresh),
-    responses((status = 200, description = "The user's status", body = UserTotp)),
-))]
 async fn user_totp(
     Reader { caller, call }: Reader,
     Segment(name): Segment,
@@ -120,12 +125,6 @@ async fn user_totp(
     Ok(Json(UserTotp { totp: call.has_second_factor(caller, &name)? }))
 }
 
-/// Remove another user's second factor and recovery codes. The audit log records it.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/admin/users/{name}/totp", tag = "admin",
-    params(("name" = schema::Name, Path)),
-    responses((status = 204, description = "The second factor was removed")),
-))]
 async fn remove_user_totp(
     call: RequestContext,
     caller: Caller,

@@ -22,22 +22,46 @@ use crate::{
 };
 
 super::table! {
-    post "/v1/login" => login,
-    post "/v1/logout" => logout,
-    post "/v1/token" => token,
-    get "/v1/me/sessions" => sessions,
-    delete "/v1/me/sessions/{id}" => end_session,
+    /// Log in.
+    ///
+    /// An account with a second factor also needs `code`. A retry with the same idempotency key returns another token
+    /// for the same session.
+    post "/v1/login" => login {
+        tag = "account", security(()),
+        request_body = Login,
+        responses((status = 200, description = "The account and its session token", body = LoginResponse)),
+    }
+
+    /// Log out, ending the current session.
+    post "/v1/logout" => logout {
+        tag = "account",
+        responses((status = 204, description = "The session has ended")),
+    }
+
+    /// Create a short-lived token.
+    ///
+    /// The token has the same permissions as its session and stops working when the session ends. The web client served
+    /// by this node may authenticate with its cookie, which is then renewed for the lifetime of the session. All other
+    /// clients use a bearer token.
+    post "/v1/token" => token {
+        tag = "account",
+        responses((status = 200, description = "The token", body = ShortToken)),
+    }
+
+    /// List all your sessions, oldest first.
+    get "/v1/me/sessions" => sessions {
+        tag = "account", params(Fresh),
+        responses((status = 200, description = "Your sessions", body = Page<Session>)),
+    }
+
+    /// End one of your sessions.
+    delete "/v1/me/sessions/{id}" => end_session {
+        tag = "account",
+        params(("id" = schema::DecimalId, Path, description = "The session id")),
+        responses((status = 204, description = "The session has ended")),
+    }
 }
 
-/// Log in.
-///
-/// An account with a second factor also needs `code`. A retry with the same idempotency key returns another token
-/// for the same session.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/login", tag = "account", security(()),
-    request_body = Login,
-    responses((status = 200, description = "The account and its session token", body = LoginResponse)),
-))]
 async fn login(
     SignInContext(call): SignInContext,
     key: Key,
@@ -51,11 +75,6 @@ async fn login(
     Ok((cookie, Json(LoginResponse::of(new_session, true))))
 }
 
-/// Log out, ending the current session.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/logout", tag = "account",
-    responses((status = 204, description = "The session has ended")),
-))]
 async fn logout(
     call: RequestContext,
     BeforeEnrollment(caller): BeforeEnrollment<Caller>,
@@ -66,15 +85,6 @@ async fn logout(
     Ok((cookies.clear_cookie(), StatusCode::NO_CONTENT))
 }
 
-/// Create a short-lived token.
-///
-/// The token has the same permissions as its session and stops working when the session ends. The web client served
-/// by this node may authenticate with its cookie, which is then renewed for the lifetime of the session. All other
-/// clients use a bearer token.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/token", tag = "account",
-    responses((status = 200, description = "The token", body = ShortToken)),
-))]
 async fn token(
     call: RequestContext,
     BeforeEnrollment(TokenCaller { caller, token: presented, is_cookie }): BeforeEnrollment<
@@ -95,11 +105,6 @@ async fn token(
     Ok((cookie, Json(ShortToken { user: account.into(), token, expires, must_enroll })))
 }
 
-/// List all your sessions, oldest first.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/me/sessions", tag = "account", params(Fresh),
-    responses((status = 200, description = "Your sessions", body = Page<Session>)),
-))]
 async fn sessions(
     Reader { caller, call }: Reader,
     _: Params<ReadQuery>,
@@ -114,12 +119,6 @@ async fn sessions(
     Ok(Json(Page { items: items.collect(), next: None }))
 }
 
-/// End one of your sessions.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/me/sessions/{id}", tag = "account",
-    params(("id" = schema::DecimalId, Path, description = "The session id")),
-    responses((status = 204, description = "The session has ended")),
-))]
 async fn end_session(
     call: RequestContext,
     caller: Caller,

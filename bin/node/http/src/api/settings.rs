@@ -16,15 +16,22 @@ use crate::{
 };
 
 super::table! {
-    get "/v1/admin/settings" => show,
-    patch "/v1/admin/settings" => change,
+    /// Get the team settings. Owners and admins only.
+    get "/v1/admin/settings" => show {
+        tag = "admin", operation_id = "settings",
+        responses((status = 200, description = "The settings", body = Settings)),
+    }
+
+    /// Change the team settings.
+    ///
+    /// Owners and admins can change the team's name and who may register. Only owners can change the other settings.
+    patch "/v1/admin/settings" => change {
+        tag = "admin", operation_id = "change_settings",
+        request_body = ChangeSettings,
+        responses((status = 200, description = "The updated settings", body = Settings)),
+    }
 }
 
-/// Get the team settings. Owners and admins only.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/admin/settings", tag = "admin", operation_id = "settings",
-    responses((status = 200, description = "The settings", body = Settings)),
-))]
 async fn show(
     call: RequestContext,
     caller: Caller,
@@ -33,14 +40,6 @@ async fn show(
     Ok(Json(call.settings(caller).await?.into()))
 }
 
-/// Change the team settings.
-///
-/// Owners and admins can change the team's name and who may register. Only owners can change the other settings.
-#[cfg_attr(test, utoipa::path(
-    patch, path = "/v1/admin/settings", tag = "admin", operation_id = "change_settings",
-    request_body = ChangeSettings,
-    responses((status = 200, description = "The updated settings", body = Settings)),
-))]
 async fn change(
     call: RequestContext,
     caller: Caller,

@@ -26,19 +26,60 @@ use crate::{
 };
 
 super::table! {
-    post "/v1/sso/start" => start,
-    post "/v1/sso/finish" => finish,
-    post "/v1/sso/verify" => verify,
-    delete "/v1/me/identity" => unlink,
-    post "/v1/me/approvals" => approve,
-    get "/v1/admin/sso" => recheck_status,
+    /// Begin a sign-in at the single sign-on provider.
+    ///
+    /// Keep the ticket and send the browser to the URL. The purposes `link` and `confirm` need a login session.
+    post "/v1/sso/start" => start {
+        tag = "account", operation_id = "start_sso", security(()),
+        request_body = StartSso,
+        responses(
+            (status = 200, description = "The provider's URL and the ticket", body = SsoRedirect),
+            (status = 502, description = "The provider is unavailable"),
+        ),
+    }
+
+    /// Complete a sign-in at the single sign-on provider, on any node.
+    ///
+    /// A retry with the same idempotency key and body returns the same session.
+    post "/v1/sso/finish" => finish {
+        tag = "account", operation_id = "finish_sso", security(()),
+        request_body = FinishSso,
+        responses(
+            (status = 200, description = "A session, a ticket for the second factor, or nothing", body = SsoResult),
+            (status = 502, description = "The provider is unavailable"),
+        ),
+    }
+
+    /// Enter the second factor after a sign-in at the single sign-on provider.
+    ///
+    /// After a wrong code, the ticket can be used again until it is five minutes old.
+    post "/v1/sso/verify" => verify {
+        tag = "account", operation_id = "verify_sso", security(()),
+        request_body = VerifySso,
+        responses((status = 200, description = "The account and its session token", body = LoginResponse)),
+    }
+
+    /// Unlink your identity at the single sign-on provider. You must be able to log in with a password.
+    delete "/v1/me/identity" => unlink {
+        tag = "account", operation_id = "unlink_identity",
+        request_body = UnlinkIdentity,
+        responses((status = 204, description = "The identity was unlinked")),
+    }
+
+    /// Open a session of your account for a program that chose its own token, such as `chatctl login --sso`.
+    post "/v1/me/approvals" => approve {
+        tag = "account", operation_id = "approve_session",
+        request_body = ApproveSession,
+        responses((status = 200, description = "The token now opens a session", body = Approved)),
+    }
+
+    /// Get the state of rechecks at the provider, as this node sees it. Owners and admins only.
+    get "/v1/admin/sso" => recheck_status {
+        tag = "admin",
+        responses((status = 200, description = "The state of rechecks", body = RecheckStatus)),
+    }
 }
 
-/// Get the state of rechecks at the provider, as this node sees it. Owners and admins only.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/admin/sso", tag = "admin",
-    responses((status = 200, description = "The state of rechecks", body = RecheckStatus)),
-))]
 async fn recheck_status(
     call: RequestContext,
     caller: Caller,
@@ -55,17 +96,6 @@ async fn recheck_status(
     }))
 }
 
-/// Begin a sign-in at the single sign-on provider.
-///
-/// Keep the ticket and send the browser to the URL. The purposes `link` and `confirm` need a login session.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/sso/start", tag = "account", operation_id = "start_sso", security(()),
-    request_body = StartSso,
-    responses(
-        (status = 200, description = "The provider's URL and the ticket", body = SsoRedirect),
-        (status = 502, description = "The provider is unavailable"),
-    ),
-))]
 async fn start(
     State(api): State<Api>,
     call: RequestContext,
@@ -96,17 +126,6 @@ async fn start(
     Ok(Json(SsoRedirect { url, ticket }))
 }
 
-/// Complete a sign-in at the single sign-on provider, on any node.
-///
-/// A retry with the same idempotency key and body returns the same session.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/sso/finish", tag = "account", operation_id = "finish_sso", security(()),
-    request_body = FinishSso,
-    responses(
-        (status = 200, description = "A session, a ticket for the second factor, or nothing", body = SsoResult),
-        (status = 502, description = "The provider is unavailable"),
-    ),
-))]
 async fn finish(
     SignInContext(call): SignInContext,
     key: Key,
@@ -127,14 +146,6 @@ async fn finish(
     Ok((CookiePolicy::unchanged(), Json(SsoResult::NoSession(NoSession { second_factor_ticket }))))
 }
 
-/// Enter the second factor after a sign-in at the single sign-on provider.
-///
-/// After a wrong code, the ticket can be used again until it is five minutes old.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/sso/verify", tag = "account", operation_id = "verify_sso", security(()),
-    request_body = VerifySso,
-    responses((status = 200, description = "The account and its session token", body = LoginResponse)),
-))]
 async fn verify(
     SignInContext(call): SignInContext,
     key: Key,
@@ -147,12 +158,6 @@ async fn verify(
     Ok((cookie, Json(LoginResponse::of(session, true))))
 }
 
-/// Unlink your identity at the single sign-on provider. You must be able to log in with a password.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/me/identity", tag = "account", operation_id = "unlink_identity",
-    request_body = UnlinkIdentity,
-    responses((status = 204, description = "The identity was unlinked")),
-))]
 async fn unlink(
     call: RequestContext,
     caller: Caller,
@@ -163,12 +168,6 @@ async fn unlink(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Open a session of your account for a program that chose its own token, such as `chatctl login --sso`.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/me/approvals", tag = "account", operation_id = "approve_session",
-    request_body = ApproveSession,
-    responses((status = 200, description = "The token now opens a session", body = Approved)),
-))]
 async fn approve(
     call: RequestContext,
     caller: Caller,

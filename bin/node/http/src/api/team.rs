@@ -18,17 +18,24 @@ use crate::{
 };
 
 super::table! {
-    get "/v1/setup" => setup,
-    post "/v1/me/invites" => accept_invite,
+    /// Get whether the team has an owner, who may register, and how to sign in. Needs no token.
+    ///
+    /// With an invite as the bearer token, the response also names the team and the inviter.
+    get "/v1/setup" => setup {
+        tag = "account", security(()),
+        responses((status = 200, description = "The setup status", body = Setup)),
+    }
+
+    /// Use an invite or the owner token with your existing account.
+    ///
+    /// An invite adds you to its channels, and counts as used only if you joined one. The unused owner token makes you
+    /// an owner.
+    post "/v1/me/invites" => accept_invite {
+        tag = "account", request_body = AcceptInvite,
+        responses((status = 200, description = "Your role and the invite's channels", body = AcceptedInvite)),
+    }
 }
 
-/// Get whether the team has an owner, who may register, and how to sign in. Needs no token.
-///
-/// With an invite as the bearer token, the response also names the team and the inviter.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/setup", tag = "account", security(()),
-    responses((status = 200, description = "The setup status", body = Setup)),
-))]
 async fn setup(
     call: RequestContext,
     headers: HeaderMap,
@@ -51,14 +58,6 @@ async fn setup(
     }))
 }
 
-/// Use an invite or the owner token with your existing account.
-///
-/// An invite adds you to its channels, and counts as used only if you joined one. The unused owner token makes you an
-/// owner.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/me/invites", tag = "account", request_body = AcceptInvite,
-    responses((status = 200, description = "Your role and the invite's channels", body = AcceptedInvite)),
-))]
 async fn accept_invite(
     call: RequestContext,
     caller: Caller,

@@ -24,17 +24,39 @@ use crate::{
 };
 
 super::table! {
-    get "/v1/threads" => list,
-    post "/v1/threads/{id}/read" => mark_thread,
-    put "/v1/messages/{id}/follow" => follow,
-    delete "/v1/messages/{id}/follow" => unfollow,
+    /// List the threads that you follow, most recently active first.
+    get "/v1/threads" => list {
+        tag = "message", operation_id = "threads", params(Fresh, ThreadsQuery),
+        responses((status = 200, description = "A page of threads", body = Page<Thread>)),
+    }
+
+    /// Mark a followed thread as read up to a reply. The read marker never moves back.
+    ///
+    /// Does nothing if you do not follow the thread.
+    post "/v1/threads/{id}/read" => mark_thread {
+        tag = "message",
+        params(("id" = schema::DecimalId, Path, description = "The id of any message of the thread")),
+        request_body = MarkRead,
+        responses((status = 204, description = "The read marker was updated")),
+    }
+
+    /// Follow the thread that a message is in or would start. Its existing replies count as read.
+    ///
+    /// Succeeds if you already follow it.
+    put "/v1/messages/{id}/follow" => follow {
+        tag = "message",
+        params(("id" = schema::DecimalId, Path)),
+        responses((status = 204, description = "You follow the thread")),
+    }
+
+    /// Unfollow the thread that a message is in. Succeeds if you do not follow it.
+    delete "/v1/messages/{id}/follow" => unfollow {
+        tag = "message",
+        params(("id" = schema::DecimalId, Path)),
+        responses((status = 204, description = "You do not follow the thread")),
+    }
 }
 
-/// List the threads that you follow, most recently active first.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/threads", tag = "message", operation_id = "threads", params(Fresh, ThreadsQuery),
-    responses((status = 200, description = "A page of threads", body = Page<Thread>)),
-))]
 async fn list(
     Reader { caller, call }: Reader,
     Params(params): Params<ThreadsQuery>,
@@ -50,15 +72,6 @@ async fn list(
     Ok(Json(Page { items, next: next.map(|id| id.to_string()) }))
 }
 
-/// Mark a followed thread as read up to a reply. The read marker never moves back.
-///
-/// Does nothing if you do not follow the thread.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/threads/{id}/read", tag = "message",
-    params(("id" = schema::DecimalId, Path, description = "The id of any message of the thread")),
-    request_body = MarkRead,
-    responses((status = 204, description = "The read marker was updated")),
-))]
 async fn mark_thread(
     call: RequestContext,
     caller: Caller,
@@ -70,14 +83,6 @@ async fn mark_thread(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Follow the thread that a message is in or would start. Its existing replies count as read.
-///
-/// Succeeds if you already follow it.
-#[cfg_attr(test, utoipa::path(
-    put, path = "/v1/messages/{id}/follow", tag = "message",
-    params(("id" = schema::DecimalId, Path)),
-    responses((status = 204, description = "You follow the thread")),
-))]
 async fn follow(
     call: RequestContext,
     caller: Caller,
@@ -88,12 +93,6 @@ async fn follow(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Unfollow the thread that a message is in. Succeeds if you do not follow it.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/messages/{id}/follow", tag = "message",
-    params(("id" = schema::DecimalId, Path)),
-    responses((status = 204, description = "You do not follow the thread")),
-))]
 async fn unfollow(
     call: RequestContext,
     caller: Caller,

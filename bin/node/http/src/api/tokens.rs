@@ -17,16 +17,26 @@ use crate::{
 };
 
 super::table! {
-    post "/v1/tokens" => create_token,
-    get "/v1/tokens" => tokens,
-    delete "/v1/tokens/{id}" => revoke_token,
+    /// Create an API token for yourself or for a bot that you manage.
+    post "/v1/tokens" => create_token {
+        tag = "account", request_body = NewToken,
+        responses((status = 201, description = "The token with its secret", body = ApiToken)),
+    }
+
+    /// List your API tokens and those of the bots that you manage, oldest first.
+    get "/v1/tokens" => tokens {
+        tag = "account", params(IdPaging),
+        responses((status = 200, description = "A page of tokens", body = Page<ApiToken>)),
+    }
+
+    /// Revoke an API token and close its connections.
+    delete "/v1/tokens/{id}" => revoke_token {
+        tag = "account",
+        params(("id" = schema::DecimalId, Path, description = "The token's id")),
+        responses((status = 204, description = "The token was revoked")),
+    }
 }
 
-/// Create an API token for yourself or for a bot that you manage.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/tokens", tag = "account", request_body = NewToken,
-    responses((status = 201, description = "The token with its secret", body = ApiToken)),
-))]
 async fn create_token(
     call: RequestContext,
     caller: Caller,
@@ -40,11 +50,6 @@ async fn create_token(
     Ok((StatusCode::CREATED, Json(ApiToken { token: Some(secret), ..token.into() })))
 }
 
-/// List your API tokens and those of the bots that you manage, oldest first.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/tokens", tag = "account", params(IdPaging),
-    responses((status = 200, description = "A page of tokens", body = Page<ApiToken>)),
-))]
 async fn tokens(
     call: RequestContext,
     caller: Caller,
@@ -55,12 +60,6 @@ async fn tokens(
     Ok(Json(Page { items, next: next.map(|id| id.to_string()) }))
 }
 
-/// Revoke an API token and close its connections.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/tokens/{id}", tag = "account",
-    params(("id" = schema::DecimalId, Path, description = "The token's id")),
-    responses((status = 204, description = "The token was revoked")),
-))]
 async fn revoke_token(
     call: RequestContext,
     caller: Caller,

@@ -22,16 +22,33 @@ use crate::{
 };
 
 super::table! {
-    get "/v1/undo" => list,
-    post "/v1/undo/{id}" => undo,
-    post "/v1/undo/{id}/discard" => discard,
+    /// List the pending actions that you may see, oldest first.
+    get "/v1/undo" => list {
+        tag = "admin", operation_id = "pending_actions", params(IdPaging),
+        responses((status = 200, description = "A page of pending actions", body = PendingActions)),
+    }
+
+    /// Withdraw a pending action, or restore a deleted channel.
+    ///
+    /// Only owners can restore a channel. Whoever may change a setting may withdraw its pending change.
+    post "/v1/undo/{id}" => undo {
+        tag = "admin",
+        params(("id" = schema::DecimalId, Path)),
+        request_body = UndoAction,
+        responses((status = 204, description = "The action was undone")),
+    }
+
+    /// Let a pending action take effect now.
+    ///
+    /// Owners only, and only while writes are refused for lack of disk space.
+    post "/v1/undo/{id}/discard" => discard {
+        tag = "admin",
+        params(("id" = schema::DecimalId, Path)),
+        request_body = DiscardAction,
+        responses((status = 204, description = "The action has taken effect")),
+    }
 }
 
-/// List the pending actions that you may see, oldest first.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/undo", tag = "admin", operation_id = "pending_actions", params(IdPaging),
-    responses((status = 200, description = "A page of pending actions", body = PendingActions)),
-))]
 async fn list(
     call: RequestContext,
     caller: Caller,
@@ -47,15 +64,6 @@ async fn list(
     }))
 }
 
-/// Withdraw a pending action, or restore a deleted channel.
-///
-/// Only owners can restore a channel. Whoever may change a setting may withdraw its pending change.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/undo/{id}", tag = "admin",
-    params(("id" = schema::DecimalId, Path)),
-    request_body = UndoAction,
-    responses((status = 204, description = "The action was undone")),
-))]
 async fn undo(
     call: RequestContext,
     caller: Caller,
@@ -68,15 +76,6 @@ async fn undo(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Let a pending action take effect now.
-///
-/// Owners only, and only while writes are refused for lack of disk space.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/undo/{id}/discard", tag = "admin",
-    params(("id" = schema::DecimalId, Path)),
-    request_body = DiscardAction,
-    responses((status = 204, description = "The action has taken effect")),
-))]
 async fn discard(
     call: RequestContext,
     caller: Caller,

@@ -15,19 +15,41 @@ use crate::{
 use crate::{request::Fresh, schema};
 
 super::table! {
-    get "/v1/usergroups" => user_groups,
-    post "/v1/usergroups" => create_user_group,
-    put "/v1/usergroups/{name}/members" => set_user_group_members,
-    put "/v1/usergroups/{name}/bot" => set_user_group_bot,
-    delete "/v1/usergroups/{name}" => delete_user_group,
+    /// List the user groups by name. A page of large groups may be shorter than `limit`.
+    get "/v1/usergroups" => user_groups {
+        tag = "account",
+        params(Fresh, Paging),
+        responses((status = 200, description = "A page of groups", body = Page<UserGroup>)),
+    }
+
+    /// Create a user group. No user may have its name. Owners and admins only.
+    post "/v1/usergroups" => create_user_group {
+        tag = "admin", request_body = NewUserGroup,
+        responses((status = 201, description = "The group", body = UserGroup)),
+    }
+
+    /// Replace a group's members. Owners, admins and the group's bot only.
+    put "/v1/usergroups/{name}/members" => set_user_group_members {
+        tag = "admin", request_body = SetUserGroupMembers,
+        params(("name" = schema::Name, Path)),
+        responses((status = 200, description = "The group", body = UserGroup)),
+    }
+
+    /// Let one bot replace a group's members. Owners and admins only.
+    put "/v1/usergroups/{name}/bot" => set_user_group_bot {
+        tag = "admin", request_body = SetUserGroupBot,
+        params(("name" = schema::Name, Path)),
+        responses((status = 200, description = "The group", body = UserGroup)),
+    }
+
+    /// Delete a user group. Owners and admins only.
+    delete "/v1/usergroups/{name}" => delete_user_group {
+        tag = "admin",
+        params(("name" = schema::Name, Path)),
+        responses((status = 204, description = "The group was deleted")),
+    }
 }
 
-/// List the user groups by name. A page of large groups may be shorter than `limit`.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/usergroups", tag = "account",
-    params(Fresh, Paging),
-    responses((status = 200, description = "A page of groups", body = Page<UserGroup>)),
-))]
 async fn user_groups(
     Reader { call, .. }: Reader,
     Params(params): Params<Paging>,
@@ -36,11 +58,6 @@ async fn user_groups(
     Ok(Json(Page { items: items.into_iter().map(UserGroup::from).collect(), next }))
 }
 
-/// Create a user group. No user may have its name. Owners and admins only.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/usergroups", tag = "admin", request_body = NewUserGroup,
-    responses((status = 201, description = "The group", body = UserGroup)),
-))]
 async fn create_user_group(
     call: RequestContext,
     caller: Caller,
@@ -51,12 +68,6 @@ async fn create_user_group(
     Ok((StatusCode::CREATED, Json(group.into())))
 }
 
-/// Replace a group's members. Owners, admins and the group's bot only.
-#[cfg_attr(test, utoipa::path(
-    put, path = "/v1/usergroups/{name}/members", tag = "admin", request_body = SetUserGroupMembers,
-    params(("name" = schema::Name, Path)),
-    responses((status = 200, description = "The group", body = UserGroup)),
-))]
 async fn set_user_group_members(
     call: RequestContext,
     caller: Caller,
@@ -67,12 +78,6 @@ async fn set_user_group_members(
     Ok(Json(call.set_user_group_members(caller, key.id, &name, &params.users).await?.into()))
 }
 
-/// Let one bot replace a group's members. Owners and admins only.
-#[cfg_attr(test, utoipa::path(
-    put, path = "/v1/usergroups/{name}/bot", tag = "admin", request_body = SetUserGroupBot,
-    params(("name" = schema::Name, Path)),
-    responses((status = 200, description = "The group", body = UserGroup)),
-))]
 async fn set_user_group_bot(
     call: RequestContext,
     caller: Caller,
@@ -83,12 +88,6 @@ async fn set_user_group_bot(
     Ok(Json(call.set_user_group_bot(caller, key.id, &name, params.bot.as_deref()).await?.into()))
 }
 
-/// Delete a user group. Owners and admins only.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/usergroups/{name}", tag = "admin",
-    params(("name" = schema::Name, Path)),
-    responses((status = 204, description = "The group was deleted")),
-))]
 async fn delete_user_group(
     call: RequestContext,
     caller: Caller,

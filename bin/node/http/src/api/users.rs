@@ -22,15 +22,20 @@ use crate::{
 };
 
 super::table! {
-    get "/v1/users" => users,
-    patch "/v1/admin/users/{name}" => change_user,
+    /// List users by username, including deleted accounts. A guest gets only the people in their conversations.
+    get "/v1/users" => users {
+        tag = "account", params(Fresh, UsersQuery),
+        responses((status = 200, description = "A page of users", body = Page<UserItem>)),
+    }
+
+    /// Change a user's role or the end of a guest's access, or suspend or unsuspend the user.
+    patch "/v1/admin/users/{name}" => change_user {
+        tag = "admin", request_body = ChangeUser,
+        params(("name" = schema::Name, Path)),
+        responses((status = 200, description = "The updated user", body = UserItem)),
+    }
 }
 
-/// List users by username, including deleted accounts. A guest gets only the people in their conversations.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/users", tag = "account", params(Fresh, UsersQuery),
-    responses((status = 200, description = "A page of users", body = Page<UserItem>)),
-))]
 async fn users(
     Reader { call, caller }: Reader,
     Params(params): Params<UsersQuery>,
@@ -46,12 +51,6 @@ async fn users(
     Ok(Json(Page { items, next: page.next }))
 }
 
-/// Change a user's role or the end of a guest's access, or suspend or unsuspend the user.
-#[cfg_attr(test, utoipa::path(
-    patch, path = "/v1/admin/users/{name}", tag = "admin", request_body = ChangeUser,
-    params(("name" = schema::Name, Path)),
-    responses((status = 200, description = "The updated user", body = UserItem)),
-))]
 async fn change_user(
     call: RequestContext,
     caller: Caller,

@@ -16,19 +16,30 @@ use crate::{
 };
 
 super::table! {
-    put "/v1/bots/{name}/webhook" => set_webhook,
-    patch "/v1/bots/{name}/webhook" => pause_webhook,
-    delete "/v1/bots/{name}/webhook" => remove_webhook,
+    /// Set a bot's outgoing webhook. Only for the bot's manager.
+    ///
+    /// This creates a new signing secret and resumes a paused webhook. Undelivered messages go to the new URL.
+    put "/v1/bots/{name}/webhook" => set_webhook {
+        tag = "admin", request_body = SetWebhook,
+        params(("name" = schema::Name, Path, description = "The bot's username")),
+        responses((status = 200, description = "The signing secret", body = WebhookSecret)),
+    }
+
+    /// Pause or resume a bot's outgoing webhook. Only for the bot's manager.
+    patch "/v1/bots/{name}/webhook" => pause_webhook {
+        tag = "admin", request_body = PauseWebhook,
+        params(("name" = schema::Name, Path, description = "The bot's username")),
+        responses((status = 204, description = "The webhook was paused or resumed")),
+    }
+
+    /// Remove a bot's outgoing webhook. Only for the bot's manager.
+    delete "/v1/bots/{name}/webhook" => remove_webhook {
+        tag = "admin",
+        params(("name" = schema::Name, Path, description = "The bot's username")),
+        responses((status = 204, description = "The webhook was removed")),
+    }
 }
 
-/// Set a bot's outgoing webhook. Only for the bot's manager.
-///
-/// This creates a new signing secret and resumes a paused webhook. Undelivered messages go to the new URL.
-#[cfg_attr(test, utoipa::path(
-    put, path = "/v1/bots/{name}/webhook", tag = "admin", request_body = SetWebhook,
-    params(("name" = schema::Name, Path, description = "The bot's username")),
-    responses((status = 200, description = "The signing secret", body = WebhookSecret)),
-))]
 async fn set_webhook(
     call: RequestContext,
     caller: Caller,
@@ -40,12 +51,6 @@ async fn set_webhook(
     Ok(Json(WebhookSecret { secret }))
 }
 
-/// Pause or resume a bot's outgoing webhook. Only for the bot's manager.
-#[cfg_attr(test, utoipa::path(
-    patch, path = "/v1/bots/{name}/webhook", tag = "admin", request_body = PauseWebhook,
-    params(("name" = schema::Name, Path, description = "The bot's username")),
-    responses((status = 204, description = "The webhook was paused or resumed")),
-))]
 async fn pause_webhook(
     call: RequestContext,
     caller: Caller,
@@ -57,12 +62,6 @@ async fn pause_webhook(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Remove a bot's outgoing webhook. Only for the bot's manager.
-#[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/bots/{name}/webhook", tag = "admin",
-    params(("name" = schema::Name, Path, description = "The bot's username")),
-    responses((status = 204, description = "The webhook was removed")),
-))]
 async fn remove_webhook(
     call: RequestContext,
     caller: Caller,

@@ -68,9 +68,8 @@ pub(super) async fn write(
     }
     for EphemeralView { conversation, bot, message } in ephemeral {
         let (thread, text) = (message.thread, message.text.clone());
-        let (rich, mut cards) =
-            (engine::markdown::parse_sent(&text, &[]), Card::all(&message.cards, &text));
-        cards.iter_mut().for_each(|card| card.add_rich(&[]));
+        let rich = engine::markdown::parse_sent(&text, &[]);
+        let cards = Card::all_ephemeral(&message.cards, &text);
         let frame = PresenceFrame::Ephemeral { conversation, bot, thread, text, rich, cards };
         socket.feed_text(json(&frame)?.into()).await?;
     }
