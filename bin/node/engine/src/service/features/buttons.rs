@@ -9,8 +9,8 @@ use chat::{
 
 use super::{
     bot_sockets::{Interaction, InteractionKind},
-    ephemeral::check_can_write,
     presence::resolve,
+    slash_commands::check_can_write,
 };
 use crate::service::{
     Caller, Draft, Kind, RequestContext, Sent, ServiceError, context::command_of,

@@ -4,9 +4,9 @@
 
 use std::sync::Arc;
 
-use chat::{AccountId, Rejection, State, Target, bots::cards, limits};
+use chat::{AccountId, Rejection, State, bots::cards, limits};
 
-use super::{bot_sockets::relay::Signal, presence::member_label};
+use super::{bot_sockets::relay::Signal, presence::member_label, slash_commands::check_can_write};
 pub use crate::presence::Ephemeral;
 use crate::service::{Caller, RequestContext, ServiceError};
 
@@ -58,19 +58,5 @@ impl RequestContext {
         label.ok_or(Rejection::NoSuchUser)?;
         self.service.signal(Signal::Ephemeral(bot.account, message));
         Ok(())
-    }
-}
-
-/// Checks that an account is in a conversation that is not archived.
-pub(super) fn check_can_write(
-    state: &State,
-    account: AccountId,
-    to: &Target,
-) -> Result<(), Rejection> {
-    let Target::Channel(name) = to else { return Ok(()) };
-    match state.channel(account, name)? {
-        channel if !channel.joined => Err(Rejection::NotAMember),
-        channel if channel.archived => Err(Rejection::ChannelArchived),
-        _ => Ok(()),
     }
 }

@@ -130,18 +130,12 @@ enum BotAccess {
 impl Origin {
     /// Checks that the caller may write to the conversation.
     fn of(state: &State, by: AccountId, bot: AccountId, to: &Target) -> Result<Self, Rejection> {
-        let id = state.resolve(by, to)?;
+        let id = check_can_write(state, by, to)?;
         let is_member = id.is_some_and(|id| state.is_member(bot, id));
         let access = if is_member { BotAccess::Member } else { BotAccess::None };
         let (name, bot_access) = match to {
-            Target::Neither => return Err(Rejection::TargetMalformed),
-            Target::User(name) => {
-                state.undeleted_account(name).ok_or(Rejection::AccountDeleted)?;
-                ("directmessage", access)
-            }
+            Target::Neither | Target::User(_) => ("directmessage", access),
             Target::Channel(name) => match state.channel(by, name)? {
-                channel if !channel.joined => return Err(Rejection::NotAMember),
-                channel if channel.archived => return Err(Rejection::ChannelArchived),
                 _ if is_member => (name.as_str(), access),
                 channel if !channel.people.is_empty() => ("directmessage", access),
                 channel if channel.private => ("privategroup", access),
@@ -152,11 +146,33 @@ impl Origin {
                 }
             },
         };
-        if id.is_some_and(|id| state.is_locked(id)) {
-            return Err(Rejection::ConversationLocked);
-        }
         Ok(Self { id, name: name.to_owned(), bot_access })
     }
+}
+
+/// Checks that an account may write to a conversation, for the requests that bypass the fold. Returns its id, unless
+/// it is a direct conversation that has not begun.
+pub(super) fn check_can_write(
+    state: &State,
+    account: AccountId,
+    to: &Target,
+) -> Result<Option<ConversationId>, Rejection> {
+    let id = state.resolve(account, to)?;
+    match to {
+        Target::Neither => return Err(Rejection::TargetMalformed),
+        Target::User(name) => {
+            state.undeleted_account(name).ok_or(Rejection::AccountDeleted)?;
+        }
+        Target::Channel(name) => match state.channel(account, name)? {
+            channel if !channel.joined => return Err(Rejection::NotAMember),
+            channel if channel.archived => return Err(Rejection::ChannelArchived),
+            _ => {}
+        },
+    }
+    if id.is_some_and(|id| state.is_locked(id)) {
+        return Err(Rejection::ConversationLocked);
+    }
+    Ok(id)
 }
 
 /// The ids and names that a command's request had, by which its reply can refer to the caller and the channel.
