@@ -1,10 +1,6 @@
 //! Passwords and tokens: failed authentication leaks nothing and does not affect other users.
 
-use std::{
-    collections::BTreeSet,
-    fs,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use tests::cluster::PASSWORD;
@@ -17,9 +13,10 @@ async fn login(target: &Target, name: &str, password: &str) -> crate::raw_client
 }
 
 /// Returns the CPU time of the node's process, in clock ticks.
+#[cfg(target_os = "linux")]
 fn ticks_of(target: &Target) -> u64 {
     let pid = target.cluster.pid(1);
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap();
+    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap();
     // After the process name, which may contain anything: state is field 3, user time 14, system time 15.
     let (_, fields) = stat.rsplit_once(") ").unwrap();
     fields.split(' ').skip(11).take(2).map(|ticks| ticks.parse::<u64>().unwrap()).sum()
@@ -30,8 +27,11 @@ const UNTHROTTLED: &str = "[limits]\nfailed_logins_per_name = 0\nfailed_logins_p
 
 /// An unknown username and a wrong password give the same body, status and headers, and cost the same work. Work is
 /// measured as CPU time, since wall-clock time depends on other load.
+#[cfg(target_os = "linux")]
 #[tokio::test(flavor = "multi_thread")]
 async fn login_does_not_allow_user_enumeration() {
+    use std::collections::BTreeSet;
+
     const LOGINS: usize = 10;
     let target = Target::start(UNTHROTTLED).await;
     let wrong = login(&target, "alice", "wrong password").await;

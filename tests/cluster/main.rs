@@ -1,4 +1,5 @@
-//! Tests of user-facing guarantees with real processes and injected failures.
+//! Tests of user-facing guarantees with real processes and injected failures. Those that need `/proc` or loopback
+//! addresses beyond 127.0.0.1 are compiled only on Linux.
 //!
 //! - `access_tokens`: renewals stay out of the log, and end with their session
 //! - `asset_headers`: HTTP headers, `ETag`s, and identical content on every node
@@ -41,7 +42,7 @@
 //! - `slow_clients`: `chatctl` works over a distant or narrow link
 //! - `slow_links`: load and failures with delay and loss between the nodes
 //! - `sole_voter`: the last of three nodes continues; if the wrong node fails, the status names the one to start
-//! - `startup`: a fresh single node serves at once
+//! - `startup`: a fresh single node serves at once, and warns if its system is not Linux
 //! - `team`: invites, roles and suspensions during upgrades and failures
 //! - `upgrade`: a rolling upgrade
 //! - `uploads`: `chatctl` uploads exactly what it reads
@@ -60,11 +61,11 @@ mod collapsed_threads;
 mod conversations;
 mod corruption;
 mod crashes;
+#[cfg(target_os = "linux")]
 mod cut_off;
 mod dev;
 mod diagnostics;
 mod disk_copies;
-#[cfg(target_os = "linux")]
 mod fencing;
 mod files;
 mod fold_bugs;
@@ -84,6 +85,7 @@ mod presence;
 mod purged_logs;
 mod reads;
 mod recover;
+#[cfg(target_os = "linux")]
 mod released;
 #[cfg(target_os = "linux")]
 mod resource_budget;
@@ -101,6 +103,7 @@ mod startup;
 mod team;
 mod undo;
 mod upgrade;
+#[cfg(target_os = "linux")]
 mod uploads;
 mod wal_kill9;
 mod wal_tools;

@@ -125,7 +125,8 @@ fn check_quiet_cluster(nodes: &[(u64, Samples)], leader: u64) {
         }
         assert!(samples["holdfast_applied_index"] <= samples["holdfast_commit_index"]);
         assert!(samples["holdfast_accounts"] >= 1.0, "node {id}");
-        assert!(samples["holdfast_process_resident_memory_bytes"] > 1e6, "node {id}");
+        let resident = samples["holdfast_process_resident_memory_bytes"];
+        assert_eq!(resident > 1e6, !replicated_log::threads::platform::IS_FALLBACK, "node {id}");
     }
     let committed = "holdfast_proposals_total{outcome=\"committed\"}";
     let sum: f64 = nodes.iter().filter_map(|(_, samples)| samples.get(committed)).sum();

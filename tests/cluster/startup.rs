@@ -1,5 +1,6 @@
 //! The first start of a single node. `cargo bench-cluster restart` measures its duration.
 
+use replicated_log::threads::platform::IS_FALLBACK;
 use tests::cluster::{Cluster, WAIT_TIMEOUT};
 
 use crate::PROGRAMS;
@@ -9,4 +10,5 @@ async fn a_fresh_single_node_serves_without_waiting_for_an_election_timeout() {
     let timing = format!("[timing]\nelection_ms = {}", 2 * WAIT_TIMEOUT.as_millis());
     let cluster = Cluster::start_with(PROGRAMS, 1, &timing).await;
     assert_eq!(cluster.owner().await.cluster().await.unwrap().leader, Some(1));
+    assert_eq!(cluster.log(1).contains("only Linux is tested for production"), IS_FALLBACK);
 }

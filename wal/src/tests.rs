@@ -12,6 +12,7 @@ mod footers;
 mod inspect;
 mod lanes;
 mod purge;
+#[cfg(target_os = "linux")] // It reads `/proc`.
 mod read_budget;
 mod rebase;
 mod scan;

@@ -118,6 +118,7 @@ fn a_corrupt_entry_ends_the_scan_and_loses_no_other() {
     }
 }
 
+#[cfg(target_os = "linux")] // It reads `/proc`.
 #[test]
 fn a_scan_takes_few_reads_and_stops_when_asked() {
     let dir = tempdir().unwrap();

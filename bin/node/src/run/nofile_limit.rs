@@ -4,7 +4,10 @@
 use std::iter;
 
 use engine::config::Limits;
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use rustix::{
+    io::Errno,
+    process::{Resource, Rlimit, getrlimit, setrlimit},
+};
 
 /// Descriptors needed in addition to client connections: the log, sockets, requests to bots and the runtime.
 const OTHER_FILES: u64 = 512;
@@ -15,16 +18,8 @@ const DEFAULT_WEBSOCKETS_MIN: u64 = 3_072;
 
 /// Raises the soft limit to fit the connections, up to the hard limit. Logs it if that is not enough.
 pub(super) fn raise(limits: Limits) {
-    let limit = getrlimit(Resource::Nofile);
-    // macOS refuses a limit above `kern.maxfilesperproc`, although its hard limit is infinite.
-    let targets =
-        iter::successors(Some(limits.connections + OTHER_FILES), |it| (*it > 0).then_some(it / 2));
-    for raised in targets.map_while(|target| raised(limit, target)) {
-        match setrlimit(Resource::Nofile, raised) {
-            Ok(()) => break,
-            Err(error) => tracing::debug!(%error, ?raised, "cannot raise the open file limit"),
-        }
-    }
+    let set = |limit| setrlimit(Resource::Nofile, limit);
+    raise_towards(getrlimit(Resource::Nofile), limits.connections + OTHER_FILES, set);
     let Limits { connections, websockets, .. } = fit(limits);
     if connections == limits.connections {
         return;
@@ -62,6 +57,18 @@ fn fitted(mut limits: Limits, files: u64) -> Limits {
     limits
 }
 
+/// Halves the target until `set` accepts it. macOS refuses a limit above `kern.maxfilesperproc`, although its hard
+/// limit is infinite.
+fn raise_towards(limit: Rlimit, target: u64, mut set: impl FnMut(Rlimit) -> Result<(), Errno>) {
+    let targets = iter::successors(Some(target), |it| (*it > 0).then_some(it / 2));
+    for raised in targets.map_while(|target| raised(limit, target)) {
+        match set(raised) {
+            Ok(()) => break,
+            Err(error) => tracing::debug!(%error, ?raised, "cannot raise the open file limit"),
+        }
+    }
+}
+
 /// The limit to set, or `None` if the current one suffices.
 fn raised(limit: Rlimit, target: u64) -> Option<Rlimit> {
     let current = limit.current.filter(|current| *current < target)?;
@@ -92,6 +99,20 @@ mod tests {
         for (connections, websockets) in [(100, 3_072), (4_096, 3_072), (8_000, 6_000)] {
             let limits = fitted(Limits { connections, ..Limits::DEFAULT }, u64::MAX);
             assert_eq!([limits.connections, limits.websockets], [connections, websockets]);
+        }
+    }
+
+    #[test]
+    fn a_refused_limit_is_halved_until_it_is_accepted_or_no_gain() {
+        for (accepted, expected) in
+            [(10_240, &[32_000, 16_000, 8_000][..]), (0, &[32_000, 16_000, 8_000, 4_000])]
+        {
+            let mut attempts = Vec::new();
+            raise_towards(Rlimit { current: Some(2_000), maximum: None }, 32_000, |limit| {
+                attempts.extend(limit.current);
+                if limit.current <= Some(accepted) { Ok(()) } else { Err(Errno::INVAL) }
+            });
+            assert_eq!(attempts, expected);
         }
     }
 

@@ -55,9 +55,11 @@ mod linux {
     }
 
     /// Returns a path that runs this program, even if its file has been rebuilt.
-    #[must_use]
-    pub fn own_program() -> Option<PathBuf> {
-        Some("/proc/self/exe".into())
+    ///
+    /// # Errors
+    /// Never.
+    pub fn own_program() -> io::Result<PathBuf> {
+        Ok("/proc/self/exe".into())
     }
 
     /// Returns the address of an abstract socket.
@@ -117,9 +119,11 @@ mod portable {
     }
 
     /// Returns the path of this program's file.
-    #[must_use]
-    pub fn own_program() -> Option<PathBuf> {
-        env::current_exe().ok()
+    ///
+    /// # Errors
+    /// The system does not report it.
+    pub fn own_program() -> io::Result<PathBuf> {
+        env::current_exe()
     }
 
     /// Fails, because only Linux has abstract sockets.

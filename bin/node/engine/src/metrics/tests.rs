@@ -49,7 +49,8 @@ fn every_family_is_named_described_and_typed() {
         assert!(matches!(unit, "seconds" | "bytes"), "{name} in {unit}");
         assert!(name.ends_with(unit), "{name} in {unit}");
     }
-    assert!(sample(&text, "holdfast_process_resident_memory_bytes") > 1e6);
+    let resident = sample(&text, "holdfast_process_resident_memory_bytes");
+    assert_eq!(resident > 1e6, !replicated_log::threads::platform::IS_FALLBACK);
     assert!(sample(&text, "holdfast_process_start_time_seconds") > 1.5e9);
     let version = env!("CARGO_PKG_VERSION");
     assert!(text.contains(&format!("holdfast_build_info{{version=\"{version}\"}} 1\n")), "{text}");

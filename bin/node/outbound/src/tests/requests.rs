@@ -108,6 +108,7 @@ async fn a_private_address_is_refused_even_if_the_operator_has_a_connection_to_i
     assert_no_connection(listener);
 }
 
+#[cfg(target_os = "linux")] // Other systems have only one loopback address.
 #[tokio::test]
 async fn only_the_allowed_address_is_used_and_redirects_are_not_followed() {
     let (listener, port) = listen().await;

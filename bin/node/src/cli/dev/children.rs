@@ -152,8 +152,8 @@ fn spawn(cluster: &Cluster, node: NodeId) -> Result<Child, NodeError> {
     let path = cluster.log(node);
     let log = OpenOptions::new().create(true).append(true).open(&path);
     let log = log.map_err(NodeError::io("open", &path))?;
-    let program = own_program().or_else(|| std::env::args_os().next().map(Into::into));
-    Command::new(program.unwrap_or_default())
+    let failed = |source| NodeError::System { action: "start a node", source };
+    Command::new(own_program().map_err(failed)?)
         .arg0("node")
         .arg("--config")
         .arg(cluster.node_dir(node).join("node.toml"))
@@ -163,7 +163,7 @@ fn spawn(cluster: &Cluster, node: NodeId) -> Result<Child, NodeError> {
         .stderr(log)
         .process_group(0)
         .spawn()
-        .map_err(|source| NodeError::System { action: "start a node", source })
+        .map_err(failed)
 }
 
 /// Forwards signals to a child and reports its exit.

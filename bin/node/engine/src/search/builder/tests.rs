@@ -186,6 +186,7 @@ fn new_avatar_does_not_mask_a_deleted_message() {
     assert!(!has_secret(&dir));
 }
 
+#[cfg(target_os = "linux")] // Other systems have no `/dev/full`.
 #[test]
 fn failed_segment_write_leaves_no_file() {
     let dir = tempfile::tempdir().unwrap();
