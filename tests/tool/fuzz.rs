@@ -19,7 +19,7 @@ Run coverage-guided fuzzing on every parser.
 
   cargo fuzz-all                    fuzz every target for 5 seconds
   cargo fuzz-all --seconds 600      fuzz every target for 600 seconds
-  cargo fuzz-all --seed 1           run reproducibly, from the committed corpus only
+  cargo fuzz-all --seed 1           run reproducibly, from the seeds and the committed corpus only
   cargo fuzz-all NAME...            fuzz the named targets
   cargo fuzz-all --list             list the targets
   cargo fuzz-all --seeds            regenerate the seeds in the corpus
@@ -121,6 +121,8 @@ fn run(args: &Args) -> Result<(), String> {
     if chosen.is_empty() {
         return Err("there is nothing to fuzz".to_owned());
     }
+    // Not every target has a committed corpus, and few parsers are reached from an empty one.
+    fuzzer.run_mode("FUZZ_SEEDS", &fuzzer.dir.join("seeds"))?;
     // Each target uses one CPU.
     let fuzzer = &fuzzer;
     let jobs = thread::available_parallelism().map_or(1, NonZero::get);
@@ -199,6 +201,7 @@ impl Fuzzer {
             .arg("-print_final_stats=1")
             .arg(format!("-artifact_prefix={}/", crashes.display()))
             .arg(new_inputs)
+            .arg(self.dir.join("seeds").join(name))
             .args(committed)
             .output()
             .map_err(|error| format!("cannot run {}: {error}", self.program.display()))?;

@@ -3,7 +3,7 @@
 //! ```text
 //! FUZZ_TARGET=NAME    fuzz this target
 //! FUZZ_LIST=          list the targets
-//! FUZZ_SEEDS=DIR      write each target's seeds to DIR/NAME
+//! FUZZ_SEEDS=DIR      write a sample of each target's seeds to DIR/NAME
 //! ```
 //!
 //! Invariant: a single allocation above the target's limit counts as a failure.
@@ -18,6 +18,9 @@ use tests::{
     fuzz::{TARGETS, Target},
 };
 
+/// Reading more seeds could take a short run all its time. `cargo test` runs them all.
+const SEEDS_MAX: usize = 64;
+
 #[global_allocator]
 static ALLOCATOR: Allocations = Allocations;
 
@@ -29,6 +32,7 @@ fn target() -> &'static Target {
         let target = target.unwrap_or_else(|| panic!("no target {name}"));
         // Run one-time initialization now, so that its allocations are not charged to an input.
         let _accepted = (target.run)(&[]);
+        drop((target.seeds)());
         target
     })
 }
@@ -48,7 +52,8 @@ fn run_other_modes() {
 fn write_seeds(target: &Target, corpus: &Path) {
     let dir = corpus.join(target.name);
     fs::create_dir_all(&dir).expect("the corpus directory can be created");
-    for (number, seed) in (target.seeds)().iter().enumerate() {
+    let seeds = (target.seeds)();
+    for (number, seed) in seeds.iter().enumerate().step_by(seeds.len() / SEEDS_MAX + 1) {
         fs::write(dir.join(format!("seed-{number:03}")), seed).expect("a writable corpus");
     }
 }
