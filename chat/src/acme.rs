@@ -134,6 +134,7 @@ impl State {
 
 pub(crate) const ACME: Section = Section {
     tag: 38,
+    name: "acme",
     items: |state| {
         if state.acme.revision > 0 { state.acme.items() } else { Box::new(iter::empty()) }
     },
@@ -143,6 +144,9 @@ pub(crate) const ACME: Section = Section {
         } else {
             Arc::make_mut(&mut state.acme).certificate.as_mut()?.chain.push(bytes.into());
         }
-        state.acme.fits().then_some(())
+        Some(())
+    },
+    check: |state, policy| {
+        policy.require((), "too_large", state.acme.fits());
     },
 };

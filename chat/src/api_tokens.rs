@@ -307,24 +307,37 @@ fn is_label(text: &str) -> bool {
 
 pub(crate) const API_TOKENS: Section = Section {
     tag: 41,
+    name: "api_tokens",
     items: |state| all(state.api_tokens.by_id.iter()),
     load: |state, bytes| {
         let (id, token) = item::<(SessionId, ApiToken)>(bytes)?;
         let has_valid_scope = match token.scope {
-            TokenScope::Post(channel) => state.is_channel(channel) && state.is_bot(token.account),
+            TokenScope::Post(channel) => {
+                state.is_channel(channel) && state.bots.contains_key(&token.account)
+            }
             TokenScope::Read | TokenScope::Write => true,
         };
         let tokens = &state.api_tokens;
         let is_valid = has_valid_scope
             && id.0 <= state.applied()
             && tokens.get(id).is_none()
-            && state.is_undeleted(token.account)
-            && is_label(&token.label)
-            && token.created_us.max(token.used_us.unwrap_or(0)) <= state.time_us()
-            && token.expires_us <= Some(token.created_us + TOKEN_LIFETIME_US_MAX)
-            && tokens.of(token.account).count() < API_TOKENS_MAX
-            && (1..=TOKENS_PER_SESSION_MAX).contains(&token.hashes.len())
+            && state.accounts.get(token.account).is_some()
             && !token.hashes.iter().any(|hash| tokens.by_hash.contains_key(hash));
         is_valid.then(|| state.api_tokens.insert(id, token))
+    },
+    check: |state, policy| {
+        for (&id, token) in state.api_tokens.by_id.iter() {
+            let latest_us = token.created_us.saturating_add(TOKEN_LIFETIME_US_MAX);
+            let mut require = policy.about((token.account, id));
+            require("deleted_account", state.is_undeleted(token.account));
+            require("invalid_name", is_label(&token.label));
+            require(
+                "future_time",
+                token.created_us.max(token.used_us.unwrap_or(0)) <= state.time_us(),
+            );
+            require("invalid_period", token.expires_us <= Some(latest_us));
+            require("too_many", state.api_tokens.of(token.account).nth(API_TOKENS_MAX).is_none());
+            require("token_count", (1..=TOKENS_PER_SESSION_MAX).contains(&token.hashes.len()));
+        }
     },
 };

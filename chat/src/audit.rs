@@ -478,11 +478,16 @@ impl State {
 
 pub(crate) const AUDIT: Section = Section {
     tag: 4,
+    name: "audit",
     items: |state| all(state.audit.iter()),
     load: |state, bytes| {
         let (index, audited) = item::<(u64, AuditEntry)>(bytes)?;
-        let is_valid = index <= state.applied() && state.audit.len() < AUDIT_MAX;
-        is_valid.then_some(())?;
         state.audit.push(index, audited).ok()
+    },
+    check: |state, policy| {
+        policy.limit(state.audit.len(), AUDIT_MAX);
+        for &index in state.audit.keys() {
+            policy.require(index, "future_index", index <= state.applied());
+        }
     },
 };

@@ -57,11 +57,19 @@ impl State {
 
 pub(crate) const AVATARS: Section = Section {
     tag: 24,
+    name: "avatars",
     items: |state| all(state.images.avatars()),
     load: |state, bytes| {
         let (account, image) = item::<(AccountId, Image)>(bytes)?;
-        (state.is_undeleted(account) && state.is_valid_image(&image)).then_some(())?;
+        (state.accounts.get(account).is_some() && state.can_load_image(&image)).then_some(())?;
         let existed = state.images.set_avatar(account, Some(image));
         (!existed).then_some(())
+    },
+    check: |state, policy| {
+        for (account, image) in state.images.avatars() {
+            let mut require = policy.about(account);
+            require("deleted_account", state.is_undeleted(account));
+            require("invalid_image", state.is_valid_image(&image));
+        }
     },
 };

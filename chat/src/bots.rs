@@ -302,6 +302,7 @@ impl State {
 /// Each bot with its manager. A deleted bot has none, and is listed so that its messages stay marked.
 pub(crate) const BOTS: Section = Section {
     tag: 40,
+    name: "bots",
     items: |state| {
         let bots = state.accounts.iter().filter(|(_, account)| account.is_bot);
         all(bots.map(|(id, _)| (id, state.bots.get(&id))))
@@ -310,12 +311,17 @@ pub(crate) const BOTS: Section = Section {
         let (id, manager) = item::<(AccountId, Option<AccountId>)>(bytes)?;
         let account = state.accounts.get_mut(id)?;
         account.is_bot = true;
-        let is_valid = account.role == Role::Member
-            && account.sessions.len() == 0
-            && account.deleted == manager.is_none();
+        // Otherwise a bot could be deleted twice, or manage its own manager.
+        let is_valid = account.sessions.len() == 0 && account.deleted == manager.is_none();
         (is_valid && state.bots_of(id).next().is_none()).then_some(())?;
         let Some(manager) = manager else { return Some(()) };
-        (!state.accounts.get(manager)?.is_bot && state.bots.len() < BOTS_MAX).then_some(())?;
+        (!state.accounts.get(manager)?.is_bot).then_some(())?;
         state.bots.push(id, manager).ok()
+    },
+    check: |state, policy| {
+        policy.limit(state.bots.len(), BOTS_MAX);
+        for (id, account) in state.accounts.iter().filter(|(_, it)| it.is_bot) {
+            policy.require(id, "invalid_role", account.role == Role::Member);
+        }
     },
 };

@@ -254,4 +254,9 @@ impl State {
         }
         self.label(AccountId::default(), id)?.strip_prefix('#').map(String::from)
     }
+
+    /// Whether this is a channel that is not deleted.
+    pub(crate) fn has_channel(&self, id: ConversationId) -> bool {
+        self.channel_at(id).is_some_and(|channel| !channel.is_deleted)
+    }
 }

@@ -15,6 +15,8 @@
 //!   re-encodes to itself.
 //! - Nothing is stored twice. Indexes, counts and other derived data are rebuilt on reading, so a loaded state is
 //!   consistent whatever the input was.
+//! - The loader refuses only what the state cannot represent, or what could make a query or the fold panic. It never
+//!   corrects a state. All other rules are [policy](crate::policy).
 //! - Apart from the state, reading and writing need memory for only a few parts. A number from the input never sets
 //!   the size of an allocation.
 //!
@@ -40,7 +42,7 @@ use crate::{
     request::RequestId,
 };
 
-/// Maximum size of a part, in bytes.
+/// Maximum size of a part, in bytes. It does not apply to the items of sections, which have a length prefix.
 const PART_BYTES_MAX: usize = 8 << 10;
 
 const _: () = assert!(
@@ -63,6 +65,8 @@ pub enum CheckpointError<E> {
     Malformed {
         /// The end of the first invalid part, or its start if it cannot be decoded.
         offset: u64,
+        /// The name of the section with that part.
+        section: &'static str,
     },
 }
 
@@ -153,8 +157,8 @@ impl<E: fmt::Display> fmt::Display for CheckpointError<E> {
             Self::UpgradeNeeded => {
                 f.write_str("the checkpoint was written by a newer version: upgrade this node")
             }
-            Self::Malformed { offset } => {
-                write!(f, "the chat checkpoint is malformed at offset {offset}")
+            Self::Malformed { offset, section } => {
+                write!(f, "the chat checkpoint is malformed at offset {offset}, in `{section}`")
             }
         }
     }

@@ -56,13 +56,16 @@ impl State {
 
 pub(crate) const DELIVERY_CURSORS: Section = Section {
     tag: 39,
+    name: "delivery_cursors",
     items: |state| all(state.delivery_cursors.iter()),
     load: |state, bytes| {
         let (stream, upto) = item::<(StreamId, u64)>(bytes)?;
-        let is_valid = stream.0 < upto
-            && upto < state.applied()
-            && state.delivery_cursors.len() < DELIVERY_STREAMS_MAX;
-        is_valid.then_some(())?;
         state.delivery_cursors.push(stream, upto).ok()
+    },
+    check: |state, policy| {
+        policy.limit(state.delivery_cursors.len(), DELIVERY_STREAMS_MAX);
+        for (stream, &upto) in state.delivery_cursors.iter() {
+            policy.require(stream.0, "invalid_cursor", stream.0 < upto && upto < state.applied());
+        }
     },
 };

@@ -142,15 +142,21 @@ impl State {
 
 pub(crate) const CUSTOM_EMOJI: Section = Section {
     tag: 25,
+    name: "custom_emoji",
     items: |state| all(state.images.all_emoji()),
     load: |state, bytes| {
         let (name, emoji) = item::<(String, Emoji)>(bytes)?;
         let is_valid = limits::is_name(&name)
             && state.accounts.get(emoji.by).is_some()
-            && state.images.emoji_len() < CUSTOM_EMOJI_MAX
-            && state.is_valid_image(&emoji.image);
+            && state.can_load_image(&emoji.image);
         is_valid.then_some(())?;
         let existed = state.images.set_emoji(&name, Some(emoji));
         (!existed).then_some(())
+    },
+    check: |state, policy| {
+        policy.limit(state.images.emoji_len(), CUSTOM_EMOJI_MAX);
+        for (_, Emoji { image, .. }) in state.images.all_emoji() {
+            policy.require(image.file, "invalid_image", state.is_valid_image(&image));
+        }
     },
 };

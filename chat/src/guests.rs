@@ -175,6 +175,7 @@ impl State {
 
 pub(crate) const GUEST_INVITES: Section = Section {
     tag: 79,
+    name: "guest_invites",
     items: |state| {
         all(state.invites.iter().filter_map(|(token, invite)| Some((token, invite.guest?))))
     },
@@ -183,14 +184,21 @@ pub(crate) const GUEST_INVITES: Section = Section {
         state.invites.get_mut(&token)?.guest = Some(terms);
         Some(())
     },
+    check: |_, _| {},
 };
 
 pub(crate) const GUEST_ENDS: Section = Section {
     tag: 80,
+    name: "guest_ends",
     items: |state| all(state.guest_ends.iter()),
     load: |state, bytes| {
         let (account, end) = item::<(AccountId, GuestEnd)>(bytes)?;
-        state.is_guest(account).then_some(())?;
+        state.accounts.get(account)?;
         state.guest_ends.push(account, end).ok()
+    },
+    check: |state, policy| {
+        for &account in state.guest_ends.keys() {
+            policy.require(account, "not_a_guest", state.is_guest(account));
+        }
     },
 };

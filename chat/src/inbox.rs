@@ -230,6 +230,7 @@ impl State {
 
 pub(crate) const MARKED_UNREAD: Section = Section {
     tag: 59,
+    name: "marked_unread",
     items: |state| {
         all(conversations(state).flat_map(|(id, conversation)| {
             let members = conversation.members.iter().filter(|(_, it)| it.marked_unread > 0);
@@ -238,8 +239,15 @@ pub(crate) const MARKED_UNREAD: Section = Section {
     },
     load: |state, bytes| {
         let (id, account, index) = item::<(ConversationId, AccountId, u64)>(bytes)?;
-        (index <= state.applied()).then_some(())?;
         conversation_mut(state, id)?.members.get_mut(&account)?.marked_unread = index;
         Some(())
+    },
+    check: |state, policy| {
+        for (id, conversation) in conversations(state) {
+            for (&account, member) in conversation.members.iter() {
+                let mut require = policy.about((id, account));
+                require("future_index", member.marked_unread <= state.applied());
+            }
+        }
     },
 };

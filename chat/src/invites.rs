@@ -312,20 +312,21 @@ impl State {
 
 pub(crate) const INVITES: Section = Section {
     tag: 1,
+    name: "invites",
     items: |state| all(state.invites.iter()),
     load: |state, bytes| {
         let (token, invite) = item::<(TokenHash, Invite)>(bytes)?;
-        let is_valid = state.accounts.get(invite.by).is_some()
-            && invite.id.0 <= state.applied()
-            && invite.used <= invite.uses
-            && invite.uses <= INVITE_USES_MAX
-            && invite.channels.len() <= INVITE_CHANNELS_MAX
-            && invite
-                .channels
-                .iter()
-                .all(|id| state.channel_at(*id).is_some_and(|it| !it.is_deleted))
-            && state.invites.len() < INVITES_MAX;
-        is_valid.then_some(())?;
+        state.accounts.get(invite.by)?;
+        invite.channels.iter().all(|id| state.has_channel(*id)).then_some(())?;
         state.invites.push(token, invite).ok()
+    },
+    check: |state, policy| {
+        policy.limit(state.invites.len(), INVITES_MAX);
+        for invite in state.invites.values() {
+            let mut require = policy.about(invite.id);
+            require("future_index", invite.id.0 <= state.applied());
+            require("too_many_uses", (invite.used..=INVITE_USES_MAX).contains(&invite.uses));
+            require("too_many_channels", invite.channels.len() <= INVITE_CHANNELS_MAX);
+        }
     },
 };

@@ -103,9 +103,11 @@ impl State {
 
 pub(crate) const REACHED_LEVEL: Section = Section {
     tag: 72,
+    name: "reached_level",
     items: |state| all(state.reached_level.into_iter()),
-    load: |state, bytes| {
-        let level = item::<u16>(bytes).filter(|level| *level >= SAFEGUARDS_LEVEL)?;
-        state.reached_level.replace(level).is_none().then_some(())
+    load: |state, bytes| state.reached_level.replace(item(bytes)?).is_none().then_some(()),
+    check: |state, policy| {
+        let mut require = policy.about(());
+        require("too_low", state.reached_level.is_none_or(|level| level >= SAFEGUARDS_LEVEL));
     },
 };

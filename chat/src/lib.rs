@@ -37,6 +37,7 @@ mod level;
 pub mod limits;
 mod outcome;
 pub mod permissions;
+pub mod policy;
 mod rejection;
 pub mod request;
 mod state;

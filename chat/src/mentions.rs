@@ -299,6 +299,7 @@ impl State {
 
 pub(crate) const MENTIONS: Section = Section {
     tag: 16,
+    name: "mentions",
     items: |state| {
         all(conversations(state).flat_map(|(id, conversation)| {
             batched(conversation.annotations.mentions.from(0)).map(move |part| (id, part))
@@ -309,16 +310,22 @@ pub(crate) const MENTIONS: Section = Section {
         let is_known = |ordinal| ordinal == EVERYONE || state.accounts.author(ordinal).is_some();
         part.iter().all(|(_, ordinal)| is_known(*ordinal)).then_some(())?;
         let conversation = conversation_mut(state, id)?;
-        conversation.posts.have_texts(part.iter().map(|(seq, _)| *seq)).then_some(())?;
         for (seq, ordinal) in part {
             conversation.annotations.mentions.add(seq, ordinal).then_some(())?;
         }
         Some(())
     },
+    check: |state, policy| {
+        for (id, conversation) in conversations(state) {
+            let seqs = conversation.annotations.mentions.from(0).map(|(seq, _)| seq);
+            policy.require(id, "missing_message", conversation.posts.have_texts(seqs));
+        }
+    },
 };
 
 pub(crate) const MENTIONED_GROUPS: Section = Section {
     tag: 67,
+    name: "mentioned_groups",
     items: |state| {
         all(conversations(state)
             .flat_map(|(id, it)| it.annotations.mentions.groups.keys().map(move |key| (id, key))))
@@ -326,7 +333,12 @@ pub(crate) const MENTIONED_GROUPS: Section = Section {
     load: |state, bytes| {
         let (id, key) = item::<(ConversationId, (u64, AccountId))>(bytes)?;
         let conversation = conversation_mut(state, id)?;
-        conversation.posts.get(key.0)?.text?;
         conversation.annotations.mentions.groups.push(key, ()).ok()
+    },
+    check: |state, policy| {
+        for (id, conversation) in conversations(state) {
+            let seqs = conversation.annotations.mentions.groups.keys().map(|(seq, _)| *seq);
+            policy.require(id, "missing_message", conversation.posts.have_texts(seqs));
+        }
     },
 };

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use crate::{
     apply::{Entry, ExecResult},
     audit::AuditAction,
-    checkpoint::section::{Section, all, item},
+    checkpoint::section::{Section, all, channels, item},
     conversations::{Conversation, Kind},
     id::{AccountId, ConversationId, MessageId},
     limits::ACCESS_LEVEL,
@@ -214,6 +214,7 @@ impl State {
 
 pub(crate) const MODERATORS: Section = Section {
     tag: 7,
+    name: "moderators",
     items: |state| {
         all(state.conversations.iter().flat_map(|(id, conversation)| {
             let moderators = match &conversation.kind {
@@ -225,10 +226,16 @@ pub(crate) const MODERATORS: Section = Section {
     },
     load: |state, bytes| {
         let (id, account) = item::<(ConversationId, AccountId)>(bytes)?;
-        (state.channel_at(id).is_some()
-            && state.is_member(account, id)
-            && !state.is_guest(account))
-        .then_some(())?;
+        state.channel_at(id).and(state.accounts.get(account))?;
         state.channel_known_mut(id)?.moderators.push(account, ()).ok()
+    },
+    check: |state, policy| {
+        for (id, channel) in channels(state) {
+            for &account in channel.moderators.keys() {
+                let mut require = policy.about((id, account));
+                require("not_a_member", state.is_member(account, id));
+                require("guest_moderator", !state.is_guest(account));
+            }
+        }
     },
 };

@@ -230,23 +230,36 @@ impl State {
 
 pub(crate) const NOTICES: Section = Section {
     tag: 60,
+    name: "notices",
     items: |state| all(state.notices.in_channels.iter()),
     load: |state, bytes| {
         let (key, notice) = item::<((ConversationId, u64), Notice)>(bytes)?;
-        let has_bad_name =
-            matches!(&notice.kind, NoticeKind::Renamed(name) if !limits::is_name(name));
-        (state.is_channel(key.0) && notice.time_us <= state.time_us() && !has_bad_name)
-            .then_some(())?;
         state.notices.in_channels.push(key, notice).ok()
+    },
+    check: |state, policy| {
+        for (&(id, _), notice) in state.notices.in_channels.iter() {
+            let has_bad_name =
+                matches!(&notice.kind, NoticeKind::Renamed(name) if !limits::is_name(name));
+            let mut require = policy.about(id);
+            require("missing_channel", state.is_channel(id));
+            require("future_time", notice.time_us <= state.time_us());
+            require("invalid_name", !has_bad_name);
+        }
     },
 };
 
 pub(crate) const ADDITIONS: Section = Section {
     tag: 61,
+    name: "additions",
     items: |state| all(state.notices.additions.iter()),
     load: |state, bytes| {
         let ((account, index), addition) = item::<((AccountId, u64), Addition)>(bytes)?;
-        (state.accounts.get(account).is_some() && index <= state.applied()).then_some(())?;
+        state.accounts.get(account)?;
         state.notices.additions.push((account, index), addition).ok()
+    },
+    check: |state, policy| {
+        for &(account, index) in state.notices.additions.keys() {
+            policy.require(account, "future_index", index <= state.applied());
+        }
     },
 };

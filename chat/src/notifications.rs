@@ -69,10 +69,16 @@ impl State {
 
 pub(crate) const PAUSES: Section = Section {
     tag: 69,
+    name: "pauses",
     items: |state| all(state.pauses.iter()),
     load: |state, bytes| {
         let (account, until_us) = item::<(AccountId, u64)>(bytes)?;
-        state.is_undeleted(account).then_some(())?;
+        state.accounts.get(account)?;
         state.pauses.push(account, until_us).ok()
+    },
+    check: |state, policy| {
+        for &account in state.pauses.keys() {
+            policy.require(account, "deleted_account", state.is_undeleted(account));
+        }
     },
 };

@@ -223,17 +223,22 @@ impl State {
 
 pub(crate) const RESETS: Section = Section {
     tag: 2,
+    name: "reset_links",
     items: |state| all(state.resets.iter()),
     load: |state, bytes| {
         let (token, link) = item::<(TokenHash, ResetLink)>(bytes)?;
-        let is_valid = state.is_undeleted(link.account) && state.resets.len() < RESETS_MAX;
-        is_valid.then_some(())?;
+        // A deleted account that signed in could be deleted again.
+        state.is_undeleted(link.account).then_some(())?;
         state.resets.push(token, link).ok()
+    },
+    check: |state, policy| {
+        policy.limit(state.resets.len(), RESETS_MAX);
     },
 };
 
 pub(crate) const RESET_ISSUERS: Section = Section {
     tag: 26,
+    name: "reset_issuers",
     items: |state| all(state.resets.iter().filter_map(|(token, link)| Some((token, link.issuer?)))),
     load: |state, bytes| {
         let (token, issuer) = item::<(TokenHash, AccountId)>(bytes)?;
@@ -241,4 +246,5 @@ pub(crate) const RESET_ISSUERS: Section = Section {
         state.resets.get_mut(&token)?.issuer = Some(issuer);
         Some(())
     },
+    check: |_, _| {},
 };

@@ -63,6 +63,7 @@ impl State {
 
 pub(crate) const PINS: Section = Section {
     tag: 18,
+    name: "pins",
     items: |state| {
         all(conversations(state).flat_map(|(id, conversation)| {
             conversation.annotations.pins.keys().map(move |seq| (id, *seq))
@@ -71,8 +72,14 @@ pub(crate) const PINS: Section = Section {
     load: |state, bytes| {
         let (id, seq) = item::<(ConversationId, u64)>(bytes)?;
         let conversation = conversation_mut(state, id)?;
-        conversation.posts.get(seq)?.text?;
-        (conversation.annotations.pins.len() < PINS_MAX).then_some(())?;
         conversation.annotations.pins.push(seq, ()).ok()
+    },
+    check: |state, policy| {
+        for (id, conversation) in conversations(state) {
+            let pins = &conversation.annotations.pins;
+            let mut require = policy.about(id);
+            require("too_many", pins.len() <= PINS_MAX);
+            require("missing_message", conversation.posts.have_texts(pins.keys().copied()));
+        }
     },
 };

@@ -74,13 +74,21 @@ impl State {
 
 pub(crate) const PREFERENCES: Section = Section {
     tag: 10,
+    name: "preferences",
     items: |state| all(state.preferences.iter()),
     load: |state, bytes| {
         let ((account, key), value) = item::<((AccountId, String), String)>(bytes)?;
-        if key != KEYWORDS_PREFERENCE || check_keywords(value.split(',')).is_err() {
-            limits::preference(&key, &value).ok()?;
-        }
-        (state.is_undeleted(account) && !value.is_empty()).then_some(())?;
+        state.accounts.get(account)?;
         state.preferences.push((account, key), value).ok()
+    },
+    check: |state, policy| {
+        for ((account, key), value) in state.preferences.iter() {
+            let is_keywords =
+                key == KEYWORDS_PREFERENCE && check_keywords(value.split(',')).is_ok();
+            let mut require = policy.about(*account);
+            require("deleted_account", state.is_undeleted(*account));
+            require("invalid_text", is_keywords || limits::preference(key, value).is_ok());
+            require("empty", !value.is_empty());
+        }
     },
 };

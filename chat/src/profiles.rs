@@ -92,12 +92,20 @@ impl State {
 
 pub(crate) const PROFILES: Section = Section {
     tag: 3,
+    name: "profiles",
     items: |state| all(state.profiles.iter()),
     load: |state, bytes| {
         let (account, profile) = item::<(AccountId, Profile)>(bytes)?;
-        limits::display_name(&profile.display_name).ok()?;
-        limits::status(&profile.status).ok()?;
-        (state.is_undeleted(account) && !profile.is_empty()).then_some(())?;
+        state.accounts.get(account)?;
         state.profiles.push(account, profile).ok()
+    },
+    check: |state, policy| {
+        for (&account, profile) in state.profiles.iter() {
+            let mut require = policy.about(account);
+            require("deleted_account", state.is_undeleted(account));
+            require("invalid_name", limits::display_name(&profile.display_name).is_ok());
+            require("invalid_status", limits::status(&profile.status).is_ok());
+            require("empty", !profile.is_empty());
+        }
     },
 };

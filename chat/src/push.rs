@@ -233,29 +233,41 @@ impl State {
 /// Has at most one item.
 pub(crate) const PUSH: Section = Section {
     tag: 50,
+    name: "push",
     items: |state| {
         let Push { key, cursor, .. } = &state.push;
         all(iter::once((key, cursor)).filter(|_| key.is_some() || *cursor > 0))
     },
     load: |state, bytes| {
-        let (key, cursor) = item::<(Option<VapidKey>, u64)>(bytes)?;
-        (cursor <= state.applied() && key.as_ref().is_none_or(VapidKey::is_valid)).then_some(())?;
-        (state.push.key, state.push.cursor) = (key, cursor);
+        (state.push.key, state.push.cursor) = item(bytes)?;
         Some(())
+    },
+    check: |state, policy| {
+        let mut require = policy.about(());
+        require("future_index", state.push.cursor <= state.applied());
+        require("invalid_key", state.push.key.as_ref().is_none_or(VapidKey::is_valid));
     },
 };
 
 pub(crate) const SUBSCRIPTIONS: Section = Section {
     tag: 51,
+    name: "push_subscriptions",
     items: |state| all(state.push.subscriptions.iter()),
     load: |state, bytes| {
         let (key, subscription) = item::<((AccountId, SubscriptionId), Subscription)>(bytes)?;
-        let is_valid = state.accounts.get(key.0)?.sessions.contains_key(&subscription.session)
+        let is_valid = state.accounts.get(key.0).is_some()
             && key.1.0 <= state.applied()
-            && subscription.target.is_valid()
-            && state.push.key.is_some()
-            && state.push.of(key.0).count() < SUBSCRIPTIONS_MAX
             && !state.push.by_endpoint.contains_key(&subscription.target.endpoint_hash);
         is_valid.then(|| state.push.insert(key, subscription))
+    },
+    check: |state, policy| {
+        for (&(account, _), Subscription { session, target, .. }) in state.push.subscriptions.iter()
+        {
+            let mut require = policy.about((account, *session));
+            require("missing_session", state.session_used_us(account, *session).is_some());
+            require("invalid_target", target.is_valid());
+            require("missing_key", state.push.key.is_some());
+            require("too_many", state.push.of(account).nth(SUBSCRIPTIONS_MAX).is_none());
+        }
     },
 };

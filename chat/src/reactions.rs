@@ -310,6 +310,7 @@ impl State {
 /// The emoji in use. Precedes the reactions, which refer to them.
 pub(crate) const EMOJI: Section = Section {
     tag: 14,
+    name: "reaction_emoji",
     items: |state| {
         all(conversations(state).flat_map(|(id, conversation)| {
             conversation.annotations.reactions.emoji().map(move |(number, text)| (id, number, text))
@@ -317,13 +318,20 @@ pub(crate) const EMOJI: Section = Section {
     },
     load: |state, bytes| {
         let (id, number, text) = item::<(ConversationId, u32, String)>(bytes)?;
-        limits::reaction(&text).ok()?;
         conversation_mut(state, id)?.annotations.reactions.name(number, text).then_some(())
+    },
+    check: |state, policy| {
+        for (id, conversation) in conversations(state) {
+            for (_, text) in conversation.annotations.reactions.emoji() {
+                policy.require(id, "invalid_text", limits::reaction(text).is_ok());
+            }
+        }
     },
 };
 
 pub(crate) const REACTIONS: Section = Section {
     tag: 15,
+    name: "reactions",
     items: |state| {
         all(conversations(state).flat_map(|(id, conversation)| {
             batched(conversation.annotations.reactions.iter()).map(move |part| (id, part))
@@ -331,18 +339,24 @@ pub(crate) const REACTIONS: Section = Section {
     },
     load: |state, bytes| {
         let (id, part) = item::<(ConversationId, Vec<Reaction>)>(bytes)?;
-        for reaction @ (seq, _, ordinal) in part {
+        for reaction @ (.., ordinal) in part {
             state.accounts.author(ordinal)?;
             let conversation = conversation_mut(state, id)?;
-            conversation.posts.get(seq)?.text?;
             conversation.annotations.reactions.put(reaction).then_some(())?;
         }
         Some(())
+    },
+    check: |state, policy| {
+        for (id, conversation) in conversations(state) {
+            let seqs = conversation.annotations.reactions.iter().map(|(seq, ..)| seq);
+            policy.require(id, "missing_message", conversation.posts.have_texts(seqs));
+        }
     },
 };
 
 pub(crate) const ORDER: Section = Section {
     tag: 63,
+    name: "reaction_order",
     items: |state| {
         all(conversations(state).flat_map(|(id, conversation)| {
             conversation
@@ -356,9 +370,17 @@ pub(crate) const ORDER: Section = Section {
     load: |state, bytes| {
         let (id, seq, order) = item::<(ConversationId, u64, Vec<u32>)>(bytes)?;
         let reactions = &mut conversation_mut(state, id)?.annotations.reactions;
-        let mut sorted = order.clone();
-        sorted.sort_unstable();
-        (sorted == reactions.kinds(seq) && sorted != order).then_some(())?;
         reactions.order.push(seq, order).ok()
+    },
+    check: |state, policy| {
+        for (id, conversation) in conversations(state) {
+            let reactions = &conversation.annotations.reactions;
+            for (&seq, order) in reactions.order.iter() {
+                let mut sorted = order.clone();
+                sorted.sort_unstable();
+                let mut require = policy.about(id);
+                require("invalid_order", sorted == reactions.kinds(seq) && sorted != *order);
+            }
+        }
     },
 };

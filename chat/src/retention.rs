@@ -39,6 +39,10 @@ pub enum RetentionPolicy {
 }
 
 impl RetentionPolicy {
+    pub(crate) fn is_valid(self) -> bool {
+        self.period_us(false, None).is_none_or(|within_us| limits::retention(within_us).is_ok())
+    }
+
     /// The resulting period under the team's retention `team_us`, or `None` for forever.
     pub(crate) fn period_us(self, is_capped: bool, team_us: Option<u64>) -> Option<u64> {
         let own_us = match self {
@@ -238,27 +242,38 @@ impl State {
 
 pub(crate) const CHANNEL_RETENTION: Section = Section {
     tag: 13,
+    name: "channel_retention",
     items: |state| all(state.retention.iter()),
     load: |state, bytes| {
         let (id, kept) = item::<(ConversationId, ChannelRetention)>(bytes)?;
-        if let RetentionPolicy::For { within_us } = kept.keep {
-            limits::retention(within_us).ok()?;
-        }
-        let last = state.conversations.get(&id)?.posts.last_seq();
-        let is_needed = kept.keep != RetentionPolicy::TeamDefault || kept.deleted_upto > 0;
-        (kept.deleted_upto <= last && is_needed).then_some(())?;
+        (kept.keep.period_us(false, None) <= Some(limits::RETENTION_US_MAX)).then_some(())?;
         state.retention.push(id, kept).ok()
+    },
+    check: |state, policy| {
+        for (&id, kept) in state.retention.iter() {
+            let last = state.conversations.get(&id).map(|it| it.posts.last_seq());
+            let mut require = policy.about(id);
+            require("invalid_period", kept.keep.is_valid());
+            require("missing_message", Some(kept.deleted_upto) <= last);
+            require("empty", kept.keep != RetentionPolicy::TeamDefault || kept.deleted_upto > 0);
+        }
     },
 };
 
 pub(crate) const CAPPED_RETENTION: Section = Section {
     tag: 27,
+    name: "capped_retention",
     items: |state| {
         all(state.retention.iter().filter(|(_, retention)| retention.is_capped).map(|(id, _)| id))
     },
     load: |state, bytes| {
         let retention = state.retention.get_mut(&item::<ConversationId>(bytes)?)?;
         retention.is_capped = true;
-        (retention.keep != RetentionPolicy::TeamDefault).then_some(())
+        Some(())
+    },
+    check: |state, policy| {
+        for (&id, kept) in state.retention.iter().filter(|(_, it)| it.is_capped) {
+            policy.require(id, "capped_default", kept.keep != RetentionPolicy::TeamDefault);
+        }
     },
 };

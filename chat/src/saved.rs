@@ -107,15 +107,23 @@ impl State {
 
 pub(crate) const SAVED: Section = Section {
     tag: 19,
+    name: "saved",
     items: |state| all(state.saved.iter()),
     load: |state, bytes| {
         let ((account, message), id) = item::<((AccountId, MessageId), ConversationId)>(bytes)?;
-        let is_sent = match state.conversations.get(&id) {
-            Some(conversation) => conversation.posts.find(message).is_some(),
-            // The channel was deleted.
-            None => id.0 < message.0 && message.0 < state.applied(),
-        };
-        (state.is_undeleted(account) && is_sent).then_some(())?;
+        state.accounts.get(account)?;
         state.saved.push((account, message), id).ok()
+    },
+    check: |state, policy| {
+        for (&(account, message), id) in state.saved.iter() {
+            let is_sent = match state.conversations.get(id) {
+                Some(conversation) => conversation.posts.find(message).is_some(),
+                // The channel was deleted.
+                None => id.0 < message.0 && message.0 < state.applied(),
+            };
+            let mut require = policy.about((account, message));
+            require("deleted_account", state.is_undeleted(account));
+            require("missing_message", is_sent);
+        }
     },
 };

@@ -327,26 +327,38 @@ impl State {
 
 pub(crate) const SECOND_FACTORS: Section = Section {
     tag: 45,
+    name: "second_factors",
     items: |state| all(state.second_factors.iter()),
     load: |state, bytes| {
         let (account, factor) = item::<(AccountId, SecondFactor)>(bytes)?;
-        let is_valid = state.is_undeleted(account)
-            && factor.seed.ciphertext.len() <= SEED_BYTES_MAX
-            && factor.recovery_codes.len() <= RECOVERY_CODES
-            && factor.enrolled_index <= state.applied();
-        is_valid.then_some(())?;
+        state.accounts.get(account)?;
         state.second_factors.push(account, factor).ok()
+    },
+    check: |state, policy| {
+        for (&account, factor) in state.second_factors.iter() {
+            let mut require = policy.about(account);
+            require("deleted_account", state.is_undeleted(account));
+            require("too_large", factor.seed.ciphertext.len() <= SEED_BYTES_MAX);
+            require("too_many_codes", factor.recovery_codes.len() <= RECOVERY_CODES);
+            require("future_index", factor.enrolled_index <= state.applied());
+        }
     },
 };
 
 pub(crate) const ENROLLMENTS: Section = Section {
     tag: 46,
+    name: "enrollments",
     items: |state| all(state.enrollments.iter()),
     load: |state, bytes| {
         let (account, enrollment) = item::<(AccountId, Enrollment)>(bytes)?;
-        let is_valid =
-            state.is_undeleted(account) && enrollment.seed.ciphertext.len() <= SEED_BYTES_MAX;
-        is_valid.then_some(())?;
+        state.accounts.get(account)?;
         state.enrollments.push(account, enrollment).ok()
+    },
+    check: |state, policy| {
+        for (&account, enrollment) in state.enrollments.iter() {
+            let mut require = policy.about(account);
+            require("deleted_account", state.is_undeleted(account));
+            require("too_large", enrollment.seed.ciphertext.len() <= SEED_BYTES_MAX);
+        }
     },
 };

@@ -196,6 +196,7 @@ impl State {
 /// Sessions that were renewed after they were opened.
 pub(crate) const RENEWED_SESSIONS: Section = Section {
     tag: 9,
+    name: "renewed_sessions",
     items: |state| {
         all(state.accounts.iter().flat_map(|(account, known)| {
             let kept = |(_, session): &(&SessionId, &Session)| session.used_us > session.opened_us;
@@ -211,4 +212,5 @@ pub(crate) const RENEWED_SESSIONS: Section = Section {
         session.used_us = used_us;
         Some(())
     },
+    check: |_, _| {},
 };

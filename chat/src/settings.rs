@@ -172,17 +172,24 @@ impl State {
 /// Has at most one item.
 pub(crate) const RETENTION: Section = Section {
     tag: 12,
+    name: "retention",
     items: |state| all(state.settings.retention_us.into_iter()),
     load: |state, bytes| {
         let within_us = item::<u64>(bytes)?;
-        limits::retention(within_us).ok()?;
+        (within_us <= limits::RETENTION_US_MAX).then_some(())?;
         state.settings.retention_us.replace(within_us).is_none().then_some(())
+    },
+    check: |state, policy| {
+        if let Some(within_us) = state.settings.retention_us {
+            policy.require((), "invalid_period", limits::retention(within_us).is_ok());
+        }
     },
 };
 
 /// The on/off settings that are on.
 pub(crate) const SWITCHES: Section = Section {
     tag: 44,
+    name: "switches",
     items: |state| {
         let Settings {
             push,
@@ -212,4 +219,5 @@ pub(crate) const SWITCHES: Section = Section {
         *switches.nth(item::<u8>(bytes)?.into())? = true;
         Some(())
     },
+    check: |_, _| {},
 };

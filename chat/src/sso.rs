@@ -362,23 +362,30 @@ impl State {
 
 pub(crate) const IDENTITIES: Section = Section {
     tag: 47,
+    name: "identities",
     items: |state| all(state.identities.by_account.iter()),
     load: |state, bytes| {
         let (account, Linked { identity, signed_in_us }) = item::<(AccountId, Linked)>(bytes)?;
+        // A deleted account or a bot that signed in could be deleted twice.
         let is_valid = state.is_undeleted(account)
             && !state.is_bot(account)
             && signed_in_us <= Some(state.time_us())
             && !state.identities.by_identity.contains_key(&identity);
         is_valid.then(|| state.identities.put(account, Linked { identity, signed_in_us }))
     },
+    check: |_, _| {},
 };
 
 /// Has at most one item.
 pub(crate) const SSO_SIGNUP: Section = Section {
     tag: 48,
+    name: "sso_signup",
     items: |state| all(iter::once(&state.sso_signup).filter(|rule| **rule != SsoSignup::Off)),
     load: |state, bytes| {
-        state.sso_signup = item::<SsoSignup>(bytes).filter(SsoSignup::is_valid)?;
+        state.sso_signup = item(bytes)?;
         Some(())
+    },
+    check: |state, policy| {
+        policy.require((), "invalid_group", state.sso_signup.is_valid());
     },
 };

@@ -55,22 +55,31 @@ impl State {
 /// Has at most one item.
 pub(crate) const TEAM_NAME: Section = Section {
     tag: 36,
+    name: "team_name",
     items: |state| all(state.team_name().into_iter()),
     load: |state, bytes| {
-        let name = item::<&str>(bytes)?;
-        limits::team_name(name).ok()?;
-        state.team_names.current = name.into();
+        state.team_names.current = item(bytes)?;
         Some(())
+    },
+    check: |state, policy| {
+        policy.require((), "invalid_name", limits::team_name(&state.team_names.current).is_ok());
     },
 };
 
 pub(crate) const AUDITED_TEAM_NAMES: Section = Section {
     tag: 37,
+    name: "audited_team_names",
     items: |state| all(state.team_names.audited.iter()),
     load: |state, bytes| {
         let (index, name) = item::<(u64, &str)>(bytes)?;
-        limits::team_name(name).ok()?;
-        (state.audit.get(&index)?.action == AuditAction::TeamRenamed).then_some(())?;
         state.team_names.audited.push(index, name.into()).ok()
+    },
+    check: |state, policy| {
+        for (&index, name) in state.team_names.audited.iter() {
+            let action = state.audit.get(&index).map(|it| it.action);
+            let mut require = policy.about(index);
+            require("invalid_name", limits::team_name(name).is_ok());
+            require("not_audited", action == Some(AuditAction::TeamRenamed));
+        }
     },
 };

@@ -232,6 +232,7 @@ fn page_range(all: &[u64], window: Window, limit: usize) -> Range<usize> {
 /// The thread of every reply. It cannot be derived from the messages, because a deleted reply loses its parent.
 pub(crate) const THREADS: Section = Section {
     tag: 17,
+    name: "threads",
     items: |state| {
         all(conversations(state).flat_map(|(id, conversation)| {
             batched(conversation.annotations.threads.iter()).map(move |part| (id, part))
@@ -248,4 +249,5 @@ pub(crate) const THREADS: Section = Section {
         }
         Some(())
     },
+    check: |_, _| {},
 };

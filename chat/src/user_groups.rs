@@ -182,12 +182,26 @@ impl State {
 
 pub(crate) const USER_GROUPS: Section = Section {
     tag: 66,
+    name: "user_groups",
     items: |state| all(state.user_groups.by_id.iter().map(|(id, group)| (id, &**group))),
     load: |state, bytes| {
         let (id, group) = item::<(AccountId, UserGroup)>(bytes)?;
-        state.check_new_user_group(&group.name).ok()?;
-        state.valid_members(&group.members).ok()?;
-        let is_new = id.0 <= state.applied() && !state.user_groups.by_id.contains_key(&id);
+        group.members.iter().all(|id| state.accounts.get(*id).is_some()).then_some(())?;
+        let is_new = id.0 <= state.applied()
+            && !state.user_groups.by_id.contains_key(&id)
+            && state.user_group_id(&group.name).is_none();
         is_new.then(|| state.user_groups.insert(id, group))
+    },
+    check: |state, policy| {
+        policy.limit(state.user_groups.by_id.len(), USER_GROUPS_MAX);
+        for (id, group) in state.user_groups.by_id.iter() {
+            let mut require = policy.about(id.0);
+            require(
+                "invalid_name",
+                limits::is_name(&group.name) && !limits::is_everyone(&group.name),
+            );
+            require("name_taken", state.accounts.id_of(&group.name).is_none());
+            require("too_many_members", group.members.len() <= USER_GROUP_MEMBERS_MAX);
+        }
     },
 };

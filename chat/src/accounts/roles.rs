@@ -122,17 +122,23 @@ impl State {
 
 pub(crate) const SUSPENDED: Section = Section {
     tag: 8,
+    name: "suspended",
     items: |state| {
         let suspended = state.accounts.iter().filter(|(_, account)| account.suspended);
         all(suspended.map(|(id, _)| id))
     },
     load: |state, bytes| {
         let id = item::<AccountId>(bytes)?;
-        let account = state.accounts.get(id)?;
-        let is_valid = !account.deleted && account.sessions.len() == 0;
-        (is_valid && !(account.role == Role::Owner && state.accounts.is_last_owner(id)))
-            .then_some(())?;
+        state.accounts.get(id)?;
         state.accounts.update_role_or_suspension(id, |account| account.suspended = true);
         Some(())
+    },
+    check: |state, policy| {
+        for (id, account) in state.accounts.iter().filter(|(_, it)| it.suspended) {
+            let mut require = policy.about(id);
+            require("deleted_account", !account.deleted);
+            require("signed_in", account.sessions.len() == 0);
+            require("last_owner", account.role != Role::Owner || state.has_owner());
+        }
     },
 };

@@ -275,18 +275,27 @@ impl State {
 
 pub(crate) const WEBHOOKS: Section = Section {
     tag: 42,
+    name: "webhooks",
     items: |state| all(state.webhooks.iter()),
     load: |state, bytes| {
         let (bot, webhook) = item::<(AccountId, Webhook)>(bytes)?;
         let latest_us = webhook.last.map(|(at_us, _)| at_us).max(webhook.failing_since_us);
-        let is_valid = state.bots.contains_key(&bot)
-            && state.webhooks.len() < WEBHOOKS_MAX
-            && webhook.stream.0 <= state.applied()
-            && state.webhook_of(webhook.stream).is_none()
-            && webhook.trigger.is_valid()
-            && webhook.endpoint.ciphertext.len() <= ENDPOINT_BYTES_MAX
-            && latest_us <= Some(state.time_us());
-        is_valid.then_some(())?;
+        state.accounts.get(bot)?;
+        (latest_us <= Some(state.time_us())).then_some(())?;
         state.webhooks.push(bot, webhook).ok()
+    },
+    check: |state, policy| {
+        policy.limit(state.webhooks.len(), WEBHOOKS_MAX);
+        for (bot, webhook) in state.webhooks() {
+            let mut require = policy.about(bot);
+            require("missing_bot", state.bots.contains_key(&bot));
+            require("future_index", webhook.stream.0 <= state.applied());
+            require(
+                "shared_stream",
+                state.webhook_of(webhook.stream).is_some_and(|it| it.0 == bot),
+            );
+            require("invalid_trigger", webhook.trigger.is_valid());
+            require("too_large", webhook.endpoint.ciphertext.len() <= ENDPOINT_BYTES_MAX);
+        }
     },
 };

@@ -127,15 +127,21 @@ impl SlashCommand {
 
 pub(crate) const SLASH_COMMANDS: Section = Section {
     tag: 43,
+    name: "slash_commands",
     items: |state| all(state.slash_commands.iter()),
     load: |state, bytes| {
         let (name, command) = item::<(String, SlashCommand)>(bytes)?;
-        let is_valid = limits::is_name(&name)
-            && command.validate().is_ok()
-            && command.id.0 <= state.applied()
-            && state.bots.contains_key(&command.bot)
-            && state.slash_commands.len() < SLASH_COMMANDS_MAX;
-        is_valid.then_some(())?;
+        state.accounts.get(command.bot)?;
         state.slash_commands.push(name, command).ok()
+    },
+    check: |state, policy| {
+        policy.limit(state.slash_commands.len(), SLASH_COMMANDS_MAX);
+        for (name, command) in state.slash_commands() {
+            let mut require = policy.about((command.bot, command.id));
+            require("invalid_name", limits::is_name(name));
+            require("invalid_command", command.validate().is_ok());
+            require("future_index", command.id.0 <= state.applied());
+            require("missing_bot", state.bots.contains_key(&command.bot));
+        }
     },
 };

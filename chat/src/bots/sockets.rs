@@ -180,14 +180,20 @@ impl State {
 
 pub(crate) const BOT_CLIENTS: Section = Section {
     tag: 84,
+    name: "bot_clients",
     items: |state| all(state.bot_clients.iter()),
     load: |state, bytes| {
         let (bot, client) = item::<(AccountId, BotClient)>(bytes)?;
-        let is_valid = state.bots.contains_key(&bot)
-            && client.socket.as_ref().is_none_or(|(_, it)| it.is_valid(state.applied()))
-            && client.unknown_methods.len() <= UNKNOWN_METHODS_MAX
-            && client.unknown_methods.iter().all(|name| is_method(name));
-        is_valid.then_some(())?;
+        state.accounts.get(bot)?;
         state.bot_clients.push(bot, client).ok()
+    },
+    check: |state, policy| {
+        for (&bot, BotClient { socket, unknown_methods }) in state.bot_clients.iter() {
+            let mut require = policy.about(bot);
+            require("missing_bot", state.bots.contains_key(&bot));
+            require("invalid_progress", socket.iter().all(|it| it.1.is_valid(state.applied())));
+            require("too_many_methods", unknown_methods.len() <= UNKNOWN_METHODS_MAX);
+            require("invalid_name", unknown_methods.iter().all(|name| is_method(name)));
+        }
     },
 };

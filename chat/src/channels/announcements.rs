@@ -74,6 +74,7 @@ impl State {
 
 pub(crate) const ANNOUNCEMENTS: Section = Section {
     tag: 68,
+    name: "announcements",
     items: |state| all(state.stored_channels().filter(|id| state.is_announcement(**id))),
     load: |state, bytes| {
         let id = item::<ConversationId>(bytes)?;
@@ -81,4 +82,5 @@ pub(crate) const ANNOUNCEMENTS: Section = Section {
         state.channel_known_mut(id)?.is_announcement = true;
         Some(())
     },
+    check: |_, _| {},
 };

@@ -147,26 +147,35 @@ impl State {
 
 pub(crate) const TOMBSTONE_NAMES: Section = Section {
     tag: 30,
+    name: "tombstone_names",
     items: |state| all(state.tombstones.names.iter().map(|(id, name)| (id, name.as_str()))),
     load: |state, bytes| {
         let (id, name) = item::<(ConversationId, &str)>(bytes)?;
-        let is_valid = limits::is_name(name)
-            && id.0 < state.applied()
-            && !state.has_conversation(id)
-            && state.tombstones.names.len() < AUDIT_MAX;
-        is_valid.then_some(())?;
+        limits::is_name(name).then_some(())?;
         state.tombstones.names.push(id, Name::new(name)).ok()
+    },
+    check: |state, policy| {
+        policy.limit(state.tombstones.names.len(), AUDIT_MAX);
+        for &id in state.tombstones.names.keys() {
+            let mut require = policy.about(id);
+            require("not_deleted", id.0 < state.applied() && !state.has_conversation(id));
+        }
     },
 };
 
 pub(crate) const TOMBSTONE_MEMBERS: Section = Section {
     tag: 31,
+    name: "tombstone_members",
     items: |state| all(state.tombstones.members.keys()),
     load: |state, bytes| {
         let (index, account) = item::<(u64, AccountId)>(bytes)?;
         state.accounts.get(account)?;
-        let has_capacity = state.tombstones.members.len() < TOMBSTONE_MEMBERS_MAX;
-        (index <= state.applied() && has_capacity).then_some(())?;
         state.tombstones.members.push((index, account), ()).ok()
+    },
+    check: |state, policy| {
+        policy.limit(state.tombstones.members.len(), TOMBSTONE_MEMBERS_MAX);
+        for &(index, account) in state.tombstones.members.keys() {
+            policy.require((index, account), "future_index", index <= state.applied());
+        }
     },
 };

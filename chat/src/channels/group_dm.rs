@@ -5,7 +5,7 @@ use alloc::{format, string::String, sync::Arc, vec::Vec};
 use crate::{
     apply::{Entry, ExecResult},
     channels::{CHANNELS_MAX, Channel},
-    checkpoint::section::{Section, all, item},
+    checkpoint::section::{Section, all, channels, item},
     conversations::{Conversation, Kind},
     id::{AccountId, ConversationId},
     limits::{NAME_BYTES_MAX, NOTICES_LEVEL},
@@ -92,6 +92,7 @@ impl State {
 
 pub(crate) const GROUPS: Section = Section {
     tag: 11,
+    name: "group_dms",
     items: |state| {
         let groups =
             |(id, conversation): (_, &Arc<Conversation>)| conversation.is_group().then_some(id);
@@ -99,8 +100,13 @@ pub(crate) const GROUPS: Section = Section {
     },
     load: |state, bytes| {
         let id = item::<ConversationId>(bytes)?;
-        state.channel_at(id).filter(|channel| channel.private)?;
+        state.channel_at(id)?;
         state.channel_known_mut(id)?.is_group = true;
         Some(())
+    },
+    check: |state, policy| {
+        for (id, channel) in channels(state) {
+            policy.require(id, "public_group", !channel.is_group || channel.private);
+        }
     },
 };

@@ -117,21 +117,34 @@ impl State {
 
 pub(crate) const CHANNEL_CREATORS: Section = Section {
     tag: 28,
+    name: "channel_creators",
     items: |state| all(state.quotas.creators()),
     load: |state, bytes| {
         let (id, creator) = item::<(ConversationId, AccountId)>(bytes)?;
         state.accounts.get(creator)?;
-        (state.is_channel(id) && state.quotas.charge_channel(id, creator)).then_some(())
+        (id.0 <= state.applied() && state.quotas.charge_channel(id, creator)).then_some(())
+    },
+    check: |state, policy| {
+        for (&id, _) in state.quotas.creators() {
+            policy.require(id, "missing_channel", state.is_channel(id));
+        }
     },
 };
 
 pub(crate) const MEMBER_ADDERS: Section = Section {
     tag: 29,
+    name: "member_adders",
     items: |state| all(state.quotas.adders.iter()),
     load: |state, bytes| {
         let ((member, id), adder) = item::<((AccountId, ConversationId), AccountId)>(bytes)?;
         state.accounts.get(adder)?;
-        (adder != member && state.is_channel(id) && state.is_member(member, id)).then_some(())?;
         state.quotas.adders.push((member, id), adder).ok()
+    },
+    check: |state, policy| {
+        for (&(member, id), &adder) in state.quotas.adders.iter() {
+            let mut require = policy.about((id, member));
+            require("added_by_self", adder != member);
+            require("not_a_member", state.is_channel(id) && state.is_member(member, id));
+        }
     },
 };

@@ -68,6 +68,7 @@ impl State {
 /// The first item is `None`, and says that renames are recorded.
 pub(crate) const RENAMES: Section = Section {
     tag: 58,
+    name: "renames",
     items: |state| {
         all(state.renames.iter().flat_map(|it| iter::once(None).chain(it.iter().map(Some))))
     },
@@ -75,7 +76,13 @@ pub(crate) const RENAMES: Section = Section {
         let Some((id, index)) = item::<Option<(ConversationId, u64)>>(bytes)? else {
             return state.renames.replace(Map::new()).is_none().then_some(());
         };
-        (state.is_channel(id) && index <= state.applied()).then_some(())?;
         state.renames.as_mut()?.push(id, index).ok()
+    },
+    check: |state, policy| {
+        for (&id, &index) in state.renames.iter().flat_map(Map::iter) {
+            let mut require = policy.about(id);
+            require("missing_channel", state.is_channel(id));
+            require("future_index", index <= state.applied());
+        }
     },
 };

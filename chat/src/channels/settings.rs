@@ -139,18 +139,25 @@ impl State {
 
 pub(crate) const DEFAULT_CHANNELS: Section = Section {
     tag: 5,
+    name: "default_channels",
     items: |state| all(state.default_channels.keys()),
     load: |state, bytes| {
         let id = item::<ConversationId>(bytes)?;
-        let is_valid = state.channel_at(id).is_some_and(|channel| !channel.private)
-            && state.default_channels.len() < DEFAULT_CHANNELS_MAX;
-        is_valid.then_some(())?;
+        state.has_channel(id).then_some(())?;
         state.default_channels.push(id, ()).ok()
+    },
+    check: |state, policy| {
+        policy.limit(state.default_channels.len(), DEFAULT_CHANNELS_MAX);
+        for &id in state.default_channels.keys() {
+            let mut require = policy.about(id);
+            require("private_channel", state.channel_at(id).is_some_and(|it| !it.private));
+        }
     },
 };
 
 pub(crate) const ARCHIVED: Section = Section {
     tag: 6,
+    name: "archived",
     items: |state| {
         let archived =
             |(id, conversation): (_, &Arc<Conversation>)| conversation.is_archived().then_some(id);
@@ -162,4 +169,5 @@ pub(crate) const ARCHIVED: Section = Section {
         state.channel_known_mut(id)?.archived = true;
         Some(())
     },
+    check: |_, _| {},
 };

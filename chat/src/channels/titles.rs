@@ -7,7 +7,7 @@ use super::{Channel, NewChannel, SetChannel};
 use crate::{
     AccountId, ConversationId, Rejection, State,
     apply::{Entry, ExecResult},
-    checkpoint::section::{Section, all, item},
+    checkpoint::section::{Section, all, channels, item},
     import::free_name,
     limits,
     notices::NoticeKind,
@@ -105,6 +105,7 @@ impl State {
 
 pub(crate) const TITLES: Section = Section {
     tag: 62,
+    name: "titles",
     items: |state| {
         all(state.stored_channels().filter_map(|id| {
             let Channel { title, former_names, .. } = state.channel_at(*id)?;
@@ -113,12 +114,17 @@ pub(crate) const TITLES: Section = Section {
     },
     load: |state, bytes| {
         let (id, title, former_names) = item::<(ConversationId, String, Vec<String>)>(bytes)?;
-        check_title(&title).ok()?;
-        let are_valid = former_names.len() <= FORMER_NAMES_MAX
-            && former_names.iter().all(|name| limits::is_name(name));
-        (are_valid && state.is_channel(id)).then_some(())?;
+        state.channel_at(id)?;
         let channel = state.channel_known_mut(id)?;
         (channel.title, channel.former_names) = (title, former_names);
         Some(())
+    },
+    check: |state, policy| {
+        for (id, Channel { title, former_names, .. }) in channels(state) {
+            let mut require = policy.about(id);
+            require("invalid_title", check_title(title).is_ok());
+            require("too_many_names", former_names.len() <= FORMER_NAMES_MAX);
+            require("invalid_name", former_names.iter().all(|name| limits::is_name(name)));
+        }
     },
 };

@@ -19,8 +19,8 @@ pub(super) type ReadError = CheckpointError<()>;
 
 /// A source of checkpoint bytes.
 pub(super) trait Source {
-    /// Appends bytes until the buffer holds [`BUFFERED_BYTES`] or the input ends.
-    fn fill(&mut self, buffered: &mut Vec<u8>) -> Result<(), ReadError>;
+    /// Appends bytes until the buffer holds `target` bytes or the input ends.
+    fn fill(&mut self, buffered: &mut Vec<u8>, target: usize) -> Result<(), ReadError>;
 }
 
 /// A [`Source`] that reads from an iterator of buffers.
@@ -42,18 +42,20 @@ impl<I: Iterator<Item = Result<B, E>>, B, E> BufferSource<I, B, E> {
         match error {
             ReadError::Source(()) => CheckpointError::Source(self.failed.expect("kept by `fill`")),
             ReadError::UpgradeNeeded => CheckpointError::UpgradeNeeded,
-            ReadError::Malformed { offset } => CheckpointError::Malformed { offset },
+            ReadError::Malformed { offset, section } => {
+                CheckpointError::Malformed { offset, section }
+            }
         }
     }
 }
 
 impl<I: Iterator<Item = Result<B, E>>, B: AsRef<[u8]>, E> Source for BufferSource<I, B, E> {
-    fn fill(&mut self, buffered: &mut Vec<u8>) -> Result<(), ReadError> {
-        while buffered.len() < BUFFERED_BYTES
+    fn fill(&mut self, buffered: &mut Vec<u8>, target: usize) -> Result<(), ReadError> {
+        while buffered.len() < target
             && let Some((buffer, used)) = &mut self.buffer
         {
             let rest = buffer.as_ref().get(*used..).unwrap_or_default();
-            let fits = rest.len().min(BUFFERED_BYTES.saturating_sub(buffered.len()));
+            let fits = rest.len().min(target.saturating_sub(buffered.len()));
             buffered.extend_from_slice(rest.get(..fits).unwrap_or_default());
             *used = used.saturating_add(fits);
             if fits == rest.len() {
@@ -73,44 +75,61 @@ pub(super) struct Input<'s> {
     read: usize,
     /// The offset of the next part in the checkpoint.
     offset: u64,
+    section: &'static str,
 }
 
 impl<'s> Input<'s> {
     pub(super) fn new(source: &'s mut dyn Source) -> Self {
-        Self { source, buffered: Vec::with_capacity(BUFFERED_BYTES), read: 0, offset: 0 }
+        Self {
+            source,
+            buffered: Vec::with_capacity(BUFFERED_BYTES),
+            read: 0,
+            offset: 0,
+            section: "head",
+        }
+    }
+
+    /// Sets the section that errors name from now on.
+    pub(super) const fn enter(&mut self, section: &'static str) {
+        self.section = section;
+    }
+
+    const fn malformed(&self) -> ReadError {
+        CheckpointError::Malformed { offset: self.offset, section: self.section }
     }
 
     /// Decodes the next part, which must be canonically encoded.
     pub(super) fn part<'a, T: Deserialize<'a> + Serialize>(&'a mut self) -> Result<T, ReadError> {
-        self.refill()?;
+        self.refill(PART_BYTES_MAX)?;
         let read = take(ahead(&self.buffered, self.read));
         let (part, bytes) = read.map_err(|error| match error {
             DecodeError::UpgradeNeeded => CheckpointError::UpgradeNeeded,
             DecodeError::TooLong { .. } | DecodeError::Malformed | DecodeError::NotCanonical => {
-                CheckpointError::Malformed { offset: self.offset }
+                self.malformed()
             }
         })?;
         pass(&mut self.read, &mut self.offset, bytes);
         Ok(part)
     }
 
-    /// Reads a length-prefixed byte string.
+    /// Reads a length-prefixed byte string. The writer has no limit on its length, so the reader has none either. The
+    /// buffer grows only as bytes arrive.
     pub(super) fn raw(&mut self) -> Result<&[u8], ReadError> {
         let count = self.part::<usize>()?;
-        self.refill()?;
-        let rest = ahead(&self.buffered, self.read);
-        let bytes = rest.get(..count).ok_or(CheckpointError::Malformed { offset: self.offset })?;
+        self.refill(count)?;
+        let rest = self.buffered.get(self.read..).unwrap_or_default();
+        let bytes = rest.get(..count).ok_or_else(|| self.malformed())?;
         pass(&mut self.read, &mut self.offset, count);
         Ok(bytes)
     }
 
     /// Turns `None` into a `Malformed` error at the current offset.
     pub(super) fn or_malformed<T>(&self, value: Option<T>) -> Result<T, ReadError> {
-        value.ok_or(CheckpointError::Malformed { offset: self.offset })
+        value.ok_or_else(|| self.malformed())
     }
 
     pub(super) fn is_at_end(&mut self) -> Result<bool, ReadError> {
-        self.refill()?;
+        self.refill(PART_BYTES_MAX)?;
         Ok(self.read == self.buffered.len())
     }
 
@@ -120,14 +139,14 @@ impl<'s> Input<'s> {
         self.or_malformed(is_at_end.then_some(()))
     }
 
-    /// Buffers enough bytes for the largest possible part, or the rest of the input.
-    fn refill(&mut self) -> Result<(), ReadError> {
-        if self.buffered.len().saturating_sub(self.read) >= PART_BYTES_MAX {
+    /// Buffers at least `count` unread bytes, or the rest of the input.
+    fn refill(&mut self, count: usize) -> Result<(), ReadError> {
+        if self.buffered.len().saturating_sub(self.read) >= count {
             return Ok(());
         }
         self.buffered.drain(..self.read);
         self.read = 0;
-        self.source.fill(&mut self.buffered)
+        self.source.fill(&mut self.buffered, count.max(BUFFERED_BYTES))
     }
 }
 

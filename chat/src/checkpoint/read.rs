@@ -45,20 +45,23 @@ impl State {
         let version = input.part()?;
         let head = input.part::<Head>()?;
         let mut state = input.or_malformed(Self::begun(&head))?;
+        input.enter("accounts");
         for _ in 0..head.accounts {
             read_account(&mut input, &mut state)?;
         }
+        input.enter("conversations");
         let mut authors = Authors::of(&state);
         for _ in 0..head.conversations {
             read_conversation(&mut input, &mut state, &mut authors)?;
         }
+        input.enter("hidden_messages");
         input.or_malformed(state.has_valid_hidden_messages().then_some(()))?;
         match version {
             Version::V1 => {}
             Version::V2 => section::read(&mut input, &mut state, known)?,
         }
         state.files.index_uploads();
-        input.or_malformed(state.are_deleted_channels_pending().then_some(()))?;
+        input.enter("end");
         input.end()?;
         Ok(state)
     }
@@ -88,7 +91,6 @@ fn read_account(input: &mut Input<'_>, state: &mut State) -> Result<(), ReadErro
 
 fn read_session(input: &mut Input<'_>) -> Result<(SessionId, Session), ReadError> {
     let part = input.part::<SessionPart>()?;
-    input.or_malformed(part.has_valid_counts().then_some(()))?;
     let tokens = (0..part.tokens).map(|_| input.part()).collect::<Result<Vec<_>, _>>()?;
     let access = (0..part.access).map(|_| input.part()).collect::<Result<Vec<_>, _>>()?;
     Ok((part.id, Session::resumed(part.opened_us, tokens, access)))
@@ -111,7 +113,7 @@ fn read_conversation(
     while conversation.posts.last_seq() < messages {
         let next = CHUNK_MESSAGES.min(messages - conversation.posts.last_seq());
         let taken = conversation.posts.append(next, input.raw()?, |post| {
-            if state.may_hold(id, post) { authors.count(post) } else { None }
+            if state.may_hold(post) { authors.count(post) } else { None }
         });
         input.or_malformed(taken)?;
     }

@@ -12,6 +12,7 @@ use core::iter;
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    channels::Channel,
     checkpoint::{
         CheckpointError, Version,
         input::{Input, ReadError},
@@ -20,7 +21,9 @@ use crate::{
     command::is_encoded_as,
     conversations::Conversation,
     hash,
-    id::ConversationId,
+    id::{AccountId, ConversationId, SessionId},
+    policy::Policy,
+    sessions::Session,
     state::State,
 };
 
@@ -28,11 +31,15 @@ use crate::{
 pub(crate) struct Section {
     /// The section's tag, which is never reused.
     pub(crate) tag: u8,
-    /// Encodes the section's items in canonical order. An item must fit in a part; small values are batched into
-    /// one item.
+    /// The section's name in errors and policy violations.
+    pub(crate) name: &'static str,
+    /// Encodes the section's items in canonical order. Small values are batched into one item.
     pub(crate) items: fn(&State) -> Items<'_>,
-    /// Loads the next item. Returns `None` if it is invalid.
+    /// Loads the next item. Returns `None` only if the state cannot represent it, or if it could make a query or the
+    /// fold panic. Every other rule belongs in `check`.
     pub(crate) load: fn(&mut State, &[u8]) -> Option<()>,
+    /// Checks the [policy rules](crate::policy) of the section's data.
+    pub(crate) check: fn(&State, &mut Policy),
 }
 
 pub(crate) type Items<'a> = Box<dyn Iterator<Item = Vec<u8>> + 'a>;
@@ -78,10 +85,12 @@ pub(super) fn read(
 ) -> Result<(), ReadError> {
     let mut last = None;
     while last.is_none() || !input.is_at_end()? {
+        input.enter("section_header");
         let SectionPart { tag, items } = input.part()?;
         input.or_malformed((items > 0 && last < Some(tag)).then_some(()))?;
         let section = known.iter().find(|section| section.tag == tag);
         let section = section.ok_or(CheckpointError::UpgradeNeeded)?;
+        input.enter(section.name);
         let mut read = hash::START;
         for _ in 0..items {
             let item = input.raw()?;
@@ -120,6 +129,18 @@ pub(crate) fn conversations(
     state: &State,
 ) -> impl Iterator<Item = (ConversationId, &Conversation)> {
     state.conversations.iter().map(|(id, conversation)| (*id, &**conversation))
+}
+
+/// Iterates over all channels, including those in their undo period.
+pub(crate) fn channels(state: &State) -> impl Iterator<Item = (ConversationId, &Channel)> {
+    state.conversations.keys().filter_map(|id| Some((*id, state.channel_at(*id)?)))
+}
+
+/// Iterates over the sessions of all accounts.
+pub(crate) fn sessions(state: &State) -> impl Iterator<Item = ((AccountId, SessionId), &Session)> {
+    state.accounts.iter().flat_map(|(account, known)| {
+        known.sessions.iter().map(move |(id, session)| ((account, *id), session))
+    })
 }
 
 pub(crate) fn conversation_mut(state: &mut State, id: ConversationId) -> Option<&mut Conversation> {

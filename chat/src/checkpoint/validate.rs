@@ -7,9 +7,7 @@ use alloc::sync::Arc;
 use crate::{
     accounts::Account,
     channels::Channel,
-    checkpoint::{
-        AccountPart, ConversationPart, Head, KindPart, MemberPart, SessionPart, authors::Authors,
-    },
+    checkpoint::{AccountPart, ConversationPart, Head, KindPart, MemberPart, authors::Authors},
     conversations::{Conversation, Kind, Member},
     erasure::Erasure,
     id::{AccountId, ConversationId, SessionId},
@@ -17,7 +15,7 @@ use crate::{
     messages::{packed::Post, store::Authorship},
     name::Name,
     request::Requests,
-    sessions::{ACCESS_TOKENS_MAX, Session, TOKENS_PER_SESSION_MAX},
+    sessions::Session,
     state::State,
 };
 
@@ -36,12 +34,13 @@ impl State {
         state.owner_token = head.owner_token;
         state.registration = head.registration;
         state.erasure = Erasure {
-            within_us: limits::erase_within(head.erase_within_us).ok()?,
+            within_us: head.erase_within_us,
             followed_by_none_us: head.followed_by_none_us,
             followed_by_one_us: head.followed_by_one_us,
         };
-        let deletions = head.followed_by_one_us.into_iter().chain(head.followed_by_none_us);
-        (deletions.clone().is_sorted() && deletions.max() <= Some(time_us)).then_some(())?;
+        // The erasure deadline must not overflow.
+        let deleted_us = head.followed_by_one_us.max(head.followed_by_none_us);
+        (deleted_us <= Some(time_us) && head.erase_within_us <= STAMP_US_MAX).then_some(())?;
         state.swept = head.swept;
         Some(state)
     }
@@ -50,13 +49,9 @@ impl State {
     pub(super) fn account_of(&self, part: &AccountPart<'_>) -> Option<Account> {
         let AccountPart { id, name, password_hash, deleted, .. } = *part;
         let is_next = id.0 <= self.applied() && self.accounts.last().is_none_or(|last| last < id);
-        let is_complete = if deleted {
-            password_hash.is_empty() && part.sessions == 0 && part.hidden == 0
-        } else {
-            limits::is_password_hash(password_hash)
-        };
-        if !is_next || !is_complete || !limits::is_name(name) || self.accounts.id_of(name).is_some()
-        {
+        let is_new_name = limits::is_name(name) && self.accounts.id_of(name).is_none();
+        // With a session, a deleted account could be deleted again.
+        if !is_next || !is_new_name || (deleted && part.sessions > 0) {
             return None;
         }
         Some(Account {
@@ -75,10 +70,7 @@ impl State {
         session_id: SessionId,
         session: Session,
     ) -> Option<()> {
-        let is_next =
-            account.sessions.last().is_none_or(|(_, last)| last.opened_us < session.opened_us);
-        let is_past = session_id.0 <= self.applied() && session.opened_us <= self.time_us();
-        if !is_next || !is_past {
+        if session_id.0 > self.applied() || session.opened_us > self.time_us() {
             return None;
         }
         for token in session.all_tokens() {
@@ -100,34 +92,26 @@ impl State {
                 (is_new && exist).then_some(Kind::Direct(low, high))
             }
             KindPart::Channel { name, topic, private, created_us } => {
-                let channel = self.channel_of(name, topic, private, created_us)?;
+                let channel = Self::channel_of(name, topic, private, created_us)?;
                 (!self.channels.contains_key(name.as_bytes())).then_some(Kind::Channel(channel))
             }
             KindPart::DeletedChannel { name, topic, created_us } => {
-                let channel = self.channel_of(name, topic, true, created_us)?;
+                let channel = Self::channel_of(name, topic, true, created_us)?;
                 (part.members == 0)
                     .then_some(Kind::Channel(Channel { is_deleted: true, ..channel }))
             }
         }
     }
 
-    fn channel_of(
-        &self,
-        name: &str,
-        topic: &str,
-        private: bool,
-        created_us: u64,
-    ) -> Option<Channel> {
-        let is_valid =
-            limits::is_name(name) && limits::topic(topic).is_ok() && created_us <= self.time_us();
-        is_valid.then(|| Channel::new(name.into(), topic.into(), private, created_us))
+    fn channel_of(name: &str, topic: &str, private: bool, created_us: u64) -> Option<Channel> {
+        limits::is_name(name).then(|| Channel::new(name.into(), topic.into(), private, created_us))
     }
 
     /// Validates a member of a conversation with `messages` messages, and returns it with its ordinal.
     pub(super) fn member_of(&self, part: &MemberPart, messages: u64) -> Option<(u32, Member)> {
         let MemberPart { id, joined, read_upto } = *part;
-        let account = self.accounts.get(id).filter(|account| !account.deleted)?;
-        if joined > self.applied() || read_upto > messages {
+        let account = self.accounts.get(id)?;
+        if read_upto > messages {
             return None;
         }
         Some((
@@ -142,11 +126,11 @@ impl State {
         ))
     }
 
-    /// Whether the message is valid in conversation `id`.
+    /// Whether the message precedes the next entry.
     #[inline]
-    pub(super) fn may_hold(&self, id: ConversationId, post: &Post) -> bool {
+    pub(super) fn may_hold(&self, post: &Post) -> bool {
         let newest = post.text.unwrap_or(post.index).max(post.index);
-        post.index >= id.0 && newest <= self.applied() && post.time_us <= self.time_us()
+        newest <= self.applied() && post.time_us <= self.time_us()
     }
 
     /// Adds a loaded conversation to the state and to its members' accounts.
@@ -162,22 +146,12 @@ impl State {
         }
         for (ordinal, wrote) in authors.take_others() {
             let author = self.accounts.author(ordinal)?;
-            if let Kind::Direct(low, high) = conversation.kind
-                && ![low, high].contains(&author)
-            {
-                return None;
-            }
             let account = self.accounts.get_mut(author)?;
             // A deleted account keeps no record of its messages.
             (account.deleted || account.wrote.push(id, wrote).is_ok()).then_some(())?;
         }
         match &conversation.kind {
-            Kind::Direct(low, high) => {
-                let people = if low == high { &[*low][..] } else { &[*low, *high] };
-                let alive = people.iter().copied().filter(|id| !self.is_deleted(*id));
-                conversation.members.keys().copied().eq(alive).then_some(())?;
-                self.directs.insert((*low, *high), id);
-            }
+            Kind::Direct(low, high) => drop(self.directs.insert((*low, *high), id)),
             Kind::Channel(channel) if channel.is_deleted => {}
             Kind::Channel(channel) => drop(self.channels.insert(Name::new(&channel.name), id)),
         }
@@ -185,7 +159,7 @@ impl State {
     }
 
     /// Whether every hidden message exists and was written by someone else. Markers that point into a deleted
-    /// channel are allowed.
+    /// channel are allowed. An unread count would underflow otherwise.
     pub(super) fn has_valid_hidden_messages(&self) -> bool {
         self.accounts.iter().all(|(_, account)| {
             account.hidden.keys().all(|(id, seq)| {
@@ -195,13 +169,5 @@ impl State {
                 conversation.posts.get(*seq).is_some_and(|post| post.author != account.ordinal)
             })
         })
-    }
-}
-
-impl SessionPart {
-    pub(super) const fn has_valid_counts(&self) -> bool {
-        self.tokens > 0
-            && self.tokens <= TOKENS_PER_SESSION_MAX as u64
-            && self.access <= ACCESS_TOKENS_MAX as u64
     }
 }

@@ -8,20 +8,27 @@ use crate::{
 
 pub(crate) const ADDRESSES: Section = Section {
     tag: 81,
+    name: "email_addresses",
     items: |state| all(state.email.contacts.iter()),
     load: |state, bytes| {
         let (account, contact) = item::<(AccountId, Contact)>(bytes)?;
-        (state.is_undeleted(account)
-            && contact.address.is_valid()
-            && contact.notified_upto <= state.applied())
-        .then_some(())?;
+        state.accounts.get(account)?;
         state.email.by_address.insert(contact.address.hash, account).is_none().then_some(())?;
         state.email.contacts.push(account, contact).ok()
+    },
+    check: |state, policy| {
+        for (account, contact) in state.contacts() {
+            let mut require = policy.about(account);
+            require("deleted_account", state.is_undeleted(account));
+            require("too_large", contact.address.is_valid());
+            require("future_index", contact.notified_upto <= state.applied());
+        }
     },
 };
 
 pub(crate) const MAILS: Section = Section {
     tag: 82,
+    name: "mails",
     items: |state| all(state.email.mails.iter()),
     load: |state, bytes| {
         let (id, mail) = item::<(MailId, Mail)>(bytes)?;
@@ -32,14 +39,19 @@ pub(crate) const MAILS: Section = Section {
                 .account()
                 .into_iter()
                 .chain([mail.by])
-                .all(|it| state.accounts.get(it).is_some())
-            && mail.to.as_ref().is_none_or(Address::is_valid)
-            && mail.tokens.len() <= TOKENS_PER_MAIL_MAX
-            && state.email.mails.len() < MAILS_MAX;
+                .all(|it| state.accounts.get(it).is_some());
         is_valid.then_some(())?;
         for token in &mail.tokens {
             state.email.by_token.insert(*token, id).is_none().then_some(())?;
         }
         state.email.mails.push(id, mail).ok()
+    },
+    check: |state, policy| {
+        policy.limit(state.email.mails.len(), MAILS_MAX);
+        for (id, mail) in state.email.mails.iter() {
+            let mut require = policy.about(id.0);
+            require("too_large", mail.to.as_ref().is_none_or(Address::is_valid));
+            require("token_count", mail.tokens.len() <= TOKENS_PER_MAIL_MAX);
+        }
     },
 };

@@ -16,21 +16,22 @@ use crate::{
 
 pub(crate) const LIMITS: Section = Section {
     tag: 20,
+    name: "file_limits",
     items: |state| {
         let limits = state.files.limits;
         all((limits != FileLimits::default()).then_some(limits).into_iter())
     },
     load: |state, bytes| {
-        let read = item::<FileLimits>(bytes)?;
-        let FileLimits { file_bytes, all_bytes, keep } = read;
-        let change = SetFileLimits {
-            file_bytes: Some(file_bytes),
-            all_bytes: Some(all_bytes),
-            keep: Some(keep),
-        };
-        limits::file_limits(&change, limits::NEWEST_LEVEL).ok()?;
-        state.files.limits = read;
-        Some(())
+        state.files.limits = item(bytes)?;
+        // Sums of file sizes must not overflow.
+        (state.files.limits.file_bytes <= limits::FILE_BYTES_MAX).then_some(())
+    },
+    check: |state, policy| {
+        let FileLimits { all_bytes, keep, .. } = state.files.limits;
+        let change =
+            SetFileLimits { file_bytes: None, all_bytes: Some(all_bytes), keep: Some(keep) };
+        let mut require = policy.about(());
+        require("invalid_limits", limits::file_limits(&change, limits::NEWEST_LEVEL).is_ok());
     },
 };
 
@@ -46,34 +47,23 @@ struct FilePart {
 
 pub(crate) const FILES: Section = Section {
     tag: 21,
+    name: "files",
     items: |state| {
         all(state.files.iter().map(|(id, file)| FilePart {
             id,
             by: file.by,
-            about: NewFile {
-                name: file.name.clone(),
-                kind: file.kind.clone(),
-                bytes: file.bytes,
-                size: file.size,
-            },
+            about: description(file),
             begun_us: file.begun_us,
             preview: file.preview,
         }))
     },
     load: |state, bytes| {
         let FilePart { id, by, about, begun_us, preview } = item(bytes)?;
-        limits::file(&about).ok()?;
-        let is_preview = |preview: Preview| {
-            let bytes = usize::try_from(preview.bytes).unwrap_or(usize::MAX);
-            (1..=CHUNK_BYTES_MAX).contains(&bytes)
-                && id.0 < preview.index
-                && preview.index <= state.applied()
-        };
+        let is_preview =
+            |preview: Preview| id.0 < preview.index && preview.index <= state.applied();
         let is_valid = id.0 <= state.applied()
-            && begun_us <= state.time_us()
             && about.bytes <= limits::FILE_BYTES_MAX
             && state.accounts.get(by).is_some()
-            && state.files.len() < FILES_MAX
             && preview.is_none_or(is_preview);
         is_valid.then_some(())?;
         let NewFile { name, kind, bytes, size } = about;
@@ -94,6 +84,16 @@ pub(crate) const FILES: Section = Section {
         };
         state.files.load(id, file).then_some(())
     },
+    check: |state, policy| {
+        policy.limit(state.files.len(), FILES_MAX);
+        for (id, file) in state.files.iter() {
+            let is_chunk = |it: Preview| (1..=CHUNK_BYTES_MAX as u64).contains(&it.bytes.into());
+            let mut require = policy.about(id);
+            require("invalid_description", limits::file(&description(file)).is_ok());
+            require("future_time", file.begun_us <= state.time_us());
+            require("invalid_thumbnail", file.preview.is_none_or(is_chunk));
+        }
+    },
 };
 
 /// A file, the bytes received up to the end of this batch, and the batch's chunk indexes.
@@ -103,6 +103,7 @@ type PackedBatch = (FileId, u64, [u8; 1], Vec<u128>);
 
 pub(crate) const CHUNKS: Section = Section {
     tag: 22,
+    name: "file_chunks",
     items: |state| Box::new(state.files.iter().flat_map(|(id, file)| chunk_items(id, file))),
     load: |state, bytes| {
         let (id, received, indexes, tokens) = match item::<PackedBatch>(bytes) {
@@ -130,6 +131,7 @@ pub(crate) const CHUNKS: Section = Section {
         state.files.change(id, |file| (file.chunks, file.received) = (chunks, received));
         Some(())
     },
+    check: |_, _| {},
 };
 
 fn chunk_items(id: FileId, file: &File) -> Items<'_> {
@@ -150,6 +152,7 @@ fn chunk_items(id: FileId, file: &File) -> Items<'_> {
 /// The attachments of each message, including expired ones.
 pub(crate) const ATTACHED: Section = Section {
     tag: 23,
+    name: "attachments",
     items: |state| {
         all(conversations(state).flat_map(|(id, conversation)| {
             let files = conversation.annotations.files.iter();
@@ -159,37 +162,56 @@ pub(crate) const ATTACHED: Section = Section {
     load: |state, bytes| {
         let (id, part) = item::<(ConversationId, Vec<(u64, u8, FileId)>)>(bytes)?;
         for (seq, at, file) in part {
-            let conversation = Arc::make_mut(state.conversations.get_mut(&id)?);
-            let post = conversation.posts.get(seq)?;
-            post.text?;
-            let is_next = conversation.annotations.files_of(seq).count() == usize::from(at);
-            (is_next && usize::from(at) < FILES_PER_MESSAGE_MAX && file.0 < post.index)
-                .then_some(())?;
-            let is_retained = conversation.is_retained();
-            conversation.annotations.files.push((seq, at), file).ok()?;
+            let annotations = &mut Arc::make_mut(state.conversations.get_mut(&id)?).annotations;
+            (annotations.files_of(seq).count() == usize::from(at) && at < u8::MAX).then_some(())?;
+            annotations.files.push((seq, at), file).ok()?;
             if let Some(known) = state.files.get(file) {
-                let is_by_author = state.accounts.author(post.author) == Some(known.by);
-                (known.is_complete() && known.attached_to.is_none() && is_by_author && is_retained)
-                    .then_some(())?;
+                known.attached_to.is_none().then_some(())?;
                 state.files.change(file, |file| file.attached_to = Some((id, seq)));
             }
         }
         Some(())
+    },
+    check: |state, policy| {
+        for (id, conversation) in conversations(state) {
+            for (&(seq, at), &file) in conversation.annotations.files.iter() {
+                let (post, known) = (conversation.posts.get(seq), state.files.get(file));
+                let author = post.and_then(|post| state.accounts.author(post.author));
+                let mut require = policy.about((id, file));
+                require("too_many", usize::from(at) < FILES_PER_MESSAGE_MAX);
+                require("missing_message", post.is_some_and(|it| it.text.is_some()));
+                require("newer_than_message", post.is_none_or(|it| file.0 < it.index));
+                require("incomplete", known.is_none_or(File::is_complete));
+                require("other_author", known.is_none_or(|it| Some(it.by) == author));
+                require("no_reader", known.is_none() || conversation.is_retained());
+            }
+        }
     },
 };
 
 /// The metadata of uploads, from feature level 7 on.
 pub(crate) const UPLOAD_METADATA: Section = Section {
     tag: 32,
+    name: "upload_metadata",
     items: |state| {
         let described = state.files.iter().filter(|(_, file)| !file.metadata.is_empty());
         all(described.map(|(id, file)| (id, &file.metadata)))
     },
     load: |state, bytes| {
         let (id, metadata) = item::<(FileId, String)>(bytes)?;
-        limits::upload_metadata(&metadata).ok()?;
-        state.files.get(id).filter(|file| file.attached_to.is_none())?;
+        state.files.get(id)?;
         state.files.change(id, |file| file.metadata = metadata);
         Some(())
     },
+    check: |state, policy| {
+        for (id, file) in state.files.iter().filter(|(_, it)| !it.metadata.is_empty()) {
+            let mut require = policy.about(id);
+            require("invalid_text", limits::upload_metadata(&file.metadata).is_ok());
+            require("attached", file.attached_to.is_none());
+        }
+    },
 };
+
+fn description(file: &File) -> NewFile {
+    NewFile { name: file.name.clone(), kind: file.kind.clone(), bytes: file.bytes, size: file.size }
+}

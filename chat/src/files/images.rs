@@ -57,12 +57,6 @@ impl Image {
         let bytes = u32::try_from(file.bytes).ok()?;
         Some(Self { file: id, index, bytes, format: ImageFormat::of(&file.kind)? })
     }
-
-    /// Whether the image is valid in a state at index `applied`.
-    pub(crate) fn is_valid(&self, applied: u64) -> bool {
-        let bytes = usize::try_from(self.bytes).unwrap_or(usize::MAX);
-        (1..=CHUNK_BYTES_MAX).contains(&bytes) && self.file.0 < self.index && self.index <= applied
-    }
 }
 
 impl Images {
@@ -133,9 +127,16 @@ impl State {
         Ok(image)
     }
 
-    /// Whether the image is valid, and its id is used by no file or other image.
+    /// Whether an image from a checkpoint has an id of its own, and its content is in the log.
+    pub(crate) fn can_load_image(&self, image: &Image) -> bool {
+        !self.images.contains(image.file)
+            && image.file.0 < image.index
+            && image.index <= self.applied()
+    }
+
+    /// Whether an image is a single chunk, and no longer a file.
     pub(crate) fn is_valid_image(&self, image: &Image) -> bool {
-        let is_free = self.files.get(image.file).is_none() && !self.images.contains(image.file);
-        is_free && image.is_valid(self.applied())
+        (1..=CHUNK_BYTES_MAX as u64).contains(&image.bytes.into())
+            && self.files.get(image.file).is_none()
     }
 }

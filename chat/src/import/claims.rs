@@ -160,6 +160,7 @@ type LinkPart = (TokenHash, u64, AccountId);
 
 pub(crate) const CLAIMS: Section = Section {
     tag: 57,
+    name: "claims",
     items: |state| {
         all(state.claims.unclaimed.iter().map(|(account, token)| {
             let link: Option<LinkPart> = token.and_then(|token| {
@@ -171,15 +172,22 @@ pub(crate) const CLAIMS: Section = Section {
     },
     load: |state, bytes| {
         let (account, link) = item::<(AccountId, Option<LinkPart>)>(bytes)?;
-        (state.is_undeleted(account) && !state.is_bot(account)).then_some(())?;
+        // A bot or a deleted account that signed in could be deleted twice.
+        state.accounts.get(account).filter(|it| !it.is_bot)?;
         state.claims.unclaimed.push(account, None).ok()?;
         let Some((token, expires_us, issuer)) = link else { return Some(()) };
-        (state.is_active(account)
-            && state.is_active(issuer)
-            && state.claims.link(&token).is_none())
-        .then_some(())?;
+        (state.is_undeleted(account) && state.claims.link(&token).is_none()).then_some(())?;
         let link = ResetLink { account, expires_us, is_used: false, issuer: Some(issuer) };
         state.claims.set_link(token, link);
         Some(())
+    },
+    check: |state, policy| {
+        for &account in state.claims.unclaimed.keys() {
+            let issuer = state.claims.link_of(account).and_then(|link| link.issuer);
+            let mut require = policy.about(account);
+            require("deleted_account", state.is_undeleted(account));
+            require("inactive_account", issuer.is_none() || state.is_active(account));
+            require("inactive_issuer", issuer.is_none_or(|it| state.is_active(it)));
+        }
     },
 };

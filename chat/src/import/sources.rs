@@ -243,19 +243,23 @@ impl State {
 
 pub(crate) const ACCOUNTS: Section = Section {
     tag: 64,
+    name: "source_accounts",
     items: |state| all(state.imports.sources.accounts.iter()),
     load: |state, bytes| {
         let (source, id) = item::<(SourceId, AccountId)>(bytes)?;
         state.accounts.get(id)?;
         state.imports.sources.accounts.push(source, id).ok()
     },
+    check: |_, _| {},
 };
 
 pub(crate) const CONVERSATIONS: Section = Section {
     tag: 65,
+    name: "source_conversations",
     items: |state| all(state.imports.sources.conversations.iter()),
     load: |state, bytes| {
         let (source, link) = item::<(SourceId, Link)>(bytes)?;
         state.imports.sources.conversations.push(source, link).ok()
     },
+    check: |_, _| {},
 };

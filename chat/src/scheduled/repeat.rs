@@ -90,11 +90,18 @@ impl State {
 
 pub(crate) const REPEATS: Section = Section {
     tag: 78,
+    name: "repeats",
     items: |state| all(state.scheduled.repeats.iter()),
     load: |state, bytes| {
         let (key, (repeat, first_us)) = item::<((AccountId, ScheduledId), (Repeat, u64))>(bytes)?;
-        let reminder = state.scheduled.items.get(&key)?;
-        (reminder.to.is_none() && reminder.ended.is_none() && repeat.is_valid()).then_some(())?;
         state.scheduled.repeats.push(key, (repeat, first_us)).ok()
+    },
+    check: |state, policy| {
+        for (&key, (repeat, _)) in state.scheduled.repeats.iter() {
+            let pending = state.scheduled.items.get(&key).filter(|it| it.ended.is_none());
+            let mut require = policy.about(key);
+            require("missing_reminder", pending.is_some_and(|it| it.to.is_none()));
+            require("invalid_zone", repeat.is_valid());
+        }
     },
 };

@@ -109,22 +109,32 @@ impl State {
 
 pub(crate) const SCHEDULED: Section = Section {
     tag: 70,
+    name: "scheduled",
     items: |state| all(state.scheduled.items.iter()),
     load: |state, bytes| {
         let ((account, id), scheduled) = item::<((AccountId, ScheduledId), Scheduled)>(bytes)?;
-        let is_valid = state.is_undeleted(account) && id.max(scheduled.revision) <= state.applied();
+        let is_valid =
+            state.accounts.get(account).is_some() && id.max(scheduled.revision) <= state.applied();
         is_valid.then(|| state.scheduled.insert(account, id, scheduled))
+    },
+    check: |state, policy| {
+        for &(account, id) in state.scheduled.items.keys() {
+            policy.require((account, id), "deleted_account", state.is_undeleted(account));
+        }
     },
 };
 
 pub(crate) const RESTORED: Section = Section {
     tag: 71,
+    name: "scheduled_restored",
     items: |state| all(state.scheduled.is_restored.then_some(true).into_iter()),
     load: |state, bytes| item::<bool>(bytes)?.then(|| state.scheduled.is_restored = true),
+    check: |_, _| {},
 };
 
 pub(crate) const SESSIONS: Section = Section {
     tag: 73,
+    name: "scheduled_sessions",
     items: |state| {
         all(state.scheduled.items.iter().filter_map(|(key, it)| Some((key, it.session?))))
     },
@@ -133,4 +143,5 @@ pub(crate) const SESSIONS: Section = Section {
         state.scheduled.items.get_mut(&key)?.session = Some(session);
         Some(())
     },
+    check: |_, _| {},
 };

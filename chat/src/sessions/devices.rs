@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     accounts::Register,
     apply::Entry,
-    checkpoint::section::{Section, all, item},
+    checkpoint::section::{Section, all, item, sessions},
     id::{AccountId, SessionId},
     limits,
     outcome::{Accepted, Applied, CommandResponse},
@@ -81,6 +81,7 @@ impl State {
 
 pub(crate) const DEVICES: Section = Section {
     tag: 35,
+    name: "devices",
     items: |state| {
         all(state.accounts.iter().flat_map(|(account, known)| {
             let sessions = known.sessions.iter();
@@ -89,8 +90,13 @@ pub(crate) const DEVICES: Section = Section {
     },
     load: |state, bytes| {
         let (account, id, device) = item::<(AccountId, SessionId, &str)>(bytes)?;
-        limits::is_device(device).then_some(())?;
         state.accounts.get_mut(account)?.sessions.get_mut(&id)?.device = Some(device.into());
         Some(())
+    },
+    check: |state, policy| {
+        for (id, session) in sessions(state) {
+            let mut require = policy.about(id);
+            require("invalid_text", session.device.as_deref().is_none_or(limits::is_device));
+        }
     },
 };

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     apply::{Caller, Entry, ExecResult},
-    checkpoint::section::{Section, all, item},
+    checkpoint::section::{Section, all, item, sessions},
     id::{AccountId, SessionId, TokenHash},
     limits::{self, SECOND_US},
     outcome::{Applied, CommandResponse},
@@ -156,6 +156,7 @@ impl State {
 /// Sessions that have a fixed expiry or were confirmed.
 pub(crate) const VERIFIED_SESSIONS: Section = Section {
     tag: 49,
+    name: "verified_sessions",
     items: |state| {
         all(state.accounts.iter().flat_map(|(account, known)| {
             known.sessions.iter().filter_map(move |(id, session)| {
@@ -167,11 +168,16 @@ pub(crate) const VERIFIED_SESSIONS: Section = Section {
     load: |state, bytes| {
         let (account, id, (fixed_expiry_us, confirmed_us)) =
             item::<(AccountId, SessionId, (Option<u64>, Option<u64>))>(bytes)?;
-        let is_valid = confirmed_us <= Some(state.time_us())
-            && fixed_expiry_us <= Some(state.time_us() + SESSION_LIFETIME_US);
-        is_valid.then_some(())?;
         let session = state.accounts.get_mut(account)?.sessions.get_mut(&id)?;
         (session.fixed_expiry_us, session.confirmed_us) = (fixed_expiry_us, confirmed_us);
         Some(())
+    },
+    check: |state, policy| {
+        let latest_us = state.time_us() + SESSION_LIFETIME_US;
+        for (id, session) in sessions(state) {
+            let mut require = policy.about(id);
+            require("future_time", session.confirmed_us <= Some(state.time_us()));
+            require("invalid_period", session.fixed_expiry_us <= Some(latest_us));
+        }
     },
 };

@@ -158,10 +158,18 @@ impl State {
 
 pub(crate) const GRANTS: Section = Section {
     tag: 83,
+    name: "sso_grants",
     items: |state| all(state.identities.grants.iter()),
     load: |state, bytes| {
         let (account, grant) = item::<(AccountId, Grant)>(bytes)?;
-        (state.has_identity(account) && grant.token().is_none_or(is_token)).then_some(())?;
+        state.accounts.get(account)?;
         state.identities.grants.push(account, grant).ok()
+    },
+    check: |state, policy| {
+        for (&account, grant) in state.identities.grants.iter() {
+            let mut require = policy.about(account);
+            require("missing_identity", state.has_identity(account));
+            require("too_large", grant.token().is_none_or(is_token));
+        }
     },
 };

@@ -22,8 +22,13 @@ pub(super) fn written(state: &State) -> Vec<u8> {
     bytes
 }
 
-/// Reads in buffers of this size.
+/// Loads a state that commands have built, and which must therefore break no policy rule.
 pub(super) fn read(bytes: &[u8], chunk_bytes: usize) -> Result<State, CheckpointError<()>> {
+    load(bytes, chunk_bytes).inspect(|state| assert_eq!(state.policy_violations(), []))
+}
+
+/// Reads in buffers of this size.
+pub(super) fn load(bytes: &[u8], chunk_bytes: usize) -> Result<State, CheckpointError<()>> {
     State::read_checkpoint(bytes.chunks(chunk_bytes).map(Ok))
 }
 
@@ -135,6 +140,8 @@ fn source_and_sink_errors_are_returned() {
 const LATER: [Section; 2] = [
     Section {
         tag: 0x63,
+        name: "private_channels",
+        check: |_, _| {},
         items: |state| {
             let private = state.conversations.iter().filter_map(|(_, conversation)| {
                 match &conversation.kind {
@@ -150,6 +157,8 @@ const LATER: [Section; 2] = [
     },
     Section {
         tag: 0x67,
+        name: "usernames",
+        check: |_, _| {},
         items: |state| {
             let names = state.accounts.iter().map(|(_, account)| account.name.clone());
             let named = names.filter(|name| name.contains('v')).map(String::into_bytes);
@@ -210,13 +219,13 @@ fn truncated_and_extended_checkpoints_are_rejected() {
     }
     let longer: Vec<_> = bytes.iter().copied().chain([0]).collect();
     let offset = u64::try_from(bytes.len()).unwrap();
-    assert_eq!(read(&longer, 700), Err(CheckpointError::Malformed { offset }));
+    assert_eq!(read(&longer, 700), Err(CheckpointError::Malformed { offset, section: "end" }));
 }
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 2_000, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Any checkpoint that loads is a valid state: it re-encodes to the same bytes, and supports queries and
+    /// Any checkpoint that loads is a usable state: it re-encodes to the same bytes, and supports queries and
     /// commands.
     #[test]
     fn corrupt_checkpoints_are_rejected_or_valid(
@@ -227,14 +236,15 @@ proptest! {
             let at = at.index(bytes.len());
             bytes[at] = byte;
         }
-        if let Ok(state) = read(&bytes, 999) {
+        if let Ok(state) = load(&bytes, 999) {
+            let keeps_policy = state.policy_violations().is_empty();
             prop_assert_eq!(written(&state), bytes);
             let mut world = populated_world(12);
             world.state = state;
             for actor in ["alice", "bob", "carol", "erin"] {
                 let inbox = world.state.inbox(world.id(actor), None, 9).unwrap();
-                let in_all = inbox.items.iter().map(|item| item.unread).sum();
-                prop_assert_eq!(world.state.unread(world.id(actor)), in_all);
+                let in_all: u64 = inbox.items.iter().map(|item| item.unread).sum();
+                prop_assert!(world.state.unread(world.id(actor)) == in_all || !keeps_policy);
                 let _either: Outcome = world.send(actor, "#ops", "x");
                 let deletion = Action::DeleteAccount { password_generation: 0, erase_messages: true };
                 let _either: Outcome = world.act(actor, deletion).outcome;

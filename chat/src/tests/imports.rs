@@ -23,7 +23,7 @@ use crate::{
     tests::{
         access_kit::{assert_round_trip, must, raise, restore},
         api_tokens::{create_token, issue, with_token},
-        checkpoint::{read, written},
+        checkpoint::{load, written},
         files::upload_file,
         kit::{START_US, World, check_file},
         second_factor::{enroll, set},
@@ -417,13 +417,13 @@ fn a_corrupt_section_is_rejected_or_valid() {
     for (at, change) in offsets.flat_map(|at| [1, 2, 0x10, 0x80].map(|change| (at, change))) {
         let mut bytes = bytes.clone();
         bytes[at] ^= change;
-        let Ok(state) = read(&bytes, 999) else { continue };
+        let Ok(state) = load(&bytes, 999) else { continue };
         assert_eq!(written(&state), bytes);
         let mut world = world.clone();
         world.state = state.at_level(IMPORT_LEVEL);
         world.act("olga", ABANDON);
         world.send("mia", "#ops", "hello").unwrap();
-        assert_round_trip(&world.state);
+        assert_eq!(load(&written(&world.state), 999).unwrap().at_level(IMPORT_LEVEL), world.state);
     }
 }
 

@@ -177,6 +177,7 @@ impl State {
 /// The runs of thread-only replies.
 pub(crate) const THREAD_ONLY: Section = Section {
     tag: 33,
+    name: "thread_only",
     items: |state| {
         all(conversations(state).flat_map(|(id, conversation)| {
             let runs = conversation.annotations.threads.thread_only.runs.iter();
@@ -195,4 +196,5 @@ pub(crate) const THREAD_ONLY: Section = Section {
         }
         Some(())
     },
+    check: |_, _| {},
 };

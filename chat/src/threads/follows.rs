@@ -177,7 +177,7 @@ impl State {
 
     /// Validates a follow from a checkpoint. The conversation must exist.
     pub(crate) fn is_valid_follow(&self, (id, root): ThreadKey, follow: Follow) -> bool {
-        let conversation = self.conversation_known(id);
+        let Some(conversation) = self.conversations.get(&id) else { return false };
         (1..=follow.read_upto).contains(&root)
             && follow.read_upto <= conversation.posts.last_seq()
             && conversation.annotations.threads.root_of(root).is_none()
@@ -344,6 +344,7 @@ fn thread_changed(
 
 pub(crate) const FOLLOWS: Section = Section {
     tag: 34,
+    name: "follows",
     items: |state| {
         all(state
             .accounts
@@ -353,12 +354,19 @@ pub(crate) const FOLLOWS: Section = Section {
     load: |state, bytes| {
         let (account, part) = item::<(AccountId, Vec<(ThreadKey, Follow)>)>(bytes)?;
         for ((id, root), follow) in part {
-            let is_valid =
-                state.is_member(account, id) && state.is_valid_follow((id, root), follow);
-            let follows = &mut state.accounts.get_mut(account)?.follows;
-            (is_valid && follows.len() < FOLLOWS_MAX).then_some(())?;
-            follows.push((id, root), follow).ok()?;
+            // A channel's deletion removes only its members' follows, and queries expect the channel of each.
+            state.is_member(account, id).then_some(())?;
+            state.accounts.get_mut(account)?.follows.push((id, root), follow).ok()?;
         }
         Some(())
+    },
+    check: |state, policy| {
+        for (id, account) in state.accounts.iter() {
+            policy.require(id, "too_many", account.follows.len() <= FOLLOWS_MAX);
+            for (&thread, &follow) in account.follows.iter() {
+                let mut require = policy.about((thread.0, id));
+                require("invalid_thread", state.is_valid_follow(thread, follow));
+            }
+        }
     },
 };

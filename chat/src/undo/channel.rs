@@ -40,7 +40,7 @@ impl State {
         if is_full { Err(Rejection::TooManyDeletedChannels) } else { Ok(()) }
     }
 
-    fn deleted_channels(&self) -> impl Iterator<Item = ConversationId> {
+    pub(super) fn deleted_channels(&self) -> impl Iterator<Item = ConversationId> {
         self.undo
             .pending
             .keys()
@@ -188,7 +188,8 @@ impl State {
         let returning = self.account_known_mut(account);
         let (ordinal, wrote) = (returning.ordinal, returning.wrote.remove(&id).unwrap_or_default());
         returning.conversations.insert(id, ());
-        for (root, follow) in follows.into_iter().take(FOLLOWS_MAX - returning.follows.len()) {
+        let capacity = FOLLOWS_MAX.saturating_sub(returning.follows.len());
+        for (root, follow) in follows.into_iter().take(capacity) {
             returning.follows.insert((id, root), follow);
         }
         let conversation = self.conversation_known_mut(id);

@@ -4,17 +4,17 @@ use super::{
     DELETED_CHANNELS_MAX, Delayed, Pending, Subject, channel::FormerMember, check_undo_within,
 };
 use crate::{
-    checkpoint::section::{Section, all, item},
+    checkpoint::section::{Section, all, channels, item},
     id::{AccountId, ConversationId},
     limits,
     retention::RetentionPolicy,
-    state::State,
     threads::follows::Follow,
 };
 
 /// Has at most one item: the period, and whether the state is from a backup.
 pub(crate) const PERIOD: Section = Section {
     tag: 74,
+    name: "undo_period",
     items: |state| {
         all(Some((state.undo.within_us, state.undo.is_restored))
             .filter(|it| *it != (0, false))
@@ -24,68 +24,95 @@ pub(crate) const PERIOD: Section = Section {
         (state.undo.within_us, state.undo.is_restored) = item(bytes)?;
         check_undo_within(state.undo.within_us).ok()
     },
+    check: |_, _| {},
 };
 
 pub(crate) const PENDING: Section = Section {
     tag: 75,
+    name: "pending_actions",
     items: |state| all(state.undo.pending.values()),
     load: |state, bytes| {
         let pending = item::<Pending>(bytes)?;
-        let is_valid = match pending.action {
-            Delayed::DeleteChannel { channel, private, is_default } => {
-                let deleted = state.conversations.get(&channel).filter(|it| it.is_deleted())?;
-                // Deleted channels sort first.
-                state.undo.pending.len() < DELETED_CHANNELS_MAX
-                    && if private { !is_default } else { !deleted.is_group() }
+        // Performing the action needs its channel, and a period that cannot overflow.
+        let can_perform = match pending.action {
+            Delayed::DeleteChannel { channel, .. } => {
+                state.conversations.get(&channel)?.is_deleted()
             }
-            Delayed::ChannelRetention { channel, keep, is_capped } => {
-                let is_period_valid = match keep {
-                    RetentionPolicy::For { within_us } => limits::retention(within_us).is_ok(),
-                    RetentionPolicy::Forever => true,
-                    RetentionPolicy::TeamDefault => !is_capped,
-                };
-                is_period_valid && state.has_conversation(channel) && state.is_channel(channel)
+            Delayed::ChannelRetention { channel, keep, .. } => {
+                state.has_channel(channel)
+                    && keep.period_us(false, None) <= Some(limits::RETENTION_US_MAX)
             }
             Delayed::TeamRetention { within_us } | Delayed::FileRetention { within_us } => {
-                limits::retention(within_us).is_ok()
+                within_us <= limits::RETENTION_US_MAX
             }
             Delayed::UndoPeriod { within_us } => check_undo_within(within_us).is_ok(),
         };
-        state.accounts.get(pending.by)?;
-        (is_valid && pending.id <= state.applied()).then_some(())?;
+        state.accounts.get(pending.by).filter(|_| can_perform)?;
         state.undo.pending.push(pending.action.subject(), pending).ok()
+    },
+    check: |state, policy| {
+        policy.limit(state.deleted_channels().count(), DELETED_CHANNELS_MAX);
+        for (id, _) in channels(state).filter(|(_, it)| it.is_deleted) {
+            policy.require(
+                id,
+                "never_erased",
+                state.undo.pending.contains_key(&Subject::Channel(id)),
+            );
+        }
+        for &Pending { id, action, .. } in state.undo.pending.values() {
+            let is_valid = match action {
+                Delayed::DeleteChannel { private: true, is_default, .. } => !is_default,
+                Delayed::DeleteChannel { channel, .. } => !state.is_direct_or_group(channel),
+                Delayed::ChannelRetention { keep, is_capped, .. } => {
+                    keep.is_valid() && !(is_capped && keep == RetentionPolicy::TeamDefault)
+                }
+                Delayed::TeamRetention { within_us } | Delayed::FileRetention { within_us } => {
+                    limits::retention(within_us).is_ok()
+                }
+                Delayed::UndoPeriod { .. } => true,
+            };
+            let mut require = policy.about(id);
+            require("invalid_action", is_valid);
+            require("future_index", id <= state.applied());
+        }
     },
 };
 
 pub(crate) const MEMBERS: Section = Section {
     tag: 76,
+    name: "former_members",
     items: |state| all(state.undo.members.iter()),
     load: |state, bytes| {
         let ((id, account), member) = item::<((ConversationId, AccountId), FormerMember)>(bytes)?;
-        let channel = state.conversations.get(&id).filter(|it| it.is_deleted())?;
+        let channel = state.conversations.get(&id);
         state.accounts.get(account)?;
-        (member.joined <= state.applied() && member.read_upto <= channel.posts.last_seq())
-            .then_some(())?;
+        (id.0 <= state.applied()
+            && channel.is_none_or(|it| member.read_upto <= it.posts.last_seq()))
+        .then_some(())?;
         state.undo.members.push((id, account), member).ok()
+    },
+    check: |state, policy| {
+        for (&key, member) in state.undo.members.iter() {
+            let mut require = policy.about(key);
+            require("not_deleted", state.channel_at(key.0).is_some_and(|it| it.is_deleted));
+            require("future_index", member.joined <= state.applied());
+        }
     },
 };
 
 pub(crate) const FOLLOWS: Section = Section {
     tag: 77,
+    name: "former_follows",
     items: |state| all(state.undo.follows.iter()),
     load: |state, bytes| {
         let (key, follow) = item::<((ConversationId, AccountId, u64), Follow)>(bytes)?;
-        let (id, account, root) = key;
-        state.undo.members.get(&(id, account))?;
-        state.is_valid_follow((id, root), follow).then_some(())?;
         state.undo.follows.push(key, follow).ok()
     },
+    check: |state, policy| {
+        for (&(id, account, root), &follow) in state.undo.follows.iter() {
+            let mut require = policy.about((id, account));
+            require("not_a_member", state.undo.members.contains_key(&(id, account)));
+            require("invalid_thread", state.is_valid_follow((id, root), follow));
+        }
+    },
 };
-
-impl State {
-    /// Whether every deleted channel has a pending action, without which it would never be erased.
-    pub(crate) fn are_deleted_channels_pending(&self) -> bool {
-        let mut deleted = self.conversations.iter().filter(|(_, it)| it.is_deleted());
-        deleted.all(|(id, _)| self.undo.pending.contains_key(&Subject::Channel(*id)))
-    }
-}

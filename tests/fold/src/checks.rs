@@ -17,6 +17,7 @@ pub(crate) use self::{queries::queries, readers::Readers};
 
 /// Checks that a checkpoint loads to an equal state, and returns that.
 pub(crate) fn reloaded(state: &State, level: u16) -> State {
+    assert_eq!(state.policy_violations(), [], "a policy rule is broken");
     let mut buffers = Vec::new();
     let Ok(()) = state.write_checkpoint(&mut |buffer: &[u8]| {
         buffers.push(Ok::<_, Infallible>(buffer.to_vec()));
