@@ -6,7 +6,8 @@
 //! Invariants:
 //! - While there is an active guest or a usable guest invite, nobody gets a member's account without an invite or the
 //!   sign-up group. A guest could otherwise register again.
-//! - A guest has no API token, manages no bot and moderates no channel.
+//! - A guest has no API token, manages no bot and moderates no channel. At feature level 15, an undo can break the
+//!   last of these; the rise to 16 corrects that.
 
 mod actions;
 mod visibility;
@@ -20,7 +21,7 @@ use crate::{
     apply::{Entry, ExecResult},
     audit::AuditAction,
     checkpoint::section::{Section, all, item},
-    id::{AccountId, TokenHash},
+    id::{AccountId, ConversationId, TokenHash},
     outcome::{CommandResponse, Event},
     permissions::Permission,
     rejection::Rejection,
@@ -105,11 +106,26 @@ impl State {
     /// Takes away what only members may have, from an account that has just become a guest.
     pub(crate) fn demote_to_guest(&mut self, account: AccountId) {
         self.api_tokens.remove_of(account, |_| true);
+        self.remove_moderator_roles(account);
+    }
+
+    /// The channels that list the account as a moderator.
+    pub(crate) fn moderated_by(&self, account: AccountId) -> impl Iterator<Item = ConversationId> {
         let conversations = self.account_known(account).conversations.keys().copied();
-        let moderated = conversations.filter(|id| {
+        conversations.filter(move |id| {
             self.channel_at(*id).is_some_and(|it| it.moderators.contains_key(&account))
-        });
-        for id in moderated.collect::<Vec<_>>() {
+        })
+    }
+
+    /// Removes the moderator roles that undos at feature level 15 have returned to guests.
+    pub(crate) fn remove_guest_moderators(&mut self) {
+        for guest in self.accounts.guests().clone().keys() {
+            self.remove_moderator_roles(*guest);
+        }
+    }
+
+    fn remove_moderator_roles(&mut self, account: AccountId) {
+        for id in self.moderated_by(account).collect::<Vec<_>>() {
             if let Some(channel) = self.channel_known_mut(id) {
                 channel.moderators.remove(&account);
             }

@@ -11,8 +11,8 @@ use crate::{
     checkpoint::section::{Section, all, item},
     id::AccountId,
     limits::{
-        ACCESS_LEVEL, CLOCKS_LEVEL, EMOJI_LEVEL, FILES_LEVEL, RECOVERY_LEVEL, SAFEGUARDS_LEVEL,
-        SWEEP_EVERY, THREADS_LEVEL,
+        ACCESS_LEVEL, CLOCKS_LEVEL, EMOJI_LEVEL, FILES_LEVEL, RECOVERY_LEVEL, RESILIENCE_LEVEL,
+        SAFEGUARDS_LEVEL, SWEEP_EVERY, THREADS_LEVEL,
     },
     request::{RequestId, newest_old},
     state::{SECTIONS, State},
@@ -55,6 +55,9 @@ impl State {
                 self.erasure.record_deletion(self.time_us());
             }
             self.reached_level = self.reached_level.max(Some(level));
+        }
+        if level >= RESILIENCE_LEVEL {
+            self.remove_guest_moderators();
         }
         // Outcomes forgotten before this level raised no floor, so the floor is raised now. In the log's first
         // entries nothing was forgotten yet.

@@ -1,11 +1,16 @@
 //! The undo period: deleted channels, shorter retentions, and lowering the period itself.
 
-use std::{format, string::String, vec::Vec};
+use std::{
+    format,
+    string::{String, ToString},
+    vec::Vec,
+};
 
 use crate::{
-    AccountId, Action, Body, FileAction, FileRetention, MessageAction, Rejection, RetentionPolicy,
-    Role, SessionId, SetChannel, SetFileLimits, Setting, SystemAction, TeamAction, Window,
-    limits::{DAY_US, SAFEGUARDS_LEVEL},
+    AccountId, Action, Body, FileAction, FileRetention, MessageAction, Registration, Rejection,
+    RetentionPolicy, Role, SessionId, SetChannel, SetFileLimits, Setting, SystemAction, TeamAction,
+    Window,
+    limits::{DAY_US, RESILIENCE_LEVEL, SAFEGUARDS_LEVEL},
     scheduled::Ending,
     tests::{
         access_kit::{
@@ -13,6 +18,7 @@ use crate::{
             new_team, raise, restore,
         },
         bots::with_bot,
+        checkpoint::{load, written},
         files::{attach, upload_file},
         kit::{World, create, send, target},
         retention::tick_all,
@@ -397,4 +403,62 @@ fn a_deletion_beyond_the_limit_is_refused() {
     let first = pending(&world, "olga")[0].id;
     must(&mut world, "olga", discard(first));
     must(&mut world, "olga", delete_channel("ops"));
+}
+
+/// Deletes `#ops`, and makes its moderator max a guest. Returns the id of the deletion.
+fn with_demoted_moderator(private: bool) -> (World, u64) {
+    let mut world = ops(private);
+    must(&mut world, "olga", Action::SetRegistration { registration: Registration::Invite });
+    must(&mut world, "mia", change_moderator("ops", "max", true));
+    let id = request(&mut world, "olga", delete_channel("ops"));
+    assert_eq!(world.state.undo_obstacle(world.id("olga"), id), None);
+    must(&mut world, "olga", set_role("max", Role::Guest));
+    (world, id)
+}
+
+fn moderate_ops(world: &World) -> [bool; 2] {
+    ["mia", "max"].map(|user| world.state.channel(world.id(user), "ops").unwrap().is_moderator)
+}
+
+#[test]
+fn a_guest_returns_without_the_moderator_role() {
+    let (mut world, id) = with_demoted_moderator(false);
+    raise(&mut world.state, RESILIENCE_LEVEL);
+    assert_eq!(world.state.undo_obstacle(world.id("olga"), id), None);
+    must(&mut world, "olga", undo(id));
+    assert_eq!(moderate_ops(&world), [true, false]);
+    assert_round_trip(&world.state);
+}
+
+#[test]
+fn a_guest_moderator_of_level_15_loads_and_is_reported_until_the_level_rises() {
+    for private in [false, true] {
+        let (mut world, id) = with_demoted_moderator(private);
+        assert_eq!(world.state.undo_obstacle(world.id("mia"), id), None);
+        let foreseen = world.state.undo_obstacle(world.id("olga"), id).unwrap();
+        must(&mut world, "olga", undo(id));
+        assert_eq!(moderate_ops(&world), [true, true]);
+        let loaded = load(&written(&world.state), 99).unwrap().at_level(SAFEGUARDS_LEVEL);
+        assert_eq!(loaded, world.state);
+        let ids =
+            format!("conversation {}, account {}", foreseen.channel.unwrap(), world.id("max"));
+        assert_eq!(
+            loaded.policy_violations()[0].to_string(),
+            format!("moderators.guest_moderator ({ids})")
+        );
+        let text = loaded.rollback_obstacles()[0].to_string();
+        assert_eq!((text.contains("@max"), text.contains("ops")), (true, !private), "{text}");
+
+        let mut advised = world.clone();
+        must(&mut advised, "olga", set_role("max", Role::Member));
+        must(&mut advised, "olga", set_role("max", Role::Guest));
+        assert_eq!(advised.state.rollback_obstacles(), []);
+
+        for _ in 0..2 {
+            raise(&mut world.state, RESILIENCE_LEVEL);
+            assert_eq!(moderate_ops(&world), [true, false]);
+            assert_round_trip(&world.state);
+            world.state = world.state.at_level(0);
+        }
+    }
 }
