@@ -258,6 +258,29 @@ impl State {
         self.position.hash
     }
 
+    /// The name of the first field in which two states differ. `None` exactly if they are equal.
+    #[must_use]
+    pub fn first_difference(&self, other: &Self) -> Option<&'static str> {
+        macro_rules! compare {
+            ($($field:ident)+) => {
+                // Without `..`, a field that is missing below does not compile.
+                let Self { $($field),+ } = self;
+                $(if *$field != other.$field {
+                    return Some(stringify!($field));
+                })+
+            };
+        }
+        compare! {
+            position level reached_level floor owner_token registration erasure accounts
+            conversations channels directs tokens swept settings invites resets profiles preferences
+            saved default_channels retention audit files images quotas tombstones team_names acme
+            delivery_cursors bots api_tokens webhooks slash_commands second_factors enrollments
+            identities sso_signup push imports claims renames notices user_groups pauses scheduled
+            undo guest_ends email bot_clients
+        }
+        None
+    }
+
     /// Starts applying a command: advances the index and log time.
     pub(crate) fn begin(&mut self, index: u64, stamp_us: u64) -> Entry {
         self.skip(index);

@@ -203,6 +203,18 @@ fn new_sections_follow_v1_and_require_an_upgrade() {
     }
 }
 
+#[test]
+fn a_failed_load_names_the_section_and_an_omission_names_the_field() {
+    let mut state = populated_world(12).state;
+    state.settings.push = true;
+    let bytes = written(&state);
+    let error = State::read_checkpoint([Ok::<_, &str>(&bytes[..bytes.len() - 1])]).unwrap_err();
+    assert!(format!("{error}").ends_with("in `switches`"), "{error}");
+    assert_eq!(state.first_difference(&read(&bytes, 99).unwrap()), None);
+    let without = State::read_with(&LATER, [Ok::<_, ()>(written_later(&state))]).unwrap();
+    assert_eq!(state.first_difference(&without), Some("settings"));
+}
+
 /// Two builds write the same bytes until a newer feature is used.
 #[test]
 fn a_state_without_anything_new_is_written_as_version_1() {
