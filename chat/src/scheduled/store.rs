@@ -54,7 +54,8 @@ impl Schedules {
         let Some(item) = self.items.remove(&(account, id)) else { return };
         self.pending.remove(&(item.due_us, id));
         self.repeats.remove(&(account, id));
-        if let Some((index, ..)) = item.ended {
+        // A held item has no alert. A restore can hold it under the index of another item's alert.
+        if let Some((index, _, Ending::Reminded | Ending::Failed(_))) = item.ended {
             self.alerts.remove(&index);
         }
     }

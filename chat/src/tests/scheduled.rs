@@ -364,3 +364,14 @@ fn send_now_posts_a_message_once() {
     assert_eq!(world.next_day().into_iter().map(message_id).count(), 1);
     assert_eq!(send(&mut world, "max", message), Err(Rejection::NoSuchScheduled));
 }
+
+#[test]
+fn removing_a_message_that_a_restore_held_keeps_the_last_alert() {
+    let (mut world, ..) = ops();
+    let id = world.schedule("max", Some("#ops"), 2 * DAY_US).unwrap();
+    world.schedule("max", None, DAY_US).unwrap();
+    world.next_day();
+    world.state = world.state.with_scheduled_held();
+    must(&mut world, "max", Action::Schedule(ScheduleAction::Cancel(id)));
+    assert_round_trip(&world.state);
+}
