@@ -374,6 +374,19 @@ impl Message {
             )
     }
 
+    /// Whether the message requests a service that is reserved for members. A transport drops it if a guest sent it.
+    #[must_use]
+    pub const fn is_service_request(&self) -> bool {
+        matches!(
+            self,
+            Self::Forward { .. }
+                | Self::ForwardBatch { .. }
+                | Self::Reconfigure { .. }
+                | Self::Read { .. }
+                | Self::Drain { .. }
+        )
+    }
+
     /// Whether the message concerns identity. Only these are accepted before this node is bound.
     pub(crate) const fn is_about_binding(&self) -> bool {
         matches!(

@@ -82,6 +82,9 @@ const REQUIRED_COUNTERS: &[&str] = &[
     "a configuration was undone",
     "a learner was promoted",
     "a voter was removed",
+    "every founder was replaced",
+    "a node was admitted by a guest",
+    "a node needed the checkpoint of a guest",
     // Shrinking to a sole voter, and growing back.
     "a majority removed an unresponsive voter",
     "a majority became a pair",

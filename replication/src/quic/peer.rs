@@ -35,7 +35,7 @@ use super::{
     last_append::LastAppend,
     link::Link,
 };
-use crate::{Lane, LinkEvent, Message, codec::Packet};
+use crate::{Lane, LinkEvent, codec::Packet};
 
 /// The maximum number of concurrent guests.
 pub const GUESTS_MAX: usize = 8;
@@ -404,20 +404,8 @@ impl Peer {
 
 /// Whether the event requests a service that is reserved for members.
 const fn is_service_request(event: &Event) -> bool {
-    matches!(
-        event,
-        Event::Report { .. }
-            | Event::Presence { .. }
-            | Event::TransferRequest { .. }
-            | Event::Message {
-                message: Message::Forward { .. }
-                    | Message::ForwardBatch { .. }
-                    | Message::Reconfigure { .. }
-                    | Message::Read { .. }
-                    | Message::Drain { .. },
-                ..
-            }
-    )
+    matches!(event, Event::Report { .. } | Event::Presence { .. } | Event::TransferRequest { .. })
+        || matches!(event, Event::Message { message, .. } if message.is_service_request())
 }
 
 /// The tie-breaker between two connections to one peer.

@@ -33,6 +33,7 @@ mod network;
 mod node;
 pub(crate) mod panics;
 mod parallel_run;
+mod peer_table;
 mod periodic_work;
 mod push;
 mod request_ledger;

@@ -91,6 +91,12 @@ impl World {
         if before.voters.iter().any(|member| is_gone(member.node)) {
             self.trace.count("a voter was removed");
         }
+        let has_founder = |config: &ClusterConfig| {
+            self.retiring.iter().any(|node| config.member(*node).is_some())
+        };
+        if has_founder(before) && !has_founder(after) {
+            self.trace.count("every founder was replaced");
+        }
     }
 
     /// Counts a sole voter that adds a second voter while it shuts down.
@@ -112,6 +118,9 @@ impl World {
     pub(super) fn count_message(&mut self, from: NodeId, to: VoterId, message: &Message) {
         if let Message::Election(election::Message::Vote { transfer: true, .. }) = message {
             self.trace.count("a leadership transfer was accepted");
+        }
+        if matches!(message, Message::Named { .. }) && self.nodes[&to.node].peers.is_guest(from) {
+            self.trace.count("a node was admitted by a guest");
         }
         if let Message::Shrink(ShrinkMessage::Consent { .. }) = message {
             self.trace.count("a node with a stalled disk waived its solo right");

@@ -37,6 +37,7 @@ impl World {
                 );
             }
             Output::Send(to, lane, packet) => self.transmit(id, to, lane, &packet)?,
+            Output::Peers(listed) => self.set_peers(id, listed),
             Output::Effect(effect) => self.check_effect(id, effect)?,
             Output::Durable(ticket) => {
                 self.node_mut(id).shadow.mark_durable(ticket);
@@ -83,7 +84,12 @@ impl World {
                 self.trace.detail(&config);
             }
             Effect::ShutdownAllowed => self.finish_shutdown(id),
-            Effect::Transfer { from } => self.trace_event("behind", id, from.node.0, 0),
+            Effect::Transfer { from } => {
+                self.trace_event("behind", id, from.node.0, 0);
+                if self.nodes[&id].peers.is_guest(from.node) {
+                    self.trace.count("a node needed the checkpoint of a guest");
+                }
+            }
             // These show in other outputs.
             Effect::Send { .. } | Effect::Fetch { .. } | Effect::Fence(_) | Effect::Halt(_) => {}
         }

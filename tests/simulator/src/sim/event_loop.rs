@@ -8,8 +8,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use election::{Micros, NodeId};
-use replicated_log::node::PeerEvent;
-use replication::LinkEvent;
 
 use super::{
     Options, Report,
@@ -21,7 +19,7 @@ use super::{
     import::Importer,
     invariants::{Checked, Checkers, Violation, violated},
     liveness::LivenessCheck,
-    network::{Admission, NetEvent, Network, Packet, Pair},
+    network::{Admission, NetEvent, Network, Packet},
     node::{Failure, Node, genesis},
     panics,
     push::Pushes,
@@ -88,6 +86,8 @@ pub(crate) enum Event {
         mix_number: u64,
     },
     NextMix,
+    /// The next step of an operator who replaces every founder.
+    ReplaceFounders,
     Reconnect {
         partition: u64,
     },
@@ -116,6 +116,8 @@ pub(crate) struct World {
     pub(super) generated: Option<Generated>,
     pub(super) planner: Option<Planner>,
     pub(super) survival: Survival,
+    /// The founders, if this seed replaces them all.
+    pub(super) retiring: Vec<NodeId>,
     /// Until this time, a pending fence command may power a node off.
     pub(super) commands_until: Micros,
     pub(super) trace: Trace,
@@ -175,6 +177,7 @@ impl World {
             generated: None,
             planner: None,
             survival,
+            retiring: Vec::new(),
             commands_until: Micros(0),
             trace: Trace::new(seed, options.print_events),
             mix: Mix::CALM,
@@ -205,6 +208,7 @@ impl World {
         self.network.dial_all(&mut self.queue);
         self.workload.begin(&mut self.queue);
         self.queue.after(1_000_000, Event::NextMix);
+        self.plan_founder_replacement();
         self.queue.after(self.storm_us.unwrap_or(STORM_US_MIN), Event::CheckProgress);
         while !self.is_over {
             let Some(event) = self.queue.next() else {
@@ -296,6 +300,7 @@ impl World {
                 self.next_mix();
                 Ok(())
             }
+            Event::ReplaceFounders => self.replace_founders(),
             Event::Reconnect { partition } => {
                 self.end_partition(partition);
                 Ok(())
@@ -320,6 +325,7 @@ impl World {
             | Event::Fault { .. }
             | Event::Depose { .. }
             | Event::NextMix
+            | Event::ReplaceFounders
             | Event::Reconnect { .. }
             | Event::CheckProgress => return None,
         };
@@ -336,9 +342,7 @@ impl World {
             NetEvent::Up { at, peer, epoch } => self.link_up(at, peer, epoch),
             NetEvent::Lost { at, peer, epoch, stepped_down } => {
                 if self.network.learn_lost(at, peer, epoch) {
-                    self.trace_event("link lost", at, peer.0, u64::from(stepped_down));
-                    let event = if stepped_down { LinkEvent::SteppedDown } else { LinkEvent::Lost };
-                    self.on_peer(at, PeerEvent::Link(peer, event))?;
+                    self.link_lost(at, peer, stepped_down)?;
                 }
                 Ok(())
             }
@@ -348,23 +352,6 @@ impl World {
             }
             NetEvent::Arrive(packet) => self.arrive(packet),
         }
-    }
-
-    fn dial(&mut self, pair: Pair) {
-        let now = self.queue.now();
-        let mut ends = pair.nodes().into_iter().map(|id| &self.nodes[&id]);
-        let reachable = ends.all(|node| node.has_process() && node.paused_until <= now);
-        self.network.dial(pair, reachable, &mut self.queue);
-    }
-
-    fn link_up(&mut self, at: NodeId, peer: NodeId, epoch: u64) -> Checked {
-        if self.nodes[&at].has_process() && self.network.learn_up(at, peer, epoch) {
-            let identity = self.nodes[&peer].link_identity().expect("a connected peer has started");
-            self.trace_event("link up", at, peer.0, 0);
-            self.record_peer(at, identity);
-            self.on_peer(at, PeerEvent::Link(peer, LinkEvent::Up(identity)))?;
-        }
-        Ok(())
     }
 
     fn arrive(&mut self, packet: Packet) -> Checked {

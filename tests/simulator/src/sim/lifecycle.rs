@@ -193,6 +193,7 @@ impl World {
             Ok(packet) if is_for_another_store && !matches!(packet, codec::Packet::Core(_)) => {
                 Ok(())
             }
+            Ok(packet) if self.nodes[&to.node].peers.drops(from.node, &packet) => Ok(()),
             Ok(packet) => self.on_peer(to.node, PeerEvent::Packet(from, packet)),
             Err(error) => violated(format!("{from} sent an undecodable packet: {error}")),
         }

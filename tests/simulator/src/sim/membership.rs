@@ -12,6 +12,7 @@ use tokio::sync::oneshot;
 
 use super::{
     event_loop::{Event, World},
+    fault_mix::Fault,
     invariants::{Checked, Violation, quorums, violated},
     node::{Node, member},
 };
@@ -22,6 +23,10 @@ const NODES_MAX: u64 = 7;
 const VOTERS_MAX: usize = 5;
 /// Minimum and maximum delay before a wiped node restarts with an empty disk.
 const RETURN_US: (u64, u64) = (100_000, 1_000_000);
+/// Per-mille probability that a seed replaces every founder, if there are enough node ids.
+const REPLACE_FOUNDERS_PER_MILLE: u64 = 300;
+/// The interval between the steps of that replacement.
+const REPLACE_STEP_US: u64 = 300_000;
 
 impl World {
     /// Requests a random membership change on a random node.
@@ -42,12 +47,60 @@ impl World {
             _ => Change::Remove(*self.rng.pick(&voters)),
         };
         let change = self.draw_setting().unwrap_or(change);
+        self.request_if_tolerated(&config, change)
+    }
+
+    /// Decides whether this seed replaces every founder. The genesis and old checkpoints then name no current member.
+    pub(super) fn plan_founder_replacement(&mut self) {
+        let is_possible =
+            self.nodes.len() as u64 * 2 < NODES_MAX && !self.without.contains(&Fault::Members);
+        if self.rng.chance(REPLACE_FOUNDERS_PER_MILLE) && is_possible {
+            self.retiring = self.nodes.keys().copied().collect();
+            self.queue.after(REPLACE_STEP_US, Event::ReplaceFounders);
+        }
+    }
+
+    /// Adds a node or removes a founder. Once no founder is left, it sometimes replaces a disk.
+    pub(super) fn replace_founders(&mut self) -> Checked {
+        if self.is_healed {
+            return Ok(());
+        }
+        self.queue.after(REPLACE_STEP_US, Event::ReplaceFounders);
+        let config = self.checkers.newest_config().clone();
+        if !config.learners.is_empty() || !config.known.is_empty() {
+            return Ok(());
+        }
+        let founder = self.retiring.iter().copied().find(|node| config.member(*node).is_some());
+        let change = if let Some(lost) = self.lost_voters(&config).first() {
+            Change::Replace(*lost, None)
+        } else if config.voters.len() <= self.retiring.len()
+            && let Some(node) = self.draw_unused_id(&config)
+        {
+            self.create_node(node);
+            Change::Add(member(node))
+        } else if let Some(founder) = founder {
+            Change::Remove(founder)
+        } else if self.rng.chance(100) {
+            Change::Replace(self.rng.pick(&config.voters).node, None)
+        } else {
+            return Ok(());
+        };
+        self.request_if_tolerated(&config, change).map(drop)
+    }
+
+    /// Requests a change, unless the cluster would then have more faults than it tolerates.
+    fn request_if_tolerated(
+        &mut self,
+        config: &ClusterConfig,
+        change: Change,
+    ) -> Result<bool, Violation> {
         let is_smaller = matches!(change, Change::Remove(_));
-        if is_smaller && voters.iter().any(|voter| self.nodes[voter].may_need_repair()) {
+        if is_smaller && config.voters.iter().any(|voter| self.nodes[&voter.node].may_need_repair())
+        {
             // A smaller cluster tolerates fewer damaged voters.
             return Ok(false);
         }
-        if self.clocks_allow(&config, &change) { self.request_change(change) } else { Ok(false) }
+        if self.clocks_allow(config, &change) { self.request_change(change) } else { Ok(false) }
     }
 
     /// Whether the median clock stays correct after this change, even if any other node is lost.
@@ -192,7 +245,11 @@ impl World {
 
     /// Returns an unused node id: that of a removed, wiped node, or a new one.
     fn draw_unused_id(&mut self, config: &ClusterConfig) -> Option<NodeId> {
-        let is_out = |node: &&Node| config.member(node.id).is_none() && node.was_wiped();
+        let is_out = |node: &&Node| {
+            config.member(node.id).is_none()
+                && node.was_wiped()
+                && !self.retiring.contains(&node.id)
+        };
         let out: Vec<NodeId> = self.nodes.values().filter(is_out).map(|node| node.id).collect();
         let next = NodeId(u64::try_from(self.nodes.len()).expect("the number is small") + 1);
         let can_grow = next.0 <= NODES_MAX;
@@ -241,10 +298,11 @@ impl World {
     }
 
     /// Whether every configuration that is active on some node, committed or not, has a quorum of running nodes
-    /// with their disks.
+    /// with their disks. Under a leader only its own counts: a node that lags or joins may know only former members.
     pub(super) fn has_quorum(&self) -> bool {
-        let logs =
-            self.nodes.values().filter(|node| node.is_up()).map(|node| &node.shadow.requested);
+        let leader = self.leader();
+        let counts = |node: &&Node| node.is_up() && leader.is_none_or(|leader| leader == node.id);
+        let logs = self.nodes.values().filter(counts).map(|node| &node.shadow.requested);
         logs.map(|log| self.checkers.active_config(log)).all(|config| {
             let responds = |node: NodeId| {
                 let identity = self.nodes[&node].identity().filter(|_| self.nodes[&node].is_up());

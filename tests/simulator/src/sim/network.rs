@@ -177,11 +177,21 @@ impl Network {
         }
     }
 
+    /// Whether the connection with this epoch still exists.
+    pub(crate) fn is_up(&self, pair: Pair, epoch: u64) -> bool {
+        let current = &self.connections[&pair];
+        current.up && current.epoch == epoch
+    }
+
+    /// The epoch of the connection that node `at` believes to be up.
+    pub(crate) fn known_epoch(&self, at: NodeId, peer: NodeId) -> Option<u64> {
+        self.directions[&(at, peer)].view
+    }
+
     /// Records that node `at` learns of a connection. Returns false if it already knew, or if the connection no
     /// longer exists.
     pub(crate) fn learn_up(&mut self, at: NodeId, peer: NodeId, epoch: u64) -> bool {
-        let current = self.connection(Pair::new(at, peer));
-        if !current.up || current.epoch != epoch {
+        if !self.is_up(Pair::new(at, peer), epoch) {
             return false;
         }
         let direction = self.direction(at, peer);
@@ -235,8 +245,7 @@ impl Network {
 
     /// Decides whether an arriving packet is delivered.
     pub(crate) fn admit(&mut self, packet: &Packet) -> Admission {
-        let connection = self.connection(Pair::new(packet.from.node, packet.to.node));
-        if !connection.up || connection.epoch != packet.epoch {
+        if !self.is_up(Pair::new(packet.from.node, packet.to.node), packet.epoch) {
             return Admission::Drop;
         }
         let sent = self.direction(packet.from.node, packet.to.node);

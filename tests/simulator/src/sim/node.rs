@@ -26,6 +26,7 @@ use super::{
     disk::SimDisk,
     fencing::FencingState,
     invariants::Violation,
+    peer_table::PeerTable,
     rng::Rng,
     runtime::{Resync, Runtime, Threads},
     scheduled::PosterTask,
@@ -65,6 +66,9 @@ pub(crate) struct Node {
     pub(super) process: Option<Process>,
     /// The process, while it has no state and only fetches one.
     pub(super) resync: Option<Resync<chat::Outcome>>,
+    pub(super) peers: PeerTable,
+    /// The nodes in its configuration file, which no operator updates.
+    seeds: Vec<NodeId>,
     /// The node receives no inputs before this time.
     pub(super) paused_until: Micros,
     /// An injected disk fault, whose error is expected and ends the process.
@@ -253,6 +257,8 @@ impl Node {
             incarnation: 0,
             process: None,
             resync: None,
+            peers: PeerTable::default(),
+            seeds: setup.genesis.voters.iter().map(|founder| founder.node).collect(),
             paused_until: Micros(0),
             disk_fault: None,
             damaged_at: None,
@@ -267,8 +273,11 @@ impl Node {
 
     /// Creates a new machine with the same setup as this one.
     pub(super) fn newcomer(&self, id: NodeId, rng: &mut Rng) -> Self {
+        // The server lists all earlier nodes, and the library only the founders.
+        let seeds =
+            if rng.chance(500) { (1..id.0).map(NodeId).collect() } else { self.seeds.clone() };
         // Like a wiped node, it has no identity in the cluster yet.
-        Self { was_wiped: true, ..Self::new(id, self.setup.clone(), rng) }
+        Self { was_wiped: true, seeds, ..Self::new(id, self.setup.clone(), rng) }
     }
 
     /// Replaces the disk with an empty one.

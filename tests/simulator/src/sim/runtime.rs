@@ -4,7 +4,7 @@
 mod archiver;
 mod host;
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use election::{Micros, NodeId, Ticket, VoterId};
 use replicated_log::{
@@ -73,6 +73,8 @@ pub(crate) enum Output<O> {
     /// The scenario must pass this timer back at this time.
     Timer(Micros, Timer),
     Send(VoterId, Lane, Packet),
+    /// The nodes to dial from now on.
+    Peers(BTreeSet<NodeId>),
     /// An effect of the core, other than a message.
     Effect(Effect),
     Durable(Ticket),

@@ -237,6 +237,7 @@ impl ForkWorld {
                     return violated(format!("node {node} fails: {output:?}"));
                 }
                 Output::Durable(_)
+                | Output::Peers(_)
                 | Output::Archived(_)
                 | Output::Watermarks(_)
                 | Output::Fence(None)

@@ -13,10 +13,11 @@ use replicated_log::{
 use replication::Role;
 use wal::{CheckpointId, FaultyKind, Reader, Recovery};
 
-use super::{BootSummary, CLUSTER, Failure, Node, PendingRequests, Process};
+use super::{BootSummary, CLUSTER, Failure, Node, PendingRequests, Process, member};
 use crate::sim::{
     fencing::{FencingState, timeout_ms},
     invariants::{Checkers, Violation},
+    peer_table::PeerTable,
     rng::Rng,
     runtime::{Moment, Resync, Runtime},
     scheduled::PosterTask,
@@ -34,9 +35,16 @@ impl Node {
     ) -> Result<Option<BootSummary>, Failure> {
         assert!(!self.has_process(), "node {} is up", self.id);
         self.incarnation += 1;
+        self.peers = PeerTable::default();
+        let others = self.seeds.iter().filter(|seed| **seed != self.id);
+        let seeds = others.map(|&seed| (seed, member(seed).peer)).collect();
         let (joined, fence_timeout_ms) = (self.was_wiped(), timeout_ms(self.incarnation));
-        let setup =
-            Arc::new(Setup { joined, fence_timeout_ms, ..self.setup.of_node(self.id, self.build) });
+        let setup = Arc::new(Setup {
+            joined,
+            seeds,
+            fence_timeout_ms,
+            ..self.setup.of_node(self.id, self.build)
+        });
         let disk = Disk::open(self.disk.io(), Arc::clone(&setup), rng.next_u128())?;
         let (held, tail) = (disk.recovery.base, disk.recovery.tail);
         let lost = self.check_recovered(&disk.log.reader(), &disk.recovery, checkers)?;

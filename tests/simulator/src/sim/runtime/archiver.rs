@@ -138,6 +138,7 @@ impl<O: 'static> Resync<O> {
         let (time, outputs) = (SimTime::at(now), Outputs::default());
         let peers = ResyncPeers::new(setup, Arc::new(Clock::new(Arc::<SimTime>::clone(&time))));
         let archiver = Archiver::resync::<S>(setup, opened, peers.clone(), host(&outputs, disk));
+        outputs.push(Output::Peers(setup.seeds.iter().map(|(node, _)| *node).collect()));
         let mut thread = ArchiverThread::new(archiver, peers.history.clone(), outputs);
         thread.start_timer(now.at);
         Self {

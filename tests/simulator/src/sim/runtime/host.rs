@@ -50,7 +50,8 @@ pub(crate) struct SimHost<S: StateMachine> {
     queued_ops: usize,
     queued_ops_max: usize,
     store: Store,
-    links: BTreeSet<NodeId>,
+    /// The connected peers and guests.
+    pub(crate) links: BTreeSet<NodeId>,
     at: Micros,
     measured_us: (u64, u64),
     /// The error of a read for a peer.
@@ -214,8 +215,9 @@ impl<S: StateMachine> Host for SimHost<S> {
         self.outputs.push(Output::Send(to, lane, packet));
     }
 
-    /// The simulated network connects all nodes.
-    fn set_peers(&mut self, _: Vec<(NodeId, String)>) {}
+    fn set_peers(&mut self, peers: Vec<(NodeId, String)>) {
+        self.outputs.push(Output::Peers(peers.into_iter().map(|(node, _)| node).collect()));
+    }
 
     fn measure_link(&mut self, peer: NodeId) -> Result<(LinkSample, RttSamples), Option<Cause>> {
         if let Some(sample) = &mut self.link_sampler {

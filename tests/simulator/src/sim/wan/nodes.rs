@@ -147,6 +147,7 @@ impl WanWorld {
                 Output::Send(to, lane, packet) => self.transmit(id, to.node, lane, packet)?,
                 Output::Effect(effect) => self.check_effect(id, &effect)?,
                 Output::Durable(_)
+                | Output::Peers(_)
                 | Output::Applied { .. }
                 | Output::Archived(_)
                 | Output::Watermarks(_)
