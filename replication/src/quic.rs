@@ -141,7 +141,8 @@ pub struct Options {
     /// Its certificates.
     pub tls: TlsOptions,
     /// Identifies this process. It must be greater than at every earlier start of this data directory, and differ
-    /// from that of any copy. A connection with a later epoch replaces that of a dead earlier process.
+    /// from that of any copy. A connection with a later epoch replaces that of a dead earlier process. Epoch 0 is
+    /// for a process that only fetches its data, which also gets the link events of guests.
     pub epoch: u64,
     /// The channel for events, with a capacity of [`EVENTS_MAX`]. While it is full, the transport stops reading,
     /// which applies backpressure to the peers.

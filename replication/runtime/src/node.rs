@@ -21,6 +21,7 @@ mod commit_rate;
 pub mod corruption;
 mod fork;
 mod gather;
+mod guests;
 mod host;
 mod housekeeping;
 mod level_hold;
@@ -110,6 +111,8 @@ pub struct Node<H: Host> {
     links: links::Measurements,
     /// Nodes that have been connected at least once.
     seen_peers: BTreeSet<NodeId>,
+    /// The guests that are recorded as connected, so that a state transfer can use them.
+    guest_sources: BTreeSet<NodeId>,
     /// The fence timeout that the core was last given for each peer.
     fence_timeouts_ms: BTreeMap<NodeId, u64>,
     /// The connected peers that shared this node's history at the last check.
@@ -160,6 +163,7 @@ impl<H: Host> Node<H> {
             intervals_since_report: 0,
             links: links::Measurements::default(),
             seen_peers: BTreeSet::new(),
+            guest_sources: BTreeSet::new(),
             fence_timeouts_ms: BTreeMap::new(),
             broadcast_peers: Vec::new(),
             is_level_held: false,
@@ -404,6 +408,7 @@ impl<H: Host> Node<H> {
                 }
             }
             Effect::Transfer { from } => {
+                self.add_guest_source(from);
                 self.shared.history.transfer(from, || self.replica.committed());
             }
             Effect::Config(config) => {

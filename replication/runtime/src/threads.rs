@@ -133,8 +133,7 @@ impl<S: StateMachine> Running<S> {
             booted;
         let Deployment { data_dir, monitor, .. } = &deployment;
         let (me, boot) = (loaded.me(), loaded.boot(watermarks.committed, random_u128()));
-        let (transport, peer_events) =
-            deployment.listen(me, loaded.setup.cluster, deployment.listen, boot.run)?;
+        let (transport, peer_events) = deployment.listen(me, loaded.setup.cluster, boot.run)?;
         peer_addresses::restore_and_track(data_dir, &transport);
         // Read the clock now: a sole voter's wait for other nodes starts once they can reach it, however long startup
         // took.
@@ -254,14 +253,13 @@ impl Deployment {
         &self,
         me: VoterId,
         cluster: u128,
-        listen: SocketAddr,
         epoch: u64,
     ) -> Result<(Arc<Transport>, mpsc::Receiver<quic::Event>), StartError> {
         let (events, peer_events) = mpsc::channel(quic::EVENTS_MAX);
         let options = quic::Options {
             me,
             cluster,
-            listen,
+            listen: self.listen,
             tls: self.tls.clone(),
             epoch,
             events,
@@ -270,10 +268,11 @@ impl Deployment {
         Ok((Arc::new(Transport::start(options)?), peer_events))
     }
 
-    /// Connects to these peers without taking part in the cluster.
+    /// Connects to these peers without taking part in the cluster. They may all have been removed, so it also accepts
+    /// the current members on the peer port. Call [`wait_until_free`] before the node starts.
     ///
     /// # Errors
-    /// The certificates cannot be used.
+    /// The peer port or the certificates cannot be used.
     pub fn dial(
         &self,
         node: NodeId,
@@ -281,10 +280,8 @@ impl Deployment {
         peers: Vec<(NodeId, String)>,
     ) -> Result<(Arc<Transport>, mpsc::Receiver<quic::Event>), StartError> {
         let me = VoterId { node, store: election::StoreId(random_u128()) };
-        // The port is ephemeral, so that the peer port is free when the node starts. Epoch 0 is lower than any log's
-        // epoch, so the node's later connections replace these.
-        let (transport, peer_events) =
-            self.listen(me, cluster, SocketAddr::new(self.listen.ip(), 0), 0)?;
+        // Epoch 0 is lower than any log's epoch, so the node's later connections replace these.
+        let (transport, peer_events) = self.listen(me, cluster, 0)?;
         transport.set_peers(peers);
         Ok((transport, peer_events))
     }

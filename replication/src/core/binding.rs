@@ -98,7 +98,8 @@ impl Core {
             && self.binding.confirmed.len() + 1 < voters.len()
     }
 
-    /// Resends `Bind` to every voter that has not confirmed.
+    /// Resends `Bind` to every node that has not confirmed. The local configuration may be so old that all current
+    /// members are guests.
     pub(crate) fn request_binding_if_due(&mut self, now: Now, effects: &mut Effects) {
         if !self.needs_binding() || now.monotonic < self.binding.request_at {
             return;
@@ -106,7 +107,7 @@ impl Core {
         self.binding.request_at = now.monotonic.plus(self.timing.election_timeout);
         let voters = self.electorate.voters().iter().filter_map(|voter| self.identity(*voter));
         let linked = self.links.values().filter(|link| link.up).map(|link| link.id);
-        let targets: BTreeSet<VoterId> = voters.chain(linked).collect();
+        let targets: BTreeSet<VoterId> = voters.chain(linked).chain(self.guests()).collect();
         for id in targets {
             if id.node != self.me.node && !self.binding.confirmed.contains(&id.node) {
                 self.request_binding(id, effects);

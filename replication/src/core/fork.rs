@@ -155,6 +155,11 @@ impl Core {
         }
     }
 
+    /// The guests that have made contact. Their links may have ended since.
+    pub(super) fn guests(&self) -> impl Iterator<Item = VoterId> {
+        self.forks.peers.values().filter(|peer| !peer.is_linked).map(|peer| peer.id)
+    }
+
     /// The peers whose history differs from the local one.
     pub(crate) fn forks(&self) -> Vec<(VoterId, Fork)> {
         self.forks.peers.values().filter_map(|peer| Some((peer.id, peer.fork()?))).collect()

@@ -2,7 +2,7 @@
 //!
 //! A cluster node that is not listed as a peer is a guest. A limited number of guests may connect, and they are
 //! never dialled. A guest's messages reach the core, since it may be a leader that this node does not know yet. Its
-//! service requests are dropped.
+//! service requests are dropped, and its link causes no events, except in a process that only fetches its data.
 //!
 //! A peer's link changes and events are delivered under one lock. So the driver sees `Up` before a link's first
 //! message, nothing after its end, and never two links to one peer at once.
@@ -213,6 +213,11 @@ impl Node {
         self.endpoint.close(code.into(), b"stopping");
     }
 
+    /// Whether this process only fetches its data. It has no configuration, so any guest may be a member.
+    const fn reports_guests(&self) -> bool {
+        self.epoch == 0
+    }
+
     pub(super) fn next_link_id(&self) -> u64 {
         self.links.fetch_add(1, Ordering::Relaxed)
     }
@@ -268,7 +273,7 @@ impl Peer {
     /// Remembers the address of a link that came up, if the peer is listed under a name.
     pub(super) fn record_link(&self, node: &Node, link: &Link) {
         self.set_failure(None);
-        // A process with epoch 0 is only fetching its data, from a temporary port.
+        // A process with epoch 0 is only fetching its data. Older versions do that from a temporary port.
         let is_name = |address: &String| link.epoch > 0 && address.parse::<SocketAddr>().is_err();
         let Some(name) = self.address().filter(is_name) else { return };
         let mut remote = link.connection.remote_address();
@@ -306,10 +311,14 @@ impl Peer {
         if let Some(old) = replaced {
             old.close(CloseCode::Duplicate, "replaced by another connection");
         }
-        let is_peer = guest.is_none();
+        let is_reported = guest.is_none() || node.reports_guests();
         *delivery = Some(ActiveLink { link: link.id, guest });
         self.linked.send_replace(true);
-        if is_peer { self.emit_link_up(node, link).await } else { node.report_protocol(link).await }
+        if is_reported {
+            self.emit_link_up(node, link).await
+        } else {
+            node.report_protocol(link).await
+        }
     }
 
     /// Whether another live process with the same identity is connected. If so, the new one runs from a copy of the
@@ -367,7 +376,8 @@ impl Peer {
         let guest = delivery.take().and_then(|active| active.guest);
         self.state().link = None;
         let link_event = Event::Link { peer: self.node, event };
-        if guest.is_none() && node.emit(link_event).await.is_err() {
+        let is_reported = guest.is_none() || node.reports_guests();
+        if is_reported && node.emit(link_event).await.is_err() {
             debug!(peer = %self.node, "cannot report a lost link: the driver has stopped");
         }
         self.linked.send_replace(false);

@@ -1,13 +1,15 @@
 //! The first start of a joining node, which has a certificate and an empty data directory.
 //!
-//! The node dials the peers in its configuration and requests the genesis. The genesis must match the cluster in
-//! the node's certificate, and is made durable first. The node then starts normally, as a non-member, and waits to
-//! be added. An empty directory never bootstraps a cluster, and a directory with a log but no genesis is not empty.
+//! The node requests the genesis from the peers in its configuration, and from any member that dials it. The genesis
+//! must match the cluster in the node's certificate, and is made durable first. The node then starts normally, as a
+//! non-member, and waits to be added. An empty directory never bootstraps a cluster, and a directory with a log but no
+//! genesis is not empty.
 
 use std::{collections::BTreeMap, fs, path::Path, sync::Arc, time::Duration};
 
 use election::NodeId;
 use engine::{config::Config, durable_fs, durable_fs::Access, genesis::Genesis, metrics::Metrics};
+use replicated_log::threads::wait_until_free;
 use replication::{Lane, LinkEvent, codec::Packet, quic::Event};
 use tokio::{
     sync::watch,
@@ -52,6 +54,7 @@ pub(super) async fn fetch(config: &Config, signals: &mut Signals) -> Result<bool
     let path = Genesis::path(data_dir);
     durable_fs::replace_file(&path, &genesis.encode(), Access::Private)?;
     tracing::info!(cluster = %genesis.cluster, "the genesis of the cluster is stored");
+    wait_until_free(config.listen.peer).await;
     Ok(true)
 }
 

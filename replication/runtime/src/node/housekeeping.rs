@@ -49,6 +49,7 @@ impl<H: Host> Node<H> {
         self.schedule_checkpoint();
         self.renew_entropy();
         self.record_forks();
+        self.check_guest_links();
         self.request_ready_index();
         self.report();
         self.update_broadcast_peers();

@@ -25,7 +25,9 @@ impl<H: Host> Node<H> {
         let me = self.shared.setup.node;
         // The voters in a joining node's configuration may have been removed long ago.
         let unknown = |seed: &&(NodeId, String)| config.member(seed.0).is_none();
-        let is_member = config.member(me).is_some();
+        // An old configuration may have this node's id for a former disk.
+        let store = self.replica.status().me.store;
+        let is_member = config.member(me).is_some_and(|member| member.store == Some(store));
         let seeds = self.shared.setup.seeds.iter().filter(unknown).filter(|_| !is_member).cloned();
         let peers = config
             .voters

@@ -79,6 +79,10 @@ impl<H: Host> Node<H> {
         if matches!(message, Message::Bind { .. }) {
             self.shared.reports.join_requested(from);
         }
+        // A peer begins every link with a comparison of the histories.
+        if matches!(message, Message::Lineage(report) if report.needs_reply) {
+            self.remove_guest_source(from.node);
+        }
         log_rollback(from.node, &message);
         self.commit_notifier.on_message(from, &message);
         if message.is_forward() {
@@ -89,6 +93,7 @@ impl<H: Host> Node<H> {
     }
 
     fn on_link(&mut self, peer: NodeId, event: LinkEvent) {
+        self.guest_sources.remove(&peer);
         match event {
             LinkEvent::Up(voter) => {
                 // The greeting must precede any vote request to this peer.

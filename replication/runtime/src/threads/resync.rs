@@ -7,6 +7,7 @@ use tokio::task::spawn_blocking;
 use super::{
     Deployment, Opened,
     tasks::{Surroundings, run_archiver},
+    wait_until_free,
 };
 use crate::{
     StateMachine,
@@ -26,7 +27,8 @@ impl Drop for StopOnDrop {
     }
 }
 
-/// Fetches a checkpoint and its history from the seeds. It waits for as long as none of them has one.
+/// Fetches a checkpoint and its history from the seeds, or from a member that dials this node. It waits for as long as
+/// none of them has one.
 ///
 /// # Errors
 /// The disk has failed, or the checkpoint belongs to a forked history.
@@ -51,6 +53,8 @@ pub async fn resync<S: StateMachine>(
             Some(event) = events.recv() => peers.on_peer(event.into()),
         }
     };
+    drop(events);
+    wait_until_free(deployment.listen).await;
     match (ended.map_err(|_panic| CoreError::Ended("state transfer"))??, peers.halt()) {
         (true, _) => Ok(()),
         (false, Some(halt)) => Err(CoreError::Halted { node, halt }.into()),
