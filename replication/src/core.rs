@@ -223,7 +223,7 @@ impl Core {
             read_requests: ReadRequests::default(),
             repair: Repair::default(),
             recovery: RecoveryState::new(last_request_id),
-            rollback: RollbackState::new(now, boot.run, boot.committed, last),
+            rollback: RollbackState::new(now, boot.run, boot.committed),
             forks: Forks::new(u128::from(boot.seed) << 64),
             solo: SoloState::default(),
             rejoins: RejoinHistory::default(),

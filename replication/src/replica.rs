@@ -270,6 +270,7 @@ impl Replica {
         }
         if let Message::Lineage(report) = message {
             self.core.on_lineage_report(now, from, report);
+            self.core.halt_if_founded_elsewhere(from, report.commit, effects);
         } else if let Some(message) = self.core.filter_message(from, message) {
             return self.dispatch(now, from, message, effects);
         }

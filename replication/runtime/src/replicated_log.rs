@@ -39,6 +39,7 @@ pub struct ReplicatedLog<S: StateMachine> {
     shared: Shared<S>,
     requests: mpsc::Sender<Request<S::Outcome>>,
     status: watch::Receiver<CoreStatus>,
+    forks: watch::Receiver<Vec<NodeId>>,
     /// Receives the time that the node has for transferring leadership before it closes.
     close: mpsc::Sender<Duration>,
     stopped: watch::Receiver<Option<Stopped>>,
@@ -85,6 +86,9 @@ pub struct Status {
     pub survives: Vec<Vec<NodeId>>,
     /// While the cluster is down: the smallest sets of nodes that restore it when they are started.
     pub needs: Vec<Vec<NodeId>>,
+    /// The nodes that this one has found, since it was opened, to have committed another history. Nothing is exchanged
+    /// with them, and both sides may be accepting commands.
+    pub forks: Vec<NodeId>,
 }
 
 impl<S: StateMachine> ReplicatedLog<S> {
@@ -222,6 +226,7 @@ impl<S: StateMachine> ReplicatedLog<S> {
             is_available: health.serves,
             survives: sets(health.survives),
             needs: sets(health.needs),
+            forks: self.forks.borrow().clone(),
         }
     }
 

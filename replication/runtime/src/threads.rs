@@ -109,6 +109,8 @@ pub struct Running<S: StateMachine> {
     pub shared: Shared<S>,
     pub requests: mpsc::Sender<Request<S::Outcome>>,
     pub status: watch::Receiver<CoreStatus>,
+    /// The nodes that were found to have another history.
+    pub forks: watch::Receiver<Vec<NodeId>>,
     pub transport: Arc<Transport>,
     pub fencer: Option<Arc<Fencer>>,
     tasks: Tasks,
@@ -147,6 +149,7 @@ impl<S: StateMachine> Running<S> {
             .map(|command| Fencer::new(command, shared.setup.fence_timeout_ms));
         let (requests, request_queue) = mpsc::channel(deployment.queued_requests);
         let (status_sender, status) = watch::channel(CoreStatus::of(&replica));
+        let (forks_sender, forks) = watch::channel(Vec::new());
         let (fetches, fetched) =
             Fetches::start(shared.store.reader.clone()).map_err(StartError::Thread)?;
         let (writer, durability) = host::spawn_writer(log, Arc::clone(monitor))?;
@@ -176,6 +179,7 @@ impl<S: StateMachine> Running<S> {
                 leader: status.borrow().leader,
             },
             status: status_sender,
+            forks: forks_sender,
             reports: Arc::clone(&shared.reports),
             monitor: Arc::clone(monitor),
         };
@@ -186,6 +190,7 @@ impl<S: StateMachine> Running<S> {
             shared,
             requests,
             status,
+            forks,
             transport,
             fencer,
             tasks,

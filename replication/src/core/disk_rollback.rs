@@ -9,12 +9,13 @@
 //!   not campaign, and its peers repair it. It grants no vote in any term that a peer saw it reach, and none to a
 //!   log that may be shorter than its own was;
 //! - a sole voter halts instead: no peer can repair it, and none needs its vote to continue;
-//! - a sole voter leads only after waiting for reports from its peers.
+//! - a sole voter leads only after waiting for reports from its peers. So does a sole founder with an empty log,
+//!   which may be a copy of the unused directory.
 
-use election::{EntryId, Micros, Term, Ticket, VoterId};
+use election::{EntryId, Index, Micros, Term, Ticket, VoterId};
 
 use super::Core;
-use crate::{Effects, Halt, Message, Now, Watermark};
+use crate::{Effects, Fork, Halt, Message, Now, Watermark};
 
 /// The time that a sole voter waits at startup for peers to report a rollback. Peers that know it redial at least
 /// this often.
@@ -33,10 +34,8 @@ pub(crate) struct RollbackState {
 }
 
 impl RollbackState {
-    pub(crate) const fn new(now: Now, run: u64, committed: EntryId, last: EntryId) -> Self {
-        // An empty store cannot have been rolled back.
-        let wait_until =
-            if last.index.0 == 0 { None } else { Some(now.monotonic.plus(STARTUP_WAIT)) };
+    pub(crate) const fn new(now: Now, run: u64, committed: EntryId) -> Self {
+        let wait_until = Some(now.monotonic.plus(STARTUP_WAIT));
         Self { run, committed, wait_until, was_reported: false }
     }
 }
@@ -52,6 +51,24 @@ impl Core {
     pub(crate) fn is_in_startup_wait(&mut self, now: Now) -> bool {
         self.rollback.wait_until.take_if(|until| until.plus(self.slack) <= now.monotonic);
         self.startup_wait_deadline().is_some()
+    }
+
+    /// Halts a sole founder if a peer has committed entries that it lacks: another copy of its directory has founded
+    /// the cluster. That copy had another store id, so no watermark applies. This counts as a fork, whose marker keeps
+    /// the node from starting while the peers are down.
+    pub(crate) fn halt_if_founded_elsewhere(
+        &mut self,
+        by: VoterId,
+        commit: Index,
+        effects: &mut Effects,
+    ) {
+        let is_sole_founder =
+            self.log.config_index() == Index(0) && self.is_only_voter() && self.is_self_voter();
+        let last = self.log.last().index;
+        if is_sole_founder && commit > last {
+            let fork = Fork { differs_at: last.next(), common: Index(0) };
+            self.halt(Halt::Forked { by: by.node, fork }, effects);
+        }
     }
 
     pub(crate) fn is_only_voter(&self) -> bool {

@@ -8,7 +8,9 @@ use super::{
     disk::voter,
     harness::{Harness, append, at, bound_boot, entry, persist, send},
 };
-use crate::{Boot, Effect, Halt, Input, Message, Role, Watermark, core::STARTUP_WAIT};
+use crate::{
+    Boot, Effect, Halt, Input, LineageReport, Message, Role, Watermark, core::STARTUP_WAIT,
+};
 
 const fn start(opened: u64, drawn: u64) -> u64 {
     opened << 32 | drawn
@@ -128,11 +130,33 @@ fn sole_voter_waits_for_rollback_reports_before_leading() {
     one.input(Input::Wake);
     one.sync();
     assert_eq!(one.replica.status().role, Role::Leader);
+}
 
-    let mut fresh = Harness::boot(third_start(1, 0));
-    fresh.input(Input::Wake);
-    fresh.sync();
-    assert_eq!(fresh.replica.status().role, Role::Leader, "an empty store does not wait");
+/// The founder may be a copy of the unused directory, while the cluster that it founded has grown.
+#[test]
+fn empty_sole_founder_leads_only_if_no_peer_has_a_history() {
+    for commit in [Index(0), Index(9)] {
+        let mut one = Harness::boot(third_start(1, 0));
+        one.now = one.now.plus(Micros(STARTUP_WAIT.0 - 1));
+        one.input(Input::Wake);
+        assert_eq!(one.replica.status().role, Role::Follower);
+        let report = LineageReport {
+            commit,
+            span: None,
+            is_unknown: false,
+            needs_reply: true,
+            fork: None,
+            serves: false,
+        };
+        let effects = one.receive(2, Message::Lineage(report));
+        let halts = matches!(effects.last(), Some(Effect::Halt(Halt::Forked { .. })));
+        assert_eq!(halts, commit > Index(0), "{effects:?}");
+        one.now = one.now.plus(Micros(1));
+        one.input(Input::Wake);
+        one.input(Input::Wake);
+        one.sync();
+        assert_eq!(one.replica.status().role == Role::Leader, !halts);
+    }
 }
 
 /// The node is sole voter in its old log while the others serve a later history, which any peer can report.

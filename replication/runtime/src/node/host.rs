@@ -76,6 +76,8 @@ pub trait Host: Sized {
 
     /// Receives the status after every batch of inputs, whether or not it has changed.
     fn publish(&mut self, _status: &CoreStatus) {}
+    /// Receives the nodes that have another history, about twenty times a second.
+    fn publish_forks(&mut self, _nodes: Vec<NodeId>) {}
     /// Receives every effect before it is executed.
     fn observe(&mut self, _effect: &Effect) {}
     /// Receives the core's response to a command's proposal.

@@ -2,10 +2,14 @@
 //!
 //! A node's directory has `identity.toml`, which names its cluster, the founders and itself, and holds its
 //! certificates and key. The node adds its log to the same directory. `authority.toml` has the key of the CA.
+//!
+//! A founder's directory also has the file `UNUSED` until its log is durable. A founder with neither has lost its log,
+//! and must not found the cluster again.
 
 use std::{
     fs, io,
     path::{Path, PathBuf},
+    sync::Arc,
     time::SystemTime,
 };
 
@@ -13,6 +17,7 @@ use election::NodeId;
 use rcgen::{Issuer, KeyPair};
 use replication::{ADDRESS_BYTES_MAX, MEMBERS_MAX, Member, quic::TlsOptions};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use wal::{Io, Log, RealIo};
 
 use super::Error;
 use crate::{
@@ -24,6 +29,9 @@ use crate::{
 
 const AUTHORITY_FILE: &str = "authority.toml";
 const IDENTITY_FILE: &str = "identity.toml";
+const UNUSED_FILE: &str = "UNUSED";
+const UNUSED_TEXT: &[u8] =
+    b"This node has never run. It founds its cluster only with this file, and then removes it.\n";
 /// The name in the CA's subject. Certificates that are issued later must repeat it.
 const CLUSTER_NAME: &str = "replicated-log";
 
@@ -47,8 +55,11 @@ struct Authority {
 pub(super) struct Identity {
     pub(super) node: u64,
     pub(super) address: String,
-    /// The node was created after the cluster, so it waits to be admitted.
+    /// The node was created after the cluster or has lost its log, so it waits to be admitted.
     pub(super) joined: bool,
+    /// A founder's directory has a log or [`UNUSED_FILE`]. An unused directory of version 0.5 has neither.
+    #[serde(default)]
+    marks_unused: bool,
     certificate: String,
     key: String,
     pub(super) cluster: Cluster,
@@ -142,8 +153,20 @@ impl Authority {
         create(
             &path,
             IDENTITY_FILE,
-            &Identity { node, address, joined, certificate, key: key.serialize_pem(), cluster },
+            &Identity {
+                node,
+                address,
+                joined,
+                marks_unused: true,
+                certificate,
+                key: key.serialize_pem(),
+                cluster,
+            },
         )?;
+        if !joined {
+            durable_fs::create_file(&path.join(UNUSED_FILE), UNUSED_TEXT, Access::Private)
+                .map_err(Error::of)?;
+        }
         Ok(path)
     }
 }
@@ -172,12 +195,64 @@ impl Identity {
         Ok(identity)
     }
 
+    /// Turns a founder that has lost its log into a joining node. This is durable before the new log exists, which would
+    /// hide the loss from the next start.
+    pub(super) fn join_if_log_is_lost(&mut self, directory: &Path) -> Result<(), Error> {
+        // The marker is checked first, because a concurrent start removes it after it has created the log.
+        if self.joined
+            || !self.marks_unused
+            || is_unused(directory).map_err(Error::of)?
+            || has_log(directory)?
+        {
+            return Ok(());
+        }
+        tracing::warn!(
+            node = self.node,
+            "this founder's log is lost: it waits to be admitted with `Change::Replace`"
+        );
+        self.joined = true;
+        set_flag(directory, "joined")
+    }
+
     pub(super) fn tls(&self) -> TlsOptions {
         let [ca_pem, cert_pem, key_pem] =
             [&self.cluster.ca_certificate, &self.certificate, &self.key]
                 .map(|pem| pem.clone().into_bytes());
         TlsOptions { ca_pem, cert_pem, key_pem }
     }
+}
+
+/// Records that the directory has a durable log. The caller holds the log's lock, and has not started the node.
+pub(super) fn record_log(directory: &Path) -> Result<(), FileError> {
+    if is_unused(directory)? {
+        durable_fs::remove_file(&directory.join(UNUSED_FILE))?;
+    }
+    // An older directory must still open on a full disk, or with a read-only identity.
+    if let Err(error) = set_flag(directory, "marks_unused") {
+        tracing::warn!(%error, "cannot update the identity: if the log is lost, do not open this directory again");
+    }
+    Ok(())
+}
+
+fn is_unused(directory: &Path) -> Result<bool, FileError> {
+    let path = directory.join(UNUSED_FILE);
+    path.try_exists().map_err(FileError::io("read", &path))
+}
+
+fn has_log(directory: &Path) -> Result<bool, Error> {
+    let real = RealIo::new(directory).map_err(FileError::io("open", directory));
+    let io: Arc<dyn Io> = Arc::new(real.map_err(Error::of)?);
+    Log::exists(&io).map_err(Error::of)
+}
+
+/// Sets a key of the identity to true, and keeps the keys of later versions.
+fn set_flag(directory: &Path, key: &str) -> Result<(), Error> {
+    let mut table: toml::Table = read(directory, IDENTITY_FILE)?;
+    if table.insert(key.to_owned(), true.into()) == Some(true.into()) {
+        return Ok(());
+    }
+    let (path, text) = (directory.join(IDENTITY_FILE), table.to_string());
+    durable_fs::replace_file(&path, text.as_bytes(), Access::Private).map_err(Error::of)
 }
 
 /// The port of `HOST:PORT`, if the address has that form.

@@ -35,8 +35,8 @@ pub struct Options {
     /// The UDP address to listen on. The default is the node's address if that is an IP address, and otherwise its port
     /// on all IPv4 interfaces.
     pub listen: Option<SocketAddr>,
-    /// Current members with their addresses, in addition to the founders. A node needs one that is running when it
-    /// joins, and when it has lost its checkpoints.
+    /// Current members with their addresses, in addition to the founders. The members dial a node that they have
+    /// admitted, so only a sole founder needs one, when it has lost its checkpoints.
     pub seeds: Vec<(u64, String)>,
     /// The highest feature level that this version of the application supports. The default is [`LEVEL_MIN`].
     pub level: u16,
@@ -91,7 +91,8 @@ impl Options {
                 "the address of seed {node} must be HOST:PORT, not {address:?}"
             )));
         }
-        let identity = Identity::read(&self.directory)?;
+        let mut identity = Identity::read(&self.directory)?;
+        identity.join_if_log_is_lost(&self.directory)?;
         let founders = &identity.cluster.founders;
         let seeds: BTreeMap<_, _> = founders
             .iter()

@@ -7,7 +7,7 @@ use tokio::{
     sync::{mpsc, oneshot, watch},
 };
 
-use super::{Error, Options, ReplicatedLog};
+use super::{Error, Options, ReplicatedLog, identity::record_log};
 use crate::{
     Observer, StateMachine,
     clock::Clock,
@@ -80,8 +80,16 @@ fn supervise<S: StateMachine>(
             let (close, closing) = mpsc::channel(1);
             let (shared, requests, status) =
                 (running.shared.clone(), running.requests.clone(), running.status.clone());
+            let forks = running.forks.clone();
             // If the caller has given up, this drops the only handle, which closes the node.
-            drop(opening.send(Ok(ReplicatedLog { shared, requests, status, close, stopped })));
+            drop(opening.send(Ok(ReplicatedLog {
+                shared,
+                requests,
+                status,
+                forks,
+                close,
+                stopped,
+            })));
             (runtime.block_on(run(running, closing)).map_err(StartError::from), None)
         }
         Err(error) => (Err(error), Some(opening)),
@@ -112,6 +120,7 @@ async fn open<S: StateMachine>(
     }
     let start = || {
         let opened = Opened::new(Arc::clone(setup), deployment.clone())?;
+        record_log(&deployment.data_dir)?;
         let archive = opened.disk.archive()?;
         let booted = opened.load(archive, initial.clone(), Arc::new(Clock::start()))?;
         Running::start(booted, Arc::clone(observer)).map(|(running, _broadcasts)| running)

@@ -63,6 +63,7 @@ pub(super) struct ThreadHost<S: StateMachine> {
     pub(super) fencing: Fencing,
     pub(super) leadership: Leadership,
     pub(super) status: watch::Sender<CoreStatus>,
+    pub(super) forks: watch::Sender<Vec<NodeId>>,
     pub(super) reports: Arc<Reports>,
     pub(super) monitor: Arc<dyn Monitor>,
 }
@@ -170,6 +171,10 @@ impl<S: StateMachine> Host for ThreadHost<S> {
             }
             changed
         });
+    }
+
+    fn publish_forks(&mut self, nodes: Vec<NodeId>) {
+        self.forks.send_replace(nodes);
     }
 
     fn observe(&mut self, effect: &Effect) {

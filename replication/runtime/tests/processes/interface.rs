@@ -18,7 +18,7 @@ use super::{PATIENCE, free_address};
 
 /// Keeps the indexes of the commands that begin with `+`, which stay live. It does not support `?`.
 #[derive(Clone, Debug, Default)]
-struct Kept(Vec<u64>);
+pub(super) struct Kept(pub(super) Vec<u64>);
 
 impl StateMachine for Kept {
     type Outcome = usize;
@@ -46,9 +46,9 @@ impl StateMachine for Kept {
 }
 
 type Mistake = fn(&mut Options);
-type Log = ReplicatedLog<Kept>;
+pub(super) type Log = ReplicatedLog<Kept>;
 
-fn cluster(size: u64) -> (TempDir, Vec<PathBuf>, Vec<(u64, String)>) {
+pub(super) fn cluster(size: u64) -> (TempDir, Vec<PathBuf>, Vec<(u64, String)>) {
     let directory = tempfile::tempdir().unwrap();
     let nodes: Vec<_> = (1..=size).map(|id| (id, free_address())).collect();
     let borrowed: Vec<_> = nodes.iter().map(|(id, address)| (*id, address.as_str())).collect();
@@ -56,17 +56,17 @@ fn cluster(size: u64) -> (TempDir, Vec<PathBuf>, Vec<(u64, String)>) {
     (directory, directories, nodes)
 }
 
-fn options(directory: &Path) -> Options {
+pub(super) fn options(directory: &Path) -> Options {
     let mut options = Options::new(directory);
     (options.segment_bytes, options.reserve_bytes) = (1 << 20, 0);
     options
 }
 
-async fn open(directory: &Path) -> Log {
+pub(super) async fn open(directory: &Path) -> Log {
     timeout(PATIENCE, Log::open(options(directory), Kept::default())).await.unwrap().unwrap()
 }
 
-async fn until<T>(what: &str, mut check: impl AsyncFnMut() -> Option<T>) -> T {
+pub(super) async fn until<T>(what: &str, mut check: impl AsyncFnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + PATIENCE;
     loop {
         if let Some(found) = check().await {
@@ -78,12 +78,12 @@ async fn until<T>(what: &str, mut check: impl AsyncFnMut() -> Option<T>) -> T {
 }
 
 /// Returns the index of the command. After an election it may also be in the log at an earlier one.
-async fn commit(log: &Log, command: &[u8]) -> u64 {
+pub(super) async fn commit(log: &Log, command: &[u8]) -> u64 {
     until("a commit", async || log.propose(command.to_vec(), Pace::Now).await.ok()).await.index
 }
 
 /// Takes checkpoints until no node has its first command in the log.
-async fn compact(logs: &[&Log]) {
+pub(super) async fn compact(logs: &[&Log]) {
     for log in logs {
         until("a compaction", async || {
             commit(log, b"-").await;
@@ -93,6 +93,18 @@ async fn compact(logs: &[&Log]) {
             matches!(log.subscribe(0).next().await, Err(ReadError::Compacted)).then_some(())
         })
         .await;
+    }
+}
+
+pub(super) fn destroy_checkpoints(directory: &Path) {
+    for file in fs::read_dir(directory).unwrap().map(Result::unwrap) {
+        if file.file_name().to_string_lossy().starts_with("checkpoint-") {
+            fs::write(
+                file.path(),
+                vec![7; usize::try_from(file.metadata().unwrap().len()).unwrap()],
+            )
+            .unwrap();
+        }
     }
 }
 
@@ -144,15 +156,7 @@ async fn a_node_gets_back_lost_checkpoints_and_a_lost_directory() {
     compact(&[&one, &two, &three]).await;
 
     three.leave(PATIENCE).await;
-    for file in fs::read_dir(&directories[2]).unwrap().map(Result::unwrap) {
-        if file.file_name().to_string_lossy().starts_with("checkpoint-") {
-            fs::write(
-                file.path(),
-                vec![7; usize::try_from(file.metadata().unwrap().len()).unwrap()],
-            )
-            .unwrap();
-        }
-    }
+    destroy_checkpoints(&directories[2]);
     let three = open(&directories[2]).await;
     assert!(three.read(Consistency::AtLeast(kept)).await.unwrap().0.contains(&kept));
 

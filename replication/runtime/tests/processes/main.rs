@@ -4,6 +4,7 @@
 mod interface;
 mod key_value;
 mod linearizability;
+mod membership;
 
 use std::{
     net::{TcpListener, UdpSocket},
