@@ -20,6 +20,7 @@ mod faults;
 mod feature_levels;
 mod fencing;
 mod forks;
+mod founders;
 mod generated;
 mod import;
 mod invariants;

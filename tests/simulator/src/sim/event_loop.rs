@@ -31,7 +31,7 @@ use super::{
 };
 
 /// Minimum duration of the storm, the phase in which faults are injected.
-const STORM_US_MIN: u64 = 30_000_000;
+pub(super) const STORM_US_MIN: u64 = 30_000_000;
 /// The storm continues until this many faults were injected.
 const FAULTS_MIN: u64 = 20;
 /// The storm continues until this many operations were started.
@@ -116,7 +116,7 @@ pub(crate) struct World {
     pub(super) generated: Option<Generated>,
     pub(super) planner: Option<Planner>,
     pub(super) survival: Survival,
-    /// The founders, if this seed replaces them all.
+    /// The founders, while an operator is to replace them all.
     pub(super) retiring: Vec<NodeId>,
     /// Until this time, a pending fence command may power a node off.
     pub(super) commands_until: Micros,
@@ -129,7 +129,7 @@ pub(crate) struct World {
     pub(super) partitions: BTreeMap<u64, Vec<(NodeId, NodeId)>>,
     pub(super) is_healed: bool,
     pub(super) liveness: LivenessCheck,
-    healed_at: Micros,
+    pub(super) healed_at: Micros,
     /// The start of the recovery time limit. Every later disturbance resets it.
     pub(super) calm_since: Micros,
     begun_in_storm: u64,
@@ -141,7 +141,7 @@ pub(crate) struct World {
     /// Disabled faults.
     pub(super) without: BTreeSet<Fault>,
     /// Overrides the duration of the storm.
-    storm_us: Option<u64>,
+    pub(super) storm_us: Option<u64>,
     /// Whether the minimum-activity check is skipped, for example because options restrict this seed.
     is_reduced: bool,
 }
@@ -412,6 +412,7 @@ impl World {
             self.calm_since = now;
             return Ok(());
         } else if self.workload.is_finished()
+            && self.retiring.is_empty()
             && self.is_grown()
             && self.has_converged()
             && self.is_imported()

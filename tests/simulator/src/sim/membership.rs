@@ -12,21 +12,16 @@ use tokio::sync::oneshot;
 
 use super::{
     event_loop::{Event, World},
-    fault_mix::Fault,
     invariants::{Checked, Violation, quorums, violated},
     node::{Node, member},
 };
 
 /// Maximum number of nodes in a seed, including removed ones.
-const NODES_MAX: u64 = 7;
+pub(super) const NODES_MAX: u64 = 7;
 /// Maximum number of voters.
 const VOTERS_MAX: usize = 5;
 /// Minimum and maximum delay before a wiped node restarts with an empty disk.
 const RETURN_US: (u64, u64) = (100_000, 1_000_000);
-/// Per-mille probability that a seed replaces every founder, if there are enough node ids.
-const REPLACE_FOUNDERS_PER_MILLE: u64 = 300;
-/// The interval between the steps of that replacement.
-const REPLACE_STEP_US: u64 = 300_000;
 
 impl World {
     /// Requests a random membership change on a random node.
@@ -50,46 +45,8 @@ impl World {
         self.request_if_tolerated(&config, change)
     }
 
-    /// Decides whether this seed replaces every founder. The genesis and old checkpoints then name no current member.
-    pub(super) fn plan_founder_replacement(&mut self) {
-        let is_possible =
-            self.nodes.len() as u64 * 2 < NODES_MAX && !self.without.contains(&Fault::Members);
-        if self.rng.chance(REPLACE_FOUNDERS_PER_MILLE) && is_possible {
-            self.retiring = self.nodes.keys().copied().collect();
-            self.queue.after(REPLACE_STEP_US, Event::ReplaceFounders);
-        }
-    }
-
-    /// Adds a node or removes a founder. Once no founder is left, it sometimes replaces a disk.
-    pub(super) fn replace_founders(&mut self) -> Checked {
-        if self.is_healed {
-            return Ok(());
-        }
-        self.queue.after(REPLACE_STEP_US, Event::ReplaceFounders);
-        let config = self.checkers.newest_config().clone();
-        if !config.learners.is_empty() || !config.known.is_empty() {
-            return Ok(());
-        }
-        let founder = self.retiring.iter().copied().find(|node| config.member(*node).is_some());
-        let change = if let Some(lost) = self.lost_voters(&config).first() {
-            Change::Replace(*lost, None)
-        } else if config.voters.len() <= self.retiring.len()
-            && let Some(node) = self.draw_unused_id(&config)
-        {
-            self.create_node(node);
-            Change::Add(member(node))
-        } else if let Some(founder) = founder {
-            Change::Remove(founder)
-        } else if self.rng.chance(100) {
-            Change::Replace(self.rng.pick(&config.voters).node, None)
-        } else {
-            return Ok(());
-        };
-        self.request_if_tolerated(&config, change).map(drop)
-    }
-
     /// Requests a change, unless the cluster would then have more faults than it tolerates.
-    fn request_if_tolerated(
+    pub(super) fn request_if_tolerated(
         &mut self,
         config: &ClusterConfig,
         change: Change,
@@ -244,7 +201,7 @@ impl World {
     }
 
     /// Returns an unused node id: that of a removed, wiped node, or a new one.
-    fn draw_unused_id(&mut self, config: &ClusterConfig) -> Option<NodeId> {
+    pub(super) fn draw_unused_id(&mut self, config: &ClusterConfig) -> Option<NodeId> {
         let is_out = |node: &&Node| {
             config.member(node.id).is_none()
                 && node.was_wiped()
@@ -261,7 +218,7 @@ impl World {
 
     /// Creates the machine for a new node id and schedules its start. The node then waits to be added to the
     /// cluster.
-    fn create_node(&mut self, id: NodeId) {
+    pub(super) fn create_node(&mut self, id: NodeId) {
         if self.nodes.contains_key(&id) {
             return;
         }
@@ -297,29 +254,34 @@ impl World {
         node.identity().is_some_and(|id| is_member_of(config, id))
     }
 
-    /// Whether every configuration that is active on some node, committed or not, has a quorum of running nodes
-    /// with their disks. Under a leader only its own counts: a node that lags or joins may know only former members.
+    /// Whether the newest committed configuration, and every later one that is active on some node, has a quorum of
+    /// running nodes with their disks. Earlier ones do not count: a node that lags or joins may know only former members.
     pub(super) fn has_quorum(&self) -> bool {
-        let leader = self.leader();
-        let counts = |node: &&Node| node.is_up() && leader.is_none_or(|leader| leader == node.id);
-        let logs = self.nodes.values().filter(counts).map(|node| &node.shadow.requested);
-        logs.map(|log| self.checkers.active_config(log)).all(|config| {
-            let responds = |node: NodeId| {
-                let identity = self.nodes[&node].identity().filter(|_| self.nodes[&node].is_up());
-                identity.is_some_and(|id| is_member_of(config, id)) && !self.is_lost(config, node)
-            };
-            // A node whose log tail is uncertain can only continue once every other voter has reported how far its
-            // own log is readable.
-            let voters = &config.voters;
-            let all_respond = voters.len() > 1 && voters.iter().all(|voter| responds(voter.node));
-            let can_vote = |node: NodeId| {
-                let Node { damaged_at, is_garbled, .. } = &self.nodes[&node];
-                responds(node) && damaged_at.is_none() && (!is_garbled || all_respond)
-            };
-            let electorate = quorums(config);
-            let has_solo_right = config.settings.auto_shrink && is_armed(config);
-            electorate.elects(can_vote) && (has_solo_right || electorate.commits(can_vote))
-        })
+        let newest = self.checkers.newest_config();
+        let running = self.nodes.values().filter(|node| node.is_up());
+        let active = running.map(|node| self.checkers.active_config(&node.shadow.requested));
+        active.filter(|config| config.predecessor > newest.predecessor).chain([newest]).all(
+            |config| {
+                let responds = |node: NodeId| {
+                    let identity =
+                        self.nodes[&node].identity().filter(|_| self.nodes[&node].is_up());
+                    identity.is_some_and(|id| is_member_of(config, id))
+                        && !self.is_lost(config, node)
+                };
+                // A node whose log tail is uncertain can only continue once every other voter has reported how far its
+                // own log is readable.
+                let voters = &config.voters;
+                let all_respond =
+                    voters.len() > 1 && voters.iter().all(|voter| responds(voter.node));
+                let can_vote = |node: NodeId| {
+                    let Node { damaged_at, is_garbled, .. } = &self.nodes[&node];
+                    responds(node) && damaged_at.is_none() && (!is_garbled || all_respond)
+                };
+                let electorate = quorums(config);
+                let has_solo_right = config.settings.auto_shrink && is_armed(config);
+                electorate.elects(can_vote) && (has_solo_right || electorate.commits(can_vote))
+            },
+        )
     }
 }
 
