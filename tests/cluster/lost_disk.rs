@@ -1,4 +1,7 @@
-//! A voter returns with an empty data directory: the status names the command that works.
+//! A voter returns with an empty data directory: the status names the command that works, whichever nodes are
+//! the members by then.
+
+use std::fs;
 
 use serde_json::json;
 use tests::{
@@ -8,7 +11,10 @@ use tests::{
     workload::{general, set_up_channel},
 };
 
-use crate::PROGRAMS;
+use crate::{
+    PROGRAMS,
+    purged_logs::{SETTINGS, send_until_purged},
+};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_loss_of_the_survivors_disk_leads_to_node_recover() {
@@ -80,4 +86,87 @@ async fn the_loss_of_one_disk_of_three_leads_to_cluster_replace() {
     cli.expect(0, &["cluster", "replace", "3", "--yes", "--wait"]);
     let log = cluster.log(3);
     assert!(!log.contains("removed a voter"), "replaying the past causes no warning: {log}");
+}
+
+/// Adds a node, and returns its peer address once it votes.
+async fn add_node(cluster: &mut Cluster) -> String {
+    let cli = Cli::logged_in(cluster, "owner");
+    let (id, peer) = cluster.create_node();
+    cluster.spawn(id);
+    let (number, url) = (id.to_string(), cluster.url(id));
+    cli.expect(0, &["cluster", "add", &number, "--peer", &peer, "--client", url, "--wait"]);
+    cluster.ready(id).await;
+    peer
+}
+
+/// Follows the manual's procedure for a stopped node.
+async fn replace_disk(cluster: &mut Cluster, id: u64) {
+    let cli = Cli::logged_in(cluster, "owner");
+    cluster.wipe(id);
+    cluster.spawn(id);
+    cli.expect(0, &["cluster", "replace", &id.to_string(), "--yes", "--wait"]);
+    cluster.ready(id).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_disk_is_replaced_while_a_node_that_was_added_later_leads() {
+    let mut cluster = Cluster::start(PROGRAMS, 3).await;
+    let owner = cluster.client_with(&[2], set_up_channel(&cluster).await.token());
+    add_node(&mut cluster).await;
+    let cli = Cli::logged_in(&cluster, "owner");
+    cli.expect(0, &["cluster", "transfer", "4"]);
+    for founder in ["1", "3"] {
+        cli.expect(0, &["cluster", "drain", founder]);
+    }
+    send(&owner, "acknowledged").await;
+    cluster.kill(2);
+    replace_disk(&mut cluster, 2).await;
+    assert_eq!(full_history(&owner, &general()).await[0].text.as_deref(), Some("acknowledged"));
+}
+
+/// The genesis, the checkpoint and the `node.toml` of node 2 name no other node than the removed founder.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_disk_is_replaced_although_the_node_knows_no_current_member() {
+    let mut cluster = Cluster::start_with(PROGRAMS, 1, SETTINGS).await;
+    let token = set_up_channel(&cluster).await.token();
+    add_node(&mut cluster).await;
+    let (owner, cli) = (cluster.client_with(&[2], token), Cli::logged_in(&cluster, "owner"));
+    send(&owner, "acknowledged").await;
+    owner.create_channel("long", false, None).await.unwrap();
+    let is_purged = |id| cluster.log(id).matches("checkpoint index=").count() >= 3;
+    eventually("the logs are purged", async || {
+        // Only node 1 has the settings for frequent checkpoints.
+        cli.expect(0, &["cluster", "transfer", "1"]);
+        send_until_purged(&owner, "old").await;
+        is_purged(1) && is_purged(2)
+    })
+    .await;
+    add_node(&mut cluster).await;
+    cli.expect(0, &["cluster", "remove", "1"]);
+    cluster.wait_for_exit(1).await;
+    add_node(&mut cluster).await;
+    cluster.kill(2);
+    replace_disk(&mut cluster, 2).await;
+    assert!(cluster.log(2).contains("state transfer complete"));
+    assert_eq!(full_history(&owner, &general()).await[0].text.as_deref(), Some("acknowledged"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sole_founder_that_has_lost_its_disk_starts_no_second_cluster() {
+    let mut cluster = Cluster::start(PROGRAMS, 1).await;
+    let owner = set_up_channel(&cluster).await;
+    let peer = add_node(&mut cluster).await;
+    add_node(&mut cluster).await;
+    send(&owner, "acknowledged").await;
+    cluster.kill(1);
+    cluster.wipe(1);
+    cluster.spawn(1);
+    assert_eq!(cluster.wait_for_exit(1).await, Some(2));
+    assert!(cluster.log(1).contains("list one of its nodes in node.toml"));
+
+    let (file, client) = (cluster.node_dir(1).join("node.toml"), cluster.url(2));
+    let listed = format!("\n[[cluster.nodes]]\nid = 2\npeer = {peer:?}\nclient = {client:?}\n");
+    fs::write(&file, fs::read_to_string(&file).unwrap() + &listed).unwrap();
+    replace_disk(&mut cluster, 1).await;
+    assert_eq!(full_history(&owner, &general()).await[0].text.as_deref(), Some("acknowledged"));
 }

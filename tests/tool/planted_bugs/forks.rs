@@ -30,6 +30,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
     },
     Mutant {
         trap: None,
+        name: "founder-founds-again",
+        removed: "the halt of an empty sole founder whose peers have a history",
+        caught: Scenario("empty_sole_founder_leads_only_if_no_peer_has_a_history"),
+        changes: &[("replication", "if «is_sole_founder && commit > last» {", "false")],
+    },
+    Mutant {
+        trap: None,
         name: "foreign-staging-kept",
         removed: "the discarding of history that was staged from another history",
         caught: Scenario("history_staged_from_another_history_is_discarded"),

@@ -14,6 +14,36 @@ pub(super) const MUTANTS: &[Mutant] = &[
     },
     Mutant {
         trap: None,
+        name: "join-ignores-guests",
+        removed: "an empty node's request to be admitted by a leader that it does not know",
+        caught: Seeds(200),
+        changes: &[(
+            "replication",
+            "voters.chain(linked).chain(self.guests()).collect()",
+            "voters.chain(linked).chain(self.guests().filter(|_| self.log.config_index() > Index(0))).collect()",
+        )],
+    },
+    Mutant {
+        trap: None,
+        name: "checkpoint-ignores-guests",
+        removed: "that request after a start from a checkpoint that names no current member",
+        caught: Seeds(1_000),
+        changes: &[(
+            "replication",
+            "if «id.node != self.me.node && !self.binding.confirmed.contains(&id.node)» {",
+            "id.node != self.me.node && !self.binding.confirmed.contains(&id.node) \
+             && (self.log.config_index() == Index(0) || self.guests().all(|guest| guest != id))",
+        )],
+    },
+    Mutant {
+        trap: None,
+        name: "transfer-ignores-guests",
+        removed: "the state transfer from a leader that the node does not know",
+        caught: Seeds(200),
+        changes: &[(RUNTIME, "self.add_guest_source(from);", "")],
+    },
+    Mutant {
+        trap: None,
         name: "apply-during-overflow",
         removed: "waiting with committed entries until the log has accepted all operations",
         caught: Seeds(100),

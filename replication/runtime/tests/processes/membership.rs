@@ -2,7 +2,9 @@
 
 use std::{collections::BTreeMap, fs, path::PathBuf};
 
-use replicated_log::{Change, Consistency, NodeId, Pace, Role, Stopped, create_node, member};
+use replicated_log::{
+    Change, Consistency, LEVEL_MIN, NodeId, Pace, Role, Stopped, create_node, member,
+};
 use tempfile::TempDir;
 
 use super::{
@@ -172,6 +174,7 @@ async fn a_sole_founders_second_cluster_is_reported_until_it_rejoins() {
     // Nothing can stop a copy of the unused directory while the others are down.
     cluster.restore(1, &[("identity.toml", &identity), ("UNUSED", "")]);
     cluster.open([1]).await;
+    until("the level", async || (cluster.logs[&1].status().level == LEVEL_MIN).then_some(())).await;
     commit(&cluster.logs[&1], b"+forked").await;
     cluster.close([1]).await;
     cluster.open(2..=3).await;
