@@ -53,7 +53,7 @@ impl Core {
         self.startup_wait_deadline().is_some()
     }
 
-    /// Halts a sole founder if a peer has committed entries that it lacks: another copy of its directory has founded
+    /// Halts an empty sole founder if a peer has committed entries: another copy of its directory has founded
     /// the cluster. That copy had another store id, so no watermark applies. This counts as a fork, whose marker keeps
     /// the node from starting while the peers are down.
     pub(crate) fn halt_if_founded_elsewhere(
@@ -62,9 +62,12 @@ impl Core {
         commit: Index,
         effects: &mut Effects,
     ) {
-        let is_sole_founder =
-            self.log.config_index() == Index(0) && self.is_only_voter() && self.is_self_voter();
         let last = self.log.last().index;
+        // The log of a cluster that was restored from a backup begins after its checkpoint.
+        let is_sole_founder = last < self.log.first()
+            && self.log.config_index() == Index(0)
+            && self.is_only_voter()
+            && self.is_self_voter();
         if is_sole_founder && commit > last {
             let fork = Fork { differs_at: last.next(), common: Index(0) };
             self.halt(Halt::Forked { by: by.node, fork }, effects);

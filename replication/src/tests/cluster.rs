@@ -110,6 +110,9 @@ impl Cluster {
     pub(super) fn settled(count: u64, seed: u64) -> Self {
         let mut cluster = Self::new(count, seed);
         cluster.start_all();
+        if count == 1 {
+            cluster.run_for(crate::core::STARTUP_WAIT);
+        }
         cluster.run_for(Micros::from_millis(1_000));
         assert!(cluster.leader().is_some(), "a leader within a second: {:#?}", cluster.journal);
         cluster

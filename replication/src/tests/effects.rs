@@ -163,7 +163,7 @@ fn no_commit_heartbeat_while_appends_are_in_flight() {
 fn sole_voter_binds_elects_itself_and_records_its_store() {
     let genesis = genesis(1);
     let mut one = Harness::boot(boot(voter(1), &genesis, &Disk::default(), 1));
-    // The first wake emits the configuration, the binding and the campaign together.
+    // The first wake emits the configuration and the binding. The campaign follows the startup wait.
     let mut fresh = crate::Replica::new(one.clock(), boot(voter(1), &genesis, &Disk::default(), 1));
     let mut effects = Vec::new();
     fresh.handle(one.clock(), Input::Wake, &mut effects);
@@ -172,9 +172,13 @@ fn sole_voter_binds_elects_itself_and_records_its_store() {
         [
             Effect::Config(genesis.clone()),
             persist(1, Op::Bind { node: 1, store: voter(1).store.0 }),
-            persist(2, hard_state(1, Some(1))),
-            role(Role::Candidate, 1, None),
         ]
+    );
+    assert_eq!(one.sync(), []);
+    one.now = one.now.plus(crate::core::STARTUP_WAIT);
+    assert_eq!(
+        one.input(Input::Wake),
+        [persist(2, hard_state(1, Some(1))), role(Role::Candidate, 1, None)]
     );
     let no_op = Entry::new(1, 1, EntryKind::NoOp, Bytes::new());
     assert_eq!(one.sync(), [role(Role::Leader, 1, Some(1)), persist(3, Op::Append(vec![no_op]))]);

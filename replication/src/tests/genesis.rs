@@ -123,9 +123,9 @@ fn a_pair_and_a_single_voter_have_their_own_modes() {
 }
 
 #[test]
-fn a_single_voter_serves_within_a_few_fsyncs() {
+fn a_single_voter_serves_within_a_few_fsyncs_of_its_startup_wait() {
     let mut cluster = Cluster::new(1, 1);
     cluster.start(NodeId(1));
-    cluster.run_for(millis(5));
+    cluster.run_for(crate::core::STARTUP_WAIT.plus(millis(5)));
     assert_eq!(cluster.committed.len(), 2, "no-op and configuration");
 }

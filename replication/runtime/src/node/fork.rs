@@ -49,7 +49,7 @@ impl<H: Host> Node<H> {
             self.watermarks.set_fork(store, None);
             self.shared.reports.connected(store);
         }
-        // A node outside the configuration counts while it is connected: the second cluster of a founder knows no others.
+        // A node outside the configuration counts while it is connected: a founder's second cluster knows no others.
         let mut nodes = Vec::from_iter(self.replica.forks().iter().map(|(store, _)| store.node));
         nodes.retain(|node| {
             self.view.config.member(*node).is_some() || self.host.measure_link(*node).is_ok()

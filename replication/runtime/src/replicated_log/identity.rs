@@ -195,8 +195,8 @@ impl Identity {
         Ok(identity)
     }
 
-    /// Turns a founder that has lost its log into a joining node. This is durable before the new log exists, which would
-    /// hide the loss from the next start.
+    /// Turns a founder that has lost its log into a joining node. This is durable before the new log exists, which
+    /// would hide the loss from the next start.
     pub(super) fn join_if_log_is_lost(&mut self, directory: &Path) -> Result<(), Error> {
         // The marker is checked first, because a concurrent start removes it after it has created the log.
         if self.joined

@@ -39,7 +39,7 @@ pub(super) fn listen(network: &Network, port: Port) {
     tokio::spawn(async move {
         let mut buffer = [0; DATAGRAM_BYTES_MAX + 1];
         while let Ok((length, from)) = socket.recv_from(&mut buffer).await {
-            // A node with an empty disk dials from a temporary port.
+            // Up to version 0.5, a node with an empty disk dials from a temporary port.
             if !network.state().udp.contains_key(&from) {
                 listen(&network, Port { node: 0, public: (from.ip(), 0).into(), hidden: from });
             }

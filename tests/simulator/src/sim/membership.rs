@@ -255,7 +255,7 @@ impl World {
     }
 
     /// Whether the newest committed configuration, and every later one that is active on some node, has a quorum of
-    /// running nodes with their disks. Earlier ones do not count: a node that lags or joins may know only former members.
+    /// running nodes with their disks. Earlier ones do not count: a lagging node may know only former members.
     pub(super) fn has_quorum(&self) -> bool {
         let newest = self.checkers.newest_config();
         let running = self.nodes.values().filter(|node| node.is_up());
