@@ -28,6 +28,7 @@ mod notices;
 mod offboarding;
 mod packed_messages;
 mod persistent_map;
+mod policy;
 mod profiles;
 mod properties;
 mod push;

@@ -1,14 +1,15 @@
 //! Bots' sockets, and the layouts of their messages.
 
-use std::{boxed::Box, vec, vec::Vec};
+use std::{boxed::Box, format, vec, vec::Vec};
 
 use crate::{
-    AccountId, Action, Body, Command, MessageAction, Posting, Rejection, Role, SystemAction,
+    AccountId, Action, Body, Command, MessageAction, Posting, Rejection, Role, State, SystemAction,
     bots::{
         cards::{CARD_FIELDS_MAX, CARDS_MAX, Card, CardField, Span},
         layout::{BUTTONS_MAX, Button, Layout},
         sockets::{
-            Position, Progress, REPLAY_AGE_US_MAX, SocketId, SocketStep, UNACKNOWLEDGED_MAX,
+            METHOD_BYTES_MAX, Position, Progress, REPLAY_AGE_US_MAX, SocketId, SocketStep,
+            UNACKNOWLEDGED_MAX, UNKNOWN_METHODS_MAX,
         },
     },
     limits::{DISPLAY_NAME_BYTES_MAX, MENTIONS_MAX, NAME_BYTES_MAX, SOCKETS_LEVEL, TEXT_BYTES_MAX},
@@ -129,4 +130,21 @@ fn the_largest_layout_fits_a_command_and_only_a_bot_has_one() {
     };
     Command::decode(&Command::new(world.request(), body).encode()).unwrap();
     assert_eq!(world.act("mia", action).outcome, Err(Rejection::NotAllowed));
+}
+
+#[test]
+fn a_full_client_loads_at_any_index_and_is_reported_where_release_0_5_0_fails() {
+    for (index, obstacles) in [(1 << 27, 0), (1 << 29, 1), (1 << 61, 1)] {
+        let mut world = team();
+        world.state.position = State::resumed(index, world.state.time_us(), 0).position;
+        let (_, Progress { upto, .. }) = step(&mut world, SocketStep::Open(SocketId(1)));
+        let events = (index - 2_000..).map(|index| Position { index, is_second: false });
+        let unacknowledged = events.take(UNACKNOWLEDGED_MAX).collect();
+        step(&mut world, SocketStep::Acknowledge(SocketId(1), Progress { upto, unacknowledged }));
+        for number in 0..UNKNOWN_METHODS_MAX {
+            step(&mut world, SocketStep::UnknownMethod(format!("{number:0METHOD_BYTES_MAX$}")));
+        }
+        assert_round_trip(&world.state);
+        assert_eq!(world.state.rollback_obstacles().len(), obstacles);
+    }
 }
