@@ -7,29 +7,57 @@ use std::{collections::BTreeMap, convert::Infallible};
 
 use chat::{
     Body, Command, ConversationId, FileId, FileRetention, RequestId, State, SystemAction,
-    email::{MailId, MailStep},
-    limits::DAY_US,
+    email::MailStep,
+    limits::{DAY_US, RESILIENCE_LEVEL},
+    policy::VIOLATIONS_MAX,
     undo::UNDO_WITHIN_US_MAX,
 };
 use fastrand::Rng;
 
 pub(crate) use self::{queries::queries, readers::Readers};
 
-/// Checks that a checkpoint loads to an equal state, and returns that.
+/// Checks that no policy rule is broken.
+pub(crate) fn policy(state: &State, level: u16) {
+    // Level 15 is frozen with this fault. It must be reported as an obstacle to going back.
+    let (frozen, others): (Vec<_>, Vec<_>) = state
+        .policy_violations()
+        .into_iter()
+        .partition(|it| it.rule == "guest_moderator" && level < RESILIENCE_LEVEL);
+    assert_eq!(others, [], "a policy rule is broken");
+    let reported = state.rollback_obstacles().into_iter().filter(|it| it.channel.is_some());
+    assert_eq!(frozen.len(), reported.take(VIOLATIONS_MAX).count(), "an obstacle is not reported");
+}
+
+/// Checks the policy rules, and that a checkpoint loads to an equal state. Returns that state.
 pub(crate) fn reloaded(state: &State, level: u16) -> State {
-    assert_eq!(state.policy_violations(), [], "a policy rule is broken");
-    let mut buffers = Vec::new();
+    policy(state, level);
+    let loaded = load(&checkpoint(state)).at_level(level);
+    if let Some(field) = state.first_difference(&loaded) {
+        panic!("the checkpoint changes `{field}`:\n{}", difference(state, &loaded));
+    }
+    loaded
+}
+
+/// The state after entries without a command up to `index`. It edits a checkpoint, because they are too many to apply.
+pub(crate) fn at_index(state: &State, index: u64) -> State {
+    let bytes = checkpoint(state);
+    let ((version, _), rest) =
+        postcard::take_from_bytes::<(u8, u64)>(&bytes).expect("a checkpoint has a head");
+    let head = postcard::to_extend(&(version, index), Vec::new()).expect("numbers encode");
+    load(&[&head, rest].concat())
+}
+
+fn checkpoint(state: &State) -> Vec<u8> {
+    let mut bytes = Vec::new();
     let Ok(()) = state.write_checkpoint(&mut |buffer: &[u8]| {
-        buffers.push(Ok::<_, Infallible>(buffer.to_vec()));
+        bytes.extend_from_slice(buffer);
         Ok::<_, Infallible>(())
     });
-    let loaded = State::read_checkpoint(buffers).expect("the checkpoint loads").at_level(level);
-    assert!(
-        loaded == *state,
-        "the checkpoint loads to another state:\n{}",
-        difference(state, &loaded)
-    );
-    loaded
+    bytes
+}
+
+fn load(bytes: &[u8]) -> State {
+    State::read_checkpoint([Ok::<_, Infallible>(bytes)]).expect("the checkpoint loads")
 }
 
 /// The first lines in which two states differ.
@@ -44,8 +72,9 @@ fn difference(one: &State, other: &State) -> String {
         .join("\n...\n")
 }
 
-/// Checks that a backup loads, and returns the state of a cluster that is restored from it.
-pub(crate) fn restored(state: &State, level: u16, rng: &mut Rng) -> State {
+/// Checks that a backup loads, and returns the state and the level of a cluster that is restored from it. That cluster
+/// may accept commands before it is back at `level`.
+pub(crate) fn restored(state: &State, level: u16, rng: &mut Rng) -> (State, u16) {
     let options = [
         std::convert::identity,
         State::without_files,
@@ -55,8 +84,9 @@ pub(crate) fn restored(state: &State, level: u16, rng: &mut Rng) -> State {
     ];
     let backup = options[rng.usize(..options.len())](state.clone().without_sessions());
     let mut restored = reloaded(&backup, level).at_level(0);
+    let level = if rng.u8(..3) == 0 { rng.u16(1..=level) } else { level };
     restored.pass_level(restored.applied() + 1, level);
-    restored
+    (restored, level)
 }
 
 /// Checks that the first `count` messages accept their own bodies.
@@ -71,18 +101,18 @@ pub(crate) fn bodies(state: &State, log: &BTreeMap<u64, Command>, count: usize) 
 }
 
 /// Checks that the leader's ticks and checkpoints remove everything that has expired.
-pub(crate) fn expiry(mut state: State) {
-    let (entries, now_us) = (state.applied(), state.time_us() + 400 * DAY_US);
+pub(crate) fn expiry(mut state: State, entries: u64) {
+    let (index_max, now_us) = (state.applied() + entries, state.time_us() + 400 * DAY_US);
     // The first chunk of a file usually follows the entry that began it.
     let uploads: Vec<_> = state.written().map(|(index, by)| (by, FileId(index - 1))).collect();
     let apply = |state: &mut State, body| {
-        assert!(state.applied() <= 2 * entries, "ticks make no progress");
+        assert!(state.applied() <= index_max, "ticks make no progress");
         state.apply(state.applied() + 1, now_us, &Command::new(RequestId::new(0, 0), body));
     };
     // After a restore, the first round only restarts the periods.
     for at_us in [now_us - 2 * UNDO_WITHIN_US_MAX, now_us] {
         while let Some(action) = state.undo_due(at_us) {
-            assert!(state.applied() <= 2 * entries, "a period never ends");
+            assert!(state.applied() <= index_max, "a period never ends");
             let command = Command::new(RequestId::new(0, 0), Body::System(action));
             state.apply(state.applied() + 1, at_us, &command);
         }
@@ -111,7 +141,7 @@ pub(crate) fn expiry(mut state: State) {
         apply(&mut state, Body::System(SystemAction::EndGuest(guest)));
     }
     apply(&mut state, Body::System(SystemAction::Mail(MailStep::Sweep)));
-    assert!((0..entries).all(|id| state.mail(MailId(id)).is_none()), "a mail never expires");
+    assert_eq!(state.unneeded_mails(u64::MAX).next(), None, "a mail never expires");
     for meta in state.bodies(0, u64::MAX) {
         assert!(
             state.retention_us(meta.conversation).is_none(),

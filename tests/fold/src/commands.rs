@@ -96,31 +96,43 @@ recipes!(ACTIONS: Action, |d|
     16 => Schedule(d.variant(scheduled::ACTIONS)),
 );
 
-pub(crate) fn kinds() -> impl Iterator<Item = Kind> {
+/// The kinds of each enum, with the variant that contains the enum.
+pub(crate) fn families() -> Vec<(Option<Kind>, Vec<Kind>)> {
     fn of<T>(recipes: &[Recipe<T>]) -> Vec<Kind> {
         recipes.iter().map(|recipe| recipe.kind).collect()
     }
-    let tables = [
-        of(BODIES),
-        of(ACTIONS),
-        of(accounts::ACTIONS),
-        of(accounts::SIGN_INS),
-        of(accounts::FIRST_FACTORS),
-        of(email::ACTIONS),
-        of(email::STEPS),
-        of(imports::ACTIONS),
-        of(imports::STEPS),
-        of(integrations::BOTS),
-        of(integrations::SYSTEM),
-        of(messages::ACTIONS),
-        of(messages::FILES),
-        of(messages::IMAGES),
-        of(team::ACTIONS),
-        of(team::SETTINGS),
-        of(team::USER_GROUPS),
-        of(scheduled::ACTIONS),
-    ];
-    tables.into_iter().flatten()
+    vec![
+        (None, of(BODIES)),
+        (Some("Body::Act"), of(ACTIONS)),
+        (Some("Action::Account"), of(accounts::ACTIONS)),
+        (Some("Body::DeviceSignIn"), of(accounts::SIGN_INS)),
+        (Some("Body::VerifiedSignIn"), of(accounts::FIRST_FACTORS)),
+        (Some("Action::Email"), of(email::ACTIONS)),
+        (Some("SystemAction::Mail"), of(email::STEPS)),
+        (Some("Action::Import"), of(imports::ACTIONS)),
+        (Some("Body::SourcedImport"), of(imports::STEPS)),
+        (Some("Action::Bot"), of(integrations::BOTS)),
+        (Some("Body::System"), of(integrations::SYSTEM)),
+        (Some("Action::Message"), of(messages::ACTIONS)),
+        (Some("Action::File"), of(messages::FILES)),
+        (Some("Action::Image"), of(messages::IMAGES)),
+        (Some("Action::Team"), of(team::ACTIONS)),
+        (Some("TeamAction::Set"), of(team::SETTINGS)),
+        (Some("Action::UserGroup"), of(team::USER_GROUPS)),
+        (Some("Action::Schedule"), of(scheduled::ACTIONS)),
+    ]
+}
+
+pub(crate) fn kinds() -> impl Iterator<Item = Kind> {
+    families().into_iter().flat_map(|(_, kinds)| kinds)
+}
+
+/// A kind and the variants that contain it, innermost first.
+pub(crate) fn path_to(kind: Kind) -> Vec<Kind> {
+    let families = families();
+    let outer =
+        |kind: &Kind| families.iter().find(|it| it.1.contains(kind)).expect("the kind exists").0;
+    std::iter::successors(Some(kind), outer).collect()
 }
 
 impl Draw<'_> {
@@ -128,11 +140,10 @@ impl Draw<'_> {
     pub(crate) fn body(&mut self) -> Body {
         let (state, actor, luck) = (self.state, self.focus.actor, self.rng.u8(..8));
         let upload = state.file(actor, FileId(state.applied()));
-        if luck < 7 && self.live_session().is_none() && state.can_log_in_with_password(actor) {
-            match state.second_factor(actor) {
-                Some(_) => Body::VerifiedSignIn(self.verified(|d| FirstFactor::Login(d.login()))),
-                None => Body::Login(self.login()),
-            }
+        if luck < 7
+            && let Some(body) = self.sign_in_step()
+        {
+            body
         } else if luck < 6 && upload.is_ok() {
             Body::FileChunk(self.chunk())
         } else if luck < 3 && state.import_status(actor).is_ok() {
@@ -161,6 +172,21 @@ impl Draw<'_> {
         } else {
             self.variant(BODIES)
         }
+    }
+
+    /// Draws a command with the variants from [`path_to`], unless the actor must sign in first.
+    pub(crate) fn body_along(&mut self, path: &[Kind]) -> Body {
+        self.path = path.to_vec();
+        self.sign_in_step().unwrap_or_else(|| self.variant(BODIES))
+    }
+
+    fn sign_in_step(&mut self) -> Option<Body> {
+        let (state, actor) = (self.state, self.focus.actor);
+        (self.live_session().is_none() && state.can_log_in_with_password(actor)).then_some(())?;
+        Some(match state.second_factor(actor) {
+            Some(_) => Body::VerifiedSignIn(self.verified(|d| FirstFactor::Login(d.login()))),
+            None => Body::Login(self.login()),
+        })
     }
 
     /// Sometimes draws the next step around the undo period, which takes an owner's commands in a certain order.
@@ -215,7 +241,8 @@ impl Draw<'_> {
     }
 
     fn variant<T>(&mut self, recipes: &[Recipe<T>]) -> T {
-        let favored = self.favored;
+        let wanted = self.path.pop().and_then(|kind| recipes.iter().find(|it| it.kind == kind));
+        let (recipes, favored) = (wanted.map_or(recipes, std::slice::from_ref), self.favored);
         let weights = (3 * recipes.len()..).zip(recipes).map(|(bit, recipe)| {
             recipe.weight * if favored >> (bit % 64) & 1 == 1 { FAVORED_FACTOR } else { 1 }
         });

@@ -26,6 +26,8 @@ pub struct Coverage {
     /// The numbers of accepted and of rejected commands.
     kinds: BTreeMap<Kind, [u64; 2]>,
     rejections: BTreeSet<&'static str>,
+    /// The kinds that took effect between a channel's deletion and its undo.
+    pub(crate) before_undo: BTreeSet<Kind>,
 }
 
 impl Coverage {
@@ -55,6 +57,7 @@ impl fmt::Display for Coverage {
             writeln!(f, "{accepted:>10} {rejected:>10}  {kind}")?;
         }
         writeln!(f, "rejections: {:?}", self.rejections)?;
+        writeln!(f, "between a deletion and its undo: {:?}", self.before_undo)?;
         write!(
             f,
             "commands: {}, never accepted or never rejected: {:?}",

@@ -31,6 +31,8 @@ pub(crate) struct Draw<'a> {
     pub(crate) rng: Rng,
     /// The variants chosen so far, outermost first.
     pub(crate) kinds: Vec<Kind>,
+    /// The variants that must be chosen next, innermost first.
+    pub(crate) path: Vec<Kind>,
 }
 
 /// A hash that can be derived again from the state, in place of a random one.

@@ -7,7 +7,8 @@
 //!             where
 //! ```
 //!
-//! A seed determines a whole run.
+//! A seed determines a whole run. [`run()`] mixes all commands in a growing team, and [`run_bursts`] repeats a few
+//! kinds in a tiny one.
 
 mod checks;
 mod commands;
@@ -17,7 +18,11 @@ mod focus;
 mod members;
 mod run;
 
-pub use self::{coverage::Coverage, members::Members, run::run};
+pub use self::{
+    coverage::Coverage,
+    members::Members,
+    run::{bursts::run_bursts, run},
+};
 
 #[cfg(test)]
 mod tests {
@@ -33,5 +38,14 @@ mod tests {
             }
         }
         assert_eq!(coverage.gaps(), [""; 0]);
+    }
+
+    #[test]
+    fn bursts_change_permissions_before_an_undo_and_none_breaks_the_state() {
+        let mut coverage = Coverage::default();
+        (0..40).for_each(|seed| run_bursts(seed, 2_000, &mut coverage));
+        for kind in ["TeamAction::SetRole", "TeamAction::Suspend", "BotAction::Transfer"] {
+            assert!(coverage.before_undo.contains(kind), "{kind}");
+        }
     }
 }

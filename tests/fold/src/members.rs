@@ -17,7 +17,16 @@ impl Members {
     pub fn draw(&self, state: &State, now_us: u64, seed: u64) -> Body {
         let (known, mut rng) = (&self.0, Rng::with_seed(seed));
         let focus = known.focus(state, 0, &mut rng);
-        let mut draw = Draw { state, known, favored: 0, focus, now_us, rng, kinds: Vec::new() };
+        let mut draw = Draw {
+            state,
+            known,
+            favored: 0,
+            focus,
+            now_us,
+            rng,
+            kinds: Vec::new(),
+            path: Vec::new(),
+        };
         if known.accounts.len() < ACCOUNTS_MIN {
             Body::Register(draw.register())
         } else {

@@ -1,10 +1,16 @@
 //! One run: short episodes of commands, repetitions that reach the limits, jumps in time, and rising feature levels.
 
+pub(crate) mod bursts;
+
 use std::collections::BTreeMap;
 
 use chat::{
-    AccountId, Action, Body, Command, ConversationId, Genesis, Register, RequestId, State,
-    limits::{ARE_SHRUNK, DAY_US, FILES_LEVEL, IMPORT_LEVEL, NEWEST_LEVEL, SECOND_US},
+    AccountId, Action, Applied, Body, Command, ConversationId, Genesis, Register, RequestId, State,
+    TeamAction,
+    limits::{
+        ARE_SHRUNK, DAY_US, FILES_LEVEL, IMPORT_LEVEL, NEWEST_LEVEL, RECOVERY_LEVEL,
+        SAFEGUARDS_LEVEL, SECOND_US,
+    },
 };
 use fastrand::Rng;
 
@@ -17,6 +23,10 @@ use crate::{
 };
 
 const START_US: u64 = 1_767_225_600 * SECOND_US;
+/// A time from which timestamps have their longest encoding.
+const LATE_START_US: u64 = 1 << 56;
+/// The sizes at which an index outgrows a varint length or a `u32`, and one near the loader's limit.
+const INDEX_BITS: [u32; 8] = [21, 28, 32, 35, 42, 49, 56, 61];
 /// Numbers of repetitions, each above a group of limits. All get about the same share of a run's commands.
 const REPETITIONS: &[usize] = if ARE_SHRUNK {
     &[40, 40, 70, 130, 300, 1_100]
@@ -33,6 +43,10 @@ struct Run<'a> {
     now_us: u64,
     /// The commands that remain to be applied.
     left: u64,
+    /// The indexes that jumps have left out.
+    skipped: u64,
+    /// The last index at which each kind of command caused an event.
+    changed: BTreeMap<Kind, u64>,
     known: Known,
     favored: u64,
     /// The account that acts most in this run, by its position in `known`.
@@ -50,27 +64,11 @@ struct Run<'a> {
 /// # Panics
 /// If the fold panics or a check fails.
 pub fn run(seed: u64, commands: u64, coverage: &mut Coverage) {
-    let mut run = Run {
-        rng: Rng::with_seed(seed),
-        state: State::new(Genesis { owner_token_hash: Some(OWNER_TOKEN), ..Genesis::default() }),
-        level: 0,
-        now_us: START_US,
-        left: commands,
-        known: Known::default(),
-        favored: 0,
-        lead: usize::from(seed.to_le_bytes()[0] % 4),
-        readers: Readers::default(),
-        bodies: BTreeMap::new(),
-        retry: None,
-        coverage,
-    };
-    run.raise_level();
-    for (name, invite) in [("owner", Some(OWNER_TOKEN)), ("ann", None), ("bob", None)] {
-        run.apply(run.command(run.registration(name.into(), invite)), &[]);
-    }
+    let mut run = Run::new(seed, commands, coverage);
+    run.register(&["ann", "bob"]);
     while run.left > 0 {
         // A check takes time in proportion to the state, so checks get rarer as it grows.
-        let until = run.left.saturating_sub(50 + run.state.applied());
+        let until = run.left.saturating_sub(50 + run.entries());
         while run.left > until {
             run.pass_time();
             run.episode();
@@ -85,22 +83,77 @@ pub fn run(seed: u64, commands: u64, coverage: &mut Coverage) {
     }
 }
 
-impl Run<'_> {
+impl<'a> Run<'a> {
+    fn new(seed: u64, commands: u64, coverage: &'a mut Coverage) -> Self {
+        let mut run = Self {
+            rng: Rng::with_seed(seed),
+            state: State::new(Genesis {
+                owner_token_hash: Some(OWNER_TOKEN),
+                ..Genesis::default()
+            }),
+            level: 0,
+            now_us: START_US,
+            left: commands,
+            skipped: 0,
+            changed: BTreeMap::new(),
+            known: Known::default(),
+            favored: 0,
+            lead: usize::from(seed.to_le_bytes()[0] % 4),
+            readers: Readers::default(),
+            bodies: BTreeMap::new(),
+            retry: None,
+            coverage,
+        };
+        if run.rng.bool() {
+            run.skip_entries();
+        }
+        if run.rng.u8(..8) == 0 {
+            run.now_us = LATE_START_US;
+        }
+        run
+    }
+
+    /// Sets the first feature level, and registers the owner and these members.
+    fn register(&mut self, members: &[&str]) {
+        self.raise_level();
+        self.apply(self.command(self.registration("owner".into(), Some(OWNER_TOKEN))), &[]);
+        for &name in members {
+            self.apply(self.command(self.registration(name.into(), None)), &[]);
+        }
+    }
+
+    /// Jumps to shortly before an index from which ids take more space.
+    fn skip_entries(&mut self) {
+        let bits = INDEX_BITS[self.rng.usize(..INDEX_BITS.len())];
+        let index = self.state.applied().max((1 << bits) - self.rng.u64(..200));
+        self.skipped += index - self.state.applied();
+        self.state = checks::at_index(&self.state, index).at_level(self.level);
+    }
+
+    /// The number of entries so far, without the jumps.
+    const fn entries(&self) -> u64 {
+        self.state.applied() - self.skipped
+    }
+
     fn check(&mut self) {
         self.state = checks::reloaded(&self.state, self.level);
         checks::bodies(&self.state, &self.bodies, usize::MAX);
         checks::queries(&self.state, &self.known, &self.readers, &mut self.rng);
-        checks::expiry(self.state.clone());
-        let restored = checks::restored(&self.state, self.level, &mut self.rng);
-        if self.rng.u8(..12) == 0 {
-            self.state = restored;
+        checks::expiry(self.state.clone(), self.entries());
+        let (restored, level) = checks::restored(&self.state, self.level, &mut self.rng);
+        match self.rng.u8(..24) {
+            0 | 1 => (self.state, self.level) = (restored, level),
+            2 => self.skip_entries(),
+            _ => {}
         }
         self.state.pass_checkpoint(self.state.applied() + 1);
     }
 
     /// Prefers the levels at which releases have left clusters.
     fn raise_level(&mut self) {
-        let levels = [1, FILES_LEVEL, IMPORT_LEVEL, NEWEST_LEVEL, self.rng.u16(1..=NEWEST_LEVEL)];
+        let any = self.rng.u16(1..=NEWEST_LEVEL);
+        let levels =
+            [1, FILES_LEVEL, IMPORT_LEVEL, RECOVERY_LEVEL, SAFEGUARDS_LEVEL, NEWEST_LEVEL, any];
         self.level = self.level.max(levels[self.rng.usize(..levels.len())]);
         self.state.pass_level(self.state.applied() + 1, self.level);
     }
@@ -204,6 +257,7 @@ impl Run<'_> {
             now_us,
             rng: Rng::with_seed(recipe),
             kinds: Vec::new(),
+            path: Vec::new(),
         }
     }
 
@@ -235,13 +289,36 @@ impl Run<'_> {
         RequestId::new(self.now_us.max(floor_us + 1_000) / 1_000, unique.into())
     }
 
+    /// Checks that a node can foresee whether the undo makes a guest a moderator.
+    fn apply_undo(&mut self, command: &Command, by: AccountId, id: u64) -> Applied {
+        let foreseen = self.state.undo_obstacle(by, id);
+        let (before, deleted) = (self.state.rollback_obstacles(), self.readers.is_deletion(id));
+        let applied = self.state.apply(self.state.applied() + 1, self.now_us, command);
+        if deleted && applied.event.is_some() {
+            let has_more = self.state.rollback_obstacles().len() > before.len();
+            assert_eq!(foreseen.is_some(), has_more, "the obstacle of undo {id}");
+            let since = self.changed.iter().filter(|(_, index)| **index > id);
+            self.coverage.before_undo.extend(since.map(|(kind, _)| *kind));
+        }
+        applied
+    }
+
     fn apply(&mut self, command: Command, kinds: &[Kind]) -> bool {
         // No node proposes a command above the cluster's level.
         if command.level() > self.level {
             return false;
         }
         let index = self.state.applied() + 1;
-        let applied = self.state.apply(index, self.now_us, &command);
+        let applied =
+            if let Body::Act {
+                account, action: Action::Team(TeamAction::Undo { id, .. }), ..
+            } = command.body()
+            {
+                self.apply_undo(&command, *account, *id)
+            } else {
+                self.state.apply(index, self.now_us, &command)
+            };
+        self.changed.extend(applied.event.and(kinds.last()).map(|kind| (*kind, index)));
         self.left = self.left.saturating_sub(1);
         self.coverage.count(kinds, &applied.outcome);
         self.known.update(&self.state);

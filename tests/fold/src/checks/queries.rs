@@ -143,8 +143,9 @@ fn people(state: &State, known: &Known, readers: &Readers, reader: AccountId) {
     let listed: BTreeSet<_> = pages.flat_map(|page| page.items).map(|it| it.id).collect();
     assert_eq!(listed, expected, "the people of guest {reader}");
     for id in known.accounts.iter().take(PAGE_MAX) {
-        let is_found =
-            state.resolve(reader, &Target::User(state.name(*id).unwrap_or_default())).is_ok();
+        let found = state.resolve(reader, &Target::User(state.name(*id).unwrap_or_default()));
+        // A restored cluster can have guests at a level without messages to oneself.
+        let is_found = matches!(found, Ok(_) | Err(chat::Rejection::ToSelf));
         assert_eq!(is_found, expected.contains(id), "guest {reader} looks up account {id}");
     }
 }

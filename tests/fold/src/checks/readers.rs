@@ -45,6 +45,11 @@ impl Readers {
             || self.members.contains(&(account, id))
     }
 
+    /// Whether this entry deleted a channel that has not returned.
+    pub(crate) fn is_deletion(&self, index: u64) -> bool {
+        self.deleted.contains_key(&index)
+    }
+
     pub(crate) fn is_guest(&self, account: AccountId) -> bool {
         self.guests.contains(&account)
     }

@@ -154,7 +154,10 @@ impl Draw<'_> {
         let [one, other] = [(); 2].map(|()| SocketId(self.rng.u64(..2)));
         let position =
             |d: &mut Self| Position { index: d.rng.u64(..=d.index() + 1), is_second: d.one_in(2) };
-        let mut unacknowledged = self.list(UNACKNOWLEDGED_MAX, position);
+        // Each step replaces the list, so a rare full one would never reach a checkpoint.
+        let usual = self.one_of([0, 1, 3, UNACKNOWLEDGED_MAX, UNACKNOWLEDGED_MAX]);
+        let mut unacknowledged: Vec<_> =
+            (0..self.length(usual, UNACKNOWLEDGED_MAX)).map(|_| position(self)).collect();
         unacknowledged.sort_unstable();
         let progress = Progress {
             upto: Position { index: self.about(self.state.applied()), is_second: true },

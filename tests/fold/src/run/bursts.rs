@@ -1,0 +1,118 @@
+//! The second mode: a tiny team, a few kinds of commands, and each in bursts.
+//!
+//! Some faults need several permission changes that meet in one account and one channel, in a certain order. Single
+//! random commands rarely do that. A burst applies one kind to most of a tiny team, so only the order of the bursts is
+//! left to chance.
+
+use chat::{
+    Action, Body, BotAction, Registration, Role, SessionId, Setting, TeamAction,
+    limits::{DAY_US, NEWEST_LEVEL},
+};
+use fastrand::Rng;
+
+use super::Run;
+use crate::{
+    Coverage, checks,
+    commands::{self, Kind},
+};
+
+const CHANNELS: [&str; 2] = ["one", "two"];
+const BURST_COMMANDS: u64 = 16;
+const BURSTS_PER_CHECKPOINT: u64 = 4;
+const BURSTS_PER_CHECK: u64 = 20;
+/// After more bursts, most teams have lost their channels or members, and reject most commands.
+const BURSTS_PER_TEAM: u64 = 40;
+
+/// The commands that change permissions. A team uses three quarters of them.
+const PERMISSIONS: [Kind; 12] = [
+    "Action::Invite",
+    "Action::Join",
+    "Action::Leave",
+    "BotAction::Transfer",
+    "SystemAction::EndGuest",
+    "TeamAction::DeleteChannel",
+    "TeamAction::RemoveMember",
+    "TeamAction::SetGuestEnd",
+    "TeamAction::SetModerator",
+    "TeamAction::SetRole",
+    "TeamAction::Suspend",
+    "TeamAction::Undo",
+];
+
+/// Applies about this many commands in bursts to one tiny team after another, and checks them along the way.
+///
+/// # Panics
+/// If the fold panics or a check fails.
+pub fn run_bursts(seed: u64, commands: u64, coverage: &mut Coverage) {
+    let (mut rng, per_team) = (Rng::with_seed(seed), BURSTS_PER_TEAM * BURST_COMMANDS);
+    for _ in 0..commands.div_ceil(per_team) {
+        run_team(Run::new(rng.u64(..), per_team, coverage));
+    }
+}
+
+fn run_team(mut run: Run<'_>) {
+    run.create_tiny_team();
+    let mut kinds: Vec<_> = PERMISSIONS.into_iter().filter(|_| run.rng.u8(..4) > 0).collect();
+    let (_, family) = run.rng.choice(commands::families()).expect("there are families");
+    kinds.extend(family.into_iter().filter(|_| run.rng.bool()));
+    for burst in 1..=BURSTS_PER_TEAM {
+        let Some(&kind) = run.rng.choice(&kinds) else { return };
+        run.pass_time();
+        run.burst(kind);
+        if burst % BURSTS_PER_CHECK == 0 {
+            run.raise_level();
+            run.check();
+        } else if burst % BURSTS_PER_CHECKPOINT == 0 {
+            run.state = checks::reloaded(&run.state, run.level);
+        } else {
+            checks::policy(&run.state, run.level);
+        }
+    }
+}
+
+impl Run<'_> {
+    /// Creates four people and a bot in two channels, with random settings.
+    fn create_tiny_team(&mut self) {
+        self.level = NEWEST_LEVEL - u16::from(self.rng.u8(..3) == 0);
+        self.register(&["ann", "bob", "cat"]);
+        let registrations = [Registration::Open, Registration::Invite, Registration::Closed];
+        let registration = registrations[self.rng.usize(..3)];
+        let within_us = [0, DAY_US, 30 * DAY_US][self.rng.usize(..3)];
+        let channels = CHANNELS.map(|name| Action::CreateChannel {
+            name: name.into(),
+            private: self.rng.bool(),
+            topic: String::new(),
+        });
+        let others = [
+            Action::Bot(BotAction::Create { name: "bot".into(), display_name: String::new() }),
+            Action::SetRegistration { registration },
+            Action::Team(TeamAction::Set(Setting::UndoWithin { within_us })),
+        ];
+        let invites = CHANNELS.into_iter().flat_map(|channel| {
+            ["ann", "bob", "cat", "bot"]
+                .map(|user| Action::Invite { channel: channel.into(), user: user.into() })
+        });
+        let account = self.known.accounts[0];
+        for action in channels.into_iter().chain(others).chain(invites) {
+            let body = Body::Act { account, session: SessionId(account.0), action };
+            assert!(self.apply(self.command(body), &[]), "the owner sets up the team");
+        }
+    }
+
+    fn burst(&mut self, kind: Kind) {
+        let path = commands::path_to(kind);
+        let is_owner = |id| {
+            self.state
+                .account(id)
+                .is_some_and(|it| it.role == Role::Owner && !it.suspended && !it.deleted)
+        };
+        self.lead = self.known.accounts.iter().copied().position(is_owner).unwrap_or_default();
+        for _ in 0..BURST_COMMANDS {
+            let focus = self.known.focus(&self.state, self.lead, &mut self.rng);
+            let recipe = self.rng.u64(..);
+            let mut draw = self.draw(focus, recipe);
+            let (body, kinds) = (draw.body_along(&path), draw.kinds);
+            self.submit(body, &kinds);
+        }
+    }
+}
