@@ -9,10 +9,12 @@
 //! - with no mutant enabled, the first seeds and all tests must pass.
 
 mod consensus;
+mod fold;
 mod forks;
 mod log;
 mod mutant;
 mod run_crash_tests;
+mod run_generator;
 mod run_scenarios;
 mod run_seeds;
 mod runtime;
@@ -27,6 +29,7 @@ use tests::mutation::{MutatedFiles, MutatedTree, SWITCH, inject_mutants};
 use self::{
     mutant::{By, GATE_MUTANTS, Mutant},
     run_crash_tests::Crashes,
+    run_generator::Generator,
     run_scenarios::Scenarios,
     run_seeds::Simulator,
 };
@@ -96,6 +99,7 @@ fn all() -> impl Iterator<Item = &'static Mutant> {
         .chain(wan::MUTANTS)
         .chain(runtime::MUTANTS)
         .chain(scheduled::MUTANTS)
+        .chain(fold::MUTANTS)
         .chain(log::MUTANTS)
 }
 
@@ -140,6 +144,8 @@ fn run(chosen: &[&Mutant]) -> Result<usize, String> {
     };
     let has_scenarios = chosen.iter().any(|mutant| matches!(mutant.caught, By::Scenario(_)));
     let scenarios = has_scenarios.then(|| Scenarios::build(&copy, profile)).transpose()?;
+    let has_bursts = chosen.iter().any(|mutant| matches!(mutant.caught, By::Bursts(_)));
+    let generator = has_bursts.then(|| Generator::build(&copy, profile)).transpose()?;
     simulator.check()?;
     crashes.check(chosen.iter().filter_map(|mutant| mutant.crashes()))?;
     println!("All checks pass without mutants. To replay a mutant that a seed catches:");
@@ -151,6 +157,9 @@ fn run(chosen: &[&Mutant]) -> Result<usize, String> {
         let verdict = match (mutant.caught, &scenarios) {
             (By::Seeds(seeds), _) => simulator.run_mutant(mutant.name, seeds)?,
             (By::Crashes(tests), _) => crashes.run(mutant.name, tests),
+            (By::Bursts(seeds), _) => {
+                generator.as_ref().ok_or("the generator was not built")?.run(mutant.name, seeds)?
+            }
             (By::Scenario(test), Some(scenarios)) => scenarios.run(mutant.name, test)?,
             (By::Scenario(_), None) => return Err("the scenarios were not built".to_owned()),
         };

@@ -29,13 +29,13 @@ impl Mutant {
     pub(super) fn crashes(&self) -> Option<&'static str> {
         match self.caught {
             By::Crashes(tests) => Some(tests),
-            By::Seeds(_) | By::Scenario(_) => None,
+            By::Seeds(_) | By::Bursts(_) | By::Scenario(_) => None,
         }
     }
 }
 
 /// The mutants that `--gate` runs: one of each kind, each caught quickly.
-pub(super) const GATE_MUTANTS: [&str; 16] = [
+pub(super) const GATE_MUTANTS: [&str; 17] = [
     // Votes, durability, the log, membership and corruption.
     "vote-before-fsync",
     "acknowledge-before-fsync",
@@ -47,6 +47,8 @@ pub(super) const GATE_MUTANTS: [&str; 16] = [
     "retry-applied-again",
     "log-time-from-local-clock",
     "level-without-all-members",
+    // The chat state machine.
+    "guest-returns-as-moderator",
     // The sole voter.
     "paused-counts-as-fenced",
     // Forks.
@@ -65,6 +67,8 @@ pub(super) const GATE_MUTANTS: [&str; 16] = [
 pub(super) enum By {
     /// At least one of the first N simulator seeds must violate an invariant.
     Seeds(u64),
+    /// At least one of the first N seeds of `cargo fold --bursts` must fail.
+    Bursts(u64),
     /// This `replication` test fails. Used for conditions too rare for the seeds to reach.
     Scenario(&'static str),
     /// A crash test whose name contains this string fails.
