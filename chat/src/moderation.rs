@@ -226,7 +226,8 @@ pub(crate) const MODERATORS: Section = Section {
     },
     load: |state, bytes| {
         let (id, account) = item::<(ConversationId, AccountId)>(bytes)?;
-        state.channel_at(id).and(state.accounts.get(account))?;
+        state.channel_at(id)?;
+        state.accounts.get(account)?;
         state.channel_known_mut(id)?.moderators.push(account, ()).ok()
     },
     check: |state, policy| {

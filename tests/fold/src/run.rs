@@ -318,7 +318,7 @@ impl<'a> Run<'a> {
             } else {
                 self.state.apply(index, self.now_us, &command)
             };
-        self.changed.extend(applied.event.and(kinds.last()).map(|kind| (*kind, index)));
+        self.changed.extend(applied.event.and_then(|_| kinds.last()).map(|kind| (*kind, index)));
         self.left = self.left.saturating_sub(1);
         self.coverage.count(kinds, &applied.outcome);
         self.known.update(&self.state);
