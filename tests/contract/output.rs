@@ -39,6 +39,9 @@ pub(crate) async fn facts() -> Facts {
     recorder.run_messaging(&cluster.owner_token());
     recorder.run_administration();
     recorder.run_reactions_and_files();
+    recorder.run_bots_and_user_groups();
+    recorder.run_scheduling();
+    recorder.run_guests_and_undo();
     recorder.run_import_and_export();
     recorder.run_push(&cluster, &push).await;
     recorder.run_single_sign_on(&cluster, &provider).await;

@@ -94,7 +94,52 @@ impl Recorder {
         self.run("alice", "admin files", &["--retention", "90d"]);
     }
 
+    pub(super) fn run_bots_and_user_groups(&mut self) {
+        self.run("alice", "bot create", &["deploy"]);
+        self.run("alice", "bot command --socket", &["deploy", "/deploy"]);
+        self.run("alice", "token create --slack", &["--bot", "deploy"]);
+        let token = self.run("alice", "token create", &["--label", "ci", "--expires", "90d"]);
+        let hook = self.run("alice", "hook create", &["#general", "--label", "alerts"]);
+        self.run("alice", "usergroup create", &["oncall", "alice"]);
+        self.run("alice", "usergroup set", &["oncall", "bob"]);
+        self.run("alice", "usergroup bot", &["oncall", "deploy"]);
+        for list in ["bots", "commands", "tokens", "hooks", "usergroups"] {
+            self.run("alice", list, &[]);
+        }
+        self.run("alice", "token revoke", &[text(&token["id"])]);
+        self.run("alice", "hook revoke", &[text(&hook["id"])]);
+    }
+
+    pub(super) fn run_scheduling(&mut self) {
+        let message = self.run("alice", "send --in", &["1h", "#general", "later"]);
+        let reminder = self.run("alice", "remind", &["stand-up", "--in", "1h", "--every", "day"]);
+        self.run("alice", "scheduled", &[]);
+        self.run("alice", "scheduled edit", &[text(&reminder["id"]), "--in", "2h"]);
+        self.run("alice", "scheduled cancel", &[text(&reminder["id"])]);
+        self.run("alice", "scheduled send", &[text(&message["id"])]);
+        self.run("dave", "account keywords", &["outage"]);
+        self.run("dave", "account pause", &["1h"]);
+    }
+
+    pub(super) fn run_guests_and_undo(&mut self) {
+        self.run("alice", "channel create", &["launch"]);
+        self.run("alice", "admin settings", &["--registration", "invite"]);
+        let terms = ["--uses", "1", "--channel", "launch", "--until", "tomorrow 18:00"];
+        let invite = self.run("alice", "admin invite --guest", &terms);
+        self.run("gus", "register", &["gus", "--invite", text(&invite["link"])]);
+        self.run("alice", "admin role --until", &["tomorrow 19:00", "gus", "guest"]);
+        self.run("alice", "admin role", &["gus", "member"]);
+        self.run("alice", "admin settings", &["--registration", "open", "--undo-within", "7d"]);
+        self.run("alice", "channel delete", &["launch", "--yes"]);
+        let pending = self.run("alice", "admin undo", &[]);
+        self.record("alice", "chatctl admin undo ID", &["admin", "undo", text(&pending["id"])]);
+        self.run("alice", "account email", &[]);
+        self.run("alice", "admin email", &[]);
+    }
+
     pub(super) fn run_cluster_changes(&mut self) {
+        self.run("alice", "cluster hold-level", &[]);
+        self.run("alice", "cluster release-level", &[]);
         self.run("alice", "cluster set", &["dead_after", "10s"]);
         self.run("alice", "cluster transfer", &["1"]);
         self.run("alice", "cluster drain", &["3"]);
