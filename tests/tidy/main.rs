@@ -13,9 +13,13 @@ use std::{
 mod commands;
 mod layers;
 mod links;
+mod stray_files;
 mod tiers;
 mod traps;
 mod vocabulary;
+
+const SOURCE_DIRECTORIES: [&str; 7] =
+    ["wal", "election", "replication", "chat", "bin", "benches", "tests"];
 
 /// The maximum number of lines in a source file.
 const FILE_LINES_MAX: usize = 600;
@@ -75,6 +79,17 @@ fn sources(directory: &str) -> Vec<(String, String)> {
 
 /// Returns the path and text of every file under `directory` with one of these extensions.
 fn files(directory: &str, kinds: &[&str]) -> Vec<(String, String)> {
+    let is_wanted =
+        |path: &PathBuf| path.extension().is_some_and(|kind| kinds.iter().any(|it| kind == *it));
+    let read = |path: PathBuf| {
+        let name = path.strip_prefix(root()).unwrap().display().to_string();
+        (name, fs::read_to_string(path).unwrap())
+    };
+    paths(directory).into_iter().filter(is_wanted).map(read).collect()
+}
+
+/// Returns every file under `directory`, except build output and other projects' files.
+fn paths(directory: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
     let mut directories = vec![root().join(directory)];
     while let Some(directory) = directories.pop() {
@@ -84,12 +99,8 @@ fn files(directory: &str, kinds: &[&str]) -> Vec<(String, String)> {
                 if !["target", "fixtures", "node_modules"].iter().any(|name| path.ends_with(name)) {
                     directories.push(path);
                 }
-            } else if path
-                .extension()
-                .is_some_and(|kind| kinds.iter().any(|wanted| kind == *wanted))
-            {
-                let name = path.strip_prefix(root()).unwrap().display().to_string();
-                found.push((name, fs::read_to_string(&path).unwrap()));
+            } else {
+                found.push(path);
             }
         }
     }
@@ -98,10 +109,7 @@ fn files(directory: &str, kinds: &[&str]) -> Vec<(String, String)> {
 }
 
 fn all_sources() -> Vec<(String, String)> {
-    ["wal", "election", "replication", "chat", "bin", "benches", "tests"]
-        .into_iter()
-        .flat_map(sources)
-        .collect()
+    SOURCE_DIRECTORIES.into_iter().flat_map(sources).collect()
 }
 
 /// The JavaScript of the web client and its tests.
