@@ -13,10 +13,10 @@ use tokio::{
 use super::PROGRAMS;
 
 /// A connection to the line-based gateway.
-pub(crate) struct LineClient(BufReader<TcpStream>);
+struct LineClient(BufReader<TcpStream>);
 
 impl LineClient {
-    pub(crate) async fn to(cluster: &Cluster, node: u64) -> Self {
+    async fn to(cluster: &Cluster, node: u64) -> Self {
         let address_file = cluster.node_dir(node).join("line");
         let address = fs::read_to_string(address_file).unwrap();
         Self(BufReader::new(TcpStream::connect(address).await.unwrap()))
@@ -34,7 +34,7 @@ impl LineClient {
         line.trim_end().to_owned()
     }
 
-    pub(crate) async fn call(&mut self, words: &[&str]) -> String {
+    async fn call(&mut self, words: &[&str]) -> String {
         self.write_line(words).await;
         self.read_line().await
     }
@@ -51,7 +51,7 @@ fn request(number: u128) -> String {
 }
 
 /// Starts three nodes with the line-based gateway.
-pub(crate) async fn start() -> Cluster {
+async fn start() -> Cluster {
     let mut cluster = Cluster::init(PROGRAMS, 3);
     for node in cluster.ids() {
         fs::write(cluster.node_dir(node).join("line"), "").unwrap();

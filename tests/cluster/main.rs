@@ -33,7 +33,6 @@
 //! - `reads`: read-your-writes on any node, and stale reads without a quorum
 //! - `recover`: a new cluster from one node's disk after the others are permanently lost
 //! - `released`: data written by earlier releases still opens and works
-//! - `resource_budget`: allocations, context switches and syscalls per message
 //! - `revocation`: channel deletion and link revocation across an upgrade, a failover and a restore
 //! - `scheduled`: user groups, announcements and scheduled messages, through a failover and a restore
 //! - `settings`: cluster settings are shown, validated and restored; `min_copies 2` keeps three voters
@@ -88,7 +87,6 @@ mod recover;
 #[cfg(target_os = "linux")]
 mod released;
 #[cfg(target_os = "linux")]
-mod resource_budget;
 mod revocation;
 mod scheduled;
 mod secret_search;

@@ -12,6 +12,7 @@ mod history;
 mod hooks;
 mod import;
 mod kit;
+mod resource_budget;
 mod restart;
 mod search;
 mod storage;
@@ -85,6 +86,8 @@ enum Benchmark {
     Hooks(hooks::Args),
     /// An import from Slack
     Import(import::Args),
+    /// Context switches, syscalls and allocations per message
+    ResourceBudget,
     /// Restart time of a node with a large log
     Restart(restart::Args),
     /// The delay of scheduled messages that are due together
@@ -112,6 +115,7 @@ impl Benchmark {
             Self::History(args) => history::run(build, args),
             Self::Hooks(args) => hooks::run(build, args),
             Self::Import(args) => import::run(build, args),
+            Self::ResourceBudget => resource_budget::run(build),
             Self::Restart(args) => restart::run(build, args),
             Self::Scheduled(args) => company::scheduled::run(build, args),
             Self::Search(args) => search::run(build, args),
