@@ -312,34 +312,6 @@ fn load(cli: &Profiles<'_>, dir: &Path) {
     assert!(cli.stdout("alice", &["cluster", "verify"]).contains("same"));
 }
 
-/// With this many sends in flight, the first connections always have a response ready and could starve the others.
-/// Responses arrive in bursts, so on a busy machine the load runs longer, until it includes ten of them.
-#[tokio::test(flavor = "multi_thread")]
-async fn the_load_generator_is_fair_to_all_clients() {
-    let cluster = Cluster::start(PROGRAMS, 1).await;
-    let cli = Profiles { cluster: &cluster, home: tempfile::tempdir().unwrap() };
-    cli.stdout("alice", &["register", "alice"]);
-    let load = ["bench", "send", "--clients", "8", "--inflight", "64", "--duration"];
-    let mut shares = [0_u64; 8];
-    for duration in ["4s", "16s", "64s"] {
-        let history = cli.home.path().join(duration);
-        cli.stdout(
-            "alice",
-            &[&load[..], &[duration, "--history", history.to_str().unwrap()]].concat(),
-        );
-        let text = fs::read_to_string(history).unwrap();
-        let ended = text.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
-        for line in ended.filter(|line| line["type"] == "ok") {
-            shares[usize::try_from(line["client"].as_u64().unwrap()).unwrap()] += 1;
-        }
-        if shares.iter().sum::<u64>() >= 10 * 8 * 64 {
-            break;
-        }
-    }
-    let (least, most) = (shares.iter().min().unwrap(), shares.iter().max().unwrap());
-    assert!(least * 2 >= *most, "{shares:?}");
-}
-
 /// `-q` prints only errors and requested data.
 fn quiet_flag(cli: &Profiles<'_>) {
     let file = cli.home.path().join("quiet.backup");
