@@ -1,7 +1,11 @@
 //! Access tokens work on every node and end with their session. With a seal key, they cost no log entry.
 
 use serde_json::Value;
-use tests::{cluster::Cluster, operator_cli::status_where, workload::cluster_with_channel};
+use tests::{
+    cluster::{Cluster, eventually},
+    operator_cli::status_where,
+    workload::cluster_with_channel,
+};
 
 use crate::PROGRAMS;
 
@@ -26,14 +30,15 @@ async fn renewals_log_nothing_through_a_failover_and_end_with_the_session() {
     let leader = cluster.leader(&owner).await;
     cluster.kill(leader);
     let others = cluster.ids().into_iter().filter(|id| *id != leader);
-    // The failover has entries of its own.
-    let mut without_entry = 0;
-    for id in others.clone().cycle().take(12) {
-        let (renewed, index) = renew(&cluster, id, &token).await.unwrap();
-        without_entry += usize::from(index == before);
+    // The failover has entries of its own, whose number depends on the elections.
+    let (mut nodes, mut without_entry) = (others.clone().cycle(), 0);
+    eventually("six renewals in a row log nothing", async || {
+        let (renewed, index) = renew(&cluster, nodes.next().unwrap(), &token).await.unwrap();
+        without_entry = if index == before { without_entry + 1 } else { 0 };
         (token, before) = (renewed, index);
-    }
-    assert!(without_entry >= 6, "{without_entry}");
+        without_entry == 6
+    })
+    .await;
     owner.logout().await.unwrap();
     for id in others {
         assert_eq!(renew(&cluster, id, &token).await, None);

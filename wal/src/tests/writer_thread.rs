@@ -15,7 +15,7 @@ fn every_ticket_becomes_durable_in_order() {
     let notify = move |result: Result<u64, _>| sender.send(result.unwrap()).unwrap();
     let writer = Writer::spawn(log, Box::new(notify)).unwrap();
     let reader = writer.reader();
-    let (mut reported, mut calls) = (0, 0);
+    let mut reported = 0;
     for ticket in 1..=2000 {
         let mut op = append(ticket..=ticket, 1, 128);
         while let Err(Busy(back)) = writer.submit(ticket, op) {
@@ -23,7 +23,6 @@ fn every_ticket_becomes_durable_in_order() {
             let newest = receiver.recv().unwrap();
             assert!(newest > reported);
             reported = newest;
-            calls += 1;
         }
         assert_eq!(reader.bounds(), (1, ticket), "readers see it at once");
     }
@@ -31,9 +30,7 @@ fn every_ticket_becomes_durable_in_order() {
         let newest = receiver.recv().unwrap();
         assert!(newest > reported);
         reported = newest;
-        calls += 1;
     }
-    assert!(calls < 2000, "some shared a sync");
     writer.stop().unwrap();
     let (log, recovery) = reopen(dir.path(), &small());
     assert_eq!(recovery.tail, TailVerdict::Stopped);
@@ -41,15 +38,15 @@ fn every_ticket_becomes_durable_in_order() {
 }
 
 #[test]
-fn queue_is_limited_in_bytes() {
+fn queue_is_limited_in_bytes_and_shares_one_sync() {
     let dir = tempdir().unwrap();
     let options = Options { queue_bytes_max: 4096, ..small() };
     let (log, _) = fresh(dir.path(), &options);
     // The writer blocks in `on_durable` until released.
     let (entered, enter) = sync_channel(16);
     let (go, gone) = sync_channel::<()>(16);
-    let pin = move |_| {
-        entered.send(()).unwrap();
+    let pin = move |result: Result<u64, _>| {
+        entered.send(result.unwrap()).unwrap();
         gone.recv().unwrap_or(());
     };
     let writer = Writer::spawn(log, Box::new(pin)).unwrap();
@@ -63,7 +60,7 @@ fn queue_is_limited_in_bytes() {
     let op = append(6..=6, 1, 0);
     assert_eq!(writer.submit(6, op.clone()), Err(Busy(op.clone())));
     go.send(()).unwrap();
-    enter.recv().unwrap();
+    assert_eq!(enter.recv().unwrap(), 5, "the queued tickets become durable together");
     assert_eq!(writer.queued_bytes(), 0);
     writer.submit(6, op).unwrap();
     drop(go);

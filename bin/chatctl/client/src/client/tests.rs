@@ -194,8 +194,20 @@ async fn no_quorum_means_nothing_was_done() {
     let node = Node::start(|_, _| Reply::Respond(503, error_body("no_leader"))).await;
     let error = client(vec![node.endpoint.clone()], 150).send(&hello()).await.unwrap_err();
     assert_eq!(error.exit_code(), 3);
-    assert!(node.requests().len() > 1, "retried until the timeout");
-    assert!(node.requests().iter().all(|requests| requests.key == node.requests()[0].key));
+}
+
+#[tokio::test]
+async fn an_outage_is_retried_with_the_same_key() {
+    for code in ["no_leader", "unavailable"] {
+        let node = Node::start(move |count, _| match count {
+            1 | 2 => Reply::Respond(503, error_body(code)),
+            _ => Reply::Respond(200, message(7)),
+        })
+        .await;
+        let client = client(vec![node.endpoint.clone(), dead().await], 60_000);
+        assert_eq!(client.send(&hello()).await.unwrap().id, 7);
+        assert!(node.requests().iter().all(|request| request.key == node.requests()[0].key));
+    }
 }
 
 #[tokio::test]
@@ -205,7 +217,6 @@ async fn an_outage_is_reported_immediately_in_fail_fast_mode() {
     let node = Node::start(move |_, _| Reply::Respond(503, down.clone())).await;
     let script = client(vec![node.endpoint.clone(), dead().await], 300);
     let error = script.send(&hello()).await.unwrap_err();
-    assert!(node.requests().len() > 1, "retried, since the node may be started before the timeout");
     assert_eq!((error.to_string(), error.exit_code()), (format!("nothing was done: {start}"), 3));
     let before = node.requests().len();
     script.enable_fail_fast();

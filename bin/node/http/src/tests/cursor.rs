@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use chat::{Action, Target};
 use reqwest::Method;
 use serde_json::{Value, json};
+use tokio::sync::Notify;
 
 use super::harness::{Node, TestResponse, cursor_of, recv_frame, two_users};
 
@@ -30,8 +31,13 @@ async fn events_continue_from_a_responses_index_under_concurrent_writes() {
     node.act(&bob, Action::Join { channel: "general".to_owned() }).await;
     node.send(&ann, "#general", "first").await;
     let (mut socket, _) = node.follow(&ann, Some("0")).await;
+    let has_read = Notify::new();
     let writes = async {
         for n in 1..MESSAGES {
+            // Every path is read between writes, however the threads are scheduled.
+            if n % 50 == 0 {
+                has_read.notified().await;
+            }
             let (to, text) = (Target::Channel("general".to_owned()), n.to_string());
             let send = Action::Send { to, text, reply_to: None, after_request: None };
             node.act(&ann, send).await;
@@ -45,6 +51,7 @@ async fn events_continue_from_a_responses_index_under_concurrent_writes() {
             let index: u64 = response.header("holdfast-index").parse().unwrap();
             let newest = newest(path.split('?').next().unwrap(), &response.json);
             seen.push((path, index, newest));
+            has_read.notify_one();
             if newest == MESSAGES {
                 break;
             }
