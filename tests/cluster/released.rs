@@ -4,14 +4,15 @@
 mod v2;
 mod v3;
 mod v4;
+mod v5;
 
 use std::{collections::BTreeSet, fs, path::PathBuf, process::Command, sync::Arc};
 
-use chat::{Action, Body, TeamAction};
+use chat::{Action, Body, SystemAction, TeamAction};
 use serde_json::Value;
 use tests::{
-    cluster::{Cluster, PASSWORD},
-    golden::Release,
+    cluster::{Cluster, PASSWORD, eventually},
+    golden::{Api, Release},
     uploader::{Uploader, random_bytes},
 };
 use wal::{EntryKind, RealIo};
@@ -187,6 +188,21 @@ async fn a_released_backup_restores_completely() {
     cli.json("bob", "", &["send", "@ann", "we are back"]);
 }
 
+async fn await_level(api: &Api, level: u16) {
+    eventually("the feature level is reached", async || {
+        api.get("ann", "/v1/cluster").await["level"] == level
+    })
+    .await;
+}
+
+/// Expands groups with space-separated variants to the names that [`read_log`] returns.
+fn command_names(groups: &[(&str, &str)]) -> BTreeSet<String> {
+    groups
+        .iter()
+        .flat_map(|(group, names)| names.split(' ').map(move |name| format!("{group}::{name}")))
+        .collect()
+}
+
 /// Reads the log of the stopped node. Returns the names of its commands from a feature level on, and the number of
 /// configurations.
 fn read_log(cluster: &Cluster, first_level: u16) -> (BTreeSet<String>, usize) {
@@ -225,6 +241,8 @@ fn name_of(command: &chat::Command) -> String {
         Body::Import(import) | Body::SourcedImport(import, _) => {
             (format!("Step {:?}", import.step), 2)
         }
+        Body::System(SystemAction::Mail(step)) => (format!("Mail {step:?}"), 2),
+        Body::System(SystemAction::Socket(_, step)) => (format!("Socket {step:?}"), 2),
         Body::System(action) => (format!("System {action:?}"), 2),
         body @ (Body::Register(_)
         | Body::Login(_)

@@ -71,3 +71,26 @@ async fn sessions_push_devices_and_claim_links_of_0_3_survive_the_upgrade() {
         api.post("", "/v1/login", json!({"name": round["imported"], "password": PASSWORD})).await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn guests_reminders_and_mailed_links_of_0_5_survive_the_upgrade() {
+    let release = Release(5);
+    let _lock = release.lock_address().await;
+    let (cluster, state) = start_on_that_day(release).await;
+    let mut api = Api::new(&cluster);
+    api.tokens =
+        ["ann", "bob"].map(|user| (user, text(&state["sessions"][user]).to_owned())).into();
+    api.assert_responses(release, "expiring.jsonl").await;
+    for (number, round) in release.json_lines("credentials.jsonl").iter().enumerate() {
+        let password = "a new password";
+        for (link, user) in [("claim", "imported"), ("reset", "user")] {
+            api.post("", "/v1/reset", json!({"token": round[link], "new_password": password}))
+                .await;
+            api.post("", "/v1/login", json!({"name": round[user], "password": password})).await;
+        }
+        let body = json!({"name": format!("new{number}"), "password": password, "invite": round["invite"]});
+        let session = api.post("", "/v1/register", body).await;
+        api.tokens.insert("guest", text(&session["token"]).to_owned());
+        assert_eq!(api.get("guest", "/v1/me").await["role"], "guest");
+    }
+}

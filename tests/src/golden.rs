@@ -58,11 +58,13 @@ impl Release {
     /// Unpacks its stopped single-node cluster.
     #[must_use]
     pub fn unpack(self, programs: Programs) -> Cluster {
-        Cluster::unpack(
-            programs,
-            &self.file("team.tar.gz"),
-            &format!("https://{}", self.address(7411)),
-        )
+        self.unpack_file(programs, "team.tar.gz")
+    }
+
+    /// Unpacks the cluster in one of its archives.
+    #[must_use]
+    pub fn unpack_file(self, programs: Programs, name: &str) -> Cluster {
+        Cluster::unpack(programs, &self.file(name), &format!("https://{}", self.address(7411)))
     }
 }
 

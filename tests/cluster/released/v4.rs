@@ -1,17 +1,17 @@
 //! Golden data of release 0.4.0 (`tests/golden/v4-node`): its data directory, backup and configuration files open
 //! without loss, also under a hold of the feature level.
 
-use std::{collections::BTreeSet, fs};
+use std::fs;
 
 use chat::limits::{NEWEST_LEVEL, RECOVERY_LEVEL};
 use engine::{backup::contents::Contents, config::Config};
 use serde_json::{Value, json};
 use tests::{
-    cluster::{Cluster, eventually},
+    cluster::Cluster,
     golden::{Api, Release},
 };
 
-use super::read_log;
+use super::{await_level, command_names, read_log};
 use crate::PROGRAMS;
 
 const RELEASE: Release = Release(4);
@@ -27,13 +27,6 @@ const COMMANDS: [(&str, &str); 8] = [
     ("Team", "DropSecrets CreateTitledChannel SetTitledChannel SetAnnouncement Pause SetKeywords"),
     ("UserGroup", "Create SetMembers SetBot Delete"),
 ];
-
-async fn await_level(api: &Api, level: u16) {
-    eventually("the feature level is reached", async || {
-        api.get("ann", "/v1/cluster").await["level"] == level
-    })
-    .await;
-}
 
 /// Uses a user group, and reads the result back after a restart.
 async fn continue_and_restart(cluster: &mut Cluster, api: &Api) {
@@ -62,10 +55,7 @@ async fn assert_all_data(api: &Api) {
 async fn the_data_directory_opens_intact_stays_held_and_continues() {
     let _lock = RELEASE.lock_address().await;
     let mut cluster = RELEASE.unpack(PROGRAMS);
-    let expected = COMMANDS
-        .iter()
-        .flat_map(|(group, names)| names.split(' ').map(move |name| format!("{group}::{name}")));
-    assert_eq!(read_log(&cluster, RECOVERY_LEVEL).0, expected.collect::<BTreeSet<_>>());
+    assert_eq!(read_log(&cluster, RECOVERY_LEVEL).0, command_names(&COMMANDS));
     Config::read(&cluster.dir().join("example.toml")).unwrap();
 
     fs::write(cluster.node_dir(1).join("data/HOLD_LEVEL"), "").unwrap();
@@ -97,5 +87,5 @@ async fn the_backup_restores_completely_and_continues() {
 #[test]
 fn each_backup_shows_the_level_of_its_release() {
     let level = |number| Contents::of(&Release(number).file("team.backup")).unwrap().level;
-    assert_eq!([1, 2, 3, 4].map(level), [1, 6, 13, 14]);
+    assert_eq!([1, 2, 3, 4, 5].map(level), [1, 6, 13, 14, 15]);
 }
