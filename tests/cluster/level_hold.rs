@@ -15,18 +15,18 @@ use crate::PROGRAMS;
 /// Many heartbeats, each of which would let a leader raise the level.
 const TIME_TO_RISE: Duration = Duration::from_secs(1);
 
-async fn old_cluster(count: usize) -> (Cluster, Client, Cli) {
+pub(crate) async fn cluster_at(count: usize, level: u16) -> (Cluster, Client, Cli) {
     let mut cluster = Cluster::init(PROGRAMS, count);
-    cluster.ids().into_iter().for_each(|id| cluster.set_feature_level(id, OLD));
+    cluster.ids().into_iter().for_each(|id| cluster.set_feature_level(id, level));
     cluster.spawn_all().await;
     let owner = set_up_channel(&cluster).await;
-    status_where(&owner, "the old level applies", |status| status.level == Some(OLD)).await;
+    status_where(&owner, "the old level applies", |status| status.level == Some(level)).await;
     cluster.converged(&owner).await;
     let cli = Cli::logged_in(&cluster, "owner");
     (cluster, owner, cli)
 }
 
-async fn start(cluster: &mut Cluster, ids: &[u64], level: u16) {
+pub(crate) async fn start(cluster: &mut Cluster, ids: &[u64], level: u16) {
     for id in ids {
         cluster.set_feature_level(*id, level);
         cluster.spawn(*id);
@@ -45,7 +45,7 @@ async fn assert_level_stays(owner: &Client, mode: fn(&str) -> bool) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_empty_file_holds_a_single_node_until_the_release() {
-    let (mut cluster, owner, cli) = old_cluster(1).await;
+    let (mut cluster, owner, cli) = cluster_at(1, OLD).await;
     fs::write(cluster.node_dir(1).join("data/HOLD_LEVEL"), "").unwrap();
     for level in [NEW, OLD, NEW] {
         cluster.kill(1);
@@ -62,7 +62,7 @@ async fn an_empty_file_holds_a_single_node_until_the_release() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_recovered_cluster_keeps_its_level_under_an_old_or_a_new_hold() {
     for was_held in [true, false] {
-        let (mut old, _, cli) = old_cluster(1).await;
+        let (mut old, _, cli) = cluster_at(1, OLD).await;
         if was_held {
             cli.expect(0, &["cluster", "hold-level"]);
         }
@@ -84,7 +84,7 @@ async fn a_recovered_cluster_keeps_its_level_under_an_old_or_a_new_hold() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_manuals_file_holds_the_level_after_an_earlier_release_of_it() {
-    let (mut cluster, owner, cli) = old_cluster(3).await;
+    let (mut cluster, owner, cli) = cluster_at(3, OLD).await;
     cli.expect(0, &["cluster", "release-level"]);
     cluster.kill_all(&[1, 2, 3]);
     let hold = format!("held {}\n", jiff::Timestamp::now().as_second());
@@ -95,7 +95,7 @@ async fn the_manuals_file_holds_the_level_after_an_earlier_release_of_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_hold_of_one_node_counts_while_it_is_down_and_spreads() {
-    let (mut cluster, owner, cli) = old_cluster(3).await;
+    let (mut cluster, owner, cli) = cluster_at(3, OLD).await;
     cluster.kill_all(&[1, 2, 3]);
     let files = [1, 2, 3].map(|id| cluster.node_dir(id).join("data/HOLD_LEVEL"));
     fs::write(&files[2], "").unwrap();
@@ -118,7 +118,7 @@ async fn the_hold_of_one_node_counts_while_it_is_down_and_spreads() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_last_old_node_can_stop_during_a_hold_and_is_named_after_the_release() {
-    let (mut cluster, owner, cli) = old_cluster(3).await;
+    let (mut cluster, owner, cli) = cluster_at(3, OLD).await;
     cli.expect(0, &["cluster", "hold-level"]);
     cluster.kill_all(&[1, 2]);
     start(&mut cluster, &[1, 2], NEW).await;

@@ -1,5 +1,7 @@
 //! The undo period on real nodes: through checkpoints, a failover and a backup, and erasure after it.
 
+mod guest_moderator;
+
 use std::fs;
 
 use serde_json::Value;
