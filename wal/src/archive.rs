@@ -49,7 +49,7 @@ use self::{
     repair_buffer::RepairBuffer,
 };
 pub use self::{
-    checkpoint::{CHUNK_BYTES, CheckpointWriter},
+    checkpoint::{CHUNK_BYTES, CheckpointWriter, UnlistedCheckpoint},
     compaction::{Compaction, RetainFilter},
     index_set::IndexSet,
     manifest::CheckpointId,

@@ -30,7 +30,7 @@ pub use archive::Corruption as Rot;
 pub use archive::RetainFilter as Sieve;
 pub use archive::{
     Archive, ArchiveScrub, CHUNK_BYTES, CheckpointId, CheckpointWriter, Compaction, Corruption,
-    IndexSet, RetainFilter, RottenPart, Snapshot, Staging,
+    IndexSet, RetainFilter, RottenPart, Snapshot, Staging, UnlistedCheckpoint,
 };
 pub use disk::{
     io::{File, Io, Lock, RealIo},

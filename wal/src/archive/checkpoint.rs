@@ -73,10 +73,51 @@ impl CheckpointWriter {
     ///
     /// # Errors
     /// If a write fails.
-    pub fn finish(mut self) -> Result<CheckpointId, Error> {
-        let id = self.chunks.finish()?;
-        let meta = CheckpointMeta { number: self.chunks.number, id };
-        self.archive.file_set().change(&mut [&mut self.chunks.output], |listing| {
+    pub fn finish(self) -> Result<CheckpointId, Error> {
+        self.close()?.install()
+    }
+
+    /// Makes the file durable without installing it, so that it can be read back first.
+    ///
+    /// # Errors
+    /// If a write fails.
+    pub fn close(mut self) -> Result<UnlistedCheckpoint, Error> {
+        let meta = CheckpointMeta { number: self.chunks.number, id: self.chunks.finish()? };
+        let file = Checkpoint::open(&**self.archive.io(), meta)?;
+        Ok(UnlistedCheckpoint { writer: self, file })
+    }
+}
+
+/// A complete checkpoint file that the archive does not list yet. Dropping it removes the file.
+#[derive(Debug)]
+pub struct UnlistedCheckpoint {
+    file: Checkpoint,
+    writer: CheckpointWriter,
+}
+
+impl UnlistedCheckpoint {
+    /// The id that it has once it is installed.
+    #[must_use]
+    pub const fn id(&self) -> CheckpointId {
+        self.file.meta.id
+    }
+
+    /// Reads it as [`Archive::read_checkpoint`] does.
+    ///
+    /// # Errors
+    /// [`Error::Rotten`] if the chunk is corrupt, or an I/O error.
+    pub fn read(&self, offset: u64, bytes_max: usize) -> Result<Bytes, Error> {
+        self.file.read(offset, bytes_max)
+    }
+
+    /// Installs it as [`CheckpointWriter::finish`] does.
+    ///
+    /// # Errors
+    /// If a write fails.
+    pub fn install(self) -> Result<CheckpointId, Error> {
+        let (meta, id) = (self.file.meta, self.id());
+        let CheckpointWriter { archive, mut chunks } = self.writer;
+        archive.file_set().change(&mut [&mut chunks.output], |listing| {
             let checkpoints = &mut listing.checkpoints;
             checkpoints.retain(|other| other.id.index != id.index);
             checkpoints.push(meta);
