@@ -55,6 +55,10 @@ impl StateMachine for Store {
         let map = postcard::from_bytes(&chunks.concat()?);
         map.map(Self).map_err(|error| CheckpointError::Malformed(error.to_string()))
     }
+
+    fn difference(&self, loaded: &Self) -> Option<String> {
+        (self.0 != loaded.0).then(|| "the map".to_owned())
+    }
 }
 
 async fn respond(log: &ReplicatedLog<Store>, line: &str) -> String {

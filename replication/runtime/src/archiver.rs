@@ -12,10 +12,12 @@
 //! [`Archiver::step`] with a [`Step`] for its caller, which is a thread in production and an event in a simulator.
 //!
 //! Invariants:
+//! - nothing is purged, erased or evicted for a checkpoint that this process has not loaded (`archiver/checkpoint.rs`);
 //! - the log is purged only up to the older of two checkpoints, and only once its live entries are in the history;
 //! - compaction runs at most half of the time;
 //! - a compaction that lacks disk space never delays the next checkpoint, which may be the one that frees space.
 
+mod checkpoint;
 mod compaction;
 mod context;
 mod repair;
@@ -28,15 +30,15 @@ use std::{
     rc::Rc,
     sync::Arc,
     task::{self, Poll, Waker},
-    time::Duration,
 };
 
-use election::{EntryId, Micros, NodeId, VoterId};
+use election::{Micros, NodeId, VoterId};
 use replication::{Committed, TransferRequest};
 use wal::{CheckpointId, RottenPart, Store};
 
 pub use self::resync::ResyncPeers;
 use self::{
+    checkpoint::Checkpoints,
     compaction::CompactionPlan,
     context::{Context, Mailbox},
 };
@@ -72,6 +74,8 @@ pub enum Step {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Work {
     Checkpoint(CheckpointId),
+    /// A checkpoint failed its check, and was deleted.
+    CheckFailed,
     /// A checkpoint or a repair lacked disk space, and will be retried.
     DiskFull,
     /// One step of a compaction.
@@ -94,6 +98,7 @@ pub struct Archiver {
 #[derive(Debug)]
 enum Job {
     Checkpoint(Arc<dyn PendingCheckpoint>),
+    RequestCheckpoint,
     Erase,
     Compact,
     Transfer { from: VoterId, committed: Committed },
@@ -104,6 +109,7 @@ enum Job {
 struct Worker {
     context: Context,
     store: Store,
+    checkpoints: Checkpoints,
     /// The most recent compaction plan.
     plan: Option<CompactionPlan>,
     /// Earliest time at which the next checkpoint is written.
@@ -116,10 +122,12 @@ struct Worker {
 
 impl Archiver {
     pub fn new<S: StateMachine>(shared: &Shared<S>, host: Box<dyn ArchiverHost>) -> Self {
-        let Shared { setup, history, reports, clock, store, .. } = shared.clone();
-        let context = Context::new::<S>(&setup, history, reports, clock, host);
+        let Shared { setup, history, reports, clock, store, check, .. } = shared.clone();
+        let mut context = Context::new::<S>(&setup, history, reports, clock, host);
+        context.check = check;
         let (mailbox, backoff) = (Rc::clone(&context.mailbox), setup.tuning.repair_backoff.0);
         let worker = Worker {
+            checkpoints: Checkpoints::new(&context),
             context,
             store,
             plan: None,
@@ -130,7 +138,7 @@ impl Archiver {
         Self { jobs: Box::pin(worker.run()), mailbox }
     }
 
-    /// Does a limited amount of work. Only the writing of a checkpoint is not divided.
+    /// Does a limited amount of work. Only the writing and loading of a checkpoint is not divided.
     ///
     /// # Errors
     /// The disk cannot be read or written. This is the last step.
@@ -165,6 +173,10 @@ impl Worker {
                     continue;
                 }
                 Ok(Job::Checkpoint(state)) => self.checkpoint_and_compact(&*state).await,
+                Ok(Job::RequestCheckpoint) => {
+                    self.request_checkpoint();
+                    Ok(())
+                }
                 Ok(Job::Erase) => self.erase().await,
                 Ok(Job::Compact) => self.compact_again().await,
                 Ok(Job::Repair(part)) => self.repair(part).await,
@@ -193,6 +205,7 @@ impl Worker {
                 done => done?,
             }
         }
+        self.context.check.iter().for_each(|check| check.on_graceful_stop());
         Ok(Step::Stopped)
     }
 
@@ -202,6 +215,8 @@ impl Worker {
         let erase_at = self.plan.as_ref().and_then(|plan| plan.erase_at);
         if let Some(state) = queue.states.front().filter(|_| self.checkpoint_at <= now) {
             Ok(Job::Checkpoint(Arc::clone(state)))
+        } else if self.checkpoints.request_at.is_some_and(|due| due <= now) {
+            Ok(Job::RequestCheckpoint)
         } else if erase_at.is_some_and(|due| due <= now) {
             Ok(Job::Erase)
         } else if queue.compact_at.take_if(|due| *due <= now).is_some() {
@@ -215,7 +230,8 @@ impl Worker {
         } else {
             let checkpoint_at = queue.states.front().map(|_| self.checkpoint_at);
             let repair_at = queue.unrepaired.front().map(|_| self.repair_at);
-            let due = [checkpoint_at, erase_at, queue.compact_at, repair_at];
+            let due =
+                [checkpoint_at, self.checkpoints.request_at, erase_at, queue.compact_at, repair_at];
             Err(due.into_iter().flatten().min().unwrap_or(Micros(u64::MAX)))
         }
     }
@@ -228,44 +244,6 @@ impl Worker {
     ) -> Result<bool, StateError> {
         Ok(!self.purge_corrupt().await?
             && self.context.download_checkpoint(&self.store, from, committed).await?)
-    }
-
-    /// Writes a checkpoint unless it already exists, then compacts the log and history.
-    async fn checkpoint_and_compact(
-        &mut self,
-        state: &dyn PendingCheckpoint,
-    ) -> Result<(), StateError> {
-        let newest =
-            self.store.archive.checkpoints().first().map_or(0, |checkpoint| checkpoint.index);
-        if state.at().index.0 > newest {
-            self.write_checkpoint(state).await?;
-        }
-        if state.at().index.0 >= newest {
-            self.plan_compaction(state).await?;
-        }
-        self.context.history.queue().states.pop_front();
-        Ok(())
-    }
-
-    async fn write_checkpoint(&self, state: &dyn PendingCheckpoint) -> Result<(), StateError> {
-        // Sync the log first. After a crash, a log that ends before the checkpoint is discarded, including entries
-        // that are not yet in the history.
-        self.context.purge(0).await?;
-        let (started, EntryId { index, term }) = (self.context.now(), state.at());
-        let mut writer = self.store.archive.begin_checkpoint(index.0, term.0)?;
-        state.write(&mut writer)?;
-        let checkpoint = writer.finish()?;
-        self.context.history.queue().checkpoint_bytes = checkpoint.bytes;
-        let took = Duration::from_micros(self.context.now().since(started).0);
-        tracing::info!(
-            index = index.0,
-            bytes = checkpoint.bytes,
-            checksum = checkpoint.checksum,
-            ?took,
-            "checkpoint"
-        );
-        self.context.pause(Step::Worked(Work::Checkpoint(checkpoint))).await;
-        Ok(())
     }
 
     /// Returns the next retry time and doubles the backoff.

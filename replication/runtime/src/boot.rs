@@ -11,6 +11,7 @@ use wal::{Archive, EntryKind, Io, Log, Recovery, Store};
 use crate::{
     Observer, StateMachine,
     applier::Applier,
+    check::StateCheck,
     clock::Clock,
     error::{StartError, StateError},
     file_error::FileError,
@@ -41,6 +42,7 @@ pub struct Loaded<S> {
     /// The log's contents, once it continues the checkpoint.
     pub recovery: Recovery,
     pub start: Start<S>,
+    io: Arc<dyn Io>,
     lineage: Lineage,
     configs: Vec<(Index, ClusterConfig)>,
 }
@@ -52,6 +54,8 @@ pub struct Shared<S: StateMachine> {
     pub applier: Arc<Applier<S>>,
     pub store: Store,
     pub history: History,
+    /// `None` if the check is turned off.
+    pub check: Option<Arc<StateCheck>>,
     pub reports: Arc<Reports>,
     pub clock: Arc<Clock>,
 }
@@ -106,7 +110,7 @@ impl Disk {
         archive: Archive,
         initial: S,
     ) -> Result<Loaded<S>, StartError> {
-        let Self { log, recovery, setup, .. } = self;
+        let Self { io, log, recovery, setup } = self;
         let start =
             Start::read(&archive, recovery.first_index..=recovery.last.0, initial, setup.level)?;
         let (held, base) = (recovery.last.0, (start.at.index.0, start.at.term.0));
@@ -136,7 +140,7 @@ impl Disk {
             index,
             reason: error.to_string(),
         })?;
-        Ok(Loaded { setup, log, archive, recovery, start, lineage, configs })
+        Ok(Loaded { setup, log, archive, recovery, start, io, lineage, configs })
     }
 }
 
@@ -204,7 +208,11 @@ impl<S: StateMachine> Loaded<S> {
         reports: Reports,
         observer: Arc<dyn Observer<S>>,
     ) -> (Shared<S>, Log) {
-        let Self { setup, log, archive, start, .. } = self;
+        let Self { setup, log, archive, start, io, .. } = self;
+        let check = setup
+            .check_memory
+            .clone()
+            .map(|memory| Arc::new(StateCheck::new(io, memory, Arc::clone(&clock), &setup.tuning)));
         let history = History::default();
         history.queue().checkpoint_bytes =
             archive.checkpoints().first().map_or(0, |checkpoint| checkpoint.bytes);
@@ -224,6 +232,7 @@ impl<S: StateMachine> Loaded<S> {
                 applier: Arc::new(applier),
                 store,
                 history,
+                check,
                 reports: Arc::new(reports),
                 clock,
             },

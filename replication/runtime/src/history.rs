@@ -8,11 +8,18 @@ use std::{
     sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError},
 };
 
+use bytes::Bytes;
 use election::{EntryId, Micros, NodeId, VoterId};
 use replication::{Committed, Fork, TransferRequest, TransferResponse};
 use wal::{CheckpointWriter, Entry, IndexSet, RottenPart, Store};
 
-use crate::{Sink, StateMachine, Times, peers::storage::HistoryActivity, start::Start};
+use crate::{
+    Sink, StateMachine, Times,
+    check::CheckError,
+    error::StateError,
+    peers::storage::{CheckReport, HistoryActivity},
+    start::{Start, read_state},
+};
 
 /// Maximum states queued for checkpointing. Erasing a dead entry needs two of them, however long the disk stays full.
 const STATES_MAX: usize = 4;
@@ -33,6 +40,7 @@ pub(crate) struct JobQueue {
     pub(crate) states: VecDeque<Arc<dyn PendingCheckpoint>>,
     /// The size of the newest checkpoint.
     pub(crate) checkpoint_bytes: u64,
+    pub(crate) check: CheckReport,
     /// The time at which to compact again without a new checkpoint.
     pub(crate) compact_at: Option<Micros>,
     pub(crate) is_compacting: bool,
@@ -52,10 +60,15 @@ pub(crate) struct JobQueue {
     pub(crate) source: Option<NodeId>,
 }
 
+/// Returns up to so many bytes of a checkpoint from an offset, and no bytes at its end.
+type ReadCheckpoint<'a> = &'a dyn Fn(u64, usize) -> Result<Bytes, wal::Error>;
+
 /// A state at a checkpoint entry. The trait keeps the archiver independent of the state's type.
 pub(crate) trait PendingCheckpoint: Send + Sync {
     fn at(&self) -> EntryId;
     fn write(&self, writer: &mut CheckpointWriter) -> Result<(), wal::Error>;
+    /// Loads a checkpoint as a restart would, and compares it with this state.
+    fn compare(&self, read: ReadCheckpoint<'_>) -> Result<(), CheckError>;
     fn live(&self) -> IndexSet;
     fn times(&self) -> Times;
 }
@@ -68,6 +81,22 @@ impl<S: StateMachine> PendingCheckpoint for Start<S> {
     fn write(&self, writer: &mut CheckpointWriter) -> Result<(), wal::Error> {
         writer.write(&self.head.encode())?;
         self.state.write_checkpoint(&mut Sink(writer))
+    }
+
+    fn compare(&self, read: ReadCheckpoint<'_>) -> Result<(), CheckError> {
+        let (head, loaded) = match read_state::<S>(u16::MAX, read) {
+            Err(
+                StateError::InvalidCheckpoint(reason) | StateError::UnreadableCheckpoint(reason),
+            ) => Err(reason),
+            loaded => loaded.map_err(|error| error.to_string()),
+        }
+        .map_err(CheckError::Unloadable)?;
+        let part = |differs: bool, name: &str| differs.then(|| name.to_owned());
+        let difference = part(head != self.head, "its header")
+            .or_else(|| self.state.difference(&loaded))
+            .or_else(|| part(loaded.hash() != self.state.hash(), "its hash"))
+            .or_else(|| part(loaded.live() != self.state.live(), "its live entries"));
+        difference.map_or(Ok(()), |part| Err(CheckError::Differs(part)))
     }
 
     fn live(&self) -> IndexSet {
@@ -121,6 +150,12 @@ impl History {
             is_busy: queue.is_compacting || !queue.states.is_empty(),
             copied_bytes: queue.transfer.as_ref().map(|_| queue.copied_bytes),
         }
+    }
+
+    /// The outcome of the checkpoint check, for this node's report.
+    #[must_use]
+    pub fn check_report(&self) -> CheckReport {
+        self.queue().check.clone()
     }
 
     /// Starts a state transfer, preferably from `from`, unless one is in progress.
@@ -207,7 +242,8 @@ impl History {
     }
 
     /// Returns the size of the newest checkpoint.
-    pub(crate) fn checkpoint_bytes(&self) -> u64 {
+    #[must_use]
+    pub fn checkpoint_bytes(&self) -> u64 {
         self.queue().checkpoint_bytes
     }
 

@@ -22,6 +22,8 @@ pub mod scrub;
 
 // The state that they share.
 #[doc(hidden)]
+pub mod check;
+#[doc(hidden)]
 pub mod clock;
 #[doc(hidden)]
 pub mod error;
@@ -59,6 +61,7 @@ pub use wal::IndexSet;
 
 pub use self::{
     applier::{AppliedEntry, Batch, Observer, ProposeFailure, StateGuard, Submitted},
+    check::CheckpointFailure,
     machine::{Applied, CheckpointError, Chunks, Marker, Sink, StateMachine, Times, Unsupported},
     node::Pace,
 };

@@ -41,6 +41,15 @@ pub trait StateMachine: Clone + Send + Sync + 'static {
     /// Any error from `chunks`, or bytes that are not a state.
     fn read_checkpoint(chunks: Chunks<'_>, level: u16) -> Result<Self, CheckpointError>;
 
+    /// Names a part of the state in which `loaded` differs, or returns `None` if the two are the same.
+    ///
+    /// A node reads each new checkpoint back, and compacts its log only if [`hash`](Self::hash), [`live`](Self::live)
+    /// and this method find no difference. Implement it with `==`, because a hash that is itself stored in the
+    /// checkpoint misses a field that is not. The name appears in logs, so it must contain no confidential data.
+    fn difference(&self, _loaded: &Self) -> Option<String> {
+        None
+    }
+
     /// Receives an entry that is not a command.
     fn pass(&mut self, _index: u64, _marker: Marker) {}
 

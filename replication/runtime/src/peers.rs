@@ -40,7 +40,7 @@ use self::{
     health::{ClusterHealth, VoterView},
     links::{Cause, LinksReport},
     setup::LastKnown,
-    storage::StorageReport,
+    storage::{CheckReport, StorageReport},
 };
 use crate::{clock::Clock, datadir::level_hold::HoldFile};
 
@@ -91,6 +91,7 @@ pub struct ReportExtension {
     pub links: Option<LinksReport>,
     pub setup: Option<SetupReport>,
     pub storage: StorageReport,
+    pub check: CheckReport,
 }
 
 /// The node's free disk space level.

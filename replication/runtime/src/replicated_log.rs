@@ -24,7 +24,7 @@ pub use self::{
     supervisor::Stopped,
 };
 use crate::{
-    Observer, Pace, ProposeFailure, StateGuard, StateMachine, Submitted,
+    CheckpointFailure, Observer, Pace, ProposeFailure, StateGuard, StateMachine, Submitted,
     boot::Shared,
     node::Request,
     peers::CoreStatus,
@@ -89,6 +89,8 @@ pub struct Status {
     /// The nodes that this one has found, since it was opened, to have committed another history. Nothing is exchanged
     /// with them, and both sides may be accepting commands.
     pub forks: Vec<NodeId>,
+    /// Set while this node's checkpoints fail their check, so that it does not compact its log.
+    pub checkpoint_failure: Option<CheckpointFailure>,
 }
 
 impl<S: StateMachine> ReplicatedLog<S> {
@@ -227,6 +229,7 @@ impl<S: StateMachine> ReplicatedLog<S> {
             survives: sets(health.survives),
             needs: sets(health.needs),
             forks: self.forks.borrow().clone(),
+            checkpoint_failure: self.shared.history.check_report().failure,
         }
     }
 

@@ -1,8 +1,12 @@
 //! The parameters of a node's step machines.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use election::{Micros, NodeId};
 use replication::{ClusterConfig, Limits, Timing};
+
+use crate::check::Memory;
 
 /// The parameters of one node.
 #[derive(Clone, Debug)]
@@ -24,6 +28,8 @@ pub struct Setup {
     pub log: wal::Options,
     /// Log bytes between checkpoints.
     pub checkpoint_bytes: u64,
+    /// The memory into which each new checkpoint is loaded before the node relies on it, or `None` for no such check.
+    pub check_memory: Option<Arc<dyn Memory>>,
     /// The time limit of this node's fence command, if it has one with a limit.
     pub fence_timeout_ms: Option<u64>,
     pub tuning: Tuning,
@@ -47,6 +53,10 @@ pub struct Tuning {
     pub disk_full_retry: Micros,
     /// The first and the longest backoff after no connected node could repair a part.
     pub repair_backoff: (Micros, Micros),
+    /// The first and the longest backoff after a checkpoint has failed its check.
+    pub check_backoff: (Micros, Micros),
+    /// The first backoff after that check has ended the process.
+    pub crash_backoff: Micros,
     /// The pause between two compactions that split history files of an older layout.
     pub split_interval: Micros,
     /// The longest delay between a checkpoint and the erasure of dead entries, whatever the state machine allows.
@@ -63,6 +73,8 @@ impl Default for Tuning {
             response_timeout: Micros::from_millis(10_000),
             disk_full_retry: Micros::from_millis(5_000),
             repair_backoff: (Micros::from_millis(10_000), Micros::from_millis(300_000)),
+            check_backoff: (Micros::from_millis(10_000), Micros::from_millis(3_600_000)),
+            crash_backoff: Micros::from_millis(600_000),
             split_interval: Micros::from_millis(10_000),
             erase_delay_max: Micros(u64::MAX),
         }

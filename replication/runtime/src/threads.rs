@@ -14,6 +14,7 @@ mod fsync_check;
 mod host;
 mod latency_window;
 pub mod membership;
+pub mod memory;
 mod monitor;
 mod open;
 pub mod platform;

@@ -8,6 +8,7 @@ use replication::Transfer;
 use super::{ArchiverHost, Step};
 use crate::{
     StateMachine,
+    check::StateCheck,
     clock::Clock,
     error::StateError,
     history::History,
@@ -29,6 +30,7 @@ pub(super) struct Context {
     pub(super) reports: Arc<Reports>,
     pub(super) host: Box<dyn ArchiverHost>,
     pub(super) tuning: Tuning,
+    pub(super) check: Option<Arc<StateCheck>>,
     clock: Arc<Clock>,
     level: u16,
     scan: fn(&mut Transfer, u16) -> Result<(), StateError>,
@@ -54,6 +56,7 @@ impl Context {
             reports,
             host,
             tuning: setup.tuning,
+            check: None,
             clock,
             level: setup.level,
             scan,
@@ -70,7 +73,8 @@ impl Context {
 
     /// Passes the live entries of the downloaded checkpoint to the transfer.
     pub(super) fn scan_live_entries(&self, transfer: &mut Transfer) -> Result<(), StateError> {
-        (self.scan)(transfer, self.level)
+        let mut scan = || (self.scan)(transfer, self.level);
+        if let Some(check) = &self.check { check.exclusively(scan) } else { scan() }
     }
 
     /// Ends the current step with this result.

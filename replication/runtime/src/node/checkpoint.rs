@@ -82,6 +82,7 @@ impl<H: Host> Node<H> {
             && now.since(since) >= reclaim_interval.max(RECLAIM_INTERVAL_MIN);
         log_bytes >= enough
             || frees_space
+            || self.shared.reports.wants_checkpoint_after(last)
             || is_replay_long(entries, now.since(since), self.shared.setup.checkpoint_bytes)
             || due_us.is_some_and(|due| due <= self.shared.clock.cluster_time_us())
     }

@@ -53,7 +53,9 @@ fn optional(
     codec.field(&mut extension.links)?;
     codec.field(&mut extension.setup)?;
     // Release 0.4.0 ends here.
-    codec.field(&mut extension.storage)
+    codec.field(&mut extension.storage)?;
+    // Release 0.5.0 ends here.
+    codec.field(&mut extension.check)
 }
 
 struct Encoder(Vec<u8>);

@@ -7,7 +7,7 @@ use replication::{ClusterConfig, Member};
 use serde::{Deserialize, Serialize};
 
 use super::{CoreStatus, Report, ReportedDiskSpace, Reports};
-use crate::datadir::free_space::FreeSpace;
+use crate::{CheckpointFailure, datadir::free_space::FreeSpace};
 
 /// Granularity of reported free space, so that it rarely triggers a report.
 pub(super) const SPARE_BYTES: u64 = 16 << 20;
@@ -29,6 +29,15 @@ pub struct HistoryActivity {
     pub copied_bytes: Option<u64>,
 }
 
+/// The outcome of a node's checkpoint check.
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+pub struct CheckReport {
+    /// The last failure, until a checkpoint passes.
+    pub failure: Option<CheckpointFailure>,
+    /// The node has left out checkpoints, and requests one after this index.
+    pub wants_checkpoint_after: Option<u64>,
+}
+
 /// The disk space of the voters that have reported recently.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct ClusterStorage {
@@ -40,6 +49,8 @@ pub struct ClusterStorage {
     /// A voter is below its reserve, and all are ready for a checkpoint. Each checkpoint starts a segment, so one that
     /// a node cannot process yet would only take more of its space.
     pub wants_checkpoint: bool,
+    /// The checkpoints of a voter fail their check, so deleting frees no space there.
+    pub cannot_compact: bool,
 }
 
 impl Report {
@@ -47,6 +58,11 @@ impl Report {
         self.extension.spare = Some(space.spare_bytes() / SPARE_BYTES);
         self.extension.storage =
             StorageReport { is_under_pressure: space.is_under_pressure(), activity };
+        self
+    }
+
+    pub fn with_check(mut self, check: CheckReport) -> Self {
+        self.extension.check = check;
         self
     }
 
@@ -65,8 +81,11 @@ impl Reports {
                 continue;
             };
             is_busy |= report.extension.storage.activity.is_busy;
+            let can_compact = report.extension.check.failure.is_none();
+            storage.cannot_compact |= !can_compact;
             if report.is_below_reserve() {
                 short += 1;
+                storage.wants_checkpoint |= can_compact;
                 storage.is_full |= view.leader == Some(voter.node);
             } else if report.extension.storage.is_under_pressure {
                 let room = report.extension.spare.map(|spare| spare.saturating_mul(SPARE_BYTES));
@@ -75,8 +94,24 @@ impl Reports {
             }
         }
         storage.is_full |= short > view.config.voters.len() / 2;
-        storage.wants_checkpoint = short > 0 && !is_busy;
+        storage.wants_checkpoint &= !is_busy;
         storage
+    }
+
+    /// Whether a node requests a checkpoint after the one at `index`. A retry waits while that node's disk is full,
+    /// because each checkpoint entry takes some of the reserve.
+    pub(crate) fn wants_checkpoint_after(&self, index: u64) -> bool {
+        self.nodes().values().filter_map(|record| record.report.as_ref()).any(|(report, _)| {
+            let CheckReport { failure, wants_checkpoint_after } = &report.extension.check;
+            *wants_checkpoint_after == Some(index)
+                && (failure.is_none() || !report.is_below_reserve())
+        })
+    }
+
+    /// Whether this node's last checkpoint has failed its check.
+    pub fn has_checkpoint_failure(&self) -> bool {
+        super::reported(&self.nodes(), |report| report.extension.check.failure.is_some())
+            .contains(&self.me.0)
     }
 
     /// The highest commit index that a node has reported.

@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{
     setup::{Setup, Tuning, timing},
-    threads::Deployment,
+    threads::{Deployment, memory::HostMemory},
 };
 
 /// The lowest feature level. The levels below it lack fork detection.
@@ -47,6 +47,9 @@ pub struct Options {
     pub election_timeout: Duration,
     /// The bytes of log between two checkpoints. The default is 48 MiB. A larger state is written less often.
     pub checkpoint_bytes: u64,
+    /// Whether each new checkpoint is loaded and compared with the state before the log is compacted. That briefly takes
+    /// the memory of another state. The default is true.
+    pub verify_checkpoints: bool,
     /// The size of a log file. The default is that of [`wal::Options`].
     pub segment_bytes: u64,
     /// The free disk space below which commands are refused. The default is 256 MiB.
@@ -66,6 +69,7 @@ impl Options {
             heartbeat: Duration::from_millis(50),
             election_timeout: Duration::from_millis(150),
             checkpoint_bytes: 48 << 20,
+            verify_checkpoints: true,
             segment_bytes: wal::Options::default().segment_bytes,
             reserve_bytes: 256 << 20,
             scrub_bytes_per_s: 8 << 20,
@@ -121,6 +125,7 @@ impl Options {
                 ..log
             },
             checkpoint_bytes: self.checkpoint_bytes,
+            check_memory: self.verify_checkpoints.then(|| Arc::new(HostMemory) as _),
             fence_timeout_ms: None,
             tuning: Tuning::default(),
         };

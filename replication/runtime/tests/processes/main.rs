@@ -1,6 +1,7 @@
 //! Tests of the public interface, with real sockets and disks.
 #![expect(clippy::unwrap_used, reason = "a test fails loudly")]
 
+mod checkpoints;
 mod interface;
 mod key_value;
 mod linearizability;
