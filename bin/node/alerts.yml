@@ -137,6 +137,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }} has no valid ACME certificate, so browsers show a warning'
+      - alert: HoldfastCheckpointFailing
+        expr: holdfast_checkpoint_failing > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: 'checkpoints fail their check on {{ $labels.instance }}, so its log grows and erasure waits; run `chatctl doctor`'
       - alert: HoldfastRetentionOverdue
         expr: holdfast_retention_overdue_seconds > 3600
         for: 1h

@@ -68,7 +68,7 @@ export function standing(cluster) {
 /**
  * What somebody may want to do something about, or to wait for, node by node.
  * @param {any} cluster as a node tells it
- * @returns {{node: number, kind: 'learner' | 'drained' | 'damaged' | 'forked' | 'joiner' | 'problem', text: string, command: string}[]}
+ * @returns {{node: number, kind: 'learner' | 'drained' | 'damaged' | 'checkpoint' | 'forked' | 'joiner' | 'problem', text: string, command: string}[]}
  */
 export function remarks(cluster) {
   const found = (cluster.forks ?? []).map(({ node }) => ({ node, kind: 'forked', text: t('remark.forked', { id: node }), command: 'chatctl doctor' }));
@@ -76,7 +76,7 @@ export function remarks(cluster) {
     const text = maybe(`remark.cause.${cause}`, { id: node, by: seen_by }) ?? detail;
     found.push({ node, seen_by, kind: 'problem', text, command: '' });
   }
-  for (const { id, part, reachable, lag, draining, faulty, too_old } of cluster.nodes) {
+  for (const { id, part, reachable, lag, draining, faulty, too_old, checkpoint_failure } of cluster.nodes) {
     const add = (kind, text, command = '') => found.push({ node: id, kind, text, command });
     if (too_old) add('old', t('remark.old', { id }));
     else if (part === 'learner') {
@@ -84,6 +84,7 @@ export function remarks(cluster) {
     }
     if (draining) add('drained', t('remark.drained', { id }), `chatctl cluster drain ${id} --undo`);
     if (faulty > 0) add('damaged', t('remark.damaged', { id, n: faulty }));
+    if (checkpoint_failure) add('checkpoint', t('remark.checkpoint', { id, reason: checkpoint_failure.reason }), 'chatctl doctor');
   }
   for (const node of cluster.joiners ?? []) {
     // Admitting a node takes a leader.

@@ -300,6 +300,7 @@ fn start_service(
         fold: Arc::new(Fold::new(Arc::clone(&log.shared.applier), publisher)),
         store: log.shared.store.clone(),
         history: log.shared.history.clone().into(),
+        check: log.shared.check.clone(),
         core: log.status.clone(),
         reports: Arc::clone(&log.shared.reports),
         clock,

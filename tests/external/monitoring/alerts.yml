@@ -16,3 +16,11 @@ tests:
       - {eval_time: 30m, expr: *firing, exp_samples: [*down]}
       - {eval_time: 39m, expr: *firing, exp_samples: [*down]}
       - {eval_time: 49m, expr: *firing, exp_samples: []}
+  - name: checkpoints fail their check for ten minutes
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_serves{instance="1"}', values: 1x19}
+      - {series: 'holdfast_checkpoint_failing{instance="1"}', values: 1x9 0x9}
+    promql_expr_test:
+      - {eval_time: 9m, expr: *firing, exp_samples: [{labels: '{alertname="HoldfastCheckpointFailing"}', value: 1}]}
+      - {eval_time: 11m, expr: *firing, exp_samples: []}

@@ -35,6 +35,19 @@ impl Client {
         self.get(vec!["cluster", "hash"], vec![("index", index.to_string())]).await
     }
 
+    /// Returns the rules of policy that the responding node's state breaks, such as that a guest is no moderator.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn policy_violations(&self) -> Result<Vec<String>, ClientError> {
+        #[derive(Deserialize)]
+        struct PolicyCheck {
+            violations: Vec<String>,
+        }
+        let check: PolicyCheck = self.get(vec!["admin", "cluster", "policy"], Vec::new()).await?;
+        Ok(check.violations)
+    }
+
     /// Returns a digest of the responding node's message bodies and files, from after the log index `after` up to
     /// `upto`. The node may cover a shorter range; see [`BodyDigest::upto`].
     ///

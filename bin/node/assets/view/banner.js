@@ -30,7 +30,7 @@ export class Banner {
     set(this.element, 'data-state', state);
     set(this.element, 'data-node', node?.id);
     set(this.element, 'data-endpoint', app.live.node);
-    const text = state === 'connected' ? standing(cluster) : words(state, app);
+    const text = state === 'connected' ? standing(cluster) || checkpointWarning(app) : words(state, app);
     show(this.element, text !== '' && this.lasts(state));
     say(this.text, text);
   }
@@ -48,6 +48,16 @@ export class Banner {
     }
     return now_ms - this.since_ms >= SILENT_MS;
   }
+}
+
+/**
+ * Warns an owner that deleted messages stay on the disks. Members cannot act on that.
+ * @param {import('../app.js').App} app
+ * @returns {string}
+ */
+function checkpointWarning(app) {
+  const is_failing = app.pulse.cluster?.nodes.some((one) => one.checkpoint_failure);
+  return is_failing && app.team.role === 'owner' ? t('state.checkpoint') : '';
 }
 
 function words(state, app) {

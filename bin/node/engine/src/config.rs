@@ -193,6 +193,8 @@ pub struct Storage {
     pub scrub_bytes_per_s: u64,
     /// Log bytes between checkpoints.
     pub checkpoint_bytes: u64,
+    /// Whether new checkpoints and backups are loaded before the node relies on them.
+    pub verify_checkpoints: bool,
 }
 
 /// `[metrics]`

@@ -75,6 +75,7 @@ impl Monitor for NodeMonitor {
         self.metrics.core.sample(status, queues, rtt);
         self.metrics.health.sample(&reports.health(view), view.config.target_size);
         self.metrics.health.forks.set(reports.fork_count(&view.config));
+        self.metrics.health.checkpoint_failing.set(reports.has_checkpoint_failure().into());
     }
 
     fn notice(&self, notice: Notice<'_>) {

@@ -74,6 +74,7 @@ pub(crate) fn cluster_status(
         sealed_with: None,
         seal_keys: Vec::new(),
         retention_overdue_h: None,
+        rollback_unsafe: false,
         backup: None,
         page: None,
     }
@@ -118,6 +119,7 @@ fn node_view(member: &Member, report: Option<&Report>, term: Term, commit: u64) 
             ReportedDiskSpace::Low => "low",
             ReportedDiskSpace::None => "none",
         }),
+        checkpoint_failure: report.and_then(|report| report.extension.check.failure.clone()),
         lag: commit.saturating_sub(applied),
         copied_bytes: report.and_then(|report| report.extension.storage.activity.copied_bytes),
         version: report.map_or_else(String::new, |report| report.version.clone()),

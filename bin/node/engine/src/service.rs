@@ -152,6 +152,8 @@ pub struct Parts {
     pub store: Store,
     /// The handle of the thread that writes checkpoints and history files.
     pub history: History,
+    /// The check that a stored state loads, unless it is turned off.
+    pub check: Option<Arc<replicated_log::check::StateCheck>>,
     /// The consensus core's status.
     pub core: watch::Receiver<CoreStatus>,
     /// The status reports of this node and its peers.

@@ -21,10 +21,29 @@ pub use self::deferred::{Change, SMALL_AUDIENCE_MAX, Topic};
 const CHUNK_WEIGHT_DIVISOR: usize = 4;
 
 static FAULT: OnceLock<fn(&Command)> = OnceLock::new();
+static LOAD_FAULT: OnceLock<fn(State) -> Option<State>> = OnceLock::new();
 
 /// Calls `fault` before every command is applied, so that a test can make the fold panic.
 pub fn inject_fault_for_test(fault: fn(&Command)) {
     FAULT.get_or_init(|| fault);
+}
+
+/// Passes every loaded state through `fault`, so that a test can make checkpoints lose a field, or with `None` fail to
+/// load.
+pub fn inject_load_fault_for_test(fault: fn(State) -> Option<State>) {
+    LOAD_FAULT.get_or_init(|| fault);
+}
+
+/// Loads the state of a checkpoint or a backup.
+///
+/// # Errors
+/// See [`State::read_checkpoint`].
+pub fn load_state<B: AsRef<[u8]>, E>(
+    chunks: impl Iterator<Item = Result<B, E>>,
+) -> Result<State, chat::CheckpointError<E>> {
+    let fault = LOAD_FAULT.get().copied().unwrap_or(Some);
+    fault(State::read_checkpoint(chunks)?)
+        .ok_or(chat::CheckpointError::Malformed { offset: 0, section: "test" })
 }
 
 /// The chat's state.
@@ -88,7 +107,7 @@ impl StateMachine for Chat {
     }
 
     fn read_checkpoint(chunks: Chunks<'_>, level: u16) -> Result<Self, CheckpointError> {
-        match State::read_checkpoint(chunks) {
+        match load_state(chunks) {
             Ok(state) => Ok(Self(state.at_level(level))),
             Err(chat::CheckpointError::Source(error)) => Err(error.into()),
             Err(error @ chat::CheckpointError::UpgradeNeeded) => {
@@ -98,6 +117,10 @@ impl StateMachine for Chat {
                 Err(CheckpointError::Malformed(error.to_string()))
             }
         }
+    }
+
+    fn difference(&self, loaded: &Self) -> Option<String> {
+        self.0.first_difference(&loaded.0).map(|field| format!("the field `{field}`"))
     }
 
     fn pass(&mut self, index: u64, marker: Marker) {

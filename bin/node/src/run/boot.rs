@@ -3,6 +3,7 @@
 use std::{path::Path, sync::Arc};
 
 use engine::{
+    allocator::NodeMemory,
     clock::Clock,
     config::{Config, size},
     feature_level,
@@ -78,6 +79,7 @@ pub(super) fn setup(config: &Config, genesis: &Genesis) -> Arc<Setup> {
             ..wal::Options::default()
         },
         checkpoint_bytes: storage.checkpoint_bytes,
+        check_memory: storage.verify_checkpoints.then(|| Arc::new(NodeMemory) as _),
         fence_timeout_ms: cluster.fence.as_ref().and(cluster.fence_timeout_ms),
         tuning: Tuning::default(),
     })

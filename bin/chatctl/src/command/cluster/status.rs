@@ -170,7 +170,17 @@ fn remarks(status: &ClusterStatus) -> Vec<String> {
     remarks.extend(status.nodes.iter().filter_map(|node| {
         Some(format!("{}; {}", failover::clock_gap(node)?, failover::CLOCK_GAP_FIX))
     }));
+    remarks.extend(status.nodes.iter().filter_map(checkpoint_failure));
     remarks
+}
+
+/// Describes why a node's checkpoints fail their check, if they do.
+pub(in crate::command) fn checkpoint_failure(node: &NodeStatus) -> Option<String> {
+    let reason = visible_line(node.more.get("checkpoint_failure")?.get("reason")?.as_str()?);
+    Some(format!(
+        "checkpoints fail their check on node {}, so its log grows and erasure waits: {reason}",
+        node.id
+    ))
 }
 
 /// The next step for a node that waits to be admitted. Admission needs a leader.

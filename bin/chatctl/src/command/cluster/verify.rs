@@ -74,7 +74,31 @@ pub(super) async fn verify(app: &App) -> Result<(), ClientError> {
         node.bodies = bodies.remove(&node.node);
     }
     show(app, newest, &compared, common.as_deref())?;
-    check_result(newest, &compared, common.as_deref())
+    check_result(newest, &compared, common.as_deref())?;
+    check_policy(client).await
+}
+
+/// All nodes have the same state, so one of them checks its rules.
+async fn check_policy(client: &Client) -> Result<(), ClientError> {
+    let violations = match client.policy_violations().await {
+        // The user is no admin, or the node is older than 0.6.0.
+        Err(ClientError::Refused { status: 403 | 404, .. }) => Vec::new(),
+        violations => violations?,
+    };
+    if violations.is_empty() {
+        return Ok(());
+    }
+    Err(ClientError::Found {
+        finding: Finding::Unhealthy,
+        message: format!(
+            "the nodes agree, but their state breaks a rule: {}",
+            visible_line(&violations.join("; "))
+        ),
+        hint: Some(
+            "no data is lost; finish any upgrade, and report this as a bug if it remains"
+                .to_owned(),
+        ),
+    })
 }
 
 /// Behind one proxy or load balancer, any node may respond, so a node could be compared with itself.

@@ -1,4 +1,5 @@
-//! Checks what goes wrong quietly: a held feature level, overdue retention, and nodes with different settings.
+//! Checks what goes wrong quietly: a held feature level, failing checkpoints, overdue retention, and nodes with
+//! different settings.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +8,10 @@ use serde_json::Value;
 use super::{CheckResult, Verdict};
 use crate::{
     ClusterStatus,
-    command::cluster::{level, status::join_ids},
+    command::cluster::{
+        level,
+        status::{checkpoint_failure, join_ids},
+    },
 };
 
 pub(super) fn check(status: &ClusterStatus) -> Vec<CheckResult> {
@@ -16,6 +20,25 @@ pub(super) fn check(status: &ClusterStatus) -> Vec<CheckResult> {
         .into_iter()
         .map(|(note, step)| warn("level", note).fix(step))
         .collect();
+    lines.extend(status.nodes.iter().filter_map(|node| {
+        let line = CheckResult::new(
+            "state",
+            &format!("node {}", node.id),
+            Verdict::Fail,
+            checkpoint_failure(node)?,
+        );
+        Some(
+            line.fix(
+                "nothing is lost; until then, keep disk space free and keep your older backups",
+            ),
+        )
+    }));
+    if status.more.contains_key("rollback_unsafe") {
+        let detail = "release 0.5.0 could not start from this state, because an undo made a guest a channel moderator";
+        lines.push(warn("state", detail.to_owned()).fix(
+            "do not restart a node on 0.5.0: upgrade every node and release any hold, since feature level 16 corrects it",
+        ));
+    }
     if let Some(hours) = status.more.get("retention_overdue_h").and_then(Value::as_u64) {
         let line = warn("expiry", format!("retention is overdue by {hours} h"));
         lines.push(line.fix("unless it was just shortened, check the clocks and the leader's log"));

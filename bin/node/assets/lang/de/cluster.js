@@ -88,6 +88,8 @@ export const CLUSTER = {
   'remark.learns': { one: 'Learner {id} liegt {n} Eintrag zurück. Er wird stimmberechtigt, sobald er aufgeholt hat.', other: 'Learner {id} liegt {n} Einträge zurück. Er wird stimmberechtigt, sobald er aufgeholt hat.' },
   'remark.drained': 'Knoten {id} ist entlastet und wird nicht Leader, bis du ihn neu startest oder Folgendes ausführst:',
   'remark.damaged': { one: 'Knoten {id} hat {n} beschädigten Logeintrag. Die anderen Knoten reparieren ihn.', other: 'Knoten {id} hat {n} beschädigte Logeinträge. Die anderen Knoten reparieren sie.' },
+  'state.checkpoint': 'Checkpoints schlagen fehl. Nichts geht verloren, aber die Festplatten füllen sich, und gelöschte Nachrichten bleiben gespeichert.',
+  'remark.checkpoint': 'Auf Knoten {id} bestehen Checkpoints die Prüfung nicht. Sein Log wächst, und die endgültige Löschung wartet. Ursache: {reason}.',
   'remark.forked': 'Knoten {id} hat eine abweichende Historie, und ein Neustart hilft nicht. Die Schritte, um seine Nachrichten zu sichern und ihn wieder aufzunehmen, zeigt:',
   'remark.old': 'Die Version auf Knoten {id} ist zu alt für diesen Cluster. Aktualisiere sie.',
   'remark.empty': 'Knoten {id} hat ein leeres Datenverzeichnis. Falls sein Datenträger ausgefallen ist, führe aus:',

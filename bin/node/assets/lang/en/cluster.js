@@ -88,6 +88,8 @@ export const CLUSTER = {
   'remark.learns': { one: 'Learner {id} is {n} entry behind. It becomes a voter once it has caught up.', other: 'Learner {id} is {n} entries behind. It becomes a voter once it has caught up.' },
   'remark.drained': 'Node {id} is drained and will not become leader until you restart it or run:',
   'remark.damaged': { one: 'Node {id} has {n} corrupted log entry. The other nodes are repairing it.', other: 'Node {id} has {n} corrupted log entries. The other nodes are repairing them.' },
+  'state.checkpoint': 'Checkpoints are failing. Nothing is lost, but the disks are filling up and deleted messages are not erased.',
+  'remark.checkpoint': 'Checkpoints fail their check on node {id}, so its log grows and erasure waits. Cause: {reason}.',
   'remark.forked': 'Node {id} has a forked history, and restarting it does not help. For the steps to save its messages and rejoin, run:',
   'remark.old': 'Node {id} runs a version that is too old for this cluster. Upgrade it.',
   'remark.empty': 'Node {id} has an empty data directory. If its disk is lost, run:',

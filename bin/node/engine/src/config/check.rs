@@ -355,6 +355,7 @@ fn storage(source: &Source<'_>, raw: &RawStorage) -> Result<Storage, ConfigError
             "storage.checkpoint_bytes",
             raw.checkpoint_bytes.as_ref(),
         )?,
+        verify_checkpoints: raw.verify_checkpoints.unwrap_or(true),
     };
     if !storage.segment_bytes.is_multiple_of(SEGMENT_ALIGN_BYTES) {
         let span = raw.segment_bytes.as_ref().map(Spanned::span);

@@ -121,6 +121,7 @@ pub(super) struct RawStorage {
     pub(super) reserve_bytes: Option<Spanned<u64>>,
     pub(super) scrub_bytes_per_s: Option<Spanned<u64>>,
     pub(super) checkpoint_bytes: Option<Spanned<u64>>,
+    pub(super) verify_checkpoints: Option<bool>,
 }
 
 #[derive(Debug, Default, Deserialize)]

@@ -19,6 +19,7 @@ pub struct HealthMetrics {
     target_voters: IntGauge,
     /// Members whose history has forked.
     pub(crate) forks: IntGauge,
+    pub(crate) checkpoint_failing: IntGauge,
     tolerated: Family<NodeLabel, IntGauge>,
     /// The nodes that currently have a series.
     exported: Arc<Mutex<BTreeSet<u64>>>,
@@ -44,6 +45,11 @@ impl HealthMetrics {
             voters: gauge(registry, "voters", "Current number of voters"),
             target_voters: gauge(registry, "voters_wanted", "Target number of voters"),
             forks: gauge(registry, "forks", "Members whose history has forked from this node's"),
+            checkpoint_failing: gauge(
+                registry,
+                "checkpoint_failing",
+                "1 while this node's checkpoints fail their check, so that compaction and erasure wait",
+            ),
             tolerated,
             exported: Arc::default(),
         }

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use replicated_log::peers::{
-    ForkView, failover::FenceStatus, links::LinkView, problems::NodeProblem,
+use replicated_log::{
+    CheckpointFailure,
+    peers::{ForkView, failover::FenceStatus, links::LinkView, problems::NodeProblem},
 };
 use serde::Serialize;
 
@@ -93,6 +94,10 @@ pub struct ClusterView {
     /// The most hours for which a message has outlived its retention period. Absent below one hour.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub retention_overdue_h: Option<u64>,
+    /// Release 0.5.0 could not start from the present state, although the feature level allows a rollback to it.
+    /// Absent otherwise.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub rollback_unsafe: bool,
     /// The responding node's scheduled backups. Absent if it takes none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backup: Option<BackupStatus>,
@@ -159,6 +164,9 @@ pub struct NodeView {
     /// Its free disk space relative to `storage.reserve_bytes`: `enough`; `low` (it does not lead, but accepts
     /// entries from a leader); or `none` (it accepts no new content). Null if unknown.
     pub room: Option<&'static str>,
+    /// Present while its checkpoints fail their check. Nothing is lost, but its log grows and erasure waits.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub checkpoint_failure: Option<CheckpointFailure>,
     /// The difference between the cluster's commit index and its applied index.
     pub lag: u64,
     /// The bytes that its state transfer has copied so far. Absent unless it is copying a checkpoint and the history

@@ -153,6 +153,10 @@ impl From<SubmitError> for ServiceError {
                 let hint = "nothing was done: an owner can delete content, or an operator can free disk space";
                 Self::new(Kind::Unavailable, "disk_full", message, hint)
             }
+            SubmitError::CannotCompact => {
+                let hint = "nothing was done: an operator can see the cause with `chatctl doctor`";
+                Self::new(Kind::Unavailable, "disk_full", message, hint)
+            }
             SubmitError::DiskShareUsed { .. } => {
                 let hint = "try again tomorrow, or ask an owner to free disk space";
                 Self::new(Kind::Conflict, "disk_quota", message, hint)

@@ -4,7 +4,10 @@ use std::{future::Future, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use chat::Command;
-use replicated_log::{Pace, ProposeFailure, peers::CoreStatus};
+use replicated_log::{
+    Pace, ProposeFailure,
+    peers::{CoreStatus, storage::ClusterStorage},
+};
 use replication::ProposeError;
 use tokio::{
     sync::{mpsc::error::TrySendError, oneshot, watch},
@@ -34,6 +37,12 @@ pub enum SubmitError {
     /// Nothing was done: the leader's disk has no room for writes.
     #[error("the leader's disk has no room for writes")]
     NoSpace,
+    /// Nothing was done: the disks are full, and checkpoints fail their check.
+    #[error(
+        "the leader's disk has no room for writes, and deleting frees none while checkpoints fail their check: add \
+         disk space, or upgrade to a version that fixes the failure"
+    )]
+    CannotCompact,
     /// Nothing was done: disk space is short, and the account has used its daily share of this many bytes.
     #[error("the servers are low on disk space, so each account can add only {} a day", format_size(*.share))]
     DiskShareUsed {
@@ -57,6 +66,13 @@ pub enum SubmitError {
     /// The command may or may not take effect. A retry with the same request id finds out.
     #[error("the outcome is unknown")]
     OutcomeUnknown,
+}
+
+impl SubmitError {
+    /// The refusal for a full disk, whose fix depends on whether deleting frees space.
+    pub(super) const fn no_space(storage: ClusterStorage) -> Self {
+        if storage.cannot_compact { Self::CannotCompact } else { Self::NoSpace }
+    }
 }
 
 /// The result of one attempt.
@@ -141,6 +157,9 @@ impl Service {
         loop {
             let error = match timeout_at(deadline, outcome(proposal.receiver)).await {
                 Ok(Attempt::Done(submitted)) => return Ok(submitted),
+                Ok(Attempt::Final(SubmitError::NoSpace)) if !may_have_committed => {
+                    return Err(SubmitError::no_space(self.inner.core.borrow().storage));
+                }
                 Ok(Attempt::Final(error)) if !may_have_committed => return Err(error),
                 // An earlier attempt may still take effect, even though this one failed.
                 Ok(Attempt::Final(_)) => return Err(SubmitError::OutcomeUnknown),

@@ -50,6 +50,7 @@ fn service_at_level(level: u16) -> (Service, mpsc::Receiver<Request>, TempDir) {
         fold: Arc::new(testkit::log::fold_at(chat::State::new(chat::Genesis::default()))),
         store: testkit::log::store(dir.path(), &log),
         history: History::default(),
+        check: None,
         core: watch::channel(status).1,
         reports: Arc::new(Reports::new(NodeId(1), FEATURE_LEVEL, clock.log_clock())),
         clock,

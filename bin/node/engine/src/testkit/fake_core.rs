@@ -13,7 +13,9 @@ use bytes::Bytes;
 use election::{Index, NodeId, StoreId, Term};
 use replicated_log::{
     ProposeFailure,
+    check::StateCheck,
     peers::{CoreStatus, Reports, storage::ClusterStorage},
+    setup::Tuning,
     threads::broadcast::BroadcastRelay,
 };
 use replication::{Change, ClusterConfig, DiskSpace, Member, Outcome, ProposeError, Role};
@@ -87,11 +89,14 @@ pub fn start(limits: &Limits, has_level: bool) -> (Service, FakeCore) {
     let fold_thread = thread::spawn(move || fold_thread.applier.run().unwrap());
     let reports =
         Arc::new(Reports::new(NodeId(1), crate::feature_level::supported(), clock.log_clock()));
+    let io = Arc::new(wal::RealIo::new(dir.path()).unwrap());
+    let check = StateCheck::new(io, Arc::new(()), clock.log_clock(), &Tuning::default());
     let service = Service::new(Parts {
         requests: requests.clone(),
         fold: Arc::clone(&fold),
         store,
         history: History::default(),
+        check: Some(Arc::new(check)),
         core: status_receiver,
         reports: Arc::clone(&reports),
         clock,

@@ -50,6 +50,14 @@ super::table! {
         tag = "admin", params(BodiesQuery),
         responses((status = 200, description = "The digest", body = BodyDigest)),
     }
+
+    /// Check this node's state against the rules of policy, such as that a guest is no moderator.
+    ///
+    /// Owners and admins only. A violation shows a bug, but does not keep a node from starting.
+    get "/v1/admin/cluster/policy" => policy {
+        tag = "admin",
+        responses((status = 200, description = "The violations", body = PolicyCheck)),
+    }
 }
 
 /// The host's wall clock, which may be wrong.
@@ -89,6 +97,22 @@ async fn bodies(
 ) -> Result<Json<BodyDigest>, ApiError> {
     let (after, upto) = (range.after.unwrap_or(0), range.upto.unwrap_or(u64::MAX));
     Ok(Json(call.body_digest(caller, after, upto).await?.into()))
+}
+
+async fn policy(
+    call: RequestContext,
+    caller: Caller,
+    _: Params<EmptyQuery>,
+) -> Result<Json<PolicyCheck>, ApiError> {
+    Ok(Json(PolicyCheck { violations: call.policy_violations(caller).await? }))
+}
+
+/// The result of checking a node's state against the rules of policy.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct PolicyCheck {
+    /// Each broken rule, in English, with the ids that break it.
+    violations: Vec<String>,
 }
 
 /// The query of `GET /v1/cluster/hash`.

@@ -68,7 +68,7 @@ impl DiskQuota {
     ) -> Result<(), SubmitError> {
         let Demand { account, is_owner, may_use_reserve, bytes, file_bytes } = demand;
         match (may_use_reserve, storage.is_full, storage.room_under_pressure) {
-            (false, true, _) => Err(SubmitError::NoSpace),
+            (false, true, _) => Err(SubmitError::no_space(storage)),
             (false, false, Some(room)) => {
                 let share = daily_share(room);
                 let taken =
@@ -102,7 +102,7 @@ impl Service {
             Body::System(_) | Body::Tick(_) | Body::FileTick(_) | Body::Due(_)
         ) {
             return if storage.is_full && !may_use_reserve {
-                Err(SubmitError::NoSpace)
+                Err(SubmitError::no_space(storage))
             } else {
                 Ok(())
             };
@@ -131,8 +131,12 @@ impl Service {
 mod tests {
     use super::*;
 
-    const FULL: ClusterStorage =
-        ClusterStorage { is_full: true, room_under_pressure: None, wants_checkpoint: false };
+    const FULL: ClusterStorage = ClusterStorage {
+        is_full: true,
+        room_under_pressure: None,
+        wants_checkpoint: false,
+        cannot_compact: false,
+    };
 
     fn content(account: u64, bytes: u64) -> Demand {
         Demand {

@@ -87,12 +87,12 @@ impl RequestContext {
         let Some(node) = parts.reports.lacks_space_for(bytes, &config) else { return Ok(()) };
         let message =
             format!("node {} lacks the disk space for a file of {}", node.0, format_size(bytes));
-        Err(ServiceError::new(
-            Kind::Unavailable,
-            "disk_full",
-            message,
-            "free up disk space on that node, then retry",
-        ))
+        let hint = if parts.core.borrow().storage.cannot_compact {
+            "checkpoints fail their check, so deleting frees no space: add disk space, or upgrade"
+        } else {
+            "free up disk space on that node, then retry"
+        };
+        Err(ServiceError::new(Kind::Unavailable, "disk_full", message, hint))
     }
 
     /// Adds the size limit to a "file too large" error.

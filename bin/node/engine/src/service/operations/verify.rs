@@ -37,6 +37,18 @@ pub struct BodyDigest {
 }
 
 impl RequestContext {
+    /// Lists the rules of policy that this node's state breaks. They do not keep it from loading, but show a bug.
+    ///
+    /// # Errors
+    /// As [`body_digest`](Self::body_digest).
+    pub async fn policy_violations(&self, caller: Caller) -> Result<Vec<String>, ServiceError> {
+        self.scan_as_admin(caller, |service| {
+            let state = service.inner.fold.state().clone();
+            state.policy_violations().iter().map(ToString::to_string).collect()
+        })
+        .await
+    }
+
     /// Digests the live entries after `after`, up to `upto` or the end of a page.
     ///
     /// # Errors
@@ -47,18 +59,28 @@ impl RequestContext {
         after: u64,
         upto: u64,
     ) -> Result<BodyDigest, ServiceError> {
+        let upto = upto.min(after.saturating_add(PAGE_INDEXES_MAX));
+        let digest = self
+            .scan_as_admin(caller, move |service| service.body_digest(after, upto, PAGE_BYTES_MAX));
+        Ok(digest.await?.map_err(|error| ReadError::Log(chain(&error)))?)
+    }
+
+    /// Runs one scan of the whole state at a time, off the threads that serve clients.
+    async fn scan_as_admin<T: Send + 'static>(
+        &self,
+        caller: Caller,
+        scan: impl FnOnce(&Service) -> T + Send + 'static,
+    ) -> Result<T, ServiceError> {
         self.require_role(caller, Role::Admin).await?;
         let permit = self.service.shared.backups.take().ok_or_else(|| {
             ServiceError::unavailable("busy", "this node is making a backup or is being verified")
         })?;
         let service = self.service.clone();
-        let digest = spawn_blocking(move || {
+        let scanned = spawn_blocking(move || {
             let _permit = permit;
-            let upto = upto.min(after.saturating_add(PAGE_INDEXES_MAX));
-            service.body_digest(after, upto, PAGE_BYTES_MAX)
+            scan(&service)
         });
-        let digest = digest.await.map_err(|error| ReadError::Log(error.to_string()))?;
-        Ok(digest.map_err(|error| ReadError::Log(chain(&error)))?)
+        Ok(scanned.await.map_err(|error| ReadError::Log(error.to_string()))?)
     }
 }
 
