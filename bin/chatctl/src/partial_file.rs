@@ -55,12 +55,12 @@ impl PartialFile {
         (&self.file).write_all(bytes).map_err(io_error("writing", &self.path))
     }
 
-    /// Downloads with up to `attempts_max` attempts, each on the next node, and renames the file to `final_path`.
-    /// The inner error of `receive` means that the download can be retried.
+    /// Downloads with up to `attempts_max` attempts, each on the next node, and renames the file to the path that
+    /// `final_path` gives for the result. The inner error of `receive` means that the download can be retried.
     pub(crate) async fn download<T>(
         self,
         app: &App,
-        (what, final_path): (&str, &Path),
+        (what, final_path): (&str, impl FnOnce(&T) -> PathBuf),
         attempts_max: usize,
         open: impl AsyncFn() -> Result<Download, ClientError>,
         receive: impl AsyncFn(&App, Download, &Self) -> Result<Result<T, String>, ClientError>,
@@ -70,7 +70,7 @@ impl PartialFile {
             let download = open().await?;
             let endpoint = download.endpoint().to_owned();
             match receive(app, download, &self).await? {
-                Ok(summary) => return self.commit(final_path).map(|()| summary),
+                Ok(summary) => return self.commit(&final_path(&summary)).map(|()| summary),
                 Err(reason) => {
                     let reason = visible_line(&reason);
                     app.output.note(&format!("{what} from {endpoint} failed: {reason}; retrying"));

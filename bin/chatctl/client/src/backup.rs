@@ -3,12 +3,23 @@
 mod verifier;
 
 use reqwest::Method;
+use serde::Deserialize;
 
 pub use self::verifier::{BackupSummary, BackupVerifier};
 use crate::{
     Client, ClientError, Download,
     client::call::{Call, IdempotencyKey},
 };
+
+/// A node's verdict on whether the state in its backup loads.
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq)]
+#[non_exhaustive]
+pub struct BackupVerdict {
+    /// The node has loaded the state, so `restore` accepts the backup.
+    pub verified: bool,
+    /// The reason why the check failed. Without one, a backup that is not verified was not checked.
+    pub error: Option<String>,
+}
 
 impl Client {
     /// Starts a backup download, failing over to other nodes.
@@ -25,6 +36,20 @@ impl Client {
     /// See [`ClientError`].
     pub async fn backup_without_files(&self) -> Result<Download, ClientError> {
         self.backup_of(&[("files", "false".to_owned())]).await
+    }
+
+    /// Starts a backup download that is followed by a [`BackupVerdict`] in JSON, unless the node is older than 0.6.0.
+    /// [`BackupVerifier::push_to_end`] separates the two. The other downloads break off if the backup fails its check.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn backup_with_verdict(&self, with_files: bool) -> Result<Download, ClientError> {
+        let mut query = vec![("verdict", "true".to_owned())];
+        query.extend((!with_files).then(|| ("files", "false".to_owned())));
+        match self.backup_of(&query).await {
+            Err(ClientError::Refused { status: 400, .. }) => self.backup_of(&query[1..]).await,
+            download => download,
+        }
     }
 
     async fn backup_of(&self, query: &[(&'static str, String)]) -> Result<Download, ClientError> {

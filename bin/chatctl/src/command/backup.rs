@@ -2,6 +2,7 @@
 //!
 //! Invariants:
 //! - The final path holds either a complete, synced backup or the previous file.
+//! - A backup whose state fails the node's check gets another name, so it never replaces a good one.
 //! - An incomplete backup is a `.part` file in the same directory, readable only by its owner.
 
 use std::path::{Path, PathBuf};
@@ -12,12 +13,17 @@ use jiff::Timestamp;
 use serde_json::json;
 
 use crate::{
-    BackupSummary, BackupVerifier, ClientError, Download, app::App, output::format_size,
+    BackupSummary, BackupVerdict, BackupVerifier, ClientError, Download, Finding,
+    app::App,
+    output::{format_size, visible_line},
     partial_file::PartialFile,
 };
 
 /// Maximum download attempts, each on the next node.
 const ATTEMPTS_MAX: usize = 5;
+/// The longest verdict that may follow a backup.
+const VERDICT_BYTES_MAX: usize = 16 << 10;
+const TRAILING_DATA: &str = "unexpected data after the end of the backup";
 
 pub(super) const HELP: &str = "\
 Example:
@@ -27,7 +33,10 @@ Example:
 
 The backup is a snapshot of accounts, channels, messages, attachments and settings, verified as it
 downloads. Keep it private: it contains plaintext messages and password hashes. Anything deleted
-later remains in the backup.";
+later remains in the backup.
+
+\"Verified\" means that the node has loaded the backup's state as `restore` would. If that fails, the
+backup is saved as FILE.unverified, FILE is unchanged, and the exit code is 4.";
 
 #[derive(Args, Debug)]
 pub(crate) struct BackupArgs {
@@ -43,11 +52,22 @@ pub(super) async fn backup(app: &App, args: BackupArgs) -> Result<(), ClientErro
     let path = file.as_path();
     let client = app.client()?;
     let part = PartialFile::create(path)?;
-    let open = async || {
-        if without_files { client.backup_without_files().await } else { client.backup().await }
+    let open = async || client.backup_with_verdict(!without_files).await;
+    let unverified = path.with_added_extension("unverified");
+    let name = |(_, verdict): &(_, BackupVerdict)| {
+        if verdict.error.is_some() { &unverified } else { path }.to_path_buf()
     };
-    let summary = part.download(app, ("backup", path), ATTEMPTS_MAX, open, receive).await?;
-    report(app, path, &summary)
+    let (summary, verdict) =
+        part.download(app, ("backup", name), ATTEMPTS_MAX, open, receive).await?;
+    let Some(error) = verdict.error else { return report(app, path, &summary, verdict.verified) };
+    Err(ClientError::Found {
+        finding: Finding::Damaged,
+        message: format!("the backup failed its check: {}", visible_line(&error)),
+        hint: Some(format!(
+            "it is saved as {}, but may not restore; keep your older backups",
+            unverified.display()
+        )),
+    })
 }
 
 /// Writes the download to the partial file. The inner error means that the download failed and can be retried.
@@ -55,9 +75,9 @@ async fn receive(
     app: &App,
     mut download: Download,
     part: &PartialFile,
-) -> Result<Result<BackupSummary, String>, ClientError> {
+) -> Result<Result<(BackupSummary, BackupVerdict), String>, ClientError> {
     let progress = progress(app);
-    let mut verifier = BackupVerifier::default();
+    let (mut verifier, mut verdict) = (BackupVerifier::default(), Vec::new());
     part.truncate()?;
     let result = loop {
         let bytes = match download.next().await {
@@ -65,17 +85,27 @@ async fn receive(
             Ok(None) => break verifier.end(),
             Err(reason) => break Err(reason),
         };
-        if let Err(reason) = verifier.push(bytes.as_ref()) {
-            break Err(reason);
+        let bytes = bytes.as_ref();
+        match verifier.push_to_end(bytes) {
+            Ok(rest) if verdict.len() + rest.len() <= VERDICT_BYTES_MAX => {
+                part.write(&bytes[..bytes.len() - rest.len()])?;
+                verdict.extend_from_slice(rest);
+            }
+            Ok(_) => break Err(TRAILING_DATA.to_owned()),
+            Err(reason) => break Err(reason),
         }
-        part.write(bytes.as_ref())?;
         let (done, all) = verifier.progress();
         progress.set_length(all.unwrap_or(0));
         progress.set_position(done);
         progress.set_message(format_size(verifier.bytes()));
     };
     progress.finish_and_clear();
-    Ok(result)
+    let verdict = if verdict.is_empty() {
+        Ok(BackupVerdict::default())
+    } else {
+        serde_json::from_slice(&verdict)
+    };
+    Ok(result.and_then(|summary| Ok((summary, verdict.or(Err(TRAILING_DATA))?))))
 }
 
 fn progress(app: &App) -> ProgressBar {
@@ -88,7 +118,12 @@ fn progress(app: &App) -> ProgressBar {
     ProgressBar::new(0).with_style(style)
 }
 
-fn report(app: &App, path: &Path, summary: &BackupSummary) -> Result<(), ClientError> {
+fn report(
+    app: &App,
+    path: &Path,
+    summary: &BackupSummary,
+    is_verified: bool,
+) -> Result<(), ClientError> {
     let BackupSummary { index, time_us, entries, bytes, digest } = *summary;
     let time = i64::try_from(time_us).ok().and_then(|us| Timestamp::from_microsecond(us).ok());
     let time = time.unwrap_or_default().to_string();
@@ -96,12 +131,17 @@ fn report(app: &App, path: &Path, summary: &BackupSummary) -> Result<(), ClientE
     let shown = path.display().to_string();
     let object = json!({
         "file": &shown, "index": index.to_string(), "time": &time, "texts": entries, "bytes": bytes,
-        "sha256": digest,
+        "sha256": digest, "verified": is_verified,
     });
     let size = format_size(bytes);
     let when = app.output.time(&time);
+    let (kind, caveat) = if is_verified {
+        ("verified", "")
+    } else {
+        ("complete", "; the node did not check that it restores")
+    };
     let text = format!(
-        "{shown}: verified backup up to index {index} ({when}), {entries} messages and file chunks, {size}"
+        "{shown}: {kind} backup up to index {index} ({when}), {entries} messages and file chunks, {size}{caveat}"
     );
     app.output.done(&object, &text)
 }

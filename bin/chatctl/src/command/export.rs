@@ -85,7 +85,9 @@ async fn save(
         Some(private) => client.export_team(private).await,
         None => client.export_personal().await,
     };
-    let summary = part.download(app, ("export", path), ATTEMPTS_MAX, open, receive).await?;
+    let summary = part
+        .download(app, ("export", |_: &_| path.to_path_buf()), ATTEMPTS_MAX, open, receive)
+        .await?;
     report(app, path, &summary)
 }
 

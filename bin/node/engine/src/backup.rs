@@ -31,6 +31,7 @@
 //! - passwords and tokens appear only as hashes, as in the log;
 //! - sessions are omitted, so a restore cannot revive one that has ended.
 
+mod check;
 pub mod contents;
 mod forget;
 mod piece;
@@ -43,7 +44,9 @@ use std::io;
 use bytes::Bytes;
 use wal::{Entry, EntryKind};
 
+pub(crate) use self::check::check_state;
 pub use self::{
+    check::Verdict,
     forget::copy_reduced,
     piece::{Piece, PieceBuilder, PieceList, piece_entries},
     read::Reader,

@@ -72,7 +72,18 @@ impl BackupVerifier {
     ///
     /// # Errors
     /// Fails if the data is corrupt or not in a supported backup format.
-    pub fn push(&mut self, mut bytes: &[u8]) -> Result<(), String> {
+    pub fn push(&mut self, bytes: &[u8]) -> Result<(), String> {
+        match self.push_to_end(bytes)? {
+            [] => Ok(()),
+            _ => Err("unexpected data after the end of the backup".to_owned()),
+        }
+    }
+
+    /// Consumes the next chunk up to the backup's end, and returns the bytes after that.
+    ///
+    /// # Errors
+    /// As [`push`](Self::push).
+    pub fn push_to_end<'a>(&mut self, mut bytes: &'a [u8]) -> Result<&'a [u8], String> {
         while !bytes.is_empty() {
             let needed = match self.next {
                 Expected::Start => START.len(),
@@ -86,9 +97,7 @@ impl BackupVerifier {
                     self.next = skip_or_next_record(left - passed.len());
                     continue;
                 }
-                Expected::End(_) => {
-                    return Err("unexpected data after the end of the backup".to_owned());
-                }
+                Expected::End(_) => break,
             };
             let (taken, rest) = bytes.split_at((needed - self.buffer.len()).min(bytes.len()));
             self.buffer.extend_from_slice(taken);
@@ -99,7 +108,7 @@ impl BackupVerifier {
                 self.next = self.read(&buffer)?;
             }
         }
-        Ok(())
+        Ok(bytes)
     }
 
     /// Parses a complete header or record body and returns the next state.

@@ -43,37 +43,6 @@ pub struct Contents {
 impl Contents {
     /// Reads and validates a whole backup file, or a restore point with all its pieces.
     pub fn of(path: &Path) -> Result<Self, FileError> {
-        Self::read(path, |source, live| {
-            source.check_pieces_exist()?;
-            let mut expected = live.range(0, source.head().index);
-            while let Some(entry) = source.entry()? {
-                if expected.next() != Some(entry.index) {
-                    return Err(source.damaged("the entries do not match the state"));
-                }
-            }
-            if expected.next().is_some() {
-                return Err(source.damaged("entries of the state are missing"));
-            }
-            Ok(())
-        })
-    }
-
-    /// Validates a restore point and its list of pieces, without reading them.
-    pub(crate) fn of_point_alone(path: &Path) -> Result<Self, FileError> {
-        Self::read(path, |source, live| {
-            let is_complete = live.count(0, source.head().index) == source.head().entries;
-            let list = source.piece_list().filter(|_| is_complete);
-            if list.is_some_and(|list| list.pieces.iter().all(|piece| piece.matches(live))) {
-                return Ok(());
-            }
-            Err(source.damaged("the pieces do not match the state"))
-        })
-    }
-
-    fn read(
-        path: &Path,
-        check_entries: impl FnOnce(&mut Source, &IndexSet) -> Result<(), FileError>,
-    ) -> Result<Self, FileError> {
         let mut source = Source::open(path)?;
         let (head, settings) = (source.head().clone(), source.settings());
         if head.term > TERM_MAX.0 {
@@ -90,7 +59,7 @@ impl Contents {
             }
             Some(chunk)
         });
-        let state = chat::State::read_checkpoint(chunks).map_err(|error| match error {
+        let state = machine::load_state(chunks).map_err(|error| match error {
             CheckpointError::Source(error) => error,
             CheckpointError::UpgradeNeeded => BackupError::NewerState.in_file(path),
             CheckpointError::Malformed { .. } => source.damaged("invalid state"),
@@ -125,4 +94,34 @@ impl Contents {
             second_factors: state.second_factor_count(),
         })
     }
+}
+
+/// Reads back a backup that was just written for these live entries, and returns its index. It checks all that
+/// [`Contents::of`] does, except for what the caller has checked: that the state loads, and the pieces' contents.
+pub(crate) fn read_back(path: &Path, live: &IndexSet) -> Result<u64, FileError> {
+    let mut source = Source::open(path)?;
+    let Head { index, entries, .. } = *source.head();
+    while source.state()?.is_some() {}
+    if let Some(list) = source.piece_list() {
+        if live.count(0, index) != entries || !list.pieces.iter().all(|piece| piece.matches(live)) {
+            return Err(source.damaged("the pieces do not match the state"));
+        }
+    } else {
+        check_entries(&mut source, live)?;
+    }
+    source.finish().map(|_digest| index)
+}
+
+fn check_entries(source: &mut Source, live: &IndexSet) -> Result<(), FileError> {
+    source.check_pieces_exist()?;
+    let mut expected = live.range(0, source.head().index);
+    while let Some(entry) = source.entry()? {
+        if expected.next() != Some(entry.index) {
+            return Err(source.damaged("the entries do not match the state"));
+        }
+    }
+    if expected.next().is_some() {
+        return Err(source.damaged("entries of the state are missing"));
+    }
+    Ok(())
 }

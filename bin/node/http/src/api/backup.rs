@@ -1,19 +1,22 @@
 //! Backup download for owners. The backup is streamed as it is written, so it is never buffered in memory or on
 //! disk.
 
-use std::io;
+use std::{io, pin::pin, time::Duration};
 
 use axum::{
     body::{Body, Bytes},
+    extract::State,
     http::header,
     response::{IntoResponse as _, Response},
 };
 use engine::{
+    backup::Verdict,
     file_error::chain,
-    service::{Caller, RequestContext},
+    service::{Backup, Caller, RequestContext},
 };
 use futures_util::stream;
 use serde::Deserialize;
+use serde_json::json;
 use tokio::{
     runtime::Handle,
     sync::mpsc,
@@ -21,7 +24,7 @@ use tokio::{
     time::{error::Elapsed, timeout},
 };
 
-use crate::{error::ApiError, limits, request::Params};
+use crate::{Api, error::ApiError, limits, request::Params};
 
 super::table! {
     /// Download a backup.
@@ -32,6 +35,9 @@ super::table! {
     ///
     /// A node serves one backup at a time. A truncated response is not a valid backup. The audit log records the
     /// request.
+    ///
+    /// The node checks meanwhile that the backup's state loads. If it does not, the response is aborted at its end,
+    /// unless `verdict` is set.
     get "/v1/admin/backup" => download {
         tag = "admin", params(BackupQuery),
         responses((
@@ -43,22 +49,38 @@ super::table! {
 
 type ChunkSender = mpsc::Sender<Result<Bytes, io::Error>>;
 
+/// The last bytes of a backup wait for its check. They are sent one by one, so that no client or proxy times out.
+const HELD_BYTES: usize = 4_096;
+const HELD_BYTE_INTERVAL: Duration = Duration::from_secs(2);
+
 async fn download(
+    State(api): State<Api>,
     call: RequestContext,
     caller: Caller,
     Params(query): Params<BackupQuery>,
 ) -> Result<Response, ApiError> {
     let backup = call.backup(caller, query.files.unwrap_or(true)).await?;
+    let check = spawn_blocking(api.service.backup_check(&backup));
     let (chunks, sent) = mpsc::channel(limits::BACKUP_CHUNKS_MAX);
     let runtime = Handle::current();
     spawn_blocking(move || {
-        let index = backup.index();
-        match backup.write(|chunk| runtime.block_on(send(&chunks, chunk))) {
-            Ok(()) => tracing::info!(account = caller.account.0, index, "backup completed"),
+        let (account, index) = (caller.account.0, backup.index());
+        let verdict = async { check.await.unwrap_or(Verdict::Unchecked) };
+        let result = send_most(&runtime, &chunks, backup).and_then(|held| {
+            runtime
+                .block_on(send_end(&chunks, held, verdict, query.verdict == Some(true)))
+                .map_err(|error| chain(&error))
+        });
+        match result {
+            Ok(Verdict::Loads | Verdict::Unchecked) => {
+                tracing::info!(account, index, "backup completed");
+            }
+            Ok(Verdict::Failed(error)) => {
+                tracing::error!(account, index, %error, "a backup failed its check");
+            }
             Err(error) => {
-                let error = chain(&error);
-                tracing::error!(account = caller.account.0, index, error, "backup aborted");
-                // Abort the response, so that the client cannot mistake it for a complete backup.
+                tracing::error!(account, index, error, "backup aborted");
+                // Abort the response, so that the client cannot mistake it for a good backup.
                 drop(chunks.blocking_send(Err(io::Error::other(error))));
             }
         }
@@ -68,19 +90,56 @@ async fn download(
     Ok((headers, Body::from_stream(chunks)).into_response())
 }
 
+/// Sends the backup except for its last bytes, which it returns.
+fn send_most(runtime: &Handle, chunks: &ChunkSender, backup: Backup) -> Result<Bytes, String> {
+    let mut held = Bytes::new();
+    let written = backup.write(|chunk| {
+        held = [&held[..], &chunk].concat().into();
+        runtime.block_on(send(chunks, held.split_to(held.len().saturating_sub(HELD_BYTES))))
+    });
+    written.map(|()| held).map_err(|error| chain(&error))
+}
+
+/// Sends the held bytes, and reports the verdict: in a line after them, or else by failing.
+async fn send_end(
+    chunks: &ChunkSender,
+    mut held: Bytes,
+    verdict: impl Future<Output = Verdict>,
+    appends_verdict: bool,
+) -> Result<Verdict, SendError> {
+    let mut verdict = pin!(verdict);
+    let verdict = loop {
+        match timeout(HELD_BYTE_INTERVAL, &mut verdict).await {
+            Ok(verdict) => break verdict,
+            Err(_elapsed) => send(chunks, held.split_to(held.len().min(1))).await?,
+        }
+    };
+    send(chunks, held).await?;
+    let error = if let Verdict::Failed(error) = &verdict { Some(error.to_string()) } else { None };
+    if appends_verdict {
+        let line = json!({"verified": verdict == Verdict::Loads, "error": error});
+        send(chunks, format!("{line}\n").into()).await?;
+    } else if let Some(error) = error {
+        return Err(SendError::Unverified(error));
+    }
+    Ok(verdict)
+}
+
 /// Sends one chunk. A stalled client is dropped, because a running backup keeps purged files on disk.
 async fn send(chunks: &ChunkSender, chunk: Bytes) -> Result<(), SendError> {
     let sent = timeout(limits::BACKUP_STALL_TIMEOUT, chunks.send(Ok(chunk))).await?;
     sent.map_err(|_closed| SendError::Closed)
 }
 
-/// The reason a chunk could not be sent to the client.
+/// The reason why a response is aborted.
 #[derive(Debug, thiserror::Error)]
 enum SendError {
     #[error("the connection was closed")]
     Closed,
     #[error("the client stopped reading")]
     Stalled(#[from] Elapsed),
+    #[error("the backup failed its check: {0}")]
+    Unverified(String),
 }
 
 /// The query of `GET /v1/admin/backup`.
@@ -91,4 +150,29 @@ enum SendError {
 pub(crate) struct BackupQuery {
     /// Set to `false` to exclude files. After a restore, messages show their attachments as expired.
     pub(crate) files: Option<bool>,
+    /// Set to `true` to receive one line of JSON after the backup's end record, which is not part of the backup:
+    /// `verified` says whether the state was loaded successfully, and `error` is the reason if that failed.
+    pub(crate) verdict: Option<bool>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn bytes_keep_arriving_during_a_check_of_an_hour() {
+        let (chunks, mut sent) = mpsc::channel(1);
+        let held = Bytes::from_iter((0..=u8::MAX).cycle().take(HELD_BYTES));
+        let expected = held.clone();
+        let verdict = async {
+            tokio::time::sleep(Duration::from_hours(1)).await;
+            Verdict::Loads
+        };
+        tokio::spawn(async move { send_end(&chunks, held, verdict, false).await });
+        let mut received = Vec::new();
+        while let Some(chunk) = timeout(2 * HELD_BYTE_INTERVAL, sent.recv()).await.unwrap() {
+            received.extend(chunk.ok().filter(|chunk| !chunk.is_empty()).unwrap());
+        }
+        assert_eq!(received, expected);
+    }
 }

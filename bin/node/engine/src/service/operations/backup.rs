@@ -7,7 +7,7 @@ use chat::{AccountId, Rejection, Role, SystemAction, limits::ACCESS_LEVEL};
 use tokio::{sync::OwnedSemaphorePermit, task::spawn_blocking, time::timeout};
 
 use crate::{
-    backup::{Head, Writer},
+    backup::{Head, Verdict, Writer, check_state},
     file_error::chain,
     fold::{BodyError, BodyReader, BodySelection},
     service::{Caller, ReadError, RequestContext, Service, ServiceError},
@@ -106,6 +106,13 @@ impl Service {
             }
         });
         drop(timeout(AUDIT_WAIT, audit).await);
+    }
+
+    /// Returns a function that checks whether the backup's state loads. It blocks for about as long as a restart.
+    pub fn backup_check(&self, backup: &Backup) -> impl FnOnce() -> Verdict + Send + use<> {
+        let (check, state) = (self.inner.check.clone(), backup.data.state.clone());
+        let bytes = self.inner.history.checkpoint_bytes();
+        move || check_state(check.as_deref(), &state, bytes)
     }
 
     /// Takes the snapshot. Visits every message, so it must not run on a thread that serves clients.

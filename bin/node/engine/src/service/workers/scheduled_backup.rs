@@ -22,6 +22,7 @@ use std::{
 
 use chat::limits::{SAFEGUARDS_LEVEL, SECOND_US};
 use election::StoreId;
+use replicated_log::check::CheckError;
 use tokio::{
     sync::{oneshot, watch},
     time::{Instant, sleep, sleep_until, timeout},
@@ -76,6 +77,8 @@ enum ScheduledError {
         "no piece is deleted while a restore point in backup.dir is unreadable; repair or remove it"
     )]
     UnreadablePoint(#[source] FileError),
+    #[error("the backup failed its check, so it replaces no older one and is kept as {}", .0.display())]
+    Unverified(PathBuf, #[source] CheckError),
     #[error(transparent)]
     Snapshot(ReadError),
     #[error(transparent)]
@@ -149,6 +152,11 @@ impl Service {
                     (due, failed_writes) = (started + every, 0);
                     self.audit_backup(None, index).await;
                 }
+                // The data is saved, and an early retry would only write all of it again.
+                Err(error @ ScheduledError::Unverified(..)) => {
+                    record_failure(&mut status, &error);
+                    due = started + every;
+                }
                 Err(error) => {
                     record_failure(&mut status, &error);
                     // Waiting for a quorum costs nothing, so it does not lengthen the delay.
@@ -178,10 +186,14 @@ impl Service {
             let directory = Directory::open(dir, &config, store)?;
             // Without the permit of downloads, so that neither kind of backup blocks the other.
             let backup = service.backup(true).map_err(ScheduledError::Snapshot)?;
+            let (check, time_s) = (service.backup_check(&backup), now_s());
             drop(service);
             // Only now, because the snapshot takes a lock that requests need.
             lower_priority();
-            writer::store(&directory, now_s(), is_cancelled, |send| backup.write(send))
+            let live = backup.data.bodies.live().clone();
+            writer::store(&directory, &live, check(), time_s, is_cancelled, |send| {
+                backup.write(send)
+            })
         })
         .await
     }
@@ -216,13 +228,20 @@ impl Service {
         self.await_quorum().await?;
         let service = self.clone();
         on_thread(move |is_cancelled| {
-            let data = service.backup(true).map_err(ScheduledError::Snapshot)?.data;
-            let time_s = now_s();
+            let backup = service.backup(true).map_err(ScheduledError::Snapshot)?;
+            let (check, data, time_s) = (service.backup_check(&backup), backup.data, now_s());
             lower_priority();
             let reusable =
                 incremental::reusable_pieces(&directory, data.bodies.live(), &service.inner.store)?;
             drop(service);
-            incremental::store(&directory, &inventory, (data, reusable), time_s, is_cancelled)
+            incremental::store(
+                &directory,
+                &inventory,
+                (data, reusable),
+                check(),
+                time_s,
+                is_cancelled,
+            )
         })
         .await
     }

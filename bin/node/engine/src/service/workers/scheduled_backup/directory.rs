@@ -8,6 +8,9 @@
 //! A restore point has the same name with `.point`, and its pieces are in `team-5f3a09c2-node1-c81d4e7b-pieces`. Both
 //! kinds share the sequence numbers and the rotation, so a node can change between them.
 //!
+//! The newest backup whose state failed its check is `team-5f3a09c2-node1-c81d4e7b-unverified.backup`, or `.point`. It is
+//! outside the rotation, and is deleted once a backup passes.
+//!
 //! Invariants:
 //! - only files with this cluster's, node's and store's id are deleted. So the directory can be shared, and a team
 //!   that starts empty from the same genesis never deletes the backups of the lost one;
@@ -26,7 +29,7 @@ use replicated_log::threads::platform::file_system;
 
 use super::ScheduledError;
 use crate::{
-    backup::Source,
+    backup::{Source, Verdict},
     config::{Config, Storage, size},
     durable_fs,
     file_error::FileError,
@@ -142,19 +145,33 @@ impl Directory {
         self.path.join(format!("{}{:032x}{TEMPORARY_SUFFIX}", self.prefix, random_u128()))
     }
 
-    /// Gives a verified file its final name, durably.
+    /// Gives a complete file its final name, durably.
     pub(super) fn publish(
         &self,
         temporary: &Path,
         suffix: &str,
+        verdict: Verdict,
         time_s: i64,
         bytes: u64,
     ) -> Result<BackupFile, ScheduledError> {
+        let unverified = |suffix| self.path.join(format!("{}unverified{suffix}", self.prefix));
+        let rename = |path: &Path| {
+            fs::rename(temporary, path).map_err(FileError::io("create", path))?;
+            sync_directory(&self.path)
+        };
+        if let Verdict::Failed(error) = verdict {
+            rename(&unverified(suffix))?;
+            return Err(ScheduledError::Unverified(unverified(suffix), error));
+        }
         let sequence = self.next_sequence()?;
         let time = Timestamp::from_second(time_s).unwrap_or(Timestamp::MAX).strftime(TIME_FORMAT);
         let path = self.path.join(format!("{}{sequence:06}-{time}{suffix}", self.prefix));
-        fs::rename(temporary, &path).map_err(FileError::io("create", &path))?;
-        sync_directory(&self.path)?;
+        rename(&path)?;
+        for outdated in
+            [BACKUP_SUFFIX, POINT_SUFFIX].map(unverified).iter().filter(|path| path.exists())
+        {
+            durable_fs::remove_file(outdated)?;
+        }
         Ok(BackupFile { path, sequence, time_s, bytes })
     }
 

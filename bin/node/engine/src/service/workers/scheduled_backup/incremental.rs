@@ -18,7 +18,7 @@ use super::{
     writer::{Sink, Written, through_temporary, uncached},
 };
 use crate::{
-    backup::{Piece, PieceBuilder, PieceList, Source, Writer, contents::Contents},
+    backup::{Piece, PieceBuilder, PieceList, Source, Verdict, Writer, contents::read_back},
     durable_fs,
     file_error::FileError,
     fold::BodyReader,
@@ -78,10 +78,12 @@ pub(super) fn store(
     directory: &Directory,
     inventory: &Inventory,
     (data, reusable): (BackupData, Vec<Piece>),
+    verdict: Verdict,
     time_s: i64,
     is_cancelled: &dyn Fn() -> bool,
 ) -> Result<Written, ScheduledError> {
     let BackupData { head, settings, state, bodies } = data;
+    let live = bodies.live().clone();
     directory.check_space(0)?;
     if !inventory.path.exists() {
         durable_fs::create_dir(&inventory.path)?;
@@ -118,8 +120,8 @@ pub(super) fn store(
     };
     through_temporary(directory, is_cancelled, produce, |path, bytes| {
         Ok(Written {
-            index: uncached(path, Contents::of_point_alone)?.head.index,
-            file: directory.publish(path, POINT_SUFFIX, time_s, listed_bytes + bytes)?,
+            index: uncached(path, |path| read_back(path, &live))?,
+            file: directory.publish(path, POINT_SUFFIX, verdict, time_s, listed_bytes + bytes)?,
             added_bytes: added_bytes + bytes,
             repaired_pieces,
             rotation: directory.rotate(),

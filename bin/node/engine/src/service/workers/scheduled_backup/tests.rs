@@ -10,7 +10,7 @@ use super::{
     *,
 };
 use crate::{
-    backup::{Head, Writer},
+    backup::{Head, Verdict, Writer},
     config::Storage,
     service::BackupFailed,
 };
@@ -46,10 +46,17 @@ fn store(
     bytes: &[u8],
     is_cancelled: &dyn Fn() -> bool,
 ) -> Result<Written, ScheduledError> {
-    writer::store(directory, time_s, is_cancelled, |send| {
-        let mut chunks = bytes.chunks(bytes.len().div_ceil(2)).map(Bytes::copy_from_slice);
-        chunks.try_for_each(send).map_err(BackupFailed::Send)
-    })
+    writer::store(
+        directory,
+        &wal::IndexSet::default(),
+        Verdict::Loads,
+        time_s,
+        is_cancelled,
+        |send| {
+            let mut chunks = bytes.chunks(bytes.len().div_ceil(2)).map(Bytes::copy_from_slice);
+            chunks.try_for_each(send).map_err(BackupFailed::Send)
+        },
+    )
 }
 
 fn names(directory: &Directory) -> Vec<String> {
@@ -134,6 +141,7 @@ fn the_floor_on_the_data_disk_is_well_above_the_reserve() {
             reserve_bytes,
             scrub_bytes_per_s: 0,
             checkpoint_bytes: 0,
+            verify_checkpoints: true,
         })
     };
     assert_eq!(floor(256 << 20, 64 << 20), 576 << 20);

@@ -3,7 +3,7 @@
 //! Invariants:
 //! - a file has its final name only after it was fsynced, read back and verified;
 //! - one of the newest `keep` backups is deleted only after that;
-//! - a failed attempt leaves no file behind.
+//! - a failed attempt leaves no file behind, except a complete one whose state failed its check.
 
 use std::{
     fs::{self, File},
@@ -14,13 +14,14 @@ use std::{
 };
 
 use bytes::Bytes;
+use wal::IndexSet;
 
 use super::{
     ScheduledError,
     directory::{BACKUP_SUFFIX, BackupFile, Directory},
 };
 use crate::{
-    backup::contents::Contents,
+    backup::{Verdict, contents::read_back},
     durable_fs::{self, Access},
     file_error::FileError,
     service::BackupFailed,
@@ -51,6 +52,8 @@ pub(super) struct Written {
 /// Stores the single file that `produce` writes as the newest backup in the directory.
 pub(super) fn store(
     directory: &Directory,
+    live: &IndexSet,
+    verdict: Verdict,
     time_s: i64,
     is_cancelled: &dyn Fn() -> bool,
     produce: impl FnOnce(Sink<'_>) -> Result<(), BackupFailed<ScheduledError>>,
@@ -66,8 +69,8 @@ pub(super) fn store(
         })
     };
     let (file, index) = through_temporary(directory, is_cancelled, produce, |path, bytes| {
-        let index = uncached(path, Contents::of)?.head.index;
-        Ok((directory.publish(path, BACKUP_SUFFIX, time_s, bytes)?, index))
+        let index = uncached(path, |path| read_back(path, live))?;
+        Ok((directory.publish(path, BACKUP_SUFFIX, verdict, time_s, bytes)?, index))
     })?;
     let added_bytes = file.bytes;
     Ok(Written { file, index, added_bytes, repaired_pieces: 0, rotation: directory.rotate() })

@@ -11,7 +11,7 @@ use super::{
     *,
 };
 use crate::{
-    backup::Head,
+    backup::{Head, contents::Contents},
     fold::{BodySelection, fold_into},
     testkit,
 };
@@ -95,7 +95,7 @@ impl Team {
         let head = Head { index, term: 1, time_us: NOW_US, entries, cluster_name: "team".into() };
         let reusable = reusable_pieces(directory, bodies.live(), &self.store)?;
         let data = BackupData { head, settings: None, state, bodies };
-        store(directory, &inventory, (data, reusable), 0, is_cancelled)
+        store(directory, &inventory, (data, reusable), Verdict::Loads, 0, is_cancelled)
     }
 
     /// Takes a backup, and checks that it restores to the team's live entries.
