@@ -64,6 +64,7 @@ impl State {
             user_groups: _,
             pauses: _,
             guest_ends: _,
+            uncertain_times: _,
         } = &mut self;
         *tokens = Map::new();
         accounts.end_sessions();

@@ -30,6 +30,7 @@ use crate::{
     id::{AccountId, ConversationId, FileId},
     limits::{CHUNK_BYTES_MAX, DAY_US, shrinkable},
     persistent_map::Map,
+    uncertain_time::UncertainTimes,
 };
 
 /// Files per team, including uploads.
@@ -138,8 +139,8 @@ impl File {
     }
 
     /// Whether the file has expired or its upload was abandoned.
-    pub(crate) fn is_old(&self, limits: &FileLimits, time_us: u64) -> bool {
-        let is_over = |within_us| self.begun_us.saturating_add(within_us) <= time_us;
+    pub(crate) fn is_old(&self, limits: &FileLimits, times: &UncertainTimes, time_us: u64) -> bool {
+        let is_over = |within_us| Some(self.begun_us) <= times.aged_upto_us(within_us, time_us);
         let is_abandoned = self.attached_to.is_none() && is_over(UPLOAD_LIFETIME_US);
         is_abandoned
             || matches!(limits.keep, FileRetention::For { within_us } if is_over(within_us))
@@ -186,8 +187,13 @@ impl Files {
     }
 
     /// The expired files with ids up to `upto`.
-    pub(crate) fn old(&self, time_us: u64, upto: FileId) -> impl Iterator<Item = FileId> {
-        let is_old = move |(_, file): &(FileId, &File)| file.is_old(&self.limits, time_us);
+    pub(crate) fn old(
+        &self,
+        times: &UncertainTimes,
+        time_us: u64,
+        upto: FileId,
+    ) -> impl Iterator<Item = FileId> {
+        let is_old = move |(_, file): &(FileId, &File)| file.is_old(&self.limits, times, time_us);
         let uploads = self.uploads.keys().filter_map(|(_, id)| Some((*id, self.get(*id)?)));
         let uploads = uploads.filter(is_old);
         let sent = self.iter().take_while(is_old).filter(|(_, file)| file.attached_to.is_some());

@@ -87,6 +87,7 @@ pub mod settings;
 pub mod sso;
 pub mod team;
 pub mod threads;
+pub mod uncertain_time;
 pub mod undo;
 pub mod user_groups;
 

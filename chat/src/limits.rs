@@ -167,7 +167,8 @@ pub const STORAGE_LEVEL: u16 = 15;
 pub const PEOPLE_LEVEL: u16 = 15;
 /// Bots' sockets, buttons, and edits that carry cards.
 pub const SOCKETS_LEVEL: u16 = 15;
-/// The level of release 0.6.0. A guest returns from an undo without the moderator role.
+/// The level of release 0.6.0. A guest returns from an undo without the moderator role, and periods of uncertain
+/// timestamps postpone expiry.
 pub const RESILIENCE_LEVEL: u16 = 16;
 /// The newest feature level, and so the one that a node of this build understands.
 pub const NEWEST_LEVEL: u16 = RESILIENCE_LEVEL;

@@ -66,6 +66,7 @@ impl State {
             slash_commands: _,
             user_groups: _,
             guest_ends: _,
+            uncertain_times: _,
             // No point-in-time read returns these.
             bot_clients: _,
             position: _,

@@ -130,16 +130,16 @@ impl State {
 
     /// The log time up to which a conversation has expired.
     fn expired_upto_us(&self, id: ConversationId, now_us: u64) -> Option<u64> {
-        now_us.checked_sub(self.retention_us(id)?)
+        self.uncertain_times.aged_upto_us(self.retention_us(id)?, now_us)
     }
 
     /// The oldest expired messages up to `upto` that no earlier tick has processed.
     fn expired_messages(&self, id: ConversationId, time_us: u64, upto: u64) -> Vec<Post> {
-        let Some(within_us) = self.retention_us(id) else { return Vec::new() };
+        let Some(upto_us) = self.expired_upto_us(id, time_us) else { return Vec::new() };
         let Some(conversation) = self.conversations.get(&id) else { return Vec::new() };
         let deleted_upto = self.retention.get(&id).map_or(0, |retention| retention.deleted_upto);
         let posts = conversation.posts.after(deleted_upto).take(TICK_MESSAGES_MAX);
-        let is_expired = |post: &Post| post.seq <= upto && post.time_us + within_us <= time_us;
+        let is_expired = |post: &Post| post.seq <= upto && post.time_us <= upto_us;
         posts.take_while(is_expired).collect()
     }
 

@@ -57,6 +57,7 @@ use crate::{
     sso::{self, Identities, SsoSignup},
     team::{self, TeamNames},
     threads::{self, Threads},
+    uncertain_time::{self, UncertainTimes},
     undo::{self, Undo},
     user_groups::{self, UserGroups},
 };
@@ -148,6 +149,7 @@ pub struct State {
     pub(crate) scheduled: Schedules,
     pub(crate) undo: Undo,
     pub(crate) guest_ends: Map<AccountId, GuestEnd>,
+    pub(crate) uncertain_times: UncertainTimes,
     pub(crate) email: Email,
     pub(crate) bot_clients: Map<AccountId, bots::sockets::BotClient>,
 }
@@ -204,6 +206,7 @@ impl State {
             scheduled: Schedules::default(),
             undo: Undo::default(),
             guest_ends: Map::new(),
+            uncertain_times: UncertainTimes::default(),
             email: Email::default(),
             bot_clients: Map::new(),
         }
@@ -276,7 +279,7 @@ impl State {
             saved default_channels retention audit files images quotas tombstones team_names acme
             delivery_cursors bots api_tokens webhooks slash_commands second_factors enrollments
             identities sso_signup push imports claims renames notices user_groups pauses scheduled
-            undo guest_ends email bot_clients
+            undo guest_ends email bot_clients uncertain_times
         }
         None
     }
@@ -458,4 +461,5 @@ pub(crate) const SECTIONS: &[Section] = &[
     email::checkpoint::MAILS,
     sso::recheck::GRANTS,
     bots::sockets::BOT_CLIENTS,
+    uncertain_time::UNCERTAIN_TIMES,
 ];

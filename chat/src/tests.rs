@@ -50,6 +50,7 @@ mod team_setup;
 mod thread_model;
 mod threads;
 mod transcripts;
+mod uncertain_time;
 mod undo;
 mod user_groups;
 mod webhooks;

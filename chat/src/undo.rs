@@ -21,7 +21,7 @@ use crate::{
     audit::AuditAction,
     files::FileRetention,
     id::{AccountId, ConversationId},
-    limits::{DAY_US, shrinkable},
+    limits::{DAY_US, STAMP_US_MAX, shrinkable},
     outcome::{CommandResponse, Event},
     permissions::Permission,
     persistent_map::Map,
@@ -118,6 +118,14 @@ impl Undo {
 
     pub(crate) fn withdraw(&mut self, subject: Subject) {
         self.pending.remove(&subject);
+    }
+
+    /// Moves the end of every period.
+    pub(crate) fn postpone(&mut self, later: impl Fn(u64) -> u64) {
+        for pending in self.pending.values().copied().collect::<Vec<_>>() {
+            let due_us = later(pending.due_us).min(STAMP_US_MAX + UNDO_WITHIN_US_MAX);
+            self.pending.insert(pending.action.subject(), Pending { due_us, ..pending });
+        }
     }
 
     /// The team retention that is pending, if any.
@@ -243,7 +251,7 @@ impl State {
     /// Performs an action whose period has ended.
     pub(crate) fn end_undo_period(&mut self, entry: Entry, id: u64) -> ExecResult {
         let Pending { due_us, action, .. } = self.undo.find(id)?;
-        if entry.clock_us < due_us || self.undo.is_restored {
+        if entry.clock_us < due_us || self.undo.is_restored || self.uncertain_since_us().is_some() {
             return Err(Rejection::TimeInvalid);
         }
         self.perform(action);
@@ -253,10 +261,8 @@ impl State {
     /// Gives every action in a restored cluster a whole period again.
     pub(crate) fn restart_undo_periods(&mut self, entry: Entry) -> Result<(), Rejection> {
         self.undo.is_restored.then_some(()).ok_or(Rejection::NoSuchPendingAction)?;
-        for pending in self.undo.pending.values().copied().collect::<Vec<_>>() {
-            let due_us = pending.due_us.max(entry.clock_us + self.undo.within_us);
-            self.undo.pending.insert(pending.action.subject(), Pending { due_us, ..pending });
-        }
+        let earliest_us = entry.clock_us + self.undo.within_us;
+        self.undo.postpone(|due_us| due_us.max(earliest_us));
         self.undo.is_restored = false;
         Ok(())
     }

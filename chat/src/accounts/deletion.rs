@@ -115,6 +115,7 @@ impl State {
             position: _,
             level: _,
             reached_level: _,
+            uncertain_times: _,
             floor: _,
             owner_token: _,
             registration: _,

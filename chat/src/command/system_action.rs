@@ -12,14 +12,15 @@ use crate::{
     email::MailStep,
     id::AccountId,
     limits::{
-        BOTS_LEVEL, PEOPLE_LEVEL, SAFEGUARDS_LEVEL, SCHEDULE_LEVEL, SIGN_IN_LEVEL, SOCKETS_LEVEL,
-        SYSTEM_LEVEL,
+        BOTS_LEVEL, PEOPLE_LEVEL, RESILIENCE_LEVEL, SAFEGUARDS_LEVEL, SCHEDULE_LEVEL,
+        SIGN_IN_LEVEL, SOCKETS_LEVEL, SYSTEM_LEVEL,
     },
     outcome::{Applied, CommandResponse},
     push::{Pushed, VapidKey},
     scheduled::RepeatDue,
     sso::Rechecked,
     state::State,
+    uncertain_time::UncertainTime,
 };
 
 /// An action of a node. Each may be applied twice without harm, because its request id is not remembered.
@@ -62,6 +63,8 @@ pub enum SystemAction {
     Rechecked(Rechecked),
     /// Record a change of this bot's sockets.
     Socket(AccountId, SocketStep),
+    /// Begin or end a period of uncertain timestamps.
+    UncertainTime(UncertainTime),
 }
 
 impl SystemAction {
@@ -72,6 +75,7 @@ impl SystemAction {
             Self::WebhookAttempts(_) => BOTS_LEVEL,
             Self::PushKey(_) | Self::Pushed(_) => SIGN_IN_LEVEL,
             Self::HoldOverdue => SCHEDULE_LEVEL,
+            Self::UncertainTime(_) => RESILIENCE_LEVEL,
             Self::Socket(..) => SOCKETS_LEVEL,
             Self::EndGuest(_) | Self::Mail(_) | Self::Rechecked(_) => PEOPLE_LEVEL,
             Self::ExpireScheduled(_)
@@ -114,6 +118,10 @@ impl State {
             SystemAction::Socket(bot, step) => self.apply_socket_step(entry, *bot, step),
             SystemAction::Mail(step) => self.apply_mail_step(entry, *step),
             SystemAction::RestartUndoPeriods => self.restart_undo_periods(entry),
+            SystemAction::UncertainTime(period) => {
+                self.record_uncertain_time(*period);
+                Ok(())
+            }
             SystemAction::PushKey(key) => self.offer_push_key(key),
             SystemAction::Pushed(pushed) => {
                 self.record_pushed(entry, pushed);

@@ -260,8 +260,11 @@ impl State {
 
     /// Removes expired files. Their messages stay.
     pub(crate) fn file_tick(&mut self, entry: Entry, tick: FileTick) -> Applied {
-        let old: Vec<FileId> =
-            self.files.old(self.expiry_time_us(entry), tick.upto).take(TICK_FILES_MAX).collect();
+        let old: Vec<FileId> = self
+            .files
+            .old(&self.uncertain_times, self.expiry_time_us(entry), tick.upto)
+            .take(TICK_FILES_MAX)
+            .collect();
         for file in old {
             self.remove_file(entry, file);
         }

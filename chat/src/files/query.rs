@@ -222,7 +222,8 @@ impl State {
     /// A tick for the files that have expired at `now_us`, if there are any.
     #[must_use]
     pub fn files_due(&self, now_us: u64) -> Option<FileTick> {
-        let old = self.files.old(now_us, FileId(u64::MAX)).take(TICK_FILES_MAX);
+        let old =
+            self.files.old(&self.uncertain_times, now_us, FileId(u64::MAX)).take(TICK_FILES_MAX);
         old.max().map(|upto| FileTick { upto })
     }
 

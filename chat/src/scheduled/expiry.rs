@@ -37,6 +37,7 @@ impl State {
             Some(Destination::Conversation(id)) => self.retention_us(id),
             Some(Destination::User(_)) | None => self.settings.retention_us,
         };
-        within_us.is_some_and(|within_us| ended_us.saturating_add(within_us) <= now_us)
+        Some(ended_us)
+            <= within_us.and_then(|within_us| self.uncertain_times.aged_upto_us(within_us, now_us))
     }
 }

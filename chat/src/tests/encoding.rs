@@ -277,6 +277,7 @@ fn bodies_since_level_9() -> impl Iterator<Item = (&'static str, Body)> {
         .chain([("expire_scheduled", Body::System(SystemAction::ExpireScheduled(AccountId(5))))])
         .chain(super::undo::samples())
         .chain(super::scheduled::samples())
+        .chain(super::uncertain_time::samples())
 }
 
 fn bodies_of_level_14() -> [(&'static str, Body); 4] {

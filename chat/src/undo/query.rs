@@ -57,7 +57,8 @@ impl State {
             return Some(SystemAction::RestartUndoPeriods);
         }
         let first = self.undo.pending.values().min_by_key(|it| it.due_us)?;
-        (first.due_us <= now_us).then_some(SystemAction::EndUndoPeriod(first.id))
+        (first.due_us <= now_us && self.uncertain_since_us().is_none())
+            .then_some(SystemAction::EndUndoPeriod(first.id))
     }
 
     pub(super) fn visible_pending(&self, reader: AccountId, id: u64) -> Result<Pending, Rejection> {

@@ -10,6 +10,7 @@ use chat::{
     email::MailStep,
     limits::{DAY_US, RESILIENCE_LEVEL},
     policy::VIOLATIONS_MAX,
+    uncertain_time::{Confirmation, UncertainTime},
     undo::UNDO_WITHIN_US_MAX,
 };
 use fastrand::Rng;
@@ -100,6 +101,12 @@ pub(crate) fn bodies(state: &State, log: &BTreeMap<u64, Command>, count: usize) 
     }
 }
 
+/// The action that ends an open period of uncertain timestamps, without which nothing in it expires.
+fn confirmation(state: &State) -> Option<SystemAction> {
+    let end = Some(Confirmation { at_us: state.time_us(), lag_us: 0 });
+    Some(SystemAction::UncertainTime(UncertainTime { since_us: state.uncertain_since_us()?, end }))
+}
+
 /// Checks that the leader's ticks and checkpoints remove everything that has expired.
 pub(crate) fn expiry(mut state: State, entries: u64) {
     let (index_max, now_us) = (state.applied() + entries, state.time_us() + 400 * DAY_US);
@@ -109,6 +116,9 @@ pub(crate) fn expiry(mut state: State, entries: u64) {
         assert!(state.applied() <= index_max, "ticks make no progress");
         state.apply(state.applied() + 1, now_us, &Command::new(RequestId::new(0, 0), body));
     };
+    if let Some(action) = confirmation(&state) {
+        apply(&mut state, Body::System(action));
+    }
     // After a restore, the first round only restarts the periods.
     for at_us in [now_us - 2 * UNDO_WITHIN_US_MAX, now_us] {
         while let Some(action) = state.undo_due(at_us) {

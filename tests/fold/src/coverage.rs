@@ -10,13 +10,14 @@ use chat::Outcome;
 use crate::commands::{self, Kind};
 
 /// The fold ignores the invalid parts of these commands.
-const NEVER_REJECTED: [Kind; 6] = [
+const NEVER_REJECTED: [Kind; 7] = [
     "MailStep::Sweep",
     "Body::Tick",
     "Body::FileTick",
     "SystemAction::Delivered",
     "SystemAction::WebhookAttempts",
     "SystemAction::Pushed",
+    "SystemAction::UncertainTime",
 ];
 
 /// The outcomes of all commands so far.

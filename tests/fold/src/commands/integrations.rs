@@ -13,9 +13,10 @@ use chat::{
         sockets::{METHOD_BYTES_MAX, Position, Progress, SocketId, SocketStep, UNACKNOWLEDGED_MAX},
     },
     delivery::{DELIVERY_STREAMS_MAX, Delivered, StreamId},
-    limits::{DISPLAY_NAME_BYTES_MAX, MENTIONS_MAX, SOCKETS_LEVEL, TEXT_BYTES_MAX},
+    limits::{DISPLAY_NAME_BYTES_MAX, MENTIONS_MAX, SECOND_US, SOCKETS_LEVEL, TEXT_BYTES_MAX},
     push::{PUBLIC_KEY_BYTES, Pushed, SEALED_BYTES_MAX, VapidKey},
     sso::{REFRESH_TOKEN_BYTES_MAX, Rechecked},
+    uncertain_time::{Confirmation, UncertainTime},
 };
 
 use crate::draw::Draw;
@@ -67,6 +68,12 @@ recipes!(SYSTEM: SystemAction, |d|
     3 => HoldOverdue {},
     8 => Socket(d.any_bot(), d.socket_step()),
     1 => EndGuest(d.focus.other),
+    2 => UncertainTime({
+        let open_us = d.state.uncertain_since_us().unwrap_or_else(|| d.state.time_us());
+        let since_us = open_us + d.one_of([0, 0, 1]);
+        let end = Confirmation { at_us: since_us + 60 * SECOND_US, lag_us: d.one_of([0, SECOND_US, u64::MAX]) };
+        UncertainTime { since_us, end: (!d.one_in(4)).then_some(end) }
+    }),
     10 => Mail(d.variant(super::email::STEPS)),
     4 => Rechecked({
         let account = d.any(d.state.rechecked_accounts());
