@@ -48,6 +48,20 @@ impl Client {
         Ok(check.violations)
     }
 
+    /// Returns the reasons why the previous release could not start from the present state, each with its fix.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn rollback_obstacles(&self) -> Result<Vec<String>, ClientError> {
+        #[derive(Deserialize)]
+        struct RollbackCheck {
+            obstacles: Vec<String>,
+        }
+        let check: RollbackCheck =
+            self.get(vec!["admin", "cluster", "rollback"], Vec::new()).await?;
+        Ok(check.obstacles)
+    }
+
     /// Returns a digest of the responding node's message bodies and files, from after the log index `after` up to
     /// `upto`. The node may cover a shorter range; see [`BodyDigest::upto`].
     ///

@@ -293,7 +293,11 @@ async fn cluster_checks(report: &mut DoctorReport<'_>) -> Result<(), ClientError
             }
             if matches!(&*role, "owner" | "admin") {
                 let nodes = views::connect(client, &views).await;
-                let lines = [email::check(&nodes, now).await, sso::check_offboarding(&nodes).await];
+                let lines = [
+                    email::check(&nodes, now).await,
+                    sso::check_offboarding(&nodes).await,
+                    upkeep::check_rollback(&nodes).await,
+                ];
                 lines.iter().flatten().try_for_each(|line| report.add(line))?;
             }
             // Only owners and admins can read or change the settings.

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::{CheckResult, Verdict};
 use crate::{
-    ClusterStatus,
+    Client, ClusterStatus,
     command::cluster::{
         level,
         status::{checkpoint_failure, join_ids},
@@ -33,12 +33,6 @@ pub(super) fn check(status: &ClusterStatus) -> Vec<CheckResult> {
             ),
         )
     }));
-    if status.more.contains_key("rollback_unsafe") {
-        let detail = "release 0.5.0 could not start from this state, because an undo made a guest a channel moderator";
-        lines.push(warn("state", detail.to_owned()).fix(
-            "do not restart a node on 0.5.0: upgrade every node and release any hold, since feature level 16 corrects it",
-        ));
-    }
     if let Some(hours) = status.more.get("retention_overdue_h").and_then(Value::as_u64) {
         let line = warn("expiry", format!("retention is overdue by {hours} h"));
         lines.push(line.fix("unless it was just shortened, check the clocks and the leader's log"));
@@ -58,6 +52,21 @@ pub(super) fn check(status: &ClusterStatus) -> Vec<CheckResult> {
         }
     }
     lines
+}
+
+/// Warns of a state that the previous release cannot load. During an upgrade, only the upgraded nodes can tell.
+pub(super) async fn check_rollback(nodes: &[(&str, Client)]) -> Vec<CheckResult> {
+    let warn = |obstacle| {
+        let detail = format!("release 0.5.0 could not start from this state: {obstacle}");
+        CheckResult::new("state", "cluster", Verdict::Warn, detail)
+            .fix("do not start a node on 0.5.0; finishing the upgrade to feature level 16 also corrects it")
+    };
+    for (_, client) in nodes {
+        if let Ok(obstacles) = client.rollback_obstacles().await {
+            return obstacles.into_iter().map(warn).collect();
+        }
+    }
+    Vec::new()
 }
 
 #[cfg(test)]
