@@ -104,7 +104,8 @@ fn describe(node: NodeId, halt: &Halt) -> String {
         Halt::Diverged { by, at } | Halt::Forked { by, fork: Fork { differs_at: at, .. } } => {
             format!(
                 "forked history: this node and node {by} have committed different entries at index {at}, probably because \
-             a disk was restored from a snapshot. This node has stopped and keeps its data unchanged. {rejoin}"
+             a disk was restored from a snapshot, or a copy of a founder's unused directory was started. \
+             This node has stopped and keeps its data unchanged. {rejoin}"
             )
         }
         Halt::DuplicateProcess { by } => format!(

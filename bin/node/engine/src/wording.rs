@@ -55,7 +55,8 @@ fn describe(node: NodeId, halt: &Halt) -> String {
         Halt::Diverged { by, at } | Halt::Forked { by, fork: Fork { differs_at: at, .. } } => {
             format!(
                 "forked history: this node and node {by} have committed different entries at index {at}. A disk was \
-             restored from a snapshot, or a fence command reported a running node as off. This node has stopped \
+             restored from a snapshot, a copy of a founder's unused directory was started, or a fence command \
+             reported a running node as off. This node has stopped \
              and keeps its data unchanged. Save the messages that only it has with `{PROGRAM} salvage --config FILE \
              --out FILE`. To rejoin, move its data directory aside and keep it, create an empty one, run \
              `chatctl cluster replace {node}` and start it again. To keep this node's history instead, see \
