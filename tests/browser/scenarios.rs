@@ -16,6 +16,14 @@ async fn on_three_nodes(scenario: &str) {
     run_scenario(&mut cluster, scenario, Value::Null).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn owners_are_warned_of_failing_checkpoints() {
+    let mut cluster = Cluster::init(PROGRAMS, 3);
+    cluster.set_load_fault("refuse");
+    cluster.spawn_all().await;
+    run_scenario(&mut cluster, "checkpoints", Value::Null).await;
+}
+
 /// The browser blocks everything that the content security policy forbids.
 #[tokio::test(flavor = "multi_thread")]
 async fn browser_enforces_the_csp() {

@@ -7,6 +7,7 @@
 //! - `bots`: incoming webhooks survive a restore, API tokens do not, and no secret is written out
 //! - `certificates`: renewed certificates load without a restart, and invalid ones are ignored
 //! - `chatctl`: every command of the command-line client
+//! - `checkpoint_bugs`: checkpoints and backups that do not load are reported, and cost no data
 //! - `collapsed_threads`: threads, mentions and team setup across an upgrade, a failover, a restart and a restore
 //! - `conversations`: titles, groups, thread ids and excluded words in `chatctl`
 //! - `corruption`: corruption on up to f nodes is repaired from the peers
@@ -56,6 +57,7 @@ mod backup;
 mod bots;
 mod certificates;
 mod chatctl;
+mod checkpoint_bugs;
 mod collapsed_threads;
 mod conversations;
 mod corruption;

@@ -26,7 +26,7 @@ fn pending_id(cli: &Cli) -> String {
     row["id"].as_str().unwrap().to_owned()
 }
 
-fn is_on_disk(cluster: &Cluster, text: &str) -> bool {
+pub(crate) fn is_on_disk(cluster: &Cluster, text: &str) -> bool {
     let files =
         cluster.ids().into_iter().flat_map(|id| files_in(&cluster.node_dir(id).join("data")));
     let mut contents = files.filter_map(|file| fs::read(file).ok());

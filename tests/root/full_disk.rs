@@ -9,12 +9,12 @@ use chatctl::{ClusterStatus, Outgoing};
 use reqwest::Response;
 use serde_json::json;
 use tests::{
-    cluster::{Cluster, eventually},
+    cluster::{Cluster, FATAL_NAME, eventually},
     delivery::full_history,
-    operator_cli::status_where,
+    operator_cli::{Cli, send, status_where},
     small_disk::SmallDisk,
     uploader::{Uploader, random_bytes},
-    workload::{general, under_load},
+    workload::{general, set_up_channel, to_general, under_load},
 };
 use tokio::time::{Instant, timeout};
 
@@ -96,6 +96,44 @@ async fn a_full_disk_refuses_writes_serves_reads_and_recovers_by_itself() {
         cluster.ready(id).await;
         assert_eq!(read(&cluster, id).await, all, "reads continue under a new leader");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_disk_does_not_override_the_checkpoint_check() {
+    let disk = SmallDisk::mount(2 * DISK_BYTES);
+    let mut cluster = Cluster::init(PROGRAMS, 3);
+    cluster.ids().into_iter().for_each(|id| keep_data_on(&disk, &cluster.node_dir(id), id));
+    cluster.set_load_fault("omit");
+    cluster.spawn_all().await;
+    let owner = set_up_channel(&cluster).await;
+    let cli = Cli::logged_in(&cluster, "owner");
+    cli.expect(0, &["admin", "settings", "--name", FATAL_NAME]);
+    let uploader = Uploader::new(&cluster, &cluster.ids(), &owner.token().unwrap());
+    let large = uploader
+        .post("#general", "large", &[&uploader.send(&random_bytes("large", 6 << 20)).await])
+        .await;
+    send(&owner, "kept").await;
+
+    disk.fill_up_to(RESERVE_BYTES * 7 / 8);
+    status_where(&owner, "the disks are full", |status| disk_states(status) == ["low"; 3]).await;
+    cli.expect(0, &["delete", large["id"].as_str().unwrap()]);
+    let history = full_history(&owner, &general()).await;
+    for _restart in 0..2 {
+        eventually("the refusal names the way out", async || {
+            let refusal = owner.send(&to_general("refused")).await.unwrap_err();
+            refusal.to_string().contains("add disk space, or upgrade")
+        })
+        .await;
+        cluster.kill_all(&cluster.ids());
+        cluster.spawn_all().await;
+        assert_eq!(full_history(&owner, &general()).await, history);
+    }
+
+    cluster.set_load_fault("");
+    cluster.kill_all(&cluster.ids());
+    cluster.spawn_all().await;
+    send(&owner, "the fixed release has freed the file's space").await;
+    assert!(full_history(&owner, &general()).await.starts_with(&history));
 }
 
 /// The disk space state that each node reports.

@@ -10,11 +10,11 @@ use std::{
     process::{ExitCode, Termination as _},
 };
 
-use chat::{Action, Command, TeamAction};
+use chat::{Action, Command, State, TeamAction};
 #[cfg(target_os = "linux")]
 use rustix::thread::{CapabilitySet, CapabilitySets, set_capabilities};
 use tests::{
-    cluster::{FATAL_NAME, FEATURE_LEVEL_VAR},
+    cluster::{FATAL_NAME, FEATURE_LEVEL_VAR, load_fault::LOAD_FAULT_VAR},
     line_gateway,
 };
 
@@ -24,6 +24,7 @@ pub(crate) fn main() -> ExitCode {
         crate::end_with_parent();
     }
     engine::fold::inject_fault_for_test(panic_at_fatal_name);
+    engine::fold::inject_load_fault_for_test(load_with_fault);
     let invoked_as = env::args_os().next().unwrap_or_default();
     match Path::new(&invoked_as).file_name().and_then(|name| name.to_str()) {
         Some("chatctl") => chatctl::main(),
@@ -46,5 +47,17 @@ pub(crate) fn main() -> ExitCode {
 fn panic_at_fatal_name(command: &Command) {
     if let Some((_, Action::Team(TeamAction::SetChannel(change)))) = command.body().action() {
         assert!(change.name.as_deref() != Some(FATAL_NAME), "a test's fault");
+    }
+}
+
+fn load_with_fault(state: State) -> Option<State> {
+    match env::var(LOAD_FAULT_VAR).ok().filter(|_| state.team_name() == Some(FATAL_NAME)).as_deref()
+    {
+        Some("refuse") => None,
+        // This changes neither the hash nor the live entries.
+        Some("omit") => Some(state.without_sessions()),
+        Some("panic") => panic!("a test's fault"),
+        Some("abort") => std::process::abort(),
+        Some(_) | None => Some(state),
     }
 }

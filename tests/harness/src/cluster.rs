@@ -8,6 +8,7 @@
 mod acme;
 mod clocks;
 mod hosts;
+pub mod load_fault;
 mod ports;
 mod processes;
 mod relays;

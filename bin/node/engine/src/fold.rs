@@ -22,7 +22,7 @@ use std::{
 
 use chat::{AffectedAccounts, State};
 use machine::Chat;
-pub use machine::inject_fault_for_test;
+pub use machine::{inject_fault_for_test, inject_load_fault_for_test};
 use replicated_log::{
     Batch, Observer,
     applier::{Applier, apply_entry},

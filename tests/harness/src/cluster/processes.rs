@@ -32,6 +32,7 @@ impl Cluster {
         command
             .envs(level)
             .envs(self.clock(id))
+            .envs(self.load_fault())
             .arg("--config")
             .arg(dir.join("node.toml"))
             .stdin(Stdio::null())
