@@ -165,6 +165,12 @@ impl Replica {
         self.core.lead.as_ref().and_then(|_| self.core.reliable_median(now))
     }
 
+    /// The timestamp that the leader would give an entry now, even if few voters respond. `None` on other nodes.
+    #[must_use]
+    pub fn timestamp_us(&self, now: Now) -> Option<u64> {
+        self.core.lead.as_ref().and_then(|_| self.core.timestamp(now))
+    }
+
     /// Whether a configuration names this store, even one that is not in the local log yet.
     #[must_use]
     pub fn is_named(&self) -> bool {

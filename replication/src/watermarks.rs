@@ -65,6 +65,8 @@ pub struct Watermarks {
     pub clock_ahead_s: i64,
     /// The last trusted time at which the node ran, in microseconds since 1970; 0 if unknown.
     pub last_ran_us: u64,
+    /// That time minus the host's uptime; 0 if unknown.
+    pub booted_us: u64,
     disks: BTreeMap<VoterId, Watermark>,
     /// The stores that were found to hold another history, with an index at which it differs.
     forks: BTreeMap<NodeId, (StoreId, Index)>,
@@ -133,7 +135,10 @@ impl Watermarks {
         let forks =
             self.forks().map(|(disk, index)| (disk.node.0, disk.store.0.to_be_bytes(), index.0));
         let bytes = bytes.and_then(|bytes| {
-            postcard::to_extend(&(self.last_ran_us, forks.collect::<Vec<ForkV1>>()), bytes)
+            postcard::to_extend(
+                &(self.last_ran_us, forks.collect::<Vec<ForkV1>>(), self.booted_us),
+                bytes,
+            )
         });
         bytes.expect("plain structs always encode into memory")
     }
@@ -149,8 +154,8 @@ impl Watermarks {
             (VoterId { node: NodeId(node), store }, seen.into())
         };
         let (clock_ahead_s, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let (last_ran_us, forks): (u64, Vec<ForkV1>) =
-            postcard::from_bytes(rest).unwrap_or_default();
+        let ((last_ran_us, forks), rest): ((u64, Vec<ForkV1>), _) =
+            postcard::take_from_bytes(rest).unwrap_or_default();
         let fork = |(node, store, index)| {
             (NodeId(node), (StoreId(u128::from_be_bytes(store)), Index(index)))
         };
@@ -158,6 +163,7 @@ impl Watermarks {
             committed: EntryId { term: Term(term), index: Index(index) },
             clock_ahead_s,
             last_ran_us,
+            booted_us: postcard::from_bytes(rest).unwrap_or(0),
             forks: forks.into_iter().take(MEMBERS_MAX).map(fork).collect(),
             disks: disks.into_iter().take(DISKS_MAX).map(disk).collect(),
         })
@@ -258,13 +264,19 @@ mod tests {
         assert_eq!((watermarks.disks.len(), watermarks.of(disk(0))), (DISKS_MAX, None));
         let bytes = watermarks.encode();
         assert_eq!(Watermarks::decode(&bytes), Some(watermarks.clone()));
-        let with_time = Watermarks { last_ran_us: 1 << 50, ..watermarks.clone() };
+        let with_time =
+            Watermarks { last_ran_us: 1 << 50, booted_us: 1 << 49, ..watermarks.clone() };
         assert!(
-            with_time.encode().starts_with(&bytes[..bytes.len() - 2]),
+            with_time.encode().starts_with(&bytes[..bytes.len() - 3]),
             "release 0.2.0 ignores the suffix"
         );
         assert_eq!(Watermarks::decode(&with_time.encode()), Some(with_time));
-        let older = &bytes[..bytes.len() - 3];
+        assert_eq!(
+            Watermarks::decode(&bytes[..bytes.len() - 1]).as_ref(),
+            Some(&watermarks),
+            "release 0.5.0"
+        );
+        let older = &bytes[..bytes.len() - 4];
         let without_clock = Watermarks { clock_ahead_s: 0, ..watermarks };
         assert_eq!(
             Watermarks::decode(older),

@@ -16,7 +16,7 @@ use crate::PROGRAMS;
 
 const OLD_TEXT: &str = "sent before the jump";
 /// Retention looks for expired messages every second.
-const RETENTION_RUNS: Duration = Duration::from_secs(3);
+pub(crate) const RETENTION_RUNS: Duration = Duration::from_secs(3);
 
 /// Leaves node 1 as the sole voter, with one message, and restarts it 90 days ahead.
 async fn jumped(nodes: usize) -> (Cluster, Client, Cli) {
@@ -48,7 +48,7 @@ fn has_gap(status: &ClusterStatus) -> bool {
     status.nodes.iter().any(|node| node.more.contains_key("clock_gap"))
 }
 
-fn days_ahead(message: &Message) -> i64 {
+pub(crate) fn days_ahead(message: &Message) -> i64 {
     let seconds =
         message.time.parse::<Timestamp>().unwrap().as_second() - Timestamp::now().as_second();
     (seconds + 43_200).div_euclid(86_400)

@@ -3,6 +3,7 @@
 //!
 //! - `addresses`: failing DNS, both address families, and an address that is assigned late
 //! - `backups`: scheduled backups stop before the disk is full
+//! - `clock_corrections`: a restart with a wrong or a corrected clock deletes and posts nothing early
 //! - `clock_gaps`: a clock that jumps by months deletes nothing until it is confirmed
 //! - `clocks`: clock jumps and a wrong first start lose no message
 //! - `failed_disk`: a failed write or fsync stops the node with a clear error and loses no message
@@ -22,6 +23,7 @@
 
 mod addresses;
 mod backups;
+mod clock_corrections;
 mod clock_gaps;
 mod clocks;
 mod disk_pressure;

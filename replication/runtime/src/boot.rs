@@ -151,11 +151,10 @@ impl<S: StateMachine> Loaded<S> {
 
     /// Restores the clock's state from the data directory.
     pub fn restore_clock(&self, clock: &Clock, watermarks: &Watermarks) {
-        clock.restore_median(watermarks.clock_ahead_s);
         let log_time_us = newest_stamp_us(&self.log.reader())
             .unwrap_or(0)
             .max(self.start.state.times().log_time_us);
-        clock.resume(watermarks.last_ran_us, log_time_us);
+        clock.restore(watermarks, log_time_us);
     }
 
     /// Returns the state from which the replica starts. `committed` is the commit index that was stored last.

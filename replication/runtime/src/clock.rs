@@ -6,9 +6,12 @@
 //! - a jump of this host's wall clock is accepted only after it has persisted ([`SteadyClock`]);
 //! - the cluster's time is the median of its clocks once a leader has published it, because this host's clock may be
 //!   wrong;
-//! - a jump of more than seven days is not trusted until it is confirmed (`clock/gap.rs`).
+//! - a jump of more than seven days is not trusted until it is confirmed (`clock/gap.rs`);
+//! - neither is an offset from the median that an earlier run has stored (`clock/doubt.rs`).
 
+mod doubt;
 mod gap;
+mod uncertainty;
 
 use std::{
     fmt,
@@ -18,19 +21,16 @@ use std::{
 use election::Micros;
 use replication::{Now, SteadyClock};
 
-pub use self::gap::ClockGap;
-use self::gap::GapDetector;
+pub use self::{
+    doubt::ClockDoubt,
+    gap::{ClockBehind, ClockGap},
+    uncertainty::UncertainPeriod,
+};
+use self::{doubt::Doubt, gap::GapDetector, uncertainty::Uncertainty};
 
 const SECOND_US: u64 = 1_000_000;
 /// The fewest clocks among which a wrong one can be identified.
 const CLOCKS_MIN: usize = 3;
-/// A smaller offset from the median is not restored. A time service corrects such errors in steps that are not noticed as
-/// jumps, and the offset would then put the clock wrong by as much.
-const RESTORED_OFFSET_S_MIN: u64 = 10;
-
-/// Log time may be this far past a restored median: the offset is stored in whole seconds, and log time keeps the
-/// highest median that there has ever been.
-const RESTORED_LAG_US_MAX: u64 = 10 * SECOND_US;
 
 /// A host's clocks. This is the only way in which the time reaches the step machines.
 pub trait TimeSource: fmt::Debug + Send + Sync {
@@ -55,17 +55,33 @@ pub struct Clock {
 struct ClockState {
     wall: SteadyClock,
     has_jumped: bool,
-    /// The cluster's median minus [`TimeSource::boot_time`], once a leader has published it.
-    median_ahead_us: Option<i128>,
+    /// The cluster's median, once a leader has published it.
+    median: Option<Running>,
+    /// The timestamps that this node issues while it leads.
+    timestamp: Option<Running>,
     log_time_us: u64,
     /// Too few voters remain for a median, so the last one is extrapolated.
     is_shrunk: bool,
-    /// The median is from an earlier run of this node.
-    is_restored: bool,
     voters: usize,
     /// The cluster has other nodes, whether they vote or not.
     has_peers: bool,
     gap: GapDetector,
+    doubt: Option<Doubt>,
+    uncertainty: Uncertainty,
+}
+
+/// A time that advances with [`TimeSource::boot_time`], whatever happens to the wall clock.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+struct Running(i128);
+
+impl Running {
+    fn at(source: &dyn TimeSource, now_us: u64) -> Self {
+        Self(i128::from(now_us) - i128::from(source.boot_time().0))
+    }
+
+    fn us(self, source: &dyn TimeSource) -> u64 {
+        u64::try_from((i128::from(source.boot_time().0) + self.0).max(0)).unwrap_or(u64::MAX)
+    }
 }
 
 /// The clocks at one moment, in microseconds since 1970.
@@ -105,41 +121,51 @@ impl Clock {
         (inner.voters, inner.is_shrunk) = (voters, voters < CLOCKS_MIN && target >= CLOCKS_MIN);
     }
 
-    /// Seconds by which the cluster's median is ahead of this host, to store for the next start. `None` if the host
-    /// clock has just jumped, because it may be corrected by then.
+    /// Seconds by which the cluster's median is ahead of this host, to store for the next start. A jump of the host
+    /// clock counts once it has lasted.
     pub fn median_ahead_s(&self) -> Option<i64> {
-        let inner = self.inner();
-        let median_us =
-            time_at_offset_us(&*self.source, inner.median_ahead_us.filter(|_| !inner.has_jumped)?)?;
-        i64::try_from(i128::from(median_us) - i128::from(self.source.host_us()))
-            .ok()
-            .map(|us| us / 1_000_000)
+        let (mut inner, source) = (self.inner(), &*self.source);
+        let ahead_us =
+            i128::from(inner.median?.us(source)) - i128::from(inner.steady_host_us(source));
+        i64::try_from(ahead_us / 1_000_000).ok()
     }
 
-    /// Restores the median from an earlier run. It is discarded if log time is much later, which means that the host
-    /// clock has been set since.
-    pub fn restore_median(&self, ahead_s: i64) {
-        if ahead_s.unsigned_abs() < RESTORED_OFFSET_S_MIN {
-            return;
-        }
-        let median_us =
-            self.source.host_us().saturating_add_signed(ahead_s.saturating_mul(1_000_000));
+    /// The trusted time at which the host booted, to store for the next start.
+    pub fn booted_us(&self) -> u64 {
+        self.trusted_us().saturating_sub(self.source.boot_time().0)
+    }
+
+    /// Records the timestamp that this node would give an entry now, or `None` if it does not lead.
+    pub fn on_own_timestamp(&self, stamp_us: Option<u64>) {
+        self.inner().timestamp = stamp_us.map(|us| Running::at(&*self.source, us));
+    }
+
+    /// Returns the time up to which a leader's work is due, or `None` during a gap. It is never ahead of the
+    /// timestamps, or the leader would propose again and again what the state machine refuses as early.
+    pub fn due_us(&self) -> Option<u64> {
+        self.inner().due_us(&*self.source)
+    }
+
+    /// Returns the time by which data expires, or `None` during a gap or a doubt. It ignores log time.
+    pub fn retention_us(&self) -> Option<u64> {
         let mut inner = self.inner();
-        inner.median_ahead_us = Some(i128::from(median_us) - i128::from(self.source.boot_time().0));
-        inner.is_restored = true;
+        let due_us = inner.due_us(&*self.source).filter(|_| inner.doubt.is_none())?;
+        Some(due_us.saturating_sub(inner.uncertainty.unrecorded_lag_us()))
     }
 
     /// Records the state machine's newest time.
     pub fn on_applied(&self, log_time_us: u64) {
         let mut inner = self.inner();
         inner.log_time_us = inner.log_time_us.max(log_time_us);
-        inner.discard_stale_median(&*self.source);
     }
 
     /// Records the median published by a leader.
     pub fn on_leader_median(&self, median_us: u64) {
         let mut inner = self.inner();
-        if !inner.is_shrunk || inner.median_ahead_us.is_none() {
+        if inner.stamps_in_doubt() {
+            // The median may be this node's own time.
+            return;
+        } else if !inner.is_shrunk || inner.median.is_none() {
             inner.set_median(&*self.source, median_us);
         }
         // A leader publishes no median while it has a gap itself.
@@ -175,13 +201,19 @@ impl Clock {
 }
 
 impl ClockState {
-    /// Discards a median from an earlier run if log time is already far past it.
-    fn discard_stale_median(&mut self, source: &dyn TimeSource) {
-        let median_us = self.median_ahead_us.and_then(|us| time_at_offset_us(source, us));
-        let latest_us = median_us.map_or(0, |us| us.saturating_add(RESTORED_LAG_US_MAX));
-        if self.is_restored && self.log_time_us > latest_us {
-            (self.median_ahead_us, self.is_restored) = (None, false);
-        }
+    /// Whether the time is in doubt, and there are too few voters to outvote this node.
+    const fn stamps_in_doubt(&self) -> bool {
+        self.doubt.is_some() && self.voters < CLOCKS_MIN
+    }
+
+    fn steady_host_us(&mut self, source: &dyn TimeSource) -> u64 {
+        self.wall.read(source.boot_time(), Micros(source.host_us())).0
+    }
+
+    fn due_us(&mut self, source: &dyn TimeSource) -> Option<u64> {
+        let cluster_us = self.read(source).cluster_us;
+        let stamp_us = self.timestamp.map_or(cluster_us, |time| time.us(source));
+        (!self.gap.is_open()).then_some(cluster_us.min(stamp_us))
     }
 
     fn cluster_time_us(&mut self, source: &dyn TimeSource) -> u64 {
@@ -191,26 +223,30 @@ impl ClockState {
 
     /// Reads the clocks and checks them for a gap.
     fn read(&mut self, source: &dyn TimeSource) -> Readings {
-        let host_us = self.wall.read(source.boot_time(), Micros(source.host_us())).0;
-        let cluster_us =
-            self.median_ahead_us.and_then(|us| time_at_offset_us(source, us)).unwrap_or(host_us);
-        let stamp_us = if self.is_shrunk { cluster_us } else { host_us };
+        let host_us = self.steady_host_us(source);
+        let doubtful = self.doubt.as_ref().map(|doubt| doubt.used);
+        let cluster_us = doubtful.or(self.median).map_or(host_us, |time| time.us(source));
+        let stamp_us = if self.is_shrunk || self.stamps_in_doubt() { cluster_us } else { host_us };
         // No other clock outvotes that of a sole voter.
         let unconfirmed_us = if self.voters == 1 { stamp_us } else { cluster_us };
         let extrapolated_us = self.gap.check(source, source.monotonic(), unconfirmed_us);
         let extrapolated_us = extrapolated_us.filter(|_| self.has_peers);
+        if let Some(time) = extrapolated_us.map(|us| Running::at(source, us)).or(doubtful) {
+            let floor_us = self.doubt.as_ref().map_or(time, |doubt| doubt.floor).us(source);
+            let stamped_us = (1..CLOCKS_MIN).contains(&self.voters).then_some(self.log_time_us);
+            self.uncertainty.on_uncertain(time, floor_us, stamped_us);
+        } else {
+            self.uncertainty.on_confirmed(source, unconfirmed_us);
+        }
         Readings { cluster_us, stamp_us, unconfirmed_us, extrapolated_us }
     }
 
     fn set_median(&mut self, source: &dyn TimeSource, median_us: u64) {
-        self.is_restored = false;
-        self.median_ahead_us = Some(i128::from(median_us) - i128::from(source.boot_time().0));
+        self.median = Some(Running::at(source, median_us));
+        if self.doubt.take().is_some() {
+            tracing::info!(time = source.format(median_us), "the time is confirmed");
+        }
     }
-}
-
-/// The time on a clock that is `ahead_us` ahead of the boot time.
-fn time_at_offset_us(source: &dyn TimeSource, ahead_us: i128) -> Option<u64> {
-    u64::try_from(i128::from(source.boot_time().0) + ahead_us).ok()
 }
 
 #[cfg(test)]
@@ -245,33 +281,6 @@ mod tests {
             near(clock.cluster_time_us(), host_us() - 2 * DAY_US),
             "its own clock is no median"
         );
-        let ahead_s = clock.median_ahead_s().unwrap();
-        clock.inner().has_jumped = true;
-        assert_eq!(clock.median_ahead_s(), None, "it may be corrected before the next start");
-
-        let restarted = |log_time_us| {
-            let clock = Clock::start();
-            clock.restore_median(ahead_s);
-            clock.set_voters(1, 3);
-            clock.on_applied(log_time_us);
-            clock.now().wall.0
-        };
-        for past_s in [0, 5] {
-            let median_us = host_us() - 2 * DAY_US;
-            assert!(near(restarted(median_us + past_s * SECOND_US), median_us), "{past_s} s");
-        }
-        assert!(
-            near(restarted(host_us() - SECOND_US), host_us()),
-            "the clock was corrected in between"
-        );
-    }
-
-    #[test]
-    fn an_offset_of_a_few_seconds_is_not_restored() {
-        for (ahead_s, is_restored) in [(9, false), (-9, false), (10, true), (-10, true)] {
-            let clock = Clock::start();
-            clock.restore_median(ahead_s);
-            assert_eq!(clock.inner().is_restored, is_restored, "{ahead_s}");
-        }
+        assert!(clock.median_ahead_s().unwrap().abs_diff(-2 * 86_400) < 60);
     }
 }

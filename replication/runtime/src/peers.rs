@@ -42,7 +42,10 @@ use self::{
     setup::LastKnown,
     storage::{CheckReport, StorageReport},
 };
-use crate::{clock::Clock, datadir::level_hold::HoldFile};
+use crate::{
+    clock::{Clock, ClockDoubt},
+    datadir::level_hold::HoldFile,
+};
 
 /// Number of recent state hashes that a node keeps for comparison with its peers.
 pub const HASH_SAMPLES_MAX: usize = 32;
@@ -92,6 +95,7 @@ pub struct ReportExtension {
     pub setup: Option<SetupReport>,
     pub storage: StorageReport,
     pub check: CheckReport,
+    pub clock_doubt: Option<ClockDoubt>,
 }
 
 /// The node's free disk space level.

@@ -74,7 +74,6 @@ pub(crate) fn cluster_status(
         sealed_with: None,
         seal_keys: Vec::new(),
         retention_overdue_h: None,
-        rollback_unsafe: false,
         backup: None,
         page: None,
     }
@@ -132,6 +131,7 @@ fn node_view(member: &Member, report: Option<&Report>, term: Term, commit: u64) 
         client: member.client.clone(),
         fence: failover.and_then(|failover| failover.fence.clone()),
         clock_gap: failover.and_then(|failover| failover.clock_gap.clone()),
+        clock_doubt: report.and_then(|report| report.extension.clock_doubt.clone()),
         seal_key: report.and_then(|report| report.extension.key_id.as_ref()).map(key_name),
         links: links.map(LinksReport::views).unwrap_or_default(),
         fsync_ms: links.and_then(|links| links.fsync_us).map(|us| us as f64 / 1e3),

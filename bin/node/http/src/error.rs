@@ -144,6 +144,7 @@ pub(crate) const NODE_CODES: &[(&str, u16)] = &[
     ("behind", 503),
     ("busy", 503),
     ("draining", 503),
+    ("clock_behind", 409),
     ("disk_full", 503),
     ("not_ready", 503),
     ("config_pending", 503),

@@ -70,7 +70,7 @@ impl Poster {
             let may_post = node.status.leads(node.me, node.state.applied())
                 && node.status.level >= SCHEDULE_LEVEL;
             let is_due = !std::mem::take(&mut self.is_futile) && may_post;
-            let Some(now_us) = is_due.then(|| node.clock.retention_us()).flatten() else {
+            let Some(now_us) = is_due.then(|| node.clock.due_us()).flatten() else {
                 return Step::Sleep;
             };
             if node.state.must_hold_overdue() {
@@ -120,6 +120,6 @@ fn repeat_due(
 ) -> Option<RepeatDue> {
     let (rule, first_us) = node.state.repeat_of(account, id)?;
     let after_us =
-        node.state.scheduled_item(account, id)?.due_us.max(node.clock.retention_us().unwrap_or(0));
+        node.state.scheduled_item(account, id)?.due_us.max(node.clock.due_us().unwrap_or(0));
     Some(RepeatDue { account, id, revision, next_us: (node.next_time)(rule, first_us, after_us)? })
 }

@@ -8,12 +8,13 @@
 //! to the extrapolated time. Only trusted or extrapolated times are stored, so a restart finds the gap again.
 
 use election::Micros;
+use replication::SteadyClock;
 use serde::{Deserialize, Serialize};
 
 use super::{CLOCKS_MIN, Clock, SECOND_US, TimeSource};
 
 /// The longest forward jump that is trusted at once.
-const JUMP_US_MAX: u64 = 7 * 86_400 * SECOND_US;
+pub(super) const JUMP_US_MAX: u64 = 7 * 86_400 * SECOND_US;
 /// A node trusts its clock after running with it for this long.
 const TRUSTED_AFTER: Micros = Micros(86_400 * SECOND_US);
 /// Two clocks agree if they differ by at most this much.
@@ -29,6 +30,10 @@ pub struct ClockGap {
     pub to: String,
 }
 
+/// The host's clock shows a time before the node's last run, so it cannot be confirmed.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct ClockBehind;
+
 #[derive(Debug, Default)]
 pub(super) struct GapDetector {
     /// The last trusted time, and when it was read. None before the first reading of a new node.
@@ -38,6 +43,10 @@ pub(super) struct GapDetector {
 }
 
 impl GapDetector {
+    pub(super) const fn is_open(&self) -> bool {
+        self.open.is_some()
+    }
+
     /// Checks a clock reading. During a gap, returns the time extrapolated from the last trusted one.
     pub(super) fn check(
         &mut self,
@@ -93,7 +102,7 @@ impl GapDetector {
 impl Clock {
     /// Sets the time at which the node last ran; 0 means unknown. Log time is used if it is slightly newer, or if
     /// nothing is stored: after a restore, or an upgrade from 0.2.0.
-    pub fn resume(&self, stored_us: u64, log_time_us: u64) {
+    pub(super) fn resume(&self, stored_us: u64, log_time_us: u64) {
         // The log of a single node may hold timestamps from an unconfirmed clock.
         let is_plausible = stored_us == 0 || log_time_us.saturating_sub(stored_us) <= JUMP_US_MAX;
         let last_ran_us = if is_plausible { stored_us.max(log_time_us) } else { stored_us };
@@ -101,7 +110,10 @@ impl Clock {
     }
 
     pub fn set_has_peers(&self, has_peers: bool) {
-        self.inner().has_peers = has_peers;
+        let mut inner = self.inner();
+        inner.has_peers = has_peers;
+        // A single node follows its clock.
+        inner.doubt.take_if(|_| !has_peers);
     }
 
     /// The open gap, if there is one.
@@ -115,7 +127,8 @@ impl Clock {
     pub fn trusted_us(&self) -> u64 {
         let mut inner = self.inner();
         let clock_us = inner.read(&*self.source).unconfirmed_us;
-        inner.gap.extrapolated_us(self.monotonic()).unwrap_or(clock_us)
+        let floor_us = inner.doubt.as_ref().map(|doubt| doubt.floor.us(&*self.source));
+        floor_us.or_else(|| inner.gap.extrapolated_us(self.monotonic())).unwrap_or(clock_us)
     }
 
     /// The time that this node reports to its peers, whether it is confirmed or not.
@@ -123,23 +136,37 @@ impl Clock {
         self.inner().read(&*self.source).unconfirmed_us
     }
 
-    /// Returns the time for retention, or `None` during a gap. Unlike the time for clients, it ignores log time.
-    pub fn retention_us(&self) -> Option<u64> {
-        let mut inner = self.inner();
-        let readings = inner.read(&*self.source);
-        inner.gap.open.is_none().then_some(readings.cluster_us)
+    /// Ends a gap or a doubt, because an owner says that the host's clock is right. Returns whether there was one.
+    ///
+    /// # Errors
+    /// That clock is certainly wrong.
+    pub fn confirm(&self) -> Result<bool, ClockBehind> {
+        let (mut inner, source) = (self.inner(), &*self.source);
+        let had_doubt = inner.doubt.is_some();
+        if inner.doubt.as_ref().is_some_and(|doubt| doubt.rules_out(source, source.host_us())) {
+            return Err(ClockBehind);
+        } else if had_doubt {
+            // The owner may have corrected the clock a moment ago.
+            inner.wall = SteadyClock::default();
+            inner.set_median(source, source.host_us());
+        }
+        let clock_us = inner.read(source).unconfirmed_us;
+        Ok(inner.gap.accept(self.monotonic(), clock_us, "an owner confirmed it") || had_doubt)
     }
 
-    /// Ends a gap on an owner's request. Returns whether there was one.
-    pub fn confirm(&self) -> bool {
+    /// Compares the clock of a peer that has no doubt with this node's, during a doubt or a gap. If the peer sees no
+    /// gap, its time is adopted.
+    pub fn on_peer_time(&self, peer_us: u64, is_voter: bool) {
         let mut inner = self.inner();
-        let clock_us = inner.read(&*self.source).unconfirmed_us;
-        inner.gap.accept(self.monotonic(), clock_us, "an owner confirmed it")
-    }
-
-    /// Compares a peer's clock with this node's during a gap. If the peer sees no gap, its time is adopted.
-    pub fn on_peer_time(&self, peer_us: u64) {
-        let mut inner = self.inner();
+        // With three voters or more, their median decides.
+        let is_only_other_voter = is_voter && inner.voters < CLOCKS_MIN;
+        if inner
+            .doubt
+            .as_ref()
+            .is_some_and(|doubt| doubt.is_ended_by(&*self.source, peer_us, is_only_other_voter))
+        {
+            inner.set_median(&*self.source, peer_us);
+        }
         let readings = inner.read(&*self.source);
         let Some(extrapolated_us) = readings.extrapolated_us else { return };
         let plausible = extrapolated_us.saturating_sub(AGREEMENT_US)
@@ -153,7 +180,7 @@ impl Clock {
     }
 
     /// Records the median that this node computed as the leader, and returns whether it may be published. During a
-    /// gap, the median of one or two voters is only an extrapolation and must not be.
+    /// gap or a doubt, the median of one or two voters is only an extrapolation and must not be.
     pub fn on_own_median(&self, median_us: u64) -> bool {
         let mut inner = self.inner();
         inner.read(&*self.source);
@@ -162,7 +189,7 @@ impl Clock {
             inner.set_median(&*self.source, median_us);
             return true;
         }
-        let is_usable = inner.gap.open.is_none() || inner.voters >= CLOCKS_MIN;
+        let is_usable = !inner.gap.is_open() && inner.doubt.is_none() || inner.voters >= CLOCKS_MIN;
         drop(inner);
         if is_usable {
             self.on_leader_median(median_us);
@@ -233,7 +260,7 @@ mod tests {
             assert!(near(time_us, last_ran_us));
         }
         assert_eq!((clock.retention_us(), clock.median_ahead_s()), (None, None));
-        assert!(clock.confirm() && !clock.confirm());
+        assert_eq!([clock.confirm(), clock.confirm()], [Ok(true), Ok(false)]);
         for time_us in [clock.now().wall.0, clock.trusted_us(), clock.retention_us().unwrap()] {
             assert!(near(time_us, host_us()));
         }
@@ -253,14 +280,14 @@ mod tests {
     #[test]
     fn a_peer_confirms_or_corrects_the_clock() {
         let (clock, last_ran_us) = restarted(3);
-        clock.on_peer_time(last_ran_us + 30 * DAY_US);
-        clock.on_peer_time(last_ran_us - 30 * DAY_US);
+        clock.on_peer_time(last_ran_us + 30 * DAY_US, false);
+        clock.on_peer_time(last_ran_us - 30 * DAY_US, false);
         assert!(clock.gap().is_some(), "these agree with neither time");
-        clock.on_peer_time(host_us());
+        clock.on_peer_time(host_us(), false);
         assert!(near(clock.retention_us().unwrap(), host_us()));
 
         let (clock, last_ran_us) = restarted(3);
-        clock.on_peer_time(last_ran_us + DAY_US);
+        clock.on_peer_time(last_ran_us + DAY_US, false);
         assert!(near(clock.retention_us().unwrap(), last_ran_us + DAY_US));
         assert!(near(clock.now().wall.0, last_ran_us + DAY_US));
     }

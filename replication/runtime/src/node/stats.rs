@@ -21,7 +21,12 @@ impl<H: Host> Node<H> {
         let VolatileStats { clock_us, disk, own_clock_us } = volatile;
         self.update_fence_timeout(from.node);
         if let Some(peer_us) = own_clock_us {
-            self.shared.clock.on_peer_time(peer_us);
+            let is_voter = self.view.config.voters.iter().any(|voter| voter.node == from.node);
+            if !self.shared.reports.has_clock_doubt(from.node) {
+                self.shared.clock.on_peer_time(peer_us, is_voter);
+            } else if is_voter {
+                self.shared.clock.on_doubtful_voter_time(peer_us);
+            }
         }
         if let Some(clock_us) = clock_us.filter(|_| self.view.leader == Some(from.node)) {
             self.shared.clock.on_leader_median(clock_us);
@@ -33,7 +38,9 @@ impl<H: Host> Node<H> {
 
     pub(super) fn report(&mut self) {
         let status = self.replica.status();
-        let clock_us = self.replica.clock_us(self.shared.clock.now());
+        let now = self.shared.clock.now();
+        self.shared.clock.on_own_timestamp(self.replica.timestamp_us(now));
+        let clock_us = self.replica.clock_us(now);
         let clock_us = clock_us.filter(|median_us| self.shared.clock.on_own_median(*median_us));
         self.shared.clock.log_changes();
 
@@ -49,7 +56,7 @@ impl<H: Host> Node<H> {
             heartbeat_ms: self.shared.setup.timing.heartbeat.0 / 1_000,
             ..self.host.failover()
         };
-        let clock_gap = self.check_clock_gap();
+        let (clock_gap, clock_doubt) = (self.check_clock_gap(), self.check_clock_doubt());
         let report = self
             .shared
             .reports
@@ -62,6 +69,7 @@ impl<H: Host> Node<H> {
             .with_links(links)
             .with_setup(&self.shared.reports)
             .with_votes(votes, unreachable)
+            .with_clock_doubt(clock_doubt)
             .with_failover(failover, clock_gap);
         self.intervals_since_report += 1;
         if self.intervals_since_report >= KEEPALIVE_INTERVALS

@@ -35,8 +35,8 @@ impl WatermarkStore {
     }
 
     /// Records that the node runs at this time. It is stored with the next write.
-    pub(super) fn record_time(&mut self, time_us: u64) {
-        self.watermarks.last_ran_us = time_us;
+    pub(super) fn record_time(&mut self, time_us: u64, booted_us: u64) {
+        (self.watermarks.last_ran_us, self.watermarks.booted_us) = (time_us, booted_us);
         if time_us.abs_diff(self.stored_time_us) >= STORE_TIME_EVERY_US {
             (self.stored_time_us, self.has_changed) = (time_us, true);
         }

@@ -55,7 +55,8 @@ fn optional(
     // Release 0.4.0 ends here.
     codec.field(&mut extension.storage)?;
     // Release 0.5.0 ends here.
-    codec.field(&mut extension.check)
+    codec.field(&mut extension.check)?;
+    codec.field(&mut extension.clock_doubt)
 }
 
 struct Encoder(Vec<u8>);

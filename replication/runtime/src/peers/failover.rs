@@ -9,7 +9,7 @@ use replication::ClusterConfig;
 use serde::{Deserialize, Serialize};
 
 use super::{PeerRecord, Report, Reports};
-use crate::clock::ClockGap;
+use crate::clock::{ClockDoubt, ClockGap};
 
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 pub struct FailoverReport {
@@ -67,6 +67,11 @@ pub struct FailedFence {
 }
 
 impl Report {
+    pub fn with_clock_doubt(mut self, doubt: Option<ClockDoubt>) -> Self {
+        self.extension.clock_doubt = doubt;
+        self
+    }
+
     pub fn with_failover(mut self, failover: FailoverReport, clock_gap: Option<ClockGap>) -> Self {
         self.extension.failover = Some(FailoverReport { clock_gap, ..failover });
         self
@@ -80,6 +85,20 @@ impl PeerRecord {
 }
 
 impl Reports {
+    pub(crate) fn has_clock_doubt(&self, node: NodeId) -> bool {
+        super::reported(&self.nodes(), |report| report.extension.clock_doubt.is_some())
+            .contains(&node.0)
+    }
+
+    /// Whether no connected node reports a clock gap or a doubt.
+    pub fn are_clocks_confirmed(&self) -> bool {
+        let is_unconfirmed = |Report { extension, .. }: &Report| {
+            extension.clock_doubt.is_some()
+                || extension.failover.as_ref().is_some_and(|it| it.clock_gap.is_some())
+        };
+        super::reported(&self.nodes(), is_unconfirmed).is_empty()
+    }
+
     /// The fence timeout in a peer's last report.
     pub fn fence_timeout_ms(&self, node: NodeId) -> Option<u64> {
         self.nodes().get(&node)?.failover()?.fence.as_ref()?.timeout_ms

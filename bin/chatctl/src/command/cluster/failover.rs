@@ -20,9 +20,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// A node kills its fence command after this time if `fence_timeout_ms` is not set.
 const DEFAULT_FENCE_TIMEOUT_MS: u64 = 60_000;
 
-/// The advice for a clock gap.
-pub(in crate::command) const CLOCK_GAP_FIX: &str = "if that time is wrong, correct the clock; if it is right, \
+const CLOCK_GAP_FIX: &str = "if that time is wrong, correct the clock; if it is right, \
     start another node, run `chatctl cluster confirm-time` as an owner, or wait 24 hours";
+const CLOCK_DOUBT_FIX: &str = "start another node, or make sure that the host's clock is right and \
+    then run `chatctl cluster confirm-time` as an owner";
 
 /// The `fence` object of a node in the cluster status.
 #[derive(Debug, Deserialize)]
@@ -51,12 +52,22 @@ impl Fence {
     }
 }
 
-/// Describes a node's unconfirmed clock gap, if it has one.
-pub(in crate::command) fn clock_gap(node: &NodeStatus) -> Option<String> {
-    let gap = node.more.get("clock_gap")?;
-    let time = |key| gap.get(key)?.as_str().map(visible_line);
-    let (id, from, to) = (node.id, time("from")?, time("to")?);
-    Some(format!("the clock of node {id} jumped from {from} to {to}: retention is paused"))
+/// Describes a node's clock gap or doubt, if it has one, and returns the fix with that.
+pub(in crate::command) fn unconfirmed_time(node: &NodeStatus) -> Option<(String, &'static str)> {
+    let time = |object, key| node.more.get(object)?.get(key)?.as_str().map(visible_line);
+    let id = node.id;
+    if let Some(host) = time("clock_doubt", "host") {
+        let other = time("clock_doubt", "with_offset")?;
+        let text = format!(
+            "the clock of node {id} was wrong, so it restarted at either {host} or {other}: retention is paused"
+        );
+        return Some((text, CLOCK_DOUBT_FIX));
+    }
+    let (from, to) = (time("clock_gap", "from")?, time("clock_gap", "to")?);
+    Some((
+        format!("the clock of node {id} jumped from {from} to {to}: retention is paused"),
+        CLOCK_GAP_FIX,
+    ))
 }
 
 /// A setting of the cluster.
@@ -123,8 +134,8 @@ pub(super) async fn settings(app: &App) -> Result<(), ClientError> {
 pub(super) async fn confirm_time(app: &App) -> Result<(), ClientError> {
     let client = app.client()?;
     let status = client.cluster().await?;
-    let with_gap = status.nodes.iter().filter(|node| clock_gap(node).is_some());
-    let mut clients: Vec<Client> = with_gap.map(|node| connect(client, &status, node)).collect();
+    let unconfirmed = status.nodes.iter().filter(|node| unconfirmed_time(node).is_some());
+    let mut clients: Vec<Client> = unconfirmed.map(|node| connect(client, &status, node)).collect();
     if clients.is_empty() {
         clients.push(client.clone());
     }

@@ -168,7 +168,7 @@ fn remarks(status: &ClusterStatus) -> Vec<String> {
     let joiners = joiners.into_iter().flatten().filter_map(Value::as_u64);
     remarks.extend(joiners.map(|id| joiner_remark(status, id)));
     remarks.extend(status.nodes.iter().filter_map(|node| {
-        Some(format!("{}; {}", failover::clock_gap(node)?, failover::CLOCK_GAP_FIX))
+        failover::unconfirmed_time(node).map(|(text, fix)| format!("{text}; {fix}"))
     }));
     remarks.extend(status.nodes.iter().filter_map(checkpoint_failure));
     remarks

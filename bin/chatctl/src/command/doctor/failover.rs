@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::{
-    super::cluster::failover::{CLOCK_GAP_FIX, Fence, FenceFailure, clock_gap},
+    super::cluster::failover::{Fence, FenceFailure, unconfirmed_time},
     CheckResult, Verdict,
 };
 use crate::ClusterStatus;
@@ -13,8 +13,8 @@ pub(super) fn check_nodes(status: &ClusterStatus) -> Vec<CheckResult> {
     let mut lines = Vec::new();
     for node in &status.nodes {
         let subject = format!("node {}", node.id);
-        if let Some(gap) = clock_gap(node) {
-            lines.push(CheckResult::new("clock", &subject, Verdict::Warn, gap).fix(CLOCK_GAP_FIX));
+        if let Some((text, fix)) = unconfirmed_time(node) {
+            lines.push(CheckResult::new("clock", &subject, Verdict::Warn, text).fix(fix));
         }
         let Some(fence) = Fence::of(node) else { continue };
         let line = |verdict, detail| CheckResult::new("fence", &subject, verdict, detail);

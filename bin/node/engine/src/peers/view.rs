@@ -9,7 +9,7 @@ use replicated_log::{
 use serde::Serialize;
 
 use super::{acme::AcmeStatus, backup::BackupStatus, certificate::PublicCertificate};
-use crate::clock::{ClockGap, FrozenTimestamps};
+use crate::clock::{ClockDoubt, ClockGap, FrozenTimestamps};
 
 /// The cluster status as one node sees it: the response of `GET /v1/cluster`.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -94,10 +94,6 @@ pub struct ClusterView {
     /// The most hours for which a message has outlived its retention period. Absent below one hour.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub retention_overdue_h: Option<u64>,
-    /// Release 0.5.0 could not start from the present state, although the feature level allows a rollback to it.
-    /// Absent otherwise.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub rollback_unsafe: bool,
     /// The responding node's scheduled backups. Absent if it takes none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backup: Option<BackupStatus>,
@@ -199,6 +195,9 @@ pub struct NodeView {
     /// An unconfirmed jump of its clock. Absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clock_gap: Option<ClockGap>,
+    /// Present from its restart with a clock that was wrong, until the time is confirmed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub clock_doubt: Option<ClockDoubt>,
     /// The id of its seal key. Absent if it has none or is unreachable.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seal_key: Option<String>,

@@ -244,8 +244,8 @@ fn read_in_session<T>(
     caller: Caller,
     read: impl FnOnce(&State) -> T,
 ) -> Result<T, ServiceError> {
-    let (now_us, state) = (service.clock_us(), service.inner.fold.state());
-    caller.check_current(&state, now_us)?;
+    let (time, state) = (service.access_time(), service.inner.fold.state());
+    caller.check_current(&state, time)?;
     Ok(read(&state))
 }
 

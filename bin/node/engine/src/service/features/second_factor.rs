@@ -65,7 +65,7 @@ impl RequestContext {
     /// The caller is an API token.
     pub fn security(&self, caller: Caller) -> Result<Security, ServiceError> {
         caller.require_session()?;
-        let (account, now_us) = (caller.account, self.service.inner.clock.cluster_time_us());
+        let (account, now_us) = (caller.account, self.service.inner.clock.estimate_us());
         Ok(self.read_state(|state| {
             let factor = state.second_factor(account);
             Security {
@@ -238,7 +238,7 @@ impl RequestContext {
             return error;
         }
         let until_us = self.second_factor(account).map_or(0, |factor| factor.locked_until_us);
-        let left_us = until_us.saturating_sub(self.service.inner.clock.cluster_time_us());
+        let left_us = until_us.saturating_sub(self.service.inner.clock.estimate_us());
         let wait = match left_us.div_ceil(60 * SECOND_US) {
             0 | 1 => "try again in 1 minute".to_owned(),
             minutes => format!("try again in {minutes} minutes"),
@@ -256,7 +256,7 @@ impl RequestContext {
         seed: &Sealed,
         input: &str,
     ) -> Result<CodeCheck, ServiceError> {
-        let now_us = self.service.inner.clock.cluster_time_us();
+        let now_us = self.service.inner.clock.estimate_us();
         let code = match EnteredCode::parse(input) {
             None => Code::Wrong,
             Some(EnteredCode::Totp(digits)) => {

@@ -136,7 +136,7 @@ impl Service {
         http: Box<dyn HttpClient>,
     ) -> Result<(), OidcError> {
         let clock = Arc::clone(&self.inner.clock);
-        let clock = Box::new(move || clock.cluster_time_us());
+        let clock = Box::new(move || clock.estimate_us());
         let provider = Provider::new(config.client.clone(), client_secret, http, clock)?;
         self.shared.sso.get_or_init(|| SingleSignOn {
             provider: Arc::new(provider),
@@ -189,7 +189,7 @@ impl RequestContext {
             nonce: generate_token()?.0,
             verifier: generate_token()?.0,
             redirect_uri: format!("{}{CALLBACK_PATH}", origin.trim_end_matches('/')),
-            started_us: self.service.inner.clock.cluster_time_us(),
+            started_us: self.service.inner.clock.estimate_us(),
             is_fresh_login: sso.force_login && matches!(goal, Goal::Confirm { .. }),
         };
         // Some providers revoke the previous refresh token when they issue one, and a confirmation stores none.
@@ -265,7 +265,7 @@ impl RequestContext {
     }
 
     fn issue_ticket(&self, step: Step, lifetime_us: u64) -> Result<String, ServiceError> {
-        let expires_us = self.service.inner.clock.cluster_time_us() + lifetime_us;
+        let expires_us = self.service.inner.clock.estimate_us() + lifetime_us;
         let ticket =
             Ticket { expires_us, request: self.service.request_id()?, secret: random()?, step };
         // A ticket never enters the log, and signing in must work while a voter is down and cannot report its key.

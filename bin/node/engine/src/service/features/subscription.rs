@@ -110,7 +110,7 @@ impl RequestContext {
             return Err(cursor_ahead(cursor, now));
         }
         let may_coalesce = self.read_untracked(|state| {
-            caller.check_current(state, self.service.clock_us())?;
+            caller.check_current(state, self.service.access_time())?;
             // Only a large team has digests, so a guest gets them only if a channel shows the same.
             Ok::<_, ServiceError>(
                 !caller.is_guest || state.largest_channel_of(caller.account) > SMALL_AUDIENCE_MAX,
@@ -279,9 +279,9 @@ impl Subscription {
 
     /// Reads the state, unless the session has ended.
     fn read_state<T>(&self, read: impl FnOnce(&State) -> T) -> Result<T, ServiceError> {
-        let now_us = self.context.service.clock_us();
+        let time = self.context.service.access_time();
         self.context.read_untracked(|state| {
-            self.caller.check_current(state, now_us)?;
+            self.caller.check_current(state, time)?;
             Ok(read(state))
         })
     }

@@ -1,6 +1,6 @@
 //! Streams a point-in-time backup of the whole chat.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use chat::{AccountId, Rejection, Role, SystemAction, limits::ACCESS_LEVEL};
@@ -39,14 +39,14 @@ pub struct Backup {
 struct Download {
     service: Service,
     caller: Caller,
-    _permit: OwnedSemaphorePermit,
+    permit: Arc<OwnedSemaphorePermit>,
 }
 
 impl Download {
     /// Checks access again, because a slow download can outlast the session or the role.
     fn check_access(&self) -> Result<(), Rejection> {
-        let now_us = self.service.clock_us();
-        self.caller.check_role(&self.service.inner.fold.state(), now_us, Role::Owner)
+        let time = self.service.access_time();
+        self.caller.check_role(&self.service.inner.fold.state(), time, Role::Owner)
     }
 }
 
@@ -79,7 +79,7 @@ impl RequestContext {
         let snapshot = spawn_blocking(move || {
             let backup = service.backup(with_files)?;
             Ok::<_, ReadError>(Backup {
-                download: Some(Download { service, caller, _permit: permit }),
+                download: Some(Download { service, caller, permit: Arc::new(permit) }),
                 ..backup
             })
         })
@@ -112,7 +112,12 @@ impl Service {
     pub fn backup_check(&self, backup: &Backup) -> impl FnOnce() -> Verdict + Send + use<> {
         let (check, state) = (self.inner.check.clone(), backup.data.state.clone());
         let bytes = self.inner.history.checkpoint_bytes();
-        move || check_state(check.as_deref(), &state, bytes)
+        // Otherwise downloads that are broken off would pile up checks.
+        let permit = backup.download.as_ref().map(|download| Arc::clone(&download.permit));
+        move || {
+            let _permit = permit;
+            check_state(check.as_deref(), &state, bytes)
+        }
     }
 
     /// Takes the snapshot. Visits every message, so it must not run on a thread that serves clients.

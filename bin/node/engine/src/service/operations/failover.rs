@@ -101,15 +101,23 @@ impl RequestContext {
         Ok((me, drill))
     }
 
-    /// Confirms this node's clock. Returns this node's id, whether the clock had a gap, and the time. Owners only,
-    /// because retention may then delete messages.
+    /// Confirms this node's clock. Returns this node's id, whether the clock had a gap or a doubt, and the time.
+    /// Owners only, because retention may then delete messages.
     ///
     /// # Errors
     /// The caller is not an owner, or there is no quorum.
     pub async fn confirm_time(&self, caller: Caller) -> Result<(NodeId, bool, u64), ServiceError> {
         self.require_role(caller, Role::Owner).await?;
         let clock = &self.service.inner.clock;
-        let had_gap = clock.confirm();
+        let had_gap = clock.confirm().map_err(|_behind| {
+            let message = "this node's clock shows a time before its last run";
+            ServiceError::new(
+                Kind::Conflict,
+                "clock_behind",
+                message,
+                "correct the host's clock first",
+            )
+        })?;
         tracing::info!(account = caller.account.0, had_gap, "an owner confirmed the clock");
         Ok((self.service.inner.me, had_gap, clock.cluster_time_us()))
     }

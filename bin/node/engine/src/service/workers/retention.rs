@@ -2,14 +2,17 @@
 //! also ends the undo periods and the access of guests, and removes old mails.
 //!
 //! Expiry is measured by the cluster's clock, never by a log time that is ahead of it. Nothing is deleted while the
-//! clock has an unconfirmed gap.
+//! time is unconfirmed. Entries may get timestamps that are too early meanwhile, so those periods are logged here.
 
 use std::time::Duration;
 
 use chat::{
     Body, Command, ConversationId, State, SystemAction,
     email::MailStep,
-    limits::{ACCESS_LEVEL, FILES_LEVEL, SAFEGUARDS_LEVEL, SECOND_US, TEAM_LEVEL},
+    limits::{
+        ACCESS_LEVEL, FILES_LEVEL, RESILIENCE_LEVEL, SAFEGUARDS_LEVEL, SECOND_US, TEAM_LEVEL,
+    },
+    uncertain_time::{Confirmation, UncertainTime},
 };
 use tokio::{
     sync::watch,
@@ -41,6 +44,7 @@ impl Service {
                 self.measure_overdue().await?;
                 measure_at = Instant::now() + OVERDUE_INTERVAL;
             }
+            self.log_uncertain_time().await;
             let is_deleted = self.delete_next(&mut after).await;
             if is_deleted {
                 continue;
@@ -59,6 +63,29 @@ impl Service {
         let overdue_us = spawn_blocking(move || state.retention_overdue_us(now_us)).await?;
         self.metrics().jobs.retention_overdue.set(overdue_us / SECOND_US);
         Ok(())
+    }
+
+    /// Logs the beginning or the end of a period of uncertain timestamps. A failure is retried in the next round.
+    async fn log_uncertain_time(&self) {
+        if self.inner.core.borrow().level < RESILIENCE_LEVEL {
+            return;
+        }
+        let (clock, logged_us) = (&self.inner.clock, self.inner.fold.state().uncertain_since_us());
+        let own = clock.uncertain_period();
+        let (since_us, end) = match (own, logged_us, clock.retention_us()) {
+            (Some(own), ..) if own.end.is_some() || logged_us.is_none() => (own.since_us, own.end),
+            // The node that began the period has stopped, so the error of its timestamps is unknown.
+            (None, Some(since_us), Some(now_us))
+                if self.is_leader() && self.inner.reports.are_clocks_confirmed() =>
+            {
+                (since_us, Some((now_us, u64::MAX)))
+            }
+            _ => return,
+        };
+        let end = end.map(|(at_us, lag_us)| Confirmation { at_us, lag_us });
+        let logged =
+            self.submit_system(SystemAction::UncertainTime(UncertainTime { since_us, end })).await;
+        own.filter(|_| logged.is_ok()).into_iter().for_each(|period| clock.on_recorded(period));
     }
 
     /// Proposes the deletion of the next expired messages or files. Returns whether any were deleted.

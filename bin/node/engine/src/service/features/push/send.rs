@@ -134,7 +134,7 @@ impl Service {
         notification: &Notification,
         topic: u64,
     ) -> Result<Attempt, ServiceError> {
-        let now_s = self.inner.clock.cluster_time_us() / SECOND_US;
+        let now_s = self.inner.clock.estimate_us() / SECOND_US;
         let request = match web_push::request(to, notification, topic, &*self.signer()?, now_s) {
             Ok(request) => request.map(Bytes::from),
             Err(error) => {

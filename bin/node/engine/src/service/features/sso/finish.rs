@@ -132,7 +132,7 @@ impl RequestContext {
     }
 
     fn open_ticket(&self, text: &str) -> Result<Ticket, ServiceError> {
-        let now_us = self.service.inner.clock.cluster_time_us();
+        let now_us = self.service.inner.clock.estimate_us();
         Ticket::open(text, &self.service.seal_key()?, now_us).ok_or_else(bad_ticket)
     }
 
@@ -172,6 +172,7 @@ impl RequestContext {
         let refresh_token = self.service.seal_refresh_token(person.refresh_token.as_ref());
         let (account, session, action) = match goal {
             Goal::Login { link } => {
+                self.check_link_time(link)?;
                 let login = SsoLogin {
                     identity,
                     name: names::username(person),
