@@ -127,6 +127,9 @@ const REQUIRED_COUNTERS: &[&str] = &[
     "a tail that no voter could read was discarded",
     "a log tail was in doubt",
     "a log tail in doubt was resolved",
+    // Time.
+    "one of the last voters restarted with a stored clock offset",
+    "an idle cluster stopped writing",
     // Forks.
     "a disk was restored from a snapshot",
     "a fence command lied",
@@ -139,6 +142,7 @@ const REQUIRED_COUNTERS: &[&str] = &[
     "a node started from a checkpoint",
     "a checkpoint waited for the log",
     "a checkpoint was skipped",
+    "a checkpoint failed its check",
     "a checkpoint was retried after a full disk",
     "a node without a checkpoint was resynchronized",
     "a log was purged",

@@ -58,6 +58,31 @@ pub(super) const MUTANTS: &[Mutant] = &[
     },
     Mutant {
         trap: None,
+        name: "checkpoint-unchecked",
+        removed: "installing a checkpoint only if it has passed its check",
+        caught: Seeds(20),
+        changes: &[(RUNTIME, "checked => return Ok(«checked?.map(|()| file)»),", "Ok(file)")],
+    },
+    Mutant {
+        trap: None,
+        name: "stored-offset-trusted",
+        removed: "doubting the clock offset of an earlier run",
+        caught: Seeds(1_000),
+        changes: &[(
+            RUNTIME,
+            "used: Running::at(source, «used_us»),",
+            "with_offset_us.max(floor_us)",
+        )],
+    },
+    Mutant {
+        trap: None,
+        name: "due-by-own-clock",
+        removed: "waiting with timed work until it is due by the leader's timestamps",
+        caught: Seeds(1_000),
+        changes: &[(RUNTIME, "then_some(«cluster_us.min(stamp_us)»)", "cluster_us")],
+    },
+    Mutant {
+        trap: None,
         name: "purge-too-early",
         removed: "keeping the log back to the older checkpoint, until its live entries are in the history",
         caught: Seeds(20),

@@ -13,6 +13,7 @@ impl World {
     pub(super) fn check_archived(&mut self, id: NodeId, work: Work) -> Checked {
         match work {
             Work::Checkpoint(checkpoint) => self.check_checkpoint(id, checkpoint)?,
+            Work::CheckFailed => self.check_failure(id)?,
             Work::DiskFull => self.running(id).lacked_space = true,
             Work::Compaction if self.running(id).runtime.store().archive.has_mixed_files() => {
                 self.trace.count("history files of the old layout were being split");
@@ -28,9 +29,25 @@ impl World {
         Ok(())
     }
 
+    /// A checkpoint may fail its check only because of a lack of memory, or of crashes during earlier checks.
+    fn check_failure(&mut self, id: NodeId) -> Checked {
+        self.trace.count("a checkpoint failed its check");
+        let shared = &self.running(id).runtime.shared;
+        match shared.history.check_report().failure {
+            Some(failure) if failure.reason.contains("verify_checkpoints") => Ok(()),
+            failure => violated(format!("node {id} cannot load its checkpoint: {failure:?}")),
+        }
+    }
+
     fn check_checkpoint(&mut self, id: NodeId, checkpoint: CheckpointId) -> Checked {
         self.trace.count("a checkpoint was written");
         self.trace_event("checkpoint", id, checkpoint.index, u64::from(checkpoint.checksum));
+        if !self.nodes[&id].memory.take_load() {
+            return violated(format!(
+                "node {id} installs the checkpoint at {} without loading it",
+                checkpoint.index
+            ));
+        }
         let process = self.running(id);
         let is_retry = std::mem::take(&mut process.lacked_space);
         if process.unwritten.extract_if(.., |index| *index <= checkpoint.index).count() > 1 {

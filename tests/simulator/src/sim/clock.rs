@@ -86,6 +86,8 @@ pub(crate) struct Clocks {
     rate: u64,
     booted_at: Micros,
     monotonic_at_boot: Micros,
+    /// Added to the uptime. It changes when the machine reboots, and not when only the process restarts.
+    uptime_shift_us: u64,
     wall_start_us: u64,
     /// Whether the wall clock is faulty, that is, off by minutes to days.
     is_wrong: bool,
@@ -109,7 +111,7 @@ impl SimTime {
 
     pub(crate) fn set(&self, Moment { at, clocks, .. }: &Moment) {
         self.monotonic.store(clocks.monotonic(*at).0, Ordering::Relaxed);
-        self.boot_time.store(clocks.boot_time_us(*at), Ordering::Relaxed);
+        self.boot_time.store(clocks.boot_time_us(*at) + clocks.uptime_shift_us, Ordering::Relaxed);
         self.wall.store(clocks.wall_us(*at), Ordering::Relaxed);
     }
 }
@@ -138,6 +140,7 @@ impl Clocks {
         rate: 1_000_000,
         booted_at: Micros(0),
         monotonic_at_boot: Micros(0),
+        uptime_shift_us: 0,
         wall_start_us: WALL_EPOCH_US,
         is_wrong: false,
         has_jumps: false,
@@ -148,6 +151,7 @@ impl Clocks {
             rate: *rng.pick(&[900_000, 990_000, 999_000, 1_000_000, 1_010_000, 1_100_000]),
             booted_at: Micros(0),
             monotonic_at_boot: Micros(0),
+            uptime_shift_us: 0,
             wall_start_us: WALL_EPOCH_US + rng.below(WALL_SET_US_MAX),
             is_wrong: false,
             has_jumps: true,
@@ -162,11 +166,17 @@ impl Clocks {
     /// Makes the wall clock faulty, with an offset of minutes to days.
     pub(crate) fn set_wrong(&mut self, rng: &mut Rng) {
         self.is_wrong = true;
-        self.jump(rng);
+        self.set_wall(rng);
     }
 
     /// Steps the wall clock forwards or backwards: a correct one by a few seconds, and a faulty one by up to days.
+    /// Sometimes that corrects a faulty one.
     pub(crate) fn jump(&mut self, rng: &mut Rng) {
+        self.is_wrong = self.is_wrong && !rng.chance(250);
+        self.set_wall(rng);
+    }
+
+    fn set_wall(&mut self, rng: &mut Rng) {
         self.wall_start_us = WALL_EPOCH_US + rng.below(WALL_SET_US_MAX);
         if self.is_wrong {
             let off_us = rng.log_uniform(60_000_000, 200_000_000_000);
@@ -180,6 +190,9 @@ impl Clocks {
     pub(crate) fn boot(&mut self, at: Micros, rng: &mut Rng) {
         self.booted_at = at;
         self.monotonic_at_boot = Micros(rng.below(1_000_000_000));
+        if self.monotonic_at_boot.0.is_multiple_of(2) {
+            self.uptime_shift_us = self.monotonic_at_boot.0 << 20;
+        }
     }
 
     fn monotonic(&self, at: Micros) -> Micros {
@@ -191,7 +204,7 @@ impl Clocks {
         at.0 + at.0 * (self.rate / 100_000) / 1_000
     }
 
-    const fn wall_us(&self, at: Micros) -> u64 {
+    pub(super) const fn wall_us(&self, at: Micros) -> u64 {
         self.wall_start_us + self.boot_time_us(at) + if self.is_in_jump(at) { JUMP_US } else { 0 }
     }
 

@@ -26,6 +26,7 @@ use super::{
     rng::Rng,
     runtime::Timer,
     scheduled::Planner,
+    time_checks::TimeChecks,
     trace::{self, Trace},
     workload::{ClientEvent, Workload, initial_state},
 };
@@ -129,6 +130,7 @@ pub(crate) struct World {
     pub(super) partitions: BTreeMap<u64, Vec<(NodeId, NodeId)>>,
     pub(super) is_healed: bool,
     pub(super) liveness: LivenessCheck,
+    pub(super) time_checks: TimeChecks,
     pub(super) healed_at: Micros,
     /// The start of the recovery time limit. Every later disturbance resets it.
     pub(super) calm_since: Micros,
@@ -186,6 +188,7 @@ impl World {
             partitions: BTreeMap::new(),
             is_healed: false,
             liveness: LivenessCheck::NotStarted,
+            time_checks: TimeChecks::default(),
             healed_at: Micros(0),
             calm_since: Micros(0),
             begun_in_storm: 0,
@@ -404,7 +407,10 @@ impl World {
             self.queue.after(500_000, Event::CheckProgress);
             return Ok(());
         }
-        if matches!(self.liveness, LivenessCheck::InProgress { .. }) {
+        if self.time_checks.awaits_idleness() {
+            self.is_over = self.is_idle()?;
+            return Ok(());
+        } else if matches!(self.liveness, LivenessCheck::InProgress { .. }) {
             self.end_liveness_check()?;
             self.calm_since = now;
         } else if matches!(self.liveness, LivenessCheck::Transferring { .. }) {
@@ -422,7 +428,7 @@ impl World {
             if self.begin_liveness_check()? || !self.is_erased()? {
                 return Ok(());
             }
-            self.is_over = true;
+            self.is_over = self.is_idle()?;
             return Ok(());
         }
         if !self.network.is_calm(now) {
@@ -434,7 +440,7 @@ impl World {
             self.clear_repaired();
             if !self.has_quorum() {
                 self.trace.count("no quorum survived the faults");
-                (self.is_over, self.is_reduced) = (true, true);
+                self.end_early();
                 return Ok(());
             }
             return violated(format!("no recovery: {}", self.describe()));
@@ -443,6 +449,11 @@ impl World {
         self.end_drains()?;
         self.queue.after(50_000, Event::CheckProgress);
         Ok(())
+    }
+
+    /// Ends a run that cannot go on. What has happened so far is still checked.
+    pub(super) const fn end_early(&mut self) {
+        (self.is_over, self.is_reduced) = (true, true);
     }
 
     /// Whether every member has folded all committed entries. Hashes are compared during the fold.

@@ -221,6 +221,8 @@ pub enum Fault {
     FailDisk,
     /// A disk is nearly or completely full.
     FullDisk,
+    /// A node has no memory for checking its next checkpoints.
+    LowMemory,
     /// A wall clock jumps forwards or backwards.
     JumpClock,
     /// A node shuts down gracefully.
@@ -277,7 +279,7 @@ impl Weights {
 
 impl Fault {
     /// All kinds.
-    pub const ALL: [Self; 25] = [
+    pub const ALL: [Self; 26] = [
         Self::CrashOne,
         Self::CrashTwo,
         Self::CrashLeader,
@@ -293,6 +295,7 @@ impl Fault {
         Self::SlowDisk,
         Self::FailDisk,
         Self::FullDisk,
+        Self::LowMemory,
         Self::JumpClock,
         Self::Leave,
         Self::Transfer,
@@ -329,6 +332,7 @@ impl Fault {
             Self::SlowDisk => "slow-disk",
             Self::FailDisk => "fail-disk",
             Self::FullDisk => "full-disk",
+            Self::LowMemory => "low-memory",
             Self::JumpClock => "jump-clock",
             Self::Leave => "leave",
             Self::Transfer => "transfer",

@@ -44,6 +44,7 @@ impl World {
             Fault::SlowDisk => self.slow_disk(),
             Fault::FailDisk => self.fail_disk(),
             Fault::FullDisk => self.fill_disk(),
+            Fault::LowMemory => self.exhaust_memory(),
             Fault::JumpClock => self.jump_clock(),
             Fault::Leave => self.leave()?,
             Fault::Transfer => self.transfer()?,
@@ -130,6 +131,7 @@ impl World {
         for node in self.nodes.values_mut() {
             node.disk.clear_faults();
             node.disk.set_capacity(None);
+            node.memory.set(0);
         }
         let partitions: Vec<u64> = self.partitions.keys().copied().collect();
         for partition in partitions {
@@ -296,11 +298,6 @@ impl World {
     /// Steps a random node's wall clock.
     fn jump_clock(&mut self) -> bool {
         let node = self.draw_node();
-        // A node stores by how much its clock is wrong. If that changes before it restarts as one of the last two voters,
-        // no other clock can outvote it.
-        if self.survival != Survival::Never && self.nodes[&node].clocks.is_wrong() {
-            return false;
-        }
         let mut rng = self.rng.fork();
         self.node_mut(node).clocks.jump(&mut rng);
         true

@@ -27,8 +27,8 @@ impl World {
             return Ok(());
         }
         self.choose_build(id);
-        let (at, mut rng) = (self.queue.now(), self.rng.fork());
-        self.node_mut(id).clocks.boot(at, &mut rng);
+        let mut rng = self.rng.fork();
+        self.boot_clocks(id, &mut rng);
         let now = self.moment(id);
         let node = self.nodes.get_mut(&id).expect("nodes are never removed");
         let found = match node.boot(&now, &self.checkers, rng) {

@@ -2,7 +2,10 @@
 
 mod boot;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use bytes::Bytes;
 use chat::{AccountId, RequestId};
@@ -26,6 +29,7 @@ use super::{
     disk::SimDisk,
     fencing::FencingState,
     invariants::Violation,
+    memory::Shortage,
     peer_table::PeerTable,
     rng::Rng,
     runtime::{Resync, Runtime, Threads},
@@ -51,6 +55,7 @@ pub(crate) struct Node {
     store: Option<StoreId>,
     pub(super) disk: SimDisk,
     pub(super) clocks: Clocks,
+    pub(super) memory: Arc<Shortage>,
     pub(super) shadow: Shadow,
     /// Earlier contents of this node's lost or damaged disks. The commit check needs them, because they counted
     /// towards a quorum at the time.
@@ -252,6 +257,7 @@ impl Node {
             shadow: Shadow::default(),
             former_disks: Vec::new(),
             rebased: Vec::new(),
+            memory: Arc::default(),
             watermarks: Watermarks::default(),
             was_wiped: false,
             incarnation: 0,
@@ -481,6 +487,7 @@ pub(super) fn default_setup(node: NodeId, genesis: &ClusterConfig) -> replicated
         limits: Limits::default(),
         log: Options::default(),
         checkpoint_bytes: 48 << 20,
+        check_memory: Some(Arc::new(())),
         fence_timeout_ms: None,
         tuning: Tuning::default(),
     }
@@ -540,6 +547,8 @@ fn draw_tuning(rng: &mut Rng) -> Tuning {
         response_timeout: Micros::from_millis(500),
         disk_full_retry: Micros::from_millis(500),
         repair_backoff: (Micros::from_millis(100), Micros::from_millis(1_000)),
+        check_backoff: (Micros::from_millis(100), Micros::from_millis(1_000)),
+        crash_backoff: Micros::from_millis(10),
         split_interval: Micros::from_millis(200),
         erase_delay_max: Micros::from_millis(*rng.pick(&[10, 300])),
     }

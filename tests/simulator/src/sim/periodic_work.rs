@@ -32,6 +32,7 @@ impl World {
         self.report_disk_space(id)?;
         // A short run would otherwise have few checkpoints.
         if self.nodes[&id].leads().is_some()
+            && !self.time_checks.awaits_idleness()
             && !self.lets_checkpoint_age()
             && self.rng.below(self.mix.checkpoint_us) < self.mix.tick_us
         {

@@ -11,7 +11,6 @@ use tokio::sync::oneshot::{self, Receiver, error::TryRecvError};
 use wal::{Entry, EntryKind};
 
 use super::{
-    clock::wall_max_us,
     event_loop::{Event, World},
     invariants::{Checked, Violation, violated},
     linearizability::ReadResult,
@@ -182,11 +181,7 @@ impl World {
         let outcome = state.apply(index, stamp, &command).outcome;
         let (has_lost_files, time_us) = (state.file_usage().files < files, state.time_us());
         self.commands.insert(index, (body, outcome));
-        if time_us > wall_max_us(self.queue.now()) {
-            return violated(format!(
-                "log time {time_us} us is ahead of every correct clock at {index}"
-            ));
-        }
+        self.check_log_time(index, time_us)?;
         self.check_pushes(outcome)?;
         self.check_scheduled(entry, &command, outcome)?;
         self.check_import_step(&command, outcome)?;

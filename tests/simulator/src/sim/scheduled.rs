@@ -34,6 +34,9 @@ const LATE_US_MAX: u64 = 2 * SECOND_US;
 const POLL_US: u64 = POLL_INTERVAL.subsec_micros() as u64;
 const AHEAD_US_MAX: u64 = 4 * SECOND_US;
 const PENDING_MAX: usize = 6;
+/// A leader that proposes this many items in a row before their time is writing in vain. A few are early when its
+/// timestamps have just stepped back.
+const EARLY_PROPOSALS_MAX: usize = 2 * PENDING_MAX;
 /// The simulated day of a repeating reminder, and the number of times that it comes again.
 const REPEAT_US: u64 = SECOND_US;
 const REPEATS_MAX: u64 = 3;
@@ -62,6 +65,7 @@ pub(crate) struct PosterTask {
     poster: Poster,
     in_flight: Vec<(usize, Response)>,
     sleeps_until_us: u64,
+    early_proposals: usize,
 }
 
 impl Planner {
@@ -156,6 +160,22 @@ fn text_of(process: &Process, (account, revision): (AccountId, u64)) -> Option<S
     Some(command_at(process, revision).ok()??.scheduled_text(account)?.into())
 }
 
+/// Checks that a leader does not keep proposing what the fold refuses as early, whatever its own clock shows.
+fn check_not_futile(
+    id: NodeId,
+    Process { runtime, poster, .. }: &mut Process,
+    due: &Due,
+) -> Checked {
+    let stamp_us = runtime.replica().timestamp_us(runtime.shared.clock.now());
+    let due_us = runtime.state().scheduled_item(due.account, due.id).map(|item| item.due_us);
+    poster.early_proposals =
+        if stamp_us.is_some() && stamp_us < due_us { poster.early_proposals + 1 } else { 0 };
+    if poster.early_proposals > EARLY_PROPOSALS_MAX {
+        return violated(format!("node {id} keeps proposing scheduled items that are not due"));
+    }
+    Ok(())
+}
+
 impl World {
     pub(super) fn schedule_tick(&mut self, id: NodeId) -> Checked {
         if self.planner.is_some() {
@@ -209,7 +229,10 @@ impl World {
                     }
                     continue;
                 }
-                Step::Propose(due) => (due.text.len(), Body::Due(due)),
+                Step::Propose(due) => {
+                    check_not_futile(id, process, &due)?;
+                    (due.text.len(), Body::Due(due))
+                }
                 Step::ProposeSystem(action) => (0, Body::System(action)),
             };
             let Some(planner) = &mut self.planner else { break };
@@ -249,7 +272,9 @@ impl World {
             planner.calm = Some(term);
             planner.due_since.clear();
         }
-        planner.start_timers(wall_us, now.0);
+        // While a voter is down, timestamps can lag the cluster's time by the difference between two correct clocks.
+        let stamp_us = process.runtime.replica().timestamp_us(process.runtime.shared.clock.now());
+        planner.start_timers(wall_us.min(stamp_us.unwrap_or(wall_us)), now.0);
         let mut bodies = Vec::new();
         if !self.is_healed {
             let with_text = |due: Due| {
@@ -303,12 +328,6 @@ impl World {
         let Some(planner) = planner else { return Ok(()) };
         let (stamp_us, _) =
             replication::split_stamp(&entry.payload).expect("a command has a timestamp");
-        // While a voter is down, timestamps can lag the cluster's time by the difference between two correct clocks.
-        if let Body::Due(due) = command.body()
-            && planner.owed.get(&due.id).is_some_and(|(due_us, _)| stamp_us < *due_us)
-        {
-            planner.due_since.remove(&due.id);
-        }
         let Some(accepted) = outcome.ok().filter(|it| !it.repeated) else { return Ok(()) };
         match (command.body(), accepted.response) {
             (_, CommandResponse::Registered { account, session, .. }) => {

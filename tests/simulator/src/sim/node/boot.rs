@@ -40,6 +40,7 @@ impl Node {
         let seeds = others.map(|&seed| (seed, member(seed).peer)).collect();
         let (joined, fence_timeout_ms) = (self.was_wiped(), timeout_ms(self.incarnation));
         let setup = Arc::new(Setup {
+            check_memory: Some(Arc::clone(&self.memory) as _),
             joined,
             seeds,
             fence_timeout_ms,

@@ -1,0 +1,72 @@
+//! Wrong clocks across restarts, and the checks that they neither move log time ahead nor cause writes.
+
+use election::{Micros, NodeId};
+
+use super::{
+    Fault,
+    clock::wall_max_us,
+    event_loop::{Event, World},
+    invariants::{Checked, Violation, violated},
+    rng::Rng,
+};
+
+/// An idle cluster commits nothing for this long, which is several rounds of every worker.
+const IDLE_US: u64 = 1_200_000;
+/// The periods of that length within which it must have become idle.
+const IDLE_PERIODS_MAX: u64 = 10;
+
+#[derive(Debug, Default)]
+pub(super) struct TimeChecks {
+    /// The commit index at the start of the current idle period, that time, and the number of periods so far.
+    idle: Option<(u64, Micros, u64)>,
+}
+
+impl TimeChecks {
+    pub(super) const fn awaits_idleness(&self) -> bool {
+        self.idle.is_some()
+    }
+}
+
+impl World {
+    /// Sets a node's clocks for its start. A wrong one matters most when few voters are left, and then often changes.
+    pub(super) fn boot_clocks(&mut self, id: NodeId, rng: &mut Rng) {
+        let (at, is_shrunk) = (self.queue.now(), self.checkers.newest_config().voters.len() < 3);
+        let may_jump = is_shrunk && !self.without.contains(&Fault::JumpClock);
+        let node = self.node_mut(id);
+        node.clocks.boot(at, rng);
+        if may_jump && node.clocks.is_wrong() && rng.chance(500) {
+            node.clocks.jump(rng);
+        }
+        if is_shrunk && node.watermarks.clock_ahead_s.abs() >= 10 {
+            self.trace.count("one of the last voters restarted with a stored clock offset");
+        }
+    }
+
+    /// Checks that log time is not ahead of the true time.
+    pub(super) fn check_log_time(&mut self, index: u64, time_us: u64) -> Checked {
+        if time_us <= wall_max_us(self.queue.now()) {
+            return Ok(());
+        }
+        violated(format!("log time {time_us} us is ahead of every correct clock at {index}"))
+    }
+
+    /// Checks that a cluster without clients stops writing. Returns false until it has.
+    pub(super) fn is_idle(&mut self) -> Result<bool, Violation> {
+        let (now, newest) = (self.queue.now(), self.checkers.newest());
+        let (before, since, periods) = *self.time_checks.idle.get_or_insert((newest, now, 0));
+        if now.since(since).0 >= IDLE_US {
+            if newest == before {
+                self.trace.count("an idle cluster stopped writing");
+                return Ok(true);
+            } else if periods == IDLE_PERIODS_MAX {
+                return Err(Violation(format!(
+                    "an idle cluster keeps writing: {}",
+                    self.describe()
+                )));
+            }
+            self.time_checks.idle = Some((newest, now, periods + 1));
+        }
+        self.queue.after(IDLE_US, Event::CheckProgress);
+        Ok(false)
+    }
+}
