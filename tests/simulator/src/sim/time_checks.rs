@@ -7,6 +7,7 @@ use super::{
     clock::wall_max_us,
     event_loop::{Event, World},
     invariants::{Checked, Violation, violated},
+    node::Node,
     rng::Rng,
 };
 
@@ -17,6 +18,8 @@ const IDLE_PERIODS_MAX: u64 = 10;
 
 #[derive(Debug, Default)]
 pub(super) struct TimeChecks {
+    /// A node has started with a wrong clock that had moved further ahead, so that no reading was safe.
+    has_undetectable_jump: bool,
     /// The commit index at the start of the current idle period, that time, and the number of periods so far.
     idle: Option<(u64, Micros, u64)>,
 }
@@ -37,7 +40,15 @@ impl World {
         if may_jump && node.clocks.is_wrong() && rng.chance(500) {
             node.clocks.jump(rng);
         }
-        if is_shrunk && node.watermarks.clock_ahead_s.abs() >= 10 {
+        let (host_us, stored) = (node.clocks.wall_us(at), &node.watermarks);
+        if stored.clock_ahead_s.abs() < 10 {
+            return;
+        }
+        let with_offset_us = host_us.saturating_add_signed(stored.clock_ahead_s * 1_000_000);
+        let safe_us = stored.last_ran_us.saturating_sub(10_000_000)..=wall_max_us(at);
+        self.time_checks.has_undetectable_jump |=
+            host_us > wall_max_us(at) && !safe_us.contains(&with_offset_us);
+        if is_shrunk {
             self.trace.count("one of the last voters restarted with a stored clock offset");
         }
     }
@@ -47,7 +58,20 @@ impl World {
         if time_us <= wall_max_us(self.queue.now()) {
             return Ok(());
         }
-        violated(format!("log time {time_us} us is ahead of every correct clock at {index}"))
+        let clock_of =
+            |node: &Node| node.process.as_ref().map(|it| it.runtime.shared.clock.retention_us());
+        let mut leaders = self.nodes.values().filter(|node| node.leads().is_some());
+        let would_delete =
+            leaders.any(|node| clock_of(node).flatten() > Some(wall_max_us(self.queue.now())));
+        if would_delete || !self.time_checks.has_undetectable_jump {
+            return violated(format!(
+                "log time {time_us} us is ahead of every correct clock at {index}"
+            ));
+        }
+        // The simulated clients keep their own time, so their request ids would now count as expired.
+        self.trace.count("a sole voter took a clock jump for downtime");
+        self.end_early();
+        Ok(())
     }
 
     /// Checks that a cluster without clients stops writing. Returns false until it has.
