@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use tests::{
     cluster::Cluster,
     golden::{Api, Release, text},
+    operator_cli::Cli,
 };
 
 use super::{assert_clean_log, await_level, command_names, read_log};
@@ -126,7 +127,14 @@ async fn the_unloadable_data_directory_starts() {
     let mut cluster = RELEASE.unpack_file(PROGRAMS, "unloadable.tar.gz");
     let api = start_held(&mut cluster).await;
     assert_hash(&api, 1).await;
+    let cli = Cli::logged_in(&cluster, "ann");
+    let warns = || {
+        cli.run(&["doctor"]).1.contains("0.5.0 could not start from this state: the guest @carl")
+    };
+    assert!(warns() && cli.expect(1, &["cluster", "verify"]).contains("guest_moderator"));
     assert_corrected_by_the_next_level(&mut cluster, &api).await;
+    assert!(!warns());
+    cli.expect(0, &["cluster", "verify"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
