@@ -262,6 +262,8 @@ impl World {
                 status.leader == Some(leader)
                     && status.term == term
                     && status.bound
+                    // An fsync from the storm may still hang, which would be a second fault.
+                    && status.durable >= status.commit
                     && !status.draining
                     && process.runtime.node.status().disk_space == DiskSpace::Enough
                     && status.faulty.is_empty()
