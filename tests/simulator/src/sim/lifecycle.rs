@@ -43,6 +43,7 @@ impl World {
             Err(Failure::Disk(error)) => return self.disk_failed(id, &error),
             Err(Failure::Invariant(violation)) => return Err(violation),
         };
+        self.check_restored_time(id)?;
         let BootSummary { lost, tail, at } = found;
         self.trace_event("start", id, self.nodes[&id].incarnation, u64::from(lost > 0));
 

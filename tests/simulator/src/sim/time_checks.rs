@@ -1,5 +1,6 @@
 //! Wrong clocks across restarts, and the checks that they neither move log time ahead nor cause writes.
 
+use chat::limits::SECOND_US;
 use election::{Micros, NodeId};
 
 use super::{
@@ -11,6 +12,8 @@ use super::{
     rng::Rng,
 };
 
+/// A node ignores a smaller difference between two readings of the time.
+const TOLERANCE_S: u64 = 10;
 /// An idle cluster commits nothing for this long, which is several rounds of every worker.
 const IDLE_US: u64 = 1_200_000;
 /// The periods of that length within which it must have become idle.
@@ -41,16 +44,29 @@ impl World {
             node.clocks.jump(rng);
         }
         let (host_us, stored) = (node.clocks.wall_us(at), &node.watermarks);
-        if stored.clock_ahead_s.abs() < 10 {
+        if stored.clock_ahead_s.unsigned_abs() < TOLERANCE_S {
             return;
         }
         let with_offset_us = host_us.saturating_add_signed(stored.clock_ahead_s * 1_000_000);
-        let safe_us = stored.last_ran_us.saturating_sub(10_000_000)..=wall_max_us(at);
+        let safe_us = stored.last_ran_us.saturating_sub(TOLERANCE_S * SECOND_US)..=wall_max_us(at);
         self.time_checks.has_undetectable_jump |=
             host_us > wall_max_us(at) && !safe_us.contains(&with_offset_us);
         if is_shrunk {
             self.trace.count("one of the last voters restarted with a stored clock offset");
         }
+    }
+
+    /// Checks the time that a node with a stored offset would use as the last voter. Few runs go on to make it that.
+    pub(super) fn check_restored_time(&mut self, id: NodeId) -> Checked {
+        let time_us = self.running(id).runtime.shared.clock.cluster_time_us();
+        let has_offset = self.nodes[&id].watermarks.clock_ahead_s.unsigned_abs() >= TOLERANCE_S;
+        let is_ahead = time_us > wall_max_us(self.queue.now()) + TOLERANCE_S * SECOND_US;
+        if has_offset && is_ahead && !self.time_checks.has_undetectable_jump {
+            return violated(format!(
+                "node {id} restarts with the time {time_us} us, ahead of every correct clock"
+            ));
+        }
+        Ok(())
     }
 
     /// Checks that log time is not ahead of the true time.
