@@ -6,6 +6,7 @@ import { createHash } from "node:crypto";
 import { readFile, statfs } from "node:fs/promises";
 import { tmpdir } from "node:os";
 
+import { attachLarge } from "../stage/screen.mjs";
 import { eventually } from "../stage/wait.mjs";
 import { violations } from "./access.mjs";
 
@@ -83,7 +84,7 @@ async function longAudioIsStreamed(ann, ben) {
   buffer.write("data", 36);
   // The lengths, then 8-bit mono PCM at 8,000 samples per second.
   for (const [at, value] of [[4, buffer.length - 8], [16, 16], [20, 0x10001], [24, 8000], [28, 8000], [32, 0x80001], [40, buffer.length - 44]]) buffer.writeUInt32LE(value, at);
-  await ann.at("attach-input").setInputFiles([{ name: "call.wav", mimeType: "audio/wav", buffer }]);
+  await attachLarge(ann, "call.wav", buffer);
   await tray(ann, "done").waitFor();
   await ann.say("The call");
   await ben.message("The call").getByTestId("play").click();
@@ -107,7 +108,7 @@ async function begun(ann, buffer) {
     // A request that was cancelled meanwhile goes nowhere.
     await route.continue().catch(() => {});
   });
-  await ann.at("attach-input").setInputFiles([{ name: "plans.bin", mimeType: "application/octet-stream", buffer }]);
+  await attachLarge(ann, "plans.bin", buffer);
   await held;
   const bar = tray(ann, "going").locator("progress");
   await eventually("its progress is shown", () => bar.evaluate((one) => one.value > 0 && one.value < one.max));

@@ -1,6 +1,9 @@
 // Checks that many scenarios share.
 
 import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 
 import { violations } from "../scenarios/access.mjs";
 import { eventually } from "./wait.mjs";
@@ -30,6 +33,14 @@ export function navigate(person, hash) {
 
 export function attach(person, name, contents) {
   return person.at("attach-input").setInputFiles({ name, mimeType: "application/octet-stream", buffer: Buffer.from(contents) });
+}
+
+/** Attaches a file from the disk. Playwright decodes a buffer in the page, which takes seconds of CPU time for a large one. */
+export function attachLarge(person, name, contents) {
+  const directory = mkdtempSync(join(tmpdir(), "holdfast-attachment-"));
+  process.once("exit", () => rmSync(directory, { recursive: true }));
+  writeFileSync(join(directory, name), contents);
+  return person.at("attach-input").setInputFiles(join(directory, name));
 }
 
 /** Waits until the page would close without a warning, because all that is unsent is on disk. */
