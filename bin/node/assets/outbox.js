@@ -35,6 +35,8 @@ export class Outbox {
     this.base = new Map();
     /** The same for the journal. @type {Map<string, string>} */
     this.journaled = new Map();
+    /** The keys among those that this tab has only from another tab's journal. @type {Set<string>} */
+    this.adopted = new Set();
     /** The time at which each message's `to` was known to be right. @type {WeakMap<Unsent, number>} */
     this.checkedAt = new WeakMap();
     this.isLoaded = false;
@@ -69,7 +71,7 @@ export class Outbox {
 
   /** @param {string} owner */
   open(owner) {
-    if (owner !== this.owner) [this.base, this.journaled] = [new Map(), new Map()];
+    if (owner !== this.owner) [this.base, this.journaled, this.adopted] = [new Map(), new Map(), new Set()];
     this.owner = owner;
     this.isLoaded = false;
     this.sync();
@@ -256,8 +258,21 @@ export class Outbox {
     for (const record of readJournal()) {
       if (record.owner !== this.owner || this.journaled.has(record.key)) continue;
       this.journaled.set(record.key, fingerprint(record));
-      if (!this.base.has(record.key) && !this.messages.some(({ key }) => key === record.key)) this.messages.push(fromRecord(record));
+      if (this.base.has(record.key) || this.messages.some(({ key }) => key === record.key)) continue;
+      this.messages.push(fromRecord(record));
+      this.adopted.add(record.key);
     }
+  }
+
+  /**
+   * Returns the messages without the adopted ones that another tab has sent or discarded since. Storing such a message
+   * again would show it as failed, because its attachments are gone.
+   * @param {{key: string}[]} records the contents of the database
+   */
+  withoutFinished(records) {
+    if (this.adopted.size === 0) return this.messages;
+    const unfinished = new Set([...records, ...readJournal()].map(({ key }) => key));
+    return this.messages.filter(({ key }) => !this.adopted.has(key) || unfinished.has(key));
   }
 
   /** Merges with the database, after any merge that is running. */
@@ -284,7 +299,7 @@ export class Outbox {
     const { app, owner } = this;
     const saved = await transact('messages', owner, (records, store) => {
       if (session !== app.api.session) return null;
-      const { messages, changed, removed } = merge(this.messages, records, this.base);
+      const { messages, changed, removed } = merge(this.withoutFinished(records), records, this.base);
       app.store.outbox = messages;
       for (const message of changed) store.put(toRecord(message));
       for (const key of removed) store.delete(key);
@@ -299,7 +314,10 @@ export class Outbox {
 
   /** @param {string[]} keys */
   releaseJournal(keys) {
-    for (const key of keys) if (this.journaled.delete(key)) removeFromJournal(key);
+    for (const key of keys) {
+      this.adopted.delete(key);
+      if (this.journaled.delete(key)) removeFromJournal(key);
+    }
   }
 }
 

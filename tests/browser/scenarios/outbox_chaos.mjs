@@ -62,7 +62,10 @@ export async function play(stage) {
 
   for (const tab of tabs) {
     await tab.seesSent(expected.at(-1)[0]);
-    await eventually("nothing is left to send", async () => (await tab.shown()).every((message) => message.state === "sent"));
+    const unsent = tab.page.locator('[data-testid="message"]:not([data-state="sent"])');
+    await eventually("nothing is left to send", async () => (await unsent.count()) === 0).catch(async (error) => {
+      throw new Error(`${error.message}: ${await unsent.allTextContents()}`);
+    });
   }
   const contents = (files = []) => Promise.all(files.map(async ({ id }) => String(await api.bytes(`/v1/files/${id}`))));
   const history = await api.history("#chaos");

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { OUTBOX_MAX, Outbox } from "../../../bin/node/assets/outbox.js";
+import { removeFromJournal, writeJournal } from "../../../bin/node/assets/outbox/journal.js";
 import { fingerprint, fromRecord, merge } from "../../../bin/node/assets/outbox/merge.js";
 import { Store } from "../../../bin/node/assets/store.js";
 
@@ -52,4 +53,21 @@ test("a failed message is not taken for another with the same text", () => {
   assert.deepEqual(keys(store.unsent("#ops")), ["a", "b"]);
   store.failed("c", { code: "request_id_expired" }, false);
   assert.deepEqual(keys(store.unsent("#ops")), ["a", "b", "c"]);
+});
+
+test("a message from the journal does not return if another tab has sent it while the database opened", async (t) => {
+  const answer = (request) => (setImmediate(() => request.onsuccess()), request);
+  const stored = [];
+  const store = { index: () => ({ getAll: () => answer({ result: [] }) }), put: (record) => stored.push(record) };
+  const transaction = () => Object.defineProperty({ objectStore: () => store }, "oncomplete", { set: setImmediate });
+  const journal = { getItem: (key) => journal[key], setItem: (key, value) => (journal[key] = value), removeItem: (key) => delete journal[key] };
+  Object.assign(globalThis, { addEventListener() {}, localStorage: journal, indexedDB: { open: () => answer({ result: { transaction } }) } });
+  const outbox = Object.assign(new Outbox({ store: new Store(), api: { session: 1 } }), { owner: "ann" });
+  t.after(() => outbox.tabs.close());
+  for (const key of ["sent", "unsent"]) writeJournal(message(key, { owner: "ann", uploads: ["file"] }));
+  outbox.adoptJournal();
+  const saved = outbox.save(1);
+  removeFromJournal("sent");
+  await saved;
+  assert.deepEqual([keys(outbox.messages), keys(stored)], [["unsent"], ["unsent"]]);
 });
