@@ -62,7 +62,13 @@ impl Contents {
         let state = machine::load_state(chunks).map_err(|error| match error {
             CheckpointError::Source(error) => error,
             CheckpointError::UpgradeNeeded => BackupError::NewerState.in_file(path),
-            CheckpointError::Malformed { .. } => source.damaged("invalid state"),
+            CheckpointError::Malformed { section, .. } => FileError::Damaged {
+                path: path.to_path_buf(),
+                problem: format!(
+                    "its checksums are right, so keep it and report this bug: its state does not load, in \
+                     `{section}`"
+                ),
+            },
         })?;
         if state.applied() != head.index {
             return Err(source.damaged("the state's index differs from the header"));

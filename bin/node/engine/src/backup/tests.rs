@@ -159,7 +159,7 @@ fn an_invalid_state_is_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("backup");
     for (bytes, exit_code, message) in [
-        (with_state(b"\0\xff"), 4, "invalid state at byte 0"),
+        (with_state(b"\0\xff"), 4, "its state does not load, in `head`"),
         (with_state(b"\x7f"), 2, "data that this program does not support: use a newer release"),
         (b"something else".to_vec(), 2, ": not a Holdfast backup"),
     ] {
