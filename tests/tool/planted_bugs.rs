@@ -36,6 +36,7 @@ use self::{
 
 /// Maximum printed length of a violation.
 const VIOLATION_CHARS: usize = 100;
+const NOT_BUILT: &str = "the tests of a mutant were not built";
 
 const USAGE: &str = "\
 Run mutation tests: remove one consensus rule or log safeguard at a time, and check that a simulator
@@ -144,6 +145,8 @@ fn run(chosen: &[&Mutant]) -> Result<usize, String> {
     };
     let has_scenarios = chosen.iter().any(|mutant| matches!(mutant.caught, By::Scenario(_)));
     let scenarios = has_scenarios.then(|| Scenarios::build(&copy, profile)).transpose()?;
+    let has_library = chosen.iter().any(|mutant| matches!(mutant.caught, By::Library(_)));
+    let library = has_library.then(|| Scenarios::of_library(&copy)).transpose()?;
     let has_bursts = chosen.iter().any(|mutant| matches!(mutant.caught, By::Bursts(_)));
     let generator = has_bursts.then(|| Generator::build(&copy, profile)).transpose()?;
     simulator.check()?;
@@ -154,14 +157,12 @@ fn run(chosen: &[&Mutant]) -> Result<usize, String> {
     let mut survivors = 0;
     for mutant in chosen {
         let start = Instant::now();
-        let verdict = match (mutant.caught, &scenarios) {
-            (By::Seeds(seeds), _) => simulator.run_mutant(mutant.name, seeds)?,
-            (By::Crashes(tests), _) => crashes.run(mutant.name, tests),
-            (By::Bursts(seeds), _) => {
-                generator.as_ref().ok_or("the generator was not built")?.run(mutant.name, seeds)?
-            }
-            (By::Scenario(test), Some(scenarios)) => scenarios.run(mutant.name, test)?,
-            (By::Scenario(_), None) => return Err("the scenarios were not built".to_owned()),
+        let verdict = match mutant.caught {
+            By::Seeds(seeds) => simulator.run_mutant(mutant.name, seeds)?,
+            By::Crashes(tests) => crashes.run(mutant.name, tests),
+            By::Bursts(seeds) => generator.as_ref().ok_or(NOT_BUILT)?.run(mutant.name, seeds)?,
+            By::Scenario(test) => scenarios.as_ref().ok_or(NOT_BUILT)?.run(mutant.name, test)?,
+            By::Library(test) => library.as_ref().ok_or(NOT_BUILT)?.run(mutant.name, test)?,
         };
         survivors += usize::from(!matches!(verdict, Verdict::Caught(_)));
         let by: String = match verdict {

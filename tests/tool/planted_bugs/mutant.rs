@@ -29,7 +29,7 @@ impl Mutant {
     pub(super) fn crashes(&self) -> Option<&'static str> {
         match self.caught {
             By::Crashes(tests) => Some(tests),
-            By::Seeds(_) | By::Bursts(_) | By::Scenario(_) => None,
+            By::Seeds(_) | By::Bursts(_) | By::Scenario(_) | By::Library(_) => None,
         }
     }
 }
@@ -71,6 +71,8 @@ pub(super) enum By {
     Bursts(u64),
     /// This `replication` test fails. Used for conditions too rare for the seeds to reach.
     Scenario(&'static str),
+    /// This test of `ReplicatedLog` fails. Used for its files, which the simulator does not have.
+    Library(&'static str),
     /// A crash test whose name contains this string fails.
     Crashes(&'static str),
 }

@@ -1,4 +1,4 @@
-//! Builds the `replication` tests in the mutated copy and runs one of them.
+//! Builds the tests of `replication` or `replicated-log` in the mutated copy and runs one of them.
 //!
 //! Invariant: the test first passes without a mutant, so only the mutant can make it fail.
 
@@ -11,7 +11,7 @@ use super::{Verdict, run_seeds::run_with_timeout};
 /// Hang timeout. A scenario normally takes milliseconds.
 const RUN_MAX: Duration = Duration::from_secs(120);
 
-/// The `replication` test binary, with all mutants compiled in and disabled.
+/// A test binary, with all mutants compiled in and disabled.
 pub(super) struct Scenarios {
     program: PathBuf,
 }
@@ -20,6 +20,11 @@ impl Scenarios {
     pub(super) fn build(copy: &MutatedTree, profile: &[&str]) -> Result<Self, String> {
         let arguments = ["test", "--no-run", "-p", "replication", "--lib"];
         Ok(Self { program: copy.build(&[&arguments, profile].concat())?.program("replication")? })
+    }
+
+    pub(super) fn of_library(copy: &MutatedTree) -> Result<Self, String> {
+        let arguments = ["test", "--no-run", "-p", "replicated-log", "--test", "processes"];
+        Ok(Self { program: copy.build(&arguments)?.program("processes")? })
     }
 
     /// Runs one test with a mutant enabled.

@@ -1,6 +1,9 @@
 //! Mutation tests of the step machines around the consensus core, which the simulator runs as they ship.
 
-use super::mutant::{By::Seeds, Mutant};
+use super::mutant::{
+    By::{Library, Seeds},
+    Mutant,
+};
 
 const RUNTIME: &str = "replication/runtime";
 
@@ -41,6 +44,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
         removed: "the state transfer from a leader that the node does not know",
         caught: Seeds(200),
         changes: &[(RUNTIME, "self.add_guest_source(from);", "")],
+    },
+    Mutant {
+        trap: None,
+        name: "founder-founds-again",
+        removed: "joining instead of founding, when a founder has lost its log",
+        caught: Library("founders_that_have_lost_their_logs_never_found_again"),
+        changes: &[(RUNTIME, "|| «!self.marks_unused»", "true")],
     },
     Mutant {
         trap: None,
