@@ -191,7 +191,8 @@ impl WanWorld {
     /// Silences the leader, and returns the number of terms until another one commits.
     fn fail_over(&mut self) -> Result<u64, Violation> {
         let (term, commit, leader) = (self.term(), self.commit(), self.leader());
-        self.links.borrow_mut().cut_off(leader);
+        let backlog = self.links.borrow_mut().cut_off(self.queue.now(), leader);
+        self.trace.add("seconds of unsent data ended with a connection", backlog.0 / 1_000_000);
         self.run_until("a new leader commits", |world| {
             world.term() > term && world.commit() > commit
         })?;

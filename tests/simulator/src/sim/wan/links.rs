@@ -130,9 +130,15 @@ impl Links {
         .collect()
     }
 
-    /// Ends a node's connections without notifying anybody.
-    pub(super) fn cut_off(&mut self, node: NodeId) {
-        self.of(node).for_each(|(_, direction)| direction.is_up = false);
+    /// Ends a node's connections without notifying anybody. Their unsent data is dropped, so it no longer fills an
+    /// uplink. Returns the longest time that it would still have taken.
+    pub(super) fn cut_off(&mut self, now: Micros, node: NodeId) -> Micros {
+        let backlogs = self.of(node).map(|(_, direction)| {
+            direction.is_up = false;
+            direction.last_arrival.clear();
+            std::mem::take(&mut direction.busy).1.since(now)
+        });
+        backlogs.max().unwrap_or_default()
     }
 
     /// The number of the current connection, if there is one.
