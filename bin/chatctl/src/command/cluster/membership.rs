@@ -165,7 +165,7 @@ async fn report_admission(
     }
     app.output.note(&learner);
     let watched = tokio::select! {
-        watched = wait_for_voter(app, node) => watched,
+        watched = wait_for_voter(app, node, index) => watched,
         // Promotion continues without this command.
         _interrupt = tokio::signal::ctrl_c() => return app.output.done(&object("learner"), ""),
     };
@@ -173,7 +173,7 @@ async fn report_admission(
     app.output.done(&object("voter"), &format!("node {node} is a voter"))
 }
 
-async fn wait_for_voter(app: &App, node: u64) -> Result<(), ClientError> {
+async fn wait_for_voter(app: &App, node: u64, index: u64) -> Result<(), ClientError> {
     let client = app.client()?;
     let mut polls = interval(POLL_INTERVAL);
     let mut last_text = String::new();
@@ -186,7 +186,7 @@ async fn wait_for_voter(app: &App, node: u64) -> Result<(), ClientError> {
             Err(error) => return Err(error),
         };
         let found = find(&status, node);
-        if found.is_some_and(|found| member_kind(found) == "voter") {
+        if found.is_some_and(|found| votes_since(found, index)) {
             return Ok(());
         }
         let text = progress(node, found);
@@ -195,6 +195,11 @@ async fn wait_for_voter(app: &App, node: u64) -> Result<(), ClientError> {
             last_text = text;
         }
     }
+}
+
+/// Whether a node votes after the change at `index`. A status from before a replacement still shows the old disk's vote.
+fn votes_since(node: &NodeStatus, index: u64) -> bool {
+    member_kind(node) == "voter" && node.commit >= Some(index)
 }
 
 fn progress(node: u64, found: Option<&NodeStatus>) -> String {
@@ -290,6 +295,13 @@ mod tests {
             .map(|(id, part)| json!({"id": id, "part": part, "reachable": id != 2, "lag": 7 * id}))
             .collect();
         serde_json::from_value(json!({"cluster": "x", "nodes": nodes})).unwrap()
+    }
+
+    #[test]
+    fn the_vote_of_a_replaced_disk_does_not_end_the_wait() {
+        let node = |commit| NodeStatus { commit, ..status(&["voter"]).nodes.remove(0) };
+        let votes = [None, Some(8), Some(9)].map(|commit| votes_since(&node(commit), 9));
+        assert_eq!(votes, [false, false, true]);
     }
 
     #[test]
