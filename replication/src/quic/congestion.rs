@@ -202,6 +202,13 @@ impl DelayAwareCubic {
             return;
         };
         (self.cubic, self.route_rtt) = (slow_start(now, self.mtu, window), Some(base_rtt));
+        // The base time may fall once more just after the probe that has shown the shorter route. The link is as full
+        // as it was when that probe ended slow start.
+        let elapsed = micros(now.saturating_duration_since(self.started));
+        let was_full = self.probe.last.is_some_and(|(at, _)| elapsed.since(at) < PROBE_INTERVAL);
+        if base_rtt < route_rtt && was_full && self.probe.window.is_none() {
+            self.cubic.on_congestion_event(now, now, false, 0);
+        }
     }
 }
 
@@ -285,6 +292,21 @@ impl Controller for DelayAwareCubic {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_route_that_shortens_just_after_a_probe_gets_no_slow_start() {
+        let now = Instant::now();
+        let is_in_slow_start = |last| {
+            let controller = Arc::new(Factory).build(now, 1_200).into_any();
+            let mut controller = controller.downcast::<DelayAwareCubic>().unwrap();
+            (controller.route_rtt, controller.probe.last) = (Some(Micros::from_millis(250)), last);
+            controller.base_rtt.record(Micros(0), Micros::from_millis(2));
+            controller.follow_route(now);
+            controller.window() == FIRST_WINDOW_BYTES
+        };
+        assert!(is_in_slow_start(None));
+        assert!(!is_in_slow_start(Some((Micros(0), Micros::from_millis(300)))));
+    }
 
     #[test]
     fn only_light_loss_leaves_the_window_alone() {
