@@ -47,7 +47,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     },
     Mutant {
         trap: None,
-        name: "founder-founds-again",
+        name: "used-directory-founds-again",
         removed: "joining instead of founding, when a founder has lost its log",
         caught: Library("founders_that_have_lost_their_logs_never_found_again"),
         changes: &[(RUNTIME, "|| «!self.marks_unused»", "true")],
