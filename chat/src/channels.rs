@@ -1,6 +1,7 @@
 //! Channels: creation and membership.
 
 pub(crate) mod announcements;
+pub(crate) mod capacity;
 pub(crate) mod deletion;
 pub(crate) mod directory;
 pub(crate) mod group_dm;
@@ -33,7 +34,7 @@ use crate::{
 
 /// Channels.
 pub const CHANNELS_MAX: usize = shrinkable(65_536);
-/// Members of a channel.
+/// Members of a channel, without the suspended ones.
 pub const MEMBERS_MAX: usize = shrinkable(10_000);
 
 /// The channel-specific part of a conversation.
@@ -98,9 +99,7 @@ impl State {
         if self.channels.contains_key(name.as_bytes()) {
             return Err(Rejection::ChannelExists);
         }
-        if self.channels.len() >= CHANNELS_MAX {
-            return Err(Rejection::TooManyChannels);
-        }
+        self.check_channel_capacity(false)?;
         self.check_manager_present(account, |_| !private)?;
         self.check_channel_quota(account)?;
         self.check_conversation_limit(account)?;
@@ -201,7 +200,7 @@ impl State {
         if self.conversation_known(id).is_archived() {
             return Err(Rejection::ChannelArchived);
         }
-        if members.len() >= MEMBERS_MAX {
+        if self.is_channel_full(id) {
             return Err(Rejection::ChannelFull);
         }
         self.check_manager_present(account, |manager| self.reads(manager, id))?;

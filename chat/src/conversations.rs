@@ -8,7 +8,7 @@ use alloc::{format, string::String, sync::Arc};
 
 use crate::{
     apply::Entry,
-    channels::{Channel, MEMBERS_MAX},
+    channels::Channel,
     command::Target,
     id::{AccountId, ConversationId},
     limits::{TEAM_LEVEL, shrinkable},
@@ -134,11 +134,6 @@ impl Conversation {
     /// Whether this is a group DM.
     pub(crate) const fn is_group(&self) -> bool {
         matches!(&self.kind, Kind::Channel(channel) if channel.is_group)
-    }
-
-    /// Whether another member can join.
-    pub(crate) fn has_capacity(&self) -> bool {
-        !self.is_archived() && self.members.len() < MEMBERS_MAX
     }
 
     /// Removes a member, and returns its state.

@@ -18,6 +18,10 @@ use crate::{
     state::State,
 };
 
+/// The comment of a zip that lacks some files.
+pub const INCOMPLETE_COMMENT: &str =
+    "the files in unreadable.json are damaged on the server, and are left out";
+
 /// The author of all messages of deleted accounts. No account has this id.
 pub const DELETED_AUTHOR: AccountId = AccountId(0);
 

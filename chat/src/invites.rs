@@ -144,7 +144,7 @@ impl State {
         channels.retain(|id| {
             let channel = self.conversation_known(*id);
             self.is_visible(channel, invite.by)
-                && channel.has_capacity()
+                && self.has_capacity(*id)
                 && !self.is_member(account, *id)
         });
         if channels.is_empty() {

@@ -103,6 +103,7 @@ mod hash;
 mod id;
 mod name;
 pub mod normalize;
+mod packed_set;
 mod persistent_map;
 mod seq_index;
 

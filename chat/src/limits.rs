@@ -11,6 +11,7 @@ pub use crate::{
     audit::{AUDIT_MAX, AUDIT_PER_MEMBER_MAX},
     channels::{
         CHANNELS_MAX, MEMBERS_MAX,
+        capacity::{ALL_MEMBERS_MAX, GROUP_DMS_MAX},
         deletion::TOMBSTONE_MEMBERS_MAX,
         group_dm::GROUP_MAX,
         quota::{CHANNELS_PER_CREATOR_MAX, DIRECTS_RESERVED, MEMBERSHIPS_PER_ADDER_MAX},
@@ -168,7 +169,7 @@ pub const PEOPLE_LEVEL: u16 = 15;
 /// Bots' sockets, buttons, and edits that carry cards.
 pub const SOCKETS_LEVEL: u16 = 15;
 /// The level of release 0.6.0. A guest returns from an undo without the moderator role, and periods of uncertain
-/// timestamps postpone expiry.
+/// timestamps postpone expiry. Group DMs have their own limit, and suspended accounts do not fill a channel.
 pub const RESILIENCE_LEVEL: u16 = 16;
 /// The newest feature level, and so the one that a node of this build understands.
 pub const NEWEST_LEVEL: u16 = RESILIENCE_LEVEL;

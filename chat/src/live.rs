@@ -1,5 +1,7 @@
 //! Live log entries: those that hold readable message bodies, scheduled texts or files, and must be retained.
 
+use alloc::{format, string::String};
+
 use crate::{id::AccountId, limits::STORAGE_LEVEL, state::State};
 
 impl State {
@@ -40,6 +42,33 @@ impl State {
         let newer = chunks.filter(move |(_, chunk)| *chunk.texts().end() > index);
         let posts = newer.flat_map(|(first, chunk)| chunk.posts(first));
         posts.filter_map(move |post| post.text.filter(|text| *text > index))
+    }
+
+    /// Describes the content of a live entry for an admin. It names no conversation, which the admin may not know.
+    #[must_use]
+    pub fn describe_live(&self, index: u64) -> Option<String> {
+        let by = |account| self.name(account).unwrap_or_default();
+        if let Some((_, file)) =
+            self.files.iter().find(|(_, it)| it.entries().any(|at| at == index))
+        {
+            let post =
+                file.attached_to.and_then(|(id, seq)| self.conversations.get(&id)?.posts.get(seq));
+            return Some(match post {
+                Some(post) => {
+                    format!("an attachment of message {} by @{}", post.index, by(file.by))
+                }
+                None => format!("an unsent upload by @{}", by(file.by)),
+            });
+        } else if let Some((_, account)) = self.images.entries().find(|(at, _)| *at == index) {
+            return Some(format!("an avatar or custom emoji by @{}", by(account)));
+        } else if let Some((_, account)) = self.scheduled.entries().find(|(at, _)| *at == index) {
+            return Some(format!("a scheduled message by @{}", by(account)));
+        }
+        let chunks = self.conversations.values().flat_map(|it| it.posts.chunks(0, u64::MAX));
+        let near = chunks.filter(|(_, chunk)| chunk.texts().contains(&index));
+        let post =
+            near.flat_map(|(first, chunk)| chunk.posts(first)).find(|it| it.text == Some(index))?;
+        Some(format!("message {} by @{}", post.index, by(self.accounts.author(post.author)?)))
     }
 
     /// The indexes from [`live`](Self::live), each with its author.

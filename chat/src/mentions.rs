@@ -9,6 +9,7 @@ use crate::{
     inbox::Membership,
     limits::{FOLLOW_LEVEL, NOTICES_LEVEL, SCHEDULE_LEVEL},
     outcome::{CommandResponse, Event},
+    packed_set::{PackedSet, narrow},
     persistent_map::Map,
     scheduled::Destination,
     seq_index::SeqIndex,
@@ -28,7 +29,7 @@ pub(crate) const EVERYONE: u32 = u32::MAX;
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Mentions {
     /// Pairs of `seq` and account ordinal.
-    by_message: Map<(u64, u32), ()>,
+    by_message: PackedSet<2>,
     by_ordinal: SeqIndex,
     /// Pairs of `seq` and a user group or [`HERE`]. The people that they stood for are in `by_message`.
     groups: Map<(u64, AccountId), ()>,
@@ -36,12 +37,12 @@ pub(crate) struct Mentions {
 
 impl Mentions {
     pub(crate) const fn new() -> Self {
-        Self { by_message: Map::new(), by_ordinal: SeqIndex::new(), groups: Map::new() }
+        Self { by_message: PackedSet::new(), by_ordinal: SeqIndex::new(), groups: Map::new() }
     }
 
     /// Iterates over the mentions from `seq` on.
     pub(crate) fn from(&self, seq: u64) -> impl Iterator<Item = (u64, u32)> {
-        self.by_message.after(Bound::Included(&(seq, 0))).map(|(mention, ())| *mention)
+        self.by_message.from([seq, 0]).map(|[seq, ordinal]| (seq, narrow(ordinal)))
     }
 
     /// The ordinals that a message mentions.
@@ -50,7 +51,7 @@ impl Mentions {
     }
 
     pub(crate) fn contains(&self, seq: u64, ordinal: u32) -> bool {
-        self.by_message.contains_key(&(seq, ordinal))
+        self.by_message.contains([seq, ordinal.into()])
     }
 
     pub(crate) fn groups_of(&self, seq: u64) -> impl Iterator<Item = AccountId> {
@@ -78,7 +79,7 @@ impl Mentions {
     /// Returns whether the mention is new.
     pub(crate) fn add(&mut self, seq: u64, ordinal: u32) -> bool {
         self.by_ordinal.insert(ordinal, seq);
-        self.by_message.insert((seq, ordinal), ()).is_none()
+        self.by_message.insert([seq, ordinal.into()])
     }
 
     pub(crate) fn forget(&mut self, seq: u64) {
@@ -86,7 +87,7 @@ impl Mentions {
             self.groups.remove(&(seq, group));
         }
         for ordinal in self.of(seq).collect::<Vec<_>>() {
-            self.by_message.remove(&(seq, ordinal));
+            self.by_message.remove([seq, ordinal.into()]);
             self.by_ordinal.remove(ordinal, seq);
         }
     }

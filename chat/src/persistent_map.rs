@@ -74,6 +74,10 @@ impl<K, V> Map<K, V> {
         self.last.last().map(|(key, value)| (key, value))
     }
 
+    pub(crate) fn last_value_mut(&mut self) -> Option<&mut V> {
+        self.last.last_mut().map(|(_, value)| value)
+    }
+
     /// The last entry that satisfies `holds`, which must be true for a prefix of the map.
     pub(crate) fn last_where(&self, holds: impl Fn(&K, &V) -> bool) -> Option<(&K, &V)> {
         let holds = |(key, value): &(K, V)| holds(key, value);

@@ -1,7 +1,6 @@
 //! Reactions to messages, with Unicode emoji or custom emoji.
 
 use alloc::{collections::BTreeMap, string::String, vec::Vec};
-use core::ops::Bound;
 
 use crate::{
     apply::{Entry, ExecResult},
@@ -9,6 +8,7 @@ use crate::{
     id::{AccountId, ConversationId, MessageId},
     limits::{self, EMOJI_LEVEL, FILES_LEVEL, NOTICES_LEVEL, shrinkable},
     outcome::{CommandResponse, Event},
+    packed_set::{PackedSet, narrow},
     persistent_map::Map,
     rejection::Rejection,
     state::State,
@@ -35,7 +35,7 @@ pub(crate) fn canonical(emoji: &str) -> String {
 /// The reactions of a conversation, by message, emoji and account. Emoji are interned.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Reactions {
-    all: Map<Reaction, ()>,
+    all: PackedSet<3>,
     /// The emoji in use, by number.
     emoji: Map<u32, Emoji>,
     numbers: Map<String, u32>,
@@ -46,6 +46,14 @@ pub(crate) struct Reactions {
 /// `seq` of the message, number of the emoji, ordinal of the account.
 pub(crate) type Reaction = (u64, u32, u32);
 
+fn to_row((seq, number, ordinal): Reaction) -> [u64; 3] {
+    [seq, number.into(), ordinal.into()]
+}
+
+fn from_row([seq, number, ordinal]: [u64; 3]) -> Reaction {
+    (seq, narrow(number), narrow(ordinal))
+}
+
 #[derive(Clone, Debug, Eq, PartialEq)]
 struct Emoji {
     text: String,
@@ -55,7 +63,7 @@ struct Emoji {
 
 impl Reactions {
     pub(crate) const fn new() -> Self {
-        Self { all: Map::new(), emoji: Map::new(), numbers: Map::new(), order: Map::new() }
+        Self { all: PackedSet::new(), emoji: Map::new(), numbers: Map::new(), order: Map::new() }
     }
 
     /// The reactions to a message as emoji and account ordinal, grouped by emoji in the order of first use.
@@ -70,9 +78,7 @@ impl Reactions {
     }
 
     fn all_to(&self, seq: u64) -> impl Iterator<Item = Reaction> {
-        let first = (seq, 0, 0);
-        let from = self.all.after(Bound::Included(&first)).map(|(reaction, ())| *reaction);
-        from.take_while(move |(to, ..)| *to == seq)
+        self.all.group_from([seq, 0, 0]).map(from_row)
     }
 
     /// The numbers of a message's emoji, ascending.
@@ -161,7 +167,7 @@ impl Reactions {
     }
 
     fn remove(&mut self, reaction: Reaction) -> bool {
-        let existed = self.all.remove(&reaction).is_some();
+        let existed = self.all.remove(to_row(reaction));
         if existed && let Some(emoji) = self.emoji.get_mut(&reaction.1) {
             emoji.uses -= 1;
             if emoji.uses == 0
@@ -175,7 +181,7 @@ impl Reactions {
 
     /// All of them, in order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = Reaction> {
-        self.all.keys().copied()
+        self.all.iter().map(from_row)
     }
 
     /// All emoji in use, by number.
@@ -196,7 +202,7 @@ impl Reactions {
     /// Adds a reaction with an interned emoji. Returns false if the emoji is unknown or the reaction exists.
     pub(crate) fn put(&mut self, reaction: Reaction) -> bool {
         let Some(emoji) = self.emoji.get_mut(&reaction.1) else { return false };
-        let is_new = self.all.insert(reaction, ()).is_none();
+        let is_new = self.all.insert(to_row(reaction));
         emoji.uses += u64::from(is_new);
         is_new
     }
@@ -251,7 +257,7 @@ impl State {
         found.is_some_and(|(conversation, account)| {
             let Reactions { all, numbers, .. } = &conversation.annotations.reactions;
             let number = numbers.get(stored.as_deref().unwrap_or(emoji));
-            number.is_some_and(|number| all.contains_key(&(seq, *number, account.ordinal)))
+            number.is_some_and(|number| all.contains(to_row((seq, *number, account.ordinal))))
         })
     }
 

@@ -12,7 +12,8 @@ use crate::{
     accounts::Role,
     apply::Entry,
     checkpoint::section::{Section, all, item},
-    id::{AccountId, ConversationId},
+    files::FileRetention,
+    id::{AccountId, ConversationId, FileId},
     limits::{self, ACCESS_LEVEL, shrinkable},
     messages::packed::Post,
     outcome::{Applied, CommandResponse, Event},
@@ -126,6 +127,41 @@ impl State {
             Some(expired_upto_us - expired.find(|post| post.text.is_some())?.time_us)
         });
         overdue.max().unwrap_or(0)
+    }
+
+    /// The numbers of messages and of attachments that their retention periods would delete at `now_us`.
+    #[must_use]
+    pub fn expired_at(&self, now_us: u64) -> (usize, usize) {
+        let messages = self.conversations.iter().filter_map(|(id, conversation)| {
+            let upto_us = self.expired_upto_us(*id, now_us)?;
+            let posts = conversation.posts.after(self.channel_retention(*id).deleted_upto);
+            let expired = posts.take_while(|post| post.time_us <= upto_us);
+            Some(expired.filter(|post| post.text.is_some()).count())
+        });
+        let files = self.files.old(&self.uncertain_times, now_us, FileId(u64::MAX));
+        let sent = files.filter_map(|id| self.files.get(id)?.attached_to);
+        (messages.sum(), sent.count())
+    }
+
+    /// Whether the team, a channel or the files have a retention period.
+    #[must_use]
+    pub fn has_retention(&self) -> bool {
+        self.settings.retention_us.is_some()
+            || self.files.limits.keep != FileRetention::AsMessages
+            || self.retention.keys().any(|id| self.retention_us(*id).is_some())
+    }
+
+    /// Removes every retention period, including the pending ones, so that nothing expires after a restore.
+    #[must_use]
+    pub fn without_retention(mut self) -> Self {
+        (self.settings.retention_us, self.files.limits.keep) = (None, FileRetention::AsMessages);
+        self.undo.withdraw_retentions();
+        for id in self.retention.keys().copied().collect::<Vec<_>>() {
+            if self.retention_us(id).is_some() {
+                self.store_channel_retention(id, RetentionPolicy::TeamDefault, false);
+            }
+        }
+        self
     }
 
     /// The log time up to which a conversation has expired.

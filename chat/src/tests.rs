@@ -8,6 +8,7 @@ mod api_tokens;
 mod bodies;
 mod bot_sockets;
 mod bots;
+mod capacity;
 mod channel_deletion;
 mod checkpoint;
 mod clocks;

@@ -4,10 +4,7 @@ pub(crate) mod collapsed;
 pub(crate) mod follows;
 
 use alloc::vec::Vec;
-use core::{
-    iter,
-    ops::{Bound, Range},
-};
+use core::{iter, ops::Range};
 
 use self::collapsed::ThreadOnly;
 pub use self::follows::{FOLLOWS_MAX, FollowedThread, ThreadFilter, ThreadStatus};
@@ -17,6 +14,7 @@ use crate::{
     id::{AccountId, ConversationId},
     limits,
     messages::history::{History, Window},
+    packed_set::{PackedSet, narrow},
     persistent_map::Map,
     rejection::Rejection,
     state::State,
@@ -24,15 +22,19 @@ use crate::{
 
 /// The latest repliers that a thread's summary names.
 pub const REPLIERS_MAX: usize = 3;
+/// The summary of a thread with fewer replies is computed when it is needed.
+const STORED_SUMMARY_REPLIES: u64 = 16;
 
 /// The threads of a conversation. A thread holds a root message and its direct and indirect replies.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Threads {
-    /// The thread root of each reply. Deleted replies stay, so that replies to them remain in the thread.
-    roots: Map<u64, u64>,
-    /// The author ordinal of each undeleted reply, by root and `seq`.
-    replies: Map<(u64, u64), u32>,
-    /// By root. A thread keeps its summary when all its replies are deleted.
+    /// The `seq` of each reply, and its distance from the root. Deleted replies stay, so that replies to them remain in
+    /// the thread.
+    roots: PackedSet<2>,
+    /// The root, the distance from it and the author ordinal of each undeleted reply. Every thread begins with a row at
+    /// distance 0, which stays when all its replies are deleted.
+    replies: PackedSet<3>,
+    /// Those of the long threads, by root.
     summaries: Map<u64, Summary>,
     pub(crate) thread_only: ThreadOnly,
 }
@@ -64,28 +66,13 @@ impl Summary {
         self.latest[..=slot].rotate_right(1);
         self.latest[0] = (seq, author);
     }
-
-    /// Finds the latest repliers again, in replies that are ordered newest first.
-    fn refill(&mut self, replies: impl Iterator<Item = (u64, u32)>) {
-        self.latest = Default::default();
-        let mut found = 0;
-        for (seq, author) in replies {
-            if self.repliers().all(|known| known != author) {
-                self.latest[found] = (seq, author);
-                found += 1;
-            }
-            if found == REPLIERS_MAX {
-                break;
-            }
-        }
-    }
 }
 
 impl Threads {
     pub(crate) const fn new() -> Self {
         Self {
-            roots: Map::new(),
-            replies: Map::new(),
+            roots: PackedSet::new(),
+            replies: PackedSet::new(),
             summaries: Map::new(),
             thread_only: ThreadOnly::new(),
         }
@@ -93,7 +80,7 @@ impl Threads {
 
     /// The root of a reply's thread.
     pub(crate) fn root_of(&self, seq: u64) -> Option<u64> {
-        self.roots.get(&seq).copied()
+        self.roots.group_from([seq, 0]).next().map(|[_, distance]| seq - distance)
     }
 
     /// A thread's replies, with their author ordinals.
@@ -103,14 +90,21 @@ impl Threads {
 
     /// A thread's replies after `seq`, with their author ordinals.
     pub(crate) fn replies_after(&self, root: u64, seq: u64) -> impl Iterator<Item = (u64, u32)> {
-        let replies = self.replies.after(Bound::Excluded(&(root, seq)));
-        let here = replies.take_while(move |((of, _), _)| *of == root);
-        here.map(|((_, seq), author)| (*seq, *author))
+        let replies =
+            self.replies.group_from([root, seq.saturating_sub(root).saturating_add(1), 0]);
+        replies.map(|[root, distance, author]| (root + distance, narrow(author)))
     }
 
     /// A thread's summary, or `None` if `root` never had a reply.
     pub(crate) fn summary(&self, root: u64) -> Option<Summary> {
-        self.summaries.get(&root).copied()
+        self.summaries.get(&root).copied().or_else(|| self.compute_summary(root))
+    }
+
+    fn compute_summary(&self, root: u64) -> Option<Summary> {
+        let (mut rows, mut summary) = (self.replies.group_from([root, 0, 0]), Summary::default());
+        rows.next()?;
+        rows.for_each(|[_, distance, author]| summary.push(root + distance, narrow(author)));
+        Some(summary)
     }
 
     /// The `seq` of a thread's last undeleted reply, or else of its root.
@@ -127,30 +121,40 @@ impl Threads {
 
     /// Adds a reply to the thread of `root`; `author` is `None` for a deleted reply. Returns whether it is new.
     pub(crate) fn put(&mut self, seq: u64, root: u64, author: Option<u32>) -> bool {
-        let mut summary = self.summary(root).unwrap_or_default();
+        if self.root_of(seq).is_some() {
+            return false;
+        }
+        let mut summary = self.summary(root).unwrap_or_else(|| {
+            self.replies.insert([root, 0, 0]);
+            Summary::default()
+        });
         if let Some(author) = author {
-            self.replies.insert((root, seq), author);
+            self.replies.insert([root, seq - root, author.into()]);
             summary.push(seq, author);
         }
-        self.summaries.insert(root, summary);
-        self.roots.insert(seq, root).is_none()
+        if summary.replies >= STORED_SUMMARY_REPLIES {
+            self.summaries.insert(root, summary);
+        }
+        self.roots.insert([seq, seq - root])
     }
 
     /// All replies, including deleted ones, with their thread roots.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (u64, u64)> {
-        self.roots.iter().map(|(seq, root)| (*seq, *root))
+        self.roots.iter().map(|[seq, distance]| (seq, seq - distance))
     }
 
     pub(crate) fn forget(&mut self, seq: u64) {
         let Some(root) = self.root_of(seq) else { return };
-        let Some(author) = self.replies.remove(&(root, seq)) else { return };
+        let reply = self.replies_after(root, seq - 1).next().filter(|(found, _)| *found == seq);
+        let Some((_, author)) = reply else { return };
+        self.replies.remove([root, seq - root, author.into()]);
         self.thread_only.forget(seq, author);
         let Some(summary) = self.summaries.get_mut(&root) else { return };
         summary.replies -= 1;
-        if summary.latest.contains(&(seq, author)) {
-            let newest_first = self.replies.before(&(root, u64::MAX)).rev();
-            let here = newest_first.take_while(|((of, _), _)| *of == root);
-            summary.refill(here.map(|((_, seq), author)| (*seq, *author)));
+        if summary.replies < STORED_SUMMARY_REPLIES {
+            self.summaries.remove(&root);
+        } else if summary.latest.contains(&(seq, author)) {
+            self.summaries.insert(root, self.compute_summary(root).unwrap_or_default());
         }
     }
 }
@@ -251,3 +255,22 @@ pub(crate) const THREADS: Section = Section {
     },
     check: |_, _| {},
 };
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stored_summary_follows_its_thread_in_both_directions() {
+        let (mut threads, count) = (Threads::new(), 2 * STORED_SUMMARY_REPLIES + 1);
+        for seq in 2..2 + count {
+            threads.add(seq, 1, narrow(seq % 5));
+        }
+        for deleted in 0..count {
+            assert_eq!(threads.summary(1), threads.compute_summary(1));
+            assert_eq!(threads.summaries.len() == 1, count - deleted >= STORED_SUMMARY_REPLIES);
+            threads.forget(1 + count - deleted * 2 % count);
+        }
+        assert_eq!((threads.summary(1), threads.summary(2)), (Some(Summary::default()), None));
+    }
+}

@@ -120,6 +120,12 @@ impl Undo {
         self.pending.remove(&subject);
     }
 
+    pub(crate) fn withdraw_retentions(&mut self) {
+        self.pending
+            .retain(|it| matches!(it.action.subject(), Subject::Channel(_) | Subject::UndoPeriod));
+        self.is_restored &= self.pending.len() > 0;
+    }
+
     /// Moves the end of every period.
     pub(crate) fn postpone(&mut self, later: impl Fn(u64) -> u64) {
         for pending in self.pending.values().copied().collect::<Vec<_>>() {

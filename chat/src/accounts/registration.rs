@@ -182,7 +182,7 @@ impl State {
         channels.sort_unstable();
         channels.dedup();
         for id in channels {
-            if self.conversation_known(id).has_capacity()
+            if self.has_capacity(id)
                 && !self.is_member(account, id)
                 && self.check_conversation_limit(account).is_ok()
             {

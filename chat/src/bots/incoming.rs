@@ -70,7 +70,7 @@ impl State {
         let bot = match self.hook_bot(by, new, entry.time_us)? {
             HookBot::Existing(bot) => bot,
             // Nothing else can stop a new bot from joining.
-            HookBot::New(_) if !self.conversation_known(channel).has_capacity() => {
+            HookBot::New(_) if !self.has_capacity(channel) => {
                 return Err(Rejection::ChannelFull);
             }
             HookBot::New(name) => self.add_bot(entry, by, &name, &new.label)?,

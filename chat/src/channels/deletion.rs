@@ -105,7 +105,8 @@ impl State {
             unreachable!("direct conversations are never deleted");
         };
         (channel.private, channel.is_deleted) = (true, true);
-        let name = channel.name.clone();
+        let (name, is_group) = (channel.name.clone(), channel.is_group);
+        self.quotas.group_dms -= usize::from(is_group);
         self.channels.remove(name.as_bytes());
         self.default_channels.remove(&id);
         // While the channel is deleted, it has no moderator who could withdraw this.

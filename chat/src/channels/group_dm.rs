@@ -4,7 +4,7 @@ use alloc::{format, string::String, sync::Arc, vec::Vec};
 
 use crate::{
     apply::{Entry, ExecResult},
-    channels::{CHANNELS_MAX, Channel},
+    channels::Channel,
     checkpoint::section::{Section, all, channels, item},
     conversations::{Conversation, Kind},
     id::{AccountId, ConversationId},
@@ -44,9 +44,7 @@ impl State {
         if let Some(conversation) = known {
             return Ok((CommandResponse::ChannelCreated { conversation }, None));
         }
-        if self.channels.len() >= CHANNELS_MAX {
-            return Err(Rejection::TooManyChannels);
-        }
+        self.check_channel_capacity(true)?;
         for person in &people {
             self.check_manager_present(*person, |manager| people.contains(&manager))?;
         }
@@ -64,6 +62,7 @@ impl State {
         }
         self.conversations.insert(id, Arc::new(Conversation::new(Kind::Channel(channel))));
         self.charge_channel(id, by);
+        self.quotas.group_dms += 1;
         for person in people {
             self.add_member(entry, person, id);
             self.charge_membership(by, person, id);
@@ -100,7 +99,8 @@ pub(crate) const GROUPS: Section = Section {
     },
     load: |state, bytes| {
         let id = item::<ConversationId>(bytes)?;
-        state.channel_at(id)?;
+        let channel = state.channel_at(id)?;
+        state.quotas.group_dms += usize::from(!channel.is_group && !channel.is_deleted);
         state.channel_known_mut(id)?.is_group = true;
         Some(())
     },

@@ -5,7 +5,7 @@ use alloc::{string::String, sync::Arc, vec::Vec};
 use crate::{
     apply::Entry,
     audit::AuditAction,
-    channels::{CHANNELS_MAX, Channel, GROUP_MAX, MEMBERS_MAX},
+    channels::{Channel, GROUP_MAX},
     conversations::{Conversation, Kind, Member, pair},
     id::{AccountId, ConversationId},
     import::{
@@ -113,19 +113,19 @@ impl State {
             }
             return Ok((id, replaced));
         }
-        if self.channels.len() >= CHANNELS_MAX {
-            return Err(Rejection::TooManyChannels);
-        }
+        let is_group =
+            new.kind == ConversationKind::Group && (3..=GROUP_MAX).contains(&new.members.len());
+        self.check_channel_capacity(is_group)?;
         if let Some(old) = replaced {
             self.rename_replaced(entry, by, old, &new.name)?;
         }
         let name = self.free_channel_name(&new.name)?;
         let id = ConversationId(entry.index);
         self.channels.insert(Name::new(&name), id);
+        self.quotas.group_dms += usize::from(is_group);
         let channel = Channel {
             archived: new.archived,
-            is_group: new.kind == ConversationKind::Group
-                && (3..=GROUP_MAX).contains(&new.members.len()),
+            is_group,
             ..Channel::new(name, new.topic.clone(), private, created_us)
         };
         self.conversations.insert(id, Arc::new(Conversation::new(Kind::Channel(channel))));
@@ -187,7 +187,7 @@ impl State {
                 continue;
             }
             let can_join = self.is_undeleted(account)
-                && self.conversation_known(id).members.len() < MEMBERS_MAX
+                && !self.is_channel_full(id)
                 && self.check_conversation_limit(account).is_ok()
                 && self.check_manager_present(account, |manager| self.reads(manager, id)).is_ok();
             if can_join {

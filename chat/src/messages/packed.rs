@@ -195,7 +195,7 @@ pub(crate) fn pack(bytes: &mut Vec<u8>, before: (u64, u64), post: &Post) {
     }
 }
 
-fn put(bytes: &mut Vec<u8>, mut number: u64) {
+pub(crate) fn put(bytes: &mut Vec<u8>, mut number: u64) {
     loop {
         let [low, ..] = number.to_le_bytes();
         number >>= 7;

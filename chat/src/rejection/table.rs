@@ -142,8 +142,8 @@ rejections! {
         ),
         "make it shorter";
     TooManyChannels: Conflict, "too_many_channels",
-        at_most(limits::CHANNELS_MAX, "channels"),
-        "use an existing channel";
+        format!("{}, and {} group DMs", at_most(limits::CHANNELS_MAX, "channels"), limits::GROUP_DMS_MAX),
+        "use an existing one, or delete those that are no longer needed";
     ChannelFull: Conflict, "channel_full",
         at_most(limits::MEMBERS_MAX, "members per channel"),
         "create another channel";
@@ -563,7 +563,9 @@ rejections! {
     GuestEnded: Conflict, "guest_ended", "this guest's access has ended", "set a later end date first, or remove it";
     RoleChanged: Conflict, "role_changed", "you have become a guest, or are no longer one", "connect again and reload";
     EmailTaken: Conflict, "email_taken",
-        "this e-mail address belongs to an account", "use another address, or remove it from that account first";
+        "this e-mail address belongs to an account",
+        "add that account to a channel with `chatctl channel invite`, unsuspend it with `chatctl admin suspend --undo`, \
+         or use another address";
     TooManyMails: Conflict, "too_many_mails",
         at_most(email::MAILS_PER_DAY_MAX, "such mails per address or account and day"), "try again tomorrow";
     MailQueueFull: Conflict, "mail_queue_full",

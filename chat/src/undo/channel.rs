@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::{DELETED_CHANNELS_MAX, Delayed, Subject};
 use crate::{
     apply::Entry,
-    channels::{CHANNELS_MAX, DEFAULT_CHANNELS_MAX},
+    channels::DEFAULT_CHANNELS_MAX,
     conversations::Member,
     id::{AccountId, ConversationId},
     limits,
@@ -133,15 +133,15 @@ impl State {
         if self.channels.contains_key(name.as_bytes()) {
             return Err(Rejection::ChannelExists);
         }
-        if self.channels.len() >= CHANNELS_MAX {
-            return Err(Rejection::TooManyChannels);
-        }
+        let is_group = self.conversation_known(id).is_group();
+        self.check_channel_capacity(is_group)?;
         let returning = self.returning_members(id, private);
         if private && returning.is_empty() {
             return Err(Rejection::ChannelAbandoned);
         }
 
         self.channels.insert(Name::new(&name), id);
+        self.quotas.group_dms += usize::from(is_group);
         self.tombstones.names.remove(&id);
         if is_default && self.default_channels.len() < DEFAULT_CHANNELS_MAX {
             self.default_channels.insert(id, ());
