@@ -26,7 +26,7 @@ pub enum Error {
     /// Acknowledged data is corrupt. Nothing was changed.
     #[error(
         "{path} is damaged at byte {offset}: {damage}; nothing was changed. Keep a copy of the \
-         directory, and restore it from a replica or a backup"
+         directory, and restore it from a replica if there is one"
     )]
     Damaged {
         /// The file.

@@ -82,7 +82,15 @@ impl Compaction {
         let (archive, reader) = (archive.clone(), reader.clone());
         let (assigned, lost) = Default::default();
         Self {
-            context: Context { archive, reader, live, live_at, assigned, lost },
+            context: Context {
+                archive,
+                reader,
+                live,
+                live_at,
+                assigned,
+                lost,
+                keeps_damage: false,
+            },
             upto,
             erases,
             phase: Phase::Start,
@@ -99,6 +107,14 @@ impl Compaction {
     #[must_use]
     pub const fn within(mut self, room: u64) -> Self {
         self.room = Some(room);
+        self
+    }
+
+    /// Rewrites a file with dead entries even if a live entry in it is corrupt, for use after its repair has failed.
+    /// That entry stays corrupt in the new file, where it can still be [repaired](Archive::put_back).
+    #[must_use]
+    pub const fn despite_damage(mut self) -> Self {
+        self.context.keeps_damage = true;
         self
     }
 
@@ -303,7 +319,8 @@ impl Compaction {
         let is_own = |index| self.context.lane_of(index) == meta.lane;
         let has_repairs = self.context.archive.shared.repaired.any(first..=meta.last, is_own);
         let is_dirty = has_dead && (is_worthwhile || self.erases);
-        Ok((live_bytes, is_dirty || has_repairs || file.needs_rewrite()))
+        let is_damaged = file.needs_rewrite() && !self.context.keeps_damage;
+        Ok((live_bytes, is_dirty || has_repairs || is_damaged))
     }
 
     fn end(&mut self, rewrite: Rewrite) -> Result<(), Error> {

@@ -28,7 +28,7 @@ use super::{
     manifest::{HistoryMeta, history_name},
 };
 use crate::{
-    Entry, Identity,
+    Entry, EntryKind, Identity,
     disk::io::Io,
     error::{Damage, Error},
     format::{
@@ -306,13 +306,25 @@ impl HistoryWriter {
     }
 
     pub(super) fn push(&mut self, entry: &Entry) -> Result<(), Error> {
-        assert!(self.last < entry.index, "entry {} comes after {}", entry.index, self.last);
-        let (offset, seed) = (self.output.len(), self.seed);
-        add(&mut self.blocks, entry, offset);
-        self.entries = self.entries.saturating_add(1);
-        self.last = entry.index;
+        let (offset, seed) = (self.list(entry), self.seed);
         let record = Record::Entry(entry.clone());
         self.output.with(|buffer| record.encode(buffer, seed, offset))
+    }
+
+    /// Writes an invalid frame for an entry that is lost. Reads and the scrub then keep finding the damage, so it is
+    /// still reported, and repaired once a node has the entry.
+    pub(super) fn push_lost(&mut self, index: u64) -> Result<(), Error> {
+        self.list(&Entry::new(index, 0, EntryKind::NoOp, Bytes::new()));
+        self.output.push(&vec![u8::MAX; frame_bytes(0)])
+    }
+
+    /// Adds the next entry to the index, and returns its offset.
+    fn list(&mut self, entry: &Entry) -> u64 {
+        assert!(self.last < entry.index, "entry {} comes after {}", entry.index, self.last);
+        add(&mut self.blocks, entry, self.output.len());
+        self.entries = self.entries.saturating_add(1);
+        self.last = entry.index;
+        self.output.len()
     }
 
     /// Makes the file durable. It covers all indexes up to `last`.

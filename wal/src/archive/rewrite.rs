@@ -1,7 +1,8 @@
 //! One unit of a compaction: copies live entries from history files or the log to new history files.
 //!
 //! Invariants:
-//! - no live entry is dropped: if one is unreadable, the sources are kept and the loss is reported;
+//! - no live entry is dropped: if one is unreadable, the sources are kept and the loss is reported. Only an
+//!   erasure may go on, and the entry is then just as unreadable in the new file;
 //! - the new files atomically replace their sources.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
@@ -18,7 +19,11 @@ use super::{
     manifest::{ArchiveManifest, HistoryMeta},
     read_log,
 };
-use crate::{Entry, Reader, error::Error, reader::fetch::entry_bytes};
+use crate::{
+    Entry, Reader,
+    error::{Damage, Error},
+    reader::fetch::entry_bytes,
+};
 
 /// The data that the rewrites of one compaction share.
 #[derive(Debug)]
@@ -30,6 +35,8 @@ pub(super) struct Context {
     /// The live entries that belong in each lane.
     pub(super) assigned: Lanes<IndexSet>,
     pub(super) lost: IndexSet,
+    /// Whether a file is rewritten although a live entry in it has a wrong checksum.
+    pub(super) keeps_damage: bool,
 }
 
 /// A rewrite in progress.
@@ -99,10 +106,13 @@ impl Rewrite {
             if self.is_finished(context) {
                 return Ok(false);
             }
-            let EntrySpan { entries, last, .. } = self.read(context, budget)?;
+            let EntrySpan { entries, last, damage, .. } = self.read(context, budget)?;
             let size: usize = entries.iter().map(entry_bytes).sum();
             budget = budget.saturating_sub(size.max(1));
-            self.take(context, &entries, last.max(self.after.saturating_add(1)))?;
+            // A read error may pass, so only bytes that were read and are wrong are given up.
+            let is_corrupt = matches!(damage, Some(Error::Rotten { damage: Damage::Entry, .. }));
+            let last = last.max(self.after.saturating_add(1));
+            self.take(context, &entries, last, is_corrupt && context.keeps_damage)?;
         }
         Ok(true)
     }
@@ -148,7 +158,13 @@ impl Rewrite {
     }
 
     /// Writes the live entries up to `last`; those missing from `found` are recorded as lost.
-    fn take(&mut self, context: &mut Context, found: &[Entry], last: u64) -> Result<(), Error> {
+    fn take(
+        &mut self,
+        context: &mut Context,
+        found: &[Entry],
+        last: u64,
+        keeps_damage: bool,
+    ) -> Result<(), Error> {
         let first = self.after.saturating_add(1);
         let mut wanted = Vec::new();
         for (lane, output) in self.outputs() {
@@ -169,7 +185,9 @@ impl Rewrite {
             let position = found.binary_search_by_key(&index, |entry| entry.index);
             let entry = position.ok().and_then(|position| found.get(position).cloned());
             if let Some(entry) = entry.or_else(|| context.archive.shared.repaired.get(index)) {
-                self.push(context, lane, &entry)?;
+                self.writer(context, lane)?.push(&entry)?;
+            } else if keeps_damage {
+                self.writer(context, lane)?.push_lost(index)?;
             } else if context.archive.files().lookup().find(lane.other(), index)?.is_none() {
                 context.lost.insert(index);
                 self.is_lossy = true;
@@ -179,17 +197,16 @@ impl Rewrite {
         Ok(())
     }
 
-    fn push(&mut self, context: &Context, lane: Lane, entry: &Entry) -> Result<(), Error> {
+    fn writer(&mut self, context: &Context, lane: Lane) -> Result<&mut HistoryWriter, Error> {
         let may_divide = matches!(self.source, Source::Files(..));
         let output = self.outputs[lane].as_mut().expect("the source's lane has an output");
         if may_divide && output.is_full() {
             output.finish(output.writer.as_ref().map_or(0, HistoryWriter::last))?;
         }
-        let writer = match &mut output.writer {
+        Ok(match &mut output.writer {
             Some(writer) => writer,
             none => none.insert(HistoryWriter::create(&context.archive, lane)?),
-        };
-        writer.push(entry)
+        })
     }
 
     /// Whether [`Self::end`] would do nothing, because that would lose a live entry.

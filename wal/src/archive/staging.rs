@@ -131,6 +131,13 @@ impl Staging {
         self.after
     }
 
+    /// The index up to which the staged history is durable. A transfer resumes after it.
+    #[must_use]
+    pub fn durable_upto(&self) -> u64 {
+        let newest = Lane::ALL.into_iter().filter_map(|lane| self.listed[lane].last());
+        newest.fold(self.base, |upto, file| upto.max(file.last))
+    }
+
     /// Stages the entries of `found` that are in `live`, the checkpoint's live set. `found` is everything a peer
     /// has after [`Staging::history_upto`] up to `upto`. Stops before the first live entry that is missing or
     /// corrupt.
