@@ -31,7 +31,8 @@ pub struct FetchId(pub u64);
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Change {
     /// Adds a node as a learner, and raises the target size by one. Its store id is recorded when it connects, and
-    /// it is promoted once it has caught up. A store id given here is ignored.
+    /// it is promoted once it has caught up. A store id given here is ignored, except for the one that
+    /// [`Change::set_address`] uses.
     Add(Member),
     /// Removes the node permanently, and lowers the target size by one.
     Remove(NodeId),
@@ -42,6 +43,30 @@ pub enum Change {
     Transfer(Option<NodeId>),
     /// Changes a setting.
     Set(Setting),
+}
+
+/// Marks a [`Change::Add`] as a change of addresses. Store ids are random, so no store has it.
+const SAME_STORE: Option<StoreId> = Some(StoreId(u128::MAX));
+
+impl Change {
+    /// Changes a member's stored addresses, and nothing else. An empty address stays as it is.
+    ///
+    /// Programs match this enum exhaustively, so the change is a marked [`Change::Add`] and not a variant of its own.
+    #[must_use]
+    pub fn set_address(node: NodeId, peer: &str, client: &str) -> Self {
+        Self::Add(Member {
+            node,
+            store: SAME_STORE,
+            peer: peer.to_owned(),
+            client: client.to_owned(),
+        })
+    }
+
+    /// Whether [`Change::set_address`] has made this change.
+    #[must_use]
+    pub fn sets_address(&self) -> bool {
+        matches!(self, Self::Add(member) if member.store == SAME_STORE)
+    }
 }
 
 /// The free disk space for the log. The levels are staggered so that followers whose disks fill at the same rate

@@ -205,6 +205,8 @@ impl Transport {
     /// or joined while this node was down. A guest may request the genesis and exchange messages with the core. It
     /// causes no link events, and its proposals, reads and reports are dropped. It becomes a peer as soon as it is
     /// listed here.
+    ///
+    /// A node that is listed several times is dialled at each of its addresses.
     pub fn set_peers(&self, peers: Vec<(NodeId, String)>) {
         self.node.set_peers(peers);
     }

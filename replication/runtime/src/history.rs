@@ -54,6 +54,8 @@ pub(crate) struct JobQueue {
     pub(crate) corrupt: VecDeque<RottenPart>,
     /// Corrupt parts that no node could repair at the last attempt.
     pub(crate) unrepaired: VecDeque<RottenPart>,
+    /// The live entries that neither this node nor a peer could read at the last attempt.
+    pub(crate) lost: Arc<IndexSet>,
     /// The requests in flight, in the order in which they are needed, each with its response once that has arrived.
     pub(crate) window: VecDeque<(TransferRequest, Option<TransferResponse>)>,
     /// The peer to which they were sent.
@@ -233,6 +235,12 @@ impl History {
         indexes.retain(|index| entries.binary_search_by_key(index, |entry| entry.index).is_err());
         indexes.into_iter().for_each(repair);
         Ok(LiveEntries { entries, damaged })
+    }
+
+    /// The live entries that neither this node nor a peer could read at the last attempt.
+    #[must_use]
+    pub fn lost(&self) -> Arc<IndexSet> {
+        Arc::clone(&self.queue().lost)
     }
 
     /// Whether a state transfer is in progress.

@@ -10,6 +10,8 @@ mod replicated_log;
 
 // The step machines. They have no threads or sockets, and get the time from a `TimeSource`.
 #[doc(hidden)]
+pub mod addresses;
+#[doc(hidden)]
 pub mod applier;
 #[doc(hidden)]
 pub mod archiver;

@@ -3,7 +3,7 @@
 use election::Index;
 use replication::{DiskSpace, LostRange};
 
-use crate::{clock::ClockGap, datadir::free_space::FreeSpace};
+use crate::{addresses::Difference, clock::ClockGap, datadir::free_space::FreeSpace};
 
 /// Something that an operator should know. An application may word it itself, or call [`Notice::log`].
 #[derive(Clone, Copy, Debug)]
@@ -18,6 +18,8 @@ pub enum Notice<'a> {
     Damage(&'a wal::Finding),
     /// The free disk space has crossed a threshold.
     Space(FreeSpace),
+    /// A configured address is not the stored one.
+    Address(Difference<'a>),
 }
 
 impl Notice<'_> {
@@ -36,6 +38,9 @@ impl Notice<'_> {
             Self::Outage(Some(reason)) => tracing::warn!("{reason}"),
             Self::Outage(None) => {
                 tracing::info!("the cluster is available again, or will be shortly");
+            }
+            Self::Address(difference) => {
+                tracing::warn!("{difference}: store it with `set_address`, or correct the seed");
             }
             Self::Damage(found) => tracing::error!("damage was found: {found}"),
             Self::Space(space @ FreeSpace { free_bytes, reserve_bytes, .. }) => match space.level()

@@ -13,6 +13,7 @@ pub mod health;
 pub mod links;
 mod overview;
 pub mod problems;
+pub mod runtime_level;
 mod setup;
 pub mod storage;
 mod voter_view;
@@ -96,6 +97,7 @@ pub struct ReportExtension {
     pub storage: StorageReport,
     pub check: CheckReport,
     pub clock_doubt: Option<ClockDoubt>,
+    pub runtime_level: u16,
 }
 
 /// The node's free disk space level.

@@ -25,6 +25,7 @@ pub use self::{
 };
 use crate::{
     CheckpointFailure, Observer, Pace, ProposeFailure, StateGuard, StateMachine, Submitted,
+    addresses::differences,
     boot::Shared,
     node::Request,
     peers::CoreStatus,
@@ -89,6 +90,8 @@ pub struct Status {
     /// The nodes that this one has found, since it was opened, to have committed another history. Nothing is exchanged
     /// with them, and both sides may be accepting commands.
     pub forks: Vec<NodeId>,
+    /// The members whose address in [`Options::seeds`] is not the stored one.
+    pub moved: Vec<NodeId>,
     /// Set while this node's checkpoints fail their check, so that it does not compact its log.
     pub checkpoint_failure: Option<CheckpointFailure>,
 }
@@ -187,6 +190,21 @@ impl<S: StateMachine> ReplicatedLog<S> {
         self.membership().change(change, Instant::now() + within).await
     }
 
+    /// Stores the new `HOST:PORT` of a member that has moved, and returns an index at which that is in effect.
+    ///
+    /// # Errors
+    /// As [`change`](Self::change). The reason is [`ProposeError::Unsupported`] if the address is invalid, or a member
+    /// runs a version of this library before 0.6.
+    pub async fn set_address(
+        &self,
+        node: NodeId,
+        address: &str,
+        within: Duration,
+    ) -> Result<u64, ChangeError> {
+        identity::port(address).ok_or(ChangeError::Refused(ProposeError::Unsupported))?;
+        self.change(Change::set_address(node, address, ""), within).await
+    }
+
     /// Keeps a node from leading until it restarts, or with `undo` allows it again.
     ///
     /// # Errors
@@ -229,6 +247,10 @@ impl<S: StateMachine> ReplicatedLog<S> {
             survives: sets(health.survives),
             needs: sets(health.needs),
             forks: self.forks.borrow().clone(),
+            moved: differences(&self.shared.setup.addresses, &core.config)
+                .iter()
+                .map(|it| it.node)
+                .collect(),
             checkpoint_failure: self.shared.history.check_report().failure,
         }
     }

@@ -21,6 +21,8 @@ pub struct Setup {
     pub joined: bool,
     /// The nodes to contact while this one is not in the configuration.
     pub seeds: Vec<(NodeId, String)>,
+    /// The addresses that the operator has configured. They are dialled in addition to the stored ones.
+    pub addresses: Vec<replication::Member>,
     /// The highest feature level that this node supports.
     pub level: u16,
     pub timing: Timing,

@@ -11,7 +11,9 @@ impl ClusterConfig {
     /// Applies a change to this configuration, which is at `index`.
     pub(crate) fn changed(&self, index: Index, change: Change) -> Result<Self, ProposeError> {
         let mut next = Self { predecessor: index, ..self.clone() };
+        let sets_address = change.sets_address();
         match change {
+            Change::Add(member) if sets_address => next.set_address(member)?,
             Change::Add(member) => next.add(member)?,
             Change::Remove(node) => {
                 next.remove_member(node).ok_or(ProposeError::NotMember)?;
@@ -76,6 +78,22 @@ impl ClusterConfig {
         }
         insert(&mut self.learners, Member { store: None, ..member });
         self.target_size += 1;
+        Ok(())
+    }
+
+    fn set_address(
+        &mut self,
+        Member { node, peer, client, .. }: Member,
+    ) -> Result<(), ProposeError> {
+        let mut members = self.voters.iter_mut().chain(&mut self.learners).chain(&mut self.known);
+        let member = members.find(|member| member.node == node).ok_or(ProposeError::NotMember)?;
+        for (stored, new) in [(&mut member.peer, peer), (&mut member.client, client)] {
+            if new.len() > ADDRESS_BYTES_MAX {
+                return Err(ProposeError::TooLarge);
+            } else if !new.is_empty() {
+                *stored = new;
+            }
+        }
         Ok(())
     }
 

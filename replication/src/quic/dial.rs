@@ -3,7 +3,7 @@
 //! The address that worked last is dialled at once, and the name is resolved meanwhile, so a slow or failed DNS server
 //! delays nothing. A stale address is harmless, because the certificate establishes the peer's identity.
 
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
 
 use election::NodeId;
 use quinn::{Connection, ConnectionError};
@@ -74,7 +74,8 @@ pub(super) async fn keep_dialling(node: Arc<Node>, peer: Arc<Peer>) {
                 if new == last_error {
                     debug!(peer = %peer.node, error = new, "cannot connect");
                 } else {
-                    warn!(peer = %peer.node, error = new, "cannot connect; trying on");
+                    let addresses = peer.addresses().join(", ");
+                    warn!(peer = %peer.node, addresses, error = new, "cannot connect; trying on");
                     last_error = new;
                 }
             }
@@ -128,14 +129,38 @@ impl Backoff {
 /// A peer's addresses from DNS. A lookup has no time limit, and may outlast several attempts to connect.
 #[derive(Default)]
 struct Lookup {
-    running: JoinSet<Result<Vec<SocketAddr>, LinkError>>,
-    found: Vec<SocketAddr>,
+    running: JoinSet<(String, Result<Vec<SocketAddr>, LinkError>)>,
+    /// The names whose lookup is running.
+    pending: Vec<String>,
+    found: BTreeMap<String, Vec<SocketAddr>>,
+}
+
+impl Lookup {
+    /// Looks up each name on its own, so that one which no longer resolves does not delay another.
+    fn start(&mut self, local: SocketAddr, names: &[String]) {
+        self.found.retain(|name, _| names.contains(name));
+        for name in names.iter().cloned() {
+            if !self.pending.contains(&name) {
+                self.pending.push(name.clone());
+                self.running.spawn(async move { (name.clone(), resolve(local, name).await) });
+            }
+        }
+    }
+
+    async fn next(&mut self) -> Option<Result<(), LinkError>> {
+        let (name, found) = self.running.join_next().await?.ok()?;
+        self.pending.retain(|pending| *pending != name);
+        Some(found.map(|found| drop(self.found.insert(name, found))))
+    }
 }
 
 /// Dials a peer and serves the connection until it ends. An error means that no link came up.
 async fn dial(node: &Arc<Node>, peer: &Peer, lookup: &mut Lookup) -> Result<(), LinkError> {
-    let name = peer.address().ok_or(LinkError::NotMember(peer.node))?;
-    let connection = connect_any(node, peer, name, lookup).await?;
+    let names = peer.addresses();
+    if names.is_empty() {
+        return Err(LinkError::NotMember(peer.node));
+    }
+    let connection = connect_any(node, peer, &names, lookup).await?;
     // The link runs in its own task, so that aborting the dialler does not drop the link's last event.
     let serving = tokio::spawn(link::serve(Arc::clone(node), connection, Side::Dialled));
     serving.await.unwrap_or(Ok(()))
@@ -145,16 +170,15 @@ async fn dial(node: &Arc<Node>, peer: &Peer, lookup: &mut Lookup) -> Result<(), 
 async fn connect_any(
     node: &Arc<Node>,
     peer: &Peer,
-    name: String,
+    names: &[String],
     lookup: &mut Lookup,
 ) -> Result<Connection, LinkError> {
-    let last_working = node.addresses.borrow().get(&name).copied();
-    if lookup.running.is_empty() {
-        lookup.running.spawn(resolve(node.local, name));
-    }
+    let last_working = names.iter().find_map(|name| node.addresses.borrow().get(name).copied());
+    lookup.start(node.local, names);
     let (mut dialled, mut attempts, mut failure) = (Vec::new(), JoinSet::new(), None::<LinkError>);
     loop {
-        for &remote in last_working.iter().chain(&lookup.found) {
+        let found = names.iter().filter_map(|name| lookup.found.get(name)).flatten();
+        for &remote in last_working.iter().chain(found) {
             if !dialled.contains(&remote) {
                 dialled.push(remote);
                 let delay = HEAD_START * u32::try_from(attempts.len()).unwrap_or(0);
@@ -168,9 +192,8 @@ async fn connect_any(
             peer.set_failure(Some(DialFailure::Dns));
         }
         let error = tokio::select! {
-            Some(Ok(found)) = lookup.running.join_next() => match found {
-                Ok(found) => {
-                    lookup.found = found;
+            Some(found) = lookup.next() => match found {
+                Ok(()) => {
                     if dialled.is_empty() {
                         peer.set_failure(None);
                     }

@@ -106,11 +106,17 @@ impl Drop for GuestSlot {
 
 #[derive(Debug, Default)]
 struct State {
-    /// The peer's address; `None` if it is not a member.
-    address: Option<String>,
+    /// The peer's addresses, the preferred one first. It has none if it is not a member.
+    addresses: Vec<String>,
     dialler: Option<AbortHandle>,
     link: Option<Arc<Link>>,
     failure: Option<DialFailure>,
+}
+
+impl State {
+    const fn is_member(&self) -> bool {
+        !self.addresses.is_empty()
+    }
 }
 
 impl Node {
@@ -145,17 +151,22 @@ impl Node {
     }
 
     /// Sets the nodes to dial and accept. All others are guests.
-    pub(super) fn set_peers(self: &Arc<Self>, named: Vec<(NodeId, String)>) {
-        let named: BTreeMap<NodeId, String> =
-            named.into_iter().filter(|(node, _)| *node != self.me.node).collect();
+    pub(super) fn set_peers(self: &Arc<Self>, listed: Vec<(NodeId, String)>) {
+        let mut named = BTreeMap::<NodeId, Vec<String>>::new();
+        for (node, address) in listed.into_iter().filter(|(node, _)| *node != self.me.node) {
+            named.entry(node).or_default().push(address);
+        }
         let mut peers = self.peers.write().unwrap_or_else(PoisonError::into_inner);
         let all: BTreeSet<NodeId> = named.keys().chain(peers.keys()).copied().collect();
         for node in all {
             let peer = peers.entry(node).or_insert_with(|| Arc::new(Peer::new(node)));
-            peer.set_address(self, named.get(&node).cloned());
+            peer.set_addresses(self, named.get(&node).cloned().unwrap_or_default());
         }
         self.addresses.send_if_modified(|known| {
-            known.extract_if(.., |name, _| !named.values().any(|listed| listed == name)).count() > 0
+            known
+                .extract_if(.., |name, _| !named.values().any(|listed| listed.contains(name)))
+                .count()
+                > 0
         });
         self.open.store(true, Ordering::Relaxed);
     }
@@ -163,7 +174,7 @@ impl Node {
     /// Returns the peer with this node id, and a guest slot if it is not a member.
     pub(super) fn peer(&self, node: NodeId) -> Result<(Arc<Peer>, Option<GuestSlot>), LinkError> {
         let mut peers = self.peers.write().unwrap_or_else(PoisonError::into_inner);
-        if let Some(peer) = peers.get(&node).filter(|peer| peer.state().address.is_some()) {
+        if let Some(peer) = peers.get(&node).filter(|peer| peer.state().is_member()) {
             return Ok((Arc::clone(peer), None));
         }
         if node == self.me.node || !self.open.load(Ordering::Relaxed) {
@@ -261,8 +272,8 @@ impl Peer {
         Self { node, state: Mutex::default(), delivery: tokio::sync::Mutex::default(), linked }
     }
 
-    pub(super) fn address(&self) -> Option<String> {
-        self.state().address.clone()
+    pub(super) fn addresses(&self) -> Vec<String> {
+        self.state().addresses.clone()
     }
 
     pub(super) fn set_failure(&self, failure: Option<DialFailure>) {
@@ -275,7 +286,7 @@ impl Peer {
         self.set_failure(None);
         // A process with epoch 0 is only fetching its data. Older versions do that from a temporary port.
         let is_name = |address: &String| link.epoch > 0 && address.parse::<SocketAddr>().is_err();
-        let Some(name) = self.address().filter(is_name) else { return };
+        let Some(name) = self.addresses().into_iter().find(is_name) else { return };
         let mut remote = link.connection.remote_address();
         remote.set_ip(remote.ip().to_canonical());
         node.addresses.send_if_modified(|known| known.insert(name, remote) != Some(remote));
@@ -295,8 +306,8 @@ impl Peer {
         let (replaced, guest) = {
             let mut state = self.state();
             // The peer may have been added or removed since the hello.
-            let guest = if state.address.is_some() { None } else { slot };
-            if state.address.is_none() && guest.is_none() {
+            let guest = if state.is_member() { None } else { slot };
+            if !state.is_member() && guest.is_none() {
                 return Err(LinkError::NotMember(self.node));
             }
             let current = state.link.as_ref().filter(|old| old.connection.close_reason().is_none());
@@ -383,11 +394,11 @@ impl Peer {
         self.linked.send_replace(false);
     }
 
-    fn set_address(self: &Arc<Self>, node: &Arc<Node>, address: Option<String>) {
+    fn set_addresses(self: &Arc<Self>, node: &Arc<Node>, addresses: Vec<String>) {
         let mut state = self.state();
-        let wanted = address.is_some() && !node.closed.load(Ordering::Relaxed);
-        let was_member = state.address.is_some();
-        state.address = address;
+        let wanted = !addresses.is_empty() && !node.closed.load(Ordering::Relaxed);
+        let was_member = state.is_member();
+        state.addresses = addresses;
         if wanted
             && !was_member
             && let Some(link) = &state.link

@@ -19,7 +19,7 @@ pub(super) struct CompactionPlan {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Compacted {
     All,
-    /// A file with unreadable live entries is unchanged, or the worker is stopping.
+    /// Live entries are unreadable, or the worker is stopping.
     Partly,
     OutOfSpace,
 }
@@ -126,6 +126,7 @@ impl Worker {
 
     async fn rewrite_history(&mut self, upto: u64, erases: bool) -> Result<Compacted, StateError> {
         let Store { archive, reader } = self.store.clone();
+        let mut has_failed_repair = false;
         loop {
             let Some(CompactionPlan { filter, .. }) = &self.plan else { return Ok(Compacted::All) };
             let mut compaction =
@@ -133,6 +134,9 @@ impl Worker {
             if let Some(room) = self.context.host.free_space().and_then(FreeSpace::compaction_room)
             {
                 compaction = compaction.within(room);
+            }
+            if has_failed_repair {
+                compaction = compaction.despite_damage();
             }
             let mut started = self.context.now();
             while compaction.step(self.context.tuning.compaction_step_bytes)? {
@@ -151,10 +155,17 @@ impl Worker {
                 .await;
             if compaction.is_out_of_room() {
                 return Ok(Compacted::OutOfSpace);
+            } else if has_failed_repair {
+                return Ok(Compacted::Partly);
             } else if lost.next(0).is_none() {
+                self.record_lost(lost);
                 return Ok(Compacted::All);
             } else if !self.repair_lost(lost).await? {
-                return Ok(Compacted::Partly);
+                self.record_lost(lost);
+                if !erases {
+                    return Ok(Compacted::Partly);
+                }
+                has_failed_repair = true;
             }
         }
     }

@@ -1,7 +1,9 @@
 //! Repairs corrupt parts of checkpoints and history files from other nodes.
 //!
-//! Invariant: live entries are never abandoned. An entry that no node can provide blocks compaction until a node
-//! that has it returns or the entry dies. It is requested again with exponential backoff.
+//! Invariant: live entries are never abandoned. An entry that no node can provide stays marked as corrupt until a node
+//! that has it returns or the entry dies. It is requested again with exponential backoff, and does not delay erasure.
+
+use std::sync::Arc;
 
 use replication::{ArchiveRepair, TransferResponse};
 use wal::{IndexSet, RottenPart};
@@ -31,6 +33,8 @@ impl Worker {
                 if is_resolved {
                     // Compaction rewrites the corrupt file and finds the missing live entries.
                     self.compact_again().await?;
+                } else {
+                    self.record_lost(&live);
                 }
                 is_resolved
             }
@@ -50,15 +54,22 @@ impl Worker {
             if self.fetch(RottenPart::Entries { first, last }, lost).await? {
                 is_repaired = true;
             } else {
-                tracing::error!(
-                    first,
-                    last,
-                    "no node can repair these corrupt entries now; dead entries stay on disk until the corrupt ones are \
-                     repaired or deleted"
-                );
+                tracing::error!(first, last, "no node can repair these corrupt entries now");
             }
         }
         Ok(is_repaired)
+    }
+
+    /// Adds those of `suspects` that cannot be read to the lost entries, and forgets the repaired and the dead ones.
+    pub(super) fn record_lost(&self, suspects: &IndexSet) {
+        let (Some(plan), before) = (&self.plan, self.context.history.lost()) else { return };
+        let is_lost = |index: &u64| {
+            plan.live().contains(*index)
+                && self.store.pick(&[*index]).unwrap_or_default().is_empty()
+        };
+        let known = before.range(0, u64::MAX).filter(|index| !suspects.contains(*index));
+        let lost = known.chain(suspects.range(0, u64::MAX)).filter(is_lost).collect();
+        self.context.history.queue().lost = Arc::new(lost);
     }
 
     /// Repairs a checkpoint chunk, or the `lost` entries in a range, from the first connected node that has any of

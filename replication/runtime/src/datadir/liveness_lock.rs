@@ -15,7 +15,7 @@ use std::{
 
 use election::StoreId;
 
-const FILE: &str = "ALIVE";
+pub(crate) const FILE: &str = "ALIVE";
 /// Maximum time that startup waits for a fencing node to persist that it is the sole voter.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);

@@ -83,12 +83,12 @@ impl<H: Host> Node<H> {
         log_bytes >= enough
             || frees_space
             || self.shared.reports.wants_checkpoint_after(last)
-            || is_replay_long(entries, now.since(since), self.shared.setup.checkpoint_bytes)
+            || is_replay_long(entries, now.since(since), enough)
             || due_us.is_some_and(|due| due <= self.shared.clock.cluster_time_us())
     }
 }
 
-/// An operator who has raised the bytes between checkpoints wants a longer log, so the limit grows with it.
+/// The limit grows with the bytes between checkpoints, which the operator or a large checkpoint has raised.
 fn is_replay_long(entries: u64, elapsed: Micros, checkpoint_bytes: u64) -> bool {
     entries >= REPLAYED_ENTRIES_MAX.max(checkpoint_bytes / 512) && elapsed >= ENTRIES_INTERVAL_MIN
 }

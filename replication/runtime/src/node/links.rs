@@ -6,7 +6,11 @@ use election::{Latency, Micros, NodeId};
 use replication::{ClusterConfig, Input, LinkMeter, Role, Status};
 
 use super::{Host, Node};
-use crate::peers::links::{LinkState, LinksReport};
+use crate::{
+    addresses::differences,
+    notice::Notice,
+    peers::links::{LinkState, LinksReport},
+};
 
 /// The interval at which fsync times and the placement of the leader are evaluated.
 const SLOW_INTERVAL: Micros = Micros::from_millis(1_000);
@@ -29,13 +33,22 @@ impl<H: Host> Node<H> {
         let store = self.replica.status().me.store;
         let is_member = config.member(me).is_some_and(|member| member.store == Some(store));
         let seeds = self.shared.setup.seeds.iter().filter(unknown).filter(|_| !is_member).cloned();
-        let peers = config
+        let differences = differences(&self.shared.setup.addresses, config);
+        // A node that is catching up passes through configurations that are long outdated.
+        for difference in differences.iter().filter(|_| is_member) {
+            self.host.notice(Notice::Address(*difference));
+        }
+        let moved = differences.iter().filter(|it| it.kind == "peer" && it.node != me);
+        let stored = config
             .voters
             .iter()
             .chain(&config.learners)
             .chain(&config.known)
             .filter(|member| member.node != me)
-            .map(|member| (member.node, member.peer.clone()))
+            .map(|member| (member.node, member.peer.clone()));
+        let peers = moved
+            .map(|it| (it.node, it.configured.to_owned()))
+            .chain(stored)
             .chain(seeds)
             .collect();
         self.host.set_peers(peers);

@@ -56,7 +56,8 @@ fn optional(
     codec.field(&mut extension.storage)?;
     // Release 0.5.0 ends here.
     codec.field(&mut extension.check)?;
-    codec.field(&mut extension.clock_doubt)
+    codec.field(&mut extension.clock_doubt)?;
+    codec.field(&mut extension.runtime_level)
 }
 
 struct Encoder(Vec<u8>);

@@ -66,6 +66,10 @@ impl Report {
         self
     }
 
+    fn spares_less_than(&self, bytes: u64) -> bool {
+        self.extension.spare.is_some_and(|spare| spare.saturating_mul(SPARE_BYTES) < bytes)
+    }
+
     const fn is_below_reserve(&self) -> bool {
         matches!(self.extension.disk_space, Some(ReportedDiskSpace::Low | ReportedDiskSpace::None))
     }
@@ -123,20 +127,31 @@ impl Reports {
             .unwrap_or(0)
     }
 
-    /// Returns a reachable node that lacks the disk space for a file of this size, if any.
+    /// Returns a reachable voter that lacks the disk space for a file of this size, if any. One that is already below
+    /// its reserve does not count, because the others can continue without it.
     pub fn lacks_space_for(&self, bytes: u64, config: &ClusterConfig) -> Option<NodeId> {
-        self.has_less_space_than(bytes.saturating_mul(COPIES_OF_FILE), config)
+        let bytes = bytes.saturating_mul(COPIES_OF_FILE);
+        self.find_recent(config.voters.iter(), |it| {
+            !it.is_below_reserve() && it.spares_less_than(bytes)
+        })
     }
 
     /// Returns a member that recently reported less space than this above its reserve.
     pub fn has_less_space_than(&self, bytes: u64, config: &ClusterConfig) -> Option<NodeId> {
+        self.find_recent(config.voters.iter().chain(&config.learners), |it| {
+            it.spares_less_than(bytes)
+        })
+    }
+
+    fn find_recent<'a>(
+        &self,
+        members: impl Iterator<Item = &'a Member>,
+        is_match: impl Fn(&Report) -> bool,
+    ) -> Option<NodeId> {
         let nodes = self.nodes();
-        let lacks_space = |member: &&Member| {
-            let report = nodes.get(&member.node).and_then(|record| record.report.as_ref());
-            let recent = report.filter(|(_, when)| self.is_recent(*when));
-            let spare = recent.and_then(|(report, _)| report.extension.spare);
-            spare.is_some_and(|spare| spare.saturating_mul(SPARE_BYTES) < bytes)
-        };
-        config.voters.iter().chain(&config.learners).find(lacks_space).map(|member| member.node)
+        members.map(|member| member.node).find(|node| {
+            let report = nodes.get(node).and_then(|record| record.report.as_ref());
+            report.is_some_and(|(report, when)| self.is_recent(*when) && is_match(report))
+        })
     }
 }

@@ -43,10 +43,10 @@ fn reports_are_compatible_across_versions() {
         Some((low.clone(), volatile)),
         "unknown trailing fields are ignored"
     );
-    // Release 0.4.0 ends before the three bytes of the storage report, and the three that follow in 0.6.0.
+    // Release 0.4.0 ends before the three bytes of the storage report, and the four that follow in 0.6.0.
     let of_0_4 = |report: &Report| {
         let bytes = report.encode(volatile);
-        bytes.slice(..bytes.len() - 6)
+        bytes.slice(..bytes.len() - 7)
     };
     let before = of_0_4(&low);
     assert_eq!(Report::decode(&before), Some((low.clone(), volatile)), "0.4.0");
@@ -137,8 +137,9 @@ fn a_report_has_its_released_bytes() {
         &[1, 0, 0, 0, 1, 2, 3],                   // Setup.
         &[0, 1, 1, 7],                            // Storage.
     ];
-    // Release 0.5.0 ends here, before the checkpoint check and the clock doubt.
-    assert_eq!(report.encode(volatile), [expected.concat(), vec![0; 3]].concat());
+    // Release 0.5.0 ends here, before the checkpoint check, the clock doubt and the runtime level.
+    assert_eq!(report.encode(volatile), [expected.concat(), vec![0, 0, 0, 1]].concat());
+    report.extension.runtime_level = 0;
     assert_eq!(Report::decode(&expected.concat()), Some((report, volatile)));
 
     let settings = replication::Settings {

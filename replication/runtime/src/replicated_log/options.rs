@@ -37,6 +37,9 @@ pub struct Options {
     pub listen: Option<SocketAddr>,
     /// Current members with their addresses, in addition to the founders. The members dial a node that they have
     /// admitted, so only a sole founder needs one, when it has lost its checkpoints.
+    ///
+    /// After a move, list the new addresses here: they are dialled in addition to the stored ones, and this node's own
+    /// replaces the one in its identity.
     pub seeds: Vec<(u64, String)>,
     /// The highest feature level that this version of the application supports. The default is [`LEVEL_MIN`].
     pub level: u16,
@@ -97,6 +100,9 @@ impl Options {
         }
         let mut identity = Identity::read(&self.directory)?;
         identity.join_if_log_is_lost(&self.directory)?;
+        if let Some((_, address)) = self.seeds.iter().find(|(node, _)| *node == identity.node) {
+            identity.address.clone_from(address);
+        }
         let founders = &identity.cluster.founders;
         let seeds: BTreeMap<_, _> = founders
             .iter()
@@ -116,6 +122,7 @@ impl Options {
             // A sole founder that knows of other nodes may be an old copy: the cluster has grown since.
             joined: identity.joined || founders.len() == 1 && !seeds.is_empty(),
             seeds: seeds.into_iter().collect(),
+            addresses: self.seeds.iter().map(|(node, address)| member(*node, address)).collect(),
             level: self.level,
             timing: timing(heartbeat_ms, election_ms),
             limits: Limits::default(),

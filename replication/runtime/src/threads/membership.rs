@@ -1,6 +1,6 @@
 //! Changes of the cluster, which can be requested through any node and are retried until a deadline.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use election::NodeId;
 use replication::{Change, Outcome, ProposeError};
@@ -11,7 +11,7 @@ use tokio::{
 
 use crate::{
     node::Request,
-    peers::{CoreStatus, Reports},
+    peers::{CoreStatus, Reports, runtime_level::ADDRESSES_LEVEL},
 };
 
 /// Delay before a refused change is retried, unless the status changes first.
@@ -54,6 +54,10 @@ impl<O> Membership<'_, O> {
     pub async fn change(&self, change: Change, deadline: Instant) -> Result<u64, ChangeError> {
         if Instant::now() + CHANGE_TIME_MIN >= deadline {
             return Err(ChangeError::Refused(ProposeError::NoLeader));
+        }
+        let config = Arc::clone(&self.status.borrow().config);
+        if change.sets_address() && self.reports.runtime_level(&config) < ADDRESSES_LEVEL {
+            return Err(ChangeError::Refused(ProposeError::Unsupported));
         }
         let change = self.pin_replaced_store(change);
         let leader = self.status.borrow().leader;

@@ -107,7 +107,9 @@ fn acquire_liveness_lock(
             tracing::warn!(%error, "cannot create the liveness lock: nodes on this host cannot detect whether this one is down");
             Ok(None)
         }
-        Err(error) => Err(FileError::io("lock", data_dir)(error)),
+        Err(error) => {
+            Err(FileError::io("lock", data_dir.join(crate::datadir::liveness_lock::FILE))(error))
+        }
     }
 }
 

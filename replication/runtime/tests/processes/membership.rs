@@ -9,7 +9,7 @@ use tempfile::TempDir;
 
 use super::{
     PATIENCE, free_address,
-    interface::{Log, cluster, commit, compact, destroy_checkpoints, open, until},
+    interface::{Kept, Log, cluster, commit, compact, destroy_checkpoints, open, options, until},
 };
 
 struct Cluster {
@@ -190,5 +190,34 @@ async fn a_sole_founders_second_cluster_is_reported_until_it_rejoins() {
     cluster.open([1]).await;
     cluster.readmit(1, 2).await;
     until("its end", async || cluster.logs[&2].status().forks.is_empty().then_some(())).await;
+    cluster.close(1..=3).await;
+}
+
+#[tokio::test]
+async fn all_nodes_move_through_their_seeds_and_then_need_none() {
+    let mut cluster = Cluster::create(3);
+    cluster.open(1..=3).await;
+    let kept = commit(&cluster.logs[&1], b"+").await;
+    let moved: Vec<_> = (1..=3).map(|node| (node, free_address())).collect();
+    for is_stored in [false, true] {
+        cluster.close(1..=3).await;
+        for node in 1..=3 {
+            let mut options = options(&cluster.path(node));
+            options.seeds = moved.iter().filter(|it| !is_stored || it.0 == node).cloned().collect();
+            cluster.logs.insert(node, Log::open(options, Kept::default()).await.unwrap());
+        }
+        commit(&cluster.logs[&1], b"-").await;
+        assert_eq!(cluster.logs[&1].status().moved.len(), if is_stored { 0 } else { 3 });
+        for (node, address) in &moved {
+            cluster.logs[&1].set_address(NodeId(*node), address, PATIENCE).await.unwrap();
+        }
+        for node in 1..=3 {
+            cluster.catch_up(node, 1).await;
+            assert!(cluster.logs[&node].read(Consistency::Stale).await.unwrap().0.contains(&kept));
+        }
+    }
+    for (node, address) in [(4, "host:1"), (1, ""), (1, "host")] {
+        cluster.logs[&1].set_address(NodeId(node), address, PATIENCE).await.unwrap_err();
+    }
     cluster.close(1..=3).await;
 }
