@@ -123,6 +123,7 @@ const REQUIRED_COUNTERS: &[&str] = &[
     "the scrub found damage",
     "a torn tail was truncated",
     "a crash left garbage",
+    "a sole voter refused a garbled log that had lost nothing",
     "a node with crash garbage was fully repaired",
     "a tail that no voter could read was discarded",
     "a log tail was in doubt",

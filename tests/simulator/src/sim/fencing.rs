@@ -329,13 +329,18 @@ impl World {
         others.filter(is_wanted).collect()
     }
 
-    /// Occasionally returns a random change to an auto-shrink setting.
+    /// Occasionally returns a random change to an auto-shrink setting or an address.
     pub(super) fn draw_setting(&mut self) -> Option<Change> {
         if self.survival == Survival::Never || !self.rng.chance(SETTING_PER_MILLE) {
             return None;
         }
         let span = Micros::from_millis(self.rng.within(100, 3_000));
         let shrinks = self.rng.chance(500);
+        if span.0.is_multiple_of(3) {
+            // Like a setting, an address changes the configuration and no quorum.
+            let voter = self.rng.pick(&self.checkers.newest_config().voters).node;
+            return Some(Change::set_address(voter, &format!("moved:{}", span.0 / 1_000), ""));
+        }
         let settings =
             [Setting::AutoShrink(shrinks), Setting::DeadAfter(span), Setting::SoloAfter(span)];
         Some(Change::Set(*self.rng.pick(&settings)))

@@ -65,7 +65,14 @@ impl World {
     /// Kills a node's process. Usually the machine loses power too, which may lose unsynced writes.
     pub(super) fn stop(&mut self, id: NodeId) {
         let machine_too = self.rng.chance(800);
-        let is_garbled = machine_too && self.garbles() && !self.is_sole_voter(id);
+        let mut is_garbled = machine_too && self.garbles();
+        if is_garbled && self.is_sole_voter(id) {
+            // It may need an operator, which would end the run. So a copy of its disk gets the garbage.
+            is_garbled = false;
+            if self.nodes[&id].refuses_garbled_copy(self.queue.now().0) {
+                self.trace.count("a sole voter refused a garbled log that had lost nothing");
+            }
+        }
         let node = self.node_mut(id);
         (node.process, node.resync) = (None, None);
         node.paused_until = Micros(0);

@@ -482,6 +482,7 @@ pub(super) fn default_setup(node: NodeId, genesis: &ClusterConfig) -> replicated
         genesis_bytes: Bytes::new(),
         joined: false,
         seeds: Vec::new(),
+        addresses: Vec::new(),
         level: replication::LINEAGE_LEVEL,
         timing: Timing::default(),
         limits: Limits::default(),

@@ -83,6 +83,43 @@ impl Node {
         Ok(Some(BootSummary { lost, tail, at }))
     }
 
+    /// Cuts the power of a copy of the disk, with garbage in its unsynced sectors, and returns whether the node would
+    /// refuse to start from it.
+    ///
+    /// # Panics
+    /// If a durable entry cannot be read from the copy, as `node recover` would read it.
+    pub(in super::super) fn refuses_garbled_copy(&self, seed: u64) -> bool {
+        if self.was_damaged || self.store.is_none() {
+            return false;
+        }
+        let copy = self.disk.fork(seed);
+        copy.set_capacity(None);
+        copy.set_garbage(true);
+        copy.crash();
+        let setup = Arc::new(self.setup.of_node(self.id, self.build));
+        let disk = Disk::open(copy.io(), setup, 0).expect("a garbled log opens");
+        let found = marks(&disk.log.reader()).expect("a garbled log can be read");
+        // A truncation that was requested may have reached the disk.
+        let both = self.shadow.durable.entries.iter().zip(&self.shadow.requested.entries);
+        let kept = both.take_while(|(durable, requested)| durable == requested);
+        let purged = usize::try_from(disk.recovery.first_index - 1).expect("a short log");
+        for (at, (mark, _)) in kept.skip(purged).enumerate().filter(|(_, it)| *it.0 != UNREADABLE) {
+            assert_eq!(
+                found.get(at),
+                Some(mark),
+                "garbage has cost node {} a durable entry",
+                self.id
+            );
+        }
+        let archive = disk.archive().expect("garbage does not reach a listed file");
+        match disk.load(archive, initial_state()) {
+            Err(StartError::Log(wal::Error::Damaged { .. } | wal::Error::Faulty { .. })) => true,
+            loaded => {
+                loaded.map(|_| false).expect("only its log can keep a garbled node from starting")
+            }
+        }
+    }
+
     fn load(&mut self, disk: Disk) -> Result<Loaded<Chat>, StartError> {
         let archive = disk.archive()?;
         self.rebased = archive.checkpoints();
