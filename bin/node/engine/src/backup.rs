@@ -33,8 +33,9 @@
 
 mod check;
 pub mod contents;
-mod forget;
+pub mod parts;
 mod piece;
+pub mod placeholder;
 mod read;
 mod source;
 mod write;
@@ -47,7 +48,6 @@ use wal::{Entry, EntryKind};
 pub(crate) use self::check::check_state;
 pub use self::{
     check::Verdict,
-    forget::copy_reduced,
     piece::{Piece, PieceBuilder, PieceList, piece_entries},
     read::Reader,
     source::Source,

@@ -91,6 +91,9 @@ impl Monitor for NodeMonitor {
                  until a peer agrees, an owner runs `chatctl cluster confirm-time`, or 24 hours have passed"
             ),
             Notice::Outage(None) => tracing::info!("chat is available again, or will be shortly"),
+            Notice::Address(difference) => {
+                tracing::warn!("{difference}: {}", crate::wording::address_fix(difference));
+            }
             Notice::Damage(found) => log_finding(found),
             Notice::Space(space @ FreeSpace { free_bytes, reserve_bytes, .. })
                 if space.level() != DiskSpace::Enough =>

@@ -86,6 +86,7 @@ pub use self::{
     gateway::{Gateway, GatewayError},
     operations::{
         backup::{Backup, BackupFailed},
+        checks::NodeFinding,
         health::PeerEndpoint,
         verify,
     },
@@ -172,6 +173,8 @@ pub struct Parts {
     pub public: Option<String>,
     /// Client URLs that are advertised in place of those in the log.
     pub client_urls: Vec<(NodeId, String)>,
+    /// The addresses in `node.toml` that should equal the stored ones.
+    pub addresses: Vec<replication::Member>,
     /// Becomes true when the node is about to stop.
     pub draining: watch::Receiver<bool>,
     /// The node's metrics.

@@ -1,7 +1,10 @@
 //! Words the replicated log's errors for an operator of a chat node, with the commands that fix them.
 
 use election::NodeId;
-use replicated_log::error::{CoreError, StateError};
+use replicated_log::{
+    addresses::Difference,
+    error::{CoreError, StateError},
+};
 use replication::{Fork, Halt};
 
 use crate::{feature_level, program_name::PROGRAM};
@@ -31,6 +34,14 @@ pub fn state_error(error: &StateError) -> String {
         "a bug in this version stops it at log entry {index} ({kind}); no data was changed. Report it, and install a \
          version that fixes it. To go on without that entry instead, stop all nodes and run `{PROGRAM} recover --config \
          FILE --skip-entry {index}`"
+    )
+}
+
+/// The fix for an address in `node.toml` that is not the stored one.
+pub(crate) fn address_fix(Difference { node, kind, configured, .. }: Difference<'_>) -> String {
+    format!(
+        "if the node has moved, run `chatctl cluster set-address {node} --{kind} {configured}`; otherwise correct \
+         node.toml"
     )
 }
 

@@ -43,46 +43,25 @@ pub struct Contents {
 impl Contents {
     /// Reads and validates a whole backup file, or a restore point with all its pieces.
     pub fn of(path: &Path) -> Result<Self, FileError> {
+        Self::read(path, |source, live| read_entries(source, live, |_| Ok(())))
+    }
+
+    /// As [`Contents::of`], but does not open the pieces of a restore point.
+    pub fn without_pieces(path: &Path) -> Result<Self, FileError> {
+        Self::read(path, check_listing)
+    }
+
+    fn read(
+        path: &Path,
+        check_entries: fn(&mut Source, &IndexSet) -> Result<(), FileError>,
+    ) -> Result<Self, FileError> {
         let mut source = Source::open(path)?;
         let (head, settings) = (source.head().clone(), source.settings());
-        if head.term > TERM_MAX.0 {
-            return Err(source.damaged("invalid term"));
-        }
-        let start = CheckpointHeader::default().encode();
-        let (mut bytes, mut checksum) = (start.len() as u64, crc32fast::Hasher::new());
-        checksum.update(&start);
-        let chunks = iter::from_fn(|| {
-            let chunk = source.state().transpose()?;
-            if let Ok(chunk) = &chunk {
-                bytes += chunk.len() as u64;
-                checksum.update(chunk);
-            }
-            Some(chunk)
-        });
-        let state = machine::load_state(chunks).map_err(|error| match error {
-            CheckpointError::Source(error) => error,
-            CheckpointError::UpgradeNeeded => BackupError::NewerState.in_file(path),
-            CheckpointError::Malformed { section, .. } => FileError::Damaged {
-                path: path.to_path_buf(),
-                problem: format!(
-                    "its checksums are right, so keep it and report this bug: its state does not load, in \
-                     `{section}`"
-                ),
-            },
-        })?;
-        if state.applied() != head.index {
-            return Err(source.damaged("the state's index differs from the header"));
-        }
+        let (state, id) = read_state(&mut source)?;
         let live = machine::live_set(&state);
         check_entries(&mut source, &live)?;
         let is_point = source.piece_list().is_some();
         let digest = source.finish()?;
-        let id = CheckpointId {
-            index: head.index,
-            term: head.term,
-            bytes,
-            checksum: checksum.finalize(),
-        };
         Ok(Self {
             head,
             settings,
@@ -102,29 +81,72 @@ impl Contents {
     }
 }
 
+/// Loads the state of a backup. Returns it with the id of the checkpoint that has the same bytes.
+pub fn read_state(source: &mut Source) -> Result<(chat::State, CheckpointId), FileError> {
+    let Head { index, term, .. } = *source.head();
+    if term > TERM_MAX.0 {
+        return Err(source.damaged("invalid term"));
+    }
+    let start = CheckpointHeader::default().encode();
+    let (mut bytes, mut checksum) = (start.len() as u64, crc32fast::Hasher::new());
+    checksum.update(&start);
+    let chunks = iter::from_fn(|| {
+        let chunk = source.state().transpose()?;
+        if let Ok(chunk) = &chunk {
+            bytes += chunk.len() as u64;
+            checksum.update(chunk);
+        }
+        Some(chunk)
+    });
+    let state = machine::load_state(chunks).map_err(|error| match error {
+        CheckpointError::Source(error) => error,
+        CheckpointError::UpgradeNeeded => BackupError::NewerState.in_file(&source.path),
+        CheckpointError::Malformed { section, .. } => FileError::Damaged {
+            path: source.path.clone(),
+            problem: format!(
+                "its checksums are right, so keep it and report this bug: its state does not load, in `{section}`"
+            ),
+        },
+    })?;
+    if state.applied() != index {
+        return Err(source.damaged("the state's index differs from the header"));
+    }
+    Ok((state, CheckpointId { index, term, bytes, checksum: checksum.finalize() }))
+}
+
 /// Reads back a backup that was just written for these live entries, and returns its index. It checks all that
 /// [`Contents::of`] does, except for what the caller has checked: that the state loads, and the pieces' contents.
 pub(crate) fn read_back(path: &Path, live: &IndexSet) -> Result<u64, FileError> {
     let mut source = Source::open(path)?;
-    let Head { index, entries, .. } = *source.head();
+    let index = source.head().index;
     while source.state()?.is_some() {}
-    if let Some(list) = source.piece_list() {
-        if live.count(0, index) != entries || !list.pieces.iter().all(|piece| piece.matches(live)) {
-            return Err(source.damaged("the pieces do not match the state"));
-        }
-    } else {
-        check_entries(&mut source, live)?;
-    }
+    check_listing(&mut source, live)?;
     source.finish().map(|_digest| index)
 }
 
-fn check_entries(source: &mut Source, live: &IndexSet) -> Result<(), FileError> {
+/// Checks that a file has the live entries, or that a restore point lists them.
+fn check_listing(source: &mut Source, live: &IndexSet) -> Result<(), FileError> {
+    let Head { index, entries, .. } = *source.head();
+    let Some(list) = source.piece_list() else { return read_entries(source, live, |_| Ok(())) };
+    if live.count(0, index) != entries || !list.pieces.iter().all(|piece| piece.matches(live)) {
+        return Err(source.damaged("the pieces do not match the state"));
+    }
+    Ok(())
+}
+
+/// Passes the entries that follow the state to `visit`, and verifies the backup to its end.
+pub fn read_entries(
+    source: &mut Source,
+    live: &IndexSet,
+    mut visit: impl FnMut(&wal::Entry) -> Result<(), FileError>,
+) -> Result<(), FileError> {
     source.check_pieces_exist()?;
     let mut expected = live.range(0, source.head().index);
     while let Some(entry) = source.entry()? {
         if expected.next() != Some(entry.index) {
             return Err(source.damaged("the entries do not match the state"));
         }
+        visit(&entry)?;
     }
     if expected.next().is_some() {
         return Err(source.damaged("entries of the state are missing"));

@@ -95,7 +95,7 @@ impl Piece {
         Ok(bytes.into())
     }
 
-    pub(super) fn encode(&self) -> Vec<u8> {
+    pub(crate) fn encode(&self) -> Vec<u8> {
         let mut record = self.hash.to_vec();
         for number in [self.bytes, self.first, self.last, self.entries] {
             record.put_u64_le(number);
@@ -105,7 +105,7 @@ impl Piece {
         record
     }
 
-    pub(super) fn decode(record: &[u8]) -> Option<Self> {
+    pub(crate) fn decode(record: &[u8]) -> Option<Self> {
         let (hash, mut rest) =
             record.split_first_chunk().filter(|_| record.len() == RECORD_BYTES)?;
         let piece = Self {

@@ -22,7 +22,7 @@ const NAMED_PIECES_MAX: usize = 10;
 /// An open backup. The state must be read first, then the entries.
 #[derive(Debug)]
 pub struct Source {
-    path: PathBuf,
+    pub(super) path: PathBuf,
     reader: Reader<BufReader<File>>,
     /// The number of pieces that have been read.
     pieces_read: usize,
@@ -36,7 +36,14 @@ impl Source {
     /// # Errors
     /// The file cannot be read, is not a backup, or its beginning is corrupt.
     pub fn open(path: &Path) -> Result<Self, FileError> {
-        let file = File::open(path).map_err(FileError::io("open", path))?;
+        Self::of_file(File::open(path).map_err(FileError::io("open", path))?, path)
+    }
+
+    /// Reads a file or a pipe that is already open. Errors name it as `path`.
+    ///
+    /// # Errors
+    /// As [`Source::open`].
+    pub fn of_file(file: File, path: &Path) -> Result<Self, FileError> {
         let reader = Reader::open(BufReader::with_capacity(READ_BYTES, file));
         let reader = reader.map_err(|error| error.in_file(path))?;
         Ok(Self {
@@ -89,6 +96,14 @@ impl Source {
         }
     }
 
+    /// Skips the pieces that end at or before `index`, and returns their number.
+    pub fn skip_pieces_upto(&mut self, index: u64) -> usize {
+        let pieces = self.piece_list().map_or(&[][..], |list| &list.pieces);
+        let count = pieces.partition_point(|piece| piece.last <= index);
+        self.pieces_read = self.pieces_read.max(count);
+        count
+    }
+
     /// Verifies the rest of the file, but no piece, and returns the SHA-256 that identifies it.
     ///
     /// # Errors
@@ -127,7 +142,8 @@ impl Source {
         BackupError::Corrupt { offset: 0, what }.in_file(&self.path)
     }
 
-    fn piece_path(&self, number: usize) -> Option<PathBuf> {
+    /// The path of the piece at this position in the list.
+    pub fn piece_path(&self, number: usize) -> Option<PathBuf> {
         let list = self.piece_list()?;
         Some(self.path.with_file_name(&list.directory).join(list.pieces.get(number)?.name()))
     }

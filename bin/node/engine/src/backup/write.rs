@@ -42,6 +42,24 @@ impl Writer {
         writer
     }
 
+    /// Writes a whole restore point to `sink`.
+    pub(crate) fn point<E>(
+        head: &Head,
+        settings: Option<Settings>,
+        list: &PieceList,
+        state: &chat::State,
+        mut sink: impl FnMut(Vec<u8>) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let mut out = Vec::new();
+        let mut writer = Self::begin_point(head, settings, list, &mut out);
+        state.write_checkpoint(&mut |chunk: &[u8]| {
+            writer.state(chunk, &mut out);
+            sink(std::mem::take(&mut out))
+        })?;
+        writer.end(&mut out);
+        sink(out)
+    }
+
     fn with_header(magic: [u8; 8], head: &Head, out: &mut Vec<u8>) -> Self {
         let mut writer = Self { digest: Sha256::new(), offset: 0 };
         let start = out.len();

@@ -2,7 +2,7 @@
 //! everything after a cursor, for backups.
 //!
 //! Invariant: a live body is either returned or reported as lost. Reads by index report it to the archiver,
-//! which repairs it from other nodes. Full scans return an error.
+//! which repairs it from other nodes. Full scans return an error, or leave that to their caller.
 
 use chat::{Command, State};
 use election::{EntryId, Index, Term};
@@ -46,7 +46,7 @@ pub enum BodyError {
     #[error("write-ahead log")]
     Log(#[from] wal::Error),
     /// A live entry is in neither the log nor the history.
-    #[error("entry {0} is missing")]
+    #[error("entry {0} is missing or damaged")]
     Missing(u64),
     /// Every attempt was invalidated by a newer checkpoint.
     #[error("the history changes too quickly to take a snapshot")]
@@ -145,6 +145,15 @@ impl BodyReader {
 
     /// Reads about `bytes_max` bytes and returns the live entries in order. Returns an empty list at the end.
     pub(crate) fn next(&mut self, bytes_max: usize) -> Result<Vec<Entry>, BodyError> {
+        let entries = self.next_with_gaps(bytes_max)?.into_iter();
+        entries.map(|entry| entry.map_err(BodyError::Missing)).collect()
+    }
+
+    /// As [`next`](Self::next), but returns the index of each entry that the history has lost in its place.
+    pub(crate) fn next_with_gaps(
+        &mut self,
+        bytes_max: usize,
+    ) -> Result<Vec<Result<Entry, u64>>, BodyError> {
         let mut bodies = Vec::new();
         let is_in_snapshot = |index: &u64| *index <= self.at.index.0;
         while bodies.is_empty()
@@ -152,15 +161,16 @@ impl BodyReader {
         {
             // Skip ranges that contain only file chunks or dead entries.
             self.snapshot.skip(next.saturating_sub(1));
-            let mut found = self.snapshot.next(bytes_max)?;
-            let last = found.last().map_or(self.at.index.0, |entry| entry.index);
-            found.retain(|entry| self.live.contains(entry.index));
-            let mut returned = found.iter().map(|entry| entry.index);
-            let mut expected = self.live.range(self.after.saturating_add(1), last);
-            if let Some(missing) = expected.find(|index| returned.next() != Some(*index)) {
-                return Err(BodyError::Missing(missing));
-            }
-            (self.after, bodies) = (last, found);
+            let (last, found) = match self.snapshot.next(bytes_max) {
+                Ok(found) => (found.last().map_or(self.at.index.0, |entry| entry.index), found),
+                Err(wal::Error::Rotten { .. }) => (next, Vec::new()),
+                Err(error) => return Err(error.into()),
+            };
+            let mut found =
+                found.into_iter().filter(|entry| self.live.contains(entry.index)).peekable();
+            let expected = self.live.range(self.after.saturating_add(1), last);
+            bodies.extend(expected.map(|index| found.next_if(|it| it.index == index).ok_or(index)));
+            self.after = last;
         }
         Ok(bodies)
     }

@@ -1,6 +1,7 @@
 //! Operator actions on the cluster itself.
 
 pub(super) mod backup;
+pub(super) mod checks;
 pub(super) mod failover;
 pub(super) mod health;
 mod level_hold;

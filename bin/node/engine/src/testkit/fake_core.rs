@@ -104,6 +104,7 @@ pub fn start(limits: &Limits, has_level: bool) -> (Service, FakeCore) {
         me: NodeId(1),
         admission: "chatctl cluster add 1".to_owned(),
         client_urls: Vec::new(),
+        addresses: Vec::new(),
         cluster_name: "team".to_owned(),
         public: None,
         draining,

@@ -7,7 +7,7 @@
 
 use std::time::{Duration, Instant};
 
-use chat::{AccountId, Action, Body, Command, FileAction, Role};
+use chat::{AccountId, Action, Body, Command, FileAction, Role, limits::FILE_BYTES_DEFAULT};
 use replicated_log::peers::storage::ClusterStorage;
 
 use super::rate_limit::FixedWindows;
@@ -90,6 +90,16 @@ impl DiskQuota {
 }
 
 impl Service {
+    /// Whether a lack of disk space would refuse a file that the team allows. Raising the file size limit above its
+    /// default does not make this true.
+    pub(crate) fn refuses_ordinary_uploads(&self) -> bool {
+        let bytes = self.inner.fold.state().file_usage().limits.file_bytes.min(FILE_BYTES_DEFAULT);
+        let core = self.inner.core.borrow().clone();
+        core.storage.is_full
+            || core.storage.room_under_pressure.is_some_and(|room| daily_share(room) <= bytes)
+            || self.inner.reports.lacks_space_for(bytes, &core.config).is_some()
+    }
+
     /// Admits a command of this encoded size. The retry of a remembered request is never refused here.
     pub(crate) fn admit_to_disk(&self, command: &Command, bytes: usize) -> Result<(), SubmitError> {
         let storage = self.inner.core.borrow().storage;

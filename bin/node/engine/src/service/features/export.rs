@@ -73,9 +73,6 @@ pub enum ExportFailed {
     /// The log or the history is unreadable.
     #[error("the log could not be read")]
     Log(#[from] StateError),
-    /// A live entry is lost, or holds something else.
-    #[error("entry {0} is missing")]
-    Missing(u64),
     /// The zip could not be encoded.
     #[error("the zip could not be written")]
     Zip(#[from] zip::result::ZipError),

@@ -94,7 +94,7 @@ impl RequestContext {
     /// Lets a pending action take effect now, to free space.
     ///
     /// # Errors
-    /// The disks are not full, the caller is not an owner, or the password is wrong.
+    /// The disks have enough space, the caller is not an owner, or the password is wrong.
     pub async fn discard(
         &self,
         caller: Caller,
@@ -105,11 +105,11 @@ impl RequestContext {
         let (password_generation, _) = self.reauthenticate(caller, Some(request), password).await?;
         // The first attempt may have freed the space.
         let is_retry = self.read_untracked(|state| state.remembers(caller.account, request));
-        if !is_retry && !self.service.inner.core.borrow().storage.is_full {
+        if !is_retry && !self.service.refuses_ordinary_uploads() {
             return Err(ServiceError::new(
                 Kind::Conflict,
                 "disk_not_full",
-                "an undo period can end early only while writes are refused for lack of disk space",
+                "an undo period can end early only while uploads are refused for lack of disk space",
                 "wait for the period to end",
             ));
         }

@@ -1,15 +1,18 @@
 //! Streams a point-in-time backup of the whole chat.
 
+mod entries;
+
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use chat::{AccountId, Rejection, Role, SystemAction, limits::ACCESS_LEVEL};
 use tokio::{sync::OwnedSemaphorePermit, task::spawn_blocking, time::timeout};
 
+pub(crate) use self::entries::Entries;
 use crate::{
     backup::{Head, Verdict, Writer, check_state},
     file_error::chain,
-    fold::{BodyError, BodyReader, BodySelection},
+    fold::{BodyError, BodySelection},
     service::{Caller, ReadError, RequestContext, Service, ServiceError},
 };
 
@@ -24,7 +27,7 @@ pub(crate) struct BackupData {
     pub(crate) head: Head,
     pub(crate) settings: Option<replication::Settings>,
     pub(crate) state: chat::State,
-    pub(crate) bodies: BodyReader,
+    pub(crate) entries: Entries,
 }
 
 /// A backup that is ready to be written as a single file.
@@ -135,7 +138,14 @@ impl Service {
         // Until every node is upgraded, the previous release must be able to restore the backup.
         let core = self.inner.core.borrow().clone();
         let settings = (core.level >= ACCESS_LEVEL).then_some(core.config.settings);
-        let data = BackupData { head, settings, state: state.without_sessions(), bodies };
+        let state = state.without_sessions();
+        let entries = Entries::new(
+            bodies,
+            state.clone(),
+            self.inner.store.clone(),
+            self.inner.history.clone(),
+        );
+        let data = BackupData { head, settings, state, entries };
         Ok(Backup { data, download: None })
     }
 }
@@ -146,15 +156,15 @@ impl Backup {
         self.data.head.index
     }
 
-    /// Writes the backup in chunks.
+    /// Writes the backup in chunks. If it has placeholders for entries that no node could read, this describes them.
     ///
     /// # Errors
-    /// `send` fails, a message body is unreadable, or the caller of a download has lost access.
+    /// `send` fails, the log is unreadable, or the caller of a download has lost access.
     pub fn write<E>(
         self,
         mut send: impl FnMut(Bytes) -> Result<(), E>,
-    ) -> Result<(), BackupFailed<E>> {
-        let Self { data: BackupData { head, settings, state, mut bodies }, download } = self;
+    ) -> Result<Option<String>, BackupFailed<E>> {
+        let Self { data: BackupData { head, settings, state, mut entries }, download } = self;
         let mut out = Vec::with_capacity(2 * CHUNK_BYTES);
         let mut send = |out: &mut Vec<u8>, bytes_min: usize| {
             if out.len() < bytes_min {
@@ -175,18 +185,17 @@ impl Backup {
             writer.state(chunk, &mut out);
             send(&mut out, CHUNK_BYTES)
         })?;
-        drop(state);
         loop {
-            let entries = bodies.next(CHUNK_BYTES)?;
-            if entries.is_empty() {
+            let batch = entries.next(CHUNK_BYTES)?;
+            if batch.is_empty() {
                 break;
             }
-            for entry in &entries {
+            for entry in &batch {
                 writer.entry(entry, &mut out);
             }
             send(&mut out, CHUNK_BYTES)?;
         }
         writer.end(&mut out);
-        send(&mut out, 0)
+        send(&mut out, 0).map(|()| entries.loss())
     }
 }

@@ -1,9 +1,9 @@
 //! Membership and other cluster changes, which an operator can request through any node.
 
-use chat::Role;
+use chat::{Role, limits::RESILIENCE_LEVEL};
 use election::NodeId;
-use replicated_log::threads::membership::Membership;
-use replication::{Change, Setting, Settings};
+use replicated_log::threads::membership::{ChangeError, Membership};
+use replication::{Change, ProposeError, Setting, Settings};
 
 use crate::service::{Caller, RequestContext, Service, ServiceError};
 
@@ -29,7 +29,20 @@ impl RequestContext {
         change: Change,
     ) -> Result<u64, ServiceError> {
         self.require_role(caller, Role::Admin).await?;
-        let what = format!("{change:?}");
+        // Unlike the runtime's level, this also covers a member that has been down since this node started.
+        if change.sets_address() && self.service.inner.core.borrow().level < RESILIENCE_LEVEL {
+            return Err(ChangeError::Refused(ProposeError::Unsupported).into());
+        }
+        let what = match &change {
+            Change::Add(it) if change.sets_address() => {
+                format!("SetAddress({}, {:?}, {:?})", it.node, it.peer, it.client)
+            }
+            Change::Add(_)
+            | Change::Remove(_)
+            | Change::Replace(..)
+            | Change::Transfer(_)
+            | Change::Set(_) => format!("{change:?}"),
+        };
         let index = self.service.membership().change(change, self.deadline).await?;
         tracing::info!(account = caller.account.0, index, what, "the cluster was changed");
         Ok(index)

@@ -107,13 +107,13 @@ impl Service {
         let messages: BTreeMap<u64, MessageMeta> =
             state.bodies(after, upto).filter_map(|meta| Some((meta.body?, meta))).collect();
         let (mut indexes, mut contents) = (Sha256::new(), Sha256::new());
-        let (mut last, mut bytes, mut corrupt) = (after, 0, None);
+        let (mut bytes, mut corrupt) = (0, None);
         'page: loop {
             let entries = match bodies.next(READ_BYTES) {
                 Ok(entries) if entries.is_empty() => break,
                 Ok(entries) => entries,
                 Err(error) => {
-                    corrupt = Some(corrupt_index(error, last)?).filter(|index| *index <= upto);
+                    corrupt = Some(corrupt_index(error)?).filter(|index| *index <= upto);
                     break;
                 }
             };
@@ -128,9 +128,9 @@ impl Service {
                 indexes.update(entry.index.to_le_bytes());
                 contents.update((entry.payload.len() as u64).to_le_bytes());
                 contents.update(&entry.payload);
-                (last, bytes) = (entry.index, bytes + entry.payload.len());
+                bytes += entry.payload.len();
                 if bytes >= bytes_max {
-                    upto = last;
+                    upto = entry.index;
                 }
             }
         }
@@ -143,11 +143,10 @@ fn is_body(state: &State, meta: &MessageMeta, entry: &Entry) -> bool {
     command_of(entry).is_ok_and(|(_, command)| state.body_text(meta, &command).is_some())
 }
 
-/// Returns the index at or after which a read found corruption. `last` is the last readable entry.
-fn corrupt_index(error: BodyError, last: u64) -> Result<u64, BodyError> {
+/// Returns the index at which a read found corruption.
+fn corrupt_index(error: BodyError) -> Result<u64, BodyError> {
     match error {
         BodyError::Missing(index) | BodyError::Log(wal::Error::Faulty { index, .. }) => Ok(index),
-        BodyError::Log(wal::Error::Rotten { .. }) => Ok(last + 1),
         BodyError::Log(_) | BodyError::Invalidated => Err(error),
     }
 }

@@ -10,6 +10,7 @@ mod incremental;
 mod pieces;
 #[cfg(test)]
 mod tests;
+mod unfinished;
 mod writer;
 
 use std::{
@@ -79,6 +80,10 @@ enum ScheduledError {
     UnreadablePoint(#[source] FileError),
     #[error("the backup failed its check, so it replaces no older one and is kept as {}", .0.display())]
     Unverified(PathBuf, #[source] CheckError),
+    #[error(
+        "the newest backup lacks {0}, which no node can read, so the last complete one is kept too"
+    )]
+    Incomplete(String),
     #[error(transparent)]
     Snapshot(ReadError),
     #[error(transparent)]
@@ -140,13 +145,15 @@ impl Service {
             sleep_until(due).await;
             let started = Instant::now();
             match self.attempt(dir.clone(), config.clone(), store).await {
-                Ok(Written { file, index, added_bytes, repaired_pieces, rotation }) => {
+                Ok(Written { file, index, added_bytes, repaired_pieces, loss, rotation }) => {
                     let (path, bytes) = (file.path.display(), file.bytes);
                     tracing::info!(%path, bytes, added_bytes, index, "scheduled backup completed");
                     status.repaired_pieces += repaired_pieces;
                     record_success(&mut status, &file);
                     // Not retried early: that would only add files to a directory that cannot be cleaned.
-                    if let Err(error) = rotation {
+                    if let Some(error) =
+                        rotation.err().or_else(|| loss.map(ScheduledError::Incomplete))
+                    {
                         record_failure(&mut status, &error);
                     }
                     (due, failed_writes) = (started + every, 0);
@@ -190,7 +197,7 @@ impl Service {
             drop(service);
             // Only now, because the snapshot takes a lock that requests need.
             lower_priority();
-            let live = backup.data.bodies.live().clone();
+            let live = backup.data.entries.bodies.live().clone();
             writer::store(&directory, &live, check(), time_s, is_cancelled, |send| {
                 backup.write(send)
             })
@@ -231,8 +238,11 @@ impl Service {
             let backup = service.backup(true).map_err(ScheduledError::Snapshot)?;
             let (check, data, time_s) = (service.backup_check(&backup), backup.data, now_s());
             lower_priority();
-            let reusable =
-                incremental::reusable_pieces(&directory, data.bodies.live(), &service.inner.store)?;
+            let reusable = incremental::reusable_pieces(
+                &directory,
+                data.entries.bodies.live(),
+                &service.inner.store,
+            )?;
             drop(service);
             incremental::store(
                 &directory,
@@ -242,12 +252,18 @@ impl Service {
                 time_s,
                 is_cancelled,
             )
+            .inspect_err(|error| {
+                // The pieces of a backup that does not fit must not keep the disk full.
+                if matches!(error, ScheduledError::NoSpace { .. }) {
+                    unfinished::end(&directory);
+                }
+            })
         })
         .await
     }
 }
 
-/// Deletes surplus backups and the pieces that only they or a failed attempt had. Returns the broken restore points.
+/// Deletes surplus backups and the pieces that nothing needs any more. Returns the broken restore points.
 async fn clean(
     dir: PathBuf,
     config: Config,

@@ -93,6 +93,11 @@ impl<'a> Archive<'a> {
         Ok(self.zip.hide_file(path)?)
     }
 
+    /// Says in the zip's comment that files are missing. The comment ends the zip, so a client finds it in a stream too.
+    pub(super) fn mark_incomplete(&mut self) -> Result<(), ExportFailed> {
+        Ok(self.zip.set_comment(chat::export::INCOMPLETE_COMMENT)?)
+    }
+
     /// Sends the central directory.
     pub(super) fn finish(mut self) -> Result<(), ExportFailed> {
         self.end_list()?;

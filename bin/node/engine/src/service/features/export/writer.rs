@@ -38,6 +38,8 @@ struct Writer<'a> {
     accounts: BTreeSet<AccountId>,
     /// The attachments of the open daily file, each with the time of its message.
     files: Vec<(FileView, u64)>,
+    /// The paths of the files that no node could read.
+    unreadable: Vec<String>,
 }
 
 /// A daily file: its date in UTC, and its number among the files of that date.
@@ -49,12 +51,18 @@ struct Day {
 
 pub(super) fn write<'a>(export: &'a Export, archive: Archive<'a>) -> Result<(), ExportFailed> {
     let accounts = BTreeSet::from([export.filter.by]);
-    let mut writer = Writer { export, archive, accounts, files: Vec::new() };
+    let mut writer =
+        Writer { export, archive, accounts, files: Vec::new(), unreadable: Vec::new() };
     let directories = writer.lists()?;
     for (conversation, id, directory) in directories.iter() {
         writer.conversation(conversation, id, directory, &directories)?;
     }
     writer.users()?;
+    if !writer.unreadable.is_empty() {
+        writer.archive.begin_list("unreadable.json", export.state()?.time_us())?;
+        writer.unreadable.iter().try_for_each(|path| writer.archive.push(path))?;
+        writer.archive.mark_incomplete()?;
+    }
     writer.archive.finish()
 }
 
@@ -131,14 +139,8 @@ impl Writer<'_> {
             let state = self.export.state()?;
             let messages = state.exported_messages(self.export.filter, conversation, after);
             let messages: Vec<_> = messages.take(PAGE_MESSAGES).collect();
-            let commands = match self.read(messages.iter().filter_map(|it| it.meta.body).collect())
-            {
-                Err(StateError::Log(wal::Error::Rotten { .. } | wal::Error::Faulty { .. })) => {
-                    thread::sleep(REPAIR_PAUSE);
-                    continue;
-                }
-                commands => commands?,
-            };
+            let commands =
+                self.read(&Vec::from_iter(messages.iter().filter_map(|it| it.meta.body)))?;
             let mut unreadable = Vec::new();
             let with_body = |message: ExportedMessage| {
                 let body = message.meta.body.map(|index| {
@@ -211,8 +213,8 @@ impl Writer<'_> {
         })
     }
 
-    /// Copies a file, and leaves it out if it is deleted before the end. `chunks` returns the log entries with its
-    /// content for as long as it belongs in the export.
+    /// Copies a file, and leaves it out if it is unreadable, or deleted before the end. `chunks` returns the log
+    /// entries with its content for as long as it belongs in the export.
     fn file(
         &mut self,
         file: &FileView,
@@ -223,7 +225,7 @@ impl Writer<'_> {
         let path = paths::upload(file);
         self.archive.begin_file(&path, time_us, file.bytes)?;
         for indexes in indexes.chunks(READ_CHUNKS) {
-            let commands = self.read(indexes.to_vec())?;
+            let commands = self.read(indexes)?;
             // After the read, so that an erased chunk is not taken for a lost one.
             if chunks(&self.export.state()?).is_none() {
                 return self.archive.withdraw(&path);
@@ -233,16 +235,29 @@ impl Writer<'_> {
                     Some(Body::FileChunk(chunk)) if chunk.file == file.id => {
                         self.archive.write(&chunk.bytes.0)?;
                     }
-                    Some(_) | None => return Err(ExportFailed::Missing(*index)),
+                    Some(_) | None => {
+                        self.archive.withdraw(&path)?;
+                        self.unreadable.push(path);
+                        return Ok(());
+                    }
                 }
             }
         }
         Ok(())
     }
 
-    fn read(&self, indexes: Vec<u64>) -> Result<BTreeMap<u64, Command>, StateError> {
+    /// Reads commands. A damaged one gets time for a repair, and is then left out.
+    #[expect(clippy::disallowed_methods, reason = "an export runs on a blocking thread")]
+    fn read(&self, indexes: &[u64]) -> Result<BTreeMap<u64, Command>, StateError> {
         let parts = &self.export.service.inner;
-        Ok(bodies_at(&parts.store, &parts.history, indexes)?.into_iter().collect())
+        loop {
+            match bodies_at(&parts.store, &parts.history, indexes.to_vec()) {
+                Err(StateError::Log(wal::Error::Rotten { .. } | wal::Error::Faulty { .. })) => {
+                    thread::sleep(REPAIR_PAUSE);
+                }
+                commands => return Ok(commands?.into_iter().collect()),
+            }
+        }
     }
 }
 

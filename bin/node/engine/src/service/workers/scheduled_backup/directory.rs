@@ -11,7 +11,10 @@
 //! The newest backup whose state failed its check is `team-5f3a09c2-node1-c81d4e7b-unverified.backup`, or `.point`. It is
 //! outside the rotation, and is deleted once a backup passes.
 //!
+//! A backup that lacks unreadable entries has `.incomplete` before its suffix.
+//!
 //! Invariants:
+//! - the newest complete backup is never deleted;
 //! - only files with this cluster's, node's and store's id are deleted. So the directory can be shared, and a team
 //!   that starts empty from the same genesis never deletes the backups of the lost one;
 //! - the sequence number orders the files, so a wrong clock never makes the newest backup look old.
@@ -43,6 +46,7 @@ const POOLED_FILE_SYSTEMS: [i128; 2] = [0x9123_683e, 0x2fc1_2fc1];
 const TIME_FORMAT: &str = "%Y%m%dT%H%M%SZ";
 pub(super) const BACKUP_SUFFIX: &str = ".backup";
 pub(super) const POINT_SUFFIX: &str = ".point";
+const INCOMPLETE_MARK: &str = ".incomplete";
 const TEMPORARY_SUFFIX: &str = ".tmp";
 
 /// The backup directory, as one node uses it.
@@ -65,6 +69,12 @@ pub(super) struct BackupFile {
     pub(super) time_s: i64,
     /// Its size, which [`Directory::newest`] gives with the pieces of a restore point.
     pub(super) bytes: u64,
+}
+
+impl BackupFile {
+    pub(super) fn is_complete(&self) -> bool {
+        !self.path.with_extension("").to_string_lossy().ends_with(INCOMPLETE_MARK)
+    }
 }
 
 impl Directory {
@@ -149,7 +159,7 @@ impl Directory {
     pub(super) fn publish(
         &self,
         temporary: &Path,
-        suffix: &str,
+        (suffix, is_complete): (&str, bool),
         verdict: Verdict,
         time_s: i64,
         bytes: u64,
@@ -165,7 +175,8 @@ impl Directory {
         }
         let sequence = self.next_sequence()?;
         let time = Timestamp::from_second(time_s).unwrap_or(Timestamp::MAX).strftime(TIME_FORMAT);
-        let path = self.path.join(format!("{}{sequence:06}-{time}{suffix}", self.prefix));
+        let mark = if is_complete { "" } else { INCOMPLETE_MARK };
+        let path = self.path.join(format!("{}{sequence:06}-{time}{mark}{suffix}", self.prefix));
         rename(&path)?;
         for outdated in
             [BACKUP_SUFFIX, POINT_SUFFIX].map(unverified).iter().filter(|path| path.exists())
@@ -175,9 +186,11 @@ impl Directory {
         Ok(BackupFile { path, sequence, time_s, bytes })
     }
 
-    /// Deletes all but the newest `keep` backups.
+    /// Deletes all but the newest `keep` backups and the newest complete one.
     pub(super) fn rotate(&self) -> Result<(), ScheduledError> {
-        for old in self.backups()?.iter().rev().skip(self.keep) {
+        let backups = self.backups()?;
+        let complete = backups.iter().rfind(|it| it.is_complete()).map(|it| &it.path);
+        for old in backups.iter().rev().skip(self.keep).filter(|it| Some(&it.path) != complete) {
             durable_fs::remove_file(&old.path)?;
         }
         Ok(())
@@ -217,7 +230,7 @@ impl Directory {
 /// Parses the part of a backup's name that follows the prefix into its sequence number and time.
 fn parse_name(rest: &str) -> Option<(u64, i64)> {
     let stem = rest.strip_suffix(BACKUP_SUFFIX).or_else(|| rest.strip_suffix(POINT_SUFFIX))?;
-    let (sequence, time) = stem.split_once('-')?;
+    let (sequence, time) = stem.strip_suffix(INCOMPLETE_MARK).unwrap_or(stem).split_once('-')?;
     let time = Offset::UTC.to_timestamp(DateTime::strptime(TIME_FORMAT, time).ok()?).ok()?;
     Some((sequence.parse().ok()?, time.as_second()))
 }

@@ -5,7 +5,8 @@
 //!   deleted before it;
 //! - every piece is verified and durable before the restore point gets its name;
 //! - a missing or damaged piece is written again with the same entries, and so under the same name, which also repairs
-//!   the older restore points that list it.
+//!   the older restore points that list it;
+//! - placeholders for unreadable entries have pieces of their own, which are never reused unread.
 
 use std::{fs, mem, path::Path};
 
@@ -15,14 +16,17 @@ use super::{
     ScheduledError,
     directory::{Directory, POINT_SUFFIX, sync_directory},
     pieces::Inventory,
+    unfinished,
     writer::{Sink, Written, through_temporary, uncached},
 };
 use crate::{
-    backup::{Piece, PieceBuilder, PieceList, Source, Verdict, Writer, contents::read_back},
+    backup::{
+        Piece, PieceBuilder, PieceList, Source, Verdict, Writer, contents::read_back,
+        piece_entries, placeholder::is_placeholder,
+    },
     durable_fs,
     file_error::FileError,
-    fold::BodyReader,
-    service::operations::backup::BackupData,
+    service::operations::backup::{BackupData, Entries},
 };
 
 /// A piece is full at this fraction of all bytes before it. A deletion therefore rewrites a small part of any store,
@@ -40,15 +44,18 @@ fn full_bytes(before: u64) -> u64 {
     (before / FULL_DIVISOR).clamp(FULL_BYTES_MIN, Piece::FULL_BYTES_MAX)
 }
 
-/// Returns the pieces of the newest readable restore point that a new one with these live entries can list.
+/// Returns the pieces of the newest readable restore point and of an unfinished attempt that a new one with these live
+/// entries can list.
 pub(super) fn reusable_pieces(
     directory: &Directory,
     live: &IndexSet,
     store: &Store,
 ) -> Result<Vec<Piece>, ScheduledError> {
     let list_of = |path: &Path| Source::open(path).ok()?.piece_list().cloned();
-    let newest = directory.backups()?.iter().rev().find_map(|backup| list_of(&backup.path));
-    let mut pieces = newest.map(|list| list.pieces).unwrap_or_default();
+    let backups = directory.backups()?;
+    let newest =
+        backups.iter().rev().find_map(|it| Some((list_of(&it.path)?.pieces, it.is_complete())));
+    let (mut pieces, is_complete) = newest.unwrap_or_default();
     pieces.retain(|piece| piece.matches(live));
     // A disk that was restored from a snapshot keeps its id, but may have other entries at the same indexes. Each
     // entry has a timestamp and a request id, so the histories are the same up to the last one that is equal.
@@ -57,7 +64,18 @@ pub(super) fn reusable_pieces(
         found.first().is_some_and(|entry| entry.checksum == piece.last_checksum)
     };
     pieces.truncate(pieces.iter().rposition(is_shared).map_or(0, |at| at + 1));
-    Ok(without_small_runs(&pieces))
+    let path = |piece: &Piece| directory.path.join(directory.pieces_name()).join(piece.name());
+    let has_no_placeholder = |piece: &Piece| {
+        let entries = Piece::read(&path(piece)).ok().and_then(|bytes| piece_entries(&bytes));
+        entries.is_some_and(|entries| !entries.iter().any(is_placeholder))
+    };
+    pieces.retain(|piece| is_complete || is_shared(piece) || has_no_placeholder(piece));
+    let mut pieces = without_small_runs(&pieces);
+    let finished = unfinished::read(directory)?.into_iter();
+    pieces.extend(finished.filter(|it| it.matches(live) && is_shared(it) && path(it).exists()));
+    pieces.sort_by_key(|piece| piece.first);
+    pieces.dedup_by(|piece, before| piece.first <= before.last);
+    Ok(pieces)
 }
 
 /// Leaves out the pieces that are to be merged.
@@ -82,12 +100,13 @@ pub(super) fn store(
     time_s: i64,
     is_cancelled: &dyn Fn() -> bool,
 ) -> Result<Written, ScheduledError> {
-    let BackupData { head, settings, state, bodies } = data;
-    let live = bodies.live().clone();
+    let BackupData { head, settings, state, mut entries } = data;
+    let live = entries.bodies.live().clone();
     directory.check_space(0)?;
     if !inventory.path.exists() {
         durable_fs::create_dir(&inventory.path)?;
     }
+    unfinished::begin(directory, &reusable)?;
     let mut repaired_pieces = 0;
     for piece in reusable.iter().filter(|piece| !inventory.has(piece)) {
         let path = inventory.path.join(piece.name());
@@ -103,30 +122,31 @@ pub(super) fn store(
         listed_bytes: 0,
         added_bytes: 0,
     };
-    output.write_pieces(reusable, bodies)?;
+    output.write_pieces(reusable, &mut entries)?;
     sync_directory(&inventory.path)?;
 
     let Output { pieces, listed_bytes, added_bytes, .. } = output;
     let list = PieceList { directory: directory.pieces_name(), pieces };
-    let produce = move |sink: Sink<'_>| {
-        let mut out = Vec::new();
-        let mut writer = Writer::begin_point(&head, settings, &list, &mut out);
-        state.write_checkpoint(&mut |chunk: &[u8]| {
-            writer.state(chunk, &mut out);
-            sink(mem::take(&mut out).into())
-        })?;
-        writer.end(&mut out);
-        sink(out.into())
-    };
+    let produce =
+        |sink: Sink<'_>| Writer::point(&head, settings, &list, &state, |bytes| sink(bytes.into()));
+    let loss = entries.loss();
     through_temporary(directory, is_cancelled, produce, |path, bytes| {
         Ok(Written {
             index: uncached(path, |path| read_back(path, &live))?,
-            file: directory.publish(path, POINT_SUFFIX, verdict, time_s, listed_bytes + bytes)?,
+            file: directory.publish(
+                path,
+                (POINT_SUFFIX, loss.is_none()),
+                verdict,
+                time_s,
+                listed_bytes + bytes,
+            )?,
             added_bytes: added_bytes + bytes,
             repaired_pieces,
+            loss,
             rotation: directory.rotate(),
         })
     })
+    .inspect(|_| unfinished::end(directory))
 }
 
 /// The list of the new restore point, while its pieces are written.
@@ -145,8 +165,9 @@ impl Output<'_> {
     fn write_pieces(
         &mut self,
         reusable: Vec<Piece>,
-        mut bodies: BodyReader,
+        source: &mut Entries,
     ) -> Result<(), ScheduledError> {
+        let bodies = &mut source.bodies;
         let (mut wanted, mut after) = (IndexSet::default(), 0);
         for piece in reusable.iter().filter(|piece| self.inventory.has(piece)) {
             bodies.live().range(after + 1, piece.first - 1).for_each(|index| wanted.insert(index));
@@ -156,8 +177,9 @@ impl Output<'_> {
         bodies.narrow(wanted);
 
         let mut reusable = reusable.into_iter().peekable();
+        let mut follows_loss = false;
         loop {
-            let entries = bodies.next(READ_BYTES).map_err(ScheduledError::Body)?;
+            let entries = source.next(READ_BYTES).map_err(ScheduledError::Body)?;
             if entries.is_empty() {
                 break;
             }
@@ -168,7 +190,10 @@ impl Output<'_> {
                 // An entry inside a reusable piece is read only to repair it, so that piece keeps its bounds.
                 let repaired = reusable.peek().filter(|piece| piece.first <= entry.index);
                 let is_full = self.open.bytes() >= full_bytes(self.listed_bytes);
-                if repaired.map_or(is_full, |piece| piece.first == entry.index) {
+                let is_lost = source.lost.contains(entry.index);
+                if mem::replace(&mut follows_loss, is_lost) != is_lost
+                    || repaired.map_or(is_full, |piece| piece.first == entry.index)
+                {
                     self.close_piece()?;
                 }
                 self.open.add(entry);
@@ -190,6 +215,7 @@ impl Output<'_> {
     /// Writes and lists the open piece, if it has entries.
     fn close_piece(&mut self) -> Result<(), ScheduledError> {
         let Some((piece, bytes)) = mem::take(&mut self.open).finish() else { return Ok(()) };
+        unfinished::add(self.directory, &piece)?;
         if !self.inventory.has(&piece) {
             let target = self.inventory.path.join(piece.name());
             let produce = |sink: Sink<'_>| {

@@ -1,7 +1,8 @@
 //! Maintains this node's pieces: verifies them and the restore points in rotation, and deletes those that nothing lists.
 //!
 //! Invariants:
-//! - a piece is deleted only if no restore point in the directory lists it. If one cannot be read, nothing is deleted;
+//! - a piece is deleted only if no restore point in the directory and no unfinished attempt lists it. If a list cannot
+//!   be read, nothing is deleted;
 //! - a damaged file stays as it is, so that a tool that mirrors the directory keeps its good copy. Its name goes into
 //!   the file `DAMAGED`, and it is verified every time until it is whole or gone.
 
@@ -16,6 +17,7 @@ use std::{
 use super::{
     ScheduledError,
     directory::{Directory, file_names, sync_directory},
+    unfinished,
     writer::uncached,
 };
 use crate::{
@@ -130,12 +132,17 @@ impl Inventory {
         is_cancelled: &dyn Fn() -> bool,
     ) -> Result<Vec<Broken>, ScheduledError> {
         let mut unlisted: BTreeSet<&str> = self.sizes.keys().map(String::as_str).collect();
+        for piece in unfinished::read(directory)? {
+            unlisted.remove(piece.name().as_str());
+        }
         let mut broken = Vec::new();
         for name in directory.point_names()? {
             let (path, name) = (directory.path.join(&name), printable(&name));
             let source = match Source::open(&path) {
                 Err(error @ FileError::Damaged { .. }) => {
                     broken.push(Broken { name, reason: chain(&error) });
+                    // It may list any piece, and restores again once a good copy replaces it.
+                    unlisted.clear();
                     continue;
                 }
                 Err(FileError::Io { source, .. }) if source.kind() == io::ErrorKind::NotFound => {

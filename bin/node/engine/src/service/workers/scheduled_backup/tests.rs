@@ -54,7 +54,7 @@ fn store(
         is_cancelled,
         |send| {
             let mut chunks = bytes.chunks(bytes.len().div_ceil(2)).map(Bytes::copy_from_slice);
-            chunks.try_for_each(send).map_err(BackupFailed::Send)
+            chunks.try_for_each(send).map(|()| None).map_err(BackupFailed::Send)
         },
     )
 }

@@ -6,6 +6,7 @@
 //! - a failed attempt leaves no file behind, except a complete one whose state failed its check.
 
 use std::{
+    cell::Cell,
     fs::{self, File},
     io::Write as _,
     path::Path,
@@ -19,6 +20,7 @@ use wal::IndexSet;
 use super::{
     ScheduledError,
     directory::{BACKUP_SUFFIX, BackupFile, Directory},
+    unfinished,
 };
 use crate::{
     backup::{Verdict, contents::read_back},
@@ -45,6 +47,8 @@ pub(super) struct Written {
     pub(super) added_bytes: u64,
     /// The number of missing or damaged pieces that it wrote again.
     pub(super) repaired_pieces: u64,
+    /// The content that it lacks, because no node could read it.
+    pub(super) loss: Option<String>,
     /// The result of deleting the older backups.
     pub(super) rotation: Result<(), ScheduledError>,
 }
@@ -56,24 +60,37 @@ pub(super) fn store(
     verdict: Verdict,
     time_s: i64,
     is_cancelled: &dyn Fn() -> bool,
-    produce: impl FnOnce(Sink<'_>) -> Result<(), BackupFailed<ScheduledError>>,
+    produce: impl FnOnce(Sink<'_>) -> Result<Option<String>, BackupFailed<ScheduledError>>,
 ) -> Result<Written, ScheduledError> {
     // Frees space after `keep` was lowered. A failure must not prevent the backup, and is reported below if it recurs.
     drop(directory.rotate());
+    unfinished::end(directory);
     directory.check_space(0)?;
+    let loss = Cell::new(None);
     let produce = |sink: Sink<'_>| {
-        produce(sink).map_err(|failed| match failed {
+        produce(sink).map(|lost| loss.set(lost)).map_err(|failed| match failed {
             BackupFailed::Send(error) => error,
             BackupFailed::Access(_) => unreachable!("only a download has a caller"),
             BackupFailed::BodyReader(error) => ScheduledError::Body(error),
         })
     };
-    let (file, index) = through_temporary(directory, is_cancelled, produce, |path, bytes| {
-        let index = uncached(path, |path| read_back(path, live))?;
-        Ok((directory.publish(path, BACKUP_SUFFIX, verdict, time_s, bytes)?, index))
-    })?;
-    let added_bytes = file.bytes;
-    Ok(Written { file, index, added_bytes, repaired_pieces: 0, rotation: directory.rotate() })
+    through_temporary(directory, is_cancelled, produce, |path, bytes| {
+        let loss = loss.take();
+        Ok(Written {
+            index: uncached(path, |path| read_back(path, live))?,
+            file: directory.publish(
+                path,
+                (BACKUP_SUFFIX, loss.is_none()),
+                verdict,
+                time_s,
+                bytes,
+            )?,
+            added_bytes: bytes,
+            repaired_pieces: 0,
+            loss,
+            rotation: directory.rotate(),
+        })
+    })
 }
 
 /// Writes a temporary file, and passes its path and size to `publish`, which must verify and rename it.

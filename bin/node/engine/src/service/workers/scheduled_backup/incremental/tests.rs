@@ -13,6 +13,7 @@ use super::{
 use crate::{
     backup::{Head, contents::Contents},
     fold::{BodySelection, fold_into},
+    history::History,
     testkit,
 };
 
@@ -94,7 +95,8 @@ impl Team {
         let (index, entries) = (state.applied(), bodies.remaining());
         let head = Head { index, term: 1, time_us: NOW_US, entries, cluster_name: "team".into() };
         let reusable = reusable_pieces(directory, bodies.live(), &self.store)?;
-        let data = BackupData { head, settings: None, state, bodies };
+        let entries = Entries::new(bodies, state.clone(), self.store.clone(), History::default());
+        let data = BackupData { head, settings: None, state, entries };
         store(directory, &inventory, (data, reusable), Verdict::Loads, 0, is_cancelled)
     }
 
@@ -195,10 +197,8 @@ fn an_attempt_that_stops_at_any_step_leaves_earlier_restore_points_whole() {
     let (mut team, (directory, _dir)) = (Team::new(), directory(2));
     let messages = team.send_many(30);
     let (first, entries) = (team.back_up(&directory).file.path, team.live_entries());
-    let pieces = piece_files(&directory);
     team.delete(messages[3]);
     team.send_many(30);
-    let mut has_left_pieces = false;
     for steps in 0.. {
         let step = Cell::new(0);
         let result = team.try_back_up(&directory, &|| step.replace(step.get() + 1) >= steps);
@@ -206,11 +206,8 @@ fn an_attempt_that_stops_at_any_step_leaves_earlier_restore_points_whole() {
         if result.is_ok() {
             break;
         }
-        has_left_pieces |= piece_files(&directory) != pieces;
         assert!(clean(&directory).is_empty());
-        assert_eq!(piece_files(&directory), pieces, "the attempt's pieces are deleted");
     }
-    assert!(has_left_pieces);
 
     let directory = Directory { floor_bytes: u64::MAX, ..directory };
     let error = team.try_back_up(&directory, &|| false).unwrap_err();
@@ -331,4 +328,44 @@ fn every_file_is_verified_once_within_thirty_days() {
             assert_eq!((5..5 + turns).filter(is_due).count(), 1, "{bytes} {name}");
         }
     }
+}
+
+#[test]
+fn the_next_attempt_reuses_the_finished_pieces_and_drops_those_that_it_does_not_need() {
+    let (mut team, (directory, _dir)) = (Team::new(), directory(2));
+    let secret = team.send("the secret".repeat(500));
+    team.send_many(200);
+    team.try_back_up(&directory, &|| piece_files(&directory).len() > 20).unwrap_err();
+    let finished = piece_files(&directory);
+    clean(&directory);
+    assert_eq!(piece_files(&directory), finished);
+
+    team.delete(secret);
+    let written = team.back_up(&directory);
+    assert!(
+        written.added_bytes < written.file.bytes / 3 && written.repaired_pieces == 0,
+        "{written:?}"
+    );
+    assert_eq!(piece_with(&directory, "the secret"), None);
+}
+
+#[test]
+fn a_restore_point_keeps_its_pieces_whichever_of_its_bytes_is_damaged() {
+    let (mut team, (directory, _dir)) = (Team::new(), directory(1));
+    let message = team.send("only in the kept point".to_owned());
+    let (whole, entries) =
+        (fs::read(team.back_up(&directory).file.path).unwrap(), team.live_entries());
+    let kept = directory.path.join("2026.point");
+    fs::write(&kept, &whole).unwrap();
+    team.delete(message);
+    team.back_up(&directory);
+    for at in 0..whole.len() {
+        let mut damaged = whole.clone();
+        damaged[at] ^= 1;
+        fs::write(&kept, damaged).unwrap();
+        drop(Inventory::take(&directory, None, &|| false).unwrap().clean(&directory, &|| false));
+    }
+    team.back_up(&directory);
+    fs::write(&kept, whole).unwrap();
+    assert_eq!(restored(&kept).unwrap(), entries);
 }
