@@ -38,6 +38,7 @@ mod timeouts;
 mod tls;
 mod tunnel;
 mod tus;
+mod unread_body;
 mod web_client;
 mod wire;
 mod ws;

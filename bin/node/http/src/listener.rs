@@ -175,6 +175,7 @@ async fn serve(
         .max_header_list_size(u32::try_from(client_limits.head_bytes).unwrap_or(u32::MAX))
         .keep_alive_interval(header_timeout)
         .keep_alive_timeout(header_timeout);
+    let router = router.layer(axum::middleware::from_fn(crate::unread_body::middleware));
     let inner = router.into_make_service_with_connect_info::<SocketAddr>();
     let service = Paced { inner, accepted: 0 };
     server.acceptor(TimeoutAcceptor::new(acceptor, header_timeout)).serve(service).await

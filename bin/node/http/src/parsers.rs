@@ -63,6 +63,7 @@ pub const PARSERS: &[Parser] = &[
     body::<api::read_markers::MarkRead>("Mark"),
     body::<api::membership::AddNode>("AddNode"),
     body::<api::membership::Replace>("Replace"),
+    body::<api::membership::SetAddress>("SetAddress"),
     body::<api::membership::Transfer>("Transfer"),
     body::<api::membership::SetCluster>("SetCluster"),
     body::<api::settings::ChangeSettings>("ChangeSettings"),

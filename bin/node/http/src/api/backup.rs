@@ -36,8 +36,8 @@ super::table! {
     /// A node serves one backup at a time. A truncated response is not a valid backup. The audit log records the
     /// request.
     ///
-    /// The node checks meanwhile that the backup's state loads. If it does not, the response is aborted at its end,
-    /// unless `verdict` is set.
+    /// The node checks meanwhile that the backup's state loads. If it does not, or if the backup has placeholders for
+    /// content that no node can read, the response is aborted at its end, unless `verdict` is set.
     get "/v1/admin/backup" => download {
         tag = "admin", params(BackupQuery),
         responses((
@@ -66,9 +66,9 @@ async fn download(
     spawn_blocking(move || {
         let (account, index) = (caller.account.0, backup.index());
         let verdict = async { check.await.unwrap_or(Verdict::Unchecked) };
-        let result = send_most(&runtime, &chunks, backup).and_then(|held| {
+        let result = send_most(&runtime, &chunks, backup).and_then(|(held, loss)| {
             runtime
-                .block_on(send_end(&chunks, held, verdict, query.verdict == Some(true)))
+                .block_on(send_end(&chunks, held, loss, verdict, query.verdict == Some(true)))
                 .map_err(|error| chain(&error))
         });
         match result {
@@ -90,20 +90,25 @@ async fn download(
     Ok((headers, Body::from_stream(chunks)).into_response())
 }
 
-/// Sends the backup except for its last bytes, which it returns.
-fn send_most(runtime: &Handle, chunks: &ChunkSender, backup: Backup) -> Result<Bytes, String> {
+/// Sends the backup except for its last bytes, which it returns with a description of what the backup lacks.
+fn send_most(
+    runtime: &Handle,
+    chunks: &ChunkSender,
+    backup: Backup,
+) -> Result<(Bytes, Option<String>), String> {
     let mut held = Bytes::new();
     let written = backup.write(|chunk| {
         held = [&held[..], &chunk].concat().into();
         runtime.block_on(send(chunks, held.split_to(held.len().saturating_sub(HELD_BYTES))))
     });
-    written.map(|()| held).map_err(|error| chain(&error))
+    written.map(|loss| (held, loss)).map_err(|error| chain(&error))
 }
 
 /// Sends the held bytes, and reports the verdict: in a line after them, or else by failing.
 async fn send_end(
     chunks: &ChunkSender,
     mut held: Bytes,
+    loss: Option<String>,
     verdict: impl Future<Output = Verdict>,
     appends_verdict: bool,
 ) -> Result<Verdict, SendError> {
@@ -117,10 +122,12 @@ async fn send_end(
     send(chunks, held).await?;
     let error = if let Verdict::Failed(error) = &verdict { Some(error.to_string()) } else { None };
     if appends_verdict {
-        let line = json!({"verified": verdict == Verdict::Loads, "error": error});
+        let line = json!({"verified": verdict == Verdict::Loads, "error": error, "lacks": loss});
         send(chunks, format!("{line}\n").into()).await?;
     } else if let Some(error) = error {
         return Err(SendError::Unverified(error));
+    } else if let Some(loss) = loss {
+        return Err(SendError::Incomplete(loss));
     }
     Ok(verdict)
 }
@@ -140,6 +147,8 @@ enum SendError {
     Stalled(#[from] Elapsed),
     #[error("the backup failed its check: {0}")]
     Unverified(String),
+    #[error("the backup lacks {0}")]
+    Incomplete(String),
 }
 
 /// The query of `GET /v1/admin/backup`.
@@ -152,6 +161,7 @@ pub(crate) struct BackupQuery {
     pub(crate) files: Option<bool>,
     /// Set to `true` to receive one line of JSON after the backup's end record, which is not part of the backup:
     /// `verified` says whether the state was loaded successfully, and `error` is the reason if that failed.
+    /// `lacks` describes the content that no node could read, if there is any.
     pub(crate) verdict: Option<bool>,
 }
 
@@ -168,7 +178,7 @@ mod tests {
             tokio::time::sleep(Duration::from_hours(1)).await;
             Verdict::Loads
         };
-        tokio::spawn(async move { send_end(&chunks, held, verdict, false).await });
+        tokio::spawn(async move { send_end(&chunks, held, None, verdict, false).await });
         let mut received = Vec::new();
         while let Some(chunk) = timeout(2 * HELD_BYTE_INTERVAL, sent.recv()).await.unwrap() {
             received.extend(chunk.ok().filter(|chunk| !chunk.is_empty()).unwrap());

@@ -4,7 +4,7 @@ use axum::{Json, extract::State, http::HeaderName, response::IntoResponse};
 use engine::{
     clock,
     clock::utc::rfc3339,
-    service::{Caller, ClusterView, RequestContext, verify},
+    service::{Caller, ClusterView, NodeFinding, RequestContext, verify},
 };
 use serde::{Deserialize, Serialize};
 
@@ -57,6 +57,14 @@ super::table! {
     get "/v1/admin/cluster/policy" => policy {
         tag = "admin",
         responses((status = 200, description = "The violations", body = PolicyCheck)),
+    }
+
+    /// List this node's problems: damaged content, changed addresses, little memory, and limits that are near.
+    ///
+    /// Owners and admins only.
+    get "/v1/admin/cluster/findings" => findings {
+        tag = "admin",
+        responses((status = 200, description = "The problems", body = NodeFindings)),
     }
 
     /// List the reasons why the previous release could not start from the present state.
@@ -115,6 +123,14 @@ async fn policy(
     Ok(Json(PolicyCheck { violations: call.policy_violations(caller).await? }))
 }
 
+async fn findings(
+    call: RequestContext,
+    caller: Caller,
+    _: Params<EmptyQuery>,
+) -> Result<Json<NodeFindings>, ApiError> {
+    Ok(Json(NodeFindings { findings: call.node_findings(caller).await? }))
+}
+
 async fn rollback(
     call: RequestContext,
     caller: Caller,
@@ -124,6 +140,14 @@ async fn rollback(
     Ok(Json(RollbackCheck {
         obstacles: obstacles.iter().map(|it| format!("{it} ({})", it.hint)).collect(),
     }))
+}
+
+/// The result of a node's own checks.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct NodeFindings {
+    /// Empty if the node has found no problem.
+    findings: Vec<NodeFinding>,
 }
 
 /// The result of checking whether the previous release could load the state.

@@ -48,6 +48,16 @@ super::table! {
         responses((status = 200, description = "The node rejoins as a learner", body = ClusterChanged)),
     }
 
+    /// Change a member's stored addresses.
+    ///
+    /// The node keeps its data and its vote. This needs feature level 16.
+    post "/v1/admin/cluster/nodes/{node}/address" => set_address {
+        tag = "admin",
+        request_body = SetAddress,
+        params(("node" = schema::NodeNumber, Path, description = "The node id")),
+        responses((status = 200, description = "The addresses are stored", body = ClusterChanged)),
+    }
+
     /// Drain a node.
     ///
     /// The node does not become leader until it is undrained or restarted. It remains a voter and keeps serving
@@ -132,19 +142,39 @@ async fn add(
     if !(1..=NODE_ID_MAX).contains(&params.node) {
         return Err(ApiError::malformed(format!("a node id must be between 1 and {NODE_ID_MAX}")));
     }
-    let allowed =
-        |what: &str, allowed: &str| ApiError::malformed(format!("{what} must be {allowed}"));
-    let peer: HostPort = params.peer.parse().map_err(|()| allowed("peer", HostPort::ALLOWED))?;
-    let client: ClientUrl =
-        params.client.parse().map_err(|()| allowed("client", ClientUrl::ALLOWED))?;
     let member = Member {
         node: NodeId(params.node),
         store: None,
-        peer: peer.to_string(),
-        client: client.to_string(),
+        peer: parse_peer(&params.peer)?,
+        client: parse_client(&params.client)?,
     };
     let changed = change(&call, caller, Change::Add(member)).await?;
     Ok((StatusCode::CREATED, changed))
+}
+
+async fn set_address(
+    call: RequestContext,
+    caller: Caller,
+    _: Key,
+    Segment(node): Segment,
+    Body(SetAddress { peer, client }): Body<SetAddress>,
+) -> Result<Json<ClusterChanged>, ApiError> {
+    if peer.is_none() && client.is_none() {
+        return Err(ApiError::malformed("specify peer, client or both"));
+    }
+    let peer = peer.as_deref().map(parse_peer).transpose()?.unwrap_or_default();
+    let client = client.as_deref().map(parse_client).transpose()?.unwrap_or_default();
+    change(&call, caller, Change::set_address(parse_node_id(&node)?, &peer, &client)).await
+}
+
+fn parse_peer(text: &str) -> Result<String, ApiError> {
+    let refused = |()| ApiError::malformed(format!("peer must be {}", HostPort::ALLOWED));
+    Ok(text.parse::<HostPort>().map_err(refused)?.to_string())
+}
+
+fn parse_client(text: &str) -> Result<String, ApiError> {
+    let refused = |()| ApiError::malformed(format!("client must be {}", ClientUrl::ALLOWED));
+    Ok(text.parse::<ClientUrl>().map_err(refused)?.to_string())
 }
 
 async fn remove(
@@ -321,6 +351,19 @@ pub(crate) struct AddNode {
     /// The URL for clients.
     #[cfg_attr(test, schema(example = "https://chat6.example.org:7411"))]
     pub(crate) client: String,
+}
+
+/// The request body of `POST /v1/admin/cluster/nodes/{node}/address`. An address that is left out stays as it is.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub(crate) struct SetAddress {
+    /// The address for peer connections: `HOST:PORT`.
+    #[cfg_attr(test, schema(example = "chat6.example.org:7410"))]
+    pub(crate) peer: Option<String>,
+    /// The URL for clients.
+    #[cfg_attr(test, schema(example = "https://chat6.example.org:7411"))]
+    pub(crate) client: Option<String>,
 }
 
 /// The request body of `POST /v1/admin/cluster/nodes/{node}/replace`.

@@ -46,6 +46,7 @@ fn objects() -> Vec<(&'static str, Vec<(&'static str, Value)>)> {
             ],
         ),
         ("Replace", vec![("disk", json!(null))]),
+        ("SetAddress", vec![("peer", json!("b:1"))]),
         ("Transfer", vec![("to", json!(2))]),
         (
             "SetCluster",

@@ -247,3 +247,31 @@ fn minimum_websocket_buffer_holds_one_write_batch() {
     let frame = engine::config::size(Limits::DEFAULT.frame_bytes);
     assert!(engine::config::size(least) > limits::WRITE_BUFFER_BYTES + frame);
 }
+
+#[tokio::test]
+async fn an_early_refusal_keeps_the_connection_or_announces_its_close() {
+    let (node, bytes_max) = (Node::with(&options()), crate::unread_body::DISCARDED_BYTES_MAX);
+    let host = format!("HTTP/1.1\r\nHost: {}\r\n", node.address);
+    for (bytes, is_sent) in [(2, true), (bytes_max, true), (bytes_max + 1, false), (2, false)] {
+        let mut stream = TcpStream::connect(node.address).await.unwrap();
+        let head = format!(
+            "POST /v1/messages {host}Authorization: Bearer x\r\nContent-Length: {bytes}\r\n\r\n"
+        );
+        stream.write_all(head.as_bytes()).await.unwrap();
+        if is_sent {
+            sleep(Duration::from_millis(20)).await;
+            let rest =
+                format!("{}GET /healthz {host}Connection: close\r\n\r\n", padded("{}", bytes));
+            stream.write_all(rest.as_bytes()).await.unwrap();
+        }
+        let mut text = String::new();
+        stream.read_to_string(&mut text).await.unwrap();
+        let (refusal, rest) = text.split_once("\r\n\r\n").unwrap();
+        assert!(refusal.starts_with("HTTP/1.1 401"), "{text}");
+        assert_eq!(
+            [!refusal.contains("connection: close"), rest.ends_with("ok\n")],
+            [is_sent; 2],
+            "{text}"
+        );
+    }
+}

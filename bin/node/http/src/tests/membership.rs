@@ -11,7 +11,7 @@ const NODES: &str = "/v1/admin/cluster/nodes";
 type Case = (Method, &'static str, Option<&'static str>, (u16, &'static str));
 
 /// Operator requests and the responses of a single-node cluster.
-const CASES: [Case; 16] = [
+const CASES: [Case; 18] = [
     (Method::POST, "", Some(r#"{"node":2,"peer":"b:7410","client":"https://b:7411"}"#), (201, "")),
     // The node is already a member with these addresses.
     (
@@ -40,6 +40,8 @@ const CASES: [Case; 16] = [
     (Method::POST, "/1/replace", Some("{}"), (409, "last_voter")),
     (Method::POST, "/9/replace", Some(r#"{"disk":null}"#), (404, "not_member")),
     (Method::POST, "/1/replace", Some(r#"{"disk":"7"}"#), (400, "malformed")),
+    (Method::POST, "/1/address", Some("{}"), (400, "malformed")),
+    (Method::POST, "/1/address", Some(r#"{"peer":""}"#), (400, "malformed")),
     (Method::POST, "/9/drain", None, (404, "not_member")),
     // The fake core does not implement draining.
     (Method::POST, "/1/drain", None, (503, "no_answer")),

@@ -58,6 +58,7 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/admin/backup", "", Needs::Record),
     ("/v1/admin/cluster/bodies", "", Needs::Admin),
     ("/v1/admin/cluster/policy", "", Needs::Admin),
+    ("/v1/admin/cluster/findings", "", Needs::Admin),
     ("/v1/admin/cluster/rollback", "", Needs::Admin),
     ("/v1/admin/cluster/settings", "", Needs::Admin),
     ("/v1/admin/email", "", Needs::Admin),
