@@ -16,9 +16,6 @@ use http_api::HttpError;
 use replicated_log::error::{CoreError, StartError};
 use replication::quic;
 
-const REPLACE_HINT: &str =
-    " (in a cluster, replace this node's disk with `chatctl cluster replace N`)";
-
 /// A fatal error.
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
@@ -71,13 +68,14 @@ pub enum NodeError {
     NotReady(String),
     /// The data directory has no genesis and cannot join a cluster.
     #[error(
-        "{} has no genesis: create the data directory with `{PROGRAM} init`, or, to join a running cluster, list \
+        "{} has no genesis: if this node had data, check that its disk is mounted, and that node.data_dir names \
+         the directory with the file `genesis`. For a new cluster, run `{PROGRAM} init`; to join a running one, list \
          one of its nodes in node.toml",
         .0.display()
     )]
     NoGenesis(PathBuf),
     /// The log cannot be opened, read or written.
-    #[error("write-ahead log{}", if matches!(.0, wal::Error::Damaged { .. }) { REPLACE_HINT } else { "" })]
+    #[error("write-ahead log{}", damage_hint(is_damage(.0)))]
     Log(#[from] wal::Error),
     /// The transport between nodes does not start.
     #[error("peer transport")]
@@ -107,9 +105,25 @@ pub enum NodeError {
     Stopped(String),
 }
 
+/// Advice for a damaged disk, beginning with the option that loses least.
+fn damage_hint(is_damaged: bool) -> String {
+    if !is_damaged {
+        return String::new();
+    }
+    format!(
+        " (in a cluster, replace this node's disk with `chatctl cluster replace N`; on a single node, `{PROGRAM} \
+         recover --config FILE` saves all that is readable)"
+    )
+}
+
+const fn is_damage(error: &wal::Error) -> bool {
+    matches!(error, wal::Error::Damaged { .. } | wal::Error::Faulty { .. })
+}
+
 fn core_text(error: &CoreError) -> String {
     let causes = error.source().map(|source| format!(": {}", chain(source)));
-    wording::core_error(error) + &causes.unwrap_or_default()
+    let is_damaged = matches!(error, CoreError::State(StateError::Log(error)) if is_damage(error));
+    wording::core_error(error) + &causes.unwrap_or_default() + &damage_hint(is_damaged)
 }
 
 impl From<FileError> for NodeError {

@@ -20,7 +20,7 @@ mod resync;
 
 mod signals;
 mod sso_client;
-pub(crate) mod systemd;
+mod systemd;
 pub(crate) mod telemetry;
 
 use std::{num::NonZeroUsize, sync::Arc, thread, time::Duration};
@@ -101,6 +101,7 @@ async fn serve(
     consensus: &Handle,
 ) -> Result<(), NodeError> {
     tracing::debug!(data_dir = %config.node.data_dir.display(), "starting");
+    boot::check_access(&config.node.data_dir)?;
     if let Some(halt) = fork_marker::read(&config.node.data_dir)?.map(ForkMarker::halt) {
         return Err(CoreError::Halted { node: config.node.id, halt }.into());
     }
@@ -114,9 +115,11 @@ async fn serve(
     {
         return Ok(());
     }
+    let extension = tokio::spawn(systemd::extend_timeout());
     let Some(mut node) = start(config, gateways, consensus, &mut signals).await? else {
         return Ok(());
     };
+    extension.abort();
     systemd::notify(systemd::READY);
     let mut reminder = tokio::time::interval(join::REMINDER_INTERVAL);
     reminder.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -310,6 +313,7 @@ fn start_service(
         cluster_name: config.cluster.name.clone(),
         public: config.cluster.public.as_ref().map(ClientUrl::origin),
         client_urls: config.forwarded_client_urls(),
+        addresses: boot::addresses(config),
         draining,
         metrics,
         genesis: genesis.chat(),

@@ -50,8 +50,7 @@ pub(super) fn check_at(
         );
         return Err(certificate_error(path, problem));
     }
-    let fix = format!("issue a new one with `{PROGRAM} certs renew --node {}`", config.node.id);
-    check_dates(path, &certificate, now_s, &fix)?;
+    check_dates(path, &certificate, now_s, &renewal_hint(config))?;
     check_chain(config, authorities, &chain, now_s)?;
     check_key(&config.tls.key, chain)?;
     Ok(node_certificate)
@@ -74,6 +73,19 @@ pub(super) fn check_for_clients(
     verify_server_name(&certificate, &server_name).map_err(|_error| {
         certificate_error(path, format!("it is not for {name}, the address in cluster.public"))
     })
+}
+
+/// The command that renews the node's certificate, with the cluster's directory if the node is still in it.
+fn renewal_hint(config: &Config) -> String {
+    let file = config.file.canonicalize().unwrap_or_default();
+    let dir = file.ancestors().nth(2).filter(|dir| dir.join("ca/ca.key").is_file());
+    let is_plain = |dir: &&str| dir.chars().all(|it| it.is_alphanumeric() || "/._-".contains(it));
+    let command =
+        format!("issue a new one with `{PROGRAM} certs renew --node {} --dir", config.node.id);
+    match dir.and_then(Path::to_str).filter(is_plain) {
+        Some(dir) => format!("{command} {dir}`"),
+        None => format!("{command} DIR`, where DIR is the directory that `{PROGRAM} init` created"),
+    }
 }
 
 fn certificate_error(path: &Path, problem: String) -> NodeError {
@@ -109,10 +121,11 @@ fn check_dates(
         Err(certificate_error(path, format!("it expired at {}: {fix}", format_time(until_s))))
     } else if now_s < from_s {
         let from = format_time(from_s);
-        Err(certificate_error(
-            path,
-            format!("it is not valid before {from}: check this host's clock"),
-        ))
+        // The clock may be set a moment later, so this needs an exit code after which systemd starts the node again.
+        let path = path.display();
+        Err(NodeError::NotReady(format!(
+            "{path}: it is not valid before {from}: check this host's clock"
+        )))
     } else {
         Ok(())
     }

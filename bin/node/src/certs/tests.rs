@@ -139,8 +139,9 @@ fn validity_is_checked_to_the_second() {
     assert_eq!((at(first), at(last)), (Ok(()), Ok(())));
     let late = at(last + 1).unwrap_err();
     let expected = "old.pem: it expired at 2028-01-15T08:00:00Z: issue a new one with `node certs \
-                  renew --node 1`";
-    assert!(late.ends_with(expected), "{late}");
+                  renew --node 1 --dir";
+    let dir = cluster.layout.dir().canonicalize().unwrap();
+    assert!(late.ends_with(&format!("{expected} {}`", dir.display())), "{late}");
     let early = at(first - 1).unwrap_err();
     let expected = "it is not valid before 2027-01-14T08:00:00Z: check this host's clock";
     assert!(early.ends_with(expected), "{early}");

@@ -270,13 +270,14 @@ impl From<RegistrationPolicy> for chat::Registration {
 #[derive(Args, Clone, Debug)]
 #[command(
     after_help = format!("Example:\n  chatctl backup friday.backup\n  {PROGRAM} restore friday.backup --dir chat --nodes \
-     chat1.example.org,chat2.example.org,chat3.example.org\n\nThe whole backup is verified before anything is \
-     created. Then continue as after `{PROGRAM} init`: copy each node directory to its host and start it. Users \
+     chat1.example.org,chat2.example.org,chat3.example.org\n  gunzip < friday.gz | {PROGRAM} restore - --dir chat --nodes \
+     chat1.example.org\n\nThe whole backup is verified, and an invalid one leaves nothing behind. After a kill, run the \
+     same command again. Then continue as after `{PROGRAM} init`: copy each node directory to its host and start it. Users \
      must sign in again, with their existing passwords.\n\nExit codes: 0 success, 2 not a backup or invalid \
      usage, 4 corrupt backup.")
 )]
 pub(crate) struct RestoreArgs {
-    /// A backup file, or a restore point (`*.point`) with the directory of its pieces beside it.
+    /// A backup file, `-` for standard input, or a restore point (`*.point`) with the directory of its pieces beside it.
     #[arg(value_name = "FILE")]
     pub(crate) file: PathBuf,
     /// The output directory. It must be empty or not exist.
@@ -312,6 +313,9 @@ pub(crate) struct RestoreArgs {
     /// backup.
     #[arg(long)]
     pub(crate) hold_scheduled: bool,
+    /// Remove all retention periods, so that messages and attachments that have expired meanwhile are kept.
+    #[arg(long)]
+    pub(crate) no_retention: bool,
 }
 
 /// `node recover`
@@ -334,6 +338,9 @@ pub(crate) struct RecoverArgs {
     /// Go on without this log entry, at which a bug stops the nodes. May be repeated.
     #[arg(long, value_name = "N")]
     pub(crate) skip_entry: Vec<u64>,
+    /// Remove all retention periods, so that messages and attachments that have expired meanwhile are kept.
+    #[arg(long)]
+    pub(crate) no_retention: bool,
     /// Create the new cluster. Prompts for the cluster's name to confirm.
     #[arg(long)]
     pub(crate) force: bool,

@@ -35,8 +35,9 @@ use crate::{
 };
 
 /// The hosts' own `node.toml` files have these sections, so a new node directory cannot copy them.
-pub(crate) const SHARED_SECTIONS_NOTICE: &str = "A new node.toml has no [sso], [outbound] or [push] section. If your \
-    nodes had any, copy them and the files that they name. `chatctl doctor` compares the nodes.\n\n";
+pub(crate) const SHARED_SECTIONS_NOTICE: &str = "A new node.toml has no [sso], [email], [outbound], [push] or \
+    [backup] section. If your nodes had any, copy them and the files that they name. `chatctl doctor` compares \
+    the nodes.\n\n";
 
 /// Runs the command and returns its output.
 pub(crate) fn command(command: &CertsCommand) -> Result<String, NodeError> {
@@ -127,7 +128,7 @@ pub(crate) fn renew(dir: &Path, only: Option<NodeId>) -> Result<String, NodeErro
         let config = Config::read(&node_dir.join("node.toml"))?;
         let old = read(&config.tls.cert)?;
         let key = public_key(&config.tls.key)?;
-        let pem = authority.certify(old.cluster, old.node, &old.hosts, &key)?;
+        let pem = authority.certify(old.cluster, old.node, &hosts(&old, &config), &key)?;
         renewed.push((trusted_chain(&layout, &config, &pem)?, config));
     }
     let mut text = String::new();
@@ -141,6 +142,17 @@ pub(crate) fn renew(dir: &Path, only: Option<NodeId>) -> Result<String, NodeErro
     Ok(text)
 }
 
+/// The names of a node's next certificate. The old ones stay, so that it can be installed before a move.
+fn hosts(old: &NodeCertificate, config: &Config) -> Vec<String> {
+    let mut hosts = old.hosts.clone();
+    for host in [&config.own().peer.host, &config.own().client.at.host] {
+        if !hosts.contains(host) {
+            hosts.push(host.clone());
+        }
+    }
+    hosts
+}
+
 /// Creates a new CA for the same cluster. The nodes get new keys too, because they are stored beside the CA's. After an
 /// interruption, it can simply be run again.
 fn replace_ca(dir: &Path) -> Result<String, NodeError> {
@@ -149,9 +161,10 @@ fn replace_ca(dir: &Path) -> Result<String, NodeError> {
     let (authority, ca) = Authority::create(cluster, &first.cluster.name)?;
     let mut files = Vec::new();
     for node_dir in node_dirs(dir, None)? {
-        let tls = Config::read(&node_dir.join("node.toml"))?.tls;
-        let old = read(&tls.cert)?;
-        let new = authority.issue(cluster, old.node, &old.hosts)?;
+        let config = Config::read(&node_dir.join("node.toml"))?;
+        let old = read(&config.tls.cert)?;
+        let new = authority.issue(cluster, old.node, &hosts(&old, &config))?;
+        let tls = config.tls;
         files.extend([
             (tls.ca, ca.cert_pem.clone(), Access::Public),
             (tls.cert, new.cert_pem, Access::Public),

@@ -22,6 +22,7 @@ use std::{
 };
 
 use engine::{
+    backup::parts,
     config::{Config, TlsClient},
     durable_fs,
     durable_fs::Access,
@@ -31,7 +32,7 @@ use toml::Value;
 
 use crate::{
     NodeError,
-    cli::{args::ContainerArgs, health, restore::BACKUP_FILE},
+    cli::{args::ContainerArgs, health},
     run,
     run::{Gateways, telemetry},
 };
@@ -43,7 +44,7 @@ pub(crate) const DATA_DIR: &str = "/var/lib/holdfast/data";
 /// The mount point of a cluster node's directory.
 pub(crate) const NODE_DIR: &str = "/etc/holdfast";
 /// The files that an interrupted seeding leaves.
-const LEFTOVERS: [&str; 2] = [BACKUP_FILE, "genesis.new"];
+const LEFTOVERS: [&str; 3] = [parts::POINT, parts::PIECES, "genesis.new"];
 
 /// Runs the command.
 pub(crate) fn command(args: &ContainerArgs, gateways: Gateways<'_>) -> Result<(), NodeError> {
@@ -116,11 +117,7 @@ fn seed(from: &Path, config: &Config) -> Result<(), NodeError> {
         )));
     }
     if genesis.backup.is_some() {
-        let backup = data_dir.join(BACKUP_FILE);
-        if backup.exists() {
-            durable_fs::remove_file(&backup)?;
-        }
-        durable_fs::link_file(&from.join(BACKUP_FILE), &backup)?;
+        parts::link(from, data_dir)?;
     }
     // Kubernetes gives all pods the same genesis. It is written last, so it marks a complete seed.
     let genesis = Genesis { node, ..genesis };

@@ -21,6 +21,7 @@ use std::{
 use chat::Registration;
 use election::{Micros, NodeId};
 use engine::{
+    backup::parts,
     config::{ClientUrl, ClusterNode, Config, HostPort, METRICS_TOKEN_FILE},
     durable_fs,
     durable_fs::Access,
@@ -137,10 +138,8 @@ pub(crate) fn ca_warning(dir: &Path) -> String {
 /// The backup from which a new cluster is restored.
 #[derive(Debug)]
 pub(crate) struct Restored<'a> {
-    /// The backup's path.
-    pub(crate) file: &'a Path,
-    /// The backup's name in each data directory.
-    pub(crate) name: &'static str,
+    /// The directory with its restore point and pieces.
+    pub(crate) dir: &'a Path,
     /// The backup's digest, which is stored in the genesis.
     pub(crate) digest: [u8; 32],
     /// The cluster settings to start with, in place of the defaults.
@@ -150,17 +149,12 @@ pub(crate) struct Restored<'a> {
 /// Creates a cluster directory and returns the owner's sign-up token.
 pub(crate) fn create(layout: &Layout, plan: &Plan) -> Result<String, NodeError> {
     let owner_token = format!("{:032x}", random_u128());
-    prepare_dir(layout, plan)?;
+    check_plan(plan)?;
+    ensure_empty_dir(&layout.dir)?;
     create_cluster(layout, plan, &owner_token, None)?;
     let token = format!("{owner_token}\n");
     durable_fs::create_file(&layout.owner_token(), token.as_bytes(), Access::Private)?;
     Ok(owner_token)
-}
-
-/// Validates the plan and creates the empty cluster directory.
-pub(crate) fn prepare_dir(layout: &Layout, plan: &Plan) -> Result<(), NodeError> {
-    check_plan(plan)?;
-    ensure_empty_dir(&layout.dir)
 }
 
 /// Fills a prepared cluster directory from a backup, in which the owner already has an account.
@@ -193,19 +187,8 @@ fn create_cluster(
     for node in &plan.nodes {
         write_node(layout, node, &plan.name, &listed, signer)?;
         let data = layout.data(node.id);
-        if let Some(Restored { file, name, .. }) = restored {
-            let backup = data.join(name);
-            if node.container.is_some() {
-                // The directory may get another owner, which a hard link would also give to the original.
-                durable_fs::write_file(&backup, Access::Private, |copy| {
-                    let mut original = fs::File::open(file).map_err(NodeError::io("read", file))?;
-                    std::io::copy(&mut original, copy)
-                        .map(drop)
-                        .map_err(NodeError::io("write", &backup))
-                })?;
-            } else {
-                durable_fs::link_file(file, &backup)?;
-            }
+        if let Some(restored) = restored {
+            parts::link(restored.dir, &data)?;
         }
         let genesis = Genesis { node: node.id, ..genesis.clone() };
         durable_fs::create_file(&Genesis::path(&data), &genesis.encode(), Access::Private)?;
@@ -425,7 +408,7 @@ impl Layout {
     }
 }
 
-fn check_plan(plan: &Plan) -> Result<(), NodeError> {
+pub(crate) fn check_plan(plan: &Plan) -> Result<(), NodeError> {
     let count = plan.nodes.len();
     if !(1..=VOTERS_MAX).contains(&count) {
         return Err(NodeError::Usage(format!(

@@ -125,6 +125,9 @@ fn files(old: &Config, new: &Config, etc: &Path) -> Result<Vec<(PathBuf, PathBuf
         paths.extend(config.acme.ca_file.iter().chain(&config.outbound.ca_file).cloned());
         paths.extend(config.outbound.proxy_credentials_file.clone());
         paths.extend(config.sso.iter().map(|sso| sso.client_secret_file.clone()));
+        if let Some(email) = &config.email {
+            paths.extend(email.ca.iter().chain(&email.credentials_file).cloned());
+        }
         paths
     };
     let mut files = Vec::new();

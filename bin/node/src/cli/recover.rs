@@ -37,10 +37,7 @@ use toml::{Table, Value};
 use self::survey::Survey;
 use crate::{
     NodeError,
-    cli::{
-        args::RecoverArgs, init, init::Layout, output::print, restore, restore::BACKUP_FILE,
-        restored_access,
-    },
+    cli::{args::RecoverArgs, init, init::Layout, output::print, restore, restored_access},
 };
 
 /// The default output directory, next to the data directory.
@@ -51,7 +48,7 @@ const CONFIRMATION_BYTES_MAX: u64 = 256;
 /// Runs the command.
 pub(crate) fn command(args: &RecoverArgs) -> Result<(), NodeError> {
     let config = Config::load(&args.config)?;
-    let survey = Survey::of(&config, &args.skip_entry)?;
+    let mut survey = Survey::of(&config, &args.skip_entry)?;
     if survey.findings.last.index.0 == 0 {
         return Err(NodeError::Usage(format!(
             "{} has an empty log: there is nothing to recover",
@@ -61,6 +58,10 @@ pub(crate) fn command(args: &RecoverArgs) -> Result<(), NodeError> {
     let layout =
         Layout::new(&args.dir.clone().unwrap_or_else(|| default_output_dir(&config.node.data_dir)));
     print(&text::summary(&survey.findings, &config, layout.dir()))?;
+    print(&restore::retention_notice(&survey.state, args.no_retention))?;
+    if args.no_retention {
+        survey.state = survey.state.without_retention();
+    }
     confirm(args, &config.cluster.name, io::stdin().is_terminal().then(|| io::stdin().lock()))?;
     init::ensure_empty_dir(layout.dir())?;
     let contents = create_cluster(&survey, &config, &layout).inspect_err(|_error| {
@@ -141,8 +142,7 @@ fn create_cluster(
             metrics_token: init::metrics_token(config)?.as_deref(),
         },
     )?;
-    let backup = layout.data(id).join(BACKUP_FILE);
-    survey.write_backup(&backup, name)?;
+    let backup = survey.write_backup(&layout.data(id), name)?;
     // Reading the whole backup also verifies that the node can start from it.
     let contents = Contents::of(&backup)?;
     let genesis = Genesis {
@@ -200,11 +200,14 @@ fn node_toml(config: &Config) -> Result<String, NodeError> {
         let files = [("cert".to_owned(), path(cert)?), ("key".to_owned(), path(key)?)];
         set("tls", "client", Table::from_iter(files).into());
     }
+    let email = config.email.as_ref();
     for (section, key, file) in [
         ("acme", "ca_file", &config.acme.ca_file),
         ("outbound", "ca_file", &config.outbound.ca_file),
         ("outbound", "proxy_credentials_file", &config.outbound.proxy_credentials_file),
         ("backup", "dir", &config.backup.dir),
+        ("email", "ca", &email.and_then(|it| it.ca.clone())),
+        ("email", "credentials_file", &email.and_then(|it| it.credentials_file.clone())),
     ] {
         if let Some(file) = file {
             set(section, key, path(file)?);

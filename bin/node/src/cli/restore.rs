@@ -1,30 +1,43 @@
 //! `node restore`: creates a new cluster from a backup.
 //!
 //! ```text
-//! node restore: backup ──verified──► DIR as from `node init`, with the backup in each data directory
-//! first start:  data/backup ──verified again──► checkpoint and history; the log starts after them
+//! node restore: backup ──verified──► DIR as from `node init`, with the backup in pieces in each data directory
+//! first start:  pieces ──verified again──► checkpoint and history; the log starts after them
 //! ```
 //!
 //! Invariants:
-//! - nothing is created from an invalid backup;
+//! - the backup is read once, so it can come from a pipe, and it is never changed or linked;
+//! - an invalid backup leaves nothing behind;
 //! - the genesis holds the backup's digest, so all nodes start from the same one and a partly copied directory
 //!   cannot bootstrap;
 //! - store ids are generated at the first start, as usual, so a directory that is started twice is detected.
 
-use std::path::Path;
+pub(crate) mod first_start;
+mod progress;
+mod work_dir;
 
+use std::{
+    fs::File,
+    io::{self, IsTerminal as _, Write as _},
+    os::fd::AsFd as _,
+    path::Path,
+    time::UNIX_EPOCH,
+};
+
+use chat::State;
 use engine::{
-    backup::{Source, contents::Contents, copy_reduced},
+    backup::{
+        Source,
+        contents::{Contents, read_entries, read_state},
+        parts::PartsWriter,
+    },
     config::{CLUSTER_NAME_ALLOWED, is_cluster_name},
-    durable_fs, feature_level,
-    file_error::FileError,
-    genesis::Genesis,
-    program_name::PROGRAM,
+    feature_level,
 };
 use replicated_log::datadir::level_hold;
-use replication::{CheckpointHeader, Settings, Timing};
-use wal::{Archive, Entry};
+use replication::{Settings, Timing};
 
+use self::{progress::Progress, work_dir::WorkDir};
 use crate::{
     NodeError,
     cli::{
@@ -35,13 +48,7 @@ use crate::{
         manifests::Platform,
         restored_access, seal, second_factor,
     },
-    run::systemd,
 };
-
-/// The name of the backup in a data directory that is yet to be started.
-pub(crate) const BACKUP_FILE: &str = "backup";
-/// Bytes of entries that are added to the history at a time.
-const BATCH_BYTES: usize = 1 << 20;
 
 /// Runs `node restore` and returns its output.
 pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
@@ -52,10 +59,10 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
                 .to_owned(),
         ));
     }
-    let contents = Contents::of(&args.file)?;
-    let mut access = restored_access::notice(&contents);
-    let level = level_notice(contents.level, false);
-    let Contents { head, settings, is_point, digest, seal_keys, second_factors, .. } = contents;
+    let mut source = open(&args.file)?;
+    let head = source.head().clone();
+    let (state, _) = read_state(&mut source)?;
+    let seal_keys = state.seal_keys();
     let name = args.name.as_ref().unwrap_or(&head.cluster_name).clone();
     if !is_cluster_name(&name) {
         return Err(NodeError::Usage(format!(
@@ -68,32 +75,27 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
     // The backup contains the sign-up policy.
     let plan = Plan { name, nodes, registration: chat::Registration::Open, seal_key };
     let layout = Layout::new(&args.dir);
-    let (settings, notices) = adapt_settings(settings, plan.nodes.len());
-    let restored = Restored { file: &args.file, name: BACKUP_FILE, digest, settings };
-    init::prepare_dir(&layout, &plan)?;
+    let (settings, notices) = adapt_settings(source.settings(), plan.nodes.len());
+    init::check_plan(&plan)?;
     let forgets_sealed = !seal_keys.is_empty() && !seal_keys.contains(&plan.seal_key.id());
-    let factors = second_factor::restore_notice(second_factors, !forgets_sealed);
-    // A data directory gets a single file, so that it does not depend on the pieces of a restore point.
-    if is_point || forgets_sealed || args.drop_invites || args.hold_scheduled {
-        let copy = args.dir.join(BACKUP_FILE);
-        copy_reduced(&args.file, &copy, |state| {
-            let state = if forgets_sealed { state.without_sealed() } else { state };
-            let state = if args.hold_scheduled { state.with_scheduled_held() } else { state };
-            if args.drop_invites { state.without_invites() } else { state }
-        })?;
-        let kept = Contents::of(&copy)?;
-        access = restored_access::notice(&kept);
-        let digest = kept.digest;
-        init::restore(&layout, &plan, &Restored { file: &copy, digest, ..restored })?;
-        durable_fs::remove_file(&copy)?;
-    } else {
-        init::restore(&layout, &plan, &restored)?;
-    }
+    let factors = second_factor::restore_notice(state.second_factor_count(), !forgets_sealed);
+    let retention = retention_notice(&state, args.no_retention);
+    let state = if forgets_sealed { state.without_sealed() } else { state };
+    let state = if args.hold_scheduled { state.with_scheduled_held() } else { state };
+    let state = if args.drop_invites { state.without_invites() } else { state };
+    let state = if args.no_retention { state.without_retention() } else { state };
+
+    let work = WorkDir::open(&args.dir)?;
+    let contents = write_pieces(source, state, &work.path(), &retention)?;
+    let restored = Restored { dir: &work.path(), digest: contents.digest, settings };
+    init::restore(&layout, &plan, &restored)?;
     let start = args.containers.write(&layout, &plan)?;
+    work.finish()?;
+    let (level, access) = (level_notice(contents.level, false), restored_access::notice(&contents));
     let (dir, entries) = (args.dir.display(), head.entries);
     Ok(format!(
         "Created cluster \"{}\" of {} node{} in {dir}, with the old cluster's data up to entry {} ({entries} \
-         messages and attachment chunks).\n\n{level}{notices}{factors}{access}{SHARED_SECTIONS_NOTICE}{}\
+         messages and attachment chunks).\n\n{retention}{level}{notices}{factors}{access}{SHARED_SECTIONS_NOTICE}{}\
          Sign in as before:              chatctl --config {dir}/chatctl.toml login NAME\n\n{}",
         plan.name,
         plan.nodes.len(),
@@ -102,6 +104,66 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
         start.unwrap_or_else(|| init::start_instructions(&args.dir, &plan)),
         init::ca_warning(&args.dir),
     ))
+}
+
+/// Opens a backup, or standard input for `-`.
+fn open(path: &Path) -> Result<Source, NodeError> {
+    if path != Path::new("-") {
+        return Ok(Source::open(path)?);
+    }
+    let usage = |problem: &str| Err(NodeError::Usage(format!("standard input is {problem}")));
+    if io::stdin().is_terminal() {
+        return usage("a terminal: pipe a backup into this command, or name a file");
+    }
+    let name = Path::new("standard input");
+    let input = io::stdin().as_fd().try_clone_to_owned().map_err(NodeError::io("read", name))?;
+    let source = Source::of_file(File::from(input), name)?;
+    if source.piece_list().is_some() {
+        return usage("a restore point: name its file instead, so that its pieces are found");
+    }
+    Ok(source)
+}
+
+/// Copies the rest of a backup into `dir`, with `state`. A long copy shows `warning` early, so that nobody has to wait
+/// for the end before they start again with other flags.
+fn write_pieces(
+    mut source: Source,
+    state: State,
+    dir: &Path,
+    mut warning: &str,
+) -> Result<Contents, NodeError> {
+    let (head, settings) = (source.head().clone(), source.settings());
+    let (mut writer, mut progress) = (PartsWriter::new(dir)?, Progress::new(head.entries));
+    read_entries(&mut source, &machine::live_set(&state), |entry| {
+        if let Some(percent) = progress.advance(1) {
+            let warning = std::mem::take(&mut warning);
+            // A closed standard error must not end the restore.
+            drop(writeln!(io::stderr(), "{warning}Verified and copied {percent} % of the backup."));
+        }
+        writer.add(entry)
+    })?;
+    source.finish()?;
+    let point = writer.finish(&head, settings, &state)?;
+    drop(state);
+    Ok(Contents::without_pieces(&point)?)
+}
+
+/// Says what retention deletes once a cluster starts from this state, unless it `is_removed`.
+pub(crate) fn retention_notice(state: &State, is_removed: bool) -> String {
+    if !state.has_retention() {
+        return String::new();
+    }
+    if is_removed {
+        return "All retention periods are removed, so nothing expires until you set them again.\n\n".to_owned();
+    }
+    let now_us =
+        u64::try_from(UNIX_EPOCH.elapsed().unwrap_or_default().as_micros()).unwrap_or(u64::MAX);
+    let (messages, files) = state.expired_at(now_us.max(state.time_us()));
+    format!(
+        "Warning: retention will permanently delete expired content soon after the new cluster starts (messages \
+         that have expired by now: {messages}; attachments: {files}). To keep it, do not start that cluster, and run \
+         this command with --no-retention.\n\n"
+    )
 }
 
 /// Describes the feature level of a cluster that is made from data at `level`, if that is not the newest.
@@ -154,76 +216,6 @@ fn adapt_settings(settings: Option<Settings>, nodes: usize) -> (Option<Settings>
         }
     }
     (Some(settings), notices)
-}
-
-/// Imports the cluster's initial backup as a checkpoint and history, unless that is already done. Runs at startup
-/// before the state is read. `is_new` means that the log has never been written.
-pub(crate) fn import_backup(
-    data_dir: &Path,
-    genesis: &Genesis,
-    is_new: bool,
-    archive: &Archive,
-) -> Result<(), NodeError> {
-    let Some(digest) = genesis.backup.filter(|_| !genesis.joined) else { return Ok(()) };
-    let path = data_dir.join(BACKUP_FILE);
-    let is_done = !archive.checkpoints().is_empty() || !is_new;
-    if !path.exists() {
-        return if is_done { Ok(()) } else { Err(missing_backup(&path)) };
-    }
-    if !is_done {
-        tracing::info!("importing the backup");
-        systemd::notify(systemd::MORE_TIME);
-        let contents = Contents::of(&path)?;
-        if contents.digest != digest {
-            return Err(missing_backup(&path));
-        }
-        level_hold::record_restored_level(data_dir, contents.level)?;
-        fill_archive(archive, &contents, &path)?;
-        tracing::info!(index = contents.head.index, "restored");
-    }
-    Ok(durable_fs::remove_file(&path)?)
-}
-
-fn missing_backup(path: &Path) -> NodeError {
-    FileError::Damaged {
-        path: path.to_path_buf(),
-        problem: format!("the backup that this cluster was restored from is missing or different: copy this node's whole \
-         directory again from the output of `{PROGRAM} restore`"),
-    }
-    .into()
-}
-
-fn fill_archive(archive: &Archive, contents: &Contents, path: &Path) -> Result<(), NodeError> {
-    let Contents { id, live, .. } = contents;
-    let mut reader = Source::open(path)?;
-    let mut staging = archive.stage(*id)?;
-    // The part that an earlier attempt wrote before a crash is not written again.
-    let mut skipped = staging.checkpoint_bytes();
-    let mut write = |bytes: &[u8]| {
-        let already_written = usize::try_from(skipped).unwrap_or(usize::MAX).min(bytes.len());
-        skipped -= already_written as u64;
-        staging.write_checkpoint(&bytes[already_written..])
-    };
-    write(&CheckpointHeader::default().encode())?;
-    while let Some(bytes) = reader.state()? {
-        write(&bytes)?;
-    }
-    let (mut batch, mut batch_bytes) = (Vec::new(), 0);
-    while let Some(entry) = reader.entry()? {
-        let Entry { index, ref payload, .. } = entry;
-        batch_bytes += payload.len();
-        batch.push(entry);
-        if batch_bytes >= BATCH_BYTES {
-            staging.add(live, std::mem::take(&mut batch), index)?;
-            batch_bytes = 0;
-        }
-    }
-    staging.add(live, batch, id.index)?;
-    if staging.adopt()? {
-        return Ok(());
-    }
-    let problem = "it changed while it was read".to_owned();
-    Err(FileError::Damaged { path: path.to_path_buf(), problem }.into())
 }
 
 #[cfg(test)]

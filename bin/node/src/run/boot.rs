@@ -1,6 +1,6 @@
 //! Turns a node's configuration and genesis into the parameters of its replicated log, and loads its data.
 
-use std::{path::Path, sync::Arc};
+use std::{fs, io, os::unix::fs::MetadataExt as _, path::Path, sync::Arc};
 
 use engine::{
     allocator::NodeMemory,
@@ -17,10 +17,15 @@ use replicated_log::{
     setup::{Setup, Tuning, timing},
     threads::{Booted, Deployment, Opened},
 };
-use replication::{Limits, quic::TlsOptions};
+use replication::{Limits, Member, quic::TlsOptions};
+use rustix::{
+    fs::{Access, access},
+    io::Errno,
+    process::geteuid,
+};
 
 use super::join;
-use crate::{certs, cli::restore, error::NodeError};
+use crate::{certs, cli::restore::first_start, error::NodeError};
 
 /// Opens the data directory in `config` and loads the startup state.
 pub(super) fn open(
@@ -33,7 +38,7 @@ pub(super) fn open(
     let genesis = own_genesis(config)?;
     let opened = Opened::new(setup(config, &genesis), deployment)?;
     let archive = opened.disk.archive()?;
-    restore::import_backup(
+    first_start::import_backup(
         &config.node.data_dir,
         &genesis,
         opened.disk.recovery.last.0 == 0,
@@ -70,6 +75,7 @@ pub(super) fn setup(config: &Config, genesis: &Genesis) -> Arc<Setup> {
         genesis_bytes: genesis.encode().into(),
         joined: genesis.joined || may_be_stale_copy,
         seeds: join::others(config).collect(),
+        addresses: addresses(config),
         level: feature_level::supported(),
         timing: timing(config.timing.heartbeat_ms, config.timing.election_ms),
         limits: Limits::default(),
@@ -83,6 +89,33 @@ pub(super) fn setup(config: &Config, genesis: &Genesis) -> Arc<Setup> {
         fence_timeout_ms: cluster.fence.as_ref().and(cluster.fence_timeout_ms),
         tuning: Tuning::default(),
     })
+}
+
+/// The addresses in `node.toml`. A proxy's URL is left out, because it is used in place of the stored one.
+pub(super) fn addresses(config: &Config) -> Vec<Member> {
+    let forwarded = config.forwarded_client_urls();
+    let members = config.cluster.nodes.iter().map(|node| {
+        let is_forwarded = forwarded.iter().any(|(id, _)| *id == node.id);
+        let client = if is_forwarded { String::new() } else { node.client.to_string() };
+        Member { node: node.id, store: None, peer: node.peer.to_string(), client }
+    });
+    members.collect()
+}
+
+/// Fails if this user may not use the data directory. Otherwise the error would name some file in it.
+pub(super) fn check_access(dir: &Path) -> Result<(), NodeError> {
+    if access(dir, Access::READ_OK | Access::WRITE_OK | Access::EXEC_OK) != Err(Errno::ACCESS) {
+        return Ok(());
+    }
+    let metadata = fs::metadata(dir).map_err(NodeError::io("open", dir))?;
+    let (owner, mode, me) = (metadata.uid(), metadata.mode() & 0o777, geteuid().as_raw());
+    let fix = if owner == me { "chmod u+rwx".to_owned() } else { format!("chown -R {me}") };
+    let problem = format!(
+        "Permission denied: its owner is user {owner}, its mode is {mode:o}, and the node runs as user {me}; correct \
+         that with `{fix}`"
+    );
+    let error = io::Error::new(io::ErrorKind::PermissionDenied, problem);
+    Err(NodeError::io("use the data directory", dir)(error))
 }
 
 /// Describes the node's place on this host, without metrics.

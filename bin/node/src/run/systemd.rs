@@ -10,14 +10,16 @@ use std::{
         ffi::OsStrExt,
         net::{SocketAddr, UnixDatagram},
     },
+    time::Duration,
 };
 
 use replicated_log::threads::platform;
 
 /// Startup is complete.
 pub(crate) const READY: &str = "READY=1";
-/// Extends the startup timeout by an hour, overriding the unit's setting.
-pub(crate) const MORE_TIME: &str = "EXTEND_TIMEOUT_USEC=3600000000";
+/// Extends the startup timeout to 90 s from now, overriding the unit's setting.
+const MORE_TIME: &str = "EXTEND_TIMEOUT_USEC=90000000";
+const EXTENSION_INTERVAL: Duration = Duration::from_secs(5);
 /// Graceful shutdown has begun.
 pub(crate) const STOPPING: &str = "STOPPING=1";
 
@@ -27,6 +29,14 @@ pub(crate) fn notify(state: &str) {
         && let Err(error) = send(&socket, state)
     {
         tracing::warn!(%error, state, "cannot notify the service manager");
+    }
+}
+
+/// Keeps extending the startup timeout. Loading a large state or importing a backup can take any time.
+pub(crate) async fn extend_timeout() {
+    loop {
+        tokio::time::sleep(EXTENSION_INTERVAL).await;
+        notify(MORE_TIME);
     }
 }
 

@@ -252,6 +252,7 @@ fn a_sealed_backup_needs_its_key_or_consent() {
             forget_sealed,
             drop_invites: false,
             hold_scheduled: false,
+            no_retention: false,
         };
         seal::key_for_restore(&args, sealed_with.map(SealKey::id).as_slice())
             .map_err(|error| error.to_string())

@@ -108,3 +108,16 @@ fn data_is_copied_recursively() {
     copy_dir(&dir.path().join("data"), &dir.path().join("there")).unwrap();
     assert_eq!(fs::read(dir.path().join("there/deep/one")).unwrap(), b"1");
 }
+
+#[test]
+fn the_files_of_the_email_section_are_installed() {
+    let dir = tempfile::tempdir().unwrap();
+    let args = create_node(dir.path());
+    let file = args.node_dir.join("node.toml");
+    let email =
+        "[email]\nhost = 'relay.example.org'\nfrom = 'chat@example.org'\nca = 'relay.pem'\n";
+    fs::write(&file, fs::read_to_string(&file).unwrap() + email).unwrap();
+    fs::copy(args.node_dir.join("ca.pem"), args.node_dir.join("relay.pem")).unwrap();
+    command(&args).unwrap();
+    Config::load(&args.etc.join("node.toml")).unwrap();
+}

@@ -5,23 +5,25 @@
 //! - all log entries are applied, committed or not, because the nodes that acknowledged them may be gone;
 //! - an unreadable entry is listed and has no effect.
 
-use std::{collections::BTreeMap, io::Write, path::Path, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
-use chat::{AccountId, Action, Body, Command, RequestId, SessionId, Target, limits::ACCESS_LEVEL};
+use chat::{AccountId, limits::ACCESS_LEVEL};
 use election::{EntryId, Index, Term};
 use engine::{
-    backup::{Head, Writer},
+    backup::{Head, parts::PartsWriter, placeholder},
     config::Config,
-    durable_fs,
-    durable_fs::Access,
     fold::command_of,
     genesis::Genesis,
     history::{Start, StateError},
 };
 use replication::{ClusterConfig, Watermarks};
 use wal::{
-    Archive, Damage, Entry, EntryKind, FaultyKind, IndexSet, Io, Log, Options, Overlay, RealIo,
-    Recovery, Store,
+    Archive, Damage, Entry, FaultyKind, IndexSet, Io, Log, Options, Overlay, RealIo, Recovery,
+    Store,
 };
 
 use super::skip::Skipper;
@@ -34,12 +36,6 @@ use crate::{
 const FOLD_BATCH_BYTES: usize = 1 << 20;
 /// Entries read per batch.
 const READ_BATCH_ENTRIES: usize = 256;
-/// The backup is flushed whenever this many bytes are buffered.
-const WRITE_BUFFER_BYTES: usize = 1 << 20;
-/// The placeholder for a lost message body. The message keeps its author, conversation and time, and can be
-/// deleted.
-const LOST_TEXT: &str =
-    "[This text is lost: the disk that the cluster was recovered from could not read it.]";
 
 /// The cluster's state according to one data directory.
 #[derive(Clone, Debug)]
@@ -139,8 +135,12 @@ impl Survey {
         Ok(())
     }
 
-    /// Writes everything as a valid backup, with a placeholder for each lost body.
-    pub(super) fn write_backup(&self, path: &Path, cluster_name: &str) -> Result<(), NodeError> {
+    /// Writes everything as a backup in `dir`, with a placeholder for each lost body. Returns its restore point.
+    pub(super) fn write_backup(
+        &self,
+        dir: &Path,
+        cluster_name: &str,
+    ) -> Result<PathBuf, NodeError> {
         let Findings { last, bodies, time_us, members, .. } = &self.findings;
         let head = Head {
             index: last.index.0,
@@ -149,34 +149,15 @@ impl Survey {
             entries: *bodies,
             cluster_name: cluster_name.to_owned(),
         };
-        durable_fs::write_file(path, Access::Private, |file| {
-            let mut out = Vec::with_capacity(2 * WRITE_BUFFER_BYTES);
-            let mut flush = |out: &mut Vec<u8>, bytes_min: usize| {
-                if out.len() >= bytes_min {
-                    file.write_all(out).map_err(NodeError::io("write", path))?;
-                    out.clear();
-                }
-                Ok(())
-            };
-            let mut writer = Writer::begin(&head, &mut out);
-            // As in every backup, which also shows the data's feature level.
-            if members.level >= ACCESS_LEVEL {
-                writer.settings(members.settings, &mut out);
-            }
-            self.state.clone().without_sessions().write_checkpoint(&mut |chunk: &[u8]| {
-                writer.state(chunk, &mut out);
-                flush(&mut out, WRITE_BUFFER_BYTES)
-            })?;
-            let authors = self.authors_of_lost();
-            self.each_body(|index, entry| {
-                let author = authors.get(&index).copied().unwrap_or_default();
-                let entry = entry.unwrap_or_else(|| placeholder_entry(index, last.term, author));
-                writer.entry(&entry, &mut out);
-                flush(&mut out, WRITE_BUFFER_BYTES)
-            })?;
-            writer.end(&mut out);
-            flush(&mut out, 0)
-        })
+        let (mut writer, authors) = (PartsWriter::new(dir)?, self.authors_of_lost());
+        self.each_body(|index, entry| {
+            let author = authors.get(&index).copied().unwrap_or_default();
+            Ok(writer
+                .add(&entry.unwrap_or_else(|| placeholder::entry(index, head.term, author)))?)
+        })?;
+        // As in every backup, the settings also show the data's feature level.
+        let settings = (members.level >= ACCESS_LEVEL).then_some(members.settings);
+        Ok(writer.finish(&head, settings, &self.state.clone().without_sessions())?)
     }
 
     fn authors_of_lost(&self) -> BTreeMap<u64, AccountId> {
@@ -289,20 +270,5 @@ const fn is_damage(error: &wal::Error) -> bool {
     matches!(
         error,
         wal::Error::Damaged { .. } | wal::Error::Faulty { .. } | wal::Error::Rotten { .. }
-    )
-}
-
-/// Builds a placeholder for the lost body at `index`, so that the message can still be shown.
-fn placeholder_entry(index: u64, term: Term, account: AccountId) -> Entry {
-    let (to, text) = (Target::Neither, LOST_TEXT.to_owned());
-    let action = Action::Send { to, text, reply_to: None, after_request: None };
-    let body = Body::Act { account, session: SessionId::default(), action };
-    let command = Command::new(RequestId::new(0, 0), body);
-    let no_stamp = [0; replication::STAMP_BYTES];
-    Entry::new(
-        index,
-        term.0,
-        EntryKind::Command,
-        [&no_stamp[..], &command.encode()].concat().into(),
     )
 }

@@ -11,6 +11,7 @@ fn args(force: bool, yes: bool) -> RecoverArgs {
         config: PathBuf::from("node.toml"),
         dir: None,
         skip_entry: Vec::new(),
+        no_retention: false,
         force,
         yes,
     }
@@ -152,7 +153,7 @@ fn longer_peer_logs_and_unreadable_entries_are_reported() {
         "this disk cannot read the changes in entries 3, 8 to 10",
         "an unknown number of entries from 19 on may be missing",
         "this disk cannot read 12 messages (entries 1, 2, 3, 4, 5, 6, 7, 8 …)",
-        "restore a recent backup",
+        "keep your backups",
     ] {
         assert!(output.contains(expected), "{expected}: {output}");
     }

@@ -125,6 +125,12 @@ fn missing(findings: &Findings, me: NodeId) -> Vec<String> {
             join_truncated(items)
         ));
     }
+    if lost > 0 || !findings.lost.is_empty() {
+        points.push(
+            "keep your backups: they may have those entries, although they lack everything newer"
+                .to_owned(),
+        );
+    }
     if points.is_empty() {
         points.push("nothing: this node has every acknowledged write".to_owned());
     }
@@ -168,9 +174,6 @@ fn alternatives(findings: &Findings, me: NodeId) -> Vec<String> {
         points.push(
             format!("recover from another node's disk, if its log is longer: check with `{PROGRAM} wal inspect DATA_DIR`"),
         );
-    }
-    if is_damaged {
-        points.push(format!("restore a recent backup: `{PROGRAM} restore`"));
     }
     points
 }

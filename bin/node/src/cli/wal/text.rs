@@ -246,8 +246,8 @@ fn advice(report: &Report) -> String {
     if loses_nothing && !report.archive.faults.is_empty() {
         return format!(
             "\nStart this node to repair the damage from the other nodes.\nA single-node cluster starts if one \
-         checkpoint is readable. Anything else must come from a backup:\n   {PROGRAM} restore FILE --dir DIR \
-         --nodes HOST"
+         checkpoint is readable. This copies all that is readable to a new disk:\n{}",
+            recovery_steps()
         );
     }
     if loses_nothing {
@@ -262,9 +262,17 @@ fn advice(report: &Report) -> String {
          2. In a cluster, start this node: it fetches the lost entries from the others.\n   \
          If it does not start, give it an empty data directory and re-admit it:\n   \
          chatctl cluster replace {node}\n\
-         3. A single-node cluster must be restored from a backup:\n   \
-         {PROGRAM} restore FILE --dir DIR --nodes HOST",
-        report.path.display()
+         3. A single-node cluster keeps all that is readable with:\n{}",
+        report.path.display(),
+        recovery_steps()
+    )
+}
+
+/// The ways back for a single node, beginning with the one that loses least.
+fn recovery_steps() -> String {
+    format!(
+        "   {PROGRAM} recover --config FILE\n   If that fails, restore a backup, which loses everything newer:\n   \
+         {PROGRAM} restore FILE --dir DIR --nodes HOST"
     )
 }
 
