@@ -16,6 +16,7 @@ mod qr_code;
 mod reauthentication;
 mod run;
 mod session;
+mod sink;
 
 pub use holdfast_client::*;
 pub use run::main;

@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crate::{ClientError, Download, app::App, output::visible_line};
+use crate::ClientError;
 
 /// An incomplete download, readable only by its owner and removed on drop.
 pub(crate) struct PartialFile {
@@ -21,9 +21,11 @@ impl PartialFile {
             let message = format!("{} is a directory: specify a file", final_path.display());
             return Err(ClientError::usage(message));
         };
+        check_replaceable(final_path)?;
         let mut name = name.to_os_string();
         name.push(".part");
         let path = final_path.with_file_name(name);
+        check_replaceable(&path)?;
         // Truncate only after locking, since another process may be writing the file.
         let mut options = OpenOptions::new();
         let opened = options.write(true).create(true).truncate(false).mode(0o600).open(&path);
@@ -55,36 +57,10 @@ impl PartialFile {
         (&self.file).write_all(bytes).map_err(io_error("writing", &self.path))
     }
 
-    /// Downloads with up to `attempts_max` attempts, each on the next node, and renames the file to the path that
-    /// `final_path` gives for the result. The inner error of `receive` means that the download can be retried.
-    pub(crate) async fn download<T>(
-        self,
-        app: &App,
-        (what, final_path): (&str, impl FnOnce(&T) -> PathBuf),
-        attempts_max: usize,
-        open: impl AsyncFn() -> Result<Download, ClientError>,
-        receive: impl AsyncFn(&App, Download, &Self) -> Result<Result<T, String>, ClientError>,
-    ) -> Result<T, ClientError> {
-        let mut reasons = Vec::new();
-        for _ in 0..attempts_max {
-            let download = open().await?;
-            let endpoint = download.endpoint().to_owned();
-            match receive(app, download, &self).await? {
-                Ok(summary) => return self.commit(&final_path(&summary)).map(|()| summary),
-                Err(reason) => {
-                    let reason = visible_line(&reason);
-                    app.output.note(&format!("{what} from {endpoint} failed: {reason}; retrying"));
-                    reasons.push(format!("{endpoint}: {reason}"));
-                    app.client()?.pass_over_preferred();
-                }
-            }
-        }
-        Err(ClientError::Unavailable { detail: reasons.join("; ") })
-    }
-
     /// Syncs the complete download and renames it to its final path.
-    fn commit(mut self, final_path: &Path) -> Result<(), ClientError> {
+    pub(crate) fn commit(mut self, final_path: &Path) -> Result<(), ClientError> {
         self.file.sync_all().map_err(io_error("writing", &self.path))?;
+        check_replaceable(final_path)?;
         fs::rename(&self.path, final_path).map_err(io_error("creating", final_path))?;
         // Another process may now reuse the partial path, so it must not be removed.
         self.path = PathBuf::new();
@@ -100,7 +76,15 @@ impl Drop for PartialFile {
     }
 }
 
-fn io_error(action: &str, path: &Path) -> impl FnOnce(std::io::Error) -> ClientError {
+fn check_replaceable(path: &Path) -> Result<(), ClientError> {
+    if path.symlink_metadata().is_ok_and(|found| !found.is_file()) {
+        let message = format!("{} is not a regular file, so it is not replaced", path.display());
+        return Err(ClientError::usage(message));
+    }
+    Ok(())
+}
+
+pub(crate) fn io_error(action: &str, path: &Path) -> impl FnOnce(std::io::Error) -> ClientError {
     let action = format!("{action} {}", path.display());
     move |source| ClientError::Io { action, source }
 }

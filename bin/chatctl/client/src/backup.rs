@@ -19,6 +19,8 @@ pub struct BackupVerdict {
     pub verified: bool,
     /// The reason why the check failed. Without one, a backup that is not verified was not checked.
     pub error: Option<String>,
+    /// Describes the content that no node could read, and for which the backup has placeholders.
+    pub lacks: Option<String>,
 }
 
 impl Client {

@@ -222,6 +222,20 @@ impl Client {
         self.change(Method::POST, &["nodes"], Some(body)).await
     }
 
+    /// Changes a member's stored addresses. `None` keeps an address. Returns the log index of the change.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn set_address(
+        &self,
+        node: u64,
+        peer: Option<&str>,
+        client: Option<&str>,
+    ) -> Result<u64, ClientError> {
+        let body = json!({"peer": peer, "client": client});
+        self.change(Method::POST, &["nodes", &node.to_string(), "address"], Some(body)).await
+    }
+
     /// Permanently removes a node. Returns the log index of the change.
     ///
     /// # Errors

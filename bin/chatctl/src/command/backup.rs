@@ -2,8 +2,8 @@
 //!
 //! Invariants:
 //! - The final path holds either a complete, synced backup or the previous file.
-//! - A backup whose state fails the node's check gets another name, so it never replaces a good one.
-//! - An incomplete backup is a `.part` file in the same directory, readable only by its owner.
+//! - A backup that fails the node's check or lacks content gets another name, so it never replaces a good one.
+//! - An unfinished backup is a `.part` file in the same directory, readable only by its owner.
 
 use std::path::{Path, PathBuf};
 
@@ -16,7 +16,7 @@ use crate::{
     BackupSummary, BackupVerdict, BackupVerifier, ClientError, Download, Finding,
     app::App,
     output::{format_size, visible_line},
-    partial_file::PartialFile,
+    sink::{Saved, Sink},
 };
 
 /// Maximum download attempts, each on the next node.
@@ -28,6 +28,7 @@ const TRAILING_DATA: &str = "unexpected data after the end of the backup";
 pub(super) const HELP: &str = "\
 Example:
  chatctl backup friday.backup
+ chatctl backup - | gzip > friday.gz
  chatctl backup messages.backup --without-files
  node restore friday.backup --dir chat --nodes a.example.org,b.example.org,c.example.org
 
@@ -36,11 +37,12 @@ downloads. Keep it private: it contains plaintext messages and password hashes. 
 later remains in the backup.
 
 \"Verified\" means that the node has loaded the backup's state as `restore` would. If that fails, the
-backup is saved as FILE.unverified, FILE is unchanged, and the exit code is 4.";
+backup is saved as FILE.unverified, FILE is unchanged, and the exit code is 4. Likewise, a backup
+that lacks content because of a damaged disk is saved as FILE.incomplete.";
 
 #[derive(Args, Debug)]
 pub(crate) struct BackupArgs {
-    /// Output file; an existing file is replaced only once the backup is complete
+    /// Output file, or - for standard output; an existing file is replaced only once the backup is complete
     file: PathBuf,
     /// Omit attachments; after a restore, their messages show them as unavailable
     #[arg(long)]
@@ -51,34 +53,36 @@ pub(super) async fn backup(app: &App, args: BackupArgs) -> Result<(), ClientErro
     let BackupArgs { file, without_files } = args;
     let path = file.as_path();
     let client = app.client()?;
-    let part = PartialFile::create(path)?;
+    let mut sink = Sink::open(path)?;
     let open = async || client.backup_with_verdict(!without_files).await;
-    let unverified = path.with_added_extension("unverified");
-    let name = |(_, verdict): &(_, BackupVerdict)| {
-        if verdict.error.is_some() { &unverified } else { path }.to_path_buf()
+    let (summary, verdict) = sink.download(app, "backup", ATTEMPTS_MAX, open, receive).await?;
+    let (extension, problem, consequence) = match (&verdict.error, &verdict.lacks) {
+        (None, None) => return report(app, path, &sink.commit(None)?, &summary, verdict.verified),
+        (Some(error), _) => {
+            ("unverified", format!("failed its check: {error}"), "but may not restore")
+        }
+        (None, Some(lost)) => (
+            "incomplete",
+            format!("lacks {lost}, which no running node can read"),
+            "and restores everything else; `chatctl doctor` shows the way out",
+        ),
     };
-    let (summary, verdict) =
-        part.download(app, ("backup", name), ATTEMPTS_MAX, open, receive).await?;
-    let Some(error) = verdict.error else { return report(app, path, &summary, verdict.verified) };
+    let place = sink.commit(Some(extension))?.place();
     Err(ClientError::Found {
         finding: Finding::Damaged,
-        message: format!("the backup failed its check: {}", visible_line(&error)),
-        hint: Some(format!(
-            "it is saved as {}, but may not restore; keep your older backups",
-            unverified.display()
-        )),
+        message: format!("the backup {}", visible_line(&problem)),
+        hint: Some(format!("it is {place}, {consequence}; keep your older backups")),
     })
 }
 
-/// Writes the download to the partial file. The inner error means that the download failed and can be retried.
+/// Writes the download to the sink. The inner error means that the download failed and can be retried.
 async fn receive(
     app: &App,
     mut download: Download,
-    part: &PartialFile,
+    sink: &mut Sink,
 ) -> Result<Result<(BackupSummary, BackupVerdict), String>, ClientError> {
     let progress = progress(app);
     let (mut verifier, mut verdict) = (BackupVerifier::default(), Vec::new());
-    part.truncate()?;
     let result = loop {
         let bytes = match download.next().await {
             Ok(Some(bytes)) => bytes,
@@ -88,7 +92,7 @@ async fn receive(
         let bytes = bytes.as_ref();
         match verifier.push_to_end(bytes) {
             Ok(rest) if verdict.len() + rest.len() <= VERDICT_BYTES_MAX => {
-                part.write(&bytes[..bytes.len() - rest.len()])?;
+                sink.write(&bytes[..bytes.len() - rest.len()])?;
                 verdict.extend_from_slice(rest);
             }
             Ok(_) => break Err(TRAILING_DATA.to_owned()),
@@ -121,6 +125,7 @@ fn progress(app: &App) -> ProgressBar {
 fn report(
     app: &App,
     path: &Path,
+    saved: &Saved,
     summary: &BackupSummary,
     is_verified: bool,
 ) -> Result<(), ClientError> {
@@ -143,5 +148,5 @@ fn report(
     let text = format!(
         "{shown}: {kind} backup up to index {index} ({when}), {entries} messages and file chunks, {size}{caveat}"
     );
-    app.output.done(&object, &text)
+    saved.report(app, &object, &text)
 }

@@ -45,6 +45,11 @@ pub(crate) enum ClusterCommand {
          empty data directory"
     )]
     Replace(membership::ReplaceArgs),
+    /// Store the new addresses of a node that has moved
+    #[command(
+        after_help = "Example:\n  chatctl cluster set-address 2 --peer new.example.org:7410 --client https://new.example.org:7411"
+    )]
+    SetAddress(membership::SetAddressArgs),
     /// Transfer leadership to another node
     #[command(after_help = "Example:\n  chatctl cluster transfer\n  chatctl cluster transfer 4")]
     Transfer(membership::TransferArgs),
@@ -98,6 +103,7 @@ pub(super) async fn run(app: &App, command: ClusterCommand) -> Result<(), Client
         ClusterCommand::Add(args) => membership::add(app, args).await,
         ClusterCommand::Remove(args) => membership::remove(app, args).await,
         ClusterCommand::Replace(args) => membership::replace(app, args).await,
+        ClusterCommand::SetAddress(args) => membership::set_address(app, args).await,
         ClusterCommand::Transfer(args) => membership::transfer(app, args).await,
         ClusterCommand::Drain(args) => membership::drain(app, args).await,
         ClusterCommand::Set(args) => failover::set(app, args).await,

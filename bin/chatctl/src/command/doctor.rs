@@ -297,6 +297,7 @@ async fn cluster_checks(report: &mut DoctorReport<'_>) -> Result<(), ClientError
                     email::check(&nodes, now).await,
                     sso::check_offboarding(&nodes).await,
                     upkeep::check_rollback(&nodes).await,
+                    upkeep::node_findings(&nodes).await,
                 ];
                 lines.iter().flatten().try_for_each(|line| report.add(line))?;
             }

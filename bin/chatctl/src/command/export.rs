@@ -1,6 +1,7 @@
 //! `export FILE` and `account export FILE`: download and verify a zip in Slack's export format.
 //!
-//! The final path holds either a complete, verified export or what it held before.
+//! The final path holds either a complete, verified export or what it held before. A stream cannot be read back, so only
+//! its end is checked.
 
 use std::{
     fs::File,
@@ -8,16 +9,20 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use chat::export::INCOMPLETE_COMMENT;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::json;
 use tokio::task::spawn_blocking;
 use zip::{ZipArchive, result::ZipResult};
 
-use crate::{ClientError, Download, app::App, output::format_size, partial_file::PartialFile};
+use crate::{ClientError, Download, Finding, app::App, output::format_size, sink::Sink};
 
 /// Maximum download attempts, each on the next node.
 const ATTEMPTS_MAX: usize = 3;
+/// The record with which a zip ends, apart from its comment.
+const END_SIGNATURE: &[u8] = b"PK\x05\x06";
+const END_BYTES: usize = 22;
 
 pub(super) const HELP: &str = "\
 Example:
@@ -46,17 +51,19 @@ pub(crate) struct ExportArgs {
 
 #[derive(Args, Debug)]
 pub(crate) struct Destination {
-    /// The zip file to write
+    /// The zip file to write, or - for standard output
     file: PathBuf,
     /// Replace an existing file, once the export is complete
     #[arg(long)]
     force: bool,
 }
 
-/// The size of a verified export.
+/// The size of an export.
 struct Summary {
-    entries: usize,
+    /// The number of verified entries, unless it went to a stream.
+    entries: Option<usize>,
     bytes: u64,
+    lacks_files: bool,
 }
 
 pub(super) async fn team(app: &App, args: ExportArgs) -> Result<(), ClientError> {
@@ -75,8 +82,8 @@ async fn save(
 ) -> Result<(), ClientError> {
     let path = destination.file.as_path();
     let client = app.client()?;
-    let part = PartialFile::create(path)?;
-    if !destination.force && path.symlink_metadata().is_ok() {
+    let mut sink = Sink::open(path)?;
+    if !destination.force && sink.partial_path().is_some() && path.symlink_metadata().is_ok() {
         let message =
             format!("{} already exists: choose another name, or add --force", path.display());
         return Err(ClientError::usage(message));
@@ -85,25 +92,41 @@ async fn save(
         Some(private) => client.export_team(private).await,
         None => client.export_personal().await,
     };
-    let summary = part
-        .download(app, ("export", |_: &_| path.to_path_buf()), ATTEMPTS_MAX, open, receive)
-        .await?;
-    report(app, path, &summary)
+    let Summary { entries, bytes, lacks_files } =
+        sink.download(app, "export", ATTEMPTS_MAX, open, receive).await?;
+    let saved = sink.commit(lacks_files.then_some("incomplete"))?;
+    if lacks_files {
+        return Err(ClientError::Found {
+            finding: Finding::Damaged,
+            message: format!("the export is incomplete: {INCOMPLETE_COMMENT}"),
+            hint: Some(format!(
+                "it is {}; `chatctl doctor` shows an admin the way out",
+                saved.place()
+            )),
+        });
+    }
+    let (shown, size) = (path.display().to_string(), format_size(bytes));
+    let text = match entries {
+        Some(entries) => format!("{shown}: verified export, {entries} entries, {size}"),
+        None => format!("{shown}: complete export, {size}"),
+    };
+    saved.report(app, &json!({"file": shown, "entries": entries, "bytes": bytes}), &text)
 }
 
-/// Writes the download to the partial file and verifies it. The inner error means that the export can be retried.
+/// Writes the download to the sink and verifies it. The inner error means that the export can be retried.
 async fn receive(
     app: &App,
     mut download: Download,
-    part: &PartialFile,
+    sink: &mut Sink,
 ) -> Result<Result<Summary, String>, ClientError> {
     let progress = progress(app);
-    let mut bytes = 0;
-    part.truncate()?;
+    let (mut bytes, mut tail) = (0, Vec::new());
     loop {
         match download.next().await {
             Ok(Some(chunk)) => {
-                part.write(chunk.as_ref())?;
+                sink.write(chunk.as_ref())?;
+                tail.extend_from_slice(chunk.as_ref());
+                tail.drain(..tail.len().saturating_sub(END_BYTES + INCOMPLETE_COMMENT.len()));
                 bytes += chunk.as_ref().len() as u64;
                 progress.set_message(format!("downloading: {}", format_size(bytes)));
             }
@@ -112,11 +135,17 @@ async fn receive(
         }
     }
     progress.set_message(format!("verifying {}", format_size(bytes)));
-    let path = part.path().to_owned();
+    let uncommented = tail.strip_suffix(INCOMPLETE_COMMENT.as_bytes());
+    let summary = Summary { entries: None, bytes, lacks_files: uncommented.is_some() };
+    let Some(path) = sink.partial_path().map(Path::to_owned) else {
+        let end = uncommented.unwrap_or(&tail).last_chunk::<END_BYTES>();
+        let is_whole = end.is_some_and(|end| end.starts_with(END_SIGNATURE));
+        return Ok(if is_whole { Ok(summary) } else { Err("the zip has no end".to_owned()) });
+    };
     let verified = spawn_blocking(move || verify(&path)).await;
     let entries = verified.unwrap_or_else(|panic| Err(io::Error::from(panic).into()));
     Ok(entries
-        .map(|entries| Summary { entries, bytes })
+        .map(|entries| Summary { entries: Some(entries), ..summary })
         .map_err(|error| format!("the zip is invalid: {error}")))
 }
 
@@ -141,12 +170,6 @@ fn progress(app: &App) -> ProgressBar {
     let style = ProgressStyle::with_template("{spinner} {msg}, {elapsed}");
     ProgressBar::new_spinner()
         .with_style(style.unwrap_or_else(|_template| ProgressStyle::default_spinner()))
-}
-
-fn report(app: &App, path: &Path, Summary { entries, bytes }: &Summary) -> Result<(), ClientError> {
-    let shown = path.display().to_string();
-    let text = format!("{shown}: verified export, {entries} entries, {}", format_size(*bytes));
-    app.output.done(&json!({"file": shown, "entries": entries, "bytes": bytes}), &text)
 }
 
 #[cfg(test)]

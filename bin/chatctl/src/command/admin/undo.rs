@@ -28,7 +28,7 @@ pub(crate) struct UndoArgs {
     /// Restore the channel under another name, because its own is taken
     #[arg(long, value_name = "NAME", requires = "id", conflicts_with = "discard")]
     name: Option<ChannelName>,
-    /// Let the action take effect now, to free space on full disks (owners only; needs the password)
+    /// Let the action take effect now, while uploads lack disk space (owners only; needs the password)
     #[arg(long, requires = "id")]
     discard: bool,
     #[command(flatten)]

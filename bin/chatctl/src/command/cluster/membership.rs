@@ -1,4 +1,4 @@
-//! Membership and leadership: `cluster add`, `remove`, `replace`, `transfer` and `drain`.
+//! Membership and leadership: `cluster add`, `remove`, `replace`, `set-address`, `transfer` and `drain`.
 //!
 //! A change is reported once it is committed. A new node starts as a learner; on a terminal or with `--wait`, the
 //! command waits until it is a voter.
@@ -87,6 +87,25 @@ pub(super) async fn remove(app: &App, args: RemoveArgs) -> Result<(), ClientErro
         &object,
         &format!("node {node} was removed permanently: its data directory cannot be used again"),
     )
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct SetAddressArgs {
+    /// Node id
+    node: u64,
+    /// Address that other nodes connect to
+    #[arg(long, value_name = "HOST:PORT", required_unless_present = "client")]
+    peer: Option<String>,
+    /// URL that clients connect to
+    #[arg(long, value_name = "URL")]
+    client: Option<String>,
+}
+
+pub(super) async fn set_address(app: &App, args: SetAddressArgs) -> Result<(), ClientError> {
+    let SetAddressArgs { node, peer, client } = args;
+    let index = app.client()?.set_address(node, peer.as_deref(), client.as_deref()).await?;
+    let object = json!({"change": "set_address", "node": node, "index": index.to_string()});
+    app.output.done(&object, &format!("the new address of node {node} is stored"))
 }
 
 #[derive(Args, Debug)]

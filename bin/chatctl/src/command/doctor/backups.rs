@@ -43,7 +43,8 @@ fn lines(subject: &str, backup: &BackupStatus, now: Timestamp) -> Vec<CheckResul
     lines.extend(backup.broken_points.iter().map(|name| {
         warn(
             format!("the restore point {name} can no longer be restored"),
-            "get the files that the node's log names from a copy of backup.dir, or delete the restore point",
+            "get the files that the node's log names from a copy of backup.dir, or delete the restore point; while \
+             its own file is damaged, no piece is deleted",
         )
     }));
     lines

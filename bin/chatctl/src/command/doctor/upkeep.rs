@@ -69,6 +69,26 @@ pub(super) async fn check_rollback(nodes: &[(&str, Client)]) -> Vec<CheckResult>
     Vec::new()
 }
 
+/// Reports what the nodes have found in themselves. A warning that several of them share is reported once.
+pub(super) async fn node_findings(nodes: &[(&str, Client)]) -> Vec<CheckResult> {
+    let mut lines = Vec::<CheckResult>::new();
+    for (subject, client) in nodes {
+        // Nodes before 0.6.0 do not have this route.
+        for found in client.node_findings().await.unwrap_or_default() {
+            let check =
+                ["damage", "address", "memory", "limits"].into_iter().find(|it| *it == found.check);
+            let verdict = if found.failed { Verdict::Fail } else { Verdict::Warn };
+            if found.failed || lines.iter().all(|line| line.detail != found.detail) {
+                lines.push(
+                    CheckResult::new(check.unwrap_or("node"), subject, verdict, found.detail)
+                        .fix(found.fix),
+                );
+            }
+        }
+    }
+    lines
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;
