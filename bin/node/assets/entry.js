@@ -55,7 +55,22 @@ export class Entry {
     const last = remembered();
     // The address still names the previous user's conversation.
     if (interrupted && interrupted.name !== name && app.route.label === last?.label) this.replace('#/');
-    else if (location.hash === '' && last?.name === name) this.replace(path(last.label));
+    else if (location.hash === '' && last?.name === name) this.reopen(last.label);
+  }
+
+  /**
+   * Opens the last conversation at once, and returns to the start page if a guest is no longer in that channel.
+   * @param {string} label
+   */
+  async reopen(label) {
+    const { app } = this;
+    this.replace(path(label));
+    if (app.store.me?.role !== 'guest' || !label.startsWith('#')) return;
+    // The caller is about to drop the list and to load it again.
+    await Promise.resolve();
+    await app.listing.loaded();
+    const hasLeft = app.listing.is_loaded && !app.store.list().some((item) => item.label === label);
+    if (hasLeft && app.route.label === label) this.replace('#/');
   }
 
   /** Remembers the open conversation for the next visit. */

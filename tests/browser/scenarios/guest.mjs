@@ -39,6 +39,17 @@ export async function play(stage) {
 
   await losesAccess(stage, gina, owner, notification.hash);
   await adminExtendsAccess(stage, admin, gina);
+  await hasNoChannelLeft(stage, owner, gina);
+}
+
+async function hasNoChannelLeft(stage, owner, gina) {
+  stage.mayBeRefused(404);
+  await gina.open("#project");
+  await gina.page.goto("about:blank");
+  await owner.must("DELETE", "/v1/channels/project/members/gina");
+  await gina.page.goto(gina.url);
+  await gina.page.getByText("A member must add you to one.").filter({ visible: true }).waitFor();
+  await inspect(gina, "guest-no-channels");
 }
 
 async function createTeam(stage) {

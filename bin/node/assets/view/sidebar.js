@@ -57,7 +57,8 @@ export class Sidebar {
     /** The user's own sections. */
     this.own = h('div', {});
     this.beginnings = new Beginnings(app);
-    this.empty = h('div', { class: 'side-start' }, this.beginnings.element);
+    this.guestHint = h('p', { class: 'muted' }, t('guest.no_channels'));
+    this.empty = h('div', { class: 'side-start' }, this.guestHint, this.beginnings.element);
     this.loading = h('p', { class: 'empty muted' }, t('loading'));
     this.who = h('span', { class: 'me-name' });
     this.sign = h('span', {});
@@ -110,6 +111,7 @@ export class Sidebar {
     const items = app.store.list().filter(is_kept);
     this.follow(app.route.label);
     show(this.empty, items.length === 0 && app.listing.is_loaded);
+    show(this.guestHint, app.team.is_guest);
     this.beginnings.update();
     show(this.offer, items.length > 0 && app.notices.is_open);
     show(this.loading, items.length === 0 && !app.listing.is_loaded);

@@ -33,8 +33,9 @@ export class Start {
   update() {
     const { store, team } = this.app;
     const state = store.list().length === 0 ? 'start.empty' : 'start.open';
+    const lacksChannel = team.is_guest && this.app.listing.is_loaded && !store.list().some(({ label }) => label.startsWith('#'));
     say(this.title, t(state, { team: visible(team.name) }));
-    say(this.text, t(`${state}.text`));
+    say(this.text, t(lacksChannel ? 'guest.no_channels' : `${state}.text`));
     this.beginnings.update();
   }
 

@@ -3,6 +3,7 @@
 export const GUESTS = {
   'role.guest': 'Gast',
   'team.role.guest': 'Gäste sehen nur ihre eigenen Unterhaltungen und die Personen darin. Sie verlieren ihre API-Tokens und Moderationsrechte.',
+  'guest.no_channels': 'Du bist in keinem Kanal. Ein Mitglied muss dich zu einem hinzufügen.',
   'guest.tag': 'GAST',
   'guest.in_channel': 'In diesem Kanal sind Gäste',
   'guest.in_group': 'In dieser Gruppennachricht sind Gäste',

@@ -3,6 +3,7 @@
 export const GUESTS = {
   'role.guest': 'guest',
   'team.role.guest': 'Guests see only their own conversations and the people in them. They lose their API tokens and moderator roles.',
+  'guest.no_channels': 'You are not in any channel. A member must add you to one.',
   'guest.tag': 'GUEST',
   'guest.in_channel': 'This channel has guests',
   'guest.in_group': 'This group message has guests',
