@@ -1,7 +1,10 @@
 //! Takes a backup under write load and restores it into a cluster of another size.
 
+mod damage;
 mod incremental;
+mod restore;
 mod scheduled;
+mod streams;
 
 use std::{fs, path::Path, process::Command};
 

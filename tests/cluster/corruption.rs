@@ -7,7 +7,10 @@ use chat::limits::TEXT_BYTES_MAX;
 use chatctl::{Client, Outgoing};
 use serde_json::Value;
 use tests::{
-    cluster::{Cluster, eventually},
+    cluster::{Cluster, PASSWORD, eventually},
+    delivery::full_history,
+    operator_cli::send,
+    uploader::random_bytes,
     workload::{cluster_with_channel, general, under_load},
 };
 
@@ -121,6 +124,33 @@ async fn a_single_node_with_a_corrupt_log_does_not_start() {
         log.contains("error: write-ahead log: entry ") && log.contains(" is damaged on this disk"),
         "{log}"
     );
+    assert!(log.contains("recover --config"), "{log}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_single_node_with_a_garbled_tail_is_advised_to_recover_and_loses_nothing() {
+    let (mut cluster, owner) = cluster_with_channel(PROGRAMS, 1).await;
+    let sent = send(&owner, "acknowledged").await;
+    cluster.kill(1);
+    let data = cluster.node_dir(1).join("data");
+    let file = data.join(segments(&cluster, 1).pop().unwrap());
+    let end =
+        fs::read(&file).unwrap()[..SEGMENT_BYTES / 2].iter().rposition(|byte| *byte != 0).unwrap();
+    let segment = fs::OpenOptions::new().write(true).open(file).unwrap();
+    segment.write_all_at(&random_bytes("", 512), (end as u64 + 1).next_multiple_of(512)).unwrap();
+    cluster.spawn(1);
+    assert_eq!(cluster.wait_for_exit(1).await, Some(4));
+    let repair = Command::new(PROGRAMS.node).args(["wal", "repair"]).arg(data).output().unwrap();
+    for advice in [cluster.log(1), String::from_utf8(repair.stdout).unwrap()] {
+        let first = advice.split("backup").next().unwrap();
+        assert!(first.contains("recover --config"), "{advice}");
+    }
+    let (mut recovered, report) = cluster.recover();
+    assert!(!report.contains("restore a"), "{report}");
+    recovered.spawn_all().await;
+    let owner = recovered.client(&[1]);
+    owner.login("owner", PASSWORD).await.unwrap();
+    assert_eq!(full_history(&owner, &general()).await[0].text, sent.text);
 }
 
 /// The scrub finds corruption on a running node, which repairs it while serving.

@@ -13,7 +13,7 @@ use tests::{
 use crate::PROGRAMS;
 
 /// Runs `node` in the cluster's directory, and returns its output.
-fn node(cluster: &Cluster, arguments: &str) -> String {
+pub(crate) fn node(cluster: &Cluster, arguments: &str) -> String {
     let output = Command::new(PROGRAMS.node)
         .args(arguments.split(' '))
         .current_dir(cluster.dir())
@@ -123,7 +123,7 @@ async fn new_node_directories_name_revived_invites_and_missing_sections() {
     .await;
     assert!(
         node(&cluster, "certs issue --dir . --node 3 127.0.0.1")
-            .contains("[sso], [outbound] or [push]")
+            .contains("[sso], [email], [outbound], [push] or [backup]")
     );
 }
 

@@ -27,6 +27,7 @@
 //! - `level_hold`: a held feature level keeps an upgrade reversible
 //! - `lost_disk`: the status names the right command when a voter returns with an empty directory
 //! - `membership`: adding, removing and replacing nodes, and leadership transfer, under load
+//! - `moves`: nodes get new addresses, and keep their data and sessions
 //! - `metrics`: every node's metrics stay valid through an election
 //! - `orphan_processes`: processes started by a test exit with it
 //! - `piped_sends`: a long pipe arrives exactly once and in order while the leader is killed
@@ -79,6 +80,7 @@ mod level_hold;
 mod lost_disk;
 mod membership;
 mod metrics;
+mod moves;
 #[cfg(target_os = "linux")]
 mod orphan_processes;
 mod piped_sends;

@@ -12,3 +12,16 @@ async fn a_fresh_single_node_serves_without_waiting_for_an_election_timeout() {
     assert_eq!(cluster.owner().await.cluster().await.unwrap().leader, Some(1));
     assert_eq!(cluster.log(1).contains("only Linux is tested for production"), IS_FALLBACK);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_empty_data_directory_points_to_the_mount_before_a_new_cluster() {
+    let mut cluster = Cluster::init(PROGRAMS, 1);
+    cluster.wipe(1);
+    cluster.spawn(1);
+    assert_eq!(cluster.wait_for_exit(1).await, Some(2));
+    let log = cluster.log(1);
+    assert!(
+        log.split(" init`").next().unwrap().contains("is mounted, and that node.data_dir"),
+        "{log}"
+    );
+}

@@ -164,3 +164,27 @@ async fn a_node_that_cannot_follow_the_log_is_not_ready_and_passes_its_clients_o
     disk.remove_ballast();
     wan.wait_until_served_by(&http, &[1]).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_follower_does_not_block_uploads_and_an_owner_can_discard_while_they_are_refused() {
+    let (cluster, disks, owner) = start_on_disks(2_000 * MIB).await;
+    let (cli, file) = (Cli::logged_in(&cluster, "owner"), cluster.dir().join("upload"));
+    fs::write(&file, random_bytes("", 3 << 20)).unwrap();
+    let upload = || cli.run(&["send", "#general", "a file", "--file", file.to_str().unwrap()]);
+    cli.expect(0, &["admin", "settings", "--undo-within", "7d"]);
+    owner.create_channel("dump", false, None).await.unwrap();
+    owner.delete_channel("dump").await.unwrap();
+    let pending: serde_json::Value =
+        serde_json::from_str(&cli.expect(0, &["-o", "json", "admin", "undo"])).unwrap();
+    let discard = || cli.run(&["admin", "undo", pending["id"].as_str().unwrap(), "--discard"]);
+    assert!(discard().1.contains("disk_not_full"));
+
+    disks[2].fill_up_to(RESERVE_BYTES / 4);
+    status_where(&owner, "node 3 is full", |it| disk_states(it)[2] == "none").await;
+    eventually("an upload works", async || upload().0 == Some(0)).await;
+
+    disks[..2].iter().for_each(|disk| disk.fill_up_to(275 * MIB));
+    eventually("the node has seen its free space", async || discard().0 == Some(0)).await;
+    assert!(upload().1.contains("disk_"));
+    send(&owner, "messages still work").await;
+}

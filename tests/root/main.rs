@@ -2,6 +2,7 @@
 //! `strace` and libfaketime.
 //!
 //! - `addresses`: failing DNS, both address families, and an address that is assigned late
+//! - `backup_sync_order`: backups and their rotation sync in an order that survives a power cut
 //! - `backups`: scheduled backups stop before the disk is full
 //! - `clock_corrections`: a restart with a wrong or a corrected clock deletes and posts nothing early
 //! - `clock_gaps`: a clock that jumps by months deletes nothing until it is confirmed
@@ -10,7 +11,9 @@
 //! - `full_disk`: a full disk rejects only writes, and recovery is automatic
 //! - `namespaces`: five hosts in network namespaces, partitioned and healed
 //! - `released`: sessions and links of earlier releases work on the day on which they were made
+//! - `restore`: a restore fits on the disk of the original, also if it is killed
 //! - `stalled_disk`: `doctor` and the leader's log name a follower's disk that hangs
+//! - `startup`: an old clock, files of another user, and a start that takes long
 //! - `wal_corruption`: corruption hidden by the page cache is found
 //! - `wal_full_disk`: a full disk is reported in time, and the log recovers
 //! - `wal_kill9`: `kill -9` on a full disk loses nothing acknowledged
@@ -22,6 +25,7 @@
 #![expect(clippy::unwrap_used, reason = "a test fails loudly")]
 
 mod addresses;
+mod backup_sync_order;
 mod backups;
 mod clock_corrections;
 mod clock_gaps;
@@ -31,7 +35,9 @@ mod failed_disk;
 mod full_disk;
 mod namespaces;
 mod released;
+mod restore;
 mod stalled_disk;
+mod startup;
 mod wal_corruption;
 mod wal_full_disk;
 mod wal_kill9;

@@ -9,6 +9,7 @@ mod acme;
 mod clocks;
 mod hosts;
 pub mod load_fault;
+mod moves;
 mod ports;
 mod processes;
 mod relays;
@@ -238,7 +239,12 @@ impl Cluster {
         (Self { programs: self.programs, dir, nodes: vec![node], public: None }, stdout)
     }
 
-    fn create(programs: Programs, count: usize, command: &[&str]) -> Self {
+    /// Creates `count` nodes with this `init` or `restore` command, without starting them.
+    ///
+    /// # Panics
+    /// When the command fails.
+    #[must_use]
+    pub fn create(programs: Programs, count: usize, command: &[&str]) -> Self {
         let dir = tempfile::tempdir().expect("a directory for the cluster");
         let ports = free_ports(count);
         let hosts: Vec<String> = ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();

@@ -38,15 +38,21 @@ impl Cli {
         cli
     }
 
-    /// Runs a command and returns its exit code, and its stdout followed by its stderr.
-    pub fn run(&self, arguments: &[&str]) -> (Option<i32>, String) {
+    /// Prepares a command.
+    pub fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(&self.program);
         command.env_clear().env("HOME", self.home.path()).env("HOLDFAST_PASSWORD", PASSWORD);
         command
             .arg("--ca")
             .arg(&self.ca)
             .args(self.urls.iter().flat_map(|url| ["--endpoint", url]));
-        let output = command.args(arguments).stdin(Stdio::null()).output().unwrap();
+        command.args(arguments).stdin(Stdio::null());
+        command
+    }
+
+    /// Runs a command and returns its exit code, and its stdout followed by its stderr.
+    pub fn run(&self, arguments: &[&str]) -> (Option<i32>, String) {
+        let output = self.command(arguments).output().unwrap();
         (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
     }
 

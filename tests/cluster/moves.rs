@@ -1,0 +1,98 @@
+//! New addresses for one node or for all, by the steps of docs/operations/moving.md.
+
+use std::fs;
+
+use tests::{
+    cluster::{Cluster, eventually},
+    delivery::full_history,
+    operator_cli::{Cli, send, status_where},
+    workload::{cluster_with_channel, general, set_up_channel, under_load},
+};
+
+use crate::{PROGRAMS, keys::node};
+
+/// Only Linux has more than one loopback address by default.
+const NEW_HOST: &str = if cfg!(target_os = "linux") { "127.0.0.3" } else { "127.0.0.1" };
+
+#[tokio::test(flavor = "multi_thread")]
+async fn all_nodes_move_and_keep_their_data_and_sessions() {
+    for count in [1, 3] {
+        let (mut cluster, owner) = cluster_with_channel(PROGRAMS, count).await;
+        let (before, ids) = (send(&owner, "before").await, cluster.ids());
+        cluster.kill_all(&ids);
+        let peers = Vec::from_iter(ids.iter().map(|id| cluster.move_node(*id, NEW_HOST)));
+        node(&cluster, "certs renew --dir .");
+        cluster.spawn_all().await;
+        let owner = cluster.client_with(&ids, owner.token());
+        let after = send(&owner, "after").await;
+
+        let cli = Cli::logged_in(&cluster, "owner");
+        let fix = format!("chatctl cluster set-address 1 --peer {}", peers[0]);
+        for text in [cluster.log(1), cli.run(&["doctor"]).1] {
+            assert!(text.contains("but stored as 127.0.0.1:") && text.contains(&fix), "{text}");
+        }
+        for (id, peer) in ids.iter().zip(&peers) {
+            cli.expect(
+                0,
+                &[
+                    "cluster",
+                    "set-address",
+                    &id.to_string(),
+                    "--peer",
+                    peer,
+                    "--client",
+                    cluster.url(*id),
+                ],
+            );
+        }
+        cluster.converged(&owner).await;
+        cluster.kill_all(&ids);
+        cluster.spawn_all().await;
+        assert!(!cli.run(&["doctor"]).1.contains("stored as"));
+        assert!(cli.expect(0, &["admin", "invite"]).contains(NEW_HOST));
+        let history = full_history(&owner, &general()).await.into_iter();
+        assert!(history.map(|it| (it.id, it.text)).eq([before, after].map(|it| (it.id, it.text))));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_leader_moves_under_load_while_the_others_keep_their_configuration() {
+    let (mut cluster, owner) = cluster_with_channel(PROGRAMS, 3).await;
+    let id = cluster.leader(&owner).await;
+    under_load(&mut cluster, &owner, "move", async |cluster, _| {
+        let other = id % 3 + 1;
+        let file = cluster.node_dir(other).join("node.toml");
+        let stale = fs::read(&file).unwrap();
+        cluster.kill(id);
+        let peer = cluster.move_node(id, "127.0.0.1");
+        fs::write(file, stale).unwrap();
+        eventually("the address is stored", async || {
+            owner.set_address(id, Some(&peer), Some(cluster.url(id))).await.is_ok()
+        })
+        .await;
+        cluster.spawn(id);
+        cluster.ready(id).await;
+        cluster.kill(other);
+        cluster.spawn(other);
+        cluster.ready(other).await;
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_address_changes_only_once_every_member_could_follow() {
+    let mut cluster = Cluster::init(PROGRAMS, 2);
+    cluster.set_feature_level(2, 15);
+    cluster.spawn_all().await;
+    let owner = set_up_channel(&cluster).await;
+    let url = cluster.url(1).replace("127.0.0.1", "localhost");
+    let refused = owner.set_address(1, None, Some(&url)).await.unwrap_err();
+    assert_eq!(refused.code(), "not_understood", "{refused}");
+    cluster.kill(2);
+    cluster.set_feature_level(2, 16);
+    cluster.spawn(2);
+    eventually("the level rises", async || owner.set_address(1, None, Some(&url)).await.is_ok())
+        .await;
+    status_where(&owner, "the URL is stored", |it| it.nodes[0].client.as_ref() == Some(&url)).await;
+    owner.set_address(9, None, Some(&url)).await.unwrap_err();
+}
