@@ -5,7 +5,7 @@ use std::fs;
 use tests::{
     cluster::{Cluster, eventually},
     delivery::full_history,
-    operator_cli::{Cli, send, status_where},
+    operator_cli::{Cli, chatctl_of, send, status_where},
     workload::{cluster_with_channel, general, set_up_channel, under_load},
 };
 
@@ -19,12 +19,20 @@ async fn all_nodes_move_and_keep_their_data_and_sessions() {
     for count in [1, 3] {
         let (mut cluster, owner) = cluster_with_channel(PROGRAMS, count).await;
         let (before, ids) = (send(&owner, "before").await, cluster.ids());
+        let (home, old_url) = (tempfile::tempdir().unwrap(), cluster.url(1).to_owned());
+        let chatctl = |cluster: &Cluster, arguments: &[&str]| {
+            let output = chatctl_of(home.path(), cluster, &ids).args(arguments).output().unwrap();
+            assert!(output.status.success(), "{output:?}");
+        };
+        chatctl(&cluster, &["login", "owner"]);
         cluster.kill_all(&ids);
         let peers = Vec::from_iter(ids.iter().map(|id| cluster.move_node(*id, NEW_HOST)));
         node(&cluster, "certs renew --dir .");
         cluster.spawn_all().await;
         let owner = cluster.client_with(&ids, owner.token());
         let after = send(&owner, "after").await;
+        chatctl(&cluster, &["--endpoint", &old_url, "read", "#general"]);
+        chatctl(&cluster, &["read", "#general"]);
 
         let cli = Cli::logged_in(&cluster, "owner");
         let fix = format!("chatctl cluster set-address 1 --peer {}", peers[0]);

@@ -254,13 +254,15 @@ impl App {
     }
 
     /// Stores the preferred node and the session's log index, unless the stored session has changed meanwhile.
-    pub(crate) fn save_session(&self) -> Result<(), ClientError> {
+    /// A node with a new address is added only if the command `has_succeeded` there.
+    pub(crate) fn save_session(&self, has_succeeded: bool) -> Result<(), ClientError> {
         let Some(mut session) = self.own_session()? else { return Ok(()) };
         let before = session.clone();
         let preferred = self.client.preferred().to_string();
-        if let Some(at) = session.endpoints.iter().position(|endpoint| *endpoint == preferred) {
-            session.endpoints.remove(at);
+        if has_succeeded || session.endpoints.contains(&preferred) {
+            session.endpoints.retain(|endpoint| *endpoint != preferred);
             session.endpoints.insert(0, preferred);
+            session.endpoints.truncate(ENDPOINTS_MAX);
         }
         session.index = session.index.max(self.client.index());
         if session == before { Ok(()) } else { self.store()?.save(&session) }

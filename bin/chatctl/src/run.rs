@@ -84,6 +84,6 @@ async fn execute(cli: Cli, output: Output) -> Result<(), ClientError> {
     let result = command::run(&mut app, cli.command).await;
     let result = if is_login { result } else { result.map_err(|error| app.explain(error)) };
     // Save the session even if the command failed; the command's error takes precedence.
-    let saved = app.save_session();
+    let saved = app.save_session(result.is_ok());
     result.and(saved)
 }

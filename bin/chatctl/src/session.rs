@@ -1,7 +1,8 @@
 //! The stored session: token, user and the cluster's endpoints.
 //!
 //! Each profile has one file under `$XDG_STATE_HOME/holdfast`, readable only by its owner. A token is sent only to
-//! the cluster that issued it: the endpoints used to log in, and the nodes that they listed.
+//! the cluster that issued it: the endpoints used to log in, the nodes that they listed, and the endpoints that the user
+//! configures beside one of those.
 
 use std::{
     fs,

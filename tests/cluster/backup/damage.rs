@@ -78,6 +78,10 @@ async fn a_single_node_saves_and_erases_everything_else() {
         restored[0].contains("is lost") && restored[1..] == ["attached", SECRET],
         "{restored:?}"
     );
+    let attachment =
+        full_history(&signed_in(&new, "owner").await, &general()).await[1].files[0].id.to_string();
+    let printed = Cli::logged_in(&new, "owner").expect(3, &["file", "get", &attachment, "-"]);
+    assert!(printed.contains("the file is damaged on the server"), "{printed}");
     assert!(cli.expect(4, &["export", &path("export")]).contains("export.incomplete"));
 
     owner.delete(secret).await.unwrap();

@@ -100,7 +100,7 @@ async fn save(
             finding: Finding::Damaged,
             message: format!("the export is incomplete: {INCOMPLETE_COMMENT}"),
             hint: Some(format!(
-                "it is {}; `chatctl doctor` shows an admin the way out",
+                "it is {}; exports are complete again once those files are repaired or deleted",
                 saved.place()
             )),
         });

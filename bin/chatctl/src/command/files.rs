@@ -16,7 +16,7 @@ use serde_json::json;
 use uuid::Uuid;
 
 use crate::{
-    Client, ClientError, FileBytes, UploadSource,
+    Client, ClientError, FileBytes, Finding, UploadSource,
     app::App,
     output::{format_size, visible_line},
 };
@@ -154,7 +154,7 @@ async fn copy(
     let failed = |source| ClientError::Io { action: format!("writing {shown}"), source };
     let total = download.bytes;
     let progress = progress(app, shown, total.unwrap_or(0));
-    let (mut done, mut reasons) = (0, Vec::new());
+    let (mut done, mut resumed_at, mut reasons) = (0, 0, Vec::new());
     loop {
         match download.next().await {
             Ok(Some(bytes)) => {
@@ -166,10 +166,13 @@ async fn copy(
             ended => {
                 reasons
                     .push(ended.err().unwrap_or_else(|| "the download was truncated".to_owned()));
-                if reasons.len() == ATTEMPTS_MAX {
+                if reasons.len() == ATTEMPTS_MAX && done == resumed_at {
+                    return Err(stuck(id, done));
+                } else if reasons.len() == ATTEMPTS_MAX {
                     return Err(ClientError::Unavailable { detail: reasons.join("; ") });
                 }
                 client.pass_over_preferred();
+                resumed_at = done;
                 download = client.file(id, done).await?;
             }
         }
@@ -177,6 +180,18 @@ async fn copy(
     out.flush().map_err(failed)?;
     progress.finish_and_clear();
     Ok(done)
+}
+
+/// The error for a download that the nodes accept, but do not continue.
+fn stuck(id: u64, done: u64) -> ClientError {
+    ClientError::Found {
+        finding: Finding::Incomplete,
+        message: format!("the nodes respond, but deliver only {done} bytes of file {id}"),
+        hint: Some(
+            "if this persists, the file is damaged on the server: ask its author to send it again"
+                .to_owned(),
+        ),
+    }
 }
 
 /// Sanitizes an untrusted file name: no path traversal, hidden files or control characters.

@@ -93,7 +93,7 @@ fn damage(lost: &str, is_single_node: bool) -> NodeFinding {
             "the disk cannot read {lost}, and no running node has a copy; new backups may lack that"
         ),
         fix: format!(
-            "{first}keep your last complete backup, and have it deleted by its author or with `chatctl delete \
+            "{first}keep your last complete backup, and have each such message deleted by its author or with `chatctl delete \
              --everyone ID`. `{PROGRAM} recover` copies all other data to a new disk"
         ),
     }
