@@ -109,13 +109,13 @@ async fn serve(
     if replicated_log::threads::platform::IS_FALLBACK && !crate::cli::dev::is_child() {
         tracing::warn!("only Linux is tested for production: use this system only to try Holdfast");
     }
+    let extension = tokio::spawn(systemd::extend_timeout());
     nofile_limit::raise(config.limits);
     if !port::wait_for_addresses(config, &mut signals).await
         || !join::fetch(config, &mut signals).await?
     {
         return Ok(());
     }
-    let extension = tokio::spawn(systemd::extend_timeout());
     let Some(mut node) = start(config, gateways, consensus, &mut signals).await? else {
         return Ok(());
     };
