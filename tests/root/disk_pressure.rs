@@ -169,7 +169,7 @@ async fn a_node_that_cannot_follow_the_log_is_not_ready_and_passes_its_clients_o
 async fn a_full_follower_does_not_block_uploads_and_an_owner_can_discard_while_they_are_refused() {
     let (cluster, disks, owner) = start_on_disks(2_000 * MIB).await;
     let (cli, file) = (Cli::logged_in(&cluster, "owner"), cluster.dir().join("upload"));
-    fs::write(&file, random_bytes("", 3 << 20)).unwrap();
+    fs::write(&file, random_bytes("", 999)).unwrap();
     let upload = || cli.run(&["send", "#general", "a file", "--file", file.to_str().unwrap()]);
     cli.expect(0, &["admin", "settings", "--undo-within", "7d"]);
     owner.create_channel("dump", false, None).await.unwrap();
@@ -183,8 +183,10 @@ async fn a_full_follower_does_not_block_uploads_and_an_owner_can_discard_while_t
     status_where(&owner, "node 3 is full", |it| disk_states(it)[2] == "none").await;
     eventually("an upload works", async || upload().0 == Some(0)).await;
 
-    disks[..2].iter().for_each(|disk| disk.fill_up_to(275 * MIB));
+    // The disks stay above their reserve even if the log takes another segment.
+    fs::write(&file, random_bytes("", 20 << 20)).unwrap();
+    disks[..2].iter().for_each(|disk| disk.fill_up_to(500 * MIB));
     eventually("the node has seen its free space", async || discard().0 == Some(0)).await;
-    assert!(upload().1.contains("disk_"));
+    eventually("uploads are refused", async || upload().1.contains("disk_quota")).await;
     send(&owner, "messages still work").await;
 }

@@ -46,7 +46,7 @@ async function hasNoChannelLeft(stage, owner, gina) {
   stage.mayBeRefused(404);
   await gina.open("#project");
   await gina.page.goto("about:blank");
-  await owner.must("DELETE", "/v1/channels/project/members/gina");
+  for (const name of ["project", "general"]) await owner.must("DELETE", `/v1/channels/${name}/members/gina`);
   await gina.page.goto(gina.url);
   await gina.page.getByText("A member must add you to one.").filter({ visible: true }).waitFor();
   await inspect(gina, "guest-no-channels");
