@@ -12,6 +12,7 @@ mod history;
 mod hooks;
 mod import;
 mod kit;
+mod large_team;
 mod resource_budget;
 mod restart;
 mod search;
@@ -86,6 +87,8 @@ enum Benchmark {
     Hooks(hooks::Args),
     /// An import from Slack
     Import(import::Args),
+    /// Memory and restart time of a node with years of threads, mentions and reactions
+    LargeTeam(large_team::Args),
     /// Context switches, syscalls and allocations per message
     ResourceBudget,
     /// Restart time of a node with a large log
@@ -115,6 +118,7 @@ impl Benchmark {
             Self::History(args) => history::run(build, args),
             Self::Hooks(args) => hooks::run(build, args),
             Self::Import(args) => import::run(build, args),
+            Self::LargeTeam(args) => large_team::run(build, args),
             Self::ResourceBudget => resource_budget::run(build),
             Self::Restart(args) => restart::run(build, args),
             Self::Scheduled(args) => company::scheduled::run(build, args),

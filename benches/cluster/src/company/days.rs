@@ -1,7 +1,7 @@
 //! The company's state after whole working days: 8 hours of its steady load, and 16 in which idle pages log nothing.
 //! The commands are folded in this process, as fast as it can.
 
-use std::{convert::Infallible, time::Duration};
+use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 
 use anyhow::{Result, ensure};
 use benches::{Threshold::AtMost, is_full_run, memory_bytes, report_target};
@@ -20,8 +20,10 @@ use crate::kit::synthetic_chat::START_US;
 
 /// The index of the first registration, after the entry that sets the feature level.
 const FIRST: u64 = 2;
-/// The state's budget on the first day, and for each message or reaction after that.
+/// The state's budget on the first day, and for each message or reaction after that. The lists of followed threads
+/// add 50 kB per person, and are full after a week.
 const FIRST_DAY_MB: f64 = 200.0;
+const FOLLOWS_MB: f64 = 500.0;
 const STORED_BYTES: f64 = 24.0;
 
 #[derive(clap::Args)]
@@ -37,6 +39,8 @@ struct Replay {
     random: Random,
     /// Messages and reactions so far.
     stored: u64,
+    /// The last message of each channel that is not a reply.
+    roots: BTreeMap<usize, MessageId>,
 }
 
 pub(crate) fn run(args: &Args) -> Result<()> {
@@ -47,7 +51,13 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     };
     let (staff, empty_bytes) = (Staff::new(accounts), memory_bytes("self", "VmRSS")?);
     let state = State::new(Genesis::default());
-    let mut replay = Replay { state, now_us: START_US, random: Random::default(), stored: 0 };
+    let mut replay = Replay {
+        state,
+        now_us: START_US,
+        random: Random::default(),
+        stored: 0,
+        roots: BTreeMap::new(),
+    };
     replay.state.pass_level(1, NEWEST_LEVEL);
     staff.commands(FIRST).into_iter().try_for_each(|body| replay.apply(body))?;
     let mut first_day_stored = None;
@@ -68,7 +78,12 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         report_target(
             &format!("state after day {day}, MB"),
             (memory_bytes("self", "VmRSS")? - empty_bytes) / 1e6,
-            AtMost((FIRST_DAY_MB + later as f64 * STORED_BYTES / 1e6).round()),
+            AtMost(
+                (FIRST_DAY_MB
+                    + FOLLOWS_MB * day.min(7) as f64 / 7.0
+                    + later as f64 * STORED_BYTES / 1e6)
+                    .round(),
+            ),
             &format!("checkpoint {} MB, {stored} messages and reactions", bytes / 1_000_000),
         );
     }
@@ -76,22 +91,26 @@ pub(crate) fn run(args: &Args) -> Result<()> {
 }
 
 impl Replay {
-    /// Sends one message, which some of its recipients mark as read or react to.
+    /// Sends one message, which some of its recipients mark as read or react to. Three in ten are replies, and two
+    /// have a mention.
     fn send(&mut self, staff: &Staff) -> Result<()> {
         let channel = 1 + self.below(staff.channels.len() - 1);
         let (members, to) = (&staff.channels[channel], Target::Channel(channel_name(channel)));
+        let reply_to = self.roots.get(&channel).copied().filter(|_| self.below(10) < 3);
+        let mentioned = AccountId(FIRST + members[self.below(members.len())] as u64);
         let posting = Posting {
             to: to.clone(),
             text: TEXT.to_owned(),
-            reply_to: None,
+            reply_to,
             after_request: None,
-            mentions: Vec::new(),
+            mentions: Vec::from_iter((self.below(10) < 2).then_some(mentioned)),
             everyone: false,
         };
         let author = members[self.below(members.len())];
         self.act(author, Action::Message(MessageAction::Post(posting)))?;
         self.stored += 1;
         let sent = self.state.applied();
+        self.roots.insert(channel, reply_to.unwrap_or(MessageId(sent)));
         for member in members {
             if self.below(MARKS_READ) == 0 {
                 let marker =

@@ -11,7 +11,7 @@ use benches::{files_bytes, is_full_run, report_line};
 use harness::cluster::{Cluster, Programs};
 
 /// The timeout for reading and compacting a generated log.
-const TIMEOUT: Duration = Duration::from_secs(900);
+pub(crate) const TIMEOUT: Duration = Duration::from_hours(3);
 /// The file in a kept cluster's directory that holds the node's client address.
 const URL_FILE: &str = "url";
 

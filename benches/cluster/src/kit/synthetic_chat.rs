@@ -5,7 +5,8 @@
 
 use benches::filled_log::Random;
 use chat::{
-    AccountId, Action, Body, Command, Login, MessageId, Register, RequestId, SessionId, Target,
+    AccountId, Action, Body, Command, Login, MessageAction, MessageId, Posting, Register,
+    RequestId, SessionId, Target,
     limits::{DAY_US, SECOND_US},
 };
 
@@ -45,6 +46,7 @@ pub(crate) struct ChatGenerator {
     last: Vec<Option<MessageId>>,
     /// Messages sent so far.
     messages: u64,
+    has_threads: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -78,7 +80,15 @@ impl ChatGenerator {
             people: Vec::new(),
             last,
             messages: 0,
+            has_threads: false,
         }
+    }
+
+    /// Generates only messages and reactions, from `start_us` on: 30 % of the messages are replies, 20 % have a
+    /// mention, and there is a reaction for every two.
+    #[must_use]
+    pub(crate) fn with_threads(self, start_us: u64) -> Self {
+        Self { has_threads: true, clock_us: start_us, ..self }
     }
 
     /// Messages sent so far.
@@ -148,6 +158,7 @@ impl ChatGenerator {
             return Body::Login(Login { account, password_generation: 0, token_hash });
         }
         let action = match (self.random.below(100), last) {
+            _ if self.has_threads => Action::Message(self.post_or_react(who)),
             (0..10, _) if at.is_some() => Action::Mark {
                 to: at.map_or(Target::Neither, Conversation::target),
                 upto: u64::MAX,
@@ -174,6 +185,40 @@ impl ChatGenerator {
         let reply_to = before.filter(|_| self.random.below(8) == 0);
         let text = TEXT.split_at(10 + to_usize(self.random.below(60))).0.to_owned();
         Action::Send { to: conversation.target(), text, reply_to, after_request: None }
+    }
+
+    fn post_or_react(&mut self, who: u64) -> MessageAction {
+        let TeamShape { accounts, channels, .. } = self.team;
+        if self.random.below(3) == 0 {
+            let at = joined(who, self.random.below((channels / 10).max(1)), channels);
+            if let Some(message) = self.last[to_usize(at)] {
+                let emoji = ["👍", "🎉", "👀"][to_usize(self.random.below(3))].into();
+                return MessageAction::React { message, emoji, added: true };
+            }
+        }
+        self.messages += 1;
+        let conversation = self.conversation(who);
+        let (reader, reply_to) = match conversation {
+            Conversation::Direct(friend) => (friend, None),
+            Conversation::Channel(at) => {
+                let root = &mut self.last[to_usize(at)];
+                let reply_to = root.filter(|_| self.random.below(2) == 0);
+                *root = reply_to.or(Some(MessageId(self.index)));
+                // That user has joined the same channels.
+                ((who + channels) % accounts, reply_to)
+            }
+        };
+        let mentions =
+            Vec::from_iter((self.random.below(5) == 0).then(|| self.person(reader).account));
+        let (to, text) = (conversation.target(), TEXT.split_at(28).0.to_owned());
+        MessageAction::Post(Posting {
+            to,
+            text,
+            reply_to,
+            after_request: None,
+            mentions,
+            everyone: false,
+        })
     }
 
     /// Picks the conversation of the next message of `who`, usually a channel.

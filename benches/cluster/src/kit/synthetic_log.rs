@@ -2,7 +2,7 @@
 //!
 //! The entries follow those that a node left in the log, with checkpoint entries at the requested spacing.
 
-use std::{iter, mem, path::Path, sync::Arc};
+use std::{iter, mem, path::Path, sync::Arc, time::UNIX_EPOCH};
 
 use anyhow::{Context as _, Result};
 use bytes::Bytes;
@@ -42,6 +42,26 @@ pub(crate) fn write(
         let (stamp_us, command) = generator.next().context("the generator never ends")?;
         log.command(stamp_us, &modify(generator.index(), command))?;
     }
+    log.close()
+}
+
+/// Like [`write()`], for messages with threads, mentions and reactions that end about now. Only the end has checkpoint
+/// entries: the two that a node needs to purge its log.
+///
+/// # Errors
+/// The log cannot be opened or written.
+pub(crate) fn write_years(dir: &Path, messages: u64) -> Result<u64> {
+    let mut log = Appender::open(dir, 0)?;
+    let now_us = u64::try_from(UNIX_EPOCH.elapsed()?.as_micros())?;
+    let start_us = now_us - messages * 3 / 2 * TEAM.interval_us;
+    let mut generator =
+        ChatGenerator::after(log.index, TEAM).with_threads(start_us - chat::limits::DAY_US);
+    while generator.messages() < messages {
+        let (stamp_us, command) = generator.next().context("the generator never ends")?;
+        log.command(stamp_us, &command)?;
+    }
+    log.checkpoint_if_due()?;
+    log.checkpoint_if_due()?;
     log.close()
 }
 
