@@ -10,6 +10,8 @@
 //! A module's exports become top-level constants if their names are free, so that its imports need no code. This saves
 //! 5 KB after compression.
 
+#[path = "build/spaces.rs"]
+mod spaces;
 #[path = "build/template_literals.rs"]
 mod template_literals;
 
@@ -48,13 +50,23 @@ fn main() -> Result<()> {
     };
     modules.add(MAIN)?;
     let index = read("index.html")?;
-    let page = inline(&index, SCRIPT, "script type=\"module\"", &compact(&modules.bundle))?;
+    let page = inline(
+        &index,
+        SCRIPT,
+        "script type=\"module\"",
+        &compact(&modules.bundle, spaces::SCRIPT_SEPARATORS),
+    )?;
     let files = list(assets, "")?;
     let mut styles = read("style.css")?;
     for name in files.iter().filter(|name| name.starts_with("styles/")) {
         styles.push_str(&read(name)?);
     }
-    let page = inline(&page, STYLE, "style", &compact(&without_comments(&styles)))?;
+    let page = inline(
+        &page,
+        STYLE,
+        "style",
+        &compact(&without_comments(&styles), spaces::STYLE_SEPARATORS),
+    )?;
     let last = page.find(LAST_PLACEHOLDER).ok_or("assets/index.html lacks {{page}}")?;
     let end = page.get(last..).and_then(|rest| rest.find('\n')).ok_or("{{page}} has a line")?;
     let (head, rest) = page.split_at(last + end + 1);
@@ -240,16 +252,17 @@ fn without_comments(text: &str) -> String {
 
 /// Removes empty lines, inline types, and the line breaks after `;`, `{`, `,` and `(`, which cannot end a statement by
 /// themselves. A line that may end in a `//` comment keeps its break. Strings must write a line break as `\n`.
-fn compact(text: &str) -> String {
+fn compact(text: &str, separators: &str) -> String {
     let mut code = String::new();
     for mut line in text.lines().filter(|line| !line.is_empty()) {
         let can_join = line.ends_with([';', '{', ',', '(']) && !line.contains("//");
+        let mut untyped = String::new();
         while let Some((before, comment)) = line.split_once("/** @") {
             let Some((_, after)) = comment.split_once("*/ ") else { break };
-            code.push_str(before);
+            untyped.push_str(before);
             line = after;
         }
-        code.push_str(line);
+        code.push_str(&spaces::without_optional_spaces(&(untyped + line), separators));
         if !can_join {
             code.push('\n');
         }

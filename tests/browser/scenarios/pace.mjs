@@ -58,7 +58,7 @@ export async function play(stage) {
 /** The bundle saves bytes by making exports top-level constants. None may hide a browser's global from other modules. */
 async function hidesNoGlobals({ page }) {
   const script = await page.locator("script").textContent();
-  const names = [...script.matchAll(/const \{([^{}]+)\} = \(\(\) => \{/g)].flatMap(([, list]) => list.split(","));
+  const names = [...script.matchAll(/const\{([^{}]+)\}=\(\(\)=>\{/g)].flatMap(([, list]) => list.split(","));
   assert.ok(names.includes("App"));
   assert.deepEqual(await page.evaluate((all) => all.filter((name) => name in window), names), [], "add these to BROWSER_GLOBALS in build.rs");
 }
