@@ -31,6 +31,7 @@ use engine::{
     fold::{Fold, Publisher},
     genesis::Genesis,
     metrics::Metrics,
+    monitor::NodeMonitor,
     program_name::PROGRAM,
     search::IndexThread,
     service,
@@ -220,8 +221,8 @@ impl Node {
         consensus: &Handle,
     ) -> Result<Self, NodeError> {
         let clock = Arc::new(Clock::start());
-        let metrics = Metrics::new();
-        let booted = boot::open(config, &clock, &metrics)?;
+        let monitor = NodeMonitor { metrics: Metrics::new(), clock, timeline: Arc::default() };
+        let booted = boot::open(config, &monitor)?;
         let listener = http_api::bind(&http_options::build(config)?)?;
         let others = gateways(config)?;
         let outbound_client = outbound_clients::build(config, None)?;
@@ -230,7 +231,7 @@ impl Node {
         // behind thousands of clients, and a reconnect storm would cause elections.
         let on_consensus = consensus.enter();
         let (log, service, presence_peers) =
-            start_service(config, booted, clock, metrics, draining.subscribe())?;
+            start_service(config, booted, monitor, draining.subscribe())?;
         drop(on_consensus);
         let reload = Reload::new(config, &log.transport, listener.certificate());
         let index = service.start_index(config.node.data_dir.clone(), log.me.store.0);
@@ -287,8 +288,7 @@ impl Node {
 fn start_service(
     config: &Config,
     (genesis, booted): (Genesis, Booted<Chat>),
-    clock: Arc<Clock>,
-    metrics: Metrics,
+    NodeMonitor { metrics, clock, timeline }: NodeMonitor,
     draining: watch::Receiver<bool>,
 ) -> Result<(Running<Chat>, Service, BroadcastChannels), NodeError> {
     let publisher = Arc::new(Publisher::new(
@@ -306,6 +306,7 @@ fn start_service(
         check: log.shared.check.clone(),
         core: log.status.clone(),
         reports: Arc::clone(&log.shared.reports),
+        timeline,
         clock,
         fencer: log.fencer.clone(),
         me: config.node.id,

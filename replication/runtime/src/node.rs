@@ -108,6 +108,8 @@ pub struct Node<H: Host> {
     commit_notifier: CommitNotifier,
     /// Report intervals since the last report.
     intervals_since_report: u32,
+    /// Whether the leader has sent a message since the last [`Sample`].
+    has_leader_contact: bool,
     links: links::Measurements,
     /// Nodes that have been connected at least once.
     seen_peers: BTreeSet<NodeId>,
@@ -161,6 +163,7 @@ impl<H: Host> Node<H> {
             load: Load::new(view.commit, &shared.setup.tuning),
             commit_notifier: CommitNotifier::default(),
             intervals_since_report: 0,
+            has_leader_contact: false,
             links: links::Measurements::default(),
             seen_peers: BTreeSet::new(),
             guest_sources: BTreeSet::new(),

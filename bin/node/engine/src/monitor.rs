@@ -1,4 +1,4 @@
-//! Records the replicated log's measurements as metrics, and words its log messages for a chat node.
+//! Records the replicated log's measurements as metrics and a timeline, and words its log messages for a chat node.
 
 use std::{sync::Arc, time::Duration};
 
@@ -15,16 +15,21 @@ use replication::{DiskSpace, Lane, Outcome};
 use wal::{Finding, Op, Reader, ScrubStep};
 
 use crate::{
-    clock::Clock, metrics::Metrics, peers::health_summary::summary, program_name::PROGRAM,
+    clock::Clock,
+    metrics::Metrics,
+    peers::{health_summary::summary, timeline::Timeline},
+    program_name::PROGRAM,
 };
 
 /// The monitor of one node.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct NodeMonitor {
     /// The node's metrics.
     pub metrics: Metrics,
     /// The node's clocks.
     pub clock: Arc<Clock>,
+    /// The node's timeline of failures.
+    pub timeline: Arc<Timeline>,
 }
 
 impl Monitor for NodeMonitor {
@@ -73,7 +78,9 @@ impl Monitor for NodeMonitor {
         let Sample { status, view, reports, .. } = sample;
         self.clock.log_changes();
         self.metrics.core.sample(status, queues, rtt);
-        self.metrics.health.sample(&reports.health(view), view.config.target_size);
+        let overview = reports.overview(view);
+        self.timeline.observe(sample, &overview, self.clock.client_us());
+        self.metrics.health.sample(&overview.voters.health(), view.config.target_size);
         self.metrics.health.forks.set(reports.fork_count(&view.config));
         self.metrics.health.checkpoint_failing.set(reports.has_checkpoint_failure().into());
     }

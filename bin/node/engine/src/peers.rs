@@ -4,6 +4,7 @@ pub(crate) mod acme;
 pub(crate) mod backup;
 pub(crate) mod certificate;
 pub(crate) mod health_summary;
+pub mod timeline;
 mod view;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,7 +40,7 @@ pub(crate) fn cluster_status(
     let health = voters.health();
     let summary = with_warning(health_summary::summary(&health, &voters), &forks);
     let ClusterHealth { serves, copies, survives, ready_in_s, needs, needs_recovery, .. } = health;
-    let nodes = members.iter().map(|MemberOverview { member, report, level }| NodeView {
+    let nodes = members.iter().map(|MemberOverview { member, report, level, .. }| NodeView {
         part: membership(&view.config, &voters.voting.voters, member),
         too_old: level.is_some_and(|level| level < view.level),
         ..node_view(member, report.as_ref(), view.term, commit)
@@ -76,6 +77,7 @@ pub(crate) fn cluster_status(
         retention_overdue_h: None,
         backup: None,
         page: None,
+        timeline_tag: None,
     }
 }
 

@@ -106,6 +106,7 @@ use crate::{
     fold::Fold,
     history::{History, Store},
     metrics::{InUse, Metrics},
+    peers::timeline::Timeline,
     presence::Hub,
     seal::SealKey,
     search::TextIndex,
@@ -114,8 +115,11 @@ pub use crate::{
     clock::{ClockGap, FrozenTimestamps},
     fold::{BufferedEvent, Lagged},
     peers::{
-        ClusterView, NodeView, acme::AcmeStatus, backup::BackupStatus,
+        ClusterView, NodeView,
+        acme::AcmeStatus,
+        backup::BackupStatus,
         certificate::PublicCertificate,
+        timeline::{TimelineEvent, TimelineEventKind},
     },
 };
 
@@ -159,6 +163,8 @@ pub struct Parts {
     pub core: watch::Receiver<CoreStatus>,
     /// The status reports of this node and its peers.
     pub reports: Arc<Reports>,
+    /// The failures and failovers that this node knows of.
+    pub timeline: Arc<Timeline>,
     /// The node's clocks.
     pub clock: Arc<Clock>,
     /// Runs `[cluster] fence`, if that is set.

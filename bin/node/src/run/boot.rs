@@ -4,11 +4,9 @@ use std::{fs, io, os::unix::fs::MetadataExt as _, path::Path, sync::Arc};
 
 use engine::{
     allocator::NodeMemory,
-    clock::Clock,
     config::{Config, size},
     feature_level,
     genesis::Genesis,
-    metrics::Metrics,
     monitor::NodeMonitor,
     peers::checksums,
 };
@@ -30,11 +28,9 @@ use crate::{certs, cli::restore::first_start, error::NodeError};
 /// Opens the data directory in `config` and loads the startup state.
 pub(super) fn open(
     config: &Config,
-    clock: &Arc<Clock>,
-    metrics: &Metrics,
+    monitor: &NodeMonitor,
 ) -> Result<(Genesis, Booted<Chat>), NodeError> {
-    let monitor = Arc::new(NodeMonitor { metrics: metrics.clone(), clock: Arc::clone(clock) });
-    let deployment = Deployment { monitor, ..deployment(config)? };
+    let deployment = Deployment { monitor: Arc::new(monitor.clone()), ..deployment(config)? };
     let genesis = own_genesis(config)?;
     let opened = Opened::new(setup(config, &genesis), deployment)?;
     let archive = opened.disk.archive()?;
@@ -44,7 +40,7 @@ pub(super) fn open(
         opened.disk.recovery.last.0 == 0,
         &archive,
     )?;
-    let booted = opened.load(archive, Chat::new(genesis.chat()), clock.log_clock())?;
+    let booted = opened.load(archive, Chat::new(genesis.chat()), monitor.clock.log_clock())?;
     if config.cluster.fence.is_some() && config.cluster.fence_timeout_ms.is_none() {
         tracing::warn!(
             "cluster.fence_timeout_ms is not set: a fence command that takes longer than 2 s can switch off both \

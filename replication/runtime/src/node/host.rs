@@ -142,6 +142,8 @@ pub struct Sample<'a> {
     pub status: &'a Status,
     pub view: &'a CoreStatus,
     pub reports: &'a Reports,
+    /// Whether the leader has sent a message since the previous sample.
+    pub has_leader_contact: bool,
     /// The operations in the overflow queue.
     pub overflow: usize,
     /// The proposals without an outcome.

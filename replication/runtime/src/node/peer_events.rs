@@ -83,6 +83,7 @@ impl<H: Host> Node<H> {
         if matches!(message, Message::Lineage(report) if report.needs_reply) {
             self.remove_guest_source(from.node);
         }
+        self.has_leader_contact |= self.view.leader == Some(from.node);
         log_rollback(from.node, &message);
         self.commit_notifier.on_message(from, &message);
         if message.is_forward() {

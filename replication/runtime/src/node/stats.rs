@@ -85,6 +85,7 @@ impl<H: Host> Node<H> {
             status: &status,
             view: &self.view,
             reports: &self.shared.reports,
+            has_leader_contact: std::mem::take(&mut self.has_leader_contact),
             overflow,
             proposals,
         });

@@ -1,5 +1,6 @@
 //! A consistent copy of everything that the reports say about the cluster.
 
+use election::Micros;
 use replication::Member;
 
 use super::{CoreStatus, ForkView, Report, Reports, forks, health::VoterView, is_other_store};
@@ -22,6 +23,8 @@ pub struct MemberOverview {
     pub report: Option<Report>,
     /// The feature level that it supported when it last reported.
     pub level: Option<u16>,
+    /// When its last report arrived. `None` for this node itself.
+    pub reported_at: Option<Micros>,
 }
 
 impl Reports {
@@ -40,6 +43,7 @@ impl Reports {
             member: member.clone(),
             report: recent(member),
             level: nodes.get(&member.node).and_then(|record| Some(record.known?.level)),
+            reported_at: nodes.get(&member.node).and_then(|record| record.last),
         });
         Overview {
             voters: self.voter_view(&nodes, view),

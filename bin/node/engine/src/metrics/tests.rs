@@ -20,6 +20,7 @@ fn sync_times(metrics: &Metrics) -> SyncTimes {
     SyncTimes::new(Arc::new(NodeMonitor {
         metrics: metrics.clone(),
         clock: Arc::new(Clock::start()),
+        timeline: Arc::default(),
     }))
 }
 

@@ -100,6 +100,9 @@ pub struct ClusterView {
     /// The build id of the responding node's web client. An open client with another build id is outdated.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub page: Option<&'static str>,
+    /// A value that changes whenever `GET /v1/cluster/timeline` does. Absent if there are no events.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub timeline_tag: Option<u32>,
 }
 
 impl ClusterView {

@@ -59,6 +59,7 @@ fn service_at_level(level: u16) -> (Service, mpsc::Receiver<Request>, TempDir) {
         admission: "chatctl cluster add 1".to_owned(),
         client_urls: Vec::new(),
         addresses: Vec::new(),
+        timeline: Arc::default(),
         cluster_name: "team".to_owned(),
         public: None,
         draining: watch::channel(false).1,

@@ -105,6 +105,7 @@ pub fn start(limits: &Limits, has_level: bool) -> (Service, FakeCore) {
         admission: "chatctl cluster add 1".to_owned(),
         client_urls: Vec::new(),
         addresses: Vec::new(),
+        timeline: Arc::default(),
         cluster_name: "team".to_owned(),
         public: None,
         draining,

@@ -4,7 +4,7 @@ use axum::{Json, extract::State, http::HeaderName, response::IntoResponse};
 use engine::{
     clock,
     clock::utc::rfc3339,
-    service::{Caller, ClusterView, NodeFinding, RequestContext, verify},
+    service::{Caller, ClusterView, NodeFinding, RequestContext, TimelineEvent, verify},
 };
 use serde::{Deserialize, Serialize};
 
@@ -29,6 +29,14 @@ super::table! {
     get "/v1/cluster" => status {
         tag = "node",
         responses((status = 200, description = "The cluster status", body = ClusterView)),
+    }
+
+    /// List the last 100 failures, failovers and recoveries, oldest first. Works without a quorum.
+    ///
+    /// Nodes keep these events only in memory. Each observes them itself, so their times differ slightly between nodes.
+    get "/v1/cluster/timeline" => timeline {
+        tag = "node",
+        responses((status = 200, description = "The events", body = ClusterTimeline)),
     }
 
     /// Get this node's state hash at a log index.
@@ -97,6 +105,14 @@ async fn status(
     Json(if caller.is_guest { status.for_guests() } else { status })
 }
 
+async fn timeline(
+    State(api): State<Api>,
+    _caller: Caller,
+    _: Params<EmptyQuery>,
+) -> Json<ClusterTimeline> {
+    Json(ClusterTimeline { items: api.service.timeline() })
+}
+
 async fn hash(
     call: RequestContext,
     _caller: Caller,
@@ -140,6 +156,14 @@ async fn rollback(
     Ok(Json(RollbackCheck {
         obstacles: obstacles.iter().map(|it| format!("{it} ({})", it.hint)).collect(),
     }))
+}
+
+/// The cluster's recent failures, failovers and recoveries.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct ClusterTimeline {
+    /// The events, oldest first.
+    items: Vec<TimelineEvent>,
 }
 
 /// The result of a node's own checks.

@@ -41,7 +41,7 @@ super::table! {
     /// Create a short-lived token.
     ///
     /// The token has the same permissions as its session and stops working when the session ends. The web client served
-    /// by this node may authenticate with its cookie, which is then renewed for the lifetime of the session. All other
+    /// by this host may authenticate with its cookie, which is then renewed for the lifetime of the session. All other
     /// clients use a bearer token.
     post "/v1/token" => token {
         tag = "account",

@@ -436,6 +436,7 @@ async fn without_a_leader(fixture: &Fixture, route: Route) {
         "/v1/openapi.json",
         "/v1/cluster",
         "/v1/cluster/hash",
+        "/v1/cluster/timeline",
         "/v1/channel-name",
         "/v1/preview",
         "/metrics",

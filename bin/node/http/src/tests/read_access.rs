@@ -81,6 +81,7 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/channels/{name}/pins", "", Needs::Channel),
     ("/v1/cluster", "", Needs::Session),
     ("/v1/cluster/hash", "?index=1", Needs::Session),
+    ("/v1/cluster/timeline", "", Needs::Session),
     ("/v1/commands", "", Needs::Session),
     ("/v1/conversations", "", Needs::Session),
     ("/v1/direct/{user}/messages", "", Needs::Session),

@@ -64,8 +64,13 @@ impl Service {
         mut stop: watch::Receiver<bool>,
     ) {
         self.shared.relay.connect(peers.outgoing.clone());
+        self.inner.timeline.connect(peers.outgoing.clone());
+        let on_other_packet = |packet: &[u8]| {
+            self.receive_signal(packet);
+            self.inner.timeline.receive(packet);
+        };
         tokio::select! {
-            () = self.shared.presence.run(peers, |packet| self.receive_signal(packet)) => {}
+            () = self.shared.presence.run(peers, on_other_packet) => {}
             _ = stop.wait_for(|stop| *stop) => {}
         }
     }

@@ -8,7 +8,7 @@ use replicated_log::{node::corruption, peers::links::Cause};
 use crate::{
     clock::utc::rfc3339_seconds,
     config::ClientUrl,
-    peers::{ClusterView, certificate::PublicCertificate, cluster_status},
+    peers::{ClusterView, certificate::PublicCertificate, cluster_status, timeline::TimelineEvent},
     seal::key_name,
     service::{Parts, RequestContext, Service, ServiceError, error::Kind},
 };
@@ -49,8 +49,15 @@ impl Service {
             seal_keys,
             retention_overdue_h: (overdue_h > 0).then_some(overdue_h),
             backup: self.backup_status().clone(),
+            timeline_tag: self.inner.timeline.tag(),
             ..view
         }
+    }
+
+    /// Returns the recent failures and failovers, oldest first.
+    #[must_use]
+    pub fn timeline(&self) -> Vec<TimelineEvent> {
+        self.inner.timeline.events()
     }
 
     /// The error that prevents new certificates from being used, if any.
