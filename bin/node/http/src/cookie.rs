@@ -3,8 +3,8 @@
 //! keeps in memory and can present to any node.
 //!
 //! Invariants:
-//! - The cookie is set and accepted only for requests from this node's own web client, so no other site can make a
-//!   browser use it.
+//! - The cookie is set and accepted only for requests from the web client of this node, or of another node under the
+//!   same host name. No other site can therefore make a browser use it.
 //! - No other route reads the cookie.
 
 use std::convert::Infallible;
@@ -35,7 +35,7 @@ pub(crate) struct CookiePolicy {
     is_plain: bool,
 }
 
-/// The caller of `POST /v1/token`, authenticated by bearer token or, for this node's web client, by cookie.
+/// The caller of `POST /v1/token`, authenticated by bearer token or, for the web client, by cookie.
 pub(crate) struct TokenCaller {
     pub(crate) caller: Caller,
     /// The token with which the caller authenticated.
@@ -84,8 +84,7 @@ impl FromRequestParts<Api> for CookiePolicy {
     type Rejection = Infallible;
 
     async fn from_request_parts(parts: &mut Parts, _api: &Api) -> Result<Self, Infallible> {
-        let authority = origin::authority(&parts.headers, &parts.uri);
-        let is_web_client = origin::is_own_web_client(&parts.headers, authority);
+        let is_web_client = is_web_client(parts);
         Ok(Self { is_web_client, is_plain: origin::is_plain_loopback(&parts.headers) })
     }
 }
@@ -94,8 +93,7 @@ impl FromRequestParts<Api> for TokenCaller {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, api: &Api) -> Result<Self, ApiError> {
-        let authority = origin::authority(&parts.headers, &parts.uri);
-        let is_web_client = origin::is_own_web_client(&parts.headers, authority);
+        let is_web_client = is_web_client(parts);
         match cookie(&parts.headers).filter(|_| is_web_client) {
             // A bearer token takes precedence over the cookie, which may belong to another session.
             Some(token) if !parts.headers.contains_key(header::AUTHORIZATION) => {
@@ -123,6 +121,11 @@ impl IntoResponseParts for SetCookie {
         }
         Ok(response)
     }
+}
+
+fn is_web_client(parts: &Parts) -> bool {
+    origin::is_own_web_client(&parts.headers, origin::authority(&parts.headers, &parts.uri))
+        || parts.extensions.get::<origin::SameHostPage>().is_some()
 }
 
 /// Returns the cookie's value. HTTP/2 may split cookies across several headers.

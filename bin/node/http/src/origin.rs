@@ -2,8 +2,8 @@
 //!
 //! Invariants:
 //! - A request for a host name that is not the cluster's is rejected, which prevents DNS rebinding.
-//! - Another origin can read responses only if it is a node of this cluster, and never with a cookie: it must send
-//!   a bearer token.
+//! - Another origin can read responses only if it is a node of this cluster. It must send a bearer token,
+//!   unless it is on the same host ([`SameHostPage`]).
 //! - A browser's writes and subscriptions are accepted only from this cluster's origins.
 
 use std::net::IpAddr;
@@ -22,6 +22,8 @@ use super::{Api, Options, Tls, error::ApiError};
 const SEC_FETCH_SITE: &str = "sec-fetch-site";
 /// The WebSocket path. It needs an origin check because browsers let any site open a WebSocket.
 const EVENTS_PATH: &str = "/v1/events";
+/// The routes that set or read the session cookie for a [`SameHostPage`].
+const COOKIE_PATHS: [&str; 4] = ["/v1/login", "/v1/register", "/v1/reset", "/v1/token"];
 /// Time for which a browser may cache a preflight response.
 const PREFLIGHT_MAX_AGE_S: u32 = 600;
 
@@ -34,6 +36,11 @@ const EXPOSED_HEADERS: HeaderValue = HeaderValue::from_static(
     "holdfast-index, holdfast-time, holdfast-age-ms, idempotency-key, retry-after, \
      content-range, etag, location, tus-resumable, tus-version, upload-length, upload-offset",
 );
+
+/// Marks a request from the web client of another node under the same host name, which may use the session cookie.
+/// Cookies ignore ports, so that node receives the same cookie anyway.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SameHostPage;
 
 /// This node's host names, in addition to those in the cluster configuration.
 #[derive(Clone, Debug)]
@@ -86,7 +93,7 @@ impl Names {
 }
 
 /// Middleware that validates a request's host and origin, and adds CORS headers for the cluster's own origins.
-pub(crate) async fn guard(State(api): State<Api>, request: Request, next: Next) -> Response {
+pub(crate) async fn guard(State(api): State<Api>, mut request: Request, next: Next) -> Response {
     let clients = api.service.clients();
     if let Err(api_error) = check_host(&api.names, &request, &clients) {
         return api_error.into_response();
@@ -97,6 +104,12 @@ pub(crate) async fn guard(State(api): State<Api>, request: Request, next: Next) 
     let is_own = is_own_origin(&request);
     let is_allowed =
         parse(&origin).is_some_and(|origin| api.names.allows_origin(&origin, &clients));
+    let shares_cookie = !is_own
+        && COOKIE_PATHS.contains(&request.uri().path())
+        && parse(&origin).is_some_and(|origin| is_same_host_page(&request, &origin, &clients));
+    if shares_cookie {
+        request.extensions_mut().insert(SameHostPage);
+    }
     // Browsers let any site send a simple POST, although it cannot read the response.
     let is_write = !matches!(*request.method(), Method::GET | Method::HEAD | Method::OPTIONS);
     let is_guarded = is_write || request.uri().path() == EVENTS_PATH;
@@ -113,7 +126,18 @@ pub(crate) async fn guard(State(api): State<Api>, request: Request, next: Next) 
         headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
         headers.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, EXPOSED_HEADERS);
     }
+    if shares_cookie {
+        headers.insert(header::ACCESS_CONTROL_ALLOW_CREDENTIALS, HeaderValue::from_static("true"));
+    }
     response
+}
+
+fn is_same_host_page(request: &Request, origin: &ClientUrl, clients: &[String]) -> bool {
+    let requested_host = authority(request.headers(), request.uri()).and_then(host);
+    // Anybody on the network can forge a page that is served without TLS.
+    (origin.https || is_loopback(&origin.at.host))
+        && requested_host.as_ref() == Some(&origin.at.host)
+        && urls(clients).any(|url| is_same_node(&url, origin))
 }
 
 /// Whether a browser reports that this node's own web client sent the request. Other clients send no such headers.

@@ -207,6 +207,10 @@ fn policy(clients: &[String]) -> String {
         if let Some(socket) = url.strip_prefix("http") {
             connect.push_str(&format!(" {url} ws{socket}"));
         }
+        // A page that was opened as `localhost` has its session cookie under that name.
+        if let Some(port) = url.strip_prefix("http://127.0.0.1:") {
+            connect.push_str(&format!(" http://localhost:{port}"));
+        }
     }
     let Build { script, style, .. } = &*BUILD;
     let media =

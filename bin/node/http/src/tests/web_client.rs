@@ -60,7 +60,7 @@ async fn security_headers_restrict_the_web_client_to_its_cluster() {
         "require-trusted-types-for 'script'",
         "trusted-types service-worker clipboard",
         "worker-src 'self'",
-        "connect-src 'self' http://127.0.0.1:7411 ws://127.0.0.1:7411",
+        "connect-src 'self' http://127.0.0.1:7411 ws://127.0.0.1:7411 http://localhost:7411",
     ] {
         assert!(policy.split("; ").any(|reported| reported == part), "{part} is not in {policy}");
     }
@@ -501,6 +501,30 @@ async fn own_web_client_exchanges_its_cookie_for_a_short_lived_token() {
     assert_eq!((ended.status, ended.code()), (StatusCode::UNAUTHORIZED, "session_ended"));
 }
 
+#[tokio::test]
+async fn the_cookie_works_for_the_page_of_another_node_only_on_the_same_host() {
+    let node = Node::start();
+    let cookie = format!("holdfast-loopback={}", node.register("ann").await);
+    for (origin, host, path, status) in [
+        (KNOWN, "127.0.0.1:1", "/v1/token", 200),
+        ("http://localhost:7411", "localhost:1", "/v1/token", 200),
+        (KNOWN, "localhost:1", "/v1/token", 401),
+        (KNOWN, "127.0.0.1:1", "/v1/logout", 401),
+        ("http://127.0.0.1:7412", "127.0.0.1:1", "/v1/token", 403),
+    ] {
+        let request =
+            node.request(Method::POST, path).header("origin", origin).header("host", host);
+        let request = request.header("sec-fetch-site", "same-site").header("cookie", &cookie);
+        let response = TestResponse::of(request).await;
+        assert_eq!(response.status, status, "{origin} to {host}{path}");
+        for name in ["access-control-allow-credentials", "set-cookie"] {
+            assert_eq!(response.headers.contains_key(name), status == 200, "{origin}: {name}");
+        }
+    }
+}
+
+#[path = "../../build/spaces.rs"]
+mod spaces;
 #[path = "../../build/template_literals.rs"]
 mod template_literals;
 
