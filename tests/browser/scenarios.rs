@@ -24,6 +24,18 @@ async fn owners_are_warned_of_failing_checkpoints() {
     run_scenario(&mut cluster, "checkpoints", Value::Null).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn an_owner_sees_a_failover_and_reloads_without_the_pages_node() {
+    on_three_nodes("staying_up").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reload_continues_on_other_hosts_after_signing_in() {
+    let mut cluster = Cluster::on_loopback_hosts(PROGRAMS);
+    cluster.spawn_all().await;
+    run_scenario(&mut cluster, "other_hosts", Value::Null).await;
+}
+
 /// The browser blocks everything that the content security policy forbids.
 #[tokio::test(flavor = "multi_thread")]
 async fn browser_enforces_the_csp() {

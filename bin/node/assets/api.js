@@ -5,6 +5,7 @@
 // page's cookie where the page came from, by itself anywhere else. The page stays whose it is: a
 // cookie that is someone else's by now ends it, and no answer reaches whoever came after.
 
+import { cookieUrl } from './cookie_nodes.js';
 import { withRichFormat } from './rich.js';
 import { roundTrip } from './round_trip.js';
 
@@ -147,16 +148,17 @@ export class Api {
     const written = is_json ? JSON.stringify(body) : body;
     const after = (/** @type {number} */ ms) => (signal ? AbortSignal.any([signal, AbortSignal.timeout(ms)]) : AbortSignal.timeout(ms));
     const socket = open || how.is_file || body instanceof Blob ? null : this.socketTo(node, how.by_socket);
+    const withCookie = open && node !== this.nodes.own ? cookieUrl(this.nodes.own, node, path) : null;
     const started = performance.now();
     let answer, json;
     try {
       if (socket) answer = await socket.fetch({ method, path, headers, body }, after(how.try_ms ?? SOCKET_TRY_MS));
-      answer ??= await fetch(node + path, {
+      answer ??= await fetch(withCookie ?? node + path, {
         method,
         headers,
         body: written,
         keepalive: key !== null && (written === undefined || (is_json && written.length <= LASTING_MAX)),
-        credentials: 'same-origin',
+        credentials: withCookie ? 'include' : 'same-origin',
         cache: 'no-store',
         signal: after(roundTrip.extend(try_ms)),
       });
@@ -248,11 +250,20 @@ export class Api {
     return refusal;
   }
 
-  /** By the cookie, where the page came from. @returns {Promise<ApiError | null>} */
+  /** By the cookie, on the first node of the page's host that can serve. @returns {Promise<ApiError | null>} */
   async fromCookie() {
-    const { nodes: { own }, session } = this;
-    const answer = await this.attempt(own, 'POST', '/v1/token', undefined, this.ids.next(), { open: true });
-    return answer instanceof ApiError ? answer : this.take(answer, session);
+    const { nodes, session } = this;
+    let first = null;
+    for (const node of nodes.urls.filter((url) => url === nodes.own || cookieUrl(nodes.own, url, '/v1/token'))) {
+      const answer = await this.attempt(node, 'POST', '/v1/token', undefined, this.ids.next(), { open: true });
+      if (!(answer instanceof ApiError)) {
+        if (first !== null) nodes.current = node;
+        return this.take(answer, session);
+      }
+      if (answer.status !== 0 && answer.status < 500) return answer;
+      first ??= answer;
+    }
+    return first;
   }
 
   /** @returns {ApiError | null} */

@@ -32,6 +32,7 @@ import { Notices } from './notices.js';
 import { People } from './people.js';
 import { Presence } from './presence.js';
 import { Push } from './push.js';
+import { resumeSession } from './resume.js';
 import { path, routeOf, ticketOf } from './route.js';
 import { Scheduled } from './scheduled.js';
 import { Sections } from './sections.js';
@@ -40,6 +41,7 @@ import { Store } from './store.js';
 import { Talk } from './talk.js';
 import { Team } from './team.js';
 import { wellFormed } from './text.js';
+import { Timeline } from './timeline.js';
 import { UserGroups } from './user_groups.js';
 import { Clock, Ids } from './uuid7.js';
 import { reason, t } from './words.js';
@@ -66,6 +68,7 @@ export class App {
   /** @type {Sections} */ sections;
   /** @type {Guests} */ guests;
   /** @type {Email} */ email;
+  /** @type {Timeline} */ timeline;
   /** @type {import('./not_notified.js').Missed[]} */ not_notified;
 
   /** @param {{own: string, nodes: string[]}} where */
@@ -163,6 +166,7 @@ export class App {
     this.sections = new Sections(this);
     this.guests = new Guests(this);
     this.email = new Email(this);
+    this.timeline = new Timeline(this);
     this.not_notified = [];
   }
 
@@ -197,18 +201,7 @@ export class App {
     window.addEventListener('online', () => this.live.renew());
     window.addEventListener('offline', () => this.tell());
     if (await this.auth.finishSsoLogin()) return;
-    for (;;) {
-      try {
-        // A link to a new password is for somebody who forgot the old one: no session is resumed.
-        if (this.ticket?.kind !== 'reset' && (await this.api.resume())) await this.auth.resume();
-        else this.leave('');
-        return;
-      } catch (error) {
-        this.notice = t('again.soon', { why: reason(error) });
-        this.tell();
-        await pause(1000);
-      }
-    }
+    await resumeSession(this);
   }
 
   /** It is worth nothing any more, and is left in nobody's way. */

@@ -125,7 +125,7 @@ export class Auth {
   /** @param {string} path @param {object} body */
   postOnce(path, body) {
     const { api, nodes } = this.app;
-    // Only the page's own node can set the cookie, so it is tried first.
+    // Only the page's own host can set the cookie, so its node is tried first.
     nodes.current = nodes.own;
     return api.call('POST', path, body, { open: true });
   }

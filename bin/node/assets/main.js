@@ -3,9 +3,9 @@
 import { App } from './app.js';
 import { receiveDrafts } from './draft_handover.js';
 import { offerFresh } from './fresh.js';
-import { offerOtherNodes } from './other_nodes.js';
 import { pollUnjoinedChannel } from './unjoined.js';
 import { closePanelsOnBack } from './view/back.js';
+import { noticeSurvivedFailures } from './view/failure_notice.js';
 import { Page } from './view/page.js';
 import { followVisualViewport } from './view/viewport.js';
 import { speakAsWanted, t } from './words.js';
@@ -22,7 +22,7 @@ app.onLanguage = () => {
   document.body.append(page.element);
 };
 offerFresh(app);
-offerOtherNodes(app);
+noticeSurvivedFailures(app);
 pollUnjoinedChannel(app);
 closePanelsOnBack(app);
 followVisualViewport();

@@ -180,8 +180,10 @@ async function losesItsNode(stage, ann) {
   assert.equal((await fetch(await ann.page.evaluate(() => navigator.clipboard.readText()))).status, 200);
   await ann.page.context().clearCookies();
   await ann.page.reload();
-  await ann.at("other-nodes").getByRole("link").first().click();
   await ann.signIn("ann", stage.director.password);
   await boxHolds(ann, "half a thought");
   assert.equal(new URL(ann.page.url()).hash, "#/d/ben");
+  // The other node has set the cookie.
+  await ann.page.reload();
+  await ann.isIn("ann");
 }

@@ -57,18 +57,17 @@ async function withoutNode(stage) {
   const shell = await ann.page.evaluate(async () => (await caches.match("/", { ignoreVary: true })).text());
   assert.ok(!shell.includes(SECRET));
 
-  await director.kill(1);
+  for (const node of [1, 2, 3]) await director.kill(node);
   const response = await ann.page.goto(`${ann.url}/#/c/plans`);
   assert.match(response.headers()["content-security-policy"], /trusted-types service-worker/);
   await ann.page.getByText("Cannot reach the server").waitFor();
   await eventually("the icon is shown", () => ann.page.locator(".sign-card img").evaluate((image) => image.naturalWidth > 0));
-  const links = ann.at("other-nodes").getByRole("link");
-  await links.nth(1).waitFor();
-  assert.deepEqual(await links.evaluateAll((all) => all.map(({ href }) => href)), [2, 3].map((node) => `${director.url(node)}/#/c/plans`));
+  await ann.at("other-nodes").getByText("appear when the connection is back").waitFor();
   assert.deepEqual(await violations(ann, "offline"), []);
 
-  // The page starts by itself when its node is back.
-  await director.start(1);
+  // The page starts by itself when other nodes are back.
+  await director.spawn(2);
+  await director.spawn(3);
   await ann.sees(SECRET);
   assert.equal(await ann.at("other-nodes").count(), 0);
 }

@@ -5,6 +5,7 @@ import { h, icon, reconcile, s, say, set, show } from '../dom.js';
 import { isServed, isWhole, remarks, standsHow, toStart } from '../standing.js';
 import { maybe, native, sentence, t } from '../words.js';
 import { ClusterLinks } from './cluster_links.js';
+import { ClusterTimeline } from './cluster_timeline.js';
 
 const WIDTH = 460;
 const HEIGHT = 320;
@@ -32,6 +33,7 @@ export class ClusterView {
     this.dots = s('g', {});
     this.picture = s('svg', { class: 'picture', viewBox: `0 0 ${WIDTH} ${HEIGHT}`, role: 'img', 'data-testid': 'cluster-picture' }, this.links, this.dots);
     this.measurements = new ClusterLinks();
+    this.timeline = new ClusterTimeline();
     this.rows = h('tbody', {});
     this.element = h(
       'section',
@@ -51,7 +53,7 @@ export class ClusterView {
           this.words,
           this.remarks,
           h('dl', { class: 'facts' }, ...Object.values(this.facts).map((one) => one.element)),
-          h('figure', { class: 'figure' }, this.picture),
+          h('div', { class: 'cluster-overview' }, h('figure', { class: 'figure' }, this.picture), this.timeline.element),
           h(
             'div',
             { class: 'table-box', tabindex: '0', role: 'region', 'aria-label': t('cluster.nodes') },
@@ -69,6 +71,7 @@ export class ClusterView {
     const { pulse } = this.app;
     const cluster = pulse.is_unheard ? unheard(pulse.cluster) : pulse.cluster;
     this.measurements.update(pulse.is_unheard ? [] : pulse.polled?.nodes);
+    this.timeline.update(this.app.timeline);
     if (!cluster) {
       say(this.words, t('cluster.asking'));
       return;

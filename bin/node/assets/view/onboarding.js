@@ -1,4 +1,4 @@
-// The owner's steps after the set-up: inviting people, push notifications, and an import.
+// The owner's steps after the set-up: inviting people, push notifications, an import, and the cluster view.
 
 import { h, icon, say } from '../dom.js';
 import { t } from '../words.js';
@@ -20,7 +20,11 @@ export function startButton(name, sign, onclick) {
 export function openNextSteps(app) {
   const [error, status] = [h('p', { class: 'error', role: 'alert' }), h('p', { class: 'done', role: 'status' })];
   const turnOnPush = () => app.team.set({ push: true }).then(() => say(status, t('start.push.done')), (caught) => tellError(error, caught));
-  const steps = [startButton('import', 'save-file', openImportHelp), startButton('invite', 'people', () => openInvite(app)), startButton('push', 'bell', turnOnPush)];
+  const openCluster = () => {
+    element.close();
+    location.hash = '#/cluster';
+  };
+  const steps = [startButton('import', 'save-file', openImportHelp), startButton('invite', 'people', () => openInvite(app)), startButton('push', 'bell', turnOnPush), startButton('cluster', 'cluster', openCluster)];
   const done = h('button', { type: 'button', class: 'primary wide', 'data-testid': 'next-steps-done', onclick: () => element.close() }, t('start.next.act'));
   const element = dialog('next-steps', t('start.next'), h('div', { class: 'beginnings' }, ...steps, status), error, done);
   steps[1].focus();

@@ -1,8 +1,8 @@
-//! Nodes in separate network namespaces.
+//! Nodes on separate hosts: loopback addresses or network namespaces.
 
 use std::process::Command;
 
-use super::{Cluster, NodeProcess, Programs, generate_node_dirs};
+use super::{Cluster, NodeProcess, Programs, free_ports, generate_node_dirs};
 
 /// A node's network namespace and address.
 #[derive(Clone, Debug)]
@@ -28,6 +28,23 @@ impl Cluster {
             host: Some(host.namespace),
             ..NodeProcess::default()
         });
+        Self { programs, dir, nodes: nodes.collect(), public: None }
+    }
+
+    /// Creates three nodes on the hosts 127.0.0.1 to 127.0.0.3, without starting them.
+    ///
+    /// # Panics
+    /// When `node init` fails.
+    #[must_use]
+    pub fn on_loopback_hosts(programs: Programs) -> Self {
+        let dir = tempfile::tempdir().expect("a directory for the cluster");
+        // The web client takes all loopback addresses with the same port for one node.
+        let hosts: Vec<_> =
+            (1..).map(|host| format!("127.0.0.{host}")).zip(free_ports(3)).collect();
+        let addresses: Vec<_> = hosts.iter().map(|(host, port)| format!("{host}:{port}")).collect();
+        generate_node_dirs(programs, &["init", "--name", "team"], &addresses, &dir);
+        let clients = hosts.iter().map(|(host, port)| format!("https://{host}:{}", port + 1));
+        let nodes = clients.map(|client| NodeProcess { client, ..NodeProcess::default() });
         Self { programs, dir, nodes: nodes.collect(), public: None }
     }
 

@@ -226,7 +226,7 @@ export const MESSAGES = {
   'feed.added': 'Hat dich zu dieser Unterhaltung hinzugefügt.',
   'keys.region': 'Nächster Bereich (Shift+F6: vorheriger)',
   'start.next': 'Nächste Schritte',
-  'start.next.text': 'Einladungen, Push-Benachrichtigungen und Import',
+  'start.next.text': 'Einladungen, Push-Benachrichtigungen, Import und Cluster',
   'start.next.act': 'Zum Chat',
   'start.push': 'Push-Benachrichtigungen aktivieren',
   'start.push.text': 'Sie erreichen Smartphones verschlüsselt über den Push-Dienst des Browser-Herstellers',

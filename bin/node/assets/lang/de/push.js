@@ -23,5 +23,6 @@ export const PUSH = {
   'push.test': 'Test senden',
   'push.test.sent': 'Testbenachrichtigung gesendet. Wenn sie nicht erscheint, prüfe die Benachrichtigungseinstellungen des Geräts.',
   'push.remove': 'Entfernen',
-  'offline.others': 'Andere Knoten sind erreichbar. Dort musst du dich möglicherweise erneut anmelden:',
+  'offline.others': 'Du kannst auch direkt einen anderen Knoten öffnen:',
+  'offline.sign_in': 'Der Knoten unter dieser Adresse ist ausgefallen, aber der Chat läuft. Melde dich an, um auf einem anderen Knoten weiterzumachen.',
 };

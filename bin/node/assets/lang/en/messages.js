@@ -226,7 +226,7 @@ export const MESSAGES = {
   'feed.added': 'Added you to this conversation.',
   'keys.region': 'Next section (Shift+F6: previous)',
   'start.next': 'Next steps',
-  'start.next.text': 'Invites, push notifications and import',
+  'start.next.text': 'Invites, push notifications, import and the cluster',
   'start.next.act': 'Start chatting',
   'start.push': 'Turn on push notifications',
   'start.push.text': 'They reach phones, encrypted, through the push service of each browser’s maker',

@@ -23,5 +23,6 @@ export const PUSH = {
   'push.test': 'Send test',
   'push.test.sent': 'Test notification sent. If it does not appear, check the device’s notification settings.',
   'push.remove': 'Remove',
-  'offline.others': 'Other nodes are online. You may have to sign in again there:',
+  'offline.others': 'You can also open another node directly:',
+  'offline.sign_in': 'The node at this address is down, but chat is up. Sign in to continue on another node.',
 };
