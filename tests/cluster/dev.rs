@@ -1,11 +1,12 @@
-//! `node dev`: the commands in its banner keep a chat going through the loss of two nodes.
+//! `node dev`: the commands of its banner and of the README, its keys, and its piped commands.
 
 use std::{
-    fs::{self, File},
-    io::{BufRead, BufReader, Write},
+    fs::File,
+    io::{BufRead, BufReader, Read, Write},
     net::{TcpListener, UdpSocket},
+    os::fd::AsFd as _,
     path::{Path, PathBuf},
-    process::{Child, ChildStdin, Command, Output, Stdio},
+    process::{Child, Command, Output, Stdio},
     sync::{
         atomic::{AtomicU16, Ordering},
         mpsc::{Receiver, sync_channel},
@@ -13,66 +14,72 @@ use std::{
     thread,
 };
 
-use rustix::process::{Pid, Signal, kill_process};
-use serde_json::Value;
+use holdfast_client::{Client, Options};
+use rustix::{
+    process::{Pid, Signal, kill_process},
+    termios::tcgetattr,
+};
+use serde_json::{Value, json};
 use tests::cluster::{PASSWORD, WAIT_TIMEOUT, eventually};
 
 use crate::PROGRAMS;
 
+const README: &str = include_str!("../../README.md");
+
 #[tokio::test(flavor = "multi_thread")]
-async fn the_banner_commands_survive_the_loss_of_two_nodes() {
+async fn the_quick_start_works_in_a_terminal_through_the_loss_of_two_nodes() {
     let home = tempfile::tempdir().unwrap();
-    let dir = home.path().join("dev");
     let base = free_base_port();
-    let mut dev = Dev::start(&["--base-port", &base.to_string()], &dir);
-    let (alice, bob) = scripts(&dev.read_until("Here: r N"));
-    let (chat, status_command) = bob.rsplit_once("chatctl cluster status").unwrap();
-    assert_eq!(status_command.trim(), "", "the last command shows the cluster");
-
-    let received = home.path().join("heard");
-    let follow = KillOnDrop(
-        shell(&alice, home.path())
-            .stdout(File::create(&received).unwrap())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap(),
-    );
-    eventually("alice is registered", async || {
-        fs::read_to_string(&received).unwrap().contains("registered as alice (owner)")
-    })
-    .await;
-    succeeds(&mut shell(chat, home.path()));
-
-    let mut dead = Vec::new();
-    for _ in 0..2 {
-        let printed = dev.read_until("was killed by signal 9; `r ");
-        dead.push(printed.last().unwrap().split(' ').nth(1).unwrap().to_owned());
+    let (mut dev, terminal) = Dev::in_terminal(&["--base-port", &base.to_string()], home.path());
+    let banner = dev.read_until("#setup=");
+    let rows: usize = banner.iter().map(|line| line.len().div_ceil(80).max(1)).sum();
+    assert!(rows < 24, "the banner and the cursor fit 80 by 24: {banner:#?}");
+    set_up_as_the_browser_does(banner.last().unwrap()).await;
+    let scripts = [banner_script(&banner), readme_script()];
+    for script in &scripts {
+        dev.press("k");
+        dev.read_until("was killed by signal 9; press ");
+        dev.read_until(" took over as leader in ");
+        succeeds(&mut shell(script, home.path()));
     }
-    for node in &dead {
-        assert!(!dir.join(format!("node-{node}/pid")).exists());
-        dev.type_line(&format!("r {node}"));
-        dev.read_until(&format!("node {node} is started, pid "));
-    }
-    let environment = chat.split("chatctl register").next().unwrap();
-    let status_command = format!("{environment}\nchatctl cluster status -o json");
-    eventually("all have caught up", async || {
-        caught_up(&succeeds(&mut shell(&status_command, home.path())).stdout)
-    })
-    .await;
-    let expected = ["hello from bob", "the leader is dead", "and one more"];
-    eventually("alice has received all messages", async || {
-        fs::read_to_string(&received).unwrap().contains(expected[2])
-    })
-    .await;
-    let received = fs::read_to_string(&received).unwrap();
-    let offsets: Vec<_> = expected.iter().map(|text| received.find(text).unwrap()).collect();
-    assert!(offsets.is_sorted(), "{received}");
-    assert!(expected.iter().all(|text| received.matches(text).count() == 1), "{received}");
-    drop(follow);
-    dev.type_line("q");
+    dev.press("r");
+    let environment = scripts[0].split("chatctl login").next().unwrap();
+    let chatctl =
+        |words| succeeds(&mut shell(&format!("{environment}chatctl {words}"), home.path())).stdout;
+    eventually("all have caught up", async || caught_up(&chatctl("cluster status -o json"))).await;
+    let notes = String::from_utf8(chatctl("read @alice")).unwrap();
+    assert_eq!(notes.matches("a note to myself").count(), 2, "{notes}");
+    dev.press("5");
+    dev.read_until("node 5 was killed by signal 9; press 5 to start it again");
+    dev.press("5");
+    dev.read_until("node 5 is ready");
+    dev.press("q");
     assert_eq!(dev.wait_for_exit(), Some(0));
-    assert!((1..=5).all(|node| !dir.join(format!("node-{node}/pid")).exists()));
+    assert!(terminal.is_restored());
+    assert!(
+        (1..=5).all(|node| !home.path().join(format!("holdfast-dev/node-{node}/pid")).exists())
+    );
     assert!(is_free(base, 5), "no child is left");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_readme_works_without_a_browser_and_signals_restore_the_terminal() {
+    let home = tempfile::tempdir().unwrap();
+    let arguments = ["--nodes", "1", "--base-port", &free_base_port().to_string()];
+    let (mut dev, terminal) = Dev::in_terminal(&arguments, home.path());
+    dev.read_until("#setup=");
+    succeeds(&mut shell(&readme_script(), home.path()));
+    assert!(!terminal.is_restored());
+    dev.press("\x1a");
+    eventually("Ctrl-Z restores the terminal", async || terminal.is_restored()).await;
+    eventually("the keys work again", async || {
+        kill_process(dev.pid(), Signal::CONT).unwrap();
+        !terminal.is_restored()
+    })
+    .await;
+    dev.press("\x03");
+    assert_eq!(dev.wait_for_exit(), Some(0));
+    assert!(terminal.is_restored());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -81,8 +88,7 @@ async fn node_dev_resumes_restarts_nodes_and_leaves_no_child_behind() {
     let dir = home.path().join("dev");
     let base = free_base_port();
     let mut dev = Dev::start(&["--nodes", "1", "--base-port", &base.to_string()], &dir);
-    let (alice, _) = scripts(&dev.read_until("Here: r N"));
-    let alice = alice.replace("chatctl follow", "chatctl whoami");
+    let alice = banner_script(&dev.read_until("#setup="));
     succeeds(&mut shell(&alice, home.path()));
     dev.type_line("k 1");
     dev.read_until("node 1 was killed by signal 9; `r 1` starts it again");
@@ -105,35 +111,62 @@ async fn node_dev_resumes_restarts_nodes_and_leaves_no_child_behind() {
     assert_eq!(dev.wait_for_exit(), Some(0));
 
     let mut dev = Dev::start(&[], &dir);
-    dev.read_until("Here: r N");
-    let environment = alice.split("chatctl register").next().unwrap();
+    let banner = dev.read_until("Open the web client:");
+    assert!(!dev.read_until("http://")[0].contains("#setup"), "the owner link is used up");
+    let environment = alice.split("chatctl login").next().unwrap();
     let who = succeeds(&mut shell(&format!("{environment}\nchatctl whoami"), home.path()));
     assert!(String::from_utf8_lossy(&who.stdout).contains("alice"), "still logged in");
+    succeeds(&mut shell(&banner_script(&banner), home.path()));
     dev.child.0.kill().unwrap();
     dev.child.0.wait().unwrap();
     eventually("the child exits with its parent", async || is_free(base, 1)).await;
 }
 
-/// A running `node dev`. It is killed on drop, and its nodes then exit on their own.
-struct Dev {
-    child: KillOnDrop,
-    stdin: ChildStdin,
+/// Creates the owner with the link, and chooses the default of the web client's set-up.
+async fn set_up_as_the_browser_does(link: &str) {
+    let (url, token) = link.split_once("/#setup=").unwrap();
+    let client = Client::new(Options::new(vec![url.parse().unwrap()])).unwrap();
+    client.register("alice", PASSWORD, Some(token)).await.unwrap();
+    client.change_team_settings(json!({"registration": "invite"})).await.unwrap();
+}
+
+/// A pseudo-terminal, and its settings before `node dev` started.
+struct Terminal(File, String);
+
+impl Terminal {
+    fn is_restored(&self) -> bool {
+        format!("{:?}", tcgetattr(&self.0).unwrap()) == self.1
+    }
+}
+
+/// A running `node dev` or `node demo`. It is killed on drop, and its nodes then exit on their own.
+pub(crate) struct Dev {
+    pub(crate) child: KillOnDrop,
+    stdin: Box<dyn Write>,
     lines: Receiver<String>,
 }
 
 impl Dev {
     fn start(arguments: &[&str], dir: &Path) -> Self {
-        let mut child = Command::new(PROGRAMS.node)
-            .arg("dev")
-            .args(arguments)
-            .arg("--dir")
-            .arg(dir)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()
-            .unwrap();
-        let stdin = child.stdin.take().unwrap();
-        let stdout = BufReader::new(child.stdout.take().unwrap());
+        Self::piped(Command::new(PROGRAMS.node).arg("dev").args(arguments).arg("--dir").arg(dir))
+    }
+
+    pub(crate) fn piped(command: &mut Command) -> Self {
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        Self::new(Box::new(child.stdin.take().unwrap()), child.stdout.take().unwrap(), child)
+    }
+
+    fn in_terminal(arguments: &[&str], home: &Path) -> (Self, Terminal) {
+        let (pty, device) = pty_process::blocking::open().unwrap();
+        let file = || File::from(pty.as_fd().try_clone_to_owned().unwrap());
+        let terminal = Terminal(file(), format!("{:?}", tcgetattr(&pty).unwrap()));
+        let command = pty_process::blocking::Command::new(PROGRAMS.node);
+        let child = command.arg("dev").args(arguments).current_dir(home).spawn(device).unwrap();
+        (Self::new(Box::new(file()), file(), child), terminal)
+    }
+
+    fn new(stdin: Box<dyn Write>, stdout: impl Read + Send + 'static, child: Child) -> Self {
+        let stdout = BufReader::new(stdout);
         let (sender, lines) = sync_channel(1_000);
         thread::spawn(move || {
             for line in stdout.lines().map_while(Result::ok) {
@@ -147,7 +180,7 @@ impl Dev {
 
     /// Reads output lines up to and including the first that contains `text`.
     #[track_caller]
-    fn read_until(&self, text: &str) -> Vec<String> {
+    pub(crate) fn read_until(&self, text: &str) -> Vec<String> {
         let mut printed = Vec::new();
         loop {
             match self.lines.recv_timeout(WAIT_TIMEOUT) {
@@ -164,7 +197,11 @@ impl Dev {
         writeln!(self.stdin, "{line}").unwrap();
     }
 
-    fn pid(&self) -> Pid {
+    fn press(&mut self, key: &str) {
+        self.stdin.write_all(key.as_bytes()).unwrap();
+    }
+
+    pub(crate) fn pid(&self) -> Pid {
         Pid::from_child(&self.child.0)
     }
 
@@ -175,7 +212,7 @@ impl Dev {
 }
 
 /// A process that also ends when its test fails.
-struct KillOnDrop(Child);
+pub(crate) struct KillOnDrop(pub(crate) Child);
 
 impl Drop for KillOnDrop {
     fn drop(&mut self) {
@@ -185,20 +222,20 @@ impl Drop for KillOnDrop {
     }
 }
 
-/// Extracts each terminal's commands from the banner: the indented lines, with `chatctl` redefined as the test
-/// binary.
-fn scripts(printed: &[String]) -> (String, String) {
-    let commands: Vec<&str> = printed.iter().filter_map(|line| line.strip_prefix("  ")).collect();
-    let starts: Vec<usize> =
-        (0..commands.len()).filter(|at| commands[*at].starts_with("chatctl() {")).collect();
-    let [alice, bob] = starts[..] else { panic!("two terminals in {printed:#?}") };
-    let script = |commands: &[&str]| {
-        let definition = format!("chatctl() {{ '{}' \"$@\"; }}", PROGRAMS.chatctl());
-        let rest = commands.iter().skip(1).copied();
-        let lines: Vec<&str> = std::iter::once(&*definition).chain(rest).collect();
-        lines.join("\n")
-    };
-    (script(&commands[alice..bob]), script(&commands[bob..]))
+/// Extracts the commands after the definition of `chatctl`, which is replaced by one for the test binary.
+fn script<'a>(lines: impl Iterator<Item = &'a str>) -> String {
+    let commands = lines.map(str::trim).skip_while(|line| !line.starts_with("chatctl() {")).skip(1);
+    let commands: Vec<_> = commands.take_while(|line| !["", "```"].contains(line)).collect();
+    assert_eq!(commands.last(), Some(&"chatctl cluster status"));
+    format!("chatctl() {{ '{}' \"$@\"; }}\n{}", PROGRAMS.chatctl(), commands.join("\n"))
+}
+
+fn banner_script(banner: &[String]) -> String {
+    script(banner.iter().map(String::as_str))
+}
+
+fn readme_script() -> String {
+    script(README.lines())
 }
 
 fn shell(script: &str, home: &Path) -> Command {
@@ -206,6 +243,7 @@ fn shell(script: &str, home: &Path) -> Command {
     let mut command = Command::new("sh");
     command
         .args(["-e", "-c", script])
+        .current_dir(home)
         .env("XDG_STATE_HOME", &state)
         .env("XDG_CONFIG_HOME", &state)
         .env("HOLDFAST_PASSWORD", PASSWORD)
@@ -231,7 +269,7 @@ fn caught_up(status: &[u8]) -> bool {
 }
 
 /// Returns a base port for up to seven nodes, below the range that other tests use.
-fn free_base_port() -> u16 {
+pub(crate) fn free_base_port() -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     let spread = u16::try_from(std::process::id() % 38).unwrap();
     let mut steps = (0..38).map(|_| NEXT.fetch_add(1, Ordering::Relaxed));
@@ -239,7 +277,7 @@ fn free_base_port() -> u16 {
     bases.into_iter().find(|base| is_free(*base, 7)).unwrap()
 }
 
-fn is_free(base: u16, nodes: u16) -> bool {
+pub(crate) fn is_free(base: u16, nodes: u16) -> bool {
     (1..=nodes).map(|node| base + 10 * node).all(|port| {
         UdpSocket::bind(("127.0.0.1", port)).is_ok()
             && TcpListener::bind(("127.0.0.1", port + 1)).is_ok()

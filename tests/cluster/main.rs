@@ -13,6 +13,7 @@
 //! - `corruption`: corruption on up to f nodes is repaired from the peers
 //! - `crashes`: SIGKILL of the leader, a follower, every pair of five, or all; nothing is lost or duplicated
 //! - `cut_off`: a node without contact to the leader passes its clients on, and names the cause
+//! - `demo`: `node demo` passes, detects faults and cleans up
 //! - `dev`: the commands that `node dev` prints work through the loss of two nodes
 //! - `diagnostics`: diagnostics for a lost quorum and for connection errors
 //! - `disk_copies`: cloned and rolled-back data directories lose nothing
@@ -65,6 +66,7 @@ mod corruption;
 mod crashes;
 #[cfg(target_os = "linux")]
 mod cut_off;
+mod demo;
 mod dev;
 mod diagnostics;
 mod disk_copies;

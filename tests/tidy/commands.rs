@@ -8,7 +8,7 @@ use super::manual;
 fn commands(line: &str) -> Vec<Vec<String>> {
     // Brackets mark optional arguments.
     let words = shlex::split(&line.replace(['[', ']'], "")).unwrap_or_default();
-    let is_operator = |word: &String| ["|", "&&", "<", ">", "&"].contains(&word.as_str());
+    let is_operator = |word: &String| ["|", "||", "&&", "<", ">", "&"].contains(&word.as_str());
     let command = |mut words: &[String]| loop {
         words = match words {
             [flag, _user, rest @ ..] if flag == "-u" => rest,

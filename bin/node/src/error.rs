@@ -100,6 +100,9 @@ pub enum NodeError {
     /// The replication core failed.
     #[error("{}", core_text(.0))]
     Core(CoreError),
+    /// A request to a local cluster, or a step of the demonstration, failed.
+    #[error("{0}")]
+    Failed(String),
     /// The node had to stop.
     #[error("the node stopped: {0}")]
     Stopped(String),
@@ -201,6 +204,7 @@ impl NodeError {
             | Self::Gateway(_)
             | Self::UnreadableConfig { .. }
             | Self::Core(_)
+            | Self::Failed(_)
             | Self::Stopped(_) => 1,
         }
     }

@@ -77,6 +77,7 @@ fn command(cli: Cli, gateways: Gateways<'_>) -> Result<(), NodeError> {
         (None, Some(Command::Init(args))) => print(&init::command(&args)?),
         (None, Some(Command::Certs(command))) => print(&cli::certs::command(&command)?),
         (None, Some(Command::Dev(args))) => dev::command(&args),
+        (None, Some(Command::Demo(args))) => dev::demo::command(&args),
         (None, Some(Command::Wal(command))) => cli::wal::command(&command),
         (None, Some(Command::Restore(args))) => print(&restore::command(&args)?),
         (None, Some(Command::Recover(args))) => recover::command(&args),

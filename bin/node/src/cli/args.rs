@@ -18,6 +18,7 @@ use crate::cli::{container::VOLUME, manifests::PlatformArgs, public::PublicArgs}
     args_conflicts_with_subcommands = true,
     arg_required_else_help = true,
     after_help = format!("Examples:\n  {PROGRAM} dev                          run a local cluster\n  \
+                  {PROGRAM} demo                         watch one survive failures\n  \
                   {PROGRAM} init --dir chat --nodes a.example.org,b.example.org,c.example.org\n  \
                   {PROGRAM} --config chat/node-1/node.toml\n\n\
                   Exit codes: 0 success, 1 failure, 2 invalid usage or configuration, 3 cluster \
@@ -40,6 +41,8 @@ pub(crate) struct Cli {
 pub(crate) enum Command {
     /// Run a local cluster for development, one process per node.
     Dev(DevArgs),
+    /// Kill the nodes of a temporary cluster while it is in use, and check that no message is lost.
+    Demo(DemoArgs),
     /// Create a cluster: a CA, certificates, a directory per node and the owner's sign-up token.
     Init(InitArgs),
     /// Issue, renew and show certificates, and create the seal key.
@@ -183,8 +186,9 @@ pub(crate) fn parse() -> Result<Cli, clap::Error> {
 /// `node dev`
 #[derive(Args, Clone, Debug)]
 #[command(
-    after_help = format!("While it runs, type `k` to kill the leader, `k N` to kill node N (SIGKILL), `r N` to restart node N, or \
-     `q` to quit. Ctrl-C stops all nodes gracefully.\n\nExample:\n  {PROGRAM} dev --nodes 3 --dir /tmp/chat \
+    after_help = format!("In a terminal, press `k` to kill the leader (SIGKILL), a number to kill or start that node, `r` to start all \
+     stopped nodes, or `q` to quit. From a pipe, the commands are lines: `k`, `k N` to kill node N, `r N` to \
+     restart it, and `q`. Ctrl-C stops all nodes gracefully.\n\nExample:\n  {PROGRAM} dev --nodes 3 --dir /tmp/chat \
      --fresh")
 )]
 pub(crate) struct DevArgs {
@@ -200,6 +204,21 @@ pub(crate) struct DevArgs {
     /// Delete the existing dev cluster in DIR and create a new one.
     #[arg(long)]
     pub(crate) fresh: bool,
+}
+
+/// `node demo`
+#[derive(Args, Clone, Debug)]
+#[command(
+    after_help = format!("It needs no input, takes less than a minute, and leaves no process or file behind. The exit code is 0 only \
+     if every step held.\n\nExample:\n  {PROGRAM} demo --nodes 5")
+)]
+pub(crate) struct DemoArgs {
+    /// Number of nodes, 3 to 7. With 5 or more, two are killed at once.
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u8).range(3..=7))]
+    pub(crate) nodes: u8,
+    /// Base port, as for `dev` (default: any that is free).
+    #[arg(long, value_name = "P", value_parser = clap::value_parser!(u16).range(1024..=65_000))]
+    pub(crate) base_port: Option<u16>,
 }
 
 /// `node init`

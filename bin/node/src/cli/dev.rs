@@ -10,30 +10,30 @@
 //! probe     readiness                                GET /readyz
 //! status    cluster status                           a line on the node's standard output
 //! banner    getting-started instructions             text only
+//! input     keys and piped lines                     standard input
+//! api       requests with failover                   HTTP
+//! demo      `node demo`, a script for such a cluster
 //! ```
 
+mod api;
 mod banner;
 mod children;
+pub(crate) mod demo;
+mod input;
 mod prepare;
 mod probe;
 mod status;
 #[cfg(test)]
 mod tests;
 
-use std::{
-    io::{self, BufRead, IsTerminal},
-    path::Path,
-    str::FromStr,
-    thread,
-    time::Duration,
-};
+use std::{path::Path, time::Duration};
 
 use election::NodeId;
 use engine::{file_error::chain, program_name::PROGRAM};
 use futures_util::FutureExt as _;
 use rustix::process::Signal;
 use tokio::{
-    runtime,
+    runtime::{self, Runtime},
     signal::unix::{SignalKind, signal},
     sync::mpsc,
     time::{Instant, sleep},
@@ -41,7 +41,9 @@ use tokio::{
 
 pub(crate) use self::status::parent_gateway;
 use self::{
+    api::Api,
     children::Children,
+    input::{Input, Request},
     status::{ClusterView, StatusReport},
 };
 use crate::{
@@ -53,6 +55,8 @@ use crate::{
 const PARENT_VARIABLE: &str = "HOLDFAST_DEV_PARENT";
 /// Startup fails unless all nodes pass `/readyz` within this time.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
+/// Time for the nodes of a resumed cluster to become voters again, before the banner is printed anyway.
+const REJOIN_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time between SIGTERM and SIGKILL.
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 /// A status is printed only after it has been stable this long, which hides elections.
@@ -61,7 +65,7 @@ const STATUS_DEBOUNCE: Duration = Duration::from_millis(200);
 const EVENTS_MAX: usize = 64;
 
 /// An input to the parent's event loop.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum Event {
     /// A child ended.
     Exited { node: NodeId, reason: String },
@@ -69,30 +73,26 @@ enum Event {
     Ready { node: NodeId },
     /// A node reported the cluster status.
     StatusReport { node: NodeId, report: StatusReport },
-    /// The user typed a line.
-    Line(String),
-    /// SIGINT or SIGTERM.
+    /// The user gave a command.
+    Request(Request),
+    /// A signal that ends the program.
     Interrupt,
-}
-
-/// An interactive command.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Request {
-    Restart(NodeId),
-    Kill(NodeId),
-    KillLeader,
-    Quit,
+    /// Ctrl-Z.
+    Suspend,
+    /// The process continues after Ctrl-Z.
+    Resume,
 }
 
 /// Runs `node dev` until the user quits.
 pub(crate) fn command(args: &DevArgs) -> Result<(), NodeError> {
     let cluster = prepare::prepare(args)?;
-    // Spawn the children on this thread: the parent-death signal fires when the spawning thread exits.
-    let runtime = runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .map_err(|source| NodeError::System { action: "start the async runtime", source })?;
-    runtime.block_on(supervise(&cluster))
+    start_runtime()?.block_on(supervise(&cluster))
+}
+
+/// The children are spawned on the calling thread, because the parent-death signal fires when that thread exits.
+fn start_runtime() -> Result<Runtime, NodeError> {
+    let runtime = runtime::Builder::new_current_thread().enable_all().build();
+    runtime.map_err(|source| NodeError::System { action: "start the async runtime", source })
 }
 
 /// Whether this process is a node of `node dev`.
@@ -120,10 +120,10 @@ pub(crate) fn exit_with_parent() -> Result<(), NodeError> {
 
 async fn supervise(cluster: &prepare::Cluster) -> Result<(), NodeError> {
     let (sender, mut events) = mpsc::channel(EVENTS_MAX);
-    listen_for_signals(&sender)?;
+    listen_for_interrupts(&sender)?;
     let mut children = Children::new(cluster, sender.clone());
-    let outcome = match children.start_all() {
-        Ok(()) => run(cluster, &mut children, &mut events, sender).await,
+    let outcome = match children.start_stopped() {
+        Ok(_) => run(cluster, &mut children, &mut events, sender).await,
         Err(error) => Err(error),
     };
     stop(&mut children, &mut events).await?;
@@ -137,19 +137,29 @@ async fn run(
     events: &mut mpsc::Receiver<Event>,
     sender: mpsc::Sender<Event>,
 ) -> Result<(), NodeError> {
-    print(&format!("Starting {} nodes in {} ...\n", cluster.nodes.len(), cluster.dir.display()))?;
+    print(&format!(
+        "Starting {} nodes in {} ...\n",
+        cluster.nodes.len(),
+        banner::quote(&cluster.dir)
+    ))?;
     let mut cluster_view = ClusterView::default();
     if !wait_ready(cluster, children, events, &mut cluster_view).await? {
         return Ok(());
     }
-    print(&banner::text(cluster, &children.pids(), &banner::chatctl()))?;
-    read_commands(sender);
+    // Elections during startup are no news.
+    cluster_view.take_failover();
+    let has_owner = Api::new(&cluster.nodes)?.get("/v1/setup").await?["has_owner"] == true;
+    listen_for(Signal::TSTP, Event::Suspend, &sender)?;
+    listen_for(Signal::CONT, Event::Resume, &sender)?;
+    let input = Input::start(sender);
+    print(&banner::text(cluster, &children.pids(), &banner::chatctl(), input.usage(), has_owner))?;
     loop {
         let event = tokio::select! {
             event = events.recv() => event,
             () = sleep(STATUS_DEBOUNCE), if cluster_view.changed_summary().is_some() => {
                 if let Some(summary) = cluster_view.take_summary() {
-                    print(&format!("{summary}\n"))?;
+                    let subject = if summary.starts_with("survives") { "the cluster " } else { "" };
+                    print(&format!("{subject}{summary}\n"))?;
                 }
                 continue;
             }
@@ -158,20 +168,30 @@ async fn run(
             None | Some(Event::Interrupt) => return Ok(()),
             Some(Event::Exited { node, reason }) => {
                 cluster_view.forget(node);
-                report_exit(children, node, &reason)?;
+                print_outcome(children.exited(node).map(|new_pid| match new_pid {
+                    Some(pid) => format!("node {node} {reason}; started again, pid {pid}\n"),
+                    None => format!("node {node} {reason}; {}\n", input.start_hint(node)),
+                }))?;
             }
             Some(Event::Ready { node }) => print(&format!("node {node} is ready\n"))?,
-            Some(Event::StatusReport { node, report }) => cluster_view.record(node, report),
-            Some(Event::Line(line)) => match line.parse() {
-                Ok(Request::Quit) => return Ok(()),
-                Ok(Request::Kill(node)) => print_outcome(children.kill(node))?,
-                Ok(Request::KillLeader) => match cluster_view.leader() {
-                    Some(leader) => print_outcome(children.kill(leader))?,
-                    None => print("there is no leader; k N kills node N\n")?,
+            Some(Event::StatusReport { node, report }) => {
+                cluster_view.record(node, report);
+                print(&cluster_view.take_failover().unwrap_or_default())?;
+            }
+            Some(Event::Suspend) => input.suspend(),
+            Some(Event::Resume) => input.resume(),
+            Some(Event::Request(request)) => print_outcome(match request {
+                Request::Quit => return Ok(()),
+                Request::Help => Ok(input.usage().to_owned()),
+                Request::Kill(node) => children.kill(node),
+                Request::Toggle(node) if children.is_running(node) => children.kill(node),
+                Request::Toggle(node) | Request::Restart(node) => children.restart(node),
+                Request::StartStopped => children.start_stopped(),
+                Request::KillLeader => match cluster_view.leader() {
+                    Some(leader) => children.kill(leader),
+                    None => Ok("there is no leader at the moment\n".to_owned()),
                 },
-                Ok(Request::Restart(node)) => print_outcome(children.restart(node))?,
-                Err(problem) => print(&problem)?,
-            },
+            })?,
         }
     }
 }
@@ -183,20 +203,25 @@ async fn wait_ready(
     events: &mut mpsc::Receiver<Event>,
     cluster_view: &mut ClusterView,
 ) -> Result<bool, NodeError> {
-    let deadline = Instant::now() + READY_TIMEOUT;
+    let mut deadline = Instant::now() + READY_TIMEOUT;
     let mut waiting: Vec<NodeId> = cluster.nodes.iter().map(|node| node.node.id).collect();
-    while !waiting.is_empty() {
+    while !(waiting.is_empty() && cluster_view.is_whole()) {
         match tokio::time::timeout_at(deadline, events.recv()).await {
             Ok(Some(Event::StatusReport { node, report })) => cluster_view.record(node, report),
-            Ok(Some(Event::Ready { node })) => waiting.retain(|id| *id != node),
+            Ok(Some(Event::Ready { node })) => {
+                waiting.retain(|id| *id != node);
+                if waiting.is_empty() {
+                    deadline = Instant::now() + REJOIN_TIMEOUT;
+                }
+            }
             Ok(Some(Event::Exited { node, reason })) => {
                 children.exited(node)?;
                 return Err(not_ready(cluster, node, &reason));
             }
             Ok(Some(Event::Interrupt) | None) => return Ok(false),
-            Ok(Some(Event::Line(_))) => {}
+            Ok(Some(Event::Request(_) | Event::Suspend | Event::Resume)) => {}
             Err(_) => {
-                let late = waiting.first().copied().unwrap_or(NodeId(1));
+                let Some(&late) = waiting.first() else { break };
                 let reason = format!("is not ready after {} s", READY_TIMEOUT.as_secs());
                 return Err(not_ready(cluster, late, &reason));
             }
@@ -223,7 +248,7 @@ async fn stop(
                 children.exited(node)?;
             }
             Ok(Some(Event::Interrupt)) => children.signal_all(Signal::KILL),
-            Ok(Some(Event::Line(_) | Event::Ready { .. } | Event::StatusReport { .. })) => {}
+            Ok(Some(_)) => {}
             Ok(None) => break,
             Err(_) => {
                 children.signal_all(Signal::KILL);
@@ -237,11 +262,8 @@ async fn stop(
     print("All nodes have stopped.\n")
 }
 
-fn report_exit(children: &mut Children<'_>, node: NodeId, reason: &str) -> Result<(), NodeError> {
-    print_outcome(children.exited(node).map(|new_pid| match new_pid {
-        Some(pid) => format!("node {node} {reason}; started again, pid {pid}\n"),
-        None => format!("node {node} {reason}; `r {node}` starts it again\n"),
-    }))
+fn seconds(time: Duration) -> String {
+    format!("{:.2} s", time.as_secs_f64())
 }
 
 /// Prints the result of a command. A failure does not end `node dev`.
@@ -269,61 +291,19 @@ fn last_lines(log: &Path, count: usize) -> String {
     lines.iter().skip(from).map(|line| format!("  {line}\n")).collect()
 }
 
-fn listen_for_signals(sender: &mpsc::Sender<Event>) -> Result<(), NodeError> {
-    for kind in [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()] {
-        let mut signals = signal(kind)
-            .map_err(|source| NodeError::System { action: "listen for signals", source })?;
-        let sender = sender.clone();
-        tokio::spawn(
-            async move {
-                while signals.recv().await.is_some() {
-                    if sender.send(Event::Interrupt).await.is_err() {
-                        return;
-                    }
-                }
-            }
-            .boxed(),
-        );
-    }
+fn listen_for_interrupts(sender: &mpsc::Sender<Event>) -> Result<(), NodeError> {
+    let interrupts = [Signal::INT, Signal::TERM, Signal::HUP, Signal::QUIT];
+    interrupts.into_iter().try_for_each(|kind| listen_for(kind, Event::Interrupt, sender))
+}
+
+/// Sends `event` for each signal of this kind.
+fn listen_for(kind: Signal, event: Event, sender: &mpsc::Sender<Event>) -> Result<(), NodeError> {
+    let mut signals = signal(SignalKind::from_raw(kind.as_raw()))
+        .map_err(|source| NodeError::System { action: "listen for signals", source })?;
+    let sender = sender.clone();
+    let forward = async move {
+        while signals.recv().await.is_some() && sender.send(event.clone()).await.is_ok() {}
+    };
+    tokio::spawn(forward.boxed());
     Ok(())
-}
-
-/// Spawns a detached thread that turns lines from stdin into events. EOF does not stop the cluster.
-fn read_commands(sender: mpsc::Sender<Event>) {
-    let stdin = io::stdin();
-    // A background job that reads from its terminal gets SIGTTIN, which would suspend the whole process.
-    if stdin.is_terminal()
-        && rustix::termios::tcgetpgrp(&stdin).ok() != Some(rustix::process::getpgrp())
-    {
-        return;
-    }
-    thread::spawn(move || {
-        for line in stdin.lock().lines().map_while(Result::ok) {
-            if sender.blocking_send(Event::Line(line)).is_err() {
-                return;
-            }
-        }
-    });
-}
-
-impl FromStr for Request {
-    type Err = String;
-
-    /// # Errors
-    /// The usage text.
-    fn from_str(line: &str) -> Result<Self, String> {
-        let words: Vec<&str> = line.split_whitespace().collect();
-        let number = |word: &str| word.parse().map(NodeId).map_err(|_not_a_number| usage());
-        match words[..] {
-            ["q"] => Ok(Self::Quit),
-            ["r", node] => Ok(Self::Restart(number(node)?)),
-            ["k"] => Ok(Self::KillLeader),
-            ["k", node] => Ok(Self::Kill(number(node)?)),
-            _ => Err(usage()),
-        }
-    }
-}
-
-fn usage() -> String {
-    "r N restarts node N, k N kills it (-9), k kills the leader, q quits\n".to_owned()
 }

@@ -45,12 +45,18 @@ impl<'a> Children<'a> {
         Self { cluster, events, running: BTreeMap::new() }
     }
 
-    /// Starts every node.
-    pub(super) fn start_all(&mut self) -> Result<(), NodeError> {
-        for config in &self.cluster.nodes {
-            self.start(config.node.id)?;
+    /// Starts every node that is not running, and describes that.
+    pub(super) fn start_stopped(&mut self) -> Result<String, NodeError> {
+        let nodes = self.cluster.nodes.iter().map(|config| config.node.id);
+        let stopped: Vec<_> = nodes.filter(|node| !self.is_running(*node)).collect();
+        if stopped.is_empty() {
+            return Ok("all nodes are running\n".to_owned());
         }
-        Ok(())
+        stopped.into_iter().map(|node| self.restart(node)).collect()
+    }
+
+    pub(super) fn is_running(&self, node: NodeId) -> bool {
+        self.running.contains_key(&node)
     }
 
     /// Returns the process ids of the running nodes.

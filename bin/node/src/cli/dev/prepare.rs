@@ -3,6 +3,7 @@
 use std::{
     fs, io,
     net::{IpAddr, Ipv4Addr, TcpListener, UdpSocket},
+    ops::Range,
     path::{Path, PathBuf},
 };
 
@@ -25,6 +26,8 @@ use crate::{
 const NODES_DEFAULT: u8 = 5;
 const BASE_PORT_DEFAULT: u16 = 7400;
 const PORTS_PER_NODE: u16 = 10;
+/// Ports that Linux does not give to outgoing connections, so a killed node finds its own free again.
+const SPARE_PORTS: Range<u16> = 61_000..65_000;
 
 /// A cluster on this machine.
 #[derive(Debug)]
@@ -68,6 +71,21 @@ impl Cluster {
     pub(super) fn pid_file(&self, node: NodeId) -> PathBuf {
         self.node_dir(node).join("pid")
     }
+}
+
+/// Returns a base port whose ports for this many nodes are free.
+pub(super) fn free_base_port(nodes: u8) -> Result<u16, NodeError> {
+    let is_free = |base: &u16| {
+        (1..=nodes).map(|node| base + PORTS_PER_NODE * u16::from(node)).all(|port| {
+            UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).is_ok()
+                && TcpListener::bind((Ipv4Addr::LOCALHOST, port + 1)).is_ok()
+        })
+    };
+    let bases = SPARE_PORTS.step_by(100);
+    // Processes that search at the same time begin at different places.
+    let (count, first) = (bases.len(), std::process::id() as usize % bases.len());
+    let found = bases.cycle().skip(first).take(count).find(is_free);
+    found.ok_or_else(|| NodeError::Usage("no free ports were found: pass --base-port".to_owned()))
 }
 
 fn plan(args: &DevArgs) -> Plan {

@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, thread, time::Duration};
 
 use election::NodeId;
-use engine::service::{Gateway, GatewayError, Service};
+use engine::service::{Gateway, GatewayError, Service, TimelineEventKind};
 use futures_util::{
     FutureExt as _,
     future::{BoxFuture, ready},
@@ -16,7 +16,7 @@ use tokio::{
     sync::{mpsc, watch},
 };
 
-use super::{Event, PARENT_VARIABLE};
+use super::{Event, PARENT_VARIABLE, seconds};
 use crate::cli::output::print;
 
 /// Interval at which a node polls its status.
@@ -29,6 +29,10 @@ pub(super) struct StatusReport {
     pub(super) leader: Option<u64>,
     pub(super) is_down: bool,
     pub(super) summary: String,
+    /// Whether all nodes are running and voting.
+    pub(super) is_whole: bool,
+    /// If the last failover made this node the leader, its duration.
+    pub(super) took_over_ms: Option<u64>,
 }
 
 /// The latest reports of the running nodes.
@@ -36,6 +40,8 @@ pub(super) struct StatusReport {
 pub(super) struct ClusterView {
     report: BTreeMap<NodeId, StatusReport>,
     printed: String,
+    /// The term of the last failover that was printed.
+    failover_term: u64,
 }
 
 /// Returns the gateway that reports to the parent, in a child of `node dev`.
@@ -65,7 +71,13 @@ fn report_status(service: &Service) {
     while !*service.draining().borrow() {
         let cluster = service.cluster();
         let (term, leader, is_down) = (cluster.term, cluster.leader, !cluster.needs.is_empty());
-        let report = StatusReport { term, leader, is_down, summary: cluster.summary };
+        let is_whole = cluster.nodes.iter().all(|node| node.reachable && node.part == "voter");
+        let failover = service.timeline().into_iter().rfind(|event| event.took_ms.is_some());
+        let took_over_ms = failover
+            .filter(|event| event.kind == TimelineEventKind::TookOver && event.node == cluster.node)
+            .and_then(|event| event.took_ms);
+        let summary = cluster.summary;
+        let report = StatusReport { term, leader, is_down, summary, is_whole, took_over_ms };
         if report != last {
             let line = serde_json::to_string(&report).expect("numbers and a text are JSON");
             if print(&format!("{line}\n")).is_err() {
@@ -104,13 +116,28 @@ impl ClusterView {
         leaders.max_by_key(|(_, report)| report.term).map(|(node, _)| *node)
     }
 
+    /// Whether the leader reports that all nodes are running and voting.
+    pub(super) fn is_whole(&self) -> bool {
+        self.leader().is_some_and(|leader| self.report[&leader].is_whole)
+    }
+
+    /// Describes the last failover, unless it was already printed.
+    pub(super) fn take_failover(&mut self) -> Option<String> {
+        let leader = self.leader()?;
+        let report = &self.report[&leader];
+        let took = Duration::from_millis(report.took_over_ms?);
+        let is_new = report.term > std::mem::replace(&mut self.failover_term, report.term);
+        is_new.then(|| format!("node {leader} took over as leader in {}\n", seconds(took)))
+    }
+
     /// The best-informed node's summary, unless it was already printed. A paused leader stops reporting, and a node
     /// that has just returned briefly lags.
     pub(super) fn changed_summary(&self) -> Option<&str> {
         let leader = self.leader().and_then(|leader| self.report.get(&leader));
         let term = leader.map_or(0, |leader| leader.term);
         let down = self.report.values().find(|report| report.is_down && report.term >= term);
-        let best = down.or(leader);
+        // The link stays the last line until something happens.
+        let best = down.or(leader).filter(|best| !(best.is_whole && self.printed.is_empty()));
         best.map(|report| report.summary.as_str()).filter(|summary| *summary != self.printed)
     }
 
@@ -130,7 +157,7 @@ mod tests {
     fn the_leader_report_is_preferred_unless_a_node_reports_an_outage() {
         let report = |term, leader, is_down, summary: &str| {
             let summary = summary.to_owned();
-            StatusReport { term, leader, is_down, summary }
+            StatusReport { term, leader, is_down, summary, ..StatusReport::default() }
         };
         let mut cluster_view = ClusterView::default();
         assert_eq!((cluster_view.leader(), cluster_view.take_summary()), (None, None));

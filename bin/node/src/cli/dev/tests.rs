@@ -104,7 +104,18 @@ fn interactive_commands_are_parsed() {
     assert_eq!("k".parse(), Ok(Request::KillLeader));
     assert_eq!("q".parse(), Ok(Request::Quit));
     for wrong in ["", "r", "k one", "quit", "r 1 2", "k -1"] {
-        assert_eq!(wrong.parse::<Request>(), Err(usage()), "{wrong:?}");
+        assert_eq!(wrong.parse::<Request>(), Err(()), "{wrong:?}");
+    }
+}
+
+#[test]
+fn keys_act_unless_they_are_part_of_other_input() {
+    let (two, three) = (Request::Toggle(NodeId(2)), Request::Toggle(NodeId(3)));
+    assert_eq!(input::parse_keys("23r"), [two, three, Request::StartStopped]);
+    assert_eq!(input::parse_keys("k 2\nq\n"), [Request::Kill(NodeId(2)), Request::Quit]);
+    assert_eq!(input::parse_keys("\n"), []);
+    for other in ["x", "\x1b[15~", "chatctl cluster replace 2\n"] {
+        assert_eq!(input::parse_keys(other), [Request::Help], "{other:?}");
     }
 }
 
@@ -115,28 +126,17 @@ fn the_banner_shows_addresses_and_the_owner_token() {
     let base = free_base();
     let cluster = prepare::prepare(&args(&dir, Some(2), base)).unwrap();
     let pids = [(NodeId(1), 41), (NodeId(2), 42)].into();
-    let text = banner::text(&cluster, &pids, "target/release/chatctl");
+    let text = banner::text(&cluster, &pids, "target/release/chatctl", "", false);
     for expected in [
-        &*format!("node 1   http://127.0.0.1:{}   pid 41\n", base + 11),
-        &format!("node 2   http://127.0.0.1:{}   pid 42\n", base + 21),
+        &*format!("node 1   http://127.0.0.1:{}   pid 41 ", base + 11),
+        &format!("node 2   http://127.0.0.1:{}   pid 42 ", base + 21),
         &format!("http://127.0.0.1:{}/#setup={}\n", base + 11, cluster.owner_token),
         &format!("chatctl register alice --invite {}\n", cluster.owner_token),
-        "it'\\''s here/chatctl.toml' HOLDFAST_PROFILE=bob\n",
+        "it'\\''s here/chatctl.toml'\n",
         "chatctl() { target/release/chatctl \"$@\"; }\n",
     ] {
         assert!(text.contains(expected), "{expected:?} is missing in\n{text}");
     }
-}
-
-#[test]
-fn the_banner_suggests_only_survivable_kills() {
-    let dir = tempfile::tempdir().unwrap();
-    let kills = |count: u8| {
-        let args = args(&dir.path().join(count.to_string()), Some(count), free_base());
-        let cluster = prepare::prepare(&args).unwrap();
-        banner::text(&cluster, &[].into(), "chatctl").matches("kill -9 ").count()
-    };
-    assert_eq!([1, 2, 3, 4, 5].map(kills), [0, 0, 2, 2, 2]);
 }
 
 #[test]

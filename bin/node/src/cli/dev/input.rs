@@ -1,0 +1,148 @@
+//! The commands of `node dev`: single keys in a terminal, and lines from a pipe.
+
+use std::{
+    io::{self, BufRead, IsTerminal, Read},
+    str::FromStr,
+    thread,
+};
+
+use election::NodeId;
+use rustix::{
+    process::{Signal, getpgrp, getpid, kill_process},
+    termios::{
+        LocalModes, OptionalActions, SpecialCodeIndex, Termios, tcgetattr, tcgetpgrp, tcsetattr,
+    },
+};
+use tokio::sync::mpsc;
+
+use super::Event;
+
+const LINE_USAGE: &str = "r N restarts node N, k N kills it (-9), k kills the leader, q quits\n";
+const KEY_USAGE: &str = "Press k to kill the leader, a number to kill or start that node,\n\
+                         r to start all stopped nodes, or q to quit.\n";
+/// The most bytes that are read from a terminal at once.
+const CHUNK_BYTES_MAX: usize = 4096;
+
+/// An interactive command.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Request {
+    Restart(NodeId),
+    Kill(NodeId),
+    /// Kills the node if it runs, and starts it otherwise.
+    Toggle(NodeId),
+    KillLeader,
+    StartStopped,
+    Help,
+    Quit,
+}
+
+/// Standard input. If that is a terminal, it is restored when this is dropped.
+#[derive(Debug)]
+pub(super) struct Input {
+    /// The terminal's original settings, if it is read key by key.
+    original: Option<Termios>,
+}
+
+impl Input {
+    /// Spawns a detached thread that turns input into events. EOF does not stop the cluster.
+    pub(super) fn start(events: mpsc::Sender<Event>) -> Self {
+        let input = Self { original: tcgetattr(io::stdin()).ok().filter(|_| is_foreground()) };
+        input.resume();
+        let send = move |request| events.blocking_send(Event::Request(request)).is_ok();
+        if input.original.is_some() {
+            thread::spawn(move || {
+                let mut chunk = [0; CHUNK_BYTES_MAX];
+                while let Ok(count @ 1..) = io::stdin().read(&mut chunk)
+                    && parse_keys(&String::from_utf8_lossy(&chunk[..count])).into_iter().all(&send)
+                {
+                }
+            });
+        } else if !io::stdin().is_terminal() {
+            thread::spawn(move || {
+                let mut lines = io::stdin().lock().lines().map_while(Result::ok);
+                lines.all(|line| send(line.parse().unwrap_or(Request::Help)))
+            });
+        }
+        input
+    }
+
+    /// Describes the commands.
+    pub(super) const fn usage(&self) -> &'static str {
+        if self.original.is_some() { KEY_USAGE } else { LINE_USAGE }
+    }
+
+    /// Describes the command that starts a node.
+    pub(super) fn start_hint(&self, node: NodeId) -> String {
+        match self.original {
+            Some(_) => format!("press {node} to start it again"),
+            None => format!("`r {node}` starts it again"),
+        }
+    }
+
+    /// Makes the terminal deliver each key at once, without an echo. Ctrl-C still sends its signal.
+    pub(super) fn resume(&self) {
+        let Some(mut settings) = self.original.clone() else { return };
+        settings.local_modes.remove(LocalModes::ICANON | LocalModes::ECHO);
+        settings.special_codes[SpecialCodeIndex::VMIN] = 1;
+        settings.special_codes[SpecialCodeIndex::VTIME] = 0;
+        apply(&settings);
+    }
+
+    /// Handles Ctrl-Z: restores the terminal for the shell, and stops the process until it is continued.
+    pub(super) fn suspend(&self) {
+        self.original.iter().for_each(apply);
+        if let Err(error) = kill_process(getpid(), Signal::STOP) {
+            tracing::debug!(%error, "the process was not stopped");
+        }
+    }
+}
+
+impl Drop for Input {
+    fn drop(&mut self) {
+        self.original.iter().for_each(apply);
+    }
+}
+
+/// A background job that reads or configures its terminal would be suspended.
+fn is_foreground() -> bool {
+    tcgetpgrp(io::stdin()).ok() == Some(getpgrp())
+}
+
+fn apply(settings: &Termios) {
+    if is_foreground()
+        && let Err(error) = tcsetattr(io::stdin(), OptionalActions::Now, settings)
+    {
+        tracing::debug!(%error, "the terminal was not configured");
+    }
+}
+
+/// Parses the keys that arrived together. Pasted text and escape sequences contain digits too, so a chunk with any
+/// unknown key does nothing. A script that drives a terminal sends whole lines.
+pub(super) fn parse_keys(chunk: &str) -> Vec<Request> {
+    if let Ok(requests) = chunk.lines().map(str::parse).collect() {
+        return requests;
+    }
+    let key = |key: char| match key {
+        'k' => Some(Request::KillLeader),
+        'r' => Some(Request::StartStopped),
+        'q' => Some(Request::Quit),
+        _ => key.to_digit(10).map(|node| Request::Toggle(NodeId(node.into()))),
+    };
+    chunk.trim().chars().map(key).collect::<Option<_>>().unwrap_or_else(|| vec![Request::Help])
+}
+
+impl FromStr for Request {
+    type Err = ();
+
+    fn from_str(line: &str) -> Result<Self, ()> {
+        let words: Vec<&str> = line.split_whitespace().collect();
+        let number = |word: &str| word.parse().map(NodeId).map_err(drop);
+        match words[..] {
+            ["q"] => Ok(Self::Quit),
+            ["r", node] => Ok(Self::Restart(number(node)?)),
+            ["k"] => Ok(Self::KillLeader),
+            ["k", node] => Ok(Self::Kill(number(node)?)),
+            _ => Err(()),
+        }
+    }
+}
