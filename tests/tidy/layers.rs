@@ -9,7 +9,7 @@ const LAYERS: [&[&str]; 11] = [
     &["lib", "testkit"],
     &["service"],
     &["monitor", "search"],
-    &["delivery", "fold", "presence"],
+    &["fold", "presence"],
     &["history", "wording"],
     &["metrics"],
     &["peers"],

@@ -196,7 +196,6 @@ fn nothing_depends_on_tests_or_benches() {
         "bin/node/machine",
         "bin/node/engine",
         "bin/node/http",
-        "bin/node/push-schedule",
         "bin/node/web-push",
         "bin/chatctl",
         "bin/chatctl/client",

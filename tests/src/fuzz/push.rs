@@ -1,6 +1,6 @@
 //! Fuzz targets for Web Push: subscriptions, and the preferences that the leader reads.
 
-use push_schedule::preferences::{QuietHours, parse_level};
+use machine::duties::preferences::{QuietHours, parse_level};
 use web_push::{ENDPOINT_BYTES_MAX, Subscription};
 
 use super::Target;

@@ -3,8 +3,6 @@
 //! Start with [`service`] (the operations that clients can call) and [`fold`] (the chat state and its subscribers). The
 //! crate knows nothing of HTTP or the command line.
 
-pub mod delivery;
-
 pub mod fold;
 pub mod history;
 pub mod markdown;

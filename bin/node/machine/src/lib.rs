@@ -1,9 +1,9 @@
-//! The chat as a [`StateMachine`] of the replicated log, and the step logic of its scheduled messages.
+//! The chat as a [`StateMachine`] of the replicated log, and the background work of its leader.
 //!
 //! `chat` depends on nothing, so this crate joins the two. The node and the simulator both run it.
 
 mod deferred;
-pub mod scheduled;
+pub mod duties;
 
 use std::{ops::Deref, sync::OnceLock};
 

@@ -21,7 +21,9 @@ use chat::{
     sealed::Sealed,
 };
 use election::NodeId;
-use push_schedule::{Activity, DeviceId, EXPIRY, Now, Outcome, Outside, Push, Subject, Worker};
+use machine::duties::push::{
+    Activity, DeviceId, EXPIRY, Now, Outcome, Outside, Push, Subject, Worker,
+};
 use replicated_log::{Pace, node::Request};
 use tokio::sync::oneshot;
 

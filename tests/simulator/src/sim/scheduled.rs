@@ -16,7 +16,7 @@ use chat::{
     scheduled::{Due, Every, Repeat, RepeatDue, ScheduleAction},
 };
 use election::{NodeId, Term};
-use machine::scheduled::{POLL_INTERVAL, Poster, Step, Surroundings};
+use machine::duties::scheduled::{POLL_INTERVAL, Poster, Step, Surroundings};
 
 use super::{
     event_loop::World,

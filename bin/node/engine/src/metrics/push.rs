@@ -1,10 +1,10 @@
 //! Push notifications.
 
+use machine::duties::push::Outcome;
 use prometheus_client::{
     metrics::{counter::Counter, family::Family},
     registry::Registry,
 };
-use push_schedule::Outcome;
 
 use super::{IntGauge, count, gauge};
 

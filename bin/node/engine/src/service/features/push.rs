@@ -16,7 +16,7 @@ use chat::{
     push::{PushTarget, Pushed, Subscription, SubscriptionId, UTC_OFFSET_MINUTES_MAX, VapidKey},
     sealed::Sealed,
 };
-use push_schedule::Outcome;
+use machine::duties::push::Outcome;
 use web_push::{KeyPair, Signer};
 
 pub use self::send::{PushClient, PushResponse};
@@ -31,7 +31,7 @@ use crate::{
 };
 
 /// The most requests to push services that a node makes at a time.
-pub const REQUESTS_MAX: usize = push_schedule::IN_FLIGHT_MAX + admission::RUNNING_MAX;
+pub const REQUESTS_MAX: usize = machine::duties::push::IN_FLIGHT_MAX + admission::RUNNING_MAX;
 
 /// The topic of test notifications. No conversation has this id.
 const TEST_TOPIC: u64 = 0;
@@ -260,7 +260,7 @@ impl RequestContext {
     fn subscription(&self, caller: Caller, id: SubscriptionId) -> Result<Subscription, Rejection> {
         let now_us = self.service.clock_us();
         let found = self.read_state(|state| {
-            push_schedule::subscription(state, (caller.account, id), now_us).cloned()
+            machine::duties::push::subscription(state, (caller.account, id), now_us).cloned()
         });
         found.ok_or(Rejection::NoSuchSubscription)
     }

@@ -4,15 +4,13 @@ use std::time::Duration;
 
 use chat::SystemAction;
 use futures_util::{StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
+use machine::duties::webhooks::{DeliveryId, Outcome, Schedule, Streams};
 use tokio::{
     sync::watch,
     time::{Instant, sleep},
 };
 
-use crate::{
-    delivery::{DeliveryId, Outcome, Schedule, Streams},
-    service::Service,
-};
+use crate::service::Service;
 
 /// Maximum time between checks for leadership, new streams and due retries.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -75,65 +73,5 @@ impl Service {
                 () = sleep(POLL_INTERVAL) => {}
             }
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use chat::{State, delivery::StreamId};
-    use tokio::{sync::mpsc, time::timeout};
-
-    use super::*;
-    use crate::{
-        config::Limits,
-        delivery::{Revision, tests::Listed},
-        testkit,
-    };
-
-    const STREAM: StreamId = StreamId(1);
-
-    struct Recorder(Listed, mpsc::Sender<u64>);
-
-    impl Streams for Recorder {
-        fn streams(&self, state: &State) -> Vec<(StreamId, Option<Revision>)> {
-            self.0.streams(state)
-        }
-
-        fn next(&self, state: &State, stream: StreamId, after: u64) -> Option<u64> {
-            self.0.next(state, stream, after)
-        }
-    }
-
-    impl Sender for Recorder {
-        fn send(&self, _: &Service, id: DeliveryId) -> BoxFuture<'static, Outcome> {
-            self.1.try_send(id.index).unwrap();
-            Box::pin(std::future::ready(Outcome::Skipped))
-        }
-    }
-
-    #[tokio::test]
-    async fn a_second_worker_continues_from_the_cursor_in_the_log() {
-        let (service, _core) = testkit::start(&Limits::DEFAULT, true);
-        let mut indexes = Vec::new();
-        let scenario = async {
-            for index in 0..2 {
-                let entry = SystemAction::BackupTaken { by: None, node: 1, index };
-                indexes.push(service.submit_system(entry).await.unwrap());
-                let ((sent, mut received), (stop, stopped)) =
-                    (mpsc::channel(8), watch::channel(false));
-                let sender =
-                    Recorder(Listed([(STREAM, indexes.clone())].into(), Some([0; 12])), sent);
-                let worker = tokio::spawn(service.clone().deliver(sender, stopped));
-                let newest = received.recv().await.unwrap();
-                assert_eq!(Some(&newest), indexes.last());
-                while service.query(|state| state.delivery_cursor(STREAM)) < newest {
-                    sleep(Duration::from_millis(10)).await;
-                }
-                stop.send_replace(true);
-                worker.await.unwrap();
-                assert_eq!(received.recv().await, None);
-            }
-        };
-        timeout(Duration::from_secs(60), scenario).await.unwrap();
     }
 }

@@ -10,9 +10,9 @@ use chat::{
     push::due::IndexRange,
 };
 use futures_util::FutureExt;
-use push_schedule::{
-    Now,
+use machine::duties::{
     mail::{self, Job, MailSchedule, Outcome},
+    push::Now,
 };
 use smtp::{Fault, Mail};
 use tokio::{

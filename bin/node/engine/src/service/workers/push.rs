@@ -3,7 +3,7 @@
 use std::{iter, panic::resume_unwind, time::Duration};
 
 use chat::{AccountId, MessageMeta, State};
-use push_schedule::{Activity, Now, Outcome, Outside, Push, Subject, Worker};
+use machine::duties::push::{Activity, Now, Outcome, Outside, Push, Subject, Worker};
 use tokio::{
     sync::watch,
     task::{JoinError, JoinSet, spawn_blocking},
@@ -122,7 +122,8 @@ impl Service {
         let address = self.address();
         let (receiver, content, has_text) = {
             let state = self.inner.fold.state();
-            let Some(subscription) = push_schedule::subscription(&state, push.device, now.wall_us)
+            let Some(subscription) =
+                machine::duties::push::subscription(&state, push.device, now.wall_us)
             else {
                 return Ok(Attempt::failed(None));
             };

@@ -7,7 +7,7 @@ use futures_util::{
     FutureExt as _, TryFutureExt as _, TryStreamExt as _, future::BoxFuture,
     stream::FuturesUnordered,
 };
-use machine::scheduled::{POLL_INTERVAL, Poster, Step, Surroundings};
+use machine::duties::scheduled::{POLL_INTERVAL, Poster, Step, Surroundings};
 use tokio::{
     sync::watch,
     time::{Instant, sleep},

@@ -9,7 +9,7 @@ use std::{
 use bytes::Bytes;
 use chat::{Rejection, limits::SECOND_US};
 use futures_util::future::BoxFuture;
-use push_schedule::Outcome;
+use machine::duties::push::Outcome;
 use web_push::{KeyPair, Notification, Signer, Subscription};
 
 use super::notification::one_line;

@@ -6,13 +6,13 @@ use chat::{
     delivery::StreamId,
 };
 use futures_util::future::BoxFuture;
+use machine::duties::webhooks::{DeliveryId, Outcome, Revision, Streams};
 use serde::Serialize;
 use tokio::time::Instant;
 
 use super::client::Traffic;
 use crate::{
     clock::utc::rfc3339,
-    delivery::{DeliveryId, Outcome, Revision, Streams},
     seal::Purpose,
     service::{Service, ServiceError, workers::delivery::Sender},
 };

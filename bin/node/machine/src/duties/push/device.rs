@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use chat::push::due::IndexRange;
 
-use crate::{CONVERSATIONS_PER_DEVICE_MAX, RETRY_MAX, RETRY_MIN, Topic};
+use super::{CONVERSATIONS_PER_DEVICE_MAX, RETRY_MAX, RETRY_MIN, Topic};
 
 #[derive(Debug, Default)]
 pub(crate) struct Device {

@@ -9,7 +9,7 @@ const STREAMS: [StreamId; 2] = [StreamId(1), StreamId(2)];
 
 /// The entries that each stream must deliver, and the revision of all streams.
 #[derive(Clone, Debug)]
-pub(crate) struct Listed(pub(crate) BTreeMap<StreamId, Vec<u64>>, pub(crate) Option<Revision>);
+struct Listed(BTreeMap<StreamId, Vec<u64>>, Option<Revision>);
 
 impl Streams for Listed {
     fn streams(&self, _: &State) -> Vec<(StreamId, Option<Revision>)> {

@@ -1,15 +1,12 @@
 //! Tests of the schedule against a real chat state. The simulator runs it through failures of leaders.
 
-mod mail;
-mod team;
-
 use chat::{
     Action, Body, MessageAction, Setting, Target, TeamAction, limits::SECOND_US,
     push::SUBSCRIPTIONS_MAX, scheduled::ScheduleAction,
 };
 
-use self::team::{ANN, BOB, DELAY, OPS, Team};
 use super::*;
+use crate::duties::test_team::{ANN, BOB, DELAY, OPS, Team};
 
 const SECOND: Duration = Duration::from_secs(1);
 const FAILED: Outcome = Outcome::Failed { retry_after: Duration::ZERO };

@@ -17,7 +17,11 @@ use chat::{
     push::due::IndexRange,
 };
 
-use crate::{Now, RETRY_MAX, RETRY_MIN, ages::Ages, preferences};
+use super::{
+    ages::Ages,
+    preferences,
+    push::{Now, RETRY_MAX, RETRY_MIN},
+};
 
 /// Minimum time between two notifications to one account.
 pub const INTERVAL_US: u64 = 3_600 * SECOND_US;
@@ -163,3 +167,6 @@ pub fn missed(state: &State, account: AccountId, range: IndexRange, now: Now) ->
         && !preferences::is_quiet(state, account, now.wall_us, utc_offset());
     if is_due { state.missed_messages(account, range) } else { Vec::new() }
 }
+
+#[cfg(test)]
+mod tests;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use chat::{State, push::Pushed};
 
-use crate::{Now, Outcome, Outside, Push, Schedule};
+use super::{Now, Outcome, Outside, Push, Schedule};
 
 /// Maximum time between searches for due messages, and between checks for leadership.
 const POLL_INTERVAL_MAX: Duration = Duration::from_secs(1);

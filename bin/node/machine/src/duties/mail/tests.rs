@@ -9,11 +9,8 @@ use chat::{
     sealed::Sealed,
 };
 
-use super::team::{ANN, BOB, OPS, Team};
-use crate::{
-    RETRY_MIN,
-    mail::{IN_FLIGHT_MAX, Job, MailSchedule, Outcome, missed},
-};
+use super::{IN_FLIGHT_MAX, Job, MailSchedule, Outcome, RETRY_MIN, missed};
+use crate::duties::test_team::{ANN, BOB, OPS, Team};
 
 const MINUTE: Duration = Duration::from_mins(1);
 

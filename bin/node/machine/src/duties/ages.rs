@@ -2,7 +2,7 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-use crate::{EXPIRY, Now};
+use super::push::{EXPIRY, Now};
 
 /// Minimum time between samples. It limits their number to [`EXPIRY`] divided by this.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(20);

@@ -174,4 +174,4 @@ impl Schedule {
 }
 
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;

@@ -8,7 +8,7 @@ use chat::{
     scheduled::ScheduledId,
 };
 
-use crate::{Outside, keywords::Keywords, preferences};
+use super::{Outside, keywords::Keywords, preferences};
 
 /// The preference with the index up to which an account has seen its alerts.
 const ALERTS_READ: &str = "alerts-read";

@@ -12,7 +12,7 @@ use chat::{
     sealed::Sealed,
 };
 
-use crate::{Now, Outcome, Outside, Push, Schedule, Subject};
+use super::push::{Now, Outcome, Outside, Push, Schedule, Subject};
 
 pub(super) const DELAY: Duration = Duration::from_secs(20);
 pub(super) const ANN: usize = 0;

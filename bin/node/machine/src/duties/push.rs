@@ -17,11 +17,8 @@
 //! - A device has at most one push in flight, and a queue of limited size.
 //! - Only messages and alerts move the cursor, so a report never causes another.
 
-mod ages;
 mod device;
 mod keywords;
-pub mod mail;
-pub mod preferences;
 #[cfg(test)]
 mod tests;
 mod wanted;
@@ -37,11 +34,12 @@ use chat::{
     push::{GONE_PER_REPORT_MAX, Pushed, Subscription, SubscriptionId, due::IndexRange},
 };
 
-use self::{ages::Ages, device::Device, wanted::Wanted};
+use self::{device::Device, wanted::Wanted};
 pub use self::{
     wanted::{Subject, Topic},
     worker::{Activity, Worker},
 };
+use super::{ages::Ages, preferences};
 
 /// The age at which a message no longer notifies.
 pub const EXPIRY: Duration = Duration::from_mins(15);
