@@ -65,6 +65,20 @@ const REQUIRED_COUNTERS: &[&str] = &[
     // Scheduled messages.
     "a scheduled message was on time",
     "a scheduled reminder repeated",
+    // The other duties.
+    "a message expired",
+    "an undo period ended",
+    "a guest's access ended",
+    "a mail arrived",
+    "a mail failed",
+    "a mail was refused",
+    "a mail was repeated",
+    "a webhook arrived",
+    "a webhook failed",
+    "a webhook was repeated",
+    "a recheck failed",
+    "a recheck rotated a token",
+    "a recheck ended the access of somebody who had left",
     // Imports.
     "an import step was repeated",
     "an import step came too early",

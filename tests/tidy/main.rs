@@ -267,7 +267,9 @@ fn cores_read_no_clock_and_no_hash_order() {
 fn step_machines_read_no_clock_and_start_no_thread() {
     let outside =
         ["threads", "replicated_log", "certificates", "datadir", "applier/thread", "testkit"];
-    for (path, text) in sources("replication/runtime/src") {
+    for (path, text) in
+        ["replication/runtime/src", "bin/node/machine/src"].into_iter().flat_map(sources)
+    {
         let module = path.trim_start_matches("replication/runtime/src/");
         let code = layers::code_of(&text);
         let named = [layers::named_paths("std", &code), layers::named_paths("tokio", &code)];

@@ -9,6 +9,7 @@
 //! - with no mutant enabled, the first seeds and all tests must pass.
 
 mod consensus;
+mod duties;
 mod fold;
 mod forks;
 mod log;
@@ -18,7 +19,6 @@ mod run_generator;
 mod run_scenarios;
 mod run_seeds;
 mod runtime;
-mod scheduled;
 mod survival;
 mod wan;
 
@@ -99,7 +99,7 @@ fn all() -> impl Iterator<Item = &'static Mutant> {
         .chain(forks::MUTANTS)
         .chain(wan::MUTANTS)
         .chain(runtime::MUTANTS)
-        .chain(scheduled::MUTANTS)
+        .chain(duties::MUTANTS)
         .chain(fold::MUTANTS)
         .chain(log::MUTANTS)
 }
@@ -138,7 +138,7 @@ fn run(chosen: &[&Mutant]) -> Result<usize, String> {
     let packages = ["build", "-p", "tests", "-p", "crash-recovery", "--no-default-features"];
     let targets = ["--bin", "test_tool", "--test", "crash_recovery"];
     let build = copy.build(&[&packages[..], &targets, profile].concat())?;
-    let simulator = Simulator { program: build.program("test_tool")? };
+    let simulator = Simulator { program: build.program("test_tool")?, scenario: None };
     let crashes = Crashes {
         program: build.program("crash_recovery")?,
         dir: copy.root.join("tests/crash_recovery"),
@@ -159,6 +159,7 @@ fn run(chosen: &[&Mutant]) -> Result<usize, String> {
         let start = Instant::now();
         let verdict = match mutant.caught {
             By::Seeds(seeds) => simulator.run_mutant(mutant.name, seeds)?,
+            By::Duties(seeds) => simulator.only_duties().run_mutant(mutant.name, seeds)?,
             By::Crashes(tests) => crashes.run(mutant.name, tests),
             By::Bursts(seeds) => generator.as_ref().ok_or(NOT_BUILT)?.run(mutant.name, seeds)?,
             By::Scenario(test) => scenarios.as_ref().ok_or(NOT_BUILT)?.run(mutant.name, test)?,

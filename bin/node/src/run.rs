@@ -35,7 +35,7 @@ use engine::{
     program_name::PROGRAM,
     search::IndexThread,
     service,
-    service::{Gateway, GatewayError, Service, webhooks::WebhookSender},
+    service::{DutyOptions, Gateway, GatewayError, Service},
 };
 use futures_util::FutureExt as _;
 use machine::Chat;
@@ -250,15 +250,9 @@ impl Node {
             gateways.spawn(acme.run(close_out.clone()).map(Ok));
         }
         gateways.spawn(service.clone().pace_fan_out(close_out.clone()).map(Ok));
-        gateways.spawn(service.clone().delete_expired(close_out.clone()));
-        gateways.spawn(service.clone().deliver(WebhookSender, close_out.clone()).map(Ok));
-        gateways.spawn(service.clone().post_scheduled(close_out.clone()).map(Ok));
-        let pushes = service.clone().send_pushes(config.push.delay, close_out.clone());
-        gateways.spawn(pushes.map(Ok));
-        if let Some(email) = &config.email {
-            gateways.spawn(service.clone().send_mails(email.delay, close_out.clone()).map(Ok));
-        }
-        gateways.spawn(service.clone().recheck_accounts(close_out.clone()).map(Ok));
+        let mail_delay = config.email.as_ref().map(|email| email.delay);
+        let duties = DutyOptions { push_delay: Some(config.push.delay), mail_delay };
+        gateways.spawn(service.clone().run_duties(duties, close_out.clone()).map(Ok));
         let backups =
             service.clone().take_scheduled_backups(config.clone(), log.me.store, close_out.clone());
         gateways.spawn(backups.map(Ok));

@@ -5,13 +5,13 @@
 //! `cargo sim --seed N --trace` prints every event.
 
 pub mod disk;
-mod scheduled;
 
 mod archive_checks;
 mod clock;
 mod corruption;
 mod coverage;
 mod disk_space;
+mod duties;
 mod effects;
 mod erasure;
 mod event_loop;
@@ -37,7 +37,6 @@ pub(crate) mod panics;
 mod parallel_run;
 mod peer_table;
 mod periodic_work;
-mod push;
 mod request_ledger;
 mod requests;
 pub mod rng;
@@ -76,6 +75,8 @@ pub struct Options {
     pub only_forks: bool,
     /// Run only the scenario of slow links.
     pub only_wan: bool,
+    /// Run only the scenario of duties, for every seed.
+    pub only_duties: bool,
     /// Print every event.
     pub print_events: bool,
 }
@@ -105,7 +106,7 @@ pub struct Report {
     pub flags: String,
 }
 
-/// Runs one seed: first the main scenario, then those of forks and slow links, and for some seeds the push scenario.
+/// Runs one seed: first the main scenario, then those of forks and slow links, and for some seeds the scenario of duties.
 /// All but the first are skipped if an option overrides any of the seed's parameters.
 #[must_use]
 pub fn run_seed(seed: u64, options: &Options) -> Report {
@@ -114,6 +115,9 @@ pub fn run_seed(seed: u64, options: &Options) -> Report {
     }
     if options.only_wan {
         return wan::run(seed, options);
+    }
+    if options.only_duties {
+        return duties::run(seed, options);
     }
     let mut report = event_loop::run(seed, options);
     if report.violation.is_some() || !report.flags.is_empty() {
@@ -127,18 +131,15 @@ pub fn run_seed(seed: u64, options: &Options) -> Report {
         report.hash = report.hash.rotate_left(1) ^ other.hash;
         report.counters.extend(other.counters);
     }
-    if seed.is_multiple_of(push::EVERY) {
-        let pushes = push::run(seed, options);
-        if pushes.violation.is_some() {
-            return pushes;
+    if seed.is_multiple_of(duties::EVERY) {
+        let mut other = duties::run(seed, options);
+        if other.violation.is_some() {
+            return other;
         }
-        report.hash ^= pushes.hash.rotate_left(2);
-        let is_own = |what: &str| {
-            ["a push", "an import", "a generated", "a scheduled"]
-                .iter()
-                .any(|start| what.starts_with(start))
-        };
-        report.counters.extend(pushes.counters.into_iter().filter(|(what, _)| is_own(what)));
+        report.hash ^= other.hash.rotate_left(2);
+        // Where both have a counter, the main scenario's value stays.
+        other.counters.append(&mut report.counters);
+        report.counters = other.counters;
     }
     report
 }

@@ -29,13 +29,13 @@ impl Mutant {
     pub(super) fn crashes(&self) -> Option<&'static str> {
         match self.caught {
             By::Crashes(tests) => Some(tests),
-            By::Seeds(_) | By::Bursts(_) | By::Scenario(_) | By::Library(_) => None,
+            By::Seeds(_) | By::Duties(_) | By::Bursts(_) | By::Scenario(_) | By::Library(_) => None,
         }
     }
 }
 
 /// The mutants that `--gate` runs: one of each kind, each caught quickly.
-pub(super) const GATE_MUTANTS: [&str; 17] = [
+pub(super) const GATE_MUTANTS: [&str; 18] = [
     // Votes, durability, the log, membership and corruption.
     "vote-before-fsync",
     "acknowledge-before-fsync",
@@ -49,6 +49,8 @@ pub(super) const GATE_MUTANTS: [&str; 17] = [
     "level-without-all-members",
     // The chat state machine.
     "guest-returns-as-moderator",
+    // The leader's duties.
+    "message-expires-early",
     // The sole voter.
     "paused-counts-as-fenced",
     // Forks.
@@ -67,6 +69,8 @@ pub(super) const GATE_MUTANTS: [&str; 17] = [
 pub(super) enum By {
     /// At least one of the first N simulator seeds must violate an invariant.
     Seeds(u64),
+    /// The same for `cargo sim --duties`.
+    Duties(u64),
     /// At least one of the first N seeds of `cargo fold --bursts` must fail.
     Bursts(u64),
     /// This `replication` test fails. Used for conditions too rare for the seeds to reach.

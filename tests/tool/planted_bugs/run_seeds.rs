@@ -23,6 +23,8 @@ const CLEAN_SEEDS: u64 = 20;
 /// The simulator binary, with all mutants compiled in and disabled.
 pub(super) struct Simulator {
     pub(super) program: PathBuf,
+    /// The flag that selects one scenario.
+    pub(super) scenario: Option<&'static str>,
 }
 
 /// The result of running a range of seeds.
@@ -38,6 +40,10 @@ enum SeedsOutcome {
 }
 
 impl Simulator {
+    pub(super) fn only_duties(&self) -> Self {
+        Self { program: self.program.clone(), scenario: Some("--duties") }
+    }
+
     /// Checks that the seeds pass without a mutant.
     pub(super) fn check(&self) -> Result<(), String> {
         match self.run(None, 0..CLEAN_SEEDS)? {
@@ -71,6 +77,7 @@ impl Simulator {
         command
             .args(["sim", "--until-violation", "--from", &seeds.start.to_string()])
             .args(["--seeds", &count.to_string()])
+            .args(self.scenario)
             .env(SWITCH, mutant.unwrap_or_default());
         let Some((report, status)) = run_with_timeout(&mut command, RUN_MAX)? else {
             return Ok(SeedsOutcome::TimedOut);

@@ -92,7 +92,7 @@ pub use self::{
     },
     submit::SubmitError,
     system::SystemError,
-    workers::delivery,
+    workers::DutyOptions,
 };
 use self::{
     admission::{rate_limit::FixedWindows, upload_pacing},

@@ -1,9 +1,11 @@
-//! The leader's background work.
+//! The leader's background work. Each public module except `preferences` has one [`Duty`](crate::duty::Duty).
 
 mod ages;
+pub mod expiry;
 pub mod mail;
 pub mod preferences;
 pub mod push;
+pub mod recheck;
 pub mod scheduled;
 #[cfg(test)]
 mod test_team;

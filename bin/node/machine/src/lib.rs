@@ -4,6 +4,7 @@
 
 mod deferred;
 pub mod duties;
+pub mod duty;
 
 use std::{ops::Deref, sync::OnceLock};
 

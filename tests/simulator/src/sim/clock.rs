@@ -66,6 +66,8 @@ impl<E> Queue<E> {
 const WALL_SET_US_MAX: u64 = 4_000_000;
 /// Maximum lead of a correct wall clock, including drift.
 const WALL_AHEAD_US_MAX: u64 = 6_000_000;
+/// Maximum difference between two correct wall clocks.
+pub(crate) const WALL_SPREAD_US_MAX: u64 = WALL_AHEAD_US_MAX;
 
 /// Interval at which all wall clocks briefly jump days ahead.
 const JUMP_INTERVAL_US: u64 = 12_000_000;

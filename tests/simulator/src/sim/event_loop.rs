@@ -12,6 +12,7 @@ use election::{Micros, NodeId};
 use super::{
     Options, Report,
     clock::Queue,
+    duties::{Duties, push::Pushes, scheduled::Planner},
     fault_mix::{Fault, Mix},
     feature_levels::{Levels, oldest_build},
     fencing::{FenceEvent, Survival},
@@ -22,10 +23,8 @@ use super::{
     network::{Admission, NetEvent, Network, Packet},
     node::{Failure, Node, genesis},
     panics,
-    push::Pushes,
     rng::Rng,
     runtime::Timer,
-    scheduled::Planner,
     time_checks::TimeChecks,
     trace::{self, Trace},
     workload::{ClientEvent, Workload, initial_state},
@@ -110,9 +109,9 @@ pub(crate) struct World {
     /// The commands among those entries, with their outcomes.
     pub(super) commands: BTreeMap<u64, (Bytes, chat::Outcome)>,
     pub(super) levels: Levels,
-    /// Only in the push scenario.
+    /// This and the next four exist only in the scenario of duties.
+    pub(super) duties: Option<Duties>,
     pub(super) pushes: Option<Pushes>,
-    /// Only in the push scenario.
     pub(super) importer: Option<Importer>,
     pub(super) generated: Option<Generated>,
     pub(super) planner: Option<Planner>,
@@ -174,6 +173,7 @@ impl World {
             reference: initial_state().0,
             commands: BTreeMap::new(),
             levels: Levels::new(oldest_build),
+            duties: None,
             pushes: None,
             importer: None,
             generated: None,
@@ -424,6 +424,7 @@ impl World {
             && self.is_imported()
             && self.is_pushed()
             && self.is_all_posted()
+            && self.has_done_its_duties()?
         {
             if self.begin_liveness_check()? || !self.is_erased()? {
                 return Ok(());

@@ -70,7 +70,7 @@ impl Levels {
 }
 
 impl World {
-    /// Randomly upgrades or downgrades the build of a node that is about to start. The push scenario has one build.
+    /// Randomly upgrades or downgrades the build of a node that is about to start. The scenario of duties has one build.
     pub(super) fn choose_build(&mut self, id: NodeId) {
         if self.pushes.is_some() {
             return;

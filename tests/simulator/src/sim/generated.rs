@@ -39,7 +39,7 @@ impl World {
         let seed = generated.rng.next_u64();
         let body = generated.members.draw(&process.runtime.state(), now_us, seed);
         let command = Command::new(RequestId::new(now_us / 1_000, seed.into()), body);
-        // The push scenario owns the cursors and the devices.
+        // The scenario of duties owns the cursors and the devices.
         let is_reserved = matches!(
             command.body(),
             Body::System(_)

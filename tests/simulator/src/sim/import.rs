@@ -1,4 +1,4 @@
-//! An import that runs during the push scenario. Every node acts as an importer that resumes from its own, possibly
+//! An import that runs during the scenario of duties. Every node acts as an importer that resumes from its own, possibly
 //! stale, state, so steps are repeated, reordered and lost with leaders.
 //!
 //! Invariants:
@@ -291,12 +291,12 @@ impl World {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::{Options, event_loop::run_world, push};
+    use crate::sim::{Options, duties, event_loop::run_world};
 
     #[test]
     fn the_checker_catches_a_history_that_differs_from_the_plan() {
         let options = Options { nodes: Some(3), storm_ms: Some(4_000), ..Options::default() };
-        let mut world = push::world(0, &options);
+        let mut world = duties::world(0, &options);
         world.importer = Some(Importer { drops_pins: true, ..Importer::new(0) });
         let violation = run_world(world, 0, &options).violation.unwrap();
         assert!(violation.contains("differs from the plan"), "{violation}");

@@ -59,6 +59,9 @@ impl World {
                 ));
             }
         }
+        for &(conversation, seq, message) in self.duties.iter().flat_map(|duties| &duties.sent) {
+            expected.entry(conversation).or_default().insert(seq, message);
+        }
         // A conversation without members is visible to no account.
         expected.retain(|conversation, _| seen.contains_key(conversation));
         seen.retain(|_, messages| !messages.is_empty());

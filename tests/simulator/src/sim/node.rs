@@ -27,13 +27,13 @@ use self::boot::marks;
 use super::{
     clock::Clocks,
     disk::SimDisk,
+    duties::Tasks,
     fencing::FencingState,
     invariants::Violation,
     memory::Shortage,
     peer_table::PeerTable,
     rng::Rng,
     runtime::{Resync, Runtime, Threads},
-    scheduled::PosterTask,
     shadow_log::{Image, Mark, Shadow, UNREADABLE},
     workload::AttemptId,
 };
@@ -156,7 +156,7 @@ pub(crate) struct Process {
     pub(super) lacked_space: bool,
     pub(super) calls: PendingRequests,
     pub(super) fencing: FencingState,
-    pub(super) poster: PosterTask,
+    pub(super) duties: Tasks,
 }
 
 /// An injected disk failure.

@@ -1,4 +1,4 @@
-//! The periodic work around a simulated node: measuring free space, scrubbing, and the chat's workers.
+//! The periodic work around a simulated node: measuring free space, scrubbing, and the chat's duties.
 
 use election::NodeId;
 use replicated_log::node::Request;
@@ -38,10 +38,9 @@ impl World {
         {
             self.request(id, Request::Checkpoint)?;
         }
-        self.push_tick(id)?;
         self.import_tick(id)?;
         self.generated_tick(id)?;
-        self.schedule_tick(id)
+        self.duties_tick(id)
     }
 
     /// Scrubs the next part of the log or the archive.

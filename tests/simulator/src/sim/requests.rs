@@ -182,12 +182,13 @@ impl World {
         let (has_lost_files, time_us) = (state.file_usage().files < files, state.time_us());
         self.commands.insert(index, (body, outcome));
         self.check_log_time(index, time_us)?;
+        self.check_duties(&command, outcome)?;
         self.check_pushes(outcome)?;
         self.check_scheduled(entry, &command, outcome)?;
         self.check_import_step(&command, outcome)?;
         self.record_generated(&command, outcome);
         let request = command.request();
-        if self.is_push_request(request)
+        if self.is_duty_request(request)
             || self.is_import_request(request)
             || self.is_generated(request)
             || self.is_planned(request)

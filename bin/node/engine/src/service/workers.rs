@@ -1,10 +1,100 @@
-//! Background work that no request waits for.
+//! Background work that no request waits for. `machine::duties` decides on most of it, `runner` executes those
+//! decisions, and each [`Sender`] performs one duty's requests.
 
 mod acme;
-pub mod delivery;
 mod mail;
 mod push;
-mod recheck;
-mod retention;
-mod scheduled;
+mod runner;
 mod scheduled_backup;
+
+use std::{sync::PoisonError, time::Duration};
+
+use chat::{AccountId, limits::SECOND_US};
+use machine::duties::{
+    expiry::Expiry,
+    mail::Mailer,
+    push::Pusher,
+    recheck::{Recheck, Verdict},
+    scheduled::Poster,
+    webhooks::{Outcome, Webhooks},
+};
+use tokio::{
+    sync::watch,
+    task::{JoinSet, spawn_blocking},
+};
+
+use self::runner::{Sender, joined, run};
+use crate::{clock::repeat, service::Service};
+
+/// The settings of the duties that a node may run without.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct DutyOptions {
+    /// `[push] delay`.
+    pub push_delay: Option<Duration>,
+    /// `[email] delay`.
+    pub mail_delay: Option<Duration>,
+}
+
+impl Service {
+    /// Runs all duties, until `stop` is true and the mails and rechecks in flight are recorded.
+    pub async fn run_duties(self, options: DutyOptions, stop: watch::Receiver<bool>) {
+        let mut duties = JoinSet::new();
+        duties.spawn(run(Expiry::default(), self.clone(), stop.clone()));
+        duties.spawn(run(Poster::new(repeat::next_us), self.clone(), stop.clone()));
+        duties.spawn(run(Webhooks::default(), self.clone(), stop.clone()));
+        if let Some(delay) = options.push_delay {
+            duties.spawn(run(Pusher::new(delay, self.clone()), self.clone(), stop.clone()));
+        }
+        if let Some(delay) = options.mail_delay {
+            duties.spawn(run(Mailer::new(delay), self.clone(), stop.clone()));
+        }
+        if let Some(period) = self.sso().ok().and_then(|sso| sso.recheck) {
+            duties.spawn(run(Recheck::new(period), self, stop));
+        }
+        while duties.join_next().await.and_then(joined).is_some() {}
+    }
+}
+
+impl Sender for Expiry {
+    async fn send(service: &Service, _: &Self::Request) {
+        let (state, now_us) =
+            (service.inner.fold.state().clone(), service.inner.clock.cluster_time_us());
+        let overdue_us = joined(spawn_blocking(move || state.retention_overdue_us(now_us)).await);
+        service.metrics().jobs.retention_overdue.set(overdue_us.unwrap_or(0) / SECOND_US);
+    }
+}
+
+impl Sender for Poster {
+    async fn send(service: &Service, revisions: &Self::Request) -> Self::Response {
+        let texts = service.scheduled_texts(AccountId(0), revisions.clone()).await;
+        texts.inspect_err(|error| tracing::debug!(error.code, "cannot read a scheduled item")).ok()
+    }
+}
+
+impl Sender for Webhooks {
+    async fn send(service: &Service, id: &Self::Request) -> Outcome {
+        service.call_webhook(*id).await.unwrap_or(Outcome::Postponed)
+    }
+}
+
+impl Sender for Recheck {
+    const FINISHES_AT_SHUTDOWN: bool = true;
+
+    async fn send(service: &Service, (account, token): &Self::Request) -> Self::Response {
+        let response = service.recheck(*account, token).await;
+        response.unwrap_or_else(|error| (Verdict::Unchanged, Some(error)))
+    }
+
+    fn publish(&self, service: &Service) {
+        let Ok(sso) = service.sso() else { return };
+        let mut last = sso.recheck_error.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((account, reason)) = self.error().filter(|(_, it)| last.as_ref() != Some(it)) {
+            tracing::warn!(
+                account = account.0,
+                reason,
+                "cannot recheck an account at the single sign-on provider"
+            );
+        }
+        *last = self.error().map(|(_, reason)| reason.clone());
+    }
+}

@@ -55,7 +55,11 @@ impl Team {
     async fn start() -> Self {
         let (node, (stop, stopped)) = (Node::at_newest_level(), watch::channel(false));
         let outbox = connect_outbox(&node);
-        tokio::spawn(node.service.clone().send_mails(Duration::from_millis(100), stopped));
+        let options = engine::service::DutyOptions {
+            mail_delay: Some(Duration::from_millis(100)),
+            push_delay: None,
+        };
+        tokio::spawn(node.service.clone().run_duties(options, stopped));
         let owner = json!({"name": "ann", "password": PASSWORD, "invite": OWNER_TOKEN});
         let ann = node.call(Method::POST, "/v1/register", None, Some(owner)).await.json["token"]
             .as_str()

@@ -108,7 +108,7 @@ async fn promotion_and_demotion_close_sockets_and_keep_the_session() {
 async fn access_ends_at_the_end_date_on_an_open_socket() {
     let (node, ann, gus) = team(None).await;
     let (stop, stopped) = tokio::sync::watch::channel(false);
-    tokio::spawn(node.service.clone().delete_expired(stopped));
+    tokio::spawn(node.service.clone().run_duties(Default::default(), stopped));
     let (mut socket, _) = node.follow(&gus, None).await;
     // On a slow machine, a time this near may have passed when it is applied.
     eventually(async || {

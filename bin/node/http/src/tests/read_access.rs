@@ -324,7 +324,7 @@ impl Team {
         write(token, &request, body).await;
         if matches!(loss, Loss::MessageRetention | Loss::FileRetention) {
             let (_stop, stopped) = watch::channel(false);
-            tokio::spawn(node.service.clone().delete_expired(stopped));
+            tokio::spawn(node.service.clone().run_duties(Default::default(), stopped));
             let expired = async {
                 // A download would break off if the file expired in the middle of it.
                 let head = || {

@@ -2,7 +2,8 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-use super::push::{EXPIRY, Now};
+use super::push::EXPIRY;
+use crate::duty::Now;
 
 /// Minimum time between samples. It limits their number to [`EXPIRY`] divided by this.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(20);

@@ -1,9 +1,11 @@
-//! The decisions of the mail worker, which runs on the leader: which mail to send, and when to try again.
+//! E-mail: which mail the leader sends, and when it tries again.
 //!
 //! Invariants:
 //! - Work is derived from the state, so a new leader sends whatever its predecessor did not record as sent.
 //! - A mail with a link goes before any notification.
 //! - A mail that fails waits by itself. Only a failure of the relay delays the others.
+
+mod duty;
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -17,11 +19,13 @@ use chat::{
     push::due::IndexRange,
 };
 
+pub use self::duty::{Mailer, Request, Response};
 use super::{
     ages::Ages,
     preferences,
-    push::{Now, RETRY_MAX, RETRY_MIN},
+    push::{RETRY_MAX, RETRY_MIN},
 };
+use crate::duty::Now;
 
 /// Minimum time between two notifications to one account.
 pub const INTERVAL_US: u64 = 3_600 * SECOND_US;
@@ -114,7 +118,7 @@ impl MailSchedule {
         self.range = IndexRange { after, upto };
         let due = state
             .contacts()
-            .filter(|(account, _)| !missed(state, *account, self.range, now).is_empty());
+            .filter(|(account, _)| !missed(state, *account, self.range, now.wall_us).is_empty());
         self.notifications = due.map(|(account, _)| Job::Notification(account)).collect();
         let wanted: BTreeSet<_> = self.queued.iter().chain(&self.notifications).collect();
         self.failed.retain(|job, _| wanted.contains(job));
@@ -154,7 +158,12 @@ impl MailSchedule {
 
 /// The messages in `range` of which an account is to be told now, newest first.
 #[must_use]
-pub fn missed(state: &State, account: AccountId, range: IndexRange, now: Now) -> Vec<MessageMeta> {
+pub fn missed(
+    state: &State,
+    account: AccountId,
+    range: IndexRange,
+    now_us: u64,
+) -> Vec<MessageMeta> {
     let Some(contact) = state.contact(account) else { return Vec::new() };
     let range = IndexRange { after: range.after.max(contact.notified_upto), ..range };
     let utc_offset = || {
@@ -162,9 +171,9 @@ pub fn missed(state: &State, account: AccountId, range: IndexRange, now: Now) ->
     };
     // A clock that was wrong at the last notification must not silence the account until it is reached.
     let is_due = range.after < range.upto
-        && now.wall_us.abs_diff(contact.notified_us) >= INTERVAL_US
-        && state.may_be_mailed(account, now.wall_us)
-        && !preferences::is_quiet(state, account, now.wall_us, utc_offset());
+        && now_us.abs_diff(contact.notified_us) >= INTERVAL_US
+        && state.may_be_mailed(account, now_us)
+        && !preferences::is_quiet(state, account, now_us, utc_offset());
     if is_due { state.missed_messages(account, range) } else { Vec::new() }
 }
 

@@ -1,7 +1,4 @@
-//! The decisions of the push worker, which runs on the leader: which device to notify of which message, and when.
-//!
-//! The crate is deterministic: it receives the state and the time, and does no I/O. The engine's
-//! `service/workers/push.rs` runs it, and so does the simulator.
+//! Push notifications: which device the leader notifies of which message, and when.
 //!
 //! ```text
 //! state ──plan──► one queue per device ──start──► Push ──► push service
@@ -18,11 +15,11 @@
 //! - Only messages and alerts move the cursor, so a report never causes another.
 
 mod device;
+mod duty;
 mod keywords;
 #[cfg(test)]
 mod tests;
 mod wanted;
-mod worker;
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -36,10 +33,11 @@ use chat::{
 
 use self::{device::Device, wanted::Wanted};
 pub use self::{
+    duty::{Pusher, Request},
     wanted::{Subject, Topic},
-    worker::{Activity, Worker},
 };
 use super::{ages::Ages, preferences};
+use crate::duty::Now;
 
 /// The age at which a message no longer notifies.
 pub const EXPIRY: Duration = Duration::from_mins(15);
@@ -58,15 +56,6 @@ pub const CONVERSATIONS_PER_DEVICE_MAX: usize = 32;
 
 /// A subscription with its account.
 pub type DeviceId = (AccountId, SubscriptionId);
-
-/// The current time.
-#[derive(Clone, Copy, Debug)]
-pub struct Now {
-    /// The time since any fixed moment.
-    pub monotonic: Duration,
-    /// The cluster's clock, in microseconds since 1970.
-    pub wall_us: u64,
-}
 
 /// The facts that are not in the state.
 pub trait Outside {

@@ -12,11 +12,13 @@ use chat::{
     sealed::Sealed,
 };
 
-use super::push::{Now, Outcome, Outside, Push, Schedule, Subject};
+use super::push::{Outcome, Outside, Push, Schedule, Subject};
+use crate::duty::Now;
 
 pub(super) const DELAY: Duration = Duration::from_secs(20);
 pub(super) const ANN: usize = 0;
 pub(super) const BOB: usize = 1;
+pub(super) const NO_IDS: [u64; 0] = [];
 pub(super) const OPS: &str = "#ops";
 
 const OWNER_TOKEN: [u8; 32] = [0xaa; 32];

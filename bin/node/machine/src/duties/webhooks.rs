@@ -1,6 +1,4 @@
-//! The decisions of the delivery worker, which sends side effects such as webhooks from the leader.
-//!
-//! This module is deterministic: it receives the state and the time, and does no I/O. `service/workers/delivery.rs` runs it.
+//! Outgoing webhooks: which message the leader delivers to which receiver, and when it tries again.
 //!
 //! Invariants:
 //! - Work is derived from the state and a replicated cursor, never from the event buffer, which drops entries.
@@ -11,10 +9,12 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use chat::{
-    State,
+    State, SystemAction,
     bots::outgoing::Attempt,
     delivery::{DELIVERY_STREAMS_MAX, Delivered, StreamId},
 };
+
+use crate::duty::{Duty, Effect, Event, Node, Proposed};
 
 /// Minimum interval between proposals of the cursors, and between those of the results.
 pub const REPORT_INTERVAL: Duration = Duration::from_secs(5);
@@ -47,7 +47,7 @@ pub enum Outcome {
 }
 
 /// The rules that derive deliveries from the state.
-pub trait Streams {
+trait Streams {
     /// All current streams: at most [`DELIVERY_STREAMS_MAX`]. A paused one has no revision.
     fn streams(&self, state: &State) -> Vec<(StreamId, Option<Revision>)>;
 
@@ -55,9 +55,27 @@ pub trait Streams {
     fn next(&self, state: &State, stream: StreamId, after: u64) -> Option<u64>;
 }
 
-/// One leader's progress. Times are durations since any fixed moment.
+/// The outgoing webhooks of bots.
+struct BotWebhooks;
+
+impl Streams for BotWebhooks {
+    fn streams(&self, state: &State) -> Vec<(StreamId, Option<Revision>)> {
+        let streams = state.webhooks().map(|(bot, webhook)| {
+            // Every new URL is sealed under a new nonce.
+            (webhook.stream, state.is_webhook_enabled(bot).then_some(webhook.endpoint.nonce))
+        });
+        streams.collect()
+    }
+
+    fn next(&self, state: &State, stream: StreamId, after: u64) -> Option<u64> {
+        let (bot, _) = state.webhook_of(stream)?;
+        state.next_for_webhook(bot, after).map(|message| message.0)
+    }
+}
+
+/// The duty that delivers, with one leader's progress. Times are durations since any fixed moment.
 #[derive(Debug, Default)]
-pub struct Schedule {
+pub struct Webhooks {
     streams: BTreeMap<StreamId, Progress>,
     /// The applied index at which `streams` was last updated.
     as_of: u64,
@@ -78,17 +96,39 @@ struct Progress {
     next_attempt: Duration,
 }
 
-impl Schedule {
-    /// Returns the deliveries to start now. Each must be followed by [`Schedule::finish`].
-    ///
-    /// # Panics
-    /// There are too many streams.
-    pub fn start_due(
-        &mut self,
-        rules: &impl Streams,
-        state: &State,
-        now: Duration,
-    ) -> Vec<DeliveryId> {
+impl Duty for Webhooks {
+    type Request = DeliveryId;
+    type Response = Outcome;
+
+    fn poll_interval(&self) -> Duration {
+        Duration::from_millis(500)
+    }
+
+    fn follows_log(&self) -> bool {
+        !self.streams.is_empty()
+    }
+
+    fn step(&mut self, node: &Node<'_>, event: Event<Self>) -> Vec<Effect<Self>> {
+        if !node.leads() {
+            *self = Self::default();
+            return vec![Effect::Cancel];
+        }
+        let now = node.monotonic;
+        match event {
+            Event::Sent(id, outcome) => self.finish(id, outcome, now),
+            Event::Poll | Event::Proposed(_, Proposed::Accepted) => {}
+            Event::Proposed(..) => self.report_failed(),
+        }
+        let due = self.start_due(&BotWebhooks, node.state, now).into_iter().map(Effect::Send);
+        let cursors = self.report(now).map(SystemAction::Delivered);
+        let results = self.report_attempts(now).map(SystemAction::WebhookAttempts);
+        due.chain(cursors.into_iter().chain(results).map(Effect::from)).collect()
+    }
+}
+
+impl Webhooks {
+    /// Returns the deliveries to start now. Each must be followed by [`Webhooks::finish`].
+    fn start_due(&mut self, rules: &impl Streams, state: &State, now: Duration) -> Vec<DeliveryId> {
         let current: BTreeMap<_, _> = rules.streams(state).into_iter().collect();
         assert!(current.len() <= DELIVERY_STREAMS_MAX, "every stream can store its cursor");
         self.streams.retain(|stream, _| current.contains_key(stream));
@@ -119,7 +159,7 @@ impl Schedule {
     }
 
     /// Records the result of an attempt.
-    pub fn finish(&mut self, id: DeliveryId, outcome: Outcome, now: Duration) {
+    fn finish(&mut self, id: DeliveryId, outcome: Outcome, now: Duration) {
         let Some(progress) = self.streams.get_mut(&id.stream) else { return };
         let is_current = progress.in_flight.take() == progress.revision;
         let is_done = match outcome {
@@ -141,7 +181,7 @@ impl Schedule {
     }
 
     /// Returns the cursors to propose, if there is progress and the last proposal is old enough.
-    pub fn report(&mut self, now: Duration) -> Option<Delivered> {
+    fn report(&mut self, now: Duration) -> Option<Delivered> {
         if !self.has_unreported || now < self.next_report {
             return None;
         }
@@ -151,25 +191,19 @@ impl Schedule {
     }
 
     /// Records that a report may not have been committed, so that it is repeated.
-    pub const fn report_failed(&mut self) {
+    const fn report_failed(&mut self) {
         self.has_unreported = true;
     }
 
     /// Returns the results to propose, if there are any and the last proposal is old enough. A lost proposal is not
     /// repeated, because the stream's next attempt replaces it.
-    pub fn report_attempts(&mut self, now: Duration) -> Option<Vec<(StreamId, Attempt)>> {
+    fn report_attempts(&mut self, now: Duration) -> Option<Vec<(StreamId, Attempt)>> {
         self.attempts.retain(|stream, _| self.streams.contains_key(stream));
         if self.attempts.is_empty() || now < self.next_attempts_report {
             return None;
         }
         self.next_attempts_report = now + REPORT_INTERVAL;
         Some(std::mem::take(&mut self.attempts).into_iter().collect())
-    }
-
-    /// Whether a new log entry could cause a delivery.
-    #[must_use]
-    pub fn has_streams(&self) -> bool {
-        !self.streams.is_empty()
     }
 }
 

@@ -15,12 +15,12 @@ use wal::{CheckpointId, FaultyKind, Reader, Recovery};
 
 use super::{BootSummary, CLUSTER, Failure, Node, PendingRequests, Process, member};
 use crate::sim::{
+    duties::Tasks,
     fencing::{FencingState, timeout_ms},
     invariants::{Checkers, Violation},
     peer_table::PeerTable,
     rng::Rng,
     runtime::{Moment, Resync, Runtime},
-    scheduled::PosterTask,
     shadow_log::{DiskDamage, Image, Mark, UNREADABLE},
     workload::initial_state,
 };
@@ -78,7 +78,7 @@ impl Node {
             lacked_space: false,
             calls: PendingRequests::default(),
             fencing: FencingState::default(),
-            poster: PosterTask::default(),
+            duties: Tasks::default(),
         });
         Ok(Some(BootSummary { lost, tail, at }))
     }

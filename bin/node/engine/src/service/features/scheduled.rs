@@ -1,4 +1,4 @@
-//! Scheduled messages and reminders. `workers/scheduled.rs` posts them.
+//! Scheduled messages and reminders. `machine::duties::scheduled` posts them.
 
 use chat::{
     AccountId, Action, CommandResponse, RequestId, Target, limits,

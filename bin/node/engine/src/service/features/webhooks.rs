@@ -1,4 +1,4 @@
-//! Outgoing webhooks: setting, pausing and removing them. The delivery worker calls them through [`WebhookSender`].
+//! Outgoing webhooks: setting, pausing and removing them. `sender.rs` calls them.
 //!
 //! Invariants:
 //! - A URL and its signing key are stored only sealed, and only the bot's manager ever receives the key.
@@ -13,7 +13,6 @@ use chat::{AccountId, BotAction, Rejection, RequestId, bots::outgoing::Trigger};
 pub use self::{
     client::{HttpClient, HttpFailure, HttpRequest, HttpResponse, Traffic},
     endpoint::URL_BYTES_MAX,
-    sender::WebhookSender,
 };
 use super::bots::lookup_bot_name;
 use crate::{

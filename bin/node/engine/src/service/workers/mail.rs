@@ -1,27 +1,17 @@
-//! The mail worker: runs the [`MailSchedule`], and writes and sends what is due.
-//!
-//! A mail is recorded after the relay has accepted it, so a failover can repeat one but never loses one.
+//! Writes and sends the mails that the [`Mailer`] requests.
 
-use std::{collections::BTreeMap, sync::PoisonError, time::Duration};
+use std::sync::PoisonError;
 
 use chat::{
-    AccountId, State, SystemAction,
-    email::{self, Delivery, MailId, MailStep, Purpose},
+    AccountId, State,
+    email::{self, Delivery, MailId, Purpose},
     push::due::IndexRange,
 };
-use futures_util::FutureExt;
-use machine::duties::{
-    mail::{self, Job, MailSchedule, Outcome},
-    push::Now,
-};
+use machine::duties::mail::{self, Mailer, Outcome, Request, Response};
 use smtp::{Fault, Mail};
-use tokio::{
-    sync::watch,
-    task::{JoinSet, spawn_blocking},
-    time::{Instant, MissedTickBehavior, interval},
-};
+use tokio::time::Instant;
 
-use super::push::joined;
+use super::runner::Sender;
 use crate::{
     genesis::token_hash,
     service::{
@@ -37,77 +27,33 @@ use crate::{
     },
 };
 
-/// Maximum time between searches for queued mails, and between checks for leadership.
-const POLL_INTERVAL_MAX: Duration = Duration::from_secs(1);
+impl Sender for Mailer {
+    const HAS_SLOW_POLLS: bool = true;
+    const FINISHES_AT_SHUTDOWN: bool = true;
+
+    async fn send(service: &Service, request: &Request) -> Response {
+        let now_us = service.inner.clock.cluster_time_us();
+        let response = match request.clone() {
+            Request::Queued(id, token) => service.send_queued(id, token, now_us).await,
+            Request::Notification(account, range) => {
+                service.send_notification(account, range, now_us).await
+            }
+        };
+        response.unwrap_or_else(|error| {
+            service.set_mail_failure(Some(error.message));
+            Response::NotSent(Outcome::Failed)
+        })
+    }
+
+    fn publish(&self, service: &Service) {
+        service.metrics().email.set_waiting(self.waiting);
+        if !self.is_active {
+            service.set_mail_failure(None);
+        }
+    }
+}
 
 impl Service {
-    /// Sends mail whenever this node is the leader and e-mail is not paused, until `shutdown` is true and the mails in
-    /// flight are recorded. `delay` is `[email] delay`.
-    pub async fn send_mails(self, delay: Duration, mut shutdown: watch::Receiver<bool>) {
-        let started = Instant::now();
-        let now =
-            || Now { monotonic: started.elapsed(), wall_us: self.inner.clock.cluster_time_us() };
-        let (mut schedule, mut attempts) = (MailSchedule::new(delay), JoinSet::new());
-        // The token of each queued mail that this node has tried, so that a failing relay causes no log entries.
-        let mut tokens = BTreeMap::new();
-        let mut ticks = interval(POLL_INTERVAL_MAX.min(delay / 4));
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        loop {
-            tokio::select! {
-                _ = ticks.tick() => {
-                    let (state, now) = (State::clone(&self.inner.fold.state()), now());
-                    tokens.retain(|id, _| state.waiting_mail(*id, now.wall_us).is_some());
-                    let waiting = if self.is_leader() { state.waiting_mails(now.wall_us).count() } else { 0 };
-                    self.metrics().email.set_waiting(waiting);
-                    if self.may_send_mail() {
-                        let planned = spawn_blocking(move || {
-                            schedule.plan(&state, now);
-                            schedule
-                        });
-                        let Some(planned) = joined(planned.await) else { return };
-                        schedule = planned;
-                    } else {
-                        self.set_mail_failure(None);
-                    }
-                }
-                Some(result) = attempts.join_next() => {
-                    let Some((job, outcome, token)) = joined(result) else { return };
-                    schedule.finish(job, outcome, now());
-                    if let (Job::Queued(id), Some(token)) = (job, token) {
-                        tokens.insert(id, token);
-                    }
-                }
-                () = shutdown.wait_for(|is_shutting_down| *is_shutting_down).map(drop) => break,
-            }
-            while self.may_send_mail()
-                && let Some((job, range)) = schedule.start(now())
-            {
-                let (service, now) = (self.clone(), now());
-                let mut token = if let Job::Queued(id) = job { tokens.remove(&id) } else { None };
-                attempts.spawn(async move {
-                    let outcome = match job {
-                        Job::Queued(id) => service.send_queued(id, &mut token, now).await,
-                        Job::Notification(account) => {
-                            service.send_notification(account, range, now).await
-                        }
-                    };
-                    let failed = |error: ServiceError| {
-                        service.set_mail_failure(Some(error.message));
-                        Outcome::Failed
-                    };
-                    (job, outcome.unwrap_or_else(failed), token)
-                });
-            }
-        }
-        while attempts.join_next().await.is_some() {}
-    }
-
-    fn may_send_mail(&self) -> bool {
-        self.is_leader()
-            && !*self.inner.draining.borrow()
-            && !self.inner.fold.state().settings().email_paused
-    }
-
     /// Logs a failure once, and keeps it for `doctor`.
     fn set_mail_failure(&self, reason: Option<String>) {
         let Ok(mailer) = self.mailer() else { return };
@@ -118,12 +64,7 @@ impl Service {
         *last = reason;
     }
 
-    /// Sends a mail. If no further attempt is needed, commits the step that `done` returns.
-    async fn deliver_mail(
-        &self,
-        mail: &Mail,
-        done: impl FnOnce(Delivery) -> MailStep,
-    ) -> Result<Outcome, ServiceError> {
+    async fn deliver_mail(&self, mail: &Mail) -> Result<Response, ServiceError> {
         let failure = self.mailer()?.transport.send(Some(mail)).await.err();
         let fault = failure.as_ref().map(|it| it.fault);
         self.metrics().email.count_attempt(fault);
@@ -131,38 +72,31 @@ impl Service {
         self.set_mail_failure(
             failure.filter(|it| it.fault != Fault::Recipient).map(|it| it.to_string()),
         );
-        let delivery = match fault {
-            None => Delivery::Sent,
-            Some(Fault::Recipient) => Delivery::Refused,
-            Some(Fault::Mail) => return Ok(Outcome::Failed),
-            Some(Fault::Relay) => return Ok(Outcome::RelayDown),
-        };
-        // A rejection means that the mail was revoked meanwhile, or that another leader has recorded it.
-        drop(self.record(SystemAction::Mail(done(delivery))).await);
-        Ok(Outcome::Done)
+        Ok(match fault {
+            None => Response::Final(Delivery::Sent),
+            Some(Fault::Recipient) => Response::Final(Delivery::Refused),
+            Some(Fault::Mail) => Response::NotSent(Outcome::Failed),
+            Some(Fault::Relay) => Response::NotSent(Outcome::RelayDown),
+        })
     }
 
     async fn send_queued(
         &self,
         id: MailId,
-        token: &mut Option<String>,
-        now: Now,
-    ) -> Result<Outcome, ServiceError> {
-        let Some(queued) = self.inner.fold.state().waiting_mail(id, now.wall_us).cloned() else {
-            return Ok(Outcome::Done);
+        token: Option<String>,
+        now_us: u64,
+    ) -> Result<Response, ServiceError> {
+        let Some(queued) = self.inner.fold.state().waiting_mail(id, now_us).cloned() else {
+            return Ok(Response::NotSent(Outcome::Done));
         };
-        let Some(to) = &queued.to else { return Ok(Outcome::Done) };
+        let Some(to) = &queued.to else { return Ok(Response::NotSent(Outcome::Done)) };
         let to = parse_address(&self.open_address(to)?)?;
-        if token.as_ref().is_none_or(|it| !queued.has_token(&token_hash(it))) {
-            let (new, hash) = generate_token()?;
-            if self.submit_system(SystemAction::Mail(MailStep::AddToken(id, hash))).await.is_err() {
-                return Ok(Outcome::Failed);
-            }
-            *token = Some(new);
-        }
-        let text = self.queued_text(&queued, token.clone().unwrap_or_default());
-        let mail = text.mail(to, format!("{}.{}", id.0, queued.created_us), now.wall_us);
-        self.deliver_mail(&mail, |delivery| MailStep::Finish(id, delivery)).await
+        let Some(token) = token else {
+            return generate_token().map(|(token, hash)| Response::Token(token, hash));
+        };
+        let text = self.queued_text(&queued, token);
+        let mail = text.mail(to, format!("{}.{}", id.0, queued.created_us), now_us);
+        self.deliver_mail(&mail).await
     }
 
     fn queued_text(&self, mail: &email::Mail, token: String) -> Text {
@@ -192,12 +126,12 @@ impl Service {
         &self,
         account: AccountId,
         range: IndexRange,
-        now: Now,
-    ) -> Result<Outcome, ServiceError> {
+        now_us: u64,
+    ) -> Result<Response, ServiceError> {
         let state = State::clone(&self.inner.fold.state());
-        let messages = mail::missed(&state, account, range, now);
+        let messages = mail::missed(&state, account, range, now_us);
         let (Some(contact), Some(newest)) = (state.contact(account), messages.first()) else {
-            return Ok(Outcome::Done);
+            return Ok(Response::NotSent(Outcome::Done));
         };
         let (writer, address) =
             (self.writer(account), self.address().trim_end_matches('/').to_owned());
@@ -220,8 +154,8 @@ impl Service {
         let to = parse_address(&self.open_address(&contact.address)?)?;
         let mail = Mail {
             unsubscribe: Some(format!("{address}/v1/email/unsubscribe/{}", unsubscribe.token)),
-            ..text.mail(to, format!("{account}.{}.{}", newest.id, newest.time_us), now.wall_us)
+            ..text.mail(to, format!("{account}.{}.{}", newest.id, newest.time_us), now_us)
         };
-        self.deliver_mail(&mail, |_| MailStep::Notified(account, range.upto)).await
+        self.deliver_mail(&mail).await
     }
 }

@@ -1,15 +1,12 @@
-//! The push worker: runs the [`Worker`] and sends what is due.
+//! Writes and sends the push notifications that the [`Pusher`] requests.
 
-use std::{iter, panic::resume_unwind, time::Duration};
+use std::{sync::LazyLock, time::Duration};
 
 use chat::{AccountId, MessageMeta, State};
-use machine::duties::push::{Activity, Now, Outcome, Outside, Push, Subject, Worker};
-use tokio::{
-    sync::watch,
-    task::{JoinError, JoinSet, spawn_blocking},
-    time::{Instant, MissedTickBehavior, interval},
-};
+use machine::duties::push::{Outcome, Outside, Push, Pusher, Request, Subject, subscription};
+use tokio::time::Instant;
 
+use super::runner::Sender;
 use crate::{
     fold::bodies_at,
     presence::Presence,
@@ -23,16 +20,13 @@ use crate::{
 /// Minimum time between warnings. An outage of a push service would otherwise cause one per device.
 const WARNING_INTERVAL: Duration = Duration::from_secs(30);
 
-/// A rate-limited log of failures.
-struct Warnings(FixedWindows<()>);
-
-impl Warnings {
-    fn log(&self, reason: &str) {
-        if self.0.take((), Instant::now().into_std()).is_ok() {
-            tracing::warn!(reason, "a push notification was not sent");
-        } else {
-            tracing::debug!(reason, "a push notification was not sent");
-        }
+fn log_failure(reason: &str) {
+    static WARNINGS: LazyLock<FixedWindows<()>> =
+        LazyLock::new(|| FixedWindows::new(1, WARNING_INTERVAL));
+    if WARNINGS.take((), Instant::now().into_std()).is_ok() {
+        tracing::warn!(reason, "a push notification was not sent");
+    } else {
+        tracing::debug!(reason, "a push notification was not sent");
     }
 }
 
@@ -50,81 +44,36 @@ impl Outside for Service {
     }
 }
 
+impl Sender for Pusher<Service> {
+    const HAS_SLOW_POLLS: bool = true;
+
+    async fn send(service: &Service, request: &Request) -> Outcome {
+        let Request::Push(push) = request else {
+            service.ensure_push_key().await.unwrap_or_else(|error| log_failure(&error.message));
+            return Outcome::Sent;
+        };
+        let attempt = service.attempt_push(push).await;
+        let Attempt { outcome, problem } =
+            attempt.unwrap_or_else(|error| Attempt::failed(Some(error.message)));
+        service.metrics().push.count_attempt(outcome);
+        problem.iter().filter(|_| outcome != Outcome::Gone).for_each(|it| log_failure(it));
+        outcome
+    }
+
+    fn publish(&self, service: &Service) {
+        service.metrics().push.set_waiting(self.waiting);
+    }
+}
+
 impl Service {
-    /// Sends push notifications whenever this node is the leader and push is on, until `shutdown` is true. `delay` is
-    /// `[push] delay`.
-    pub async fn send_pushes(self, delay: Duration, mut shutdown: watch::Receiver<bool>) {
-        tokio::select! {
-            () = self.run_push_worker(Worker::new(delay)) => {}
-            _ = shutdown.wait_for(|is_shutting_down| *is_shutting_down) => {}
-        }
-    }
-
-    /// A copy of the state that shares its memory, so that a long search does not block the fold.
-    fn state_snapshot(&self) -> State {
-        self.inner.fold.state().clone()
-    }
-
-    async fn run_push_worker(&self, mut worker: Worker) {
-        let (warnings, started) =
-            (Warnings(FixedWindows::new(1, WARNING_INTERVAL)), Instant::now());
-        let now =
-            || Now { monotonic: started.elapsed(), wall_us: self.inner.clock.cluster_time_us() };
-        let (mut attempts, mut reports) = (JoinSet::new(), JoinSet::new());
-        let mut ticks = interval(worker.poll_interval());
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        loop {
-            tokio::select! {
-                _ = ticks.tick() => {
-                    let activity = worker.tick(self.is_leader(), &self.inner.fold.state());
-                    if activity == Activity::Active {
-                        let (state, now, service) = (self.state_snapshot(), now(), self.clone());
-                        let planned = spawn_blocking(move || (worker.plan(&state, now, &service), worker));
-                        let Some((report, planned)) = joined(planned.await) else { return };
-                        worker = planned;
-                        if let Some(report) = report {
-                            let service = self.clone();
-                            reports.spawn(async move { service.report_pushed(report).await });
-                        }
-                    } else {
-                        (attempts, reports) = (JoinSet::new(), JoinSet::new());
-                    }
-                    self.metrics().push.set_waiting(worker.waiting());
-                    if activity == Activity::NeedsKey && let Err(error) = self.ensure_push_key().await {
-                        warnings.log(&error.message);
-                    }
-                }
-                Some(result) = attempts.join_next() => {
-                    let Some((push, Attempt { outcome, problem })) = joined(result) else { return };
-                    worker.finish(&push, outcome, now());
-                    self.metrics().push.count_attempt(outcome);
-                    if let Some(problem) = problem.filter(|_| outcome != Outcome::Gone) {
-                        warnings.log(&problem);
-                    }
-                }
-                Some(result) = reports.join_next() => joined(result).unwrap_or_default(),
-            }
-            let (now, is_leader) = (now(), self.is_leader());
-            for push in iter::from_fn(|| worker.start(is_leader, &self.inner.fold.state(), now)) {
-                let service = self.clone();
-                attempts.spawn(async move {
-                    let attempt = service.attempt_push(&push, now).await;
-                    (push, attempt.unwrap_or_else(|error| Attempt::failed(Some(error.message))))
-                });
-            }
-        }
-    }
-
     /// Reads the text only now, so that no copy needs erasing. If the message or the device has gone in the meantime,
     /// the attempt fails, and the schedule decides again.
-    async fn attempt_push(&self, push: &Push, now: Now) -> Result<Attempt, ServiceError> {
+    async fn attempt_push(&self, push: &Push) -> Result<Attempt, ServiceError> {
         let Push { device: (account, _), topic, subject, .. } = *push;
-        let address = self.address();
+        let (address, now_us) = (self.address(), self.inner.clock.cluster_time_us());
         let (receiver, content, has_text) = {
             let state = self.inner.fold.state();
-            let Some(subscription) =
-                machine::duties::push::subscription(&state, push.device, now.wall_us)
-            else {
+            let Some(subscription) = subscription(&state, push.device, now_us) else {
                 return Ok(Attempt::failed(None));
             };
             let receiver = self.open_receiver(account, &subscription.target.sealed)?;
@@ -172,9 +121,4 @@ impl Service {
             }
         }
     }
-}
-
-/// Returns a task's result, or `None` if the runtime is shutting down. A panic is passed on.
-pub(super) fn joined<T>(result: Result<T, JoinError>) -> Option<T> {
-    result.map_err(|error| error.try_into_panic().map(resume_unwind)).ok()
 }

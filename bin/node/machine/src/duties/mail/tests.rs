@@ -10,7 +10,7 @@ use chat::{
 };
 
 use super::{IN_FLIGHT_MAX, Job, MailSchedule, Outcome, RETRY_MIN, missed};
-use crate::duties::test_team::{ANN, BOB, OPS, Team};
+use crate::duties::test_team::{ANN, BOB, NO_IDS, OPS, Team};
 
 const MINUTE: Duration = Duration::from_mins(1);
 
@@ -54,7 +54,7 @@ impl Mailer {
         let Some((job @ Job::Notification(bob), range)) = self.schedule.start(self.team.now) else {
             return Vec::new();
         };
-        let messages = missed(&self.team.state, bob, range, self.team.now);
+        let messages = missed(&self.team.state, bob, range, self.team.now.wall_us);
         self.step(MailStep::Notified(bob, range.upto));
         self.schedule.finish(job, Outcome::Done, self.team.now);
         messages.iter().map(|it| it.id.0).collect()
@@ -86,15 +86,15 @@ fn unread_mentions_and_direct_messages_cause_one_mail_an_hour() {
     let (direct, mention) = (it.team.direct(), it.post(&[bob], false));
     it.post(&[], false);
     it.post(&[chat::mentions::HERE], true);
-    assert_eq!(it.notified(14), []);
+    assert_eq!(it.notified(14), NO_IDS);
     assert_eq!(it.notified(2), [mention, direct]);
     let later = it.team.direct();
-    assert_eq!(it.notified(59), []);
+    assert_eq!(it.notified(59), NO_IDS);
     // A new leader knows what was sent, and when.
     it.schedule = MailSchedule::new(15 * MINUTE);
-    assert_eq!(it.notified(0), []);
+    assert_eq!(it.notified(0), NO_IDS);
     assert_eq!(it.notified(1), [later]);
-    assert_eq!(it.notified(120), []);
+    assert_eq!(it.notified(120), NO_IDS);
 }
 
 #[test]
@@ -114,7 +114,7 @@ fn a_message_that_is_no_longer_news_causes_none() {
         let mut it = Mailer::new();
         let message = it.post(&[it.team.people[BOB].0], false);
         step(&mut it, MessageId(message));
-        assert_eq!(it.notified(16), [], "step {number}");
+        assert_eq!(it.notified(16), NO_IDS, "step {number}");
     }
 }
 
@@ -125,14 +125,14 @@ fn a_mail_waits_for_the_end_of_pauses_and_quiet_hours_for_up_to_a_week() {
     it.team.prefer("utc-offset", "-120");
     it.team.prefer("quiet", "22:00-07:00");
     let message = it.team.direct();
-    assert_eq!(it.notified(59), []);
+    assert_eq!(it.notified(59), NO_IDS);
     it.team.act(BOB, Action::Team(TeamAction::Pause(Some(it.team.now.wall_us + 600 * SECOND_US))));
-    assert_eq!(it.notified(9), []);
+    assert_eq!(it.notified(9), NO_IDS);
     assert_eq!(it.notified(2), [message]);
 
     it.team.act(BOB, Action::Team(TeamAction::Pause(Some(it.team.now.wall_us + 8 * DAY_US))));
     it.team.direct();
-    assert_eq!(it.notified(8 * 24 * 60 + 1), []);
+    assert_eq!(it.notified(8 * 24 * 60 + 1), NO_IDS);
 }
 
 #[test]

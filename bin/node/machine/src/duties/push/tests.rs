@@ -6,7 +6,7 @@ use chat::{
 };
 
 use super::*;
-use crate::duties::test_team::{ANN, BOB, DELAY, OPS, Team};
+use crate::duties::test_team::{ANN, BOB, DELAY, NO_IDS, OPS, Team};
 
 const SECOND: Duration = Duration::from_secs(1);
 const FAILED: Outcome = Outcome::Failed { retry_after: Duration::ZERO };
@@ -15,17 +15,21 @@ const FAILED: Outcome = Outcome::Failed { retry_after: Duration::ZERO };
 fn a_message_is_pushed_after_the_delay_and_later_ones_coalesce() {
     let mut team = Team::new();
     let first = team.direct();
-    assert_eq!(team.deliver(DELAY - SECOND), []);
+    assert_eq!(team.deliver(DELAY - SECOND), NO_IDS);
     team.direct();
     team.direct();
     assert_eq!(team.deliver(SECOND), [first]);
     let last = team.direct();
-    assert_eq!(team.deliver(DELAY - SECOND), [], "two are due, but the interval has not passed");
+    assert_eq!(
+        team.deliver(DELAY - SECOND),
+        NO_IDS,
+        "two are due, but the interval has not passed"
+    );
     assert_eq!(team.state.push_cursor(), first);
     assert_eq!(team.deliver(SECOND), [last]);
     team.deliver(REPORT_INTERVAL);
     let applied = team.state.applied();
-    assert_eq!(team.deliver(EXPIRY), []);
+    assert_eq!(team.deliver(EXPIRY), NO_IDS);
     assert_eq!((team.state.push_cursor(), team.state.applied()), (last, applied), "idle");
     assert!(team.schedule.devices.is_empty());
 }
@@ -65,7 +69,7 @@ fn a_thread_has_its_own_read_marker() {
     assert_eq!(team.deliver(DELAY), [reply]);
     let message = chat::MessageId(team.post(ANN, OPS, &["bob"], Some(root)));
     team.act(BOB, Action::Message(MessageAction::MarkThread { message, upto: 9 }));
-    assert_eq!(team.deliver(DELAY), []);
+    assert_eq!(team.deliver(DELAY), NO_IDS);
 }
 
 #[test]
@@ -91,7 +95,7 @@ fn every_attempt_checks_again_that_the_push_is_wanted() {
         let id = team.post(ANN, OPS, &["bob"], None);
         assert_eq!(team.respond(DELAY, FAILED), [id]);
         change(&mut team, chat::MessageId(id));
-        assert_eq!(team.deliver(DELAY), [], "case {case}");
+        assert_eq!(team.deliver(DELAY), NO_IDS, "case {case}");
         team.deliver(DELAY);
         assert_eq!(team.state.push_cursor(), id, "case {case}");
     }
@@ -122,7 +126,7 @@ fn a_failing_device_backs_off_and_holds_the_cursor_until_the_message_expires() {
     let attempts: Vec<_> = (0..870).filter(|_| team.respond(SECOND, FAILED) == [id]).collect();
     assert_eq!(attempts, [0, 1, 3, 7, 15, 31, 63, 127, 255, 511, 811]);
     assert!(team.state.push_cursor() < id);
-    assert_eq!(team.respond(DELAY, FAILED), []);
+    assert_eq!(team.respond(DELAY, FAILED), NO_IDS);
     assert_eq!(team.state.push_cursor(), id);
 }
 
@@ -131,9 +135,9 @@ fn retry_after_is_honoured_within_the_limit() {
     let mut team = Team::new();
     let id = team.direct();
     assert_eq!(team.respond(DELAY, Outcome::Failed { retry_after: Duration::MAX }), [id]);
-    assert_eq!(team.deliver(RETRY_MAX - SECOND), []);
+    assert_eq!(team.deliver(RETRY_MAX - SECOND), NO_IDS);
     assert_eq!(team.respond(SECOND, Outcome::Refused), [id]);
-    assert_eq!(team.deliver(DELAY), []);
+    assert_eq!(team.deliver(DELAY), NO_IDS);
 }
 
 #[test]
@@ -154,9 +158,9 @@ fn pushes_go_out_and_expire_while_log_time_is_ahead() {
     team.log_ahead_us = 3_600 * SECOND_US;
     let id = team.direct();
     team.log_ahead_us = 0;
-    assert_eq!([team.deliver(SECOND), team.deliver(DELAY - SECOND)], [[], []]);
+    assert_eq!([team.deliver(SECOND), team.deliver(DELAY - SECOND)], [NO_IDS, NO_IDS]);
     assert_eq!(team.respond(SECOND, FAILED), [id]);
-    assert_eq!(team.deliver(EXPIRY), []);
+    assert_eq!(team.deliver(EXPIRY), NO_IDS);
 }
 
 #[test]
@@ -182,7 +186,7 @@ fn conversations_beyond_the_queue_wait_and_are_pushed_once() {
         assert_eq!(team.deliver(DELAY), expected);
         assert!(team.state.push_cursor() < expected[0]);
     }
-    assert_eq!(team.deliver(DELAY), []);
+    assert_eq!(team.deliver(DELAY), NO_IDS);
 }
 
 #[test]

@@ -24,7 +24,7 @@ impl Streams for Listed {
 struct World {
     state: State,
     listed: Listed,
-    schedule: Schedule,
+    schedule: Webhooks,
     now: Duration,
     in_flight: Vec<DeliveryId>,
     proposed: Vec<Delivered>,
@@ -38,7 +38,7 @@ impl World {
         Self {
             state,
             listed: Listed(STREAMS.map(|stream| (stream, Vec::new())).into(), Some([0; 12])),
-            schedule: Schedule::default(),
+            schedule: Webhooks::default(),
             now: Duration::ZERO,
             in_flight: Vec::new(),
             proposed: Vec::new(),
@@ -73,7 +73,7 @@ impl World {
     }
 
     fn fail_over(&mut self) {
-        self.schedule = Schedule::default();
+        self.schedule = Webhooks::default();
         self.in_flight.clear();
     }
 

@@ -1,13 +1,14 @@
-//! Storing and redeeming refresh tokens. `workers/recheck.rs` decides when.
+//! Storing and redeeming refresh tokens. `machine::duties::recheck` decides when.
 
 use std::{sync::PoisonError, time::Duration};
 
 use chat::{
-    AccountId, Role, SystemAction,
+    AccountId, Role,
     limits::PEOPLE_LEVEL,
     sealed::Sealed,
-    sso::{REFRESH_TOKEN_BYTES_MAX, RecheckCounts, Rechecked},
+    sso::{REFRESH_TOKEN_BYTES_MAX, RecheckCounts},
 };
+use machine::duties::recheck::Verdict;
 use oidc::{RefreshToken, Refreshed};
 
 use crate::{
@@ -44,45 +45,32 @@ impl Service {
         sealed.inspect_err(|error| tracing::warn!(error, "cannot store a refresh token")).ok()
     }
 
-    /// Asks the provider whether it still accepts an account, and commits a new token or a refusal. An error changes
-    /// nothing about the account's access.
-    pub(crate) async fn recheck(&self, account: AccountId) -> Result<(), String> {
+    /// Asks the provider whether it still accepts an account. The second value is the reason why its groups are unknown.
+    pub(crate) async fn recheck(
+        &self,
+        account: AccountId,
+        sealed: &Sealed,
+    ) -> Result<(Verdict, Option<String>), String> {
         let sso = self.sso().map_err(|error| error.message)?;
-        let Some(sealed) = self.inner.fold.state().refresh_token(account).cloned() else {
-            return Ok(());
-        };
         let token =
-            self.unseal(Purpose::RefreshToken, &sealed).map_err(|error| error.to_string())?;
+            self.unseal(Purpose::RefreshToken, sealed).map_err(|error| error.to_string())?;
         let token = RefreshToken(String::from_utf8_lossy(&token).into_owned());
         let refreshed = sso.provider.refresh(&token, sso.required_group.is_some()).await;
-        let record = async |successor| {
-            // A rejection means that a sign-in has replaced the token meanwhile.
-            drop(
-                self.record(SystemAction::Rechecked(Rechecked {
-                    account,
-                    redeemed: sealed.nonce,
-                    successor,
-                }))
-                .await,
-            );
-        };
         let has_left = |groups: &Vec<String>| {
             sso.required_group.as_ref().is_some_and(|group| !groups.contains(group))
         };
         match refreshed.map_err(|error| error.to_string())? {
             Some(Refreshed { successor, groups }) if !groups.as_ref().is_ok_and(has_left) => {
-                if let Some(successor) = self.seal_refresh_token(successor.as_ref()) {
-                    record(Some(successor)).await;
-                }
-                groups.map(drop).map_err(|error| error.to_string())
+                let successor = self.seal_refresh_token(successor.as_ref());
+                let verdict = successor.map_or(Verdict::Unchanged, Verdict::Rotated);
+                Ok((verdict, groups.err().map(|error| error.to_string())))
             }
             Some(_) | None => {
                 tracing::info!(
                     account = account.0,
                     "the single sign-on provider no longer accepts an account"
                 );
-                record(None).await;
-                Ok(())
+                Ok((Verdict::Refused, None))
             }
         }
     }

@@ -1,12 +1,10 @@
-//! Outgoing webhooks as streams of the delivery worker, and the JSON body of a delivery.
+//! Calls an outgoing webhook, with the JSON body of a delivery.
 
 use chat::{
-    MessageId, MessageView, State,
+    MessageId, MessageView,
     bots::outgoing::{Attempt, Trigger},
-    delivery::StreamId,
 };
-use futures_util::future::BoxFuture;
-use machine::duties::webhooks::{DeliveryId, Outcome, Revision, Streams};
+use machine::duties::webhooks::{DeliveryId, Outcome};
 use serde::Serialize;
 use tokio::time::Instant;
 
@@ -14,37 +12,12 @@ use super::client::Traffic;
 use crate::{
     clock::utc::rfc3339,
     seal::Purpose,
-    service::{Service, ServiceError, workers::delivery::Sender},
+    service::{Service, ServiceError},
 };
 
-/// Delivers messages to the outgoing webhooks of bots.
-#[derive(Clone, Copy, Debug)]
-pub struct WebhookSender;
-
-impl Streams for WebhookSender {
-    fn streams(&self, state: &State) -> Vec<(StreamId, Option<Revision>)> {
-        let streams = state.webhooks().map(|(bot, webhook)| {
-            // Every new URL is sealed under a new nonce.
-            (webhook.stream, state.is_webhook_enabled(bot).then_some(webhook.endpoint.nonce))
-        });
-        streams.collect()
-    }
-
-    fn next(&self, state: &State, stream: StreamId, after: u64) -> Option<u64> {
-        let (bot, _) = state.webhook_of(stream)?;
-        state.next_for_webhook(bot, after).map(|message| message.0)
-    }
-}
-
-impl Sender for WebhookSender {
-    fn send(&self, service: &Service, id: DeliveryId) -> BoxFuture<'static, Outcome> {
-        let service = service.clone();
-        Box::pin(async move { service.call_webhook(id).await.unwrap_or(Outcome::Postponed) })
-    }
-}
-
 impl Service {
-    async fn call_webhook(&self, id: DeliveryId) -> Result<Outcome, ServiceError> {
+    /// Makes one attempt. The content is read now, so a deleted message is not sent and no copy needs erasing.
+    pub(crate) async fn call_webhook(&self, id: DeliveryId) -> Result<Outcome, ServiceError> {
         let (bot, name, webhook, meta) = {
             let state = self.inner.fold.state();
             let found = state.webhook_of(id.stream);

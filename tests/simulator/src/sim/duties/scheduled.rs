@@ -1,5 +1,4 @@
-//! Scheduled messages in the push scenario. One account schedules, edits and cancels them, and every node runs the
-//! production [`Poster`]. Proposals are also repeated and made early, as by deposed leaders.
+//! One account schedules, edits and cancels messages. Proposals are also repeated and made early, as by deposed leaders.
 //!
 //! Invariants:
 //! - a message is posted at most once, with its last text, not before its time, and not after it was canceled;
@@ -10,23 +9,24 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use chat::{
-    AccountId, Action, Body, Command, CommandResponse, Outcome, Register, RequestId, SessionId,
-    State, SystemAction, Target,
+    AccountId, Action, Body, Command, CommandResponse, Outcome, RequestId, SessionId, State,
+    SystemAction, Target,
     limits::{SAFEGUARDS_LEVEL, SCHEDULE_LEVEL, SECOND_US},
     scheduled::{Due, Every, Repeat, RepeatDue, ScheduleAction},
 };
 use election::{NodeId, Term};
-use machine::duties::scheduled::{POLL_INTERVAL, Poster, Step, Surroundings};
+use machine::duties::scheduled::{POLL_INTERVAL, Poster};
 
-use super::{
+use super::{register, runner::Simulated};
+use crate::sim::{
+    clock::wall_max_us,
     event_loop::World,
-    invariants::{Checked, violated},
+    invariants::{Checked, Violation, violated},
     liveness::LivenessCheck,
     message_check::command_at,
-    node::{Process, Response},
-    requests::take_responses,
+    node::Process,
     rng::Rng,
-    workload::{request_id, token_hash},
+    workload::request_id,
 };
 
 const AUTHOR: &str = "planner";
@@ -42,7 +42,7 @@ const REPEAT_US: u64 = SECOND_US;
 const REPEATS_MAX: u64 = 3;
 
 #[derive(Debug)]
-pub(super) struct Planner {
+pub(crate) struct Planner {
     rng: Rng,
     requests: BTreeSet<RequestId>,
     author: Option<(AccountId, SessionId)>,
@@ -57,15 +57,6 @@ pub(super) struct Planner {
     calm: Option<Term>,
     /// The virtual time since which each message is due. The cluster's clock may step, so it cannot measure a delay.
     due_since: BTreeMap<u64, u64>,
-}
-
-/// The poster of one process, and the proposals that it waits for, with the lengths of their texts.
-#[derive(Debug, Default)]
-pub(crate) struct PosterTask {
-    poster: Poster,
-    in_flight: Vec<(usize, Response)>,
-    sleeps_until_us: u64,
-    early_proposals: usize,
 }
 
 impl Planner {
@@ -85,13 +76,7 @@ impl Planner {
 
     fn step(&mut self, state: &State, wall_us: u64) -> Option<Body> {
         let Some((account, session)) = self.author else {
-            let token_hash = token_hash(&mut self.rng);
-            return Some(Body::Register(Register {
-                name: AUTHOR.into(),
-                password_hash: "$hash".into(),
-                invite: None,
-                token_hash,
-            }));
+            return Some(register(AUTHOR, None, &mut self.rng));
         };
         let (text, due_us) =
             (self.rng.next_u64().to_string(), wall_us + self.rng.below(AHEAD_US_MAX));
@@ -163,91 +148,43 @@ fn text_of(process: &Process, (account, revision): (AccountId, u64)) -> Option<S
 /// Checks that a leader does not keep proposing what the fold refuses as early, whatever its own clock shows.
 fn check_not_futile(
     id: NodeId,
-    Process { runtime, poster, .. }: &mut Process,
+    Process { runtime, duties, .. }: &mut Process,
     due: &Due,
 ) -> Checked {
     let stamp_us = runtime.replica().timestamp_us(runtime.shared.clock.now());
     let due_us = runtime.state().scheduled_item(due.account, due.id).map(|item| item.due_us);
-    poster.early_proposals =
-        if stamp_us.is_some() && stamp_us < due_us { poster.early_proposals + 1 } else { 0 };
-    if poster.early_proposals > EARLY_PROPOSALS_MAX {
+    duties.early_proposals =
+        if stamp_us.is_some() && stamp_us < due_us { duties.early_proposals + 1 } else { 0 };
+    if duties.early_proposals > EARLY_PROPOSALS_MAX {
         return violated(format!("node {id} keeps proposing scheduled items that are not due"));
     }
     Ok(())
 }
 
+impl Simulated for Poster {
+    const LATENCY_US_MAX: u64 = 0;
+
+    fn new() -> Self {
+        Self::new(next_time)
+    }
+
+    fn serve(
+        world: &mut World,
+        id: NodeId,
+        revisions: &Self::Request,
+    ) -> Result<Self::Response, Violation> {
+        Ok(revisions.iter().map(|it| text_of(world.running(id), *it).map(Some)).collect())
+    }
+
+    fn check_proposal(world: &mut World, id: NodeId, body: &Body) -> Checked {
+        let Body::Due(due) = body else { return Ok(()) };
+        check_not_futile(id, world.running(id), due)
+    }
+}
+
 impl World {
-    pub(super) fn schedule_tick(&mut self, id: NodeId) -> Checked {
-        if self.planner.is_some() {
-            self.run_poster(id)?;
-        }
-        self.plan_messages(id)
-    }
-
-    /// Takes the poster's steps until it must wait.
-    fn run_poster(&mut self, id: NodeId) -> Checked {
-        let now = self.queue.now();
-        while let Some(process) =
-            self.node_mut(id).process.as_mut().filter(|it| it.poster.sleeps_until_us <= now.0)
-        {
-            let task = &mut process.poster;
-            for (bytes, response) in take_responses(&mut task.in_flight) {
-                let Some(Ok(submitted)) = response else {
-                    *task =
-                        PosterTask { sleeps_until_us: now.0 + POLL_US, ..PosterTask::default() };
-                    return Ok(());
-                };
-                task.poster.finish(bytes, submitted.outcome.is_ok());
-            }
-            let (status, clock) = (process.runtime.node.status(), &process.runtime.shared.clock);
-            let step = task.poster.step(Surroundings {
-                me: id,
-                status,
-                state: &process.runtime.state(),
-                clock,
-                next_time,
-            });
-            let (bytes, body) = match step {
-                Step::AwaitOutcome => break,
-                Step::Sleep => {
-                    task.sleeps_until_us = now.0 + POLL_US;
-                    break;
-                }
-                Step::ReadTexts(revisions) => {
-                    let texts: Option<_> = revisions
-                        .into_iter()
-                        .map(|revision| text_of(process, revision).map(Some))
-                        .collect();
-                    match texts {
-                        Some(texts) => process.poster.poster.set_texts(texts),
-                        None => {
-                            process.poster = PosterTask {
-                                sleeps_until_us: now.0 + POLL_US,
-                                ..PosterTask::default()
-                            }
-                        }
-                    }
-                    continue;
-                }
-                Step::Propose(due) => {
-                    check_not_futile(id, process, &due)?;
-                    (due.text.len(), Body::Due(due))
-                }
-                Step::ProposeSystem(action) => (0, Body::System(action)),
-            };
-            let Some(planner) = &mut self.planner else { break };
-            let command = Command::new(request_id(now, &mut planner.rng), body);
-            planner.requests.insert(command.request());
-            let response = self.propose(id, &command)?;
-            if let Some(process) = &mut self.node_mut(id).process {
-                process.poster.in_flight.push((bytes, response));
-            }
-        }
-        Ok(())
-    }
-
     /// Acts as the author through a leader, and as a deposed leader.
-    fn plan_messages(&mut self, id: NodeId) -> Checked {
+    pub(super) fn plan_messages(&mut self, id: NodeId) -> Checked {
         let (now, node) = (self.queue.now(), &self.nodes[&id]);
         let (Some(planner), Some(term), Some(process)) =
             (&mut self.planner, node.leads(), &node.process)
@@ -291,7 +228,7 @@ impl World {
                 bodies.push(early);
             }
             // A wrong clock would schedule a message for long after the run.
-            bodies.extend(planner.step(&state, wall_us.min(super::clock::wall_max_us(now))));
+            bodies.extend(planner.step(&state, wall_us.min(wall_max_us(now))));
         } else if !was_calm
             && planner.calm.is_some()
             && let Some((account, session)) = planner.author
@@ -309,22 +246,27 @@ impl World {
         commands.iter().try_for_each(|command| self.propose_unawaited(id, command))
     }
 
-    pub(super) fn is_planned(&self, request: RequestId) -> bool {
+    pub(crate) fn is_planned(&self, request: RequestId) -> bool {
         self.planner.as_ref().is_some_and(|it| it.requests.contains(&request))
     }
 
-    pub(super) fn is_all_posted(&self) -> bool {
+    pub(crate) fn is_all_posted(&self) -> bool {
         self.planner.as_ref().is_none_or(|it| it.owed.is_empty() && it.reminders.is_empty())
     }
 
     /// Follows an entry that is folded for the first time.
-    pub(super) fn check_scheduled(
+    pub(crate) fn check_scheduled(
         &mut self,
         entry: &wal::Entry,
         command: &Command,
         outcome: Outcome,
     ) -> Checked {
-        let planner = self.planner.as_mut().filter(|it| it.requests.contains(&command.request()));
+        let is_posted = self.is_duty_request(command.request())
+            && matches!(command.body(), Body::Due(_) | Body::System(_));
+        let planner = self
+            .planner
+            .as_mut()
+            .filter(|it| is_posted || it.requests.contains(&command.request()));
         let Some(planner) = planner else { return Ok(()) };
         let (stamp_us, _) =
             replication::split_stamp(&entry.payload).expect("a command has a timestamp");

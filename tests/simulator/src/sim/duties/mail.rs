@@ -1,0 +1,116 @@
+//! The owner invites people by mail, through a relay that is slow, fails and refuses recipients.
+//!
+//! Invariants:
+//! - a mail's link is in the log before the mail is sent;
+//! - a mail is recorded only as what has happened to it;
+//! - every mail arrives or is refused after the faults have healed. None is revoked or expires within a run.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use chat::{
+    Action, Body, CommandResponse, State, TokenHash,
+    email::{Address, Delivery, EmailAction, MailId},
+    limits::{DAY_US, SECOND_US},
+};
+use election::NodeId;
+use machine::duties::mail::{Mailer, Outcome, Request, Response};
+
+use super::{Checker, Duties, Session, act, runner::Simulated, sealed};
+use crate::sim::{
+    event_loop::World,
+    invariants::{Checked, Violation, violated},
+    rng::Rng,
+    trace::Trace,
+    workload::token_hash,
+};
+
+const INVITE_PAUSE_US: u64 = 2 * SECOND_US;
+const FAILURE_PER_MILLE: u64 = 250;
+/// The relay refuses the recipient of one mail in this many.
+const REFUSED_EVERY: u64 = 7;
+
+#[derive(Debug, Default)]
+pub(super) struct Relay {
+    /// The owner's mails that the state has not recorded yet.
+    queued: BTreeSet<MailId>,
+    results: BTreeMap<MailId, Delivery>,
+    hashes: BTreeMap<String, TokenHash>,
+    invite_at_us: u64,
+}
+
+impl Simulated for Mailer {
+    fn new() -> Self {
+        Self::new(Duration::from_secs(2))
+    }
+
+    fn serve(world: &mut World, _: NodeId, request: &Request) -> Result<Response, Violation> {
+        let (&Request::Queued(id, ref token), Some(Duties { rng, checkers, .. })) =
+            (request, &mut world.duties)
+        else {
+            return Ok(Response::Final(Delivery::Sent));
+        };
+        let relay = &mut checkers.relay;
+        let Some(token) = token else {
+            let (token, hash) = (relay.hashes.len().to_string(), token_hash(rng));
+            relay.hashes.insert(token.clone(), hash);
+            return Ok(Response::Token(token, hash));
+        };
+        let is_logged =
+            world.reference.mail(id).is_some_and(|it| it.has_token(&relay.hashes[token]));
+        if relay.queued.contains(&id) && !is_logged {
+            return Err(Violation(format!("mail: {id:?} has a link that is not in the log")));
+        }
+        if !world.is_healed && rng.chance(FAILURE_PER_MILLE) {
+            world.trace.count("a mail failed");
+            return Ok(Response::NotSent(*rng.pick(&[Outcome::Failed, Outcome::RelayDown])));
+        }
+        let delivery =
+            if id.0.is_multiple_of(REFUSED_EVERY) { Delivery::Refused } else { Delivery::Sent };
+        world.trace.count(match (relay.results.insert(id, delivery), delivery) {
+            (_, Delivery::Refused) => "a mail was refused",
+            (Some(_), _) => "a mail was repeated",
+            (None, _) => "a mail arrived",
+        });
+        Ok(Response::Final(delivery))
+    }
+}
+
+impl Checker for Relay {
+    fn command(&mut self, step: usize, owner: Session, rng: &mut Rng, now_us: u64) -> Option<Body> {
+        (self.invite_at_us <= now_us).then(|| {
+            let to = Address {
+                sealed: sealed(),
+                hash: token_hash(rng),
+                mailbox: (step as u64).to_le_bytes(),
+            };
+            let invite =
+                EmailAction::Invite { to, lifetime_us: DAY_US, channels: Vec::new(), guest: None };
+            act(owner, Action::Email(invite))
+        })
+    }
+
+    fn on_accepted(&mut self, _: usize, _: CommandResponse, state: &State, sent_us: u64) {
+        self.queued.insert(MailId(state.applied()));
+        self.invite_at_us = sent_us + INVITE_PAUSE_US;
+    }
+
+    fn check(&mut self, state: &State, _: u64, _: &mut Trace) -> Checked {
+        let recorded = |id: &MailId| state.mail(*id).map(|mail| mail.delivery);
+        for id in self.queued.extract_if(.., |id| recorded(id) != Some(Delivery::Waiting)) {
+            let (recorded, happened) = (recorded(&id), self.results.get(&id).copied());
+            if happened.is_none() || recorded != happened {
+                return violated(format!(
+                    "mail: {id:?} is recorded as {recorded:?}, not {happened:?}"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn owed(&self, _: &State) -> Option<String> {
+        self.queued.first().map(|id| format!("{id:?} is not sent"))
+    }
+}

@@ -1,0 +1,122 @@
+//! People are linked to a single sign-on provider that has outages, and accepts each refresh token once. Some leave.
+//!
+//! Invariants:
+//! - access ends only if the provider has refused the account's token, never for an outage;
+//! - the access of everybody who has left ends after the faults have healed.
+//!
+//! A leader that fails between redeeming a token and recording its successor leaves a used token in the state, which
+//! this provider refuses. That is counted, not prevented: the person signs in again.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use chat::{AccountAction, AccountId, Action, Body, CommandResponse, State, sealed::Sealed};
+use election::NodeId;
+use machine::duties::recheck::{Recheck, Verdict};
+
+use super::{Checker, Duties, Session, act, register, runner::Simulated, sealed};
+use crate::sim::{
+    event_loop::World,
+    invariants::{Checked, Violation, violated},
+    rng::Rng,
+    trace::Trace,
+    workload::token_hash,
+};
+
+const PEOPLE: usize = 3;
+const OUTAGE_PER_MILLE: u64 = 300;
+const LEAVING_PER_MILLE: u64 = 80;
+
+#[derive(Debug, Default)]
+pub(super) struct Provider {
+    newest: Option<Session>,
+    /// The accounts whose access has not ended.
+    people: BTreeMap<AccountId, Person>,
+}
+
+#[derive(Debug, Default)]
+struct Person {
+    /// The nonce of the one valid token.
+    token: [u8; 12],
+    has_left: bool,
+    was_refused: bool,
+}
+
+impl Simulated for Recheck {
+    fn new() -> Self {
+        Self::new(Duration::from_secs(4))
+    }
+
+    fn serve(
+        world: &mut World,
+        _: NodeId,
+        (account, token): &Self::Request,
+    ) -> Result<Self::Response, Violation> {
+        let (is_healed, Duties { rng, checkers, .. }) = (world.is_healed, world.duties());
+        let Some(person) = checkers.provider.people.get_mut(account) else {
+            return Ok((Verdict::Unchanged, None));
+        };
+        let (verdict, error, counter) = if !is_healed && rng.chance(OUTAGE_PER_MILLE) {
+            (Verdict::Unchanged, Some("an outage".into()), "a recheck failed")
+        } else if person.has_left || person.token != token.nonce {
+            person.was_refused = true;
+            (Verdict::Refused, None, "a recheck was refused")
+        } else if is_healed {
+            // The cluster could otherwise never become idle.
+            (Verdict::Unchanged, None, "a recheck changed nothing")
+        } else {
+            person.token[..8].copy_from_slice(&rng.next_u64().to_le_bytes());
+            person.has_left = rng.chance(LEAVING_PER_MILLE);
+            (
+                Verdict::Rotated(Sealed { nonce: person.token, ..sealed() }),
+                None,
+                "a recheck rotated a token",
+            )
+        };
+        world.trace.count(counter);
+        Ok((verdict, error))
+    }
+}
+
+impl Checker for Provider {
+    fn command(&mut self, step: usize, _: Session, rng: &mut Rng, _: u64) -> Option<Body> {
+        let Some(session) = self.newest else {
+            return (step < 2 * PEOPLE).then(|| register(&format!("linked-{step}"), None, rng));
+        };
+        let link = AccountAction::LinkRecheckedIdentity {
+            password_generation: 0,
+            identity: token_hash(rng),
+            refresh_token: sealed(),
+        };
+        Some(act(session, Action::Account(link)))
+    }
+
+    fn on_accepted(&mut self, _: usize, response: CommandResponse, _: &State, _: u64) {
+        self.people.extend(self.newest.take().map(|(account, _)| (account, Person::default())));
+        if let CommandResponse::Registered { account, session, .. } = response {
+            self.newest = Some((account, session));
+        }
+    }
+
+    fn check(&mut self, state: &State, _: u64, trace: &mut Trace) -> Checked {
+        for (account, person) in
+            self.people.extract_if(.., |id, _| state.check_not_refused(*id).is_err())
+        {
+            if !person.was_refused {
+                return violated(format!(
+                    "recheck: the access of {account} ended without a refusal"
+                ));
+            }
+            trace.count(if person.has_left {
+                "a recheck ended the access of somebody who had left"
+            } else {
+                "a recheck ended an access for a lost rotation"
+            });
+        }
+        Ok(())
+    }
+
+    fn owed(&self, _: &State) -> Option<String> {
+        let left = self.people.iter().find(|(_, person)| person.has_left);
+        left.map(|(account, _)| format!("{account} has left, but keeps its access"))
+    }
+}

@@ -1,0 +1,115 @@
+//! Mutation tests of the leader's duties.
+
+use super::mutant::{By::Duties, Mutant};
+
+const MACHINE: &str = "bin/node/machine";
+
+pub(super) const MUTANTS: &[Mutant] = &[
+    Mutant {
+        trap: None,
+        name: "scheduled-twice",
+        removed: "the removal of a scheduled message when it is posted",
+        caught: Duties(50),
+        changes: &[("chat", "self.scheduled.remove(due.account, id);", "")],
+    },
+    Mutant {
+        trap: None,
+        name: "scheduled-early",
+        removed: "the fold's check of a scheduled message's time",
+        caught: Duties(50),
+        changes: &[("chat", "if «entry.clock_us < item.due_us» ||", "false")],
+    },
+    Mutant {
+        trap: None,
+        name: "scheduled-stale",
+        removed: "the fold's check of a scheduled message's revision",
+        caught: Duties(50),
+        changes: &[("chat", "|| «item.revision != revision» ||", "false")],
+    },
+    Mutant {
+        trap: None,
+        name: "scheduled-late",
+        removed: "proposing a scheduled message as soon as it is due",
+        caught: Duties(50),
+        changes: &[("chat", "in self.overdue(«now_us»)", "now_us.saturating_sub(2_100_000)")],
+    },
+    Mutant {
+        trap: None,
+        name: "message-expires-early",
+        removed: "three quarters of every retention period",
+        caught: Duties(50),
+        changes: &[(
+            "chat",
+            "let ChannelRetention { keep, is_capped, .. } = self.channel_retention(id); «keep.period_us(is_capped, self.settings.retention_us)»",
+            "keep.period_us(is_capped, self.settings.retention_us).map(|us| us / 4)",
+        )],
+    },
+    Mutant {
+        trap: None,
+        name: "undo-period-never-ends",
+        removed: "the search for undo periods that have ended",
+        caught: Duties(50),
+        changes: &[(MACHINE, "state.undo_due(now_us)", "None")],
+    },
+    Mutant {
+        trap: None,
+        name: "expiry-stops-at-a-failure",
+        removed: "the next round of expiry after a failed proposal",
+        caught: Duties(50),
+        changes: &[(
+            MACHINE,
+            "(Event::Proposed(..), Some(failed)) => «failed + 1»",
+            "return Vec::new()",
+        )],
+    },
+    Mutant {
+        trap: None,
+        name: "push-cursor-passes-unsent",
+        removed: "the push cursor's wait for every device",
+        caught: Duties(50),
+        changes: &[(MACHINE, "device.settled_upto().unwrap_or(u64::MAX)", "u64::MAX")],
+    },
+    Mutant {
+        trap: None,
+        name: "mail-before-its-link",
+        removed: "the check that a mail's link is in the log",
+        caught: Duties(50),
+        changes: &[(MACHINE, "«is_logged(hash)»);", "true")],
+    },
+    Mutant {
+        trap: None,
+        name: "failed-mail-is-recorded",
+        removed: "the retry of a mail that the relay did not accept",
+        caught: Duties(50),
+        changes: &[(
+            MACHINE,
+            "Response::NotSent(outcome)) => «(Job::Queued(id), outcome)»",
+            "return record(MailStep::Finish(id, Delivery::Sent))",
+        )],
+    },
+    Mutant {
+        trap: None,
+        name: "failed-webhook-is-skipped",
+        removed: "the retry of a webhook that failed",
+        caught: Duties(50),
+        changes: &[(MACHINE, "attempt.is_delivered()", "true")],
+    },
+    Mutant {
+        trap: None,
+        name: "outage-ends-access",
+        removed: "the difference between a provider's outage and its refusal",
+        caught: Duties(50),
+        changes: &[(
+            MACHINE,
+            "let successor = match «verdict» {",
+            "if self.errors.contains_key(&account) { Verdict::Refused } else { verdict }",
+        )],
+    },
+    Mutant {
+        trap: None,
+        name: "refusal-keeps-access",
+        removed: "the record of a provider's refusal",
+        caught: Duties(50),
+        changes: &[(MACHINE, "Verdict::Refused => «None»", "Some(token.clone())")],
+    },
+];
