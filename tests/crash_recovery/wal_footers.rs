@@ -48,6 +48,8 @@ fn footers_match_scan_after_any_shutdown() {
         for _ in 0..6 {
             let (mut log, recovery, saves) = open_both_ways(&disk, &small());
             saved += u32::from(saves);
+            let findings = wal::Scrub::new(&log.reader()).step(u64::MAX).findings;
+            assert_eq!(findings, [], "seed {seed}: a power cut is not damage");
             model.recover(Contents::of(&log, &recovery));
             if random.below(2) == 0 {
                 disk.cut_power_after(random.below(200));

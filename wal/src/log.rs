@@ -550,7 +550,7 @@ impl Log {
             self.write_batch(BatchKind::Clean, &[])?;
             // The last footer is trusted only together with the closing batch, so one sync covers both.
             let job = self.active.as_ref().map(|active| self.footer_job(active));
-            job.map_or(Ok(()), |job| job.write().map(drop))?;
+            job.map_or(Ok(()), |job| job.write(false).map(drop))?;
             self.sync_active()?;
         }
         Ok(())

@@ -242,7 +242,7 @@ impl SpareJob {
 
 impl FooterJob {
     pub(crate) fn run(&self) -> Result<Sealed, Error> {
-        let sealed = self.write()?;
+        let sealed = self.write(true)?;
         if matches!(sealed, Sealed::Footer(_)) {
             let segment = &self.segment;
             segment.file.sync_data().map_err(Error::io("sync", &segment.path))?;
@@ -250,8 +250,9 @@ impl FooterJob {
         Ok(sealed)
     }
 
-    /// Writes the footer without syncing it.
-    pub(crate) fn write(&self) -> Result<Sealed, Error> {
+    /// Writes the footer, without syncing its trailer. Recovery trusts a full segment's trailer without reading the
+    /// index, so there the index must be durable first. A power cut could otherwise leave what looks like corruption.
+    pub(crate) fn write(&self, is_full: bool) -> Result<Sealed, Error> {
         let Self { segment, summary, runs, is_whole } = self;
         let index = sparse_index(runs, |index| summary.term_of(index));
         let encoded =
@@ -262,6 +263,9 @@ impl FooterJob {
         let failed = Error::io("write the footer of", &segment.path);
         if !encoded.index.is_empty() {
             segment.file.write_at(&encoded.index, encoded.index_at).map_err(&failed)?;
+            if is_full {
+                segment.file.sync_data().map_err(Error::io("sync", &segment.path))?;
+            }
         }
         segment.file.write_at(&encoded.tail, encoded.tail_at).map_err(&failed)?;
         Ok(Sealed::Footer(encoded.trailer))

@@ -2,7 +2,6 @@
 
 use election::NodeId;
 use replicated_log::node::Request;
-use wal::Damage;
 
 use super::{
     event_loop::{Event, World},
@@ -52,12 +51,9 @@ impl World {
         }
         for found in self.running(id).scrub.step(SCRUB_STEP_BYTES).findings {
             let is_in_log = found.path.to_string_lossy().contains("seg-");
-            // A repair does not overwrite the corrupt sector, and a footer may stay torn until it is rewritten. The
-            // scrub may therefore find damage that loses no entry.
+            // A repair does not overwrite the corrupt sector, so the scrub may find damage that loses no entry.
             let is_harmless = is_in_log && found.entries.is_none();
-            if !(is_in_log && found.damage == Damage::Footer
-                || self.nodes[&id].may_find_corruption(is_harmless))
-            {
+            if !self.nodes[&id].may_find_corruption(is_harmless) {
                 return violated(format!("node {id}: the scrub finds {found}"));
             }
             self.trace.count(if is_in_log {
