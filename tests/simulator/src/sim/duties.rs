@@ -123,6 +123,8 @@ impl World {
         for (script, checker) in scripts.iter_mut().zip(checkers.all()) {
             if script.pending.is_none()
                 && let Some(body) = checker.command(script.step, owner, rng, now_us)
+                // A client may have begun to register before it had the invite.
+                && !(self.workload.is_registering() && matches!(body.action(), Some((_, Action::SetRegistration { .. }))))
             {
                 script.pending = Some((Command::new(request_id(now, rng), body), now_us));
             }
@@ -162,6 +164,7 @@ impl World {
             }
             checker.check(&self.reference, WALL_EPOCH_US + self.queue.now().0, &mut self.trace)?;
         }
+        self.workload.invite = checkers.deadlines.members_invite;
         Ok(())
     }
 

@@ -84,6 +84,8 @@ pub(crate) struct Workload {
     clients: Vec<Client>,
     nodes: Vec<NodeId>,
     pub(crate) ledger: Ledger,
+    /// The invite for new accounts, if registration needs one.
+    pub(crate) invite: Option<chat::TokenHash>,
     /// The linearizability checker for the clients' sends and reads in the lobby channel.
     pub(crate) lobby: LinearizabilityChecker<RequestId>,
     /// The highest index that any client has observed, in a write acknowledgement or a read.
@@ -183,6 +185,7 @@ impl Workload {
             clients,
             nodes: nodes.to_vec(),
             ledger: Ledger::default(),
+            invite: None,
             lobby: LinearizabilityChecker::default(),
             known: 0,
             begun: 0,
@@ -236,6 +239,10 @@ impl Workload {
 
     pub(crate) fn sessions(&self) -> impl Iterator<Item = (AccountId, SessionId)> {
         self.clients.iter().filter_map(|client| client.session)
+    }
+
+    pub(crate) fn is_registering(&self) -> bool {
+        self.sessions().count() < self.clients.len()
     }
 
     pub(crate) const fn begun(&self) -> u64 {
@@ -504,7 +511,7 @@ impl Workload {
         Register {
             name,
             password_hash: "$argon2id$simulated".into(),
-            invite: (client == 0).then_some(OWNER_TOKEN),
+            invite: (client == 0).then_some(OWNER_TOKEN).or(self.invite),
             token_hash: token_hash(&mut self.rng),
         }
     }

@@ -5,8 +5,10 @@
 //! - everything that is due ends after the faults have healed.
 
 use chat::{
-    AccountId, Action, Body, CommandResponse, ConversationId, RetentionPolicy, SetChannel, Setting,
-    State, SystemAction, TeamAction, guests::GuestTerms, limits::SECOND_US,
+    AccountId, Action, Body, CommandResponse, ConversationId, Registration, RetentionPolicy,
+    SetChannel, Setting, State, SystemAction, TeamAction, TokenHash,
+    guests::GuestTerms,
+    limits::{DAY_US, INVITE_USES_MAX, SECOND_US},
 };
 use election::NodeId;
 use machine::duties::expiry::Expiry;
@@ -25,7 +27,8 @@ const PERIOD_US: u64 = WALL_SPREAD_US_MAX + 6 * SECOND_US;
 /// A retention period that outlasts the run, but not the error of a wrong clock.
 const LONG_PERIOD_US: u64 = 900 * SECOND_US;
 const SEND_PAUSE_US: u64 = 3 * SECOND_US;
-const INVITE: [u8; 32] = [0xee; 32];
+const MEMBERS_INVITE: TokenHash = [0xed; 32];
+const GUEST_INVITE: TokenHash = [0xee; 32];
 
 #[derive(Clone, Copy, Debug)]
 enum Item {
@@ -41,6 +44,8 @@ pub(super) struct Deadlines {
     items: Vec<(Item, u64, u64)>,
     send_at_us: u64,
     guest: Option<AccountId>,
+    /// A team with guests has no open registration, so the clients need this.
+    pub(super) members_invite: Option<TokenHash>,
 }
 
 impl Simulated for Expiry {
@@ -75,21 +80,28 @@ impl Checker for Deadlines {
             3 => create_channel("lasting"),
             4 => keep("lasting", LONG_PERIOD_US),
             5 => send("lasting"),
-            6 => Action::Team(TeamAction::MakeGuestInvite {
-                token_hash: INVITE,
+            6 => Action::Team(TeamAction::Set(Setting::UndoWithin { within_us: PERIOD_US })),
+            7 => create_channel("doomed"),
+            8 => Action::Team(TeamAction::DeleteChannel { channel: "doomed".into() }),
+            9 => Action::Team(TeamAction::MakeInvite {
+                token_hash: MEMBERS_INVITE,
+                uses: INVITE_USES_MAX,
+                lifetime_us: DAY_US,
+                channels: Vec::new(),
+            }),
+            10 => Action::SetRegistration { registration: Registration::Invite },
+            11 => Action::Team(TeamAction::MakeGuestInvite {
+                token_hash: GUEST_INVITE,
                 uses: 1,
-                lifetime_us: LONG_PERIOD_US,
+                lifetime_us: DAY_US,
                 channels: vec!["brief".into()],
                 terms: GuestTerms { until_us: None },
             }),
-            7 => return Some(register("visitor", Some(INVITE), rng)),
-            8 => Action::Team(TeamAction::SetGuestEnd {
+            12 => return Some(register("visitor", Some(GUEST_INVITE), rng)),
+            13 => Action::Team(TeamAction::SetGuestEnd {
                 user: "visitor".into(),
                 until_us: Some(now_us + PERIOD_US),
             }),
-            9 => Action::Team(TeamAction::Set(Setting::UndoWithin { within_us: PERIOD_US })),
-            10 => create_channel("doomed"),
-            11 => Action::Team(TeamAction::DeleteChannel { channel: "doomed".into() }),
             _ => (self.send_at_us <= now_us).then(|| send("brief"))?,
         };
         Some(act(owner, action))
@@ -97,6 +109,7 @@ impl Checker for Deadlines {
 
     fn on_accepted(&mut self, step: usize, response: CommandResponse, state: &State, sent_us: u64) {
         self.send_at_us = sent_us + SEND_PAUSE_US;
+        self.members_invite = (step >= 9).then_some(MEMBERS_INVITE);
         let item = match (step, response) {
             (_, CommandResponse::Sent { conversation, seq, .. }) => {
                 Some(Item::Message(conversation, seq))
@@ -105,8 +118,8 @@ impl Checker for Deadlines {
                 self.guest = Some(account);
                 None
             }
-            (8, _) => self.guest.map(Item::Guest),
-            (11, _) => Some(Item::UndoPeriod(state.applied())),
+            (13, _) => self.guest.map(Item::Guest),
+            (8, _) => Some(Item::UndoPeriod(state.applied())),
             _ => None,
         };
         let period_us = if step == 5 { LONG_PERIOD_US } else { PERIOD_US };
