@@ -161,6 +161,7 @@ const REQUIRED_COUNTERS: &[&str] = &[
     "a checkpoint was retried after a full disk",
     "a node without a checkpoint was resynchronized",
     "a log was purged",
+    "history files of the old layout were being split",
     "a checkpoint was fetched from peers",
     "disks were searched for deleted data",
     "an archive was corrupted",

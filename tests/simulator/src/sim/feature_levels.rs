@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use chat::limits::STORAGE_LEVEL;
+use chat::limits::{NEWEST_LEVEL, STORAGE_LEVEL};
 use election::{EntryId, Index, NodeId, Term, VoterId};
 use replication::{ClusterConfig, LINEAGE_LEVEL};
 
@@ -16,15 +16,15 @@ use super::{
     invariants::{Checked, violated},
 };
 
-/// Returns the lowest feature level that a seed's initial builds may have. Half of the seeds start with builds that
-/// compare lineages, and a quarter start one level below and may upgrade. One in eight starts with history files
-/// of the old layout, and may upgrade to the new one.
+/// Returns the lowest feature level that a seed's initial builds may have. Half of the seeds start like a new cluster.
+/// The others may upgrade: to builds that compare lineages, or from history files of the old layout.
 pub(super) const fn oldest_build(seed: u64) -> u16 {
     match seed % 8 {
-        0 | 4 => 1,
-        1 | 5 => LINEAGE_LEVEL - 1,
+        0 => 1,
+        1 => LINEAGE_LEVEL - 1,
+        2 => LINEAGE_LEVEL,
         7 => STORAGE_LEVEL - 1,
-        _ => LINEAGE_LEVEL,
+        _ => NEWEST_LEVEL,
     }
 }
 
@@ -39,7 +39,11 @@ pub(crate) struct Levels {
 
 impl Levels {
     pub(super) const fn new(oldest_build: u16) -> Self {
-        let newest = if oldest_build > LINEAGE_LEVEL { STORAGE_LEVEL } else { LINEAGE_LEVEL };
+        let newest = match oldest_build {
+            ..=LINEAGE_LEVEL => LINEAGE_LEVEL,
+            NEWEST_LEVEL => NEWEST_LEVEL,
+            _ => STORAGE_LEVEL,
+        };
         Self { newest, reported: BTreeMap::new(), checked: BTreeSet::new() }
     }
 

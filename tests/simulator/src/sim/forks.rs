@@ -16,9 +16,10 @@ mod state;
 
 use std::collections::BTreeMap;
 
+use chat::limits::NEWEST_LEVEL;
 use election::{Micros, NodeId};
 use replicated_log::node::PeerEvent;
-use replication::{ClusterConfig, LINEAGE_LEVEL, LinkEvent, Settings, Watermarks, codec};
+use replication::{ClusterConfig, LinkEvent, Settings, Watermarks, codec};
 
 use self::{
     histories::{Histories, Tip},
@@ -129,7 +130,7 @@ impl ForkWorld {
         let (dead_after, solo_after) = (Micros::from_millis(400), Micros::from_millis(400));
         let settings =
             Settings { auto_shrink: true, dead_after, solo_after, ..Settings::default() };
-        let genesis = ClusterConfig { level: LINEAGE_LEVEL, ..genesis(&ids, settings) };
+        let genesis = ClusterConfig { level: NEWEST_LEVEL, ..genesis(&ids, settings) };
         let mut machine = |id: &NodeId| {
             let disk = SimDisk::new(rng.next_u64());
             let data = DataDir { disk, watermarks: Watermarks::default(), has_fork_marker: false };
@@ -156,7 +157,7 @@ impl ForkWorld {
         };
         Self {
             queue: Queue::new(),
-            setup: Setup::draw(LINEAGE_LEVEL, &genesis, &mut rng),
+            setup: Setup::draw(NEWEST_LEVEL, &genesis, &mut rng),
             machines,
             network: Network::new(&ids, conditions, rng.fork()),
             histories: Histories::default(),

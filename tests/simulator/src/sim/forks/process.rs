@@ -4,6 +4,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
+use chat::limits::NEWEST_LEVEL;
 use election::{Micros, NodeId, Term};
 use replicated_log::{
     Pace,
@@ -12,7 +13,7 @@ use replicated_log::{
     error::{CoreError, StartError},
     node::{PeerEvent, Request},
 };
-use replication::{Effect, FenceMethod, Halt, Input, LINEAGE_LEVEL, LinkEvent, Role, codec};
+use replication::{Effect, FenceMethod, Halt, Input, LinkEvent, Role, codec};
 use tokio::sync::oneshot;
 use wal::Op;
 
@@ -80,7 +81,7 @@ impl ForkWorld {
         if machine.process.is_some() || machine.data.has_fork_marker || now.at < machine.off_until {
             return Ok(());
         }
-        let setup = Arc::new(self.setup.of_node(node, LINEAGE_LEVEL));
+        let setup = Arc::new(self.setup.of_node(node, NEWEST_LEVEL));
         let loaded =
             Disk::open(machine.data.disk.io(), setup, self.rng.next_u128()).and_then(|disk| {
                 let archive = disk.archive()?;

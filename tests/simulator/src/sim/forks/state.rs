@@ -36,6 +36,9 @@ impl StateMachine for State {
     }
 
     fn live(&self) -> IndexSet {
-        self.live.iter().copied().collect()
+        // A third of the entries are bulk data, which has history files of its own.
+        let lane =
+            |is_bulk| self.live.iter().copied().filter(move |it| it.is_multiple_of(3) == is_bulk);
+        IndexSet::with_bulk(lane(false).collect(), lane(true).collect())
     }
 }
