@@ -295,13 +295,14 @@ impl World {
             + self.slow_measurements_us()
     }
 
-    /// The time until the nodes have forgotten the latency of the storm, if that still lengthens their timeouts.
+    /// The time by which the latency of the storm still lengthens [`TIMEOUTS`] timeouts, until it is forgotten.
     pub(super) fn slow_measurements_us(&self) -> u64 {
-        let is_slowed = |node: &Node| {
-            let status = node.process.as_ref().map(|process| process.runtime.replica().status());
-            status.is_some_and(|status| status.election_timeout > node.timing().election_timeout)
+        let raised_us = |node: &Node| {
+            let in_force = node.process.as_ref()?.runtime.replica().status().election_timeout;
+            in_force.0.checked_sub(node.timing().election_timeout.0)
         };
-        if self.nodes.values().any(is_slowed) { PEAK_MEMORY_US } else { 0 }
+        let raised_us = self.nodes.values().filter_map(raised_us).max().unwrap_or(0);
+        PEAK_MEMORY_US.min(raised_us * TIMEOUTS)
     }
 
     fn block_directions(&mut self, directions: Vec<(NodeId, NodeId)>) {

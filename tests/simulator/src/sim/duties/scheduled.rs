@@ -19,7 +19,7 @@ use machine::duties::scheduled::{POLL_INTERVAL, Poster};
 
 use super::{register, runner::Simulated};
 use crate::sim::{
-    clock::wall_max_us,
+    clock::{WALL_SPREAD_US_MAX, wall_max_us},
     event_loop::World,
     invariants::{Checked, Violation, violated},
     liveness::LivenessCheck,
@@ -57,6 +57,8 @@ pub(crate) struct Planner {
     calm: Option<Term>,
     /// The virtual time since which each message is due. The cluster's clock may step, so it cannot measure a delay.
     due_since: BTreeMap<u64, u64>,
+    /// The virtual time at which each message first seemed due. A step of the clock does not reset this one.
+    first_due: BTreeMap<u64, u64>,
 }
 
 impl Planner {
@@ -71,6 +73,7 @@ impl Planner {
             delayed: None,
             calm: None,
             due_since: BTreeMap::new(),
+            first_due: BTreeMap::new(),
         }
     }
 
@@ -99,8 +102,11 @@ impl Planner {
     }
 
     /// A message that is due now may have been since the previous poll.
-    fn start_timers(&mut self, wall_us: u64, now_us: u64) {
-        let due = self.owed.iter().filter(|(_, (due_us, _))| *due_us <= wall_us);
+    fn start_timers(&mut self, wall_us: u64, stamp_us: u64, now_us: u64) {
+        for (id, _) in self.owed.iter().filter(|(_, (due_us, _))| *due_us <= wall_us) {
+            self.first_due.entry(*id).or_insert(now_us);
+        }
+        let due = self.owed.iter().filter(|(_, (due_us, _))| *due_us <= wall_us.min(stamp_us));
         let since =
             |id| self.due_since.get(id).copied().unwrap_or_else(|| now_us.saturating_sub(POLL_US));
         self.due_since = due.map(|(id, _)| (*id, since(id))).collect();
@@ -115,9 +121,14 @@ impl Planner {
         term: Term,
     ) -> Result<&'static str, &'static str> {
         let (due_us, text) = self.owed.remove(&due.id).ok_or("twice, or after it was canceled")?;
+        let first_us = self.first_due.remove(&due.id).filter(|_| self.calm == Some(term));
+        let waited_us = now_us - first_us.unwrap_or(now_us);
         match self.due_since.get(&due.id).filter(|_| self.calm == Some(term)) {
             _ if stamp_us < due_us => Err("early"),
             _ if text != due.text => Err("with an old text"),
+            _ if waited_us > LATE_US_MAX + WALL_SPREAD_US_MAX => {
+                Err("later than the clocks explain")
+            }
             Some(since_us) if now_us - since_us > LATE_US_MAX => Err("late"),
             Some(_) => Ok("a scheduled message was on time"),
             None => Ok("a scheduled message was posted"),
@@ -208,10 +219,11 @@ impl World {
         {
             planner.calm = Some(term);
             planner.due_since.clear();
+            planner.first_due.clear();
         }
         // While a voter is down, timestamps can lag the cluster's time by the difference between two correct clocks.
         let stamp_us = process.runtime.replica().timestamp_us(process.runtime.shared.clock.now());
-        planner.start_timers(wall_us.min(stamp_us.unwrap_or(wall_us)), now.0);
+        planner.start_timers(wall_us, stamp_us.unwrap_or(wall_us), now.0);
         let mut bodies = Vec::new();
         if !self.is_healed {
             let with_text = |due: Due| {
