@@ -35,6 +35,8 @@ const FAILOVER_ROUND_TRIPS: u32 = 20;
 const FENCE_COMMAND_DELAY: Duration = Duration::from_millis(super::fence::TIMEOUT_MS + 2_000);
 /// A client that is not served within this time is assumed to use a node without a quorum.
 const READY_WITHIN: Duration = Duration::from_secs(3);
+/// The longest time for which a client waits for a node that does not respond, before it tries the next.
+const CLIENT_TIMEOUT: Duration = Duration::from_secs(6);
 /// Maximum wait for an acknowledgement.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 /// Time after which the status is accurate: nodes report every 50 ms, and this machine may be busy.
@@ -61,7 +63,12 @@ impl ChaosCluster {
         disturbed: &[u64],
         only_if_survived: bool,
     ) -> CheckResult<bool> {
-        let senders = self.connected_senders(disturbed).await;
+        let senders = self.connected_senders(disturbed, disturbed).await;
+        let unaware = if disturbed.is_empty() {
+            Vec::new()
+        } else {
+            self.connected_senders(disturbed, &[]).await
+        };
         let claim = self.status_tolerating(failed_nodes, disturbed).await;
         if only_if_survived && claim.is_none() {
             return Ok(false);
@@ -79,7 +86,8 @@ impl ChaosCluster {
         if senders.is_empty() {
             return Err(format!("no client was served, although {claim}"));
         }
-        let waits = send_once_each(senders, killed).await;
+        let (waits, unaware) =
+            tokio::join!(send_once_each(senders, killed), send_once_each(unaware, killed));
         let (node, wait) = waits.iter().copied().max_by_key(|(_, wait)| *wait).unwrap_or_default();
         self.counters.record_wait(wait);
         let stalled = self.stall_monitor.stalled_since(killed);
@@ -91,9 +99,12 @@ impl ChaosCluster {
             self.failure_detection.fencing == Fencing::Command && claim.contains("(fenced");
         let more = if by_command { FENCE_COMMAND_DELAY } else { Duration::ZERO };
         let injected = self.fsync_delay_except(failed_nodes) * FAILOVER_FSYNCS;
-        if wait <= SERVED_WITHIN + more + injected + stalled + self.rtt * FAILOVER_ROUND_TRIPS {
+        let limit = SERVED_WITHIN + more + injected + stalled + self.rtt * FAILOVER_ROUND_TRIPS;
+        // A client that also knows the disturbed nodes may fail over to a paused one first.
+        let late = unaware.into_iter().find(|(_, wait)| *wait > limit + CLIENT_TIMEOUT);
+        let Some((node, wait)) = (wait > limit).then_some((node, wait)).or(late) else {
             return Ok(true);
-        }
+        };
         Err(format!(
             "{claim} tolerates the loss of {failed_nodes:?}, but a client of node {node} was not served for {}",
             format_wait(wait, stalled)
@@ -199,7 +210,7 @@ impl ChaosCluster {
         if !live.contains(&leader) {
             return Err(format!("node {leader} is stopped, and status says that it leads"));
         }
-        let senders = self.connected_senders(&[]).await;
+        let senders = self.connected_senders(&[], &[]).await;
         let (stopped, has_exited) = (Instant::now(), Arc::new(AtomicBool::new(false)));
         let off = Arc::clone(&has_exited);
         let ended = async {
@@ -223,13 +234,17 @@ impl ChaosCluster {
         Ok(leader)
     }
 
-    /// Returns a new connected sender for each node that is not `disturbed` and is serving.
-    async fn connected_senders(&mut self, disturbed: &[u64]) -> Vec<(u64, Sender)> {
+    /// Returns a new connected sender for each node that is not `disturbed` and is serving. It never fails over to
+    /// those in `avoided`.
+    async fn connected_senders(
+        &mut self,
+        disturbed: &[u64],
+        avoided: &[u64],
+    ) -> Vec<(u64, Sender)> {
         let mut sends = JoinSet::new();
         for node in self.cluster.ids() {
             if !disturbed.contains(&node) {
-                // A client that fails over to a paused node waits for its own timeout, which is no outage of the cluster.
-                let mut sender = self.sender(node, disturbed);
+                let mut sender = self.sender(node, avoided);
                 sends.spawn(async move {
                     let stopping = AtomicBool::new(false);
                     let served = timeout(READY_WITHIN, sender.send_next(&stopping)).await;
