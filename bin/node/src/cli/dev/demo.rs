@@ -28,7 +28,8 @@ pub(crate) fn command(args: &DemoArgs) -> Result<(), NodeError> {
         let dir = dir.map_err(NodeError::io("create a directory in", std::env::temp_dir()))?;
         let path = dir.path().to_owned();
         let outcome = run(args, &path, interrupts).await;
-        outcome.and(dir.close().map_err(NodeError::io("remove", path)))
+        let removed = dir.close().map_err(NodeError::io("remove", path));
+        outcome.and(removed)
     })
 }
 

@@ -160,7 +160,7 @@ impl Recorder {
         for (&node, &contact) in &seen.members {
             match (contact, self.history.recovering.get(&node)) {
                 (None, None | Some(Recovery::CatchingUp { .. })) => {
-                    self.observe_silence(seen, node)
+                    self.observe_silence(seen, node);
                 }
                 (Some(_), Some(Recovery::Absent)) => {
                     let applied = seen.members.values().flatten().map(|it| it.applied);

@@ -81,7 +81,7 @@ pub(super) async fn run<D: Sender>(mut duty: D, service: Service, mut stop: watc
             match effect {
                 Effect::Propose(body) => proposals.push(propose(&service, body, false)),
                 Effect::Record(action) => {
-                    proposals.push(propose(&service, Body::System(action), true))
+                    proposals.push(propose(&service, Body::System(action), true));
                 }
                 Effect::Send(request) => {
                     let service = service.clone();
