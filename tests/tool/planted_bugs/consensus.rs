@@ -289,7 +289,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         trap: Some(26),
         name: "campaign-without-store-id",
         removed: "the store id check when a node looks for itself in its log",
-        caught: Scenario("trap_26_old_configurations_do_not_make_a_new_store_a_voter"),
+        caught: Seeds(1_000),
         changes: &[
             (
                 "replication",
@@ -469,7 +469,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         trap: Some(40),
         name: "read-in-an-older-round",
         removed: "the new round for a read: it joins the one in flight",
-        caught: Scenario("trap_40_round_started_before_the_read_does_not_count"),
+        caught: Seeds(1_000),
         changes: &[(
             "replication",
             "self.waiting.push(reader);",

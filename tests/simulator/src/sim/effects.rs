@@ -14,6 +14,9 @@ use super::{
     trace::hash_bytes,
 };
 
+/// The probability that a new disk loses its leader while its log ends in a configuration with the old disk.
+const ISOLATE_NEW_STORE_PER_MILLE: u64 = 500;
+
 impl World {
     /// Handles everything that a node has done since the last call, unless it ends on the way.
     pub(super) fn handle_outputs(&mut self, id: NodeId) -> Checked {
@@ -67,6 +70,13 @@ impl World {
                 self.count_role(id, role, term);
                 let process = self.running(id);
                 (process.role, process.term) = (role, term.0);
+                if matches!(role, Role::PreCandidate | Role::Candidate)
+                    && self.is_replaying_old_store(id)
+                {
+                    return violated(format!(
+                        "node {id} campaigns for a store that it has replaced"
+                    ));
+                }
                 if role == Role::Leader {
                     self.check_leader(id, term.0)?;
                 }
@@ -94,6 +104,14 @@ impl World {
             Effect::Send { .. } | Effect::Fetch { .. } | Effect::Fence(_) | Effect::Halt(_) => {}
         }
         Ok(())
+    }
+
+    /// Whether the node's newest configuration names another store under its id, as it does while a new disk catches up.
+    fn is_replaying_old_store(&self, id: NodeId) -> bool {
+        let node = &self.nodes[&id];
+        let member = self.checkers.active_config(&node.shadow.requested).member(id);
+        let stores = member.and_then(|member| member.store).zip(node.identity());
+        stores.is_some_and(|(named, me)| named != me.store)
     }
 
     fn check_leader(&mut self, id: NodeId, term: u64) -> Checked {
@@ -160,6 +178,11 @@ impl World {
                 let log = &self.nodes[&id].shadow.requested;
                 self.checkers.configured(id, at, &config, log)?;
             }
+        }
+        if entries.iter().any(|entry| entry.kind == EntryKind::Config)
+            && self.is_replaying_old_store(id)
+        {
+            self.maybe_isolate(id, ISOLATE_NEW_STORE_PER_MILLE);
         }
         Ok(())
     }

@@ -203,14 +203,14 @@ impl World {
         self.partition(directions)
     }
 
-    /// May isolate a leader just after it begins a term or a configuration change.
-    pub(super) fn maybe_isolate(&mut self, leader: NodeId, per_mille: u64) {
+    /// May isolate a node at a delicate moment, such as a leader that begins a term or a configuration change.
+    pub(super) fn maybe_isolate(&mut self, victim: NodeId, per_mille: u64) {
         let may_be = !self.is_healed && !self.without.contains(&Fault::PartitionNode);
         if !may_be || !self.rng.chance(per_mille) {
             return;
         }
-        let others = self.nodes.keys().copied().filter(|&node| node != leader);
-        let ways: Vec<_> = others.flat_map(|node| [(leader, node), (node, leader)]).collect();
+        let others = self.nodes.keys().copied().filter(|&node| node != victim);
+        let ways: Vec<_> = others.flat_map(|node| [(victim, node), (node, victim)]).collect();
         if self.partition(ways) {
             self.record_fault(Fault::PartitionNode);
         }

@@ -210,6 +210,8 @@ pub(crate) struct PendingRead {
     pub(super) key: AttemptId,
     /// The account that reads the lobby.
     pub(super) reader: Option<AccountId>,
+    /// The newest index that any node had applied when the read arrived. Another client could have seen it.
+    pub(super) visible: u64,
 }
 
 /// A pending client write.

@@ -32,6 +32,7 @@ impl World {
         client_request: ClientRequest,
     ) -> Checked {
         let pace = if self.rng.chance(BACKGROUND_PER_MILLE) { Pace::Background } else { Pace::Now };
+        let visible = self.reference.applied();
         let Some(process) = self.node_mut(id).process.as_mut() else {
             self.respond(key, Reply::Retry);
             return Ok(());
@@ -48,7 +49,7 @@ impl World {
             }
             ClientRequest::Read { reader } => {
                 let (responder, response) = oneshot::channel();
-                process.calls.reads.push((PendingRead { key, reader }, response));
+                process.calls.reads.push((PendingRead { key, reader, visible }, response));
                 Request::Read { responder, pace }
             }
         };
@@ -73,6 +74,12 @@ impl World {
                 self.respond(read.key, Reply::Retry);
                 continue;
             };
+            if index < read.visible {
+                return violated(format!(
+                    "linearizable reads: node {id} confirms index {index} for a read that arrived after {} was applied",
+                    read.visible
+                ));
+            }
             self.running(id).calls.confirmed.entry(index).or_default().push(read);
             self.trace.count("a read was confirmed");
             self.trace.add("a follower served a read", u64::from(!leads));
@@ -235,7 +242,7 @@ impl World {
         }
         let later = process.calls.confirmed.split_off(&(folded + 1));
         let due = std::mem::replace(&mut process.calls.confirmed, later);
-        for PendingRead { key, reader } in due.into_values().flatten() {
+        for PendingRead { key, reader, .. } in due.into_values().flatten() {
             let lobby = match reader.map(|reader| self.lobby(id, reader)).transpose() {
                 Ok(lobby) => lobby.flatten(),
                 Err(Failure::Invariant(violation)) => return Err(violation),
