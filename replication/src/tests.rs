@@ -27,6 +27,7 @@ mod placement;
 mod purged_log;
 mod random_histories;
 mod reads;
+mod regressions;
 mod repair;
 mod shrink;
 mod sole_voter;

@@ -104,3 +104,21 @@ fn purged_segments_leave_the_manifest() {
     let (_log, recovery) = open(&disk, &small()).unwrap();
     assert_eq!((recovery.base, recovery.last), ((3995, 1), (4000, 1)));
 }
+
+/// A purge copies the vote to the vote file. If the log lost its own copy, that would look like damage.
+#[test]
+fn a_purge_syncs_the_vote_before_it_copies_it() {
+    let disk = purged();
+    let (mut log, _) = open(&disk, &small()).unwrap();
+    let vote = wal::HardState { term: 9, voted_for: None };
+    log.stage(1, Op::Append(vec![Entry::new(51, 1, EntryKind::Command, "".into())]));
+    log.stage(2, Op::HardState(vote));
+    log.write().unwrap();
+    assert_eq!(log.purge(40).unwrap(), 41);
+    for seed in 0..20 {
+        let disk = disk.fork(seed);
+        disk.crash();
+        let (_log, recovery) = open(&disk, &small()).unwrap();
+        assert_eq!((recovery.hard_state, recovery.last, recovery.faulty), (vote, (51, 1), vec![]));
+    }
+}

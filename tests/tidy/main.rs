@@ -126,6 +126,7 @@ fn manual() -> Vec<(String, String)> {
         "CONTRIBUTING.md",
         "CHANGELOG.md",
         "wal/FORMAT.md",
+        "tests/README.md",
         "wal/README.md",
         "replication/runtime/README.md",
         "SECURITY.md",

@@ -14,6 +14,7 @@ mod fold;
 mod forks;
 mod log;
 mod mutant;
+mod regressions;
 mod run_crash_tests;
 mod run_generator;
 mod run_scenarios;
@@ -100,6 +101,7 @@ fn all() -> impl Iterator<Item = &'static Mutant> {
         .chain(wan::MUTANTS)
         .chain(runtime::MUTANTS)
         .chain(duties::MUTANTS)
+        .chain(regressions::MUTANTS)
         .chain(fold::MUTANTS)
         .chain(log::MUTANTS)
 }

@@ -353,3 +353,36 @@ fn the_first_two_split_votes_are_retried_after_one_slot() {
         assert_eq!(one_slot.contains(&node.now.since(since)), is_quick, "term {term}");
     }
 }
+
+/// Starts a wait while the measured latency is far too high, and returns what is left of it after the correction.
+fn wait_after_correction(mut node: Node, start: impl FnOnce(&mut Node)) -> Micros {
+    let rtt = Micros::from_millis(2_000);
+    node.input(Input::Latency(Latency { base_rtt: rtt, peak_rtt: rtt, ..Latency::default() }));
+    start(&mut node);
+    assert!(node.election.deadline().since(node.now) > Micros::from_millis(500));
+    node.input(Input::Latency(Latency::default()));
+    node.election.deadline().since(node.now)
+}
+
+#[test]
+fn a_drop_in_latency_shortens_yielding_to_a_rival() {
+    let wait = wait_after_correction(Node::new(3, 1, at(1, 3)), |node| {
+        node.now = node.election.deadline();
+        node.receive(2, pre_vote(2, at(1, 4)));
+    });
+    assert_eq!(wait, TIMING.slot);
+}
+
+#[test]
+fn a_drop_in_latency_shortens_the_wait_without_a_leader() {
+    let wait = wait_after_correction(Node::new(3, 1, at(1, 3)), |node| {
+        node.receive(2, vote(2, at(1, 3)));
+    });
+    assert!(wait < TIMING.election_timeout.times(2), "{wait:?}");
+}
+
+#[test]
+fn a_drop_in_latency_brings_the_quorum_check_forward() {
+    let wait = wait_after_correction(Node::lead(3), |node| assert_eq!(node.wake(), []));
+    assert_eq!(wait, TIMING.slot);
+}

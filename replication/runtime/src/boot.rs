@@ -278,3 +278,66 @@ fn newest_stamp_us(log: &wal::Reader) -> Option<u64> {
     let command = entries.find(|entry| entry.kind == EntryKind::Command)?;
     split_stamp(&command.payload).map(|(stamp_us, _)| stamp_us)
 }
+
+#[cfg(test)]
+mod tests {
+    use std::{fs, os::unix::fs::FileExt};
+
+    use replication::{Limits, Settings, Timing};
+    use wal::{Entry, EntryKind, Op, RealIo};
+
+    use super::*;
+    use crate::{
+        setup::Tuning,
+        testkit::{self, Weights, member},
+    };
+
+    fn setup() -> Setup {
+        Setup {
+            node: NodeId(1),
+            cluster: 1,
+            genesis: ClusterConfig::genesis((1..=3).map(member).collect(), Settings::default()),
+            genesis_bytes: bytes::Bytes::new(),
+            joined: false,
+            seeds: Vec::new(),
+            addresses: Vec::new(),
+            level: 1,
+            timing: Timing::default(),
+            limits: Limits::default(),
+            log: testkit::options(),
+            checkpoint_bytes: 1 << 20,
+            check_memory: None,
+            fence_timeout_ms: None,
+            tuning: Tuning::default(),
+        }
+    }
+
+    #[test]
+    fn the_core_learns_of_damage_that_is_found_after_the_log_has_opened() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut log = testkit::log(dir.path());
+        let entry =
+            |index| Entry::new(index, 1, EntryKind::Command, format!("entry {index}").into());
+        log.stage(1, Op::Append((1..=3).map(entry).collect()));
+        log.write().unwrap();
+        log.close().unwrap();
+        let disk =
+            Disk::open(Arc::new(RealIo::new(dir.path()).unwrap()), Arc::new(setup()), 1).unwrap();
+        let path = dir.path().join("seg-00000000000000000001.wal");
+        let offset =
+            fs::read(&path).unwrap().windows(7).position(|bytes| bytes == b"entry 2").unwrap();
+        fs::File::options()
+            .write(true)
+            .open(path)
+            .unwrap()
+            .write_all_at(b"?", offset as u64)
+            .unwrap();
+        disk.log.reader().entry(2).unwrap_err();
+        let archive = disk.archive().unwrap();
+        let faulty = disk.load(archive, Weights).unwrap().boot(EntryId::default(), 0).faulty;
+        assert_eq!(
+            faulty.iter().map(|range| (range.first, range.last)).collect::<Vec<_>>(),
+            [(2, 2)]
+        );
+    }
+}

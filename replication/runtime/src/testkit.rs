@@ -42,15 +42,20 @@ pub(crate) fn member(node: u64) -> Member {
     Member { node: NodeId(node), store: None, peer: String::new(), client: String::new() }
 }
 
-/// Creates and opens a small log in `dir`, whose writer queues at most 4 KiB.
-pub(crate) fn log(dir: &Path) -> Log {
-    let options = Options {
+/// The options of a small log, whose writer queues at most 4 KiB.
+pub(crate) fn options() -> Options {
+    Options {
         segment_bytes: 1 << 20,
         small_segment_bytes: 1 << 20,
         spare_segments: 0,
         queue_bytes_max: 4_096,
         ..Options::default()
-    };
+    }
+}
+
+/// Creates and opens such a log in `dir`.
+pub(crate) fn log(dir: &Path) -> Log {
+    let options = options();
     let io: Arc<dyn Io> = Arc::new(RealIo::new(dir).unwrap());
     Log::create(&io, Identity { cluster: 1, node: 1, store: 1 }, &options).unwrap();
     Log::open(io, options).unwrap().0

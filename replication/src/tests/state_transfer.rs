@@ -273,3 +273,23 @@ fn history_staged_from_another_history_is_discarded() {
         assert_eq!(here.archive.entry(index).unwrap(), wanted);
     }
 }
+
+#[test]
+fn entries_after_the_checkpoint_are_not_served_as_history() {
+    let (source, id) = source();
+    let request = TransferRequest::History { after: Index(id.index - 1), upto: Index(LAST) };
+    let response = serve_transfer(&source.archive, &source.log.reader(), request).unwrap();
+    let TransferResponse::History { upto, entries, .. } = response else { panic!("{response:?}") };
+    assert_eq!(
+        (upto.0, entries),
+        (id.index, vec![entry(id.index)]),
+        "later ones may be uncommitted"
+    );
+}
+
+#[test]
+fn a_start_skips_a_checkpoint_that_the_log_does_not_continue() {
+    let (source, id) = source();
+    assert_eq!(source.archive.checkpoints_before(id.index + 1), [id]);
+    assert_eq!(source.archive.checkpoints_before(id.index + 2), []);
+}

@@ -201,3 +201,6 @@ impl Options {
         flags
     }
 }
+
+#[cfg(test)]
+mod tests;

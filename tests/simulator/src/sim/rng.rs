@@ -1,7 +1,7 @@
 //! The simulation's only source of randomness: xoshiro256++, seeded with `SplitMix64`.
 //!
 //! Every decision is drawn from it in event order, so a seed determines the whole run. It is implemented here so
-//! that no dependency update can change the meaning of a regression seed.
+//! that no dependency update can change the meaning of a seed.
 
 /// A seeded generator.
 #[derive(Clone, Debug)]
