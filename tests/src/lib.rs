@@ -9,10 +9,14 @@ pub mod fuzz;
 pub mod golden;
 pub mod kill9;
 #[cfg(feature = "processes")]
+pub mod lifetime;
+#[cfg(feature = "processes")]
 pub mod line_gateway;
 pub mod mutation;
 #[cfg(feature = "processes")]
 pub mod oidc_provider;
+#[cfg(feature = "processes")]
+pub mod power_cuts;
 #[cfg(feature = "processes")]
 pub mod push_service;
 

@@ -3,11 +3,7 @@
 //! The last output line is a JSON object with the verdict. The exit code is 0 if it is `ok`, 1 otherwise, and 2 for
 //! invalid arguments. `chaos fence DIR N` is the fence command.
 
-use std::{
-    env, fs,
-    process::ExitCode,
-    time::{Duration, SystemTime, UNIX_EPOCH},
-};
+use std::{env, process::ExitCode, time::Duration};
 
 use serde_json::json;
 use tests::{
@@ -22,10 +18,13 @@ use tokio::{
     task::{LocalSet, spawn_local},
 };
 
+use crate::flags::{Flags, own_programs};
+
 const USAGE: &str = "\
 Inject every kind of fault into a cluster of real processes, and check the guarantees to its clients.
 
   cargo chaos --minutes M --nodes N [--seed S] [--rtt-ms T] [--loss P] [--node PATH]
+  cargo chaos --years N ...   a cluster's lifetime; `--years` alone lists its options
 
   --minutes M   duration of fault injection, 1 to 1440; each kind is injected at least once
   --nodes N     3 to 7 nodes, each in its own network namespace if permitted
@@ -63,7 +62,7 @@ pub(crate) fn main() -> ExitCode {
         Some("fence") => return fence(&arguments),
         Some(_) => {}
     }
-    match parse(&arguments) {
+    match parse() {
         Ok(args) => run(args),
         Err(problem) => {
             eprintln!("chaos: {problem}\n\n{USAGE}");
@@ -92,8 +91,7 @@ fn run(args: Args) -> ExitCode {
         "cargo chaos --minutes {minutes} --nodes {nodes} --seed {seed} --rtt-ms {rtt_ms} --loss {loss}{node_flag}"
     );
     println!("{replay_command}");
-    let me = env::current_exe().expect("this program has a path");
-    let tool = Programs { node: me.to_string_lossy().into_owned().leak() };
+    let tool = own_programs();
     let programs = node.map_or(tool, |node| Programs { node });
     let time = Duration::from_secs(minutes * 60);
     let links = (rtt_ms + loss > 0).then_some(Conditions::new(rtt_ms, loss));
@@ -156,34 +154,14 @@ fn report(args: Args, outcome: &Outcome, replay_command: &str) -> ExitCode {
     if verdict == "ok" { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn parse(arguments: &[String]) -> Result<Args, String> {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.as_secs());
-    let (mut minutes, mut nodes, mut seed) = (None, None, now);
-    let (mut rtt_ms, mut loss, mut node) = (0, 0, None);
-    for pair in arguments.chunks(2) {
-        let [flag, value] = pair else { return Err(format!("{} needs a value", pair[0])) };
-        if flag == "--node" {
-            let path =
-                fs::canonicalize(value).map_err(|error| format!("{flag} {value}: {error}"))?;
-            node = Some(&*path.to_string_lossy().into_owned().leak());
-            continue;
-        }
-        let number: u64 = value.parse().map_err(|error| format!("{flag} {value:?}: {error}"))?;
-        match flag.as_str() {
-            "--minutes" => minutes = Some(within(flag, number, 1, 1_440)?),
-            "--nodes" => nodes = Some(within(flag, number, 3, 7)?),
-            "--rtt-ms" => rtt_ms = within(flag, number, 0, 300)?,
-            "--loss" => loss = within(flag, number, 0, 2)?,
-            "--seed" => seed = number,
-            _ => return Err(format!("unknown argument {flag:?}")),
-        }
-    }
-    let minutes = minutes.ok_or("--minutes is missing")?;
-    let nodes = nodes.ok_or("--nodes is missing")?;
-    Ok(Args { minutes, nodes, seed, rtt_ms, loss, node })
-}
-
-fn within(flag: &str, number: u64, low: u64, high: u64) -> Result<u64, String> {
-    let fits = (low..=high).contains(&number);
-    fits.then_some(number).ok_or_else(|| format!("{flag} {number}: must be from {low} to {high}"))
+fn parse() -> Result<Args, String> {
+    let flags = Flags::parse(&["--minutes", "--nodes", "--rtt-ms", "--loss", "--seed", "--node"])?;
+    Ok(Args {
+        minutes: flags.number("--minutes", 1..=1_440)?.ok_or("--minutes is missing")?,
+        nodes: flags.number("--nodes", 3..=7)?.ok_or("--nodes is missing")?,
+        seed: flags.seed()?,
+        rtt_ms: flags.number("--rtt-ms", 0..=300)?.unwrap_or(0),
+        loss: flags.number("--loss", 0..=2)?.unwrap_or(0),
+        node: flags.program("--node")?.map(|programs| programs.node),
+    })
 }

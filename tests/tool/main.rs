@@ -8,10 +8,16 @@
 #[cfg(feature = "processes")]
 mod chaos;
 mod crash_states;
+#[cfg(feature = "processes")]
+mod flags;
 mod fuzz;
 mod kill9;
+#[cfg(feature = "processes")]
+mod lifetime;
 mod model;
 mod planted_bugs;
+#[cfg(feature = "processes")]
+mod power_cuts;
 #[cfg(feature = "processes")]
 mod product;
 mod sim;
@@ -27,12 +33,16 @@ static ALLOCATOR: Allocations = Allocations;
 fn main() -> ExitCode {
     match env::args_os().nth(1).unwrap_or_default().to_str() {
         #[cfg(feature = "processes")]
+        Some("chaos") if env::args().any(|word| word == "--years") => lifetime::main(),
+        #[cfg(feature = "processes")]
         Some("chaos") => chaos::main(),
         Some("crash-states") => crash_states::main(),
         Some("fuzz-all") => fuzz::main(),
         Some("kill9") => kill9::main(),
         Some("model") => model::main(),
         Some("planted-bugs") => planted_bugs::main(),
+        #[cfg(feature = "processes")]
+        Some("power-cuts") => power_cuts::main(),
         Some("sim") => sim::main(),
         #[cfg(feature = "processes")]
         _ => product::main(),

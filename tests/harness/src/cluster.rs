@@ -223,20 +223,36 @@ impl Cluster {
     /// When `node recover` fails.
     #[must_use]
     pub fn recover_with(&self, arguments: &[&str]) -> (Self, String) {
+        self.recover_from(1, arguments)
+    }
+
+    /// Like `recover_with`, from any node. Lower ids have no directory in the new cluster.
+    ///
+    /// # Panics
+    /// When `node recover` fails.
+    #[must_use]
+    pub fn recover_from(&self, id: u64, arguments: &[&str]) -> (Self, String) {
         let dir = tempfile::tempdir().expect("a directory for the cluster");
         let output = Command::new(self.programs.node)
             .args(["recover", "--force", "--yes", "--config"])
-            .arg(self.node_dir(1).join("node.toml"))
+            .arg(self.node_dir(id).join("node.toml"))
             .args(arguments)
             .arg("--dir")
             .arg(dir.path().join("team"))
             .output()
             .expect("the node's program runs");
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-        let node =
-            NodeProcess { client: self.url(1).to_owned(), host: None, child: None, level: None };
+        let node = |id| NodeProcess { client: self.url(id).to_owned(), ..NodeProcess::default() };
         let stdout = String::from_utf8(output.stdout).expect("text");
-        (Self { programs: self.programs, dir, nodes: vec![node], public: None }, stdout)
+        (
+            Self {
+                programs: self.programs,
+                dir,
+                nodes: (1..=id).map(node).collect(),
+                public: None,
+            },
+            stdout,
+        )
     }
 
     /// Creates `count` nodes with this `init` or `restore` command, without starting them.
@@ -447,7 +463,8 @@ impl Cluster {
     /// The cluster's CA certificate.
     #[must_use]
     pub fn ca(&self) -> PathBuf {
-        self.node_dir(1).join("ca.pem")
+        let first = self.ids().into_iter().find(|id| self.node_dir(*id).exists());
+        self.node_dir(first.unwrap_or(1)).join("ca.pem")
     }
 
     /// Returns a client that is not logged in and tries these nodes in order.

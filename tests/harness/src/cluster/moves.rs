@@ -12,7 +12,8 @@ impl Cluster {
     pub fn move_node(&mut self, id: u64, host: &str) -> String {
         let port = self.url(id).rsplit(':').next().and_then(|port| port.parse::<u16>().ok());
         let (old, new) = (port.expect("a client port") - 1, free_ports(1)[0]);
-        for file in self.ids().into_iter().map(|id| self.node_dir(id).join("node.toml")) {
+        let files = self.ids().into_iter().map(|id| self.node_dir(id).join("node.toml"));
+        for file in files.filter(|file| file.exists()) {
             let mut text = fs::read_to_string(&file).expect("a configuration");
             for (old, new) in [(old, new), (old + 1, new + 1)] {
                 text = text.replace(&format!("127.0.0.1:{old}"), &format!("{host}:{new}"));
