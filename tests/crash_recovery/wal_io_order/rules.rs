@@ -62,6 +62,9 @@ struct FileState {
     is_new: bool,
     /// Written since it was last synced.
     is_dirty: bool,
+    /// Those writes include more than the footer of a full segment. Such a footer only repeats what durable batches say,
+    /// so it is true whether or not it has reached the disk.
+    has_unsynced_data: bool,
     is_mapped: bool,
     /// Whether the page cache may differ from the disk, because a process died or a sync failed.
     is_cache_suspect: bool,
@@ -92,7 +95,7 @@ impl Protocol {
             // An unlisted segment is read only to check that it is empty.
             let is_used = !is_segment(name) || listed.contains(name);
             let is_cache_suspect =
-                is_used && (state.is_dirty || state.may_differ_from_disk(0..state.len));
+                is_used && (state.has_unsynced_data || state.may_differ_from_disk(0..state.len));
             (name.clone(), FileState { is_cache_suspect, ..FileState::default() })
         };
         Self {
@@ -206,7 +209,10 @@ impl Protocol {
             _ if self.state(name).is_new => self.write_new(name, offset, bytes),
             _ => self.write_segment(name, offset, bytes),
         }
-        self.state(name).is_dirty = true;
+        let is_full = is_segment(name) && self.active.as_deref() != Some(name);
+        let state = self.state(name);
+        state.is_dirty = true;
+        state.has_unsynced_data |= !is_full || is_zero(bytes) || offset < data_end(state.len);
     }
 
     /// Checks that both slots are never unsynced at once.
@@ -349,7 +355,7 @@ impl Protocol {
     pub(super) fn synced(&mut self, name: &str) {
         let state = self.state(name);
         state.is_new &= is_segment(name);
-        state.is_dirty = false;
+        (state.is_dirty, state.has_unsynced_data) = (false, false);
         state.is_synced_here = true;
         state.is_start_unsynced = false;
         let are_slots_equal = self.slots.get(name).is_some_and(|slots| slots[0] == slots[1]);
