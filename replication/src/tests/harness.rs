@@ -116,8 +116,14 @@ impl Harness {
         let term = boot.hard_state.term.next();
         let electors = 2..=boot.genesis.voters.len() as u64 / 2 + 1;
         let mut one = Self::boot(boot);
-        one.now = one.replica.deadline();
-        one.input(Input::Wake);
+        // A founder's timers for binding come before that of the election.
+        for _ in 0..20 {
+            one.now = one.replica.deadline();
+            one.input(Input::Wake);
+            if one.replica.status().role != Role::Follower {
+                break;
+            }
+        }
         for node in electors.clone() {
             one.receive(
                 node,

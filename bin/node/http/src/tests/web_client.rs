@@ -84,12 +84,14 @@ async fn web_client_is_one_compressed_response() {
     let plain = get().header("accept-encoding", "zstd, br;q=0, gzip;q=0").send().await.unwrap();
     assert!(!plain.headers().contains_key("content-encoding"));
     let page = plain.text().await.unwrap();
+    // The bundler drops optional spaces.
+    let compact = page.replace(' ', "");
     let is_module = |name: &str| name.ends_with(".js") && name != "service-worker.js";
     for (name, kind, content) in ASSETS.iter().filter(|(name, ..)| is_module(name)) {
         let is_code = |line: &&str| line.len() > 20 && !line.trim_start().starts_with(['/', '*']);
         let last = str::from_utf8(content).unwrap().lines().rfind(is_code).unwrap();
         assert!(
-            page.contains(last.trim_start().trim_start_matches("export ")),
+            compact.contains(&last.trim_start().trim_start_matches("export ").replace(' ', "")),
             "{name} ({kind}) is not in the bundle"
         );
     }
