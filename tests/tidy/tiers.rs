@@ -36,9 +36,11 @@ fn tiers() -> Vec<String> {
 
 /// Adds a source file and all modules that it declares, which are in `dir`.
 fn add_modules(file: &Path, dir: &Path, found: &mut BTreeSet<PathBuf>) {
-    // A module with a `#[path]` is not followed, so its tests would be reported.
     let Ok(text) = fs::read_to_string(file) else { return };
     found.insert(file.to_owned());
+    let paths =
+        text.lines().filter_map(|line| line.strip_prefix("#[path = \"")?.strip_suffix("\"]"));
+    found.extend(paths.map(|path| file.with_file_name(path).canonicalize().unwrap()));
     for line in text.lines().filter(|line| line.starts_with("mod ") || line.starts_with("pub")) {
         if let Some(name) = line.split_once("mod ").and_then(|(_, name)| name.strip_suffix(';')) {
             add_modules(&dir.join(format!("{name}.rs")), &dir.join(name), found);

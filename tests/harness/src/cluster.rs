@@ -13,6 +13,7 @@ mod moves;
 mod ports;
 mod processes;
 mod relays;
+mod restores;
 
 use std::{
     fs,
@@ -100,39 +101,6 @@ impl Cluster {
         Self::create(programs, count, &["init", "--name", "team"])
     }
 
-    /// Restores a backup into a new cluster of `count` nodes, without starting them.
-    ///
-    /// # Panics
-    /// When `node restore` fails.
-    #[must_use]
-    pub fn restore(programs: Programs, count: usize, backup: &Path) -> Self {
-        Self::create(
-            programs,
-            count,
-            &["restore", backup.to_str().expect("the path is valid UTF-8")],
-        )
-    }
-
-    /// Like [`Self::restore`], for a backup with sealed values.
-    ///
-    /// # Panics
-    /// When `node restore` fails.
-    #[must_use]
-    pub fn restore_sealed(programs: Programs, count: usize, backup: &Path, key: &Path) -> Self {
-        let [backup, key] = [backup, key].map(|path| path.to_str().expect("the path is UTF-8"));
-        Self::create(programs, count, &["restore", backup, "--seal-key", key])
-    }
-
-    /// Like [`Self::restore`], but gives up the backup's sealed values.
-    ///
-    /// # Panics
-    /// When `node restore` fails.
-    #[must_use]
-    pub fn restore_without_sealed(programs: Programs, count: usize, backup: &Path) -> Self {
-        let backup = backup.to_str().expect("the path is UTF-8");
-        Self::create(programs, count, &["restore", backup, "--forget-sealed"])
-    }
-
     /// Unpacks a one-node cluster created by an old release, whose client address is `client`. Only the certificate
     /// is renewed, because it expires after a year.
     ///
@@ -206,53 +174,6 @@ impl Cluster {
     #[must_use]
     pub fn public(&self) -> Option<&str> {
         self.public.as_deref()
-    }
-
-    /// Runs `node recover` on the stopped node 1. Returns the new, unstarted cluster and the command's output.
-    ///
-    /// # Panics
-    /// When `node recover` fails.
-    #[must_use]
-    pub fn recover(&self) -> (Self, String) {
-        self.recover_with(&[])
-    }
-
-    /// Like [`Self::recover`], with more arguments.
-    ///
-    /// # Panics
-    /// When `node recover` fails.
-    #[must_use]
-    pub fn recover_with(&self, arguments: &[&str]) -> (Self, String) {
-        self.recover_from(1, arguments)
-    }
-
-    /// Like `recover_with`, from any node. Lower ids have no directory in the new cluster.
-    ///
-    /// # Panics
-    /// When `node recover` fails.
-    #[must_use]
-    pub fn recover_from(&self, id: u64, arguments: &[&str]) -> (Self, String) {
-        let dir = tempfile::tempdir().expect("a directory for the cluster");
-        let output = Command::new(self.programs.node)
-            .args(["recover", "--force", "--yes", "--config"])
-            .arg(self.node_dir(id).join("node.toml"))
-            .args(arguments)
-            .arg("--dir")
-            .arg(dir.path().join("team"))
-            .output()
-            .expect("the node's program runs");
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-        let node = |id| NodeProcess { client: self.url(id).to_owned(), ..NodeProcess::default() };
-        let stdout = String::from_utf8(output.stdout).expect("text");
-        (
-            Self {
-                programs: self.programs,
-                dir,
-                nodes: (1..=id).map(node).collect(),
-                public: None,
-            },
-            stdout,
-        )
     }
 
     /// Creates `count` nodes with this `init` or `restore` command, without starting them.
