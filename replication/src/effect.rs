@@ -47,36 +47,50 @@ pub enum Outcome {
 }
 
 /// The reason why a proposal was rejected before it was appended.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum ProposeError {
     /// No leader is known, or it does not know the clocks of a majority yet.
+    #[error("there is no leader")]
     NoLeader,
     /// Too much data is waiting to be committed.
+    #[error("too many requests are waiting")]
     Busy,
     /// The leader's disk is full.
+    #[error("the leader's disk is full")]
     NoSpace,
     /// The node is shutting down or transferring leadership.
+    #[error("the node is stopping, or transferring its leadership")]
     Draining,
     /// The entry exceeds the size limit.
+    #[error("the command is too large")]
     TooLarge,
     /// There is no eligible successor: the requested node, or every other voter, is unreachable, stalled, draining
     /// or out of disk space.
+    #[error("no eligible node can take over the leadership")]
     NoSuccessor,
     /// The previous configuration change, or the leader's first entry, is not committed yet. Try again.
+    #[error("the previous change is not committed yet")]
     ConfigPending,
     /// The node id is already in the configuration.
+    #[error("a member already has this id or address")]
     AlreadyMember,
     /// The node id is not in the configuration.
+    #[error("the node is not a member")]
     NotMember,
     /// The only voter can be neither removed nor replaced.
+    #[error("the only voter can be neither removed nor replaced")]
     LastVoter,
     /// The configuration has the maximum number of voters or members.
+    #[error("the cluster has the maximum number of members")]
     Full,
     /// The quorums before and after the change would not all intersect.
+    #[error("the quorums before and after the change would not intersect")]
     WouldSplit,
     /// Too few of the remaining voters have responded recently to commit anything.
+    #[error("too few voters respond")]
     NoQuorum,
     /// An older build would not support the change, or a value is out of range.
+    #[error("a value is invalid, or a member's version does not support the change")]
     Unsupported,
 }
 

@@ -266,8 +266,16 @@ fn cores_read_no_clock_and_no_hash_order() {
 /// The simulator runs the step machines, so only the layer around them may use threads, clocks or randomness.
 #[test]
 fn step_machines_read_no_clock_and_start_no_thread() {
-    let outside =
-        ["threads", "replicated_log", "certificates", "datadir", "applier/thread", "testkit"];
+    let outside = [
+        "threads",
+        "replicated_log",
+        "certificates",
+        "datadir",
+        "applier/thread",
+        "backup",
+        "testing",
+        "testkit",
+    ];
     for (path, text) in
         ["replication/runtime/src", "bin/node/machine/src"].into_iter().flat_map(sources)
     {

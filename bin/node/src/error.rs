@@ -156,6 +156,12 @@ impl From<StartError> for NodeError {
     }
 }
 
+impl From<replicated_log::Error> for NodeError {
+    fn from(error: replicated_log::Error) -> Self {
+        error.into_cause().into()
+    }
+}
+
 impl From<StateError> for NodeError {
     fn from(error: StateError) -> Self {
         CoreError::from(error).into()

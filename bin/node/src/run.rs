@@ -7,7 +7,6 @@
 
 mod boot;
 mod bot_client;
-
 mod http_options;
 mod join;
 mod nofile_limit;
@@ -15,9 +14,6 @@ pub(crate) mod outbound_clients;
 mod port;
 mod push_client;
 mod reload;
-
-mod resync;
-
 mod signals;
 mod sso_client;
 mod systemd;
@@ -32,7 +28,6 @@ use engine::{
     genesis::Genesis,
     metrics::Metrics,
     monitor::NodeMonitor,
-    program_name::PROGRAM,
     search::IndexThread,
     service,
     service::{DutyOptions, Gateway, GatewayError, Service},
@@ -40,13 +35,13 @@ use engine::{
 use futures_util::FutureExt as _;
 use machine::Chat;
 use replicated_log::{
-    datadir::fork_marker::{self, ForkMarker},
+    Opening, ReplicatedLog, Stopped,
     error::CoreError,
-    threads::{Booted, Ended, Running, broadcast::BroadcastChannels, wait_until_free},
+    threads::{broadcast::BroadcastChannels, wait_until_free},
 };
 use tokio::{
-    runtime::{Handle, Runtime},
-    sync::watch,
+    runtime::Builder,
+    sync::{oneshot, watch},
     task::JoinSet,
     time::{MissedTickBehavior, timeout},
 };
@@ -69,25 +64,18 @@ pub type Gateways<'a> = &'a dyn Fn(&Config) -> Result<Vec<Box<dyn Gateway>>, Nod
 /// Startup failed, or a fatal error occurred.
 pub fn run(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError> {
     let cpus = thread::available_parallelism().map_or(1, NonZeroUsize::get);
-    let clients = start_runtime("clients", workers(cpus))?;
-    let consensus = start_runtime("consensus", 1)?;
-    let result = clients.block_on(serve(config, gateways, consensus.handle()));
+    // The replicated log has a runtime of its own. Tokio has no priorities, so heartbeats would otherwise wait behind
+    // thousands of clients, and a reconnect storm would cause elections.
+    let clients = Builder::new_multi_thread()
+        .thread_name("clients")
+        .worker_threads(workers(cpus))
+        .enable_all()
+        .build();
+    let clients =
+        clients.map_err(|source| NodeError::System { action: "start a thread", source })?;
+    let result = clients.block_on(serve(config, gateways));
     clients.shutdown_timeout(RUNTIME_STOP_TIMEOUT);
-    consensus.shutdown_timeout(RUNTIME_STOP_TIMEOUT);
-    if let Err(NodeError::Core(CoreError::Halted { halt, .. })) = &result {
-        fork_marker::write_if_forked(
-            &config.node.data_dir,
-            halt,
-            &format!("See `{PROGRAM} salvage --help`."),
-        );
-    }
     result
-}
-
-fn start_runtime(name: &str, workers: usize) -> Result<Runtime, NodeError> {
-    let mut builder = tokio::runtime::Builder::new_multi_thread();
-    let runtime = builder.thread_name(name).worker_threads(workers).enable_all().build();
-    runtime.map_err(|source| NodeError::System { action: "start a thread", source })
 }
 
 /// The number of async worker threads: half the CPUs. The rest is left to the fold, the log writer and the kernel's
@@ -96,16 +84,9 @@ fn workers(cpus: usize) -> usize {
     (cpus / 2).max(1)
 }
 
-async fn serve(
-    config: &Config,
-    gateways: Gateways<'_>,
-    consensus: &Handle,
-) -> Result<(), NodeError> {
+async fn serve(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError> {
     tracing::debug!(data_dir = %config.node.data_dir.display(), "starting");
     boot::check_access(&config.node.data_dir)?;
-    if let Some(halt) = fork_marker::read(&config.node.data_dir)?.map(ForkMarker::halt) {
-        return Err(CoreError::Halted { node: config.node.id, halt }.into());
-    }
     let mut signals = Signals::listen()?;
     if replicated_log::threads::platform::IS_FALLBACK && !crate::cli::dev::is_child() {
         tracing::warn!("only Linux is tested for production: use this system only to try Holdfast");
@@ -117,7 +98,7 @@ async fn serve(
     {
         return Ok(());
     }
-    let Some(mut node) = start(config, gateways, consensus, &mut signals).await? else {
+    let Some(mut node) = start(config, gateways, &mut signals).await? else {
         return Ok(());
     };
     extension.abort();
@@ -134,15 +115,15 @@ async fn serve(
                     tracing::warn!("{waiting}");
                 }
             }
-            ended = node.log.ended() => {
-                if let Ended::Failed(error) = ended {
+            ended = node.log.ending() => {
+                if let Stopped::Failed(error) = ended {
                     // In-flight requests must not get a response.
-                    return Err(node.log.with_reason(error).await.into());
+                    return Err(error.into());
                 }
                 node.stop().await?;
                 tracing::info!("starting again from the checkpoint");
                 wait_until_free(config.listen.peer).await;
-                let Some(restarted) = start(config, gateways, consensus, &mut signals).await? else { return Ok(()) };
+                let Some(restarted) = start(config, gateways, &mut signals).await? else { return Ok(()) };
                 node = restarted;
             }
             Some(ended) = node.gateways.join_next() => {
@@ -164,48 +145,27 @@ async fn serve(
     }
 }
 
-/// Starts the node. Returns `None` if a stop signal arrived first.
+/// Starts the node, which is slow after a large restore. Returns `None` if a stop signal arrives first; the next start
+/// resumes the work.
 async fn start(
     config: &Config,
     gateways: Gateways<'_>,
-    consensus: &Handle,
     signals: &mut Signals,
 ) -> Result<Option<Node>, NodeError> {
-    match start_or_exit(config, gateways, consensus) {
-        Err(error) if resync::can_repair(config, &error) => {
-            if !resync::fetch(config, signals, &error).await? {
-                return Ok(None);
-            }
-            start_or_exit(config, gateways, consensus).map(Some)
+    tokio::select! {
+        node = Node::start(config, gateways) => node.map(Some),
+        () = signals.stop() => {
+            tracing::info!("stop signal received during startup");
+            Ok(None)
         }
-        started => started.map(Some),
     }
-}
-
-/// Starts the node, which is slow after a large restore. A stop signal meanwhile exits the process at once, and the
-/// next start resumes the work.
-fn start_or_exit(
-    config: &Config,
-    gateways: Gateways<'_>,
-    consensus: &Handle,
-) -> Result<Node, NodeError> {
-    #[expect(clippy::exit, reason = "blocking startup cannot be cancelled")]
-    async fn exit_on_signal(mut signals: Signals) {
-        signals.stop().await;
-        tracing::info!("stop signal received during startup");
-        std::process::exit(0);
-    }
-    let signal_watcher = tokio::spawn(exit_on_signal(Signals::listen()?).boxed());
-    let started = Node::start(config, gateways, consensus);
-    signal_watcher.abort();
-    started
 }
 
 /// A running node.
 struct Node {
     drain: Duration,
     reload: Reload,
-    log: Running<Chat>,
+    log: ReplicatedLog<Chat>,
     service: Service,
     /// The thread of the search index, which ends when this is dropped.
     index: IndexThread,
@@ -215,26 +175,31 @@ struct Node {
 }
 
 impl Node {
-    fn start(
-        config: &Config,
-        gateways: Gateways<'_>,
-        consensus: &Handle,
-    ) -> Result<Self, NodeError> {
+    async fn start(config: &Config, gateways: Gateways<'_>) -> Result<Self, NodeError> {
         let clock = Arc::new(Clock::start());
         let monitor = NodeMonitor { metrics: Metrics::new(), clock, timeline: Arc::default() };
-        let booted = boot::open(config, &monitor)?;
+        let (genesis, launch) = boot::launch(config, &monitor)?;
+        let mut opening = Opening::begin(launch).await?;
+        if !opening.is_loaded().await? {
+            let waiting = format!(
+                "node {} has lost its history and is fetching it from the other nodes",
+                config.node.id
+            );
+            join::serve_not_ready(config, &waiting.into(), async {
+                Ok(opening.is_loaded().await?)
+            })
+            .await?;
+        }
         let listener = http_api::bind(&http_options::build(config)?)?;
         let others = gateways(config)?;
         let outbound_client = outbound_clients::build(config, None)?;
         let draining = watch::Sender::new(false);
-        // The replicated log has a thread of its own. Tokio has no priorities, so heartbeats would otherwise wait
-        // behind thousands of clients, and a reconnect storm would cause elections.
-        let on_consensus = consensus.enter();
         let (log, service, presence_peers) =
-            start_service(config, booted, monitor, draining.subscribe())?;
-        drop(on_consensus);
-        let reload = Reload::new(config, &log.transport, listener.certificate());
-        let index = service.start_index(config.node.data_dir.clone(), log.me.store.0);
+            start_service(config, &genesis, opening, monitor, draining.subscribe()).await?;
+        let (store, transport) = (log.internals().store_id, log.internals().transport.upgrade());
+        let transport = transport.ok_or(CoreError::Ended("peer transport"))?;
+        let reload = Reload::new(config, &transport, listener.certificate());
+        let index = service.start_index(config.node.data_dir.clone(), store.0);
         let index =
             index.map_err(|source| NodeError::System { action: "start a thread", source })?;
         reload.check_at_startup(&service);
@@ -242,7 +207,7 @@ impl Node {
         let acme = Acme::new(config, &service, &listener.certificate())?;
         let (close, close_out) = watch::channel(false);
         let mut gateways = JoinSet::new();
-        let http: Box<dyn Gateway> = Box::new(listener.with_peers(&log.transport));
+        let http: Box<dyn Gateway> = Box::new(listener.with_peers(&transport));
         for gateway in others.into_iter().chain([http]) {
             gateways.spawn(gateway.serve(service.clone(), close_out.clone()));
         }
@@ -254,7 +219,7 @@ impl Node {
         let duties = DutyOptions { push_delay: Some(config.push.delay), mail_delay };
         gateways.spawn(service.clone().run_duties(duties, close_out.clone()).map(Ok));
         let backups =
-            service.clone().take_scheduled_backups(config.clone(), log.me.store, close_out.clone());
+            service.clone().take_scheduled_backups(config.clone(), store, close_out.clone());
         gateways.spawn(backups.map(Ok));
         gateways.spawn(service.clone().exchange_presence(presence_peers, close_out).map(Ok));
         log_started(config);
@@ -266,49 +231,47 @@ impl Node {
     async fn stop(mut self) -> Result<(), NodeError> {
         self.draining.send_replace(true);
         drop(self.index);
-        self.log.leave(self.drain).await;
+        self.log.hand_over(self.drain).await;
         self.close.send_replace(true);
         let drained = async { while self.gateways.join_next().await.is_some() {} };
         if timeout(self.drain, drained).await.is_err() {
             tracing::warn!("some requests did not finish before the drain timeout");
         }
-        self.log.close().await?;
+        if let Stopped::Failed(error) = self.log.close().await {
+            return Err(error.into());
+        }
         tracing::info!("stopped");
         Ok(())
     }
 }
 
-/// Starts the replicated log on the current runtime, and the service layer on top of it.
-fn start_service(
+/// Starts the replicated log, and the service layer on top of it.
+async fn start_service(
     config: &Config,
-    (genesis, booted): (Genesis, Booted<Chat>),
+    genesis: &Genesis,
+    opening: Opening<Chat>,
     NodeMonitor { metrics, clock, timeline }: NodeMonitor,
     draining: watch::Receiver<bool>,
-) -> Result<(Running<Chat>, Service, BroadcastChannels), NodeError> {
-    let publisher = Arc::new(Publisher::new(
-        &booted.loaded.start.state,
-        Arc::clone(&clock),
-        metrics.fold.clone(),
-    ));
-    let observer = Arc::clone(&publisher);
-    let (log, broadcasts) = Running::start(booted, observer)?;
+) -> Result<(ReplicatedLog<Chat>, Service, BroadcastChannels), NodeError> {
+    let ((sender, publisher), fold_clock, fold_metrics) =
+        (oneshot::channel(), Arc::clone(&clock), metrics.fold.clone());
+    let starting = opening.start(|state| {
+        let publisher = Arc::new(Publisher::new(state, fold_clock, fold_metrics));
+        drop(sender.send(Arc::clone(&publisher)));
+        publisher
+    });
+    let (log, broadcasts) = starting.await?;
+    let publisher = publisher.await.expect("a node has its observer before it starts");
     let service = Service::new(service::Parts {
-        requests: log.requests.clone(),
-        fold: Arc::new(Fold::new(Arc::clone(&log.shared.applier), publisher)),
-        store: log.shared.store.clone(),
-        history: log.shared.history.clone().into(),
-        check: log.shared.check.clone(),
-        core: log.status.clone(),
-        reports: Arc::clone(&log.shared.reports),
+        log: log.clone(),
+        fold: Arc::new(Fold::new(Arc::clone(&log.internals().applier), publisher)),
+        history: log.internals().history.clone().into(),
         timeline,
         clock,
-        fencer: log.fencer.clone(),
-        me: config.node.id,
         admission: join::admission(config),
         cluster_name: config.cluster.name.clone(),
         public: config.cluster.public.as_ref().map(ClientUrl::origin),
         client_urls: config.forwarded_client_urls(),
-        addresses: boot::addresses(config),
         draining,
         metrics,
         genesis: genesis.chat(),

@@ -1,7 +1,8 @@
 //! Applies committed entries to the state machine in order, and responds to their proposers.
 //!
 //! A small batch is applied by the caller of [`Applier::commit`], unless another thread is already applying. Waking a
-//! thread would cost more and add latency for a single client. Everything else is left to [`Applier::step`].
+//! thread would cost more and add latency for a single client. Everything else is left to [`Applier::step`]. That caller
+//! also sends the heartbeats, so it stops after a slow entry, and never clones the state for a checkpoint.
 //!
 //! Invariants:
 //! - only the holder of the apply lock writes the state; all others read it under a short read lock;
@@ -12,6 +13,8 @@
 
 mod entry;
 mod observer;
+#[cfg(feature = "tokio")]
+mod readers;
 #[cfg(feature = "tokio")]
 mod thread;
 
@@ -25,7 +28,7 @@ use std::{
     time::Duration,
 };
 
-use election::{EntryId, Index, Term};
+use election::{EntryId, Index, Micros, Term};
 use replication::{CheckpointHeader, ProposeError};
 use tokio::sync::{oneshot, watch};
 use wal::{Entry, EntryKind, Reader};
@@ -35,13 +38,27 @@ pub use self::{
     observer::{Batch, Observer},
 };
 use crate::{
-    StateMachine, clock::Clock, error::StateError, history::History, peers::HASH_SAMPLES_MAX,
-    setup::Tuning, start::Start,
+    StateMachine,
+    clock::Clock,
+    error::StateError,
+    history::History,
+    peers::HASH_SAMPLES_MAX,
+    setup::Tuning,
+    start::{Start, level_of},
 };
 
-/// Number of applied entries whose outcome and hash are kept. Outcomes serve proposals whose index is learned late.
-/// Hashes serve divergence checks.
-const RECENT_OUTCOMES_MAX: usize = 16_384;
+/// Number of applied entries whose hash is kept, for divergence checks.
+const RECENT_HASHES_MAX: usize = 16_384;
+/// Number of outcomes that are kept for forwarded proposals, whose index can be learned after they are applied.
+const UNCLAIMED_OUTCOMES_MAX: usize = 16_384;
+/// The time after which applying releases the write lock, and responds to the proposers so far.
+const APPLY_TIME_MAX: Micros = Micros::from_millis(2);
+/// The apply thread reads the clock once for this many entries.
+const ENTRIES_PER_TIME_CHECK: usize = 16;
+/// After a slow batch, nothing is applied inline for this multiple of its duration.
+const INLINE_PAUSE_FACTOR: u64 = 20;
+/// The longest time for which the apply thread waits for asynchronous readers to take their turn.
+const READERS_TURN_MAX: Duration = Duration::from_millis(5);
 /// Maximum bytes read from the log per batch.
 const READ_BYTES_MAX: usize = 1 << 20;
 /// Entries applied under one write lock, so that readers never wait long.
@@ -56,7 +73,7 @@ pub type Responder<O> = oneshot::Sender<Result<Submitted<O>, ProposeFailure>>;
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum ProposeFailure {
     /// The command is not in the log and never will be, so it is safe to propose it again.
-    #[error("the command was not accepted ({0:?})")]
+    #[error("the command was not accepted: {0}")]
     NotAccepted(ProposeError),
     /// The command may have been applied, or may still be.
     #[error("the outcome of the command is unknown")]
@@ -96,6 +113,7 @@ impl<S> Deref for StateGuard<'_, S> {
 #[derive(Debug)]
 struct Current<S> {
     index: u64,
+    level: u16,
     state: S,
 }
 
@@ -107,7 +125,10 @@ pub struct Applier<S: StateMachine> {
     head: Mutex<CheckpointHeader>,
     /// Signalled when entries are left to [`Applier::step`].
     committed: Condvar,
+    /// Signalled when no asynchronous reader waits any more.
+    readers_served: Condvar,
     applied: watch::Sender<u64>,
+    restored_level: u16,
     inline_entries_max: u64,
     reader: Reader,
     history: History,
@@ -130,8 +151,15 @@ struct Progress<O> {
     commit: u64,
     applied: u64,
     is_stopped: bool,
-    /// The outcomes and hashes of the newest applied entries; the last of them is `applied`.
-    recent: VecDeque<(Option<O>, u64)>,
+    /// The hashes after the newest applied entries; the last of them is `applied`.
+    recent_hashes: VecDeque<u64>,
+    /// A local proposal without a known index may be any entry after this one.
+    claimable_after: u64,
+    /// The outcomes of such entries.
+    unclaimed: BTreeMap<u64, O>,
+    /// The end of the pause in inline applying.
+    inline_from: Micros,
+    waiting_readers: usize,
     responders: BTreeMap<u64, Responder<O>>,
     /// The hash of the state at `applied`.
     hash: u64,
@@ -156,7 +184,11 @@ impl<S: StateMachine> Applier<S> {
             commit: index,
             applied: index,
             is_stopped: false,
-            recent: VecDeque::new(),
+            recent_hashes: VecDeque::new(),
+            claimable_after: u64::MAX,
+            unclaimed: BTreeMap::new(),
+            inline_from: Micros(0),
+            waiting_readers: 0,
             responders: BTreeMap::new(),
             hash: state.hash().unwrap_or(0),
             hash_samples: VecDeque::new(),
@@ -167,10 +199,12 @@ impl<S: StateMachine> Applier<S> {
             },
         };
         Self {
-            state: RwLock::new(Current { index, state }),
+            state: RwLock::new(Current { index, level: start.level(), state }),
             progress: Mutex::new(progress),
             head: Mutex::new(start.head.clone()),
             committed: Condvar::new(),
+            readers_served: Condvar::new(),
+            restored_level: start.restored_level,
             applied: watch::Sender::new(index),
             inline_entries_max: tuning.inline_entries_max,
             reader,
@@ -182,6 +216,7 @@ impl<S: StateMachine> Applier<S> {
 
     /// Marks everything up to `index` as committed and readable. Each of `responders` receives its entry's outcome
     /// once that is applied, or is dropped if the outcome is no longer kept or the applier has stopped.
+    /// Later calls may still bring responders for the entries after `claimable_after`.
     ///
     /// # Errors
     /// See [`Applier::step`].
@@ -189,6 +224,7 @@ impl<S: StateMachine> Applier<S> {
         &self,
         index: u64,
         responders: impl IntoIterator<Item = (u64, Responder<S::Outcome>)>,
+        claimable_after: Option<u64>,
     ) -> Result<(), StateError> {
         let mut progress = self.progress();
         for (index, responder) in responders {
@@ -196,19 +232,22 @@ impl<S: StateMachine> Applier<S> {
                 if !progress.is_stopped {
                     progress.responders.insert(index, responder);
                 }
-            } else if let Some(outcome) = progress.recent(index).and_then(|past| past.0.clone()) {
+            } else if let Some(outcome) = progress.unclaimed.remove(&index) {
                 deliver(responder, Ok(Submitted { index, outcome }));
             }
         }
+        let claimable_after = claimable_after.unwrap_or(u64::MAX);
+        progress.claimable_after = claimable_after;
+        progress.unclaimed = progress.unclaimed.split_off(&claimable_after.saturating_add(1));
         if index <= progress.commit {
             return Ok(());
         }
         progress.commit = index;
-        let is_small = index - progress.applied <= self.inline_entries_max;
+        let is_quick = index - progress.applied <= self.inline_entries_max
+            && self.clock.monotonic() >= progress.inline_from;
         drop(progress);
-        if is_small && let Ok(mut head) = self.head.try_lock() {
-            // The caller is the consensus thread, which must not wait for a reader.
-            self.advance(&mut head, || self.state.try_write().ok())?;
+        if is_quick && let Ok(mut head) = self.head.try_lock() {
+            self.apply_inline(&mut head)?;
         }
         if self.applied() < index {
             self.committed.notify_one();
@@ -228,7 +267,20 @@ impl<S: StateMachine> Applier<S> {
     /// The log cannot be read, or contains a command that this version does not support.
     pub fn step(&self) -> Result<bool, StateError> {
         let mut head = self.head.lock().unwrap_or_else(PoisonError::into_inner);
-        self.advance(&mut head, || Some(self.state.write().unwrap_or_else(PoisonError::into_inner)))
+        let Some(entries) = self.read_committed()? else { return Ok(false) };
+        let mut rest = &entries[..];
+        while !rest.is_empty() {
+            let turn =
+                self.readers_served.wait_timeout_while(self.progress(), READERS_TURN_MAX, |it| {
+                    it.waiting_readers > 0
+                });
+            if turn.unwrap_or_else(PoisonError::into_inner).0.is_stopped {
+                break;
+            }
+            let current = self.state.write().unwrap_or_else(PoisonError::into_inner);
+            rest = &rest[self.apply(current, rest, &mut head, ENTRIES_PER_TIME_CHECK)?..];
+        }
+        Ok(true)
     }
 
     /// Ends the apply thread. The proposals that still wait have an unknown outcome.
@@ -257,7 +309,9 @@ impl<S: StateMachine> Applier<S> {
 
     /// Returns the state hash after entry `index`, or `None` if it is not yet applied or no longer kept.
     pub fn hash_at(&self, index: u64) -> Option<u64> {
-        self.progress().recent(index).map(|(_, hash)| *hash)
+        let progress = self.progress();
+        let back = usize::try_from(progress.applied.checked_sub(index)?).ok()?;
+        progress.recent_hashes.iter().nth_back(back).copied()
     }
 
     /// Returns the most recent comparison indexes, ascending, with their state hashes.
@@ -274,46 +328,61 @@ impl<S: StateMachine> Applier<S> {
         self.progress().urgency
     }
 
+    /// Returns a clone of the state, with its index and feature level.
+    #[cfg(feature = "tokio")]
+    pub(crate) fn snapshot(&self) -> (u64, S, u16) {
+        let StateGuard(current) = self.state();
+        (current.index, current.state.clone(), current.level)
+    }
+
     /// Locks the state for reading.
     pub fn state(&self) -> StateGuard<'_, S> {
         StateGuard(self.state.read().unwrap_or_else(PoisonError::into_inner))
     }
 
-    fn advance<'a>(
-        &'a self,
-        head: &mut CheckpointHeader,
-        lock_state: impl Fn() -> Option<RwLockWriteGuard<'a, Current<S>>>,
-    ) -> Result<bool, StateError> {
+    /// Returns the next committed entries, or `None` if they are unreadable.
+    fn read_committed(&self) -> Result<Option<Vec<Entry>>, StateError> {
         let (applied, commit) = {
             let progress = self.progress();
             (progress.applied, progress.commit)
         };
         if applied == commit {
-            return Ok(true);
+            return Ok(Some(Vec::new()));
         }
         let entries = match self.reader.read(applied + 1, commit, READ_BYTES_MAX) {
-            Err(wal::Error::Faulty { .. }) => return Ok(false),
+            Err(wal::Error::Faulty { .. }) => return Ok(None),
             read => read?,
         };
         assert!(!entries.is_empty(), "a committed entry is in the log");
-        for chunk in entries.chunks(APPLY_ENTRIES_MAX) {
-            let Some(current) = lock_state() else { break };
-            self.apply(current, chunk, head)?;
-        }
-        Ok(true)
+        Ok(Some(entries))
     }
 
+    fn apply_inline(&self, head: &mut CheckpointHeader) -> Result<(), StateError> {
+        let entries = self.read_committed()?.unwrap_or_default();
+        let count = entries.iter().take_while(|entry| entry.kind != EntryKind::Checkpoint).count();
+        // The caller is the consensus thread, which must not wait for a reader.
+        if count > 0
+            && let Ok(current) = self.state.try_write()
+        {
+            self.apply(current, &entries[..count], head, 1)?;
+        }
+        Ok(())
+    }
+
+    /// Applies as many of the entries as fit under one write lock, and returns their number.
     fn apply(
         &self,
         mut current: RwLockWriteGuard<'_, Current<S>>,
         entries: &[Entry],
         head: &mut CheckpointHeader,
-    ) -> Result<(), StateError> {
+        entries_per_time_check: usize,
+    ) -> Result<usize, StateError> {
+        let entries = &entries[..entries.len().min(APPLY_ENTRIES_MAX)];
         let mut results = Vec::with_capacity(entries.len());
         let mut urgency = self.urgency();
         let started = self.clock.monotonic();
         for entry in entries {
-            let result = match apply_entry(&mut current.state, entry) {
+            let result = match apply_entry(&mut current.state, entry, self.restored_level) {
                 // The write lock is still held, so no reader sees the half-changed state.
                 Err(error @ StateError::Panicked { .. }) => self.observer.panicked(&error),
                 result => result?,
@@ -323,7 +392,11 @@ impl<S: StateMachine> Applier<S> {
             results.push(result);
             match entry.kind {
                 EntryKind::Command => {}
-                EntryKind::NoOp | EntryKind::Config => head.record(entry),
+                EntryKind::NoOp => head.record(entry),
+                EntryKind::Config => {
+                    head.record(entry);
+                    current.level = current.level.max(level_of(entry));
+                }
                 EntryKind::Checkpoint => {
                     urgency =
                         CheckpointUrgency { last: entry.index, ..CheckpointUrgency::default() };
@@ -332,18 +405,28 @@ impl<S: StateMachine> Applier<S> {
                         at,
                         state: current.state.clone(),
                         head: head.clone(),
+                        restored_level: self.restored_level,
                     });
                 }
+            }
+            if results.len().is_multiple_of(entries_per_time_check)
+                && self.clock.monotonic().since(started) > APPLY_TIME_MAX
+            {
+                break;
             }
         }
         let times = current.state.times();
         urgency.due_us = times.checkpoint_due_us;
         self.clock.on_applied(times.log_time_us);
-        let took = Duration::from_micros(self.clock.monotonic().since(started).0);
+        let took = self.clock.monotonic().since(started);
         drop(current);
+        if took > APPLY_TIME_MAX {
+            self.progress().inline_from = started.plus(took.times(INLINE_PAUSE_FACTOR));
+        }
+        let (entries, took) = (&entries[..results.len()], Duration::from_micros(took.0));
         self.observer.applied(Batch { state: &self.state(), entries, results: &mut results, took });
         self.publish(results, urgency);
-        Ok(())
+        Ok(entries.len())
     }
 
     fn publish(&self, results: Vec<AppliedEntry<S>>, urgency: CheckpointUrgency) {
@@ -353,16 +436,26 @@ impl<S: StateMachine> Applier<S> {
         for AppliedEntry { outcome, hash, .. } in results {
             let index = progress.applied + 1;
             (progress.applied, progress.hash) = (index, hash.unwrap_or(0));
-            if let Some(responder) = progress.responders.remove(&index)
-                && let Some(outcome) = outcome.clone()
+            match (progress.responders.remove(&index), outcome) {
+                (Some(responder), Some(outcome)) => {
+                    responses.push((responder, Submitted { index, outcome }));
+                }
+                (None, Some(outcome)) if index > progress.claimable_after => {
+                    if progress.unclaimed.len() == UNCLAIMED_OUTCOMES_MAX {
+                        progress.unclaimed.pop_first();
+                    }
+                    progress.unclaimed.insert(index, outcome);
+                }
+                _ => {}
+            }
+            if progress.recent_hashes.len() == RECENT_HASHES_MAX {
+                progress.recent_hashes.pop_front();
+            }
+            progress.recent_hashes.push_back(hash.unwrap_or(0));
+            // The first sample finds a node that has started from another initial state.
+            if let Some(hash) =
+                hash.filter(|_| index == 1 || index.is_multiple_of(HASH_SAMPLE_INTERVAL))
             {
-                responses.push((responder, Submitted { index, outcome }));
-            }
-            if progress.recent.len() == RECENT_OUTCOMES_MAX {
-                progress.recent.pop_front();
-            }
-            progress.recent.push_back((outcome, hash.unwrap_or(0)));
-            if let Some(hash) = hash.filter(|_| index.is_multiple_of(HASH_SAMPLE_INTERVAL)) {
                 progress.hash_samples.push_back((index, hash));
                 if progress.hash_samples.len() > HASH_SAMPLES_MAX {
                     progress.hash_samples.pop_front();
@@ -386,13 +479,6 @@ impl<S: StateMachine> Applier<S> {
 impl<S: StateMachine> fmt::Debug for Applier<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Applier").field("applied", &*self.applied.borrow()).finish_non_exhaustive()
-    }
-}
-
-impl<O> Progress<O> {
-    fn recent(&self, index: u64) -> Option<&(Option<O>, u64)> {
-        let back = usize::try_from(self.applied.checked_sub(index)?).ok()?;
-        self.recent.get(self.recent.len().checked_sub(back + 1)?)
     }
 }
 

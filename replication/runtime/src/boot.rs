@@ -112,7 +112,7 @@ impl Disk {
     ) -> Result<Loaded<S>, StartError> {
         let Self { io, log, recovery, setup } = self;
         let start =
-            Start::read(&archive, recovery.first_index..=recovery.last.0, initial, setup.level)?;
+            Start::read(&archive, recovery.first_index..=recovery.last.0, initial, setup.levels())?;
         let (held, base) = (recovery.last.0, (start.at.index.0, start.at.term.0));
         let sole_voter_config = sole_voter_config(&setup, &recovery, &start);
         // A sole voter needs an intact log if no other node can repair it, or if the checkpoint is about to replace
@@ -302,6 +302,7 @@ mod tests {
             seeds: Vec::new(),
             addresses: Vec::new(),
             level: 1,
+            restored_level: 0,
             timing: Timing::default(),
             limits: Limits::default(),
             log: testkit::options(),

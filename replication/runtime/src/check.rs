@@ -23,7 +23,7 @@ use wal::Io;
 
 use self::marker::Marker;
 pub use self::memory::{Memory, MemoryWatch};
-use crate::{clock::Clock, setup::Tuning};
+use crate::{StateMachine, clock::Clock, setup::Tuning};
 
 /// An ordinary crash can fall into a load, so only this many in a row are blamed on it.
 const CRASHES_MIN: u64 = 2;
@@ -57,6 +57,10 @@ impl CheckpointFailure {
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum CheckError {
     #[error(
+        "the state cannot be encoded ({0}); report this bug, and upgrade to a version that fixes it"
+    )]
+    Unwritable(String),
+    #[error(
         "the state does not load ({0}); report this bug, and upgrade to a version that fixes it"
     )]
     Unloadable(String),
@@ -82,6 +86,15 @@ pub enum CheckError {
     Crashed(u64),
     #[error("the disk returns other bytes than were written; replace it")]
     Disk,
+}
+
+/// Names a part in which a loaded state differs from the one that was written.
+pub(crate) fn difference<S: StateMachine>(state: &S, loaded: &S) -> Option<String> {
+    let part = |differs: bool, name: &str| differs.then(|| name.to_owned());
+    state
+        .difference(loaded)
+        .or_else(|| part(loaded.hash() != state.hash(), "its hash"))
+        .or_else(|| part(loaded.live() != state.live(), "its live entries"))
 }
 
 /// Runs the loads of one node.

@@ -15,10 +15,10 @@ use wal::{CheckpointWriter, Entry, IndexSet, RottenPart, Store};
 
 use crate::{
     Sink, StateMachine, Times,
-    check::CheckError,
+    check::{CheckError, difference},
     error::StateError,
     peers::storage::{CheckReport, HistoryActivity},
-    start::{Start, read_state},
+    start::{Levels, Start, read_state},
 };
 
 /// Maximum states queued for checkpointing. Erasing a dead entry needs two of them, however long the disk stays full.
@@ -82,22 +82,23 @@ impl<S: StateMachine> PendingCheckpoint for Start<S> {
 
     fn write(&self, writer: &mut CheckpointWriter) -> Result<(), wal::Error> {
         writer.write(&self.head.encode())?;
-        self.state.write_checkpoint(&mut Sink(writer))
+        Sink::fill(&self.state, &mut |bytes| writer.write(bytes))
     }
 
     fn compare(&self, read: ReadCheckpoint<'_>) -> Result<(), CheckError> {
-        let (head, loaded) = match read_state::<S>(u16::MAX, read) {
+        let (head, loaded) = match read_state::<S>(
+            Levels { restored: self.restored_level, supported: u16::MAX },
+            read,
+        ) {
             Err(
                 StateError::InvalidCheckpoint(reason) | StateError::UnreadableCheckpoint(reason),
             ) => Err(reason),
             loaded => loaded.map_err(|error| error.to_string()),
         }
         .map_err(CheckError::Unloadable)?;
-        let part = |differs: bool, name: &str| differs.then(|| name.to_owned());
-        let difference = part(head != self.head, "its header")
-            .or_else(|| self.state.difference(&loaded))
-            .or_else(|| part(loaded.hash() != self.state.hash(), "its hash"))
-            .or_else(|| part(loaded.live() != self.state.live(), "its live entries"));
+        let difference = (head != self.head)
+            .then(|| "its header".to_owned())
+            .or_else(|| difference(&self.state, &loaded));
         difference.map_or(Ok(()), |part| Err(CheckError::Differs(part)))
     }
 
@@ -127,6 +128,8 @@ pub struct LiveEntries {
 impl History {
     /// Queues a state for checkpointing. It must be newer than all earlier ones.
     pub(crate) fn queue_checkpoint<S: StateMachine>(&self, state: Start<S>) {
+        // Freeing a large state is slow, so it happens outside the lock, which the consensus thread takes too.
+        let mut skipped = None;
         self.change(|queue| {
             if queue.states.len() == STATES_MAX
                 // The first state may be in progress. Of the rest, keep the newest, which drive erasure.
@@ -134,6 +137,7 @@ impl History {
             {
                 let index = older.at().index;
                 tracing::warn!(%index, "skipping a checkpoint because the disk is too slow");
+                skipped = Some(older);
             }
             queue.states.push_back(Arc::new(state));
         });

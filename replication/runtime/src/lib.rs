@@ -5,6 +5,8 @@
 mod machine;
 #[cfg(feature = "tokio")]
 mod replicated_log;
+mod sessions;
+pub mod testing;
 
 // The modules below are public for the Holdfast node and its simulator. They are not part of the stable API.
 
@@ -43,6 +45,9 @@ pub mod start;
 // The operating system.
 #[doc(hidden)]
 #[cfg(feature = "tokio")]
+pub mod backup;
+#[doc(hidden)]
+#[cfg(feature = "tokio")]
 pub mod certificates;
 #[doc(hidden)]
 pub mod datadir;
@@ -57,23 +62,26 @@ pub mod threads;
 #[cfg(test)]
 mod testkit;
 
-pub use election::NodeId;
+pub use election::{Micros, NodeId};
 pub use replication::{Change, Member, ProposeError, Role, Setting};
 pub use wal::IndexSet;
 
+#[cfg(feature = "tokio")]
+pub use self::replicated_log::{
+    BackupInfo, COMMAND_BYTES_MAX, ChangeError, Command, Consistency, Error, ErrorKind, LEVEL_MIN,
+    MemberStatus, Metrics, Options, Proposal, ReadError, ReplicatedLog, Status, Stopped,
+    Subscription, backup_directory, create_cluster, create_node, member, renew_node,
+    restore_cluster,
+};
+#[doc(hidden)]
+#[cfg(feature = "tokio")]
+pub use self::replicated_log::{Internals, Launch, Opening};
 pub use self::{
     applier::{AppliedEntry, Batch, Observer, ProposeFailure, StateGuard, Submitted},
     check::CheckpointFailure,
     machine::{Applied, CheckpointError, Chunks, Marker, Sink, StateMachine, Times, Unsupported},
     node::Pace,
-};
-#[cfg(feature = "tokio")]
-pub use self::{
-    replicated_log::{
-        Command, Consistency, Error, ErrorKind, LEVEL_MIN, Options, ReadError, ReplicatedLog,
-        Status, Stopped, Subscription, create_cluster, create_node, member,
-    },
-    threads::membership::ChangeError,
+    sessions::{SessionError, Sessions},
 };
 
 /// A failure of the log's files, or of a checkpoint.

@@ -1,15 +1,19 @@
 //! The trait that an application implements, and the types in its signatures.
 
+mod checkpoint_io;
+
 use std::fmt;
 
-use bytes::Bytes;
-use wal::{CheckpointWriter, IndexSet};
+use wal::IndexSet;
+
+pub(crate) use self::checkpoint_io::ENCODE;
+pub use self::checkpoint_io::{CheckpointError, Chunks, Sink};
 
 /// A deterministic state machine, which every node builds from the same commands in the same order.
 ///
 /// The same commands must give the same state, outcomes and checkpoint bytes on every node. An implementation
-/// therefore uses no clock, randomness, file or hash order. `clone` and `apply` must be fast, because both can run on
-/// the thread that sends heartbeats.
+/// therefore uses no clock, randomness, file or hash order. [`testing::check`](crate::testing::check) finds such
+/// mistakes. Reads and later commands wait for `apply`, and for the `clone` that each checkpoint takes.
 pub trait StateMachine: Clone + Send + Sync + 'static {
     /// The result of a command, which its proposer receives.
     type Outcome: Clone + Send;
@@ -31,7 +35,7 @@ pub trait StateMachine: Clone + Send + Sync + 'static {
     /// Writes the whole state. This runs on a clone, on a background thread.
     ///
     /// # Errors
-    /// Any error from `out`.
+    /// Any error from `out`, or a serializer's error as [`Sink::error`].
     fn write_checkpoint(&self, out: &mut Sink<'_>) -> Result<(), wal::Error>;
 
     /// Reads what [`write_checkpoint`](Self::write_checkpoint) wrote. `level` is the cluster's feature level at that
@@ -140,64 +144,4 @@ impl Default for Times {
     fn default() -> Self {
         Self { log_time_us: 0, checkpoint_due_us: None, erase_within_us: 86_400_000_000 }
     }
-}
-
-/// The destination of a checkpoint.
-#[derive(Debug)]
-pub struct Sink<'a>(pub(crate) &'a mut CheckpointWriter);
-
-impl Sink<'_> {
-    /// Appends bytes to the checkpoint.
-    ///
-    /// # Errors
-    /// The disk is full or has failed.
-    pub fn write(&mut self, bytes: &[u8]) -> Result<(), wal::Error> {
-        self.0.write(bytes)
-    }
-}
-
-/// The bytes of a checkpoint, with verified checksums. Chunks do not end where the writes did.
-pub struct Chunks<'a>(pub(crate) &'a mut dyn Iterator<Item = Result<Bytes, wal::Error>>);
-
-impl Chunks<'_> {
-    /// Reads all remaining chunks into memory.
-    ///
-    /// # Errors
-    /// The checkpoint is damaged, or the disk has failed.
-    pub fn concat(self) -> Result<Vec<u8>, wal::Error> {
-        let mut bytes = Vec::new();
-        for chunk in self {
-            bytes.extend_from_slice(&chunk?);
-        }
-        Ok(bytes)
-    }
-}
-
-impl Iterator for Chunks<'_> {
-    type Item = Result<Bytes, wal::Error>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        self.0.next()
-    }
-}
-
-impl fmt::Debug for Chunks<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Chunks").finish_non_exhaustive()
-    }
-}
-
-/// An error of [`StateMachine::read_checkpoint`].
-#[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum CheckpointError {
-    /// The bytes could not be read. If they are damaged, the node uses another copy.
-    #[error(transparent)]
-    Read(#[from] wal::Error),
-    /// A newer version of the application wrote the checkpoint.
-    #[error("{0}")]
-    Unsupported(String),
-    /// The bytes are not a valid state. The node tries its older checkpoint.
-    #[error("{0}")]
-    Malformed(String),
 }

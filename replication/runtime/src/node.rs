@@ -95,7 +95,8 @@ pub struct Node<H: Host> {
     durable: Ticket,
     /// Messages that wait for durability, by ticket.
     awaiting_fsync: BTreeMap<Ticket, Vec<(VoterId, Lane, Message)>>,
-    proposals: BTreeMap<ProposalId, Responder<OutcomeOf<H>>>,
+    /// Each proposal is kept with the commit index at its arrival, after which its entry must come.
+    proposals: BTreeMap<ProposalId, (Responder<OutcomeOf<H>>, Index)>,
     changes: BTreeMap<ProposalId, oneshot::Sender<Outcome>>,
     /// Proposals committed in this iteration. The applier responds to them.
     committed: Vec<(u64, Responder<OutcomeOf<H>>)>,
@@ -369,7 +370,8 @@ impl<H: Host> Node<H> {
             if self.wal_queue.is_drained() { self.view.commit } else { self.notified_commit };
         if readable_commit > self.notified_commit || !self.committed.is_empty() {
             self.notified_commit = readable_commit;
-            self.shared.applier.commit(readable_commit.0, self.committed.drain(..))?;
+            let oldest = self.proposals.first_key_value().map(|(_, (_, after))| after.0);
+            self.shared.applier.commit(readable_commit.0, self.committed.drain(..), oldest)?;
         }
         self.view.level = self.replica.level();
         self.view.is_joining = self.view.role == Role::Learner && !self.replica.is_named();

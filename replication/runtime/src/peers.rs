@@ -132,7 +132,7 @@ pub enum ReportedRole {
 #[derive(Debug)]
 pub struct Reports {
     me: NodeId,
-    level: u16,
+    pub(crate) level: u16,
     clock: Arc<Clock>,
     started: Micros,
     nodes: Mutex<BTreeMap<NodeId, PeerRecord>>,

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use election::{Micros, NodeId};
 use replication::{ClusterConfig, Limits, Timing};
 
-use crate::check::Memory;
+use crate::{check::Memory, start::Levels};
 
 /// The parameters of one node.
 #[derive(Clone, Debug)]
@@ -25,6 +25,8 @@ pub struct Setup {
     pub addresses: Vec<replication::Member>,
     /// The highest feature level that this node supports.
     pub level: u16,
+    /// See [`Levels::restored`].
+    pub restored_level: u16,
     pub timing: Timing,
     pub limits: Limits,
     pub log: wal::Options,
@@ -35,6 +37,12 @@ pub struct Setup {
     /// The time limit of this node's fence command, if it has one with a limit.
     pub fence_timeout_ms: Option<u64>,
     pub tuning: Tuning,
+}
+
+impl Setup {
+    pub(crate) const fn levels(&self) -> Levels {
+        Levels { restored: self.restored_level, supported: self.level }
+    }
 }
 
 /// Thresholds and pauses that are fixed in production. A simulator shrinks them, so that a short run with little load

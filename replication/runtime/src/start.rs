@@ -17,11 +17,28 @@ pub struct Start<S> {
     pub state: S,
     /// The configurations and the lineage up to that entry.
     pub head: CheckpointHeader,
+    pub(crate) restored_level: u16,
+}
+
+/// The feature levels that a state can have.
+#[derive(Clone, Copy, Debug)]
+pub struct Levels {
+    /// The level of the backup that the cluster began with, or 0. Such a cluster rises from level 1 again, which its
+    /// state machine must not notice.
+    pub restored: u16,
+    /// The highest level of this version.
+    pub supported: u16,
+}
+
+impl Levels {
+    #[must_use]
+    pub const fn up_to(supported: u16) -> Self {
+        Self { restored: 0, supported }
+    }
 }
 
 impl<S: StateMachine> Start<S> {
     /// Loads the newest readable checkpoint. Without one, starts from `initial` if `log` begins at the first entry.
-    /// `supported` is the highest feature level of this version.
     ///
     /// # Errors
     /// [`StateError::NoState`] if no checkpoint is readable and the log was purged. Also fails if this version is
@@ -30,11 +47,11 @@ impl<S: StateMachine> Start<S> {
         archive: &Archive,
         log: RangeInclusive<u64>,
         initial: S,
-        supported: u16,
+        levels: Levels,
     ) -> Result<Self, StateError> {
         let mut failure = StateError::NoState;
         for id in archive.checkpoints_before(*log.start()) {
-            match Self::from_checkpoint(archive, id, supported) {
+            match Self::from_checkpoint(archive, id, levels) {
                 Ok(start) => {
                     tracing::info!(index = id.index, "checkpoint read");
                     return Ok(start);
@@ -60,7 +77,11 @@ impl<S: StateMachine> Start<S> {
 
     /// Starts before the first entry.
     pub fn new(state: S) -> Self {
-        Self { at: EntryId::default(), state, head: CheckpointHeader::default() }
+        Self { at: EntryId::default(), state, head: CheckpointHeader::default(), restored_level: 0 }
+    }
+
+    pub(crate) fn level(&self) -> u16 {
+        self.head.configs.last().map_or(0, level_of).max(self.restored_level)
     }
 
     /// Loads the given checkpoint.
@@ -70,13 +91,18 @@ impl<S: StateMachine> Start<S> {
     pub fn from_checkpoint(
         archive: &Archive,
         id: CheckpointId,
-        supported: u16,
+        levels: Levels,
     ) -> Result<Self, StateError> {
-        let (head, state) = read_state(supported, |offset, bytes_max| {
+        let (head, state) = read_state(levels, |offset, bytes_max| {
             let read = archive.read_checkpoint(&id, offset, bytes_max);
             read.map(Option::unwrap_or_default)
         })?;
-        Ok(Self { at: EntryId { term: Term(id.term), index: Index(id.index) }, state, head })
+        Ok(Self {
+            at: EntryId { term: Term(id.term), index: Index(id.index) },
+            state,
+            head,
+            restored_level: levels.restored,
+        })
     }
 }
 
@@ -85,17 +111,17 @@ impl<S: StateMachine> Start<S> {
 /// # Errors
 /// `read` fails, or the bytes are not a checkpoint that this version supports.
 pub(crate) fn read_state<S: StateMachine>(
-    supported: u16,
+    levels: Levels,
     read: impl Fn(u64, usize) -> Result<Bytes, wal::Error> + Copy,
 ) -> Result<(CheckpointHeader, S), StateError> {
     let (head, state_at) = CheckpointHeader::read(read)?
         .map_err(|error| StateError::UnreadableCheckpoint(error.to_string()))?;
-    let level = head.configs.last().map_or(0, level_of);
-    match S::read_checkpoint(Chunks(&mut read_chunks(read, state_at)), level) {
+    let level = head.configs.last().map_or(0, level_of).max(levels.restored);
+    match Chunks::load(&mut read_chunks(read, state_at), level) {
         Ok(state) => Ok((head, state)),
         Err(CheckpointError::Read(error)) => Err(error.into()),
         // A newer version's values look malformed too.
-        Err(CheckpointError::Malformed(reason)) if level <= supported => {
+        Err(CheckpointError::Malformed(reason)) if level <= levels.supported => {
             Err(StateError::InvalidCheckpoint(reason))
         }
         Err(CheckpointError::Malformed(reason) | CheckpointError::Unsupported(reason)) => {

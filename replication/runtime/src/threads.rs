@@ -13,12 +13,11 @@ mod fetch;
 mod fsync_check;
 mod host;
 mod latency_window;
-pub mod membership;
 pub mod memory;
 mod monitor;
 mod open;
 pub mod platform;
-pub mod resync;
+pub(crate) mod resync;
 mod scrub;
 pub mod system_time;
 mod tasks;
@@ -44,6 +43,7 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
+pub use self::monitor::{Leadership, Monitor, QueueLengths};
 use self::{
     broadcast::{BroadcastChannels, BroadcastRelay},
     disk_space::{DataDisk, SpaceMonitor},
@@ -56,8 +56,7 @@ use self::{
     transfer_server::TransferServer,
     watermark_writer::WatermarkWriter,
 };
-pub use self::{
-    monitor::{Leadership, Monitor, QueueLengths},
+pub(crate) use self::{
     open::{Booted, Opened},
     tasks::Ended,
 };
@@ -105,7 +104,7 @@ pub struct Deployment {
 
 /// A running node.
 #[derive(Debug)]
-pub struct Running<S: StateMachine> {
+pub(crate) struct Running<S: StateMachine> {
     pub me: VoterId,
     pub shared: Shared<S>,
     pub requests: mpsc::Sender<Request<S::Outcome>>,
@@ -128,7 +127,7 @@ impl<S: StateMachine> Running<S> {
     ///
     /// # Errors
     /// The peer port or the certificates cannot be used, or a thread cannot be started.
-    pub fn start(
+    pub(crate) fn start(
         booted: Booted<S>,
         observer: Arc<dyn Observer<S>>,
     ) -> Result<(Self, BroadcastChannels), StartError> {
@@ -203,13 +202,13 @@ impl<S: StateMachine> Running<S> {
     }
 
     /// Waits until the node must restart or has failed. Cancel safe.
-    pub async fn ended(&mut self) -> Ended {
+    pub(crate) async fn ended(&mut self) -> Ended {
         self.tasks.ended().await
     }
 
     /// A reader may notice the stopped log before the cause is known. Waits for the cause, so that the final error
     /// names the file and the failure.
-    pub async fn with_reason(&mut self, ended: CoreError) -> CoreError {
+    pub(crate) async fn with_reason(&mut self, ended: CoreError) -> CoreError {
         let CoreError::State(StateError::Log(wal::Error::Poisoned)) = ended else { return ended };
         let reason =
             timeout(FAILURE_REASON_TIMEOUT, self.durability.wait_for(Result::is_err)).await;
@@ -224,25 +223,12 @@ impl<S: StateMachine> Running<S> {
             .unwrap_or(ended)
     }
 
-    /// Transfers leadership, and waits for at most `within` until the cluster no longer needs this node.
-    pub async fn leave(&mut self, within: Duration) {
-        drop(self.scrub.take());
-        let left = async {
-            if self.requests.send(Request::Leave).await.is_ok() {
-                // An error means that the node has exited, so it is no longer the leader.
-                drop(self.status.wait_for(|status| status.may_shut_down).await);
-            }
-        };
-        if timeout(within, left).await.is_err() {
-            tracing::warn!("leadership transfer timed out");
-        }
-    }
-
     /// Closes the connections and the log, and waits for the threads to exit.
     ///
     /// # Errors
     /// A part of the node has failed.
-    pub async fn close(self) -> Result<(), CoreError> {
+    pub(crate) async fn close(self) -> Result<(), CoreError> {
+        drop(self.scrub);
         self.transport.close(true);
         let closed = timeout(CLOSE_TIMEOUT, self.transport.closed()).await;
         tracing::debug!(told = closed.is_ok(), "transport closed");
@@ -251,6 +237,23 @@ impl<S: StateMachine> Running<S> {
         drop(self.requests.send(Request::Stop).await);
         self.shared.applier.stop();
         self.tasks.join().await
+    }
+}
+
+/// Transfers leadership, and waits for at most `within` until the cluster no longer needs this node.
+pub(crate) async fn hand_over<O>(
+    requests: &mpsc::Sender<Request<O>>,
+    mut status: watch::Receiver<CoreStatus>,
+    within: Duration,
+) {
+    let left = async {
+        if requests.send(Request::Leave).await.is_ok() {
+            // An error means that the node has exited, so it is no longer the leader.
+            drop(status.wait_for(|status| status.may_shut_down).await);
+        }
+    };
+    if timeout(within, left).await.is_err() {
+        tracing::warn!("leadership transfer timed out");
     }
 }
 

@@ -23,6 +23,7 @@ use std::{
 use chat::{AffectedAccounts, State};
 use machine::Chat;
 pub use machine::{inject_fault_for_test, inject_load_fault_for_test};
+pub(crate) use replicated_log::backup::{LiveError, LiveReader};
 use replicated_log::{
     Batch, Observer,
     applier::{Applier, apply_entry},
@@ -31,12 +32,9 @@ use replication::{STAMP_BYTES, split_stamp};
 use tokio::sync::Notify;
 use wal::Entry;
 
-pub use self::{
-    body_reader::BodyError,
-    event_buffer::{BufferedEvent, Lagged},
-};
+pub use self::event_buffer::{BufferedEvent, Lagged};
 pub(crate) use self::{
-    body_reader::{BodyReader, BodySelection, bodies_at},
+    body_reader::{BodySelection, bodies_at},
     fan_out::MissedDigests,
     subscribers::Subscriber,
 };
@@ -203,7 +201,7 @@ pub fn fold_into(state: &mut State, entries: &[Entry]) -> Result<(), StateError>
 fn fold_all(state: &mut State, entries: &[Entry]) -> Result<Option<chat::Outcome>, StateError> {
     let mut chat = Chat(std::mem::replace(state, State::new(chat::Genesis::default())));
     let outcome =
-        entries.iter().try_fold(None, |_, entry| Ok(apply_entry(&mut chat, entry)?.outcome));
+        entries.iter().try_fold(None, |_, entry| Ok(apply_entry(&mut chat, entry, 0)?.outcome));
     *state = chat.0;
     outcome
 }

@@ -48,12 +48,8 @@ pub use replicated_log::peers::{
     links::{Cause, LinkView},
     problems::NodeProblem,
 };
-use replicated_log::{
-    ChangeError,
-    peers::{CoreStatus, Reports},
-    threads::fence_command::Fencer,
-};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
+use replicated_log::{ChangeError, Internals, ReplicatedLog};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 
 pub use self::{
     admission::{concurrency, login_throttle, shares},
@@ -104,7 +100,7 @@ use crate::{
     clock::Clock,
     config::{Limits, size},
     fold::Fold,
-    history::{History, Store},
+    history::History,
     metrics::{InUse, Metrics},
     peers::timeline::Timeline,
     presence::Hub,
@@ -136,9 +132,6 @@ const UPLOADS_MAX: usize = 64;
 /// Maximum concurrent uploads per account: more than a message can attach, but too few to starve other accounts.
 pub const UPLOADS_PER_ACCOUNT_MAX: usize = 16;
 
-/// A request to the replicated log.
-pub type Request = replicated_log::node::Request<chat::Outcome>;
-
 /// The node's interface for gateways.
 #[derive(Clone, Debug)]
 pub struct Service {
@@ -149,28 +142,16 @@ pub struct Service {
 /// The dependencies of a [`Service`].
 #[derive(Debug)]
 pub struct Parts {
-    /// The queue to the replicated log.
-    pub requests: mpsc::Sender<Request>,
+    /// The replicated log. `Parts` dereferences to its internals, such as its status and the peers' reports.
+    pub log: ReplicatedLog<machine::Chat>,
     /// The chat state and the requests that wait for it.
     pub fold: Arc<Fold>,
-    /// Read access to the log and the history files.
-    pub store: Store,
     /// The handle of the thread that writes checkpoints and history files.
     pub history: History,
-    /// The check that a stored state loads, unless it is turned off.
-    pub check: Option<Arc<replicated_log::check::StateCheck>>,
-    /// The consensus core's status.
-    pub core: watch::Receiver<CoreStatus>,
-    /// The status reports of this node and its peers.
-    pub reports: Arc<Reports>,
     /// The failures and failovers that this node knows of.
     pub timeline: Arc<Timeline>,
     /// The node's clocks.
     pub clock: Arc<Clock>,
-    /// Runs `[cluster] fence`, if that is set.
-    pub fencer: Option<Arc<Fencer>>,
-    /// This node's id.
-    pub me: NodeId,
     /// The command that admits this node to the cluster.
     pub admission: String,
     /// The name given to `node init`.
@@ -179,8 +160,6 @@ pub struct Parts {
     pub public: Option<String>,
     /// Client URLs that are advertised in place of those in the log.
     pub client_urls: Vec<(NodeId, String)>,
-    /// The addresses in `node.toml` that should equal the stored ones.
-    pub addresses: Vec<replication::Member>,
     /// Becomes true when the node is about to stop.
     pub draining: watch::Receiver<bool>,
     /// The node's metrics.
@@ -189,6 +168,14 @@ pub struct Parts {
     pub genesis: chat::Genesis,
     /// Resource limits for clients.
     pub limits: Limits,
+}
+
+impl std::ops::Deref for Parts {
+    type Target = Internals<machine::Chat>;
+
+    fn deref(&self) -> &Self::Target {
+        self.log.internals()
+    }
 }
 
 /// State shared by all requests of all gateways.

@@ -12,8 +12,6 @@
 //!   cannot bootstrap;
 //! - store ids are generated at the first start, as usual, so a directory that is started twice is detected.
 
-pub(crate) mod first_start;
-mod progress;
 mod work_dir;
 
 use std::{
@@ -28,16 +26,16 @@ use chat::State;
 use engine::{
     backup::{
         Source,
-        contents::{Contents, read_entries, read_state},
+        contents::{Contents, read_state},
         parts::PartsWriter,
     },
     config::{CLUSTER_NAME_ALLOWED, is_cluster_name},
     feature_level,
 };
-use replicated_log::datadir::level_hold;
+use replicated_log::{backup::Progress, datadir::level_hold};
 use replication::{Settings, Timing};
 
-use self::{progress::Progress, work_dir::WorkDir};
+use self::work_dir::WorkDir;
 use crate::{
     NodeError,
     cli::{
@@ -134,7 +132,7 @@ fn write_pieces(
 ) -> Result<Contents, NodeError> {
     let (head, settings) = (source.head().clone(), source.settings());
     let (mut writer, mut progress) = (PartsWriter::new(dir)?, Progress::new(head.entries));
-    read_entries(&mut source, &machine::live_set(&state), |entry| {
+    source.read_entries(&machine::live_set(&state), |entry| {
         if let Some(percent) = progress.advance(1) {
             let warning = std::mem::take(&mut warning);
             // A closed standard error must not end the restore.
@@ -143,7 +141,7 @@ fn write_pieces(
         writer.add(entry)
     })?;
     source.finish()?;
-    let point = writer.finish(&head, settings, &state)?;
+    let point = writer.finish(&head, settings, |mut out| state.write_checkpoint(&mut out))?;
     drop(state);
     Ok(Contents::without_pieces(&point)?)
 }

@@ -1,19 +1,23 @@
-//! Turns a node's configuration and genesis into the parameters of its replicated log, and loads its data.
+//! Turns a node's configuration and genesis into the parameters of its replicated log.
 
 use std::{fs, io, os::unix::fs::MetadataExt as _, path::Path, sync::Arc};
 
 use engine::{
     allocator::NodeMemory,
+    backup::contents::Contents,
     config::{Config, size},
     feature_level,
     genesis::Genesis,
     monitor::NodeMonitor,
     peers::checksums,
+    program_name::PROGRAM,
 };
 use machine::Chat;
 use replicated_log::{
+    Launch,
+    backup::{self, Seed},
     setup::{Setup, Tuning, timing},
-    threads::{Booted, Deployment, Opened},
+    threads::Deployment,
 };
 use replication::{Limits, Member, quic::TlsOptions};
 use rustix::{
@@ -23,35 +27,43 @@ use rustix::{
 };
 
 use super::join;
-use crate::{certs, cli::restore::first_start, error::NodeError};
+use crate::{certs, error::NodeError};
 
-/// Opens the data directory in `config` and loads the startup state.
-pub(super) fn open(
+/// Describes the replicated log of the node in `config`.
+pub(super) fn launch(
     config: &Config,
     monitor: &NodeMonitor,
-) -> Result<(Genesis, Booted<Chat>), NodeError> {
+) -> Result<(Genesis, Launch<Chat>), NodeError> {
     let deployment = Deployment { monitor: Arc::new(monitor.clone()), ..deployment(config)? };
     let genesis = own_genesis(config)?;
-    let opened = Opened::new(setup(config, &genesis), deployment)?;
-    let archive = opened.disk.archive()?;
-    first_start::import_backup(
-        &config.node.data_dir,
-        &genesis,
-        opened.disk.recovery.last.0 == 0,
-        &archive,
-    )?;
-    let booted = opened.load(archive, Chat::new(genesis.chat()), monitor.clock.log_clock())?;
+    let (data_dir, digest) =
+        (config.node.data_dir.clone(), genesis.backup.filter(|_| !genesis.joined));
+    let launch = Launch {
+        setup: setup(config, &genesis),
+        deployment,
+        initial: Chat::new(genesis.chat()),
+        clock: monitor.clock.log_clock(),
+        prepare: Box::new(move |disk, archive| {
+            let Some(expected) = digest else { return Ok(()) };
+            backup::import(&data_dir, disk, archive, &format!("{PROGRAM} restore"), |path| {
+                let Contents { id, live, level, digest, .. } = Contents::without_pieces(path)?;
+                Ok((digest == expected).then_some(Seed { id, live, level }))
+            })
+        }),
+        fork_advice: format!("See `{PROGRAM} salvage --help`."),
+        closes_itself: false,
+    };
     if config.cluster.fence.is_some() && config.cluster.fence_timeout_ms.is_none() {
         tracing::warn!(
             "cluster.fence_timeout_ms is not set: a fence command that takes longer than 2 s can switch off both \
              nodes of a partitioned pair"
         );
     }
-    Ok((genesis, booted))
+    Ok((genesis, launch))
 }
 
 /// Reads the genesis, and checks that it and the certificate belong to this node.
-pub(super) fn own_genesis(config: &Config) -> Result<Genesis, NodeError> {
+fn own_genesis(config: &Config) -> Result<Genesis, NodeError> {
     let data_dir = &config.node.data_dir;
     let genesis = Genesis::load(data_dir)?.ok_or_else(|| NodeError::NoGenesis(data_dir.clone()))?;
     genesis.check_owner(config)?;
@@ -59,7 +71,7 @@ pub(super) fn own_genesis(config: &Config) -> Result<Genesis, NodeError> {
     Ok(genesis)
 }
 
-pub(super) fn setup(config: &Config, genesis: &Genesis) -> Arc<Setup> {
+fn setup(config: &Config, genesis: &Genesis) -> Arc<Setup> {
     let Config { storage, cluster, .. } = config;
     // A node that is alone in its genesis, but whose `node.toml` names others, may be an old copy: the cluster may
     // have grown since.
@@ -73,6 +85,8 @@ pub(super) fn setup(config: &Config, genesis: &Genesis) -> Arc<Setup> {
         seeds: join::others(config).collect(),
         addresses: addresses(config),
         level: feature_level::supported(),
+        // The chat passes through all levels again after a restore.
+        restored_level: 0,
         timing: timing(config.timing.heartbeat_ms, config.timing.election_ms),
         limits: Limits::default(),
         log: wal::Options {
@@ -88,7 +102,7 @@ pub(super) fn setup(config: &Config, genesis: &Genesis) -> Arc<Setup> {
 }
 
 /// The addresses in `node.toml`. A proxy's URL is left out, because it is used in place of the stored one.
-pub(super) fn addresses(config: &Config) -> Vec<Member> {
+fn addresses(config: &Config) -> Vec<Member> {
     let forwarded = config.forwarded_client_urls();
     let members = config.cluster.nodes.iter().map(|node| {
         let is_forwarded = forwarded.iter().any(|(id, _)| *id == node.id);

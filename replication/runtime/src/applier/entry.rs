@@ -34,16 +34,17 @@ impl<S: StateMachine> fmt::Debug for AppliedEntry<S> {
     }
 }
 
-/// Applies the next entry.
+/// Applies the next entry. The state machine sees no feature level below `level_min`.
 ///
 /// # Errors
 /// The command is not supported, or the state machine panicked. After a panic the state must not be used.
 pub fn apply_entry<S: StateMachine>(
     state: &mut S,
     entry: &Entry,
+    level_min: u16,
 ) -> Result<AppliedEntry<S>, StateError> {
     let index = entry.index;
-    match panic::catch_unwind(AssertUnwindSafe(|| apply(state, entry))) {
+    match panic::catch_unwind(AssertUnwindSafe(|| apply(state, entry, level_min))) {
         Ok(applied) => {
             applied.map_err(|Unsupported(reason)| StateError::UnreadableCommand { index, reason })
         }
@@ -56,11 +57,15 @@ pub fn apply_entry<S: StateMachine>(
     }
 }
 
-fn apply<S: StateMachine>(state: &mut S, entry: &Entry) -> Result<AppliedEntry<S>, Unsupported> {
+fn apply<S: StateMachine>(
+    state: &mut S,
+    entry: &Entry,
+    level_min: u16,
+) -> Result<AppliedEntry<S>, Unsupported> {
     let size = entry.payload.len() + ENTRY_OVERHEAD_BYTES;
     let marker = match entry.kind {
         EntryKind::NoOp => Marker::NoOp,
-        EntryKind::Config => Marker::Level(level_of(entry)),
+        EntryKind::Config => Marker::Level(level_of(entry).max(level_min)),
         EntryKind::Checkpoint => Marker::Checkpoint,
         EntryKind::Command => {
             let stamped = entry.payload.split_first_chunk::<STAMP_BYTES>();
@@ -90,7 +95,7 @@ mod tests {
         for (command, weight) in [(&[100][..], 1_000), (&[1], WEIGHT_MIN), (&[], WEIGHT_MIN)] {
             let entry =
                 Entry::new(1, 1, EntryKind::Command, [&[0; STAMP_BYTES], command].concat().into());
-            assert_eq!(apply_entry(&mut Weights, &entry).unwrap().weight, weight);
+            assert_eq!(apply_entry(&mut Weights, &entry, 0).unwrap().weight, weight);
         }
     }
 }

@@ -2,7 +2,8 @@
 
 use std::{error::Error, fmt, time::Duration};
 
-use wal::Entry;
+use replication::STAMP_BYTES;
+use wal::{Entry, EntryKind};
 
 use super::AppliedEntry;
 use crate::StateMachine;
@@ -39,6 +40,14 @@ pub struct Batch<'a, S: StateMachine> {
     pub results: &'a mut [AppliedEntry<S>],
     /// The time for which the state was locked.
     pub took: Duration,
+}
+
+impl<'a, S: StateMachine> Batch<'a, S> {
+    /// Returns the index of each command with the bytes that were proposed.
+    pub fn commands(&self) -> impl Iterator<Item = (u64, &'a [u8])> + use<'a, S> {
+        let commands = self.entries.iter().filter(|entry| entry.kind == EntryKind::Command);
+        commands.filter_map(|entry| Some((entry.index, entry.payload.get(STAMP_BYTES..)?)))
+    }
 }
 
 impl<S: StateMachine> fmt::Debug for Batch<'_, S> {

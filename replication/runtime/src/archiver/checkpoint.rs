@@ -15,6 +15,7 @@ use crate::{
     check::{CheckError, catch_panic},
     error::StateError,
     history::PendingCheckpoint,
+    machine::ENCODE,
 };
 
 /// The attempts to write a checkpoint whose checksums are wrong when it is read back.
@@ -122,6 +123,9 @@ impl Worker {
         for _ in 0..WRITES_MAX {
             let mut writer = self.store.archive.begin_checkpoint(index.0, term.0)?;
             match catch_panic(|| state.write(&mut writer)) {
+                Ok(Err(wal::Error::Io { action: ENCODE, source, .. })) => {
+                    return Ok(Err(CheckError::Unwritable(source.to_string())));
+                }
                 Ok(written) => written?,
                 Err(panicked) => return Ok(Err(panicked)),
             }

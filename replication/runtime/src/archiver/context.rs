@@ -14,7 +14,7 @@ use crate::{
     history::History,
     peers::Reports,
     setup::{Setup, Tuning},
-    start::read_state,
+    start::{Levels, read_state},
 };
 
 /// The values that pass between a paused job and the caller of [`Archiver::step`](super::Archiver::step).
@@ -32,8 +32,8 @@ pub(super) struct Context {
     pub(super) tuning: Tuning,
     pub(super) check: Option<Arc<StateCheck>>,
     clock: Arc<Clock>,
-    level: u16,
-    scan: fn(&mut Transfer, u16) -> Result<(), StateError>,
+    levels: Levels,
+    scan: fn(&mut Transfer, Levels) -> Result<(), StateError>,
 }
 
 impl Context {
@@ -44,9 +44,10 @@ impl Context {
         clock: Arc<Clock>,
         host: Box<dyn ArchiverHost>,
     ) -> Self {
-        let scan = |transfer: &mut Transfer, level| {
-            let (head, state) =
-                read_state::<S>(level, |offset, bytes_max| transfer.checkpoint(offset, bytes_max))?;
+        let scan = |transfer: &mut Transfer, levels| {
+            let (head, state) = read_state::<S>(levels, |offset, bytes_max| {
+                transfer.checkpoint(offset, bytes_max)
+            })?;
             transfer.scanned(&head, state.live());
             Ok(())
         };
@@ -58,7 +59,7 @@ impl Context {
             tuning: setup.tuning,
             check: None,
             clock,
-            level: setup.level,
+            levels: setup.levels(),
             scan,
         }
     }
@@ -73,7 +74,7 @@ impl Context {
 
     /// Passes the live entries of the downloaded checkpoint to the transfer.
     pub(super) fn scan_live_entries(&self, transfer: &mut Transfer) -> Result<(), StateError> {
-        let mut scan = || (self.scan)(transfer, self.level);
+        let mut scan = || (self.scan)(transfer, self.levels);
         if let Some(check) = &self.check { check.exclusively(scan) } else { scan() }
     }
 

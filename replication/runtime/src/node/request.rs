@@ -13,7 +13,7 @@ use crate::applier::{ProposeFailure, Responder, deliver};
 pub enum Pace {
     /// Somebody waits for it.
     Now,
-    /// It may wait briefly, to share a round with other requests.
+    /// It may wait for up to 250 ms, to share a round with other requests.
     Background,
 }
 
@@ -63,7 +63,7 @@ impl<H: Host> Node<H> {
         match request {
             Request::Propose { body, responder, pace } => {
                 let id = ProposalId(self.allocate_id());
-                self.proposals.insert(id, responder);
+                self.proposals.insert(id, (responder, self.view.commit));
                 self.held_proposals.push(Input::Propose { id, body }, pace, &mut self.inputs);
             }
             Request::Read { responder, pace } => {
@@ -118,7 +118,7 @@ impl<H: Host> Node<H> {
         if let Some(responder) = self.changes.remove(&id) {
             return deliver(responder, outcome);
         }
-        let Some(responder) = self.proposals.remove(&id) else { return };
+        let Some((responder, _)) = self.proposals.remove(&id) else { return };
         self.host.proposal_ended(outcome);
         let failure = match outcome {
             Outcome::Committed(index) => {

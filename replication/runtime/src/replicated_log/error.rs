@@ -1,6 +1,9 @@
 //! The errors of the public interface.
 
-use std::{error, fmt, sync::Arc};
+use std::{
+    error, fmt,
+    sync::{Arc, Mutex},
+};
 
 use replication::Halt;
 
@@ -9,12 +12,13 @@ use crate::{
     file_error::{FileError, chain},
 };
 
-/// The reason why a node does not start, or has stopped. Its text says what failed, where, and how to fix it.
-#[derive(Clone, Debug)]
+/// The reason why a call has failed, or a node has stopped. Its text says what failed, where, and how to fix it.
+#[derive(Clone)]
 #[expect(clippy::error_impl_error, reason = "it is the crate's main error, like `io::Error`")]
 pub struct Error {
     kind: ErrorKind,
     text: String,
+    cause: Arc<Mutex<Option<StartError>>>,
 }
 
 /// The kind of an [`Error`].
@@ -37,6 +41,8 @@ pub enum ErrorKind {
     Forked,
     /// The state machine is not deterministic, or cannot read its own checkpoint.
     StateMachine,
+    /// The members have not confirmed a request in time. It may still take effect.
+    Timeout,
 }
 
 /// The reason why a read has failed.
@@ -64,8 +70,26 @@ impl Error {
         self.kind
     }
 
+    /// Takes the typed error of a failed start or node, which the Holdfast server words for its operators.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn into_cause(self) -> StartError {
+        let cause = self.cause.lock().ok().and_then(|mut cause| cause.take());
+        cause.unwrap_or_else(|| CoreError::Ended("node").into())
+    }
+
+    pub(super) fn is_removal(&self) -> bool {
+        self.cause.lock().is_ok_and(|cause| {
+            matches!(*cause, Some(StartError::Core(CoreError::Halted { halt: Halt::Removed, .. })))
+        })
+    }
+
+    pub(super) fn new(kind: ErrorKind, text: impl Into<String>) -> Self {
+        Self { kind, text: text.into(), cause: Arc::default() }
+    }
+
     pub(super) fn invalid(text: impl Into<String>) -> Self {
-        Self { kind: ErrorKind::Invalid, text: text.into() }
+        Self::new(ErrorKind::Invalid, text)
     }
 
     pub(super) fn of(error: impl Into<StartError>) -> Self {
@@ -81,7 +105,7 @@ impl Error {
                 ErrorKind::TooOld
             }
         };
-        Self { kind, text: chain(&error) }
+        Self { kind, text: chain(&error), cause: Arc::new(Mutex::new(Some(error))) }
     }
 }
 
@@ -125,6 +149,15 @@ const fn kind_of_log(error: &wal::Error) -> ErrorKind {
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.text)
+    }
+}
+
+impl fmt::Debug for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Error")
+            .field("kind", &self.kind)
+            .field("text", &self.text)
+            .finish_non_exhaustive()
     }
 }
 

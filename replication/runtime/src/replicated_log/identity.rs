@@ -1,7 +1,8 @@
 //! The identities of a cluster and its nodes: a certificate authority, and one directory per node.
 //!
 //! A node's directory has `identity.toml`, which names its cluster, the founders and itself, and holds its
-//! certificates and key. The node adds its log to the same directory. `authority.toml` has the key of the CA.
+//! certificates and key. The node adds its log to the same directory. `authority.toml` has the key of the CA. A
+//! renewed certificate is in `certificate.toml`, so that copying it to a host cannot undo what the node has recorded.
 //!
 //! A founder's directory also has the file `UNUSED` until its log is durable. A founder with neither has lost its log,
 //! and must not found the cluster again.
@@ -29,6 +30,7 @@ use crate::{
 
 const AUTHORITY_FILE: &str = "authority.toml";
 const IDENTITY_FILE: &str = "identity.toml";
+const CERTIFICATE_FILE: &str = "certificate.toml";
 const UNUSED_FILE: &str = "UNUSED";
 const UNUSED_TEXT: &[u8] =
     b"This node has never run. It founds its cluster only with this file, and then removes it.\n";
@@ -43,6 +45,33 @@ pub(super) struct Cluster {
     /// The first voters with their addresses, ascending.
     pub(super) founders: Vec<(u64, String)>,
     ca_certificate: String,
+    pub(super) backup: Option<Origin>,
+}
+
+/// The backup that a cluster begins with.
+#[derive(Clone, Deserialize, PartialEq, Serialize)]
+pub(super) struct Origin {
+    /// Its SHA-256, in hex.
+    pub(super) digest: String,
+    pub(super) level: u16,
+}
+
+#[derive(Deserialize, Serialize)]
+pub(super) struct Credentials {
+    certificate: String,
+    key: String,
+    /// The end of the certificate, in seconds since 1970. Version 0.5 did not write it.
+    #[serde(default)]
+    pub(super) expires_s: u64,
+}
+
+/// The contents of [`CERTIFICATE_FILE`].
+#[derive(Deserialize, Serialize)]
+struct Renewal {
+    /// The CA's certificate with the same name and key, and a later end.
+    ca_certificate: String,
+    #[serde(flatten)]
+    credentials: Credentials,
 }
 
 #[derive(Deserialize, Serialize)]
@@ -60,8 +89,8 @@ pub(super) struct Identity {
     /// A founder's directory has a log or [`UNUSED_FILE`]. An unused directory of version 0.5 has neither.
     #[serde(default)]
     marks_unused: bool,
-    certificate: String,
-    key: String,
+    #[serde(flatten)]
+    pub(super) credentials: Credentials,
     pub(super) cluster: Cluster,
 }
 
@@ -77,10 +106,12 @@ pub fn create_cluster(
     directory: impl AsRef<Path>,
     nodes: &[(u64, &str)],
 ) -> Result<Vec<PathBuf>, Error> {
-    let directory = directory.as_ref();
-    let mut founders =
-        Vec::from_iter(nodes.iter().map(|(node, address)| (*node, (*address).to_owned())));
-    founders.sort_unstable();
+    check_founders(nodes)?;
+    create_directory(directory.as_ref())?;
+    write_cluster(directory.as_ref(), nodes, None)
+}
+
+pub(super) fn check_founders(nodes: &[(u64, &str)]) -> Result<(), Error> {
     if !(1..=MEMBERS_MAX).contains(&nodes.len()) {
         return Err(Error::invalid(format!(
             "a cluster has 1 to {MEMBERS_MAX} nodes, not {}",
@@ -95,13 +126,25 @@ pub fn create_cluster(
             )));
         }
     }
+    Ok(())
+}
+
+/// Writes the authority and the founders' directories into an existing directory.
+pub(super) fn write_cluster(
+    directory: &Path,
+    nodes: &[(u64, &str)],
+    backup: Option<Origin>,
+) -> Result<Vec<PathBuf>, Error> {
+    let mut founders =
+        Vec::from_iter(nodes.iter().map(|(node, address)| (*node, (*address).to_owned())));
+    founders.sort_unstable();
     let (id, key) = (random_u128(), new_key().map_err(cannot_issue)?);
     let ca = authority_params(id, CLUSTER_NAME, SystemTime::now())
         .self_signed(&key)
         .map_err(cannot_issue)?;
-    let cluster = Cluster { id: format!("{id:032x}"), founders, ca_certificate: ca.pem() };
+    let cluster = Cluster { id: format!("{id:032x}"), founders, ca_certificate: ca.pem(), backup };
     let authority = Authority { key: key.serialize_pem(), cluster };
-    create(directory, AUTHORITY_FILE, &authority)?;
+    write(directory, AUTHORITY_FILE, &authority)?;
     nodes.iter().map(|(node, address)| authority.issue(directory, *node, address, false)).collect()
 }
 
@@ -126,6 +169,24 @@ pub fn create_node(
     )
 }
 
+/// Issues a new key and certificate for a node, valid for ten years from now. `directory` is the one that has
+/// `authority.toml`.
+///
+/// Returns the file `node-ID/certificate.toml` in `directory`. If the node's directory is elsewhere, move that file
+/// into it. Then call [`reload_identity`](super::ReplicatedLog::reload_identity), or open the node. Nodes can be renewed
+/// in any order, also after their certificates have expired. The old certificate is not revoked.
+///
+/// # Errors
+/// The files cannot be read or written.
+pub fn renew_node(directory: impl AsRef<Path>, node: u64) -> Result<PathBuf, Error> {
+    let renewal = read::<Authority>(directory.as_ref(), AUTHORITY_FILE)?.certify(node)?;
+    let path = directory.as_ref().join(format!("node-{node}"));
+    if !path.exists() {
+        create_directory(&path)?;
+    }
+    write(&path, CERTIFICATE_FILE, &renewal).map(|()| path.join(CERTIFICATE_FILE))
+}
+
 /// Describes a node for [`Change::Add`](crate::Change::Add).
 #[must_use]
 pub fn member(node: u64, address: &str) -> Member {
@@ -133,6 +194,22 @@ pub fn member(node: u64, address: &str) -> Member {
 }
 
 impl Authority {
+    fn certify(&self, node: u64) -> Result<Renewal, Error> {
+        let (id, now) = (self.cluster.id()?, SystemTime::now());
+        let ca = authority_params(id, CLUSTER_NAME, now);
+        let ca_key = KeyPair::from_pem(&self.key).map_err(cannot_issue)?;
+        let ca_certificate = ca.self_signed(&ca_key).map_err(cannot_issue)?.pem();
+        let key = new_key().map_err(cannot_issue)?;
+        let params = node_params(id, NodeId(node), &[], now, CA_DAYS).map_err(cannot_issue)?;
+        let certificate =
+            params.signed_by(&key, &Issuer::new(ca, ca_key)).map_err(cannot_issue)?.pem();
+        let expires_s = params.not_after.unix_timestamp().unsigned_abs();
+        Ok(Renewal {
+            ca_certificate,
+            credentials: Credentials { certificate, key: key.serialize_pem(), expires_s },
+        })
+    }
+
     fn issue(
         &self,
         directory: &Path,
@@ -140,28 +217,17 @@ impl Authority {
         address: &str,
         joined: bool,
     ) -> Result<PathBuf, Error> {
-        let (id, now) = (self.cluster.id()?, SystemTime::now());
-        let issuer = Issuer::new(
-            authority_params(id, CLUSTER_NAME, now),
-            KeyPair::from_pem(&self.key).map_err(cannot_issue)?,
-        );
-        let key = new_key().map_err(cannot_issue)?;
-        let params = node_params(id, NodeId(node), &[], now, CA_DAYS).map_err(cannot_issue)?;
-        let certificate = params.signed_by(&key, &issuer).map_err(cannot_issue)?.pem();
-        let (address, cluster) = (address.to_owned(), self.cluster.clone());
+        let Renewal { ca_certificate, credentials } = self.certify(node)?;
+        let (address, cluster) =
+            (address.to_owned(), Cluster { ca_certificate, ..self.cluster.clone() });
         let path = directory.join(format!("node-{node}"));
-        create(
+        // Only an empty directory is removed, which `renew_node` can leave behind.
+        drop(fs::remove_dir(&path));
+        create_directory(&path)?;
+        write(
             &path,
             IDENTITY_FILE,
-            &Identity {
-                node,
-                address,
-                joined,
-                marks_unused: true,
-                certificate,
-                key: key.serialize_pem(),
-                cluster,
-            },
+            &Identity { node, address, joined, marks_unused: true, credentials, cluster },
         )?;
         if !joined {
             durable_fs::create_file(&path.join(UNUSED_FILE), UNUSED_TEXT, Access::Private)
@@ -172,6 +238,10 @@ impl Authority {
 }
 
 impl Cluster {
+    pub(super) fn restored_level(&self) -> u16 {
+        self.backup.as_ref().map_or(0, |backup| backup.level)
+    }
+
     pub(super) fn id(&self) -> Result<u128, Error> {
         u128::from_str_radix(&self.id, 16)
             .map_err(|error| Error::invalid(format!("the cluster id is invalid: {error}")))
@@ -180,7 +250,12 @@ impl Cluster {
 
 impl Identity {
     pub(super) fn read(directory: &Path) -> Result<Self, Error> {
-        let identity: Self = read(directory, IDENTITY_FILE)?;
+        let mut identity: Self = read(directory, IDENTITY_FILE)?;
+        if directory.join(CERTIFICATE_FILE).exists() {
+            let renewal: Renewal = read(directory, CERTIFICATE_FILE)?;
+            (identity.cluster.ca_certificate, identity.credentials) =
+                (renewal.ca_certificate, renewal.credentials);
+        }
         let founders = &identity.cluster.founders;
         if !(1..=MEMBERS_MAX).contains(&founders.len()) || !founders.is_sorted_by(|a, b| a.0 < b.0)
         {
@@ -216,7 +291,7 @@ impl Identity {
 
     pub(super) fn tls(&self) -> TlsOptions {
         let [ca_pem, cert_pem, key_pem] =
-            [&self.cluster.ca_certificate, &self.certificate, &self.key]
+            [&self.cluster.ca_certificate, &self.credentials.certificate, &self.credentials.key]
                 .map(|pem| pem.clone().into_bytes());
         TlsOptions { ca_pem, cert_pem, key_pem }
     }
@@ -234,7 +309,7 @@ pub(super) fn record_log(directory: &Path) -> Result<(), FileError> {
     Ok(())
 }
 
-fn is_unused(directory: &Path) -> Result<bool, FileError> {
+pub(super) fn is_unused(directory: &Path) -> Result<bool, FileError> {
     let path = directory.join(UNUSED_FILE);
     path.try_exists().map_err(FileError::io("read", &path))
 }
@@ -263,7 +338,7 @@ pub(super) fn port(address: &str) -> Option<u16> {
     port.parse().ok().filter(|port| is_host && *port > 0)
 }
 
-fn check_node(node: u64, address: &str) -> Result<(), Error> {
+pub(super) fn check_node(node: u64, address: &str) -> Result<(), Error> {
     match (node, port(address)) {
         (0, _) => Err(Error::invalid("node ids start at 1")),
         (_, None) => Err(Error::invalid(format!(
@@ -273,18 +348,20 @@ fn check_node(node: u64, address: &str) -> Result<(), Error> {
     }
 }
 
-/// Creates a directory with one private file.
-fn create(directory: &Path, name: &str, contents: &impl Serialize) -> Result<(), Error> {
+pub(super) fn create_directory(directory: &Path) -> Result<(), Error> {
     if directory.exists() {
         return Err(Error::invalid(format!(
             "{} already exists: move it away, or choose another",
             directory.display()
         )));
     }
+    durable_fs::create_dir(directory).map_err(Error::of)
+}
+
+fn write(directory: &Path, name: &str, contents: &impl Serialize) -> Result<(), Error> {
     let text = toml::to_string(contents)
         .map_err(|error| Error::invalid(format!("cannot write {name}: {error}")))?;
-    durable_fs::create_dir(directory).map_err(Error::of)?;
-    durable_fs::create_file(&directory.join(name), text.as_bytes(), Access::Private)
+    durable_fs::replace_file(&directory.join(name), text.as_bytes(), Access::Private)
         .map_err(Error::of)
 }
 

@@ -13,8 +13,9 @@ use election::NodeId;
 use replication::{ClusterConfig, LINEAGE_LEVEL, Limits, Settings};
 
 use super::{
-    Error,
-    identity::{Identity, member, port},
+    Error, ErrorKind,
+    identity::{Identity, is_unused, member, port},
+    metrics::Counters,
 };
 use crate::{
     setup::{Setup, Tuning, timing},
@@ -36,7 +37,7 @@ pub struct Options {
     /// on all IPv4 interfaces.
     pub listen: Option<SocketAddr>,
     /// Current members with their addresses, in addition to the founders. The members dial a node that they have
-    /// admitted, so only a sole founder needs one, when it has lost its checkpoints.
+    /// admitted, so only a sole founder needs one, when it has lost its checkpoints. Its first `open` refuses them.
     ///
     /// After a move, list the new addresses here: they are dialled in addition to the stored ones, and this node's own
     /// replaces the one in its identity.
@@ -53,6 +54,9 @@ pub struct Options {
     /// Whether each new checkpoint is loaded and compared with the state before the log is compacted. That briefly takes
     /// the memory of another state. The default is true.
     pub verify_checkpoints: bool,
+    /// Whether a few commands at a time are applied on the thread that sends heartbeats, which lowers the latency. That
+    /// pauses by itself after a slow command. Turn it off if a single one can take about 100 ms. The default is true.
+    pub apply_inline: bool,
     /// The size of a log file. The default is that of [`wal::Options`].
     pub segment_bytes: u64,
     /// The free disk space below which commands are refused. The default is 256 MiB.
@@ -73,16 +77,15 @@ impl Options {
             election_timeout: Duration::from_millis(150),
             checkpoint_bytes: 48 << 20,
             verify_checkpoints: true,
+            apply_inline: true,
             segment_bytes: wal::Options::default().segment_bytes,
             reserve_bytes: 256 << 20,
             scrub_bytes_per_s: 8 << 20,
         }
     }
 
-    /// Checks the options, and combines them with the node's identity.
-    pub(super) fn resolve(self) -> Result<(Arc<Setup>, Deployment), Error> {
-        let [heartbeat_ms, election_ms] = [self.heartbeat, self.election_timeout]
-            .map(|span| u64::try_from(span.as_millis()).unwrap_or(u64::MAX));
+    /// Checks the options, and reads the node's identity.
+    fn identity(&self, heartbeat_ms: u64, election_ms: u64) -> Result<Identity, Error> {
         if heartbeat_ms < 5 || election_ms > 60_000 || election_ms / 2 < heartbeat_ms {
             return Err(Error::invalid(
                 "`heartbeat` must be at least 5 ms, and `election_timeout` at least twice that and at most a minute",
@@ -103,6 +106,38 @@ impl Options {
         if let Some((_, address)) = self.seeds.iter().find(|(node, _)| *node == identity.node) {
             identity.address.clone_from(address);
         }
+        let (restored, has_others) = (
+            identity.cluster.restored_level(),
+            self.seeds.iter().any(|seed| seed.0 != identity.node),
+        );
+        if self.level < restored {
+            let text = format!(
+                "the cluster was restored at feature level {restored}, but `level` is {}: run a newer version",
+                self.level
+            );
+            return Err(Error::new(ErrorKind::TooOld, text));
+        } else if has_others
+            && identity.cluster.founders.len() == 1
+            && is_unused(&self.directory).map_err(Error::of)?
+        {
+            return Err(Error::invalid(format!(
+                "{} belongs to a sole founder that has never run, but `seeds` names other nodes. To start the cluster, \
+                 open it once without them. If the cluster already runs, delete the file UNUSED, and admit this node \
+                 with `Change::Replace`",
+                self.directory.display()
+            )));
+        }
+        Ok(identity)
+    }
+
+    /// Combines the options with the node's identity.
+    pub(super) fn resolve(
+        self,
+        counters: Arc<Counters>,
+    ) -> Result<(Arc<Setup>, Deployment, Identity), Error> {
+        let [heartbeat_ms, election_ms] = [self.heartbeat, self.election_timeout]
+            .map(|span| u64::try_from(span.as_millis()).unwrap_or(u64::MAX));
+        let identity = self.identity(heartbeat_ms, election_ms)?;
         let founders = &identity.cluster.founders;
         let seeds: BTreeMap<_, _> = founders
             .iter()
@@ -124,6 +159,7 @@ impl Options {
             seeds: seeds.into_iter().collect(),
             addresses: self.seeds.iter().map(|(node, address)| member(*node, address)).collect(),
             level: self.level,
+            restored_level: identity.cluster.restored_level(),
             timing: timing(heartbeat_ms, election_ms),
             limits: Limits::default(),
             log: wal::Options {
@@ -134,7 +170,11 @@ impl Options {
             checkpoint_bytes: self.checkpoint_bytes,
             check_memory: self.verify_checkpoints.then(|| Arc::new(HostMemory) as _),
             fence_timeout_ms: None,
-            tuning: Tuning::default(),
+            tuning: if self.apply_inline {
+                Tuning::default()
+            } else {
+                Tuning { inline_entries_max: 0, ..Tuning::default() }
+            },
         };
         let any =
             || SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), port(&identity.address).unwrap_or(0));
@@ -148,8 +188,8 @@ impl Options {
             fence: None,
             peer_directories: BTreeMap::new(),
             checksums: [0; 3],
-            monitor: Arc::new(()),
+            monitor: counters,
         };
-        Ok((Arc::new(setup), deployment))
+        Ok((Arc::new(setup), deployment, identity))
     }
 }

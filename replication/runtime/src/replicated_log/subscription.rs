@@ -33,7 +33,8 @@ impl Command {
     }
 }
 
-/// The result of [`ReplicatedLog::subscribe`]. A slow subscriber delays nobody.
+/// The result of [`ReplicatedLog::subscribe`]. A slow subscriber delays nobody. Like a handle, it keeps its
+/// node running.
 pub struct Subscription<S: StateMachine> {
     log: ReplicatedLog<S>,
     /// The last index that was read.
@@ -58,7 +59,7 @@ impl<S: StateMachine> Subscription<S> {
             let first = self.after.saturating_add(1);
             self.log.wait_until_applied(first).await?;
             let (reader, last) =
-                (self.log.shared.store.reader.clone(), self.log.shared.applier.applied());
+                (self.log.inner.store.reader.clone(), self.log.inner.applier.applied());
             let read = spawn_blocking(move || reader.read(first, last, READ_BYTES_MAX)).await;
             let entries = read.map_err(|_cancelled| ReadError::Stopped)??;
             self.after = entries.last().map_or(self.after, |entry| entry.index);

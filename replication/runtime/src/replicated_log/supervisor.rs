@@ -1,21 +1,21 @@
 //! The thread that starts a node, waits for its end, and releases everything that it held.
 
-use std::{sync::Arc, thread, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use tokio::{
     runtime::Builder,
     sync::{mpsc, oneshot, watch},
 };
 
-use super::{Error, Options, ReplicatedLog, identity::record_log};
+use super::{Error, Internals, Launch};
 use crate::{
     Observer, StateMachine,
-    clock::Clock,
     datadir::fork_marker::{self, ForkMarker},
     error::{CoreError, StartError},
     file_error::chain,
-    setup::Setup,
-    threads::{Deployment, Ended, Opened, Running, resync::resync},
+    threads::{
+        Booted, Ended, Opened, Running, broadcast::BroadcastChannels, hand_over, resync::resync,
+    },
 };
 
 /// Time to wait for the runtime's blocking tasks at the end.
@@ -35,123 +35,131 @@ pub enum Stopped {
     Failed(Error),
 }
 
-type Opening<S> = oneshot::Sender<Result<ReplicatedLog<S>, Error>>;
-
-pub(super) async fn start<S: StateMachine>(
-    options: Options,
-    initial: S,
-    observer: Arc<dyn Observer<S>>,
-) -> Result<ReplicatedLog<S>, Error> {
-    let (setup, deployment) = options.resolve()?;
-    let (opening, opened) = oneshot::channel();
-    let run = move || supervise(&setup, &deployment, &initial, &observer, opening);
-    thread::Builder::new()
-        .name("replicated-log".to_owned())
-        .spawn(run)
-        .map_err(|error| Error::of(StartError::Thread(error)))?;
-    opened.await.unwrap_or_else(|_panic| Err(Error::of(CoreError::Ended("node"))))
+/// The progress of a node toward its end.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Ending {
+    /// Set as soon as the node must serve nothing more.
+    pub(super) reason: Option<Stopped>,
+    /// Its directory and its port are free.
+    pub(super) is_released: bool,
 }
 
-fn supervise<S: StateMachine>(
-    setup: &Arc<Setup>,
-    deployment: &Deployment,
-    initial: &S,
-    observer: &Arc<dyn Observer<S>>,
-    mut opening: Opening<S>,
-) {
-    let runtime = match Builder::new_multi_thread()
-        .thread_name("consensus")
-        .worker_threads(1)
-        .enable_all()
-        .build()
-    {
-        Ok(runtime) => runtime,
-        Err(error) => return drop(opening.send(Err(Error::of(StartError::Thread(error))))),
-    };
-    let (stopping, stopped) = watch::channel(None);
-    let started = runtime.block_on(async {
-        tokio::select! {
-            running = open(setup, deployment, initial, observer) => running,
-            () = opening.closed() => Err(CoreError::Ended("node").into()),
-        }
-    });
-    let (ended, opening) = match started {
-        Ok(running) => {
-            let (close, closing) = mpsc::channel(1);
-            let (shared, requests, status) =
-                (running.shared.clone(), running.requests.clone(), running.status.clone());
-            let forks = running.forks.clone();
-            // If the caller has given up, this drops the only handle, which closes the node.
-            drop(opening.send(Ok(ReplicatedLog {
-                shared,
-                requests,
-                status,
-                forks,
-                close,
-                stopped,
-            })));
-            (runtime.block_on(run(running, closing)).map_err(StartError::from), None)
-        }
-        Err(error) => (Err(error), Some(opening)),
-    };
-    // The port is free once the runtime's tasks are gone.
-    runtime.shutdown_timeout(RUNTIME_STOP_TIMEOUT);
-    if let Err(StartError::Core(CoreError::Halted { halt, .. })) = &ended {
-        fork_marker::write_if_forked(
-            &deployment.data_dir,
-            halt,
-            "It does not start while this file exists.",
-        );
-    }
-    match (ended.map_err(Error::of), opening) {
-        (Err(error), Some(opening)) => drop(opening.send(Err(error))),
-        (ended, _) => drop(stopping.send_replace(Some(ended.unwrap_or_else(Stopped::Failed)))),
-    }
+/// Creates the observer of the entries after this state.
+pub(super) type Observe<S> = Box<dyn FnOnce(&S) -> Arc<dyn Observer<S>> + Send>;
+
+/// The stages of a start, in order.
+pub(super) enum Stage<S: StateMachine> {
+    Resyncing,
+    /// The node sends nothing until it has its observer.
+    Loaded(oneshot::Sender<Observe<S>>),
+    Started(Box<Internals<S>>, BroadcastChannels),
 }
 
-async fn open<S: StateMachine>(
-    setup: &Arc<Setup>,
-    deployment: &Deployment,
-    initial: &S,
-    observer: &Arc<dyn Observer<S>>,
-) -> Result<Running<S>, StartError> {
-    if let Some(halt) = fork_marker::read(&deployment.data_dir)?.map(ForkMarker::halt) {
-        return Err(CoreError::Halted { node: setup.node, halt }.into());
+pub(super) struct Supervisor<S: StateMachine> {
+    pub(super) launch: Launch<S>,
+    pub(super) stages: mpsc::Sender<Stage<S>>,
+    pub(super) ending: watch::Sender<Ending>,
+}
+
+impl<S: StateMachine> Supervisor<S> {
+    /// `closing` receives the time for transferring leadership, or ends with the last handle.
+    pub(super) fn run(self, mut closing: mpsc::Receiver<Duration>) {
+        let runtime = Builder::new_multi_thread()
+            .thread_name("consensus")
+            .worker_threads(1)
+            .enable_all()
+            .build();
+        let ended = runtime.map_err(StartError::Thread).and_then(|runtime| {
+            let ended = runtime.block_on(async {
+                let running = tokio::select! {
+                    running = self.start() => running?,
+                    _ = closing.recv() => return Ok(Stopped::Closed),
+                };
+                Ok(self.wait_and_close(running, closing).await)
+            });
+            // The port is free once the runtime's tasks are gone.
+            runtime.shutdown_timeout(RUNTIME_STOP_TIMEOUT);
+            ended
+        });
+        let reason = Some(ended.unwrap_or_else(|error| self.failed(error)));
+        self.ending.send_replace(Ending { reason, is_released: true });
     }
-    let start = || {
+
+    async fn start(&self) -> Result<Running<S>, StartError> {
+        let Launch { setup, deployment, .. } = &self.launch;
+        if let Some(halt) = fork_marker::read(&deployment.data_dir)?.map(ForkMarker::halt) {
+            return Err(CoreError::Halted { node: setup.node, halt }.into());
+        }
+        let booted = match self.load() {
+            Err(error) if error.needs_resync() && !setup.seeds.is_empty() => {
+                tracing::error!(
+                    reason = chain(&error),
+                    "the local history is lost: fetching it from the other nodes"
+                );
+                self.report(Stage::Resyncing);
+                resync::<S>(Arc::clone(setup), deployment.clone()).await?;
+                self.load()
+            }
+            loaded => loaded,
+        }?;
+        let (sender, observe) = oneshot::channel();
+        self.report(Stage::Loaded(sender));
+        let observe = observe.await.map_err(|_cancelled| CoreError::Ended("node"))?;
+        let observer = observe(&booted.loaded.start.state);
+        let (running, broadcasts) = Running::start(booted, observer)?;
+        self.report(Stage::Started(Box::new(Internals::of(&running)), broadcasts));
+        Ok(running)
+    }
+
+    fn load(&self) -> Result<Booted<S>, StartError> {
+        let Launch { setup, deployment, initial, clock, prepare, .. } = &self.launch;
         let opened = Opened::new(Arc::clone(setup), deployment.clone())?;
-        record_log(&deployment.data_dir)?;
         let archive = opened.disk.archive()?;
-        let booted = opened.load(archive, initial.clone(), Arc::new(Clock::start()))?;
-        Running::start(booted, Arc::clone(observer)).map(|(running, _broadcasts)| running)
-    };
-    match start() {
-        Err(error) if error.needs_resync() && !setup.seeds.is_empty() => {
-            tracing::error!(
-                reason = chain(&error),
-                "the local history is lost: fetching it from the other nodes"
-            );
-            resync::<S>(Arc::clone(setup), deployment.clone()).await?;
-            start()
-        }
-        started => started,
+        prepare(&opened.disk, &archive)?;
+        opened.load(archive, initial.clone(), Arc::clone(clock))
     }
-}
 
-async fn run<S: StateMachine>(
-    mut running: Running<S>,
-    mut closing: mpsc::Receiver<Duration>,
-) -> Result<Stopped, CoreError> {
-    let (stopped, within) = tokio::select! {
-        within = closing.recv() => (Ok(Stopped::Closed), within.unwrap_or_default()),
-        ended = running.ended() => match ended {
-            Ended::Transferred => (Ok(Stopped::Transferred), LEAVE_TIMEOUT),
-            Ended::Failed(error) => (Err(running.with_reason(error).await), Duration::ZERO),
-        },
-    };
-    if !within.is_zero() {
-        running.leave(within).await;
+    fn report(&self, stage: Stage<S>) {
+        // If the caller has given up, there is no handle, which closes the node.
+        drop(self.stages.try_send(stage));
     }
-    let closed = running.close().await;
-    stopped.and_then(|stopped| closed.map(|()| stopped))
+
+    async fn wait_and_close(
+        &self,
+        mut running: Running<S>,
+        mut closing: mpsc::Receiver<Duration>,
+    ) -> Stopped {
+        let (stopped, mut within) = tokio::select! {
+            within = closing.recv() => (Stopped::Closed, within.unwrap_or_default()),
+            ended = running.ended() => match ended {
+                Ended::Transferred => (Stopped::Transferred, LEAVE_TIMEOUT),
+                Ended::Failed(error) => (self.failed(running.with_reason(error).await.into()), Duration::ZERO),
+            },
+        };
+        if self.launch.closes_itself {
+            closing.close();
+        }
+        if !matches!(stopped, Stopped::Closed) {
+            self.ending.send_modify(|ending| ending.reason = Some(stopped.clone()));
+            within = closing.recv().await.map_or(within, |requested| requested.min(within));
+        }
+        if !within.is_zero() {
+            hand_over(&running.requests, running.status.clone(), within).await;
+        }
+        match running.close().await {
+            Err(error) if !matches!(stopped, Stopped::Failed(_)) => self.failed(error.into()),
+            Ok(()) | Err(_) => stopped,
+        }
+    }
+
+    fn failed(&self, error: StartError) -> Stopped {
+        if let StartError::Core(CoreError::Halted { halt, .. }) = &error {
+            fork_marker::write_if_forked(
+                &self.launch.deployment.data_dir,
+                halt,
+                &self.launch.fork_advice,
+            );
+        }
+        Stopped::Failed(Error::of(error))
+    }
 }

@@ -27,7 +27,7 @@ use crate::{
 
 /// A data directory whose log is open.
 #[derive(Debug)]
-pub struct Opened {
+pub(crate) struct Opened {
     pub disk: Disk,
     deployment: Deployment,
     sync_times: SyncTimes,
@@ -36,7 +36,7 @@ pub struct Opened {
 
 /// A data directory whose state is loaded.
 #[derive(Debug)]
-pub struct Booted<S> {
+pub(crate) struct Booted<S> {
     pub loaded: Loaded<S>,
     pub clock: Arc<Clock>,
     pub(super) deployment: Deployment,
@@ -51,7 +51,7 @@ impl Opened {
     ///
     /// # Errors
     /// The log cannot be opened, or belongs to another node or cluster.
-    pub fn new(setup: Arc<Setup>, deployment: Deployment) -> Result<Self, StartError> {
+    pub(crate) fn new(setup: Arc<Setup>, deployment: Deployment) -> Result<Self, StartError> {
         let path = &deployment.data_dir;
         let real = RealIo::new(path).map_err(|source| wal::Error::Io {
             action: "open",
@@ -69,7 +69,7 @@ impl Opened {
     ///
     /// # Errors
     /// See [`Disk::load`].
-    pub fn load<S: StateMachine>(
+    pub(crate) fn load<S: StateMachine>(
         self,
         archive: Archive,
         initial: S,

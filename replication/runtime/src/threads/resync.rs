@@ -32,7 +32,7 @@ impl Drop for StopOnDrop {
 ///
 /// # Errors
 /// The disk has failed, or the checkpoint belongs to a forked history.
-pub async fn resync<S: StateMachine>(
+pub(crate) async fn resync<S: StateMachine>(
     setup: Arc<Setup>,
     deployment: Deployment,
 ) -> Result<(), StartError> {

@@ -24,7 +24,7 @@ use crate::{
 
 /// The reason why a node cannot go on.
 #[derive(Debug)]
-pub enum Ended {
+pub(crate) enum Ended {
     /// A transferred checkpoint is ahead of the log. The node must be closed and started again.
     Transferred,
     /// The node must not respond to anything.

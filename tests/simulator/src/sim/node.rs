@@ -492,6 +492,7 @@ pub(super) fn default_setup(node: NodeId, genesis: &ClusterConfig) -> replicated
         checkpoint_bytes: 48 << 20,
         check_memory: Some(Arc::new(())),
         fence_timeout_ms: None,
+        restored_level: 0,
         tuning: Tuning::default(),
     }
 }

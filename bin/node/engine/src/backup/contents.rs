@@ -1,9 +1,9 @@
 //! Validates a whole backup before anything is created from it.
 
-use std::{iter, path::Path};
+use std::path::Path;
 
 use chat::{CheckpointError, bots::incoming::HookView, limits::IMPORT_LEVEL, sealed::SealKeyId};
-use replication::{CheckpointHeader, Settings, TERM_MAX};
+use replication::Settings;
 use wal::{CheckpointId, IndexSet};
 
 use super::{BackupError, Head, Source};
@@ -43,12 +43,12 @@ pub struct Contents {
 impl Contents {
     /// Reads and validates a whole backup file, or a restore point with all its pieces.
     pub fn of(path: &Path) -> Result<Self, FileError> {
-        Self::read(path, |source, live| read_entries(source, live, |_| Ok(())))
+        Self::read(path, |source, live| source.read_entries(live, |_| Ok(())))
     }
 
     /// As [`Contents::of`], but does not open the pieces of a restore point.
     pub fn without_pieces(path: &Path) -> Result<Self, FileError> {
-        Self::read(path, check_listing)
+        Self::read(path, Source::check_listing)
     }
 
     fn read(
@@ -83,23 +83,9 @@ impl Contents {
 
 /// Loads the state of a backup. Returns it with the id of the checkpoint that has the same bytes.
 pub fn read_state(source: &mut Source) -> Result<(chat::State, CheckpointId), FileError> {
-    let Head { index, term, .. } = *source.head();
-    if term > TERM_MAX.0 {
-        return Err(source.damaged("invalid term"));
-    }
-    let start = CheckpointHeader::default().encode();
-    let (mut bytes, mut checksum) = (start.len() as u64, crc32fast::Hasher::new());
-    checksum.update(&start);
-    let chunks = iter::from_fn(|| {
-        let chunk = source.state().transpose()?;
-        if let Ok(chunk) = &chunk {
-            bytes += chunk.len() as u64;
-            checksum.update(chunk);
-        }
-        Some(chunk)
-    });
-    let state = machine::load_state(chunks).map_err(|error| match error {
-        CheckpointError::Source(error) => error,
+    let (state, id) = source.read_state(|chunks| machine::load_state(chunks))?;
+    let state = state.map_err(|error| match error {
+        CheckpointError::Source(_) => source.damaged("unreadable state"),
         CheckpointError::UpgradeNeeded => BackupError::NewerState.in_file(&source.path),
         CheckpointError::Malformed { section, .. } => FileError::Damaged {
             path: source.path.clone(),
@@ -108,10 +94,10 @@ pub fn read_state(source: &mut Source) -> Result<(chat::State, CheckpointId), Fi
             ),
         },
     })?;
-    if state.applied() != index {
+    if state.applied() != id.index {
         return Err(source.damaged("the state's index differs from the header"));
     }
-    Ok((state, CheckpointId { index, term, bytes, checksum: checksum.finalize() }))
+    Ok((state, id))
 }
 
 /// Reads back a backup that was just written for these live entries, and returns its index. It checks all that
@@ -120,36 +106,6 @@ pub(crate) fn read_back(path: &Path, live: &IndexSet) -> Result<u64, FileError> 
     let mut source = Source::open(path)?;
     let index = source.head().index;
     while source.state()?.is_some() {}
-    check_listing(&mut source, live)?;
+    source.check_listing(live)?;
     source.finish().map(|_digest| index)
-}
-
-/// Checks that a file has the live entries, or that a restore point lists them.
-fn check_listing(source: &mut Source, live: &IndexSet) -> Result<(), FileError> {
-    let Head { index, entries, .. } = *source.head();
-    let Some(list) = source.piece_list() else { return read_entries(source, live, |_| Ok(())) };
-    if live.count(0, index) != entries || !list.pieces.iter().all(|piece| piece.matches(live)) {
-        return Err(source.damaged("the pieces do not match the state"));
-    }
-    Ok(())
-}
-
-/// Passes the entries that follow the state to `visit`, and verifies the backup to its end.
-pub fn read_entries(
-    source: &mut Source,
-    live: &IndexSet,
-    mut visit: impl FnMut(&wal::Entry) -> Result<(), FileError>,
-) -> Result<(), FileError> {
-    source.check_pieces_exist()?;
-    let mut expected = live.range(0, source.head().index);
-    while let Some(entry) = source.entry()? {
-        if expected.next() != Some(entry.index) {
-            return Err(source.damaged("the entries do not match the state"));
-        }
-        visit(&entry)?;
-    }
-    if expected.next().is_some() {
-        return Err(source.damaged("entries of the state are missing"));
-    }
-    Ok(())
 }

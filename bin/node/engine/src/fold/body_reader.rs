@@ -5,27 +5,13 @@
 //! which repairs it from other nodes. Full scans return an error, or leave that to their caller.
 
 use chat::{Command, State};
-use election::{EntryId, Index, Term};
-use replicated_log::history::LiveEntries;
-use wal::{Entry, IndexSet, Snapshot};
+use replicated_log::{
+    backup::{LiveError, LiveReader},
+    history::LiveEntries,
+};
 
 use super::{Fold, command_of};
 use crate::history::{History, StateError, Store};
-
-/// Maximum attempts to snapshot state and history together. A checkpoint rarely intervenes, and hardly ever
-/// repeatedly.
-const ATTEMPTS_MAX: usize = 10;
-
-/// A point-in-time reader of all live message bodies after a cursor.
-#[derive(Debug)]
-pub(crate) struct BodyReader {
-    /// The last entry in the snapshot.
-    at: EntryId,
-    /// Entries up to this index were returned or skipped.
-    after: u64,
-    live: IndexSet,
-    snapshot: Snapshot,
-}
 
 /// Selects the kinds of live entry to read.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -37,20 +23,6 @@ pub(crate) enum BodySelection {
     /// Only the message bodies after this index. Their count in a log range never grows, whereas an old upload can
     /// become an avatar.
     MessagesAfter(u64),
-}
-
-/// An error while reading message bodies.
-#[derive(Debug, thiserror::Error)]
-pub enum BodyError {
-    /// The log or history is unreadable.
-    #[error("write-ahead log")]
-    Log(#[from] wal::Error),
-    /// A live entry is in neither the log nor the history.
-    #[error("entry {0} is missing or damaged")]
-    Missing(u64),
-    /// Every attempt was invalidated by a newer checkpoint.
-    #[error("the history changes too quickly to take a snapshot")]
-    Invalidated,
 }
 
 /// Returns the commands that contain the message bodies at `indexes`, omitting any that were just deleted or have
@@ -76,103 +48,20 @@ impl Fold {
         store: &Store,
         cursor: u64,
         selection: BodySelection,
-    ) -> Result<(State, BodyReader), BodyError> {
-        for _ in 0..ATTEMPTS_MAX {
+    ) -> Result<(State, LiveReader), LiveError> {
+        let take = || {
             let state = self.state().clone();
             let state = if selection == BodySelection::WithoutFiles {
                 state.without_files()
             } else {
                 state
             };
-            let index = state.applied();
-            let term = store.reader.term_of(index);
-            let snapshot = complete_snapshot(store, cursor, index)?;
-            let Some((term, snapshot)) = term.zip(snapshot) else { continue };
-            let at = EntryId { term: Term(term), index: Index(index) };
-            let live = match selection {
-                BodySelection::All | BodySelection::WithoutFiles => state.live().collect(),
-                BodySelection::MessagesAfter(index) => state.texts_after(index).collect(),
-            };
-            return Ok((state, BodyReader { at, after: cursor, live, snapshot }));
-        }
-        Err(BodyError::Invalidated)
-    }
-}
-
-/// Snapshots log and history from `cursor` to `index`. Returns `None` if bodies deleted since `index` may already
-/// be erased.
-fn complete_snapshot(
-    store: &Store,
-    cursor: u64,
-    index: u64,
-) -> Result<Option<Snapshot>, BodyError> {
-    let snapshot = store.archive.snapshot_after(&store.reader, cursor, index)?;
-    Ok(Some(snapshot).filter(|snapshot| snapshot.live_at() <= index))
-}
-
-impl BodyReader {
-    /// Returns the last entry applied to the snapshot's state.
-    pub(crate) const fn at(&self) -> EntryId {
-        self.at
-    }
-
-    /// Restarts at another cursor without visiting every message again. Returns `None` if a checkpoint has
-    /// invalidated the snapshot.
-    pub(crate) fn after(self, store: &Store, cursor: u64) -> Result<Option<Self>, BodyError> {
-        let snapshot = complete_snapshot(store, cursor, self.at.index.0)?;
-        Ok(snapshot.map(|snapshot| Self { after: cursor, snapshot, ..self }))
-    }
-
-    /// Counts the live entries in `[first, last]`.
-    pub(crate) fn count(&self, first: u64, last: u64) -> u64 {
-        self.live.count(first, last.min(self.at.index.0))
-    }
-
-    /// The live entries.
-    pub(crate) const fn live(&self) -> &IndexSet {
-        &self.live
-    }
-
-    /// Reads only these of the live entries from now on.
-    pub(crate) fn narrow(&mut self, wanted: IndexSet) {
-        self.live = wanted;
-    }
-
-    /// Counts the entries that remain to be read.
-    pub(crate) fn remaining(&self) -> u64 {
-        self.live.count(self.after.saturating_add(1), self.at.index.0)
-    }
-
-    /// Reads about `bytes_max` bytes and returns the live entries in order. Returns an empty list at the end.
-    pub(crate) fn next(&mut self, bytes_max: usize) -> Result<Vec<Entry>, BodyError> {
-        let entries = self.next_with_gaps(bytes_max)?.into_iter();
-        entries.map(|entry| entry.map_err(BodyError::Missing)).collect()
-    }
-
-    /// As [`next`](Self::next), but returns the index of each entry that the history has lost in its place.
-    pub(crate) fn next_with_gaps(
-        &mut self,
-        bytes_max: usize,
-    ) -> Result<Vec<Result<Entry, u64>>, BodyError> {
-        let mut bodies = Vec::new();
-        let is_in_snapshot = |index: &u64| *index <= self.at.index.0;
-        while bodies.is_empty()
-            && let Some(next) = self.live.next(self.after.saturating_add(1)).filter(is_in_snapshot)
-        {
-            // Skip ranges that contain only file chunks or dead entries.
-            self.snapshot.skip(next.saturating_sub(1));
-            let (last, found) = match self.snapshot.next(bytes_max) {
-                Ok(found) => (found.last().map_or(self.at.index.0, |entry| entry.index), found),
-                Err(wal::Error::Rotten { .. }) => (next, Vec::new()),
-                Err(error) => return Err(error.into()),
-            };
-            let mut found =
-                found.into_iter().filter(|entry| self.live.contains(entry.index)).peekable();
-            let expected = self.live.range(self.after.saturating_add(1), last);
-            bodies.extend(expected.map(|index| found.next_if(|it| it.index == index).ok_or(index)));
-            self.after = last;
-        }
-        Ok(bodies)
+            (state.applied(), state)
+        };
+        LiveReader::pin(store, cursor, take, |state| match selection {
+            BodySelection::All | BodySelection::WithoutFiles => state.live().collect(),
+            BodySelection::MessagesAfter(index) => state.texts_after(index).collect(),
+        })
     }
 }
 
@@ -181,8 +70,9 @@ mod tests {
     use std::sync::Arc;
 
     use chat::{AccountId, Action, Body, Register, RequestId, SessionId, Target};
+    use election::Index;
     use tempfile::TempDir;
-    use wal::{EntryKind, Log, Op, RetainFilter};
+    use wal::{Entry, EntryKind, Log, Op, RetainFilter};
 
     use super::*;
     use crate::{clock::Clock, fold::fold_into, testkit};
@@ -275,7 +165,7 @@ mod tests {
                 Err(error) => break error,
             }
         };
-        assert!(matches!(error, BodyError::Missing(5)), "{error}");
+        assert!(matches!(error, LiveError::Missing(5)), "{error}");
     }
 
     #[test]

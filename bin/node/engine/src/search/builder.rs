@@ -26,7 +26,7 @@ use super::{
     segment::{LogRange, SEGMENT_BYTES, SegmentBuilder},
 };
 use crate::{
-    fold::{BodyError, BodyReader, BodySelection, Fold, command_of},
+    fold::{BodySelection, Fold, LiveError, LiveReader, command_of},
     history::{StateError, Store},
 };
 
@@ -86,7 +86,7 @@ enum BuildError {
     #[error("the `search` directory")]
     Disk(#[from] io::Error),
     #[error("reading messages")]
-    Bodies(#[from] BodyError),
+    Bodies(#[from] LiveError),
     #[error("decoding a message")]
     State(#[from] StateError),
 }
@@ -258,14 +258,14 @@ impl Builder {
     }
 
     /// Takes a snapshot for counting the live messages after an index. It reads no bodies, so it pins nothing in the log.
-    fn snapshot_for_counting(&self, after: u64) -> Result<BodyReader, BodyError> {
+    fn snapshot_for_counting(&self, after: u64) -> Result<LiveReader, LiveError> {
         let Sources { fold, store, .. } = &self.sources;
         fold.bodies_after(store, fold.applied(), BodySelection::MessagesAfter(after))
             .map(|(_, snapshot)| snapshot)
     }
 
     /// Deletes every segment that indexes a body that is no longer live.
-    fn validate(&mut self, snapshot: &BodyReader) -> Result<(), BuildError> {
+    fn validate(&mut self, snapshot: &LiveReader) -> Result<(), BuildError> {
         let is_valid = |segment: &SegmentFile| {
             let LogRange { after, upto, bodies: count, .. } = segment.range;
             !segment.is_broken() && snapshot.count(after + 1, upto) == count
@@ -297,7 +297,7 @@ impl Builder {
     }
 
     /// Returns the end of the last segment that is too large to be merged, and has no unindexed message before it.
-    fn complete_prefix(&self, snapshot: &BodyReader) -> u64 {
+    fn complete_prefix(&self, snapshot: &LiveReader) -> u64 {
         let (mut before, mut complete) = (0, 0);
         for LogRange { after, upto, bytes, .. } in self.index.segments().iter().map(|it| it.range) {
             if snapshot.count(before + 1, after) > 0 {
@@ -312,7 +312,7 @@ impl Builder {
     }
 
     /// Returns the next range to index, as `(after, upto)`.
-    fn next_range(&self, snapshot: &BodyReader) -> Option<(u64, u64)> {
+    fn next_range(&self, snapshot: &LiveReader) -> Option<(u64, u64)> {
         let segments = self.index.segments();
         let mut before = 0;
         for segment in segments.iter() {
@@ -342,7 +342,7 @@ impl Builder {
     /// Builds a segment for the range, or for as much as fits. Returns whether it succeeded.
     fn build_segment(
         &mut self,
-        mut snapshot: BodyReader,
+        mut snapshot: LiveReader,
         after: u64,
         upto: u64,
     ) -> Result<bool, BuildError> {

@@ -3,6 +3,7 @@
 use std::{borrow::Cow, sync::Arc};
 
 use chat::{AccountId, MessageFilter, MessageId, MessageMeta, MessageScan, Rejection, State};
+use replicated_log::start::Levels;
 use tokio::time::timeout_at;
 
 use super::{ReadError, RequestContext, Service, admission::shares::FairGuard};
@@ -88,7 +89,11 @@ fn state_at(
     let checkpoints = store.archive.checkpoints();
     let mut state = match checkpoints.iter().find(|checkpoint| checkpoint.index <= index) {
         Some(checkpoint) => {
-            match Start::from_checkpoint(&store.archive, *checkpoint, feature_level::supported()) {
+            match Start::from_checkpoint(
+                &store.archive,
+                *checkpoint,
+                Levels::up_to(feature_level::supported()),
+            ) {
                 // The checkpoint was replaced by newer ones meanwhile.
                 Err(_) if !store.archive.checkpoints().contains(checkpoint) => return Ok(None),
                 start => start?.state.0,

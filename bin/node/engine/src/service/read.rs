@@ -7,12 +7,11 @@ use futures_util::FutureExt as _;
 use replicated_log::Pace;
 use replication::DiskSpace;
 use tokio::{
-    sync::oneshot,
     task::spawn_blocking,
     time::{Instant, sleep, timeout_at},
 };
 
-use super::{RETRY_PAUSE, Request, Service};
+use super::{RETRY_PAUSE, Service};
 use crate::{
     file_error::chain,
     fold::{bodies_at, command_of},
@@ -72,10 +71,7 @@ impl Service {
             if let Some(down) = core.borrow_and_update().outage() {
                 return Err(ReadError::Down(down));
             }
-            let (responder, response) = oneshot::channel();
-            if self.inner.requests.try_send(Request::Read { responder, pace }).is_ok()
-                && let Ok(Ok(Some(index))) = timeout_at(deadline, response).await
-            {
+            if let Ok(Ok(index)) = timeout_at(deadline, self.inner.log.read_index(pace)).await {
                 let index = self.applied(index, deadline).await?;
                 self.shared.staleness.record_confirmation(started);
                 return Ok(index);

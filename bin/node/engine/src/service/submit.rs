@@ -5,20 +5,20 @@ use std::{future::Future, sync::Arc, time::Duration};
 use bytes::Bytes;
 use chat::Command;
 use replicated_log::{
-    Pace, ProposeFailure,
+    Pace, Proposal, ProposeFailure,
     peers::{CoreStatus, storage::ClusterStorage},
 };
 use replication::ProposeError;
 use tokio::{
-    sync::{mpsc::error::TrySendError, oneshot, watch},
+    sync::watch,
     time::{Instant, timeout, timeout_at},
 };
 
-use super::{RETRY_PAUSE, Request, Service};
+use super::{RETRY_PAUSE, Service};
 use crate::{fold::Submitted, units::format_size};
 
 /// No attempt starts with less time left than this, because its outcome would be unknown.
-const ATTEMPT_MIN: Duration = Duration::from_millis(100);
+pub(super) const ATTEMPT_MIN: Duration = Duration::from_millis(100);
 /// Maximum wait for a new or restored cluster to leave feature level 1.
 const FIRST_LEVEL_WAIT: Duration = Duration::from_secs(2);
 
@@ -86,7 +86,7 @@ enum Attempt {
 struct QueuedProposal {
     /// Signals status changes since the command was queued.
     core: watch::Receiver<CoreStatus>,
-    receiver: Result<oneshot::Receiver<Result<Submitted, ProposeFailure>>, Attempt>,
+    queued: Result<Proposal<chat::Outcome>, ProposeError>,
 }
 
 impl Service {
@@ -155,7 +155,7 @@ impl Service {
     ) -> Result<Submitted, SubmitError> {
         let mut may_have_committed = false;
         loop {
-            let error = match timeout_at(deadline, outcome(proposal.receiver)).await {
+            let error = match timeout_at(deadline, outcome(proposal.queued)).await {
                 Ok(Attempt::Done(submitted)) => return Ok(submitted),
                 Ok(Attempt::Final(SubmitError::NoSpace)) if !may_have_committed => {
                     return Err(SubmitError::no_space(self.inner.core.borrow().storage));
@@ -189,31 +189,20 @@ impl Service {
         if let Some(down) = core.borrow_and_update().outage() {
             return Err(down);
         }
-        let (responder, response) = oneshot::channel();
-        let request = Request::Propose { body: body.clone(), responder, pace };
-        let receiver = match self.inner.requests.try_send(request) {
-            Ok(()) => Ok(response),
-            Err(TrySendError::Full(_)) => {
-                Err(Attempt::Retry { unknown: false, error: SubmitError::Busy })
-            }
-            Err(TrySendError::Closed(_)) => Err(Attempt::Final(SubmitError::Unavailable)),
-        };
-        Ok(QueuedProposal { core, receiver })
+        Ok(QueuedProposal { core, queued: self.inner.log.try_propose(body.clone(), pace) })
     }
 }
 
-async fn outcome(
-    receiver: Result<oneshot::Receiver<Result<Submitted, ProposeFailure>>, Attempt>,
-) -> Attempt {
-    let response = match receiver {
-        Ok(response) => response,
-        Err(attempt) => return attempt,
+async fn outcome(queued: Result<Proposal<chat::Outcome>, ProposeError>) -> Attempt {
+    let response = match queued {
+        Ok(proposal) => proposal.await,
+        Err(ProposeError::Busy) => return classify_error(ProposeError::Busy),
+        Err(_stopped) => return Attempt::Final(SubmitError::Unavailable),
     };
-    match response.await {
-        Ok(Ok(submitted)) => Attempt::Done(submitted),
-        Ok(Err(ProposeFailure::NotAccepted(reason))) => classify_error(reason),
-        // The driver dropped the proposal, perhaps because the node is shutting down.
-        Ok(Err(ProposeFailure::Unknown)) | Err(_) => {
+    match response {
+        Ok(submitted) => Attempt::Done(submitted),
+        Err(ProposeFailure::NotAccepted(reason)) => classify_error(reason),
+        Err(ProposeFailure::Unknown) => {
             Attempt::Retry { unknown: true, error: SubmitError::OutcomeUnknown }
         }
     }

@@ -3,13 +3,18 @@
 use std::time::Duration;
 
 use election::{Index, NodeId, Term};
-use replicated_log::ProposeFailure;
+use replicated_log::{
+    ProposeFailure,
+    peers::{CoreStatus, Reports},
+};
 use replication::{ClusterConfig, DiskSpace, Role};
 use tempfile::TempDir;
-use tokio::time::Instant;
+use tokio::{sync::mpsc, time::Instant};
 
 use super::*;
 use crate::{feature_level::FEATURE_LEVEL, testkit};
+
+type Request = replicated_log::node::Request<chat::Outcome>;
 
 /// Returns a service whose driver requests go to the test.
 fn service() -> (Service, mpsc::Receiver<Request>, TempDir) {
@@ -45,20 +50,23 @@ fn service_at_level(level: u16) -> (Service, mpsc::Receiver<Request>, TempDir) {
     let clock = Arc::new(Clock::start());
     let metrics = Metrics::new();
     let (requests, inbox) = mpsc::channel(4);
+    let fold = Arc::new(testkit::log::fold_at(chat::State::new(chat::Genesis::default())));
+    let (status, store) = (watch::channel(status).1, testkit::log::store(dir.path(), &log));
+    let reports = Arc::new(Reports::new(NodeId(1), FEATURE_LEVEL, clock.log_clock()));
     let service = Service::new(Parts {
-        requests,
-        fold: Arc::new(testkit::log::fold_at(chat::State::new(chat::Genesis::default()))),
-        store: testkit::log::store(dir.path(), &log),
+        log: ReplicatedLog::with_fake_core(
+            requests,
+            status,
+            Arc::clone(&fold.applier),
+            store,
+            reports,
+            None,
+        ),
+        fold,
         history: History::default(),
-        check: None,
-        core: watch::channel(status).1,
-        reports: Arc::new(Reports::new(NodeId(1), FEATURE_LEVEL, clock.log_clock())),
         clock,
-        fencer: None,
-        me: NodeId(1),
         admission: "chatctl cluster add 1".to_owned(),
         client_urls: Vec::new(),
-        addresses: Vec::new(),
         timeline: Arc::default(),
         cluster_name: "team".to_owned(),
         public: None,

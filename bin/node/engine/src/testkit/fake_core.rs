@@ -12,7 +12,7 @@ use std::{
 use bytes::Bytes;
 use election::{Index, NodeId, StoreId, Term};
 use replicated_log::{
-    ProposeFailure,
+    ProposeFailure, ReplicatedLog,
     check::StateCheck,
     peers::{CoreStatus, Reports, storage::ClusterStorage},
     setup::Tuning,
@@ -30,13 +30,15 @@ use crate::{
     genesis::token_hash,
     history::History,
     metrics::Metrics,
-    service::{Parts, Request, Service},
+    service::{Parts, Service},
     testkit,
 };
 
 /// The owner's setup token.
 pub const OWNER_TOKEN: &str = "owner-token";
 const TERM: u64 = 1;
+
+type Request = replicated_log::node::Request<chat::Outcome>;
 
 /// Controls the fake core, and owns the resources that the service needs.
 #[derive(Debug)]
@@ -92,19 +94,19 @@ pub fn start(limits: &Limits, has_level: bool) -> (Service, FakeCore) {
     let io = Arc::new(wal::RealIo::new(dir.path()).unwrap());
     let check = StateCheck::new(io, Arc::new(()), clock.log_clock(), &Tuning::default());
     let service = Service::new(Parts {
-        requests: requests.clone(),
+        log: ReplicatedLog::with_fake_core(
+            requests.clone(),
+            status_receiver,
+            Arc::clone(&fold.applier),
+            store,
+            Arc::clone(&reports),
+            Some(Arc::new(check)),
+        ),
         fold: Arc::clone(&fold),
-        store,
         history: History::default(),
-        check: Some(Arc::new(check)),
-        core: status_receiver,
-        reports: Arc::clone(&reports),
         clock,
-        fencer: None,
-        me: NodeId(1),
         admission: "chatctl cluster add 1".to_owned(),
         client_urls: Vec::new(),
-        addresses: Vec::new(),
         timeline: Arc::default(),
         cluster_name: "team".to_owned(),
         public: None,
@@ -239,7 +241,7 @@ async fn run_leader(
     LeaderState { fold, clock, leaderless }: LeaderState,
 ) {
     let mut last = 1;
-    fold.applier.commit(last, []).unwrap();
+    fold.applier.commit(last, [], None).unwrap();
     while let Some(request) = next(&mut inbox, &mut paused).await {
         match request {
             Request::Propose { responder, .. } if leaderless.load(Ordering::Relaxed) => {
@@ -253,7 +255,7 @@ async fn run_leader(
                 let mut payload = clock.client_us().to_le_bytes().to_vec();
                 payload.extend_from_slice(&body);
                 append(&mut log, Entry::new(last, TERM, EntryKind::Command, payload.into()));
-                fold.applier.commit(last, [(last, responder)]).unwrap();
+                fold.applier.commit(last, [(last, responder)], None).unwrap();
             }
             Request::Read { responder, .. } => drop(responder.send(Some(last))),
             Request::Reconfigure { change, responder } => {
@@ -273,7 +275,7 @@ async fn run_leader(
                     Change::Add(_) | Change::Set(_) => {
                         last += 1;
                         append(&mut log, Entry::new(last, TERM, EntryKind::NoOp, Bytes::new()));
-                        fold.applier.commit(last, []).unwrap();
+                        fold.applier.commit(last, [], None).unwrap();
                         responder.send(Outcome::Committed(Index(last))).ok();
                         continue;
                     }

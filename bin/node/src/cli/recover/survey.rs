@@ -18,24 +18,17 @@ use engine::{
     config::Config,
     fold::command_of,
     genesis::Genesis,
-    history::{Start, StateError},
+    history::Start,
 };
+use replicated_log::{backup::StoppedLog, start::Levels};
 use replication::{ClusterConfig, Watermarks};
-use wal::{
-    Archive, Damage, Entry, FaultyKind, IndexSet, Io, Log, Options, Overlay, RealIo, Recovery,
-    Store,
-};
+use wal::{Entry, IndexSet, Overlay, RealIo, Recovery};
 
 use super::skip::Skipper;
 use crate::{
     NodeError,
     cli::wal::{log_error, open_error},
 };
-
-/// Bytes of entries applied per batch.
-const FOLD_BATCH_BYTES: usize = 1 << 20;
-/// Entries read per batch.
-const READ_BATCH_ENTRIES: usize = 256;
 
 /// The cluster's state according to one data directory.
 #[derive(Clone, Debug)]
@@ -68,9 +61,7 @@ pub(super) struct Survey {
     pub(super) findings: Findings,
     pub(super) state: chat::State,
     live: IndexSet,
-    store: Store,
-    /// The log, which stays open and locked as long as its data is read.
-    _log: Log,
+    log: StoppedLog,
 }
 
 impl Survey {
@@ -79,29 +70,17 @@ impl Survey {
         let dir = &config.node.data_dir;
         let disk = RealIo::read_only(dir).map_err(|error| open_error(dir, error))?;
         let overlay = Overlay::over(Arc::new(disk)).map_err(|error| log_error(dir, error))?;
-        let io: Arc<dyn Io> = Arc::new(overlay);
         let genesis = Genesis::load(dir)?.ok_or_else(|| NodeError::NoGenesis(dir.clone()))?;
         genesis.check_owner(config)?;
-        let options = Options { spare_segments: 0, ..Options::default() };
-        let opened = Log::open(Arc::clone(&io), options.clone());
-        let (log, recovery) = opened.map_err(|error| log_error(dir, error))?;
-        let archive = archive(&io, &recovery, &options)?;
-        let chat = genesis.chat();
-        let start = Start::read(
-            &archive,
-            recovery.first_index..=recovery.last.0,
-            machine::Chat::new(chat),
-            engine::feature_level::supported(),
-        )?;
-        let members = members(&genesis, &start, &recovery)?;
-        let store = Store { archive, reader: log.reader() };
+        let log = StoppedLog::open(overlay).map_err(|error| log_error(dir, error))?;
+        let (recovery, levels) = (&log.recovery, Levels::up_to(engine::feature_level::supported()));
+        let start = log.start(machine::Chat::new(genesis.chat()), levels)?;
+        let members = members(&genesis, &start, recovery)?;
         let mut skipper = Skipper::new(skipped, start.at.index.0, recovery.last.0)?;
-        let (state, lost) = fold(&store, start.state.0, recovery.last.0, &mut skipper)?;
+        let (state, lost) = fold(&log, start.state.0, &mut skipper)?;
         // A log that lost its end can end before the newest checkpoint.
         let (index, term) = recovery.last.max((start.at.index.0, start.at.term.0));
         let live: IndexSet = state.live().collect();
-        let mut faulty = recovery.faulty.iter();
-        let damaged_tail = faulty.find(|range| range.kind == FaultyKind::EndUnknown);
         let findings = Findings {
             last: EntryId { term: Term(term), index: Index(index) },
             members,
@@ -110,12 +89,12 @@ impl Survey {
             accounts: state.stats().accounts,
             lost,
             skipped: skipper.into_lines(),
-            damaged_tail: damaged_tail.map(|range| range.first),
+            damaged_tail: log.damaged_tail(),
             bodies: live.count(0, index),
             lost_bodies: IndexSet::default(),
             newest_body_us: None,
         };
-        let mut survey = Self { findings, state, live, store, _log: log };
+        let mut survey = Self { findings, state, live, log };
         survey.scan_bodies()?;
         Ok(survey)
     }
@@ -157,7 +136,8 @@ impl Survey {
         })?;
         // As in every backup, the settings also show the data's feature level.
         let settings = (members.level >= ACCESS_LEVEL).then_some(members.settings);
-        Ok(writer.finish(&head, settings, &self.state.clone().without_sessions())?)
+        let state = self.state.clone().without_sessions();
+        Ok(writer.finish(&head, settings, |mut out| state.write_checkpoint(&mut out))?)
     }
 
     fn authors_of_lost(&self) -> BTreeMap<u64, AccountId> {
@@ -182,44 +162,12 @@ impl Survey {
         mut indexes: impl Iterator<Item = u64>,
         mut visit: impl FnMut(u64, Option<Entry>) -> Result<(), NodeError>,
     ) -> Result<(), NodeError> {
-        loop {
-            let batch: Vec<u64> = indexes.by_ref().take(READ_BATCH_ENTRIES).collect();
-            if batch.is_empty() {
-                return Ok(());
-            }
-            let mut entries = self.pick(&batch)?;
-            if entries.is_none() {
-                // One of these entries is corrupt: read them one by one to find out which.
-                let each = batch.iter().map(|index| self.pick(&[*index]));
-                let each = each.collect::<Result<Vec<_>, _>>()?;
-                entries = Some(each.into_iter().flatten().flatten().collect());
-            }
-            let mut entries = entries.into_iter().flatten().peekable();
-            for index in batch {
-                visit(index, entries.next_if(|entry| entry.index == index))?;
-            }
+        while let batch = self.log.next_batch(&mut indexes)?
+            && !batch.is_empty()
+        {
+            batch.into_iter().try_for_each(|(index, entry)| visit(index, entry))?;
         }
-    }
-
-    /// Reads the entries at these indexes. Returns `None` if any is corrupt.
-    fn pick(&self, indexes: &[u64]) -> Result<Option<Vec<Entry>>, NodeError> {
-        match self.store.pick(indexes) {
-            Err(error) if is_damage(&error) => Ok(None),
-            picked => Ok(Some(picked?)),
-        }
-    }
-}
-
-/// Opens the archive. If it is unreadable, uses an empty one, which suffices for a log that starts at the first
-/// entry.
-fn archive(io: &Arc<dyn Io>, recovery: &Recovery, options: &Options) -> Result<Archive, NodeError> {
-    match Archive::open(Arc::clone(io), recovery.identity, options) {
-        Err(wal::Error::Damaged { damage, .. }) if damage != Damage::Misplaced => {
-            // The removal reaches only the overlay.
-            Archive::remove(&**io)?;
-            Ok(Archive::open(Arc::clone(io), recovery.identity, options)?)
-        }
-        opened => Ok(opened?),
+        Ok(())
     }
 }
 
@@ -239,23 +187,19 @@ fn members(
 
 /// Folds the rest of the log into the state. Also returns the ranges of unreadable entries.
 fn fold(
-    store: &Store,
+    log: &StoppedLog,
     mut state: chat::State,
-    last: u64,
     skipper: &mut Skipper,
 ) -> Result<(chat::State, Vec<(u64, u64)>), NodeError> {
     let mut lost: Vec<(u64, u64)> = Vec::new();
-    while state.applied() < last {
+    while state.applied() < log.recovery.last.0 {
         let next = state.applied() + 1;
-        let until = match store.reader.read(next, last, FOLD_BATCH_BYTES) {
-            Ok(entries) if !entries.is_empty() => {
+        let until = match log.read_from(next)? {
+            Ok(entries) => {
                 entries.iter().try_for_each(|entry| skipper.apply(&mut state, entry))?;
                 continue;
             }
-            Err(wal::Error::Faulty { range, .. }) => range.last.min(last),
-            Ok(_) => next,
-            Err(error) if is_damage(&error) => next,
-            Err(error) => return Err(StateError::from(error).into()),
+            Err(until) => until,
         };
         (next..=until).for_each(|index| state.skip(index));
         match lost.last_mut() {
@@ -264,11 +208,4 @@ fn fold(
         }
     }
     Ok((state, lost))
-}
-
-const fn is_damage(error: &wal::Error) -> bool {
-    matches!(
-        error,
-        wal::Error::Damaged { .. } | wal::Error::Faulty { .. } | wal::Error::Rotten { .. }
-    )
 }

@@ -6,18 +6,18 @@ use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use chat::{AccountId, Rejection, Role, SystemAction, limits::ACCESS_LEVEL};
+use machine::Chat;
+use replicated_log::backup::{CHUNK_BYTES, check_state};
 use tokio::{sync::OwnedSemaphorePermit, task::spawn_blocking, time::timeout};
 
 pub(crate) use self::entries::Entries;
 use crate::{
-    backup::{Head, Verdict, Writer, check_state},
+    backup::{Head, Verdict, Writer},
     file_error::chain,
-    fold::{BodyError, BodySelection},
+    fold::{BodySelection, LiveError},
     service::{Caller, ReadError, RequestContext, Service, ServiceError},
 };
 
-/// Approximate size of the chunks that are sent.
-const CHUNK_BYTES: usize = 256 * 1024;
 /// A backup waits this long for its audit log entry. After that, the entry is committed in the background.
 const AUDIT_WAIT: Duration = Duration::from_secs(1);
 
@@ -64,7 +64,7 @@ pub enum BackupFailed<E> {
     Access(Rejection),
     /// Some message bodies are unreadable.
     #[error(transparent)]
-    BodyReader(#[from] BodyError),
+    Entries(#[from] LiveError),
 }
 
 impl RequestContext {
@@ -119,7 +119,7 @@ impl Service {
         let permit = backup.download.as_ref().map(|download| Arc::clone(&download.permit));
         move || {
             let _permit = permit;
-            check_state(check.as_deref(), &state, bytes)
+            check_state(check.as_deref(), &Chat(state.at_level(0)), 0, bytes)
         }
     }
 
@@ -165,37 +165,22 @@ impl Backup {
         mut send: impl FnMut(Bytes) -> Result<(), E>,
     ) -> Result<Option<String>, BackupFailed<E>> {
         let Self { data: BackupData { head, settings, state, mut entries }, download } = self;
-        let mut out = Vec::with_capacity(2 * CHUNK_BYTES);
-        let mut send = |out: &mut Vec<u8>, bytes_min: usize| {
-            if out.len() < bytes_min {
-                return Ok(());
-            }
+        let send = |chunk: Vec<u8>| {
             download
                 .as_ref()
                 .map_or(Ok(()), Download::check_access)
                 .map_err(BackupFailed::Access)?;
-            let chunk = std::mem::replace(out, Vec::with_capacity(2 * CHUNK_BYTES));
             send(chunk.into()).map_err(BackupFailed::Send)
         };
-        let mut writer = Writer::begin(&head, &mut out);
-        if let Some(settings) = settings {
-            writer.settings(settings, &mut out);
-        }
-        state.write_checkpoint(&mut |chunk: &[u8]| {
-            writer.state(chunk, &mut out);
-            send(&mut out, CHUNK_BYTES)
-        })?;
-        loop {
-            let batch = entries.next(CHUNK_BYTES)?;
-            if batch.is_empty() {
-                break;
-            }
-            for entry in &batch {
-                writer.entry(entry, &mut out);
-            }
-            send(&mut out, CHUNK_BYTES)?;
-        }
-        writer.end(&mut out);
-        send(&mut out, 0).map(|()| entries.loss())
+        let next = || Ok(entries.next(CHUNK_BYTES)?);
+        Writer::file(
+            &head,
+            settings,
+            None,
+            |mut out| state.write_checkpoint(&mut out),
+            next,
+            send,
+        )?;
+        Ok(entries.loss())
     }
 }

@@ -10,7 +10,7 @@ use crate::{
     config::ClientUrl,
     peers::{ClusterView, certificate::PublicCertificate, cluster_status, timeline::TimelineEvent},
     seal::key_name,
-    service::{Parts, RequestContext, Service, ServiceError, error::Kind},
+    service::{RequestContext, Service, ServiceError, error::Kind},
 };
 
 /// The client port of another member.
@@ -111,9 +111,9 @@ impl Service {
     /// Returns admission instructions if this node has not been admitted yet.
     #[must_use]
     pub fn awaits_admission(&self) -> Option<String> {
-        let Parts { me, admission, core, .. } = &*self.inner;
-        let core = core.borrow();
-        let is_id_taken = core.config.member(*me).is_some();
+        let (me, admission, core) =
+            (self.inner.me, &self.inner.admission, self.inner.core.borrow());
+        let is_id_taken = core.config.member(me).is_some();
         core.is_joining.then(|| {
             if let Some(down) = &core.down {
                 // Admission needs a leader.

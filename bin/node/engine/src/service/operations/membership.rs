@@ -2,20 +2,11 @@
 
 use chat::{Role, limits::RESILIENCE_LEVEL};
 use election::NodeId;
-use replicated_log::threads::membership::{ChangeError, Membership};
+use replicated_log::ChangeError;
 use replication::{Change, ProposeError, Setting, Settings};
+use tokio::time::Instant;
 
-use crate::service::{Caller, RequestContext, Service, ServiceError};
-
-impl Service {
-    fn membership(&self) -> Membership<'_, chat::Outcome> {
-        Membership {
-            requests: &self.inner.requests,
-            status: &self.inner.core,
-            reports: &self.inner.reports,
-        }
-    }
-}
+use crate::service::{Caller, RequestContext, ServiceError, submit::ATTEMPT_MIN};
 
 impl RequestContext {
     /// Changes the cluster and returns an index at which the change is in effect. Owners and admins only. Changes
@@ -43,7 +34,11 @@ impl RequestContext {
             | Change::Transfer(_)
             | Change::Set(_) => format!("{change:?}"),
         };
-        let index = self.service.membership().change(change, self.deadline).await?;
+        let within = self.deadline - Instant::now();
+        if within <= ATTEMPT_MIN {
+            return Err(ChangeError::Refused(ProposeError::NoLeader).into());
+        }
+        let index = self.service.inner.log.change(change, within).await?;
         tracing::info!(account = caller.account.0, index, what, "the cluster was changed");
         Ok(index)
     }
@@ -84,7 +79,7 @@ impl RequestContext {
         undo: bool,
     ) -> Result<(), ServiceError> {
         self.require_role(caller, Role::Admin).await?;
-        self.service.membership().drain(node, undo, self.deadline).await?;
+        self.service.inner.log.drain(node, undo, self.deadline - Instant::now()).await?;
         let what = if undo { "undrain" } else { "drain" };
         tracing::info!(
             account = caller.account.0,

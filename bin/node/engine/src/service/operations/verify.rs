@@ -12,7 +12,7 @@ use wal::Entry;
 
 use crate::{
     file_error::chain,
-    fold::{BodyError, BodySelection, command_of},
+    fold::{BodySelection, LiveError, command_of},
     service::{Caller, ReadError, RequestContext, Service, ServiceError},
 };
 
@@ -100,7 +100,7 @@ impl Service {
         after: u64,
         upto: u64,
         bytes_max: usize,
-    ) -> Result<BodyDigest, BodyError> {
+    ) -> Result<BodyDigest, LiveError> {
         let (state, mut bodies) =
             self.inner.fold.bodies_after(&self.inner.store, after, BodySelection::All)?;
         let mut upto = upto.min(state.applied());
@@ -144,9 +144,9 @@ fn is_body(state: &State, meta: &MessageMeta, entry: &Entry) -> bool {
 }
 
 /// Returns the index at which a read found corruption.
-fn corrupt_index(error: BodyError) -> Result<u64, BodyError> {
+fn corrupt_index(error: LiveError) -> Result<u64, LiveError> {
     match error {
-        BodyError::Missing(index) | BodyError::Log(wal::Error::Faulty { index, .. }) => Ok(index),
-        BodyError::Log(_) | BodyError::Invalidated => Err(error),
+        LiveError::Missing(index) | LiveError::Log(wal::Error::Faulty { index, .. }) => Ok(index),
+        LiveError::Log(_) | LiveError::Invalidated => Err(error),
     }
 }

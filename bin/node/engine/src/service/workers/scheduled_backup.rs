@@ -38,7 +38,7 @@ use crate::{
     clock::{host_us, utc::rfc3339_seconds},
     config::Config,
     file_error::{FileError, chain},
-    fold::BodyError,
+    fold::LiveError,
     service::{BackupStatus, ReadError, Service},
     units::format_size,
 };
@@ -87,7 +87,7 @@ enum ScheduledError {
     #[error(transparent)]
     Snapshot(ReadError),
     #[error(transparent)]
-    Body(BodyError),
+    Body(LiveError),
     #[error("cannot start a thread")]
     Thread(#[source] io::Error),
     #[error("the backup was interrupted")]

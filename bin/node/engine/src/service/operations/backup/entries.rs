@@ -11,7 +11,7 @@ use wal::{Entry, IndexSet};
 
 use crate::{
     backup::placeholder,
-    fold::{BodyError, BodyReader},
+    fold::{LiveError, LiveReader},
     history::{History, Store},
     service::operations::checks::describe_lost,
 };
@@ -24,7 +24,7 @@ const AUTHOR_INDEXES: u64 = 1 << 20;
 
 #[derive(Debug)]
 pub(crate) struct Entries {
-    pub(crate) bodies: BodyReader,
+    pub(crate) bodies: LiveReader,
     /// The entries that were replaced so far.
     pub(crate) lost: IndexSet,
     /// The time that the next repair gets. After one timeout no other is waited for, or a large loss would take days.
@@ -36,13 +36,13 @@ pub(crate) struct Entries {
 }
 
 impl Entries {
-    pub(crate) fn new(bodies: BodyReader, state: State, store: Store, history: History) -> Self {
+    pub(crate) fn new(bodies: LiveReader, state: State, store: Store, history: History) -> Self {
         let (lost, authors) = Default::default();
         Self { bodies, lost, repair_wait: REPAIR_WAIT, state, store, history, authors }
     }
 
     /// Reads about `bytes_max` bytes of entries. Returns an empty list at the end.
-    pub(crate) fn next(&mut self, bytes_max: usize) -> Result<Vec<Entry>, BodyError> {
+    pub(crate) fn next(&mut self, bytes_max: usize) -> Result<Vec<Entry>, LiveError> {
         let entries = self.bodies.next_with_gaps(bytes_max)?.into_iter();
         entries.map(|entry| entry.or_else(|index| self.repair_or_replace(index))).collect()
     }
@@ -53,7 +53,7 @@ impl Entries {
     }
 
     #[expect(clippy::disallowed_methods, reason = "a backup runs on a blocking thread")]
-    fn repair_or_replace(&mut self, index: u64) -> Result<Entry, BodyError> {
+    fn repair_or_replace(&mut self, index: u64) -> Result<Entry, LiveError> {
         let started = Instant::now();
         loop {
             // This also requests the repair.

@@ -127,8 +127,15 @@ pub(super) fn store(
 
     let Output { pieces, listed_bytes, added_bytes, .. } = output;
     let list = PieceList { directory: directory.pieces_name(), pieces };
-    let produce =
-        |sink: Sink<'_>| Writer::point(&head, settings, &list, &state, |bytes| sink(bytes.into()));
+    let produce = |sink: Sink<'_>| {
+        Writer::point(
+            &head,
+            settings,
+            &list,
+            |mut out| state.write_checkpoint(&mut out),
+            |bytes| sink(bytes.into()),
+        )
+    };
     let loss = entries.loss();
     through_temporary(directory, is_cancelled, produce, |path, bytes| {
         Ok(Written {

@@ -71,7 +71,7 @@ pub(super) fn store(
         produce(sink).map(|lost| loss.set(lost)).map_err(|failed| match failed {
             BackupFailed::Send(error) => error,
             BackupFailed::Access(_) => unreachable!("only a download has a caller"),
-            BackupFailed::BodyReader(error) => ScheduledError::Body(error),
+            BackupFailed::Entries(error) => ScheduledError::Body(error),
         })
     };
     through_temporary(directory, is_cancelled, produce, |path, bytes| {

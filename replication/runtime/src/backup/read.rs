@@ -10,9 +10,9 @@ use sha2::{Digest, Sha256};
 use wal::Entry;
 
 use super::{
-    BACKUP_VERSION, BackupError, DIRECTORY, END, ENTRY, HEADER, Head, MAGIC, PIECE, POINT_MAGIC,
-    Piece, PieceList, RECORD_BYTES_MAX, RECORD_HEADER_BYTES, SETTINGS, STATE, decode_entry,
-    record_crc,
+    BACKUP_VERSION, BackupError, DIRECTORY, END, ENTRY, HEADER, Head, LEVEL, MAGIC, PIECE,
+    POINT_MAGIC, Piece, PieceList, RECORD_BYTES_MAX, RECORD_HEADER_BYTES, SETTINGS, STATE,
+    decode_entry, record_crc,
 };
 
 /// A backup that is being read: first the state, then the entries. A restore point has no entries of its own.
@@ -29,6 +29,7 @@ pub struct Reader<R> {
     remaining: u64,
     head: Head,
     settings: Option<Settings>,
+    level: Option<u16>,
     piece_list: Option<PieceList>,
 }
 
@@ -56,6 +57,7 @@ impl<R: Read> Reader<R> {
             remaining: 0,
             head,
             settings: None,
+            level: None,
             piece_list: None,
         };
         let magic = match reader.take(MAGIC.len()) {
@@ -80,6 +82,13 @@ impl<R: Read> Reader<R> {
             let settings = reader.next.settings();
             reader.settings =
                 Some(settings.ok_or_else(|| reader.damaged("the cluster settings are invalid"))?);
+            reader.advance()?;
+        }
+        if reader.next.kind == LEVEL {
+            let level = (*reader.next.body)
+                .try_into()
+                .map_err(|_length| reader.damaged("invalid level"))?;
+            reader.level = Some(u16::from_le_bytes(level));
             reader.advance()?;
         }
         if magic == POINT_MAGIC[..] {
@@ -119,6 +128,11 @@ impl<R: Read> Reader<R> {
     /// The cluster settings. Backups taken below feature level 7 have none.
     pub const fn settings(&self) -> Option<Settings> {
         self.settings
+    }
+
+    /// The feature level of the state, if the backup has one.
+    pub const fn level(&self) -> Option<u16> {
+        self.level
     }
 
     /// The backup's header.

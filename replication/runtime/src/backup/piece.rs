@@ -95,7 +95,7 @@ impl Piece {
         Ok(bytes.into())
     }
 
-    pub(crate) fn encode(&self) -> Vec<u8> {
+    pub fn encode(&self) -> Vec<u8> {
         let mut record = self.hash.to_vec();
         for number in [self.bytes, self.first, self.last, self.entries] {
             record.put_u64_le(number);
@@ -105,7 +105,7 @@ impl Piece {
         record
     }
 
-    pub(crate) fn decode(record: &[u8]) -> Option<Self> {
+    pub fn decode(record: &[u8]) -> Option<Self> {
         let (hash, mut rest) =
             record.split_first_chunk().filter(|_| record.len() == RECORD_BYTES)?;
         let piece = Self {
@@ -134,7 +134,6 @@ pub struct PieceBuilder {
 
 impl PieceBuilder {
     /// Adds the next entry.
-    #[expect(clippy::missing_panics_doc, reason = "the log limits the size of an entry")]
     pub fn add(&mut self, entry: &Entry) {
         if self.entries == 0 {
             self.bytes.extend_from_slice(START);

@@ -5,56 +5,58 @@
 
 use std::{fs, ops::Range, path::Path};
 
-use engine::{
-    backup::{Source, contents::Contents, parts},
-    file_error::FileError,
-    genesis::Genesis,
-    program_name::PROGRAM,
-};
-use replicated_log::datadir::level_hold;
 use replication::CheckpointHeader;
-use wal::{Archive, Staging};
+use wal::{Archive, CheckpointId, IndexSet, Staging};
 
-use super::progress::Progress;
-use crate::NodeError;
+use super::{Progress, Source, parts};
+use crate::{boot::Disk, datadir::level_hold, error::StartError, file_error::FileError};
 
 /// Bytes of entries that are added to the history at a time.
 const BATCH_BYTES: usize = 1 << 20;
 
-/// Imports the backup, unless that is already done. `is_new` means that the log has never been written.
-pub(crate) fn import_backup(
+/// The facts about a backup that only the application's loader can provide.
+#[derive(Debug)]
+pub struct Seed {
+    pub id: CheckpointId,
+    pub live: IndexSet,
+    pub level: u16,
+}
+
+/// Imports the backup, unless that is already done. `read` returns `None` for another backup than the cluster's.
+/// `origin` names the command or call that has made the directory.
+pub fn import(
     data_dir: &Path,
-    genesis: &Genesis,
-    is_new: bool,
+    disk: &Disk,
     archive: &Archive,
-) -> Result<(), NodeError> {
-    let Some(digest) = genesis.backup.filter(|_| !genesis.joined) else { return Ok(()) };
-    if is_new && archive.checkpoints().is_empty() {
+    origin: &str,
+    read: impl FnOnce(&Path) -> Result<Option<Seed>, FileError>,
+) -> Result<(), StartError> {
+    if disk.recovery.last.0 == 0 && archive.checkpoints().is_empty() {
         tracing::info!("importing the backup");
         let path = data_dir.join(parts::POINT);
-        let contents = path.exists().then(|| Contents::without_pieces(&path)).transpose()?;
-        let contents = contents.filter(|it| it.digest == digest).ok_or_else(|| missing(&path))?;
-        level_hold::record_restored_level(data_dir, contents.level)?;
-        let (mut source, mut staging) = (Source::open(&path)?, archive.stage(contents.id)?);
+        let seed = path.exists().then(|| read(&path)).transpose()?;
+        let seed = seed.flatten().ok_or_else(|| missing(&path, origin))?;
+        level_hold::record_restored_level(data_dir, seed.level)?;
+        let (mut source, mut staging) = (Source::open(&path)?, archive.stage(seed.id)?);
         stage_state(&mut source, &mut staging)?;
-        stage_entries(&mut source, &mut staging, &contents)?;
+        stage_entries(&mut source, &mut staging, &seed.live, origin)?;
         if !staging.adopt()? {
-            return Err(missing(&path));
+            return Err(missing(&path, origin));
         }
-        tracing::info!(index = contents.head.index, "restored");
+        tracing::info!(index = seed.id.index, "restored");
     }
     Ok(parts::remove(data_dir)?)
 }
 
-fn missing(path: &Path) -> NodeError {
+fn missing(path: &Path, origin: &str) -> StartError {
     let problem = format!(
         "the backup that this cluster was restored from is missing or different: copy this node's whole directory \
-         again from the output of `{PROGRAM} restore`"
+         again from the output of `{origin}`"
     );
     FileError::Damaged { path: path.to_path_buf(), problem }.into()
 }
 
-fn stage_state(source: &mut Source, staging: &mut Staging) -> Result<(), NodeError> {
+fn stage_state(source: &mut Source, staging: &mut Staging) -> Result<(), StartError> {
     // The part that an earlier attempt wrote before a crash is not written again.
     let mut skipped = staging.checkpoint_bytes();
     let mut write = |bytes: &[u8]| {
@@ -72,14 +74,16 @@ fn stage_state(source: &mut Source, staging: &mut Staging) -> Result<(), NodeErr
 fn stage_entries(
     source: &mut Source,
     staging: &mut Staging,
-    Contents { head, live, .. }: &Contents,
-) -> Result<(), NodeError> {
+    live: &IndexSet,
+    origin: &str,
+) -> Result<(), StartError> {
+    let head = source.head().clone();
     let resumed_at = staging.durable_upto();
     let mut imported = source.skip_pieces_upto(resumed_at);
     unlink(source, 0..imported)?;
     let mut needed = (imported..).map_while(|number| source.piece_path(number));
     if let Some(path) = needed.find(|path| !path.exists()) {
-        return Err(missing(&path));
+        return Err(missing(&path, origin));
     }
     let mut progress = Progress::new(head.entries);
     progress.advance(live.count(0, resumed_at));
@@ -102,7 +106,7 @@ fn stage_entries(
 }
 
 /// Unlinks these pieces. That needs no sync, because the next start unlinks any that return.
-fn unlink(source: &Source, pieces: Range<usize>) -> Result<(), NodeError> {
+fn unlink(source: &Source, pieces: Range<usize>) -> Result<(), FileError> {
     let mut paths = pieces.filter_map(|it| source.piece_path(it)).filter(|path| path.exists());
-    paths.try_for_each(|path| fs::remove_file(&path).map_err(NodeError::io("remove", path)))
+    paths.try_for_each(|path| fs::remove_file(&path).map_err(FileError::io("remove", path)))
 }

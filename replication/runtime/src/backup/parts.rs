@@ -10,11 +10,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use chat::State;
 use replication::Settings;
 use wal::Entry;
 
-use super::{Head, Piece, PieceBuilder, PieceList, Source, Writer};
+use super::{Head, Piece, PieceBuilder, PieceList, Source, StateSink, Writer};
 use crate::{
     durable_fs::{self, Access},
     file_error::FileError,
@@ -63,7 +62,7 @@ impl PartsWriter {
         mut self,
         head: &Head,
         settings: Option<Settings>,
-        state: &State,
+        state: impl FnOnce(StateSink<'_, FileError>) -> Result<(), FileError>,
     ) -> Result<PathBuf, FileError> {
         self.close_piece()?;
         let path = self.dir.join(POINT);

@@ -5,9 +5,15 @@ use sha2::{Digest, Sha256};
 use wal::Entry;
 
 use super::{
-    BACKUP_VERSION, DIRECTORY, END, ENTRY, HEADER, Head, MAGIC, PIECE, POINT_MAGIC, PieceList,
-    RECORD_BYTES_MAX, RECORD_HEADER_BYTES, SETTINGS, STATE, entry_prefix, record_crc,
+    BACKUP_VERSION, DIRECTORY, END, ENTRY, HEADER, Head, LEVEL, MAGIC, PIECE, POINT_MAGIC,
+    PieceList, RECORD_BYTES_MAX, RECORD_HEADER_BYTES, SETTINGS, STATE, entry_prefix, record_crc,
 };
+
+/// The approximate size of the chunks in which a backup is sent.
+pub const CHUNK_BYTES: usize = 256 * 1024;
+
+/// Receives the bytes of a state. Each call becomes a record.
+pub type StateSink<'a, E> = &'a mut dyn FnMut(&[u8]) -> Result<(), E>;
 
 /// A backup that is being written. Each call adds its bytes to `out`.
 #[derive(Debug)]
@@ -43,19 +49,56 @@ impl Writer {
     }
 
     /// Writes a whole restore point to `sink`.
-    pub(crate) fn point<E>(
+    pub fn point<E>(
         head: &Head,
         settings: Option<Settings>,
         list: &PieceList,
-        state: &chat::State,
+        state: impl FnOnce(StateSink<'_, E>) -> Result<(), E>,
         mut sink: impl FnMut(Vec<u8>) -> Result<(), E>,
     ) -> Result<(), E> {
         let mut out = Vec::new();
         let mut writer = Self::begin_point(head, settings, list, &mut out);
-        state.write_checkpoint(&mut |chunk: &[u8]| {
+        state(&mut |chunk: &[u8]| {
             writer.state(chunk, &mut out);
             sink(std::mem::take(&mut out))
         })?;
+        writer.end(&mut out);
+        sink(out)
+    }
+
+    /// Writes a whole backup file to `sink`. `entries` returns the next entries, and none at the end.
+    pub fn file<E>(
+        head: &Head,
+        settings: Option<Settings>,
+        level: Option<u16>,
+        state: impl FnOnce(StateSink<'_, E>) -> Result<(), E>,
+        mut entries: impl FnMut() -> Result<Vec<Entry>, E>,
+        mut sink: impl FnMut(Vec<u8>) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let mut out = Vec::with_capacity(2 * CHUNK_BYTES);
+        let mut send_if_full = |out: &mut Vec<u8>| {
+            if out.len() < CHUNK_BYTES {
+                return Ok(());
+            }
+            sink(std::mem::replace(out, Vec::with_capacity(2 * CHUNK_BYTES)))
+        };
+        let mut writer = Self::begin(head, &mut out);
+        if let Some(settings) = settings {
+            writer.settings(settings, &mut out);
+        }
+        if let Some(level) = level {
+            writer.record(LEVEL, &[&level.to_le_bytes()], &mut out);
+        }
+        state(&mut |chunk: &[u8]| {
+            writer.state(chunk, &mut out);
+            send_if_full(&mut out)
+        })?;
+        while let batch = entries()?
+            && !batch.is_empty()
+        {
+            batch.iter().for_each(|entry| writer.entry(entry, &mut out));
+            send_if_full(&mut out)?;
+        }
         writer.end(&mut out);
         sink(out)
     }
@@ -73,7 +116,6 @@ impl Writer {
     }
 
     /// Writes the cluster settings. They must directly follow the header.
-    #[expect(clippy::missing_panics_doc, reason = "plain structs always encode into memory")]
     pub fn settings(&mut self, settings: Settings, out: &mut Vec<u8>) {
         let body = postcard::to_allocvec(&SettingsV1::from(settings));
         self.record(SETTINGS, &[&body.expect("plain structs always encode into memory")], out);

@@ -22,8 +22,8 @@ const NAMED_PIECES_MAX: usize = 10;
 /// An open backup. The state must be read first, then the entries.
 #[derive(Debug)]
 pub struct Source {
-    pub(super) path: PathBuf,
-    reader: Reader<BufReader<File>>,
+    pub path: PathBuf,
+    pub(crate) reader: Reader<BufReader<File>>,
     /// The number of pieces that have been read.
     pieces_read: usize,
     /// The remaining entries of the last of those pieces.
@@ -138,7 +138,7 @@ impl Source {
     }
 
     /// The error for contents that contradict each other.
-    pub(super) fn damaged(&self, what: &'static str) -> FileError {
+    pub fn damaged(&self, what: &'static str) -> FileError {
         BackupError::Corrupt { offset: 0, what }.in_file(&self.path)
     }
 
@@ -151,7 +151,7 @@ impl Source {
 
 impl BackupError {
     /// Converts the error into that of a file.
-    pub(super) fn in_file(self, path: &Path) -> FileError {
+    pub fn in_file(self, path: &Path) -> FileError {
         let (path, problem) = (path.to_path_buf(), self.to_string());
         match self {
             Self::Unreadable { source, .. } => FileError::io("read", path)(source),

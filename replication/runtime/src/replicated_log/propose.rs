@@ -1,0 +1,121 @@
+//! Proposes commands.
+
+use std::{
+    pin::Pin,
+    task::{Context, Poll},
+    time::Duration,
+};
+
+use bytes::Bytes;
+use replication::{ProposeError, STAMP_BYTES};
+use tokio::{
+    sync::{mpsc::error::TrySendError, oneshot},
+    time::{sleep, timeout_at},
+};
+
+use super::{RETRY_PAUSE, ReplicatedLog, deadline, has_time_to_retry};
+use crate::{Pace, ProposeFailure, StateMachine, Submitted, node::Request};
+
+/// The largest size of a command.
+pub const COMMAND_BYTES_MAX: usize = (64 << 10) - STAMP_BYTES;
+
+type Response<O> = Result<Submitted<O>, ProposeFailure>;
+
+/// The future outcome of a queued command. The command takes its course whether or not this is awaited.
+#[derive(Debug)]
+pub struct Proposal<O>(oneshot::Receiver<Response<O>>);
+
+impl<O> Future for Proposal<O> {
+    type Output = Result<Submitted<O>, ProposeFailure>;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        Pin::new(&mut self.0)
+            .poll(context)
+            .map(|response| response.unwrap_or(Err(ProposeFailure::Unknown)))
+    }
+}
+
+impl<S: StateMachine> ReplicatedLog<S> {
+    /// Commits a command and applies it on this node. Any node accepts commands, and forwards them to the leader.
+    ///
+    /// # Errors
+    /// This is one attempt. After [`ProposeFailure::Unknown`], and if the future is dropped, the command may still take
+    /// effect.
+    pub async fn propose(
+        &self,
+        command: Vec<u8>,
+        pace: Pace,
+    ) -> Result<Submitted<S::Outcome>, ProposeFailure> {
+        let (responder, response) = oneshot::channel();
+        let sent = self
+            .inner
+            .requests
+            .send(Request::Propose { body: command.into(), responder, pace })
+            .await;
+        sent.map_err(|_stopped| ProposeFailure::NotAccepted(ProposeError::Draining))?;
+        Proposal(self.unless_stopped(response)).await
+    }
+
+    /// Like [`propose`](Self::propose), but queues the command before it returns. Commands that are queued one after
+    /// the other are applied in that order, if all of them succeed.
+    ///
+    /// # Errors
+    /// [`ProposeError::Busy`] if the queue is full, or [`ProposeError::Draining`] if the node has stopped.
+    pub fn try_propose(
+        &self,
+        command: impl Into<Bytes>,
+        pace: Pace,
+    ) -> Result<Proposal<S::Outcome>, ProposeError> {
+        self.try_request(|responder| Request::Propose { body: command.into(), responder, pace })
+            .map(Proposal)
+    }
+
+    /// Like [`propose`](Self::propose), but waits for up to `within` while there is no leader or it is busy. It never
+    /// repeats a command that may be in the log.
+    ///
+    /// # Errors
+    /// As `propose`. The outcome is also unknown if the time runs out after the command was accepted.
+    pub async fn propose_within(
+        &self,
+        command: Vec<u8>,
+        pace: Pace,
+        within: Duration,
+    ) -> Result<Submitted<S::Outcome>, ProposeFailure> {
+        let (command, deadline) = (Bytes::from(command), deadline(within));
+        loop {
+            let attempt = async {
+                self.try_propose(command.clone(), pace).map_err(ProposeFailure::NotAccepted)?.await
+            };
+            match timeout_at(deadline, attempt).await.unwrap_or(Err(ProposeFailure::Unknown)) {
+                Err(ProposeFailure::NotAccepted(
+                    ProposeError::NoLeader | ProposeError::Busy | ProposeError::Draining,
+                )) if has_time_to_retry(deadline) && !self.is_stopped() => {}
+                response => return response,
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    pub(super) fn try_request<T>(
+        &self,
+        request: impl FnOnce(oneshot::Sender<T>) -> Request<S::Outcome>,
+    ) -> Result<oneshot::Receiver<T>, ProposeError> {
+        let (responder, response) = oneshot::channel();
+        match self.inner.requests.try_send(request(responder)) {
+            Ok(()) => Ok(self.unless_stopped(response)),
+            Err(TrySendError::Full(_)) => Err(ProposeError::Busy),
+            Err(TrySendError::Closed(_)) => Err(ProposeError::Draining),
+        }
+    }
+
+    /// A stopping node drops every responder, except that of a request which entered the queue while it closed.
+    pub(super) fn unless_stopped<T>(
+        &self,
+        mut response: oneshot::Receiver<T>,
+    ) -> oneshot::Receiver<T> {
+        if self.inner.requests.is_closed() {
+            response.close();
+        }
+        response
+    }
+}
