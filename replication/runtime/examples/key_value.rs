@@ -1,16 +1,18 @@
 //! A replicated key-value store. `cargo run -p replicated-log --example key_value` starts three nodes.
 //!
-//! A client sends one request per line over TCP: `get KEY`, `put KEY VALUE`, `cas KEY EXPECTED VALUE`, `status` or
-//! `add ID ADDRESS`. The first three return `ok` and the previous value, which is `-` for a new key. A response of
-//! `retry` means that nothing was done, and `unknown` that the request may still take effect.
-#![expect(clippy::print_stdout, reason = "it is a program")]
+//! A client sends one request per line over TCP: `get KEY`, `put KEY VALUE`, `cas KEY EXPECTED VALUE`, `status`,
+//! `add ID ADDRESS` or `backup`. The first three return `ok` and the previous value, which is `-` for a new key. A response
+//! of `retry` means that nothing was done, and `unknown` that the request may still take effect.
+//!
+//! To write exactly once, get a `session`, prefix each write with `once SESSION NUMBER`, and repeat it until it is `ok`.
+#![expect(clippy::print_stdout, clippy::print_stderr, reason = "it is a program")]
 
-use std::{collections::BTreeMap, env, error::Error, path::Path, time::Duration};
+use std::{collections::BTreeMap, env, error::Error, io::stdout, path::Path, time::Duration};
 
 use replicated_log::{
     Applied, Change, ChangeError, CheckpointError, Chunks, Consistency, LogError, Options, Pace,
-    ProposeFailure, ReplicatedLog, Sink, StateMachine, Stopped, Unsupported, create_cluster,
-    create_node, member,
+    ProposeFailure, ReplicatedLog, Sessions, Sink, StateMachine, Stopped, Unsupported,
+    backup_directory, create_cluster, create_node, member, restore_cluster,
 };
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader},
@@ -19,74 +21,78 @@ use tokio::{
     task::JoinSet,
 };
 
-const USAGE: &str = "usage: key_value [serve NODE_DIR CLIENT_ADDRESS | create DIR ID PEER_ADDRESS]";
+const USAGE: &str = "usage: key_value [serve NODE_DIR CLIENT_ADDRESS | create DIR ID PEER_ADDRESS | \
+                     backup STOPPED_NODE_DIR | restore BACKUP DIR PEER_ADDRESS...]";
 const LINE_BYTES_MAX: u64 = 4_096;
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The state. A large one would use a persistent map, whose clones share their memory.
-#[derive(Clone, Debug, Default)]
-struct Store(BTreeMap<String, String>);
+#[derive(Clone, Debug, Default, PartialEq, serde::Deserialize, serde::Serialize)]
+struct Store {
+    map: BTreeMap<String, String>,
+    sessions: Sessions<String>,
+}
 
-impl Store {
-    fn get(&self, key: &str) -> String {
-        self.0.get(key).map_or("-", String::as_str).to_owned()
-    }
+fn write(map: &mut BTreeMap<String, String>, words: &[&str]) -> String {
+    let previous = match *words {
+        ["cas", key, old, _] if map.get(key).map_or("-", |it| it) != old => map.get(key).cloned(),
+        ["cas", key, _, value] | ["put", key, value] => map.insert(key.into(), value.into()),
+        _ => return "error expected put or cas".to_owned(),
+    };
+    format!("ok {}", previous.as_deref().unwrap_or("-"))
 }
 
 impl StateMachine for Store {
-    /// The previous value.
     type Outcome = String;
     type Event = ();
 
-    fn apply(&mut self, _: u64, _: u64, command: &[u8]) -> Result<Applied<Self>, Unsupported> {
-        let (key, expected, value): (&str, Option<&str>, &str) =
-            postcard::from_bytes(command).map_err(|error| Unsupported(error.to_string()))?;
-        let previous = self.get(key);
-        if expected.is_none_or(|expected| expected == previous) {
-            self.0.insert(key.to_owned(), value.to_owned());
-        }
-        Ok(Applied::new(previous))
+    fn apply(&mut self, _: u64, time_us: u64, line: &[u8]) -> Result<Applied<Self>, Unsupported> {
+        let line = String::from_utf8_lossy(line);
+        Ok(Applied::new(match &*Vec::from_iter(line.split_whitespace()) {
+            ["session"] => format!("ok {}", self.sessions.open(time_us)),
+            ["once", id, n, words @ ..] if let (Ok(id), Ok(n)) = (id.parse(), n.parse()) => {
+                let outcome = self.sessions.apply(id, n, time_us, || write(&mut self.map, words));
+                outcome.unwrap_or_else(|error| format!("error {error}"))
+            }
+            words => write(&mut self.map, words),
+        }))
     }
 
     fn write_checkpoint(&self, out: &mut Sink<'_>) -> Result<(), LogError> {
-        out.write(&postcard::to_allocvec(&self.0).expect("strings always encode"))
+        out.write(&postcard::to_allocvec(self).map_err(Sink::error)?)
     }
 
     fn read_checkpoint(chunks: Chunks<'_>, _: u16) -> Result<Self, CheckpointError> {
-        let map = postcard::from_bytes(&chunks.concat()?);
-        map.map(Self).map_err(|error| CheckpointError::Malformed(error.to_string()))
+        postcard::from_bytes(&chunks.concat()?).map_err(CheckpointError::malformed)
     }
 
     fn difference(&self, loaded: &Self) -> Option<String> {
-        (self.0 != loaded.0).then(|| "the map".to_owned())
+        (self != loaded).then(|| "the store".to_owned())
     }
 }
 
 async fn respond(log: &ReplicatedLog<Store>, line: &str) -> String {
-    let command = match *line.split_whitespace().collect::<Vec<_>>() {
-        ["put", key, value] => (key, None, value),
-        ["cas", key, expected, value] => (key, Some(expected), value),
-        ["get", key] => {
-            return match log.read(Consistency::Linearizable).await {
-                Ok(store) => format!("ok {}", store.get(key)),
-                Err(error) => format!("retry {error}"),
-            };
+    match *line.split_whitespace().collect::<Vec<_>>() {
+        ["put", _, _] | ["cas", _, _, _] | ["session"] | ["once", ..] => {
+            match log.propose_within(line.into(), Pace::Now, TIMEOUT).await {
+                Ok(submitted) => submitted.outcome,
+                Err(error @ ProposeFailure::NotAccepted(_)) => format!("retry {error}"),
+                Err(ProposeFailure::Unknown) => "unknown".to_owned(),
+            }
         }
-        ["status"] => return format!("ok {:?}", log.status()),
+        ["get", key] => match log.read(Consistency::Linearizable).await {
+            Ok(store) => format!("ok {}", store.map.get(key).map_or("-", String::as_str)),
+            Err(error) => format!("retry {error}"),
+        },
+        ["status"] => format!("ok {:?}", log.status()),
         ["add", id, address] if let Ok(id) = id.parse() => {
-            let add = Change::Add(member(id, address));
-            return match log.change(add, Duration::from_secs(10)).await {
+            match log.change(Change::Add(member(id, address)), TIMEOUT).await {
                 Ok(index) => format!("ok {index}"),
                 Err(ChangeError::OutcomeUnknown) => "unknown".to_owned(),
                 Err(error) => format!("retry {error}"),
-            };
+            }
         }
-        _ => return "error expected get, put, cas, status or add".to_owned(),
-    };
-    let command = postcard::to_allocvec(&command).expect("strings always encode");
-    match log.propose(command, Pace::Now).await {
-        Ok(submitted) => format!("ok {}", submitted.outcome),
-        Err(error @ ProposeFailure::NotAccepted(_)) => format!("retry {error}"),
-        Err(ProposeFailure::Unknown) => "unknown".to_owned(),
+        _ => "error expected get, put, cas, session, once, status, add or backup".to_owned(),
     }
 }
 
@@ -97,6 +103,10 @@ async fn serve_client(log: ReplicatedLog<Store>, stream: TcpStream) -> std::io::
         (&mut stream).take(LINE_BYTES_MAX).read_line(&mut line).await?;
         if !line.ends_with('\n') {
             return Ok(());
+        } else if line.trim() == "backup" {
+            let stream = stream.into_inner().into_std()?;
+            stream.set_nonblocking(false)?;
+            return log.backup(stream).await.map(drop).map_err(std::io::Error::other);
         }
         stream.write_all(format!("{}\n", respond(&log, &line).await).as_bytes()).await?;
     }
@@ -153,6 +163,13 @@ async fn main() -> Result<(), String> {
         ["serve", directory, address] => serve(directory, address).await,
         ["create", directory, id, address] if let Ok(id) = id.parse() => {
             create_node(directory, id, address).map(drop).map_err(Into::into)
+        }
+        ["backup", directory] => backup_directory(directory, Store::default(), stdout())
+            .map(|info| eprintln!("{info:?}"))
+            .map_err(Into::into),
+        ["restore", backup, directory, ref addresses @ ..] => {
+            let nodes = Vec::from_iter((1..).zip(addresses.iter().copied()));
+            restore_cluster::<Store>(backup, directory, &nodes).map(drop).map_err(Into::into)
         }
         _ => Err(USAGE.into()),
     };

@@ -96,6 +96,14 @@ fn wait_for<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> T {
     }
 }
 
+/// Repeats a request on these nodes until it succeeds, and returns the value.
+fn insist(addresses: &[String], line: &str) -> String {
+    let mut addresses = addresses.iter().cycle();
+    wait_for(line, || {
+        request(addresses.next().unwrap(), line).strip_prefix("ok ").map(str::to_owned)
+    })
+}
+
 /// Sends operations to all nodes in turn, and returns them by key.
 fn client(
     id: u64,
@@ -202,6 +210,52 @@ fn the_example_stays_linearizable_through_kills_a_state_transfer_and_a_new_membe
         assert!(operations.len() > 200 && swaps.count() > 0);
         let violation = first_violation(&operations);
         assert!(violation.is_none(), "key {key}: {violation:?}");
+    }
+}
+
+#[test]
+fn the_example_applies_a_write_once_through_a_restore_and_the_loss_of_two_disks() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name: &str| directory.path().join(name);
+    let [peers, addresses] = [(); 2].map(|()| [(); 3].map(|()| free_address()));
+    create_cluster(path("old"), &Vec::from_iter((1..).zip(peers.iter().map(String::as_str))))
+        .unwrap();
+    let start_all = |name| [1, 2, 3].map(|id| start(&path(name), id, &addresses[id - 1]));
+    let nodes = start_all("old");
+    let session = insist(&addresses, "session");
+    // A write returns the previous value, so a second application would return its own number.
+    let put =
+        |number: u64| insist(&addresses, &format!("once {session} {number} put key {number}"));
+    assert_eq!([put(1), put(1), put(2)], ["-", "-", "1"]);
+    let mut stream = TcpStream::connect(&addresses[0]).unwrap();
+    stream.write_all(b"backup\n").unwrap();
+    std::io::copy(&mut stream, &mut File::create(path("planned.backup")).unwrap()).unwrap();
+    assert_eq!([put(3), insist(&addresses[2..], "get key")], ["2", "3"]);
+    // The survivor's copy may still be on its way to the disk.
+    let segment = path("old/node-3/seg-00000000000000000001.wal");
+    wait_for("the copy", || {
+        fs::read(&segment).unwrap().windows(9).position(|it| it == b"put key 3")
+    });
+    drop(nodes);
+    for lost in ["old/node-1", "old/node-2"] {
+        fs::remove_dir_all(path(lost)).unwrap();
+    }
+    let saved = File::create(path("survivor.backup")).unwrap();
+    assert!(
+        example()
+            .arg("backup")
+            .arg(path("old/node-3"))
+            .stdout(saved)
+            .output()
+            .unwrap()
+            .status
+            .success()
+    );
+    for (name, last) in [("planned", 2), ("survivor", 3)] {
+        let files = [path(&format!("{name}.backup")), path(name)];
+        assert!(example().arg("restore").args(files).args(&peers).status().unwrap().success());
+        let _nodes = start_all(name);
+        assert_eq!([put(last), put(9)], [last - 1, last].map(|it| it.to_string()), "{name}");
     }
 }
 

@@ -1,11 +1,15 @@
 //! Tests of the public interface, with real sockets and disks.
 #![expect(clippy::unwrap_used, reason = "a test fails loudly")]
 
+mod applying;
+mod backups;
 mod checkpoints;
+mod handles;
 mod interface;
 mod key_value;
 mod linearizability;
 mod membership;
+mod test_kit;
 
 use std::{
     net::{TcpListener, UdpSocket},
