@@ -7,6 +7,7 @@ mod append;
 mod read;
 mod reopen;
 mod replicated;
+mod slow_state;
 mod space;
 mod table;
 
@@ -23,12 +24,13 @@ type Run = fn(&Path, &mut Table) -> Result<()>;
 /// The benchmarks of a plain run, which take about a minute together.
 const USUAL: [(&str, Run); 3] =
     [("wal_append", append::run), ("wal_read", read::run), ("replicated_log", replicated::run)];
-const ON_REQUEST: [(&str, Run); 5] = [
+const ON_REQUEST: [(&str, Run); 6] = [
     ("wal_points", |dir, _| read::points(dir)),
     ("wal_reopen", |dir, _| reopen::run(dir)),
     ("wal_space", |dir, _| space::run(dir)),
     ("replicated_filling", |dir, _| replicated::while_filling(dir)),
     ("replicated_forwarding", |dir, _| replicated::forwarding(dir)),
+    ("replicated_slow_state", |dir, _| slow_state::run(dir)),
 ];
 
 /// Understands the arguments that Cargo and other test runners pass to a test harness.
