@@ -92,7 +92,8 @@ async fn measure(dir: &Path, name: &str, apply_ms: usize, values: u64) -> Result
         timeout(Duration::from_secs(60), is_ready).await.context("no leader")??;
     }
     let (term, end, mut clients) = (logs[0].status().term, Instant::now() + span, JoinSet::new());
-    for log in logs.iter().cycle().take(CLIENTS).cloned() {
+    for log in logs.iter().cycle().take(CLIENTS) {
+        let log = log.clone();
         clients.spawn(async move {
             let mut results = Vec::new();
             while Instant::now() < end {

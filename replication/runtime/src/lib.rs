@@ -62,7 +62,7 @@ pub mod threads;
 #[cfg(test)]
 mod testkit;
 
-pub use election::{Micros, NodeId};
+pub use election::{Micros, NodeId, StoreId};
 pub use replication::{Change, Member, ProposeError, Role, Setting};
 pub use wal::IndexSet;
 

@@ -128,12 +128,20 @@ impl<S: StateMachine> ReplicatedLog<S> {
     /// Uses the certificate from [`renew_node`] for all new connections. Opening the node does that too.
     ///
     /// # Errors
-    /// The certificate cannot be read, or is not this node's. The old one then stays in use.
+    /// The certificate cannot be read, or is not this node's. The old one then stays in use, but the node does not
+    /// open again until the file is replaced or deleted.
     pub fn reload_identity(&self) -> Result<(), Error> {
         let (Some(directory), Some(transport)) = (&self.directory, self.inner.transport.upgrade())
         else {
             return Err(Error::invalid("the node has stopped: open it again"));
         };
+        let renewed = directory.path.join(identity::CERTIFICATE_FILE);
+        if !renewed.exists() {
+            return Err(Error::invalid(format!(
+                "{} does not exist: move the file from `renew_node` there",
+                renewed.display()
+            )));
+        }
         let identity = Identity::read(&directory.path)?;
         transport.set_tls(&identity.tls()).map_err(Error::of)?;
         directory.certificate_expires_s.store(identity.credentials.expires_s, Ordering::Relaxed);

@@ -11,7 +11,7 @@ use crate::{
     file_error::chain,
 };
 
-/// The time of index 0, which is the start of 2026. Each entry is a second after the previous one.
+/// The time of the first command, which is the start of 2026. Each is a second after the previous one.
 const START_US: u64 = 1_767_225_600_000_000;
 /// The pause between the two runs, in which even a clock of whole seconds moves.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -44,7 +44,8 @@ struct Observed<O> {
 /// after every command, which shows a missing field or the order of a `HashMap`. Implement
 /// [`difference`](StateMachine::difference), or a missing field shows only once it changes an outcome.
 ///
-/// The first command has index 2. Their `time_us` begins in 2026, and rises by a second with each.
+/// The first command has index 2, and [`time_us`] returns the time of each. Assert on the final state, to be sure that
+/// the commands were not all refused.
 ///
 /// # Errors
 /// The first mistake, with its command.
@@ -53,6 +54,13 @@ where
     S: StateMachine<Outcome: PartialEq + fmt::Debug>,
 {
     check_at_level(initial, LINEAGE_LEVEL, commands)
+}
+
+/// Returns the time that [`check`] gives the command at this position, from 0. If that command opens one of the
+/// [`Sessions`](crate::Sessions), this is also the session's id.
+#[must_use]
+pub const fn time_us(position: u64) -> u64 {
+    START_US + position * 1_000_000
 }
 
 /// Like [`check`], in a cluster of this feature level instead of the lowest.
@@ -107,9 +115,8 @@ impl Step<'_> {
         if self.command.is_none() {
             state.pass(self.index, Marker::Level(self.level));
         }
-        let applied = self
-            .command
-            .map(|bytes| state.apply(self.index, START_US + self.index * 1_000_000, bytes));
+        let applied =
+            self.command.map(|bytes| state.apply(self.index, time_us(self.index - 2), bytes));
         let applied = applied
             .transpose()
             .map_err(|error| format!("it is unsupported, which stops every node: {error}"))?;

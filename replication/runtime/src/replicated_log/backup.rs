@@ -7,7 +7,7 @@ use election::{EntryId, Index, Term};
 use tokio::task::spawn_blocking;
 use wal::{Entry, EntryKind, Overlay, RealIo, RottenPart};
 
-use super::{Error, ErrorKind, Internals, ReplicatedLog, identity::Identity};
+use super::{Error, ErrorKind, Internals, ReplicatedLog, identity};
 use crate::{
     Pace, StateMachine,
     applier::apply_entry,
@@ -38,6 +38,7 @@ pub struct BackupInfo {
     /// never so for a stopped node.
     pub is_current: bool,
     /// The index up to which the node knew that the log was committed. Later commands may never have been acknowledged.
+    /// If it is above `index`, committed entries are missing.
     pub committed: u64,
     /// The first damaged entry in the log of a stopped node. The backup ends before it.
     pub damaged_from: Option<u64>,
@@ -118,8 +119,8 @@ fn backup_running<S: StateMachine>(
 /// [`restore_cluster`](super::restore_cluster), this recovers from a permanently lost quorum. It blocks.
 ///
 /// The whole log is applied, committed or not, because the nodes that knew may be gone. Commands that only other nodes
-/// had are lost, even if they were acknowledged. `initial` is the state that you pass to `open`. Use a version of the
-/// application that could open the node.
+/// had are lost, even if they were acknowledged. `initial` is the state that you pass to `open`; no peer is there to
+/// notice another one. Use a version of the application that could open the node.
 ///
 /// # Errors
 /// The node is running, it has no readable state, or `writer` has failed.
@@ -129,10 +130,7 @@ pub fn backup_directory<S: StateMachine>(
     writer: impl Write,
 ) -> Result<BackupInfo, Error> {
     let directory = directory.as_ref();
-    let levels = Levels {
-        restored: Identity::read(directory)?.cluster.restored_level(),
-        supported: u16::MAX,
-    };
+    let levels = Levels { restored: identity::restored_level(directory), supported: u16::MAX };
     let disk = RealIo::read_only(directory)
         .map_err(FileError::io("open", directory))
         .map_err(Error::of)?;

@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use replication::Halt;
+use replication::{Halt, quic};
 
 use crate::{
     error::{CoreError, StartError, StateError},
@@ -105,7 +105,15 @@ impl Error {
                 ErrorKind::TooOld
             }
         };
-        Self { kind, text: chain(&error), cause: Arc::new(Mutex::new(Some(error))) }
+        let text = if let StartError::Transport(quic::StartError::Tls { what, source }) = &error {
+            format!(
+                "the {what} cannot be used ({}): move this node's `certificate.toml` from `renew_node` into its directory",
+                chain(source)
+            )
+        } else {
+            chain(&error)
+        };
+        Self { kind, text, cause: Arc::new(Mutex::new(Some(error))) }
     }
 }
 
@@ -134,7 +142,7 @@ const fn kind_of_core(error: &CoreError) -> ErrorKind {
 const fn kind_of_log(error: &wal::Error) -> ErrorKind {
     if matches!(error, wal::Error::Locked { .. }) {
         ErrorKind::InUse
-    } else if matches!(error, wal::Error::Options { .. }) {
+    } else if matches!(error, wal::Error::Options { .. } | wal::Error::Missing { .. }) {
         ErrorKind::Invalid
     } else if matches!(
         error,

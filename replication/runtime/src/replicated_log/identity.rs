@@ -23,6 +23,7 @@ use wal::{Io, Log, RealIo};
 use super::Error;
 use crate::{
     certificates::{CA_DAYS, authority_params, new_key, node_params},
+    datadir::level_hold::HoldFile,
     durable_fs::{self, Access},
     file_error::FileError,
     threads::random_u128,
@@ -30,7 +31,7 @@ use crate::{
 
 const AUTHORITY_FILE: &str = "authority.toml";
 const IDENTITY_FILE: &str = "identity.toml";
-const CERTIFICATE_FILE: &str = "certificate.toml";
+pub(super) const CERTIFICATE_FILE: &str = "certificate.toml";
 const UNUSED_FILE: &str = "UNUSED";
 const UNUSED_TEXT: &[u8] =
     b"This node has never run. It founds its cluster only with this file, and then removes it.\n";
@@ -94,8 +95,8 @@ pub(super) struct Identity {
     pub(super) cluster: Cluster,
 }
 
-/// Creates the identities of a new cluster in `directory`, which must not exist. `nodes` has the id of each node, and
-/// the `HOST:PORT` at which the others reach it over UDP.
+/// Creates the identities of a new cluster in `directory`, which must not exist, although its parent must. `nodes` has
+/// the id of each of up to 16 nodes, and the `HOST:PORT` at which the others reach it over UDP.
 ///
 /// Returns one directory per node, named `node-ID`. Move each to its host, and never run two copies of one. Keep the
 /// file `authority.toml` secret: [`create_node`] needs it, and anybody who has it can join the cluster.
@@ -179,6 +180,9 @@ pub fn create_node(
 /// # Errors
 /// The files cannot be read or written.
 pub fn renew_node(directory: impl AsRef<Path>, node: u64) -> Result<PathBuf, Error> {
+    if node == 0 {
+        return Err(Error::invalid("node ids start at 1"));
+    }
     let renewal = read::<Authority>(directory.as_ref(), AUTHORITY_FILE)?.certify(node)?;
     let path = directory.as_ref().join(format!("node-{node}"));
     if !path.exists() {
@@ -252,7 +256,9 @@ impl Identity {
     pub(super) fn read(directory: &Path) -> Result<Self, Error> {
         let mut identity: Self = read(directory, IDENTITY_FILE)?;
         if directory.join(CERTIFICATE_FILE).exists() {
-            let renewal: Renewal = read(directory, CERTIFICATE_FILE)?;
+            let renewal: Renewal = read(directory, CERTIFICATE_FILE).map_err(|error| {
+                Error::new(error.kind(), format!("{error}; delete it, or call `renew_node` again"))
+            })?;
             (identity.cluster.ca_certificate, identity.credentials) =
                 (renewal.ca_certificate, renewal.credentials);
         }
@@ -295,6 +301,15 @@ impl Identity {
                 .map(|pem| pem.clone().into_bytes());
         TlsOptions { ca_pem, cert_pem, key_pem }
     }
+}
+
+/// The level of the backup that a node's cluster began with, or 0. Recovery must work without a readable identity.
+pub(super) fn restored_level(directory: &Path) -> u16 {
+    let identity = read::<Identity>(directory, IDENTITY_FILE);
+    identity.map_or_else(
+        |_unreadable| HoldFile::open(directory).floor,
+        |it| it.cluster.restored_level(),
+    )
 }
 
 /// Records that the directory has a durable log. The caller holds the log's lock, and has not started the node.
@@ -373,8 +388,13 @@ fn read<T: DeserializeOwned>(directory: &Path, name: &str) -> Result<T, Error> {
             Error::of(FileError::Damaged { path, problem: error.message().to_owned() })
         }),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Err(Error::invalid(format!(
-            "{} does not exist: use a directory that `create_cluster` or `create_node` has made",
-            path.display()
+            "{} does not exist: use {}",
+            path.display(),
+            if name == AUTHORITY_FILE {
+                "the directory that you passed to `create_cluster` or `restore_cluster`"
+            } else {
+                "a directory that `create_cluster` or `create_node` has returned"
+            }
         ))),
         Err(error) => Err(Error::of(FileError::io("read", path)(error))),
     }

@@ -35,8 +35,11 @@ pub enum ChangeError {
 }
 
 impl<S: StateMachine> ReplicatedLog<S> {
-    /// Changes the members, the leader or a setting, and returns an index at which the change is in effect. Changes are
-    /// idempotent, so this retries for up to `within`. It always makes one attempt.
+    /// Changes the members, the leader or a setting, and returns an index at which the change is in effect. It retries for
+    /// up to `within`, and always makes one attempt. A new member votes only later, when it has caught up.
+    ///
+    /// A call can be repeated, except that `Change::Replace(node, None)` replaces whichever disk the node has at the
+    /// time. To repeat that safely, pass the lost disk's [`MemberStatus::store`](crate::MemberStatus::store).
     ///
     /// A node that removes itself stops with [`ErrorKind::NotMember`].
     ///

@@ -57,7 +57,7 @@ pub struct Options {
     /// Whether a few commands at a time are applied on the thread that sends heartbeats, which lowers the latency. That
     /// pauses by itself after a slow command. Turn it off if a single one can take about 100 ms. The default is true.
     pub apply_inline: bool,
-    /// The size of a log file. The default is that of [`wal::Options`].
+    /// The size of a log file. The default is 64 MiB.
     pub segment_bytes: u64,
     /// The free disk space below which commands are refused. The default is 256 MiB.
     pub reserve_bytes: u64,

@@ -5,12 +5,12 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use election::NodeId;
+use election::{NodeId, StoreId};
 use replication::{Member, Role};
 use tokio::time::timeout;
 
 use super::{RETRY_PAUSE, ReadError, ReplicatedLog};
-use crate::{CheckpointFailure, StateMachine, addresses::differences};
+use crate::{CheckpointFailure, StateMachine, addresses::differences, peers::CoreStatus};
 
 /// The cluster as one node sees it.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -43,7 +43,7 @@ pub struct Status {
     /// The nodes that this one has found, since it was opened, to have committed another history. Nothing is exchanged
     /// with them, and both sides may be accepting commands.
     pub forks: Vec<NodeId>,
-    /// The members whose address in [`Options::seeds`] is not the stored one.
+    /// The members whose address in [`Options::seeds`](crate::Options::seeds) is not the stored one.
     pub moved: Vec<NodeId>,
     /// Set while this node's checkpoints fail their check, so that it does not compact its log.
     pub checkpoint_failure: Option<CheckpointFailure>,
@@ -68,6 +68,8 @@ pub struct Status {
 pub struct MemberStatus {
     /// Its id.
     pub node: NodeId,
+    /// The id of its data directory, once the cluster has recorded one.
+    pub store: Option<StoreId>,
     /// Its stored `HOST:PORT`.
     pub address: String,
     /// The committed entries that it had not applied at its last report, or `None` if it does not respond.
@@ -89,14 +91,14 @@ impl<S: StateMachine> ReplicatedLog<S> {
     pub fn status(&self) -> Status {
         let (mut core, is_stopped) = (self.inner.core.borrow().clone(), self.is_stopped());
         if is_stopped {
-            (core.role, core.leader, core.down) =
-                (Role::Follower, None, Some("this node has stopped".into()));
+            (core.role, core.leader) = (Role::Follower, None);
         }
         let (applied, directory) = (self.inner.applier.applied(), self.directory.as_deref());
         let expires_s = directory.map_or(0, |it| it.certificate_expires_s.load(Ordering::Relaxed));
         let members =
             self.inner.reports.overview(&core).members.into_iter().map(|it| MemberStatus {
                 node: it.member.node,
+                store: it.member.store,
                 address: it.member.peer,
                 lag: it
                     .report
@@ -104,7 +106,10 @@ impl<S: StateMachine> ReplicatedLog<S> {
                     .map(|report| core.commit.0.saturating_sub(report.applied)),
             });
         let health = self.inner.reports.health(&core);
-        let ids = |members: &[Member]| members.iter().map(|member| member.node).collect();
+        let ids = |members: &[Member]| Vec::from_iter(members.iter().map(|member| member.node));
+        let mut voters = ids(&core.config.voters);
+        // Until a new disk has caught up, its log names the lost one.
+        voters.retain(|node| *node != self.inner.me || core.role != Role::Learner);
         let sets = |sets: Vec<Vec<u64>>| {
             sets.into_iter().map(|set| set.into_iter().map(NodeId).collect()).collect()
         };
@@ -116,7 +121,7 @@ impl<S: StateMachine> ReplicatedLog<S> {
             commit: core.commit.0,
             applied,
             level: core.level.max(self.restored_level()),
-            voters: ids(&core.config.voters),
+            voters,
             learners: ids(&core.config.learners),
             is_available: health.serves && !is_stopped,
             survives: if is_stopped { Vec::new() } else { sets(health.survives) },
@@ -130,7 +135,7 @@ impl<S: StateMachine> ReplicatedLog<S> {
             leads: core.leads(self.inner.me, applied),
             members: members.collect(),
             free_bytes: directory.map_or(0, |it| it.counters.free_bytes.load(Ordering::Relaxed)),
-            outage: core.outage().as_deref().map(str::to_owned),
+            outage: outage(&core, is_stopped),
             is_level_held: self.inner.reports.newest_hold().is_held,
             certificate_expires: SystemTime::UNIX_EPOCH
                 .checked_add(Duration::from_secs(expires_s))
@@ -168,4 +173,20 @@ impl<S: StateMachine> ReplicatedLog<S> {
             drop(timeout(RETRY_PAUSE, core.wait_for(|core| core.leader != status.leader)).await);
         }
     }
+}
+
+fn outage(core: &CoreStatus, is_stopped: bool) -> Option<String> {
+    let is_new = core.config.voters.iter().all(|voter| voter.store.is_none());
+    let text = match core.leader {
+        _ if is_stopped => "this node has stopped",
+        None if core.is_joining => {
+            "this node waits to be admitted: its directory must come from the running cluster's `authority.toml`"
+        }
+        None if is_new && core.config.voters.len() > 1 => {
+            "the cluster starts once all its founders run: their directories must come from one call of \
+             `create_cluster` or `restore_cluster`"
+        }
+        _ => return core.outage().as_deref().map(str::to_owned),
+    };
+    Some(text.to_owned())
 }

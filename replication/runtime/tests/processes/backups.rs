@@ -98,6 +98,7 @@ async fn recovery_reports_what_a_damaged_directory_lacks_and_leaves_it_unchanged
     log.close().await;
     damage(&directories[0], b"old and rotten");
     damage(&directories[0], b"new and rotten");
+    fs::write(directories[0].join("identity.toml"), "rotten").unwrap();
     let before = files(&directories[0]);
     let info =
         backup_directory(&directories[0], Kept::default(), File::create(&backup).unwrap()).unwrap();

@@ -4,7 +4,8 @@ use std::{fs, time::Duration};
 
 use replicated_log::{
     COMMAND_BYTES_MAX, Change, ChangeError, Consistency, ErrorKind, LEVEL_MIN, NodeId, Pace,
-    ProposeError, ProposeFailure, ReadError, Role, Setting, Status, member, renew_node,
+    ProposeError, ProposeFailure, ReadError, Role, Setting, Status, create_node, member,
+    renew_node,
 };
 use tokio::time::timeout;
 
@@ -119,8 +120,13 @@ async fn certificates_are_renewed_and_a_held_level_waits_for_its_release() {
     }
     one.hold_level(true, PATIENCE).await.unwrap();
     let renew = |node| renew_node(directory.path().join("cluster"), node).unwrap();
+    assert!(one.reload_identity().unwrap_err().to_string().contains("does not exist"));
     fs::rename(renew(2), directories[0].join("certificate.toml")).unwrap();
-    assert_eq!(one.reload_identity().unwrap_err().kind(), ErrorKind::Invalid);
+    let error = one.reload_identity().unwrap_err();
+    assert!(
+        error.kind() == ErrorKind::Invalid && error.to_string().contains("`renew_node`"),
+        "{error}"
+    );
     let before = one.status().certificate_expires.unwrap();
     until("a later certificate", async || {
         renew(1);
@@ -142,4 +148,23 @@ async fn certificates_are_renewed_and_a_held_level_waits_for_its_release() {
     assert!(two.status().is_level_held && two.status().level == LEVEL_MIN);
     two.hold_level(false, PATIENCE).await.unwrap();
     wait_for(&one, |status| status.level == LEVEL_MIN + 1).await;
+}
+
+#[tokio::test]
+async fn a_waiting_node_says_why_and_a_named_disk_is_replaced_only_once() {
+    let (directory, directories, nodes) = cluster(3);
+    let one = open(&directories[0]).await;
+    assert!(one.status().outage.unwrap().contains("all its founders"));
+    let [_two, three] = [open(&directories[1]).await, open(&directories[2]).await];
+    let lost = wait_for(&one, |status| status.level == LEVEL_MIN).await.members[2].store;
+    three.close().await;
+    fs::remove_dir_all(&directories[2]).unwrap();
+    let three = open(&create_node(directory.path().join("cluster"), 3, &nodes[2].1).unwrap()).await;
+    let status = three.status();
+    assert!(!status.voters.contains(&NodeId(3)) && status.outage.unwrap().contains("admitted"));
+    for _ in 0..2 {
+        one.change(Change::Replace(NodeId(3), lost), PATIENCE).await.unwrap();
+        commit(&three, b"-").await;
+        wait_for(&three, |status| status.voters.len() == 3).await;
+    }
 }

@@ -74,6 +74,7 @@ fn each_mistake_is_found_at_its_command() {
                 );
             });
         }
-        assert_eq!(check("keep").unwrap().live, [3]);
+        let state = check("keep").unwrap();
+        assert_eq!((state.live, state.sum), (vec![3], testing::time_us(0) + testing::time_us(2)));
     });
 }
