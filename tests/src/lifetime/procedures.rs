@@ -183,10 +183,26 @@ impl Site {
     async fn replace_disk(&mut self, id: u64) {
         self.cluster.kill(id);
         self.cluster.wipe(id);
+        self.list_another_node(id);
         self.start(id);
         self.chatctl_with_kill(&["cluster", "replace", &id.to_string(), "--yes", "--wait"], NOBODY)
             .await;
         self.has_aged = !self.has_founder();
+    }
+
+    /// A node that has begun its cluster alone needs the section of another node before it can join again.
+    fn list_another_node(&self, id: u64) {
+        const SECTION: &str = "\n[[cluster.nodes]]";
+        let path = |id| self.cluster.node_dir(id).join("node.toml");
+        let own = fs::read_to_string(path(id)).unwrap();
+        if own.matches(SECTION).count() == 1 {
+            let newest = self.members[self.members.len() - 1];
+            let other = fs::read_to_string(path(newest)).unwrap();
+            let mut sections =
+                other.split(SECTION).skip(1).filter_map(|rest| rest.split("\n[").next());
+            let section = sections.find(|it| it.contains(&format!("id = {newest}\n"))).unwrap();
+            fs::write(path(id), format!("{own}{SECTION}{section}")).unwrap();
+        }
     }
 
     async fn move_nodes(&mut self, ids: &[u64]) {
