@@ -36,7 +36,7 @@ pub trait StateMachine: Clone + Send + Sync + 'static {
     ///
     /// # Errors
     /// Any error from `out`, or a serializer's error as [`Sink::error`].
-    fn write_checkpoint(&self, out: &mut Sink<'_>) -> Result<(), crate::LogError>;
+    fn write_checkpoint(&self, out: &mut Sink<'_>) -> Result<(), wal::Error>;
 
     /// Reads what [`write_checkpoint`](Self::write_checkpoint) wrote. `level` is the cluster's feature level at that
     /// point.

@@ -7,7 +7,7 @@ use std::{fmt, io, iter, mem};
 
 use bytes::{Buf as _, Bytes};
 
-use crate::{LogError, StateMachine};
+use super::StateMachine;
 
 /// The action of the errors that [`Sink::error`] makes.
 pub(crate) const ENCODE: &str = "encode";
@@ -34,13 +34,13 @@ impl Sink<'_> {
     ///
     /// # Errors
     /// The disk is full or has failed.
-    pub fn write(&mut self, bytes: &[u8]) -> Result<(), LogError> {
+    pub fn write(&mut self, bytes: &[u8]) -> Result<(), wal::Error> {
         (self.destination)(bytes)
     }
 
     /// Converts a serializer's error, as in `serde_json::to_writer(out, self).map_err(Sink::error)`. Unless the disk has
     /// caused it, the node keeps serving and reports a [`CheckpointFailure`](crate::CheckpointFailure).
-    pub fn error(error: impl fmt::Display) -> LogError {
+    pub fn error(error: impl fmt::Display) -> wal::Error {
         wal::Error::Io {
             action: ENCODE,
             path: "the state".into(),
@@ -94,7 +94,7 @@ impl Chunks<'_> {
     ///
     /// # Errors
     /// The checkpoint is damaged, or the disk has failed.
-    pub fn concat(self) -> Result<Vec<u8>, LogError> {
+    pub fn concat(self) -> Result<Vec<u8>, wal::Error> {
         let mut bytes = Vec::new();
         for chunk in self {
             bytes.extend_from_slice(&chunk?);
