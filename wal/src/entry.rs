@@ -98,11 +98,8 @@ impl Entry {
 
 /// The checksum of an entry's content. Other frame types use kind 0.
 pub(crate) fn content_checksum(kind: u8, index: u64, term: u64, payload: &[u8]) -> u32 {
-    let mut head = [0; 16];
-    let (first, second) = head.split_at_mut(8);
-    first.copy_from_slice(&index.to_le_bytes());
-    second.copy_from_slice(&term.to_le_bytes());
-    checksum_of(kind, &[&head, payload])
+    // Parts below 16 bytes are looked up in tables, which is faster than starting the vector code for them.
+    checksum_of(kind, &[&index.to_le_bytes(), &term.to_le_bytes(), payload])
 }
 
 /// The content checksum of bytes in which index, term and payload follow each other, as they do in a frame.
