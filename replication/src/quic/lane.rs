@@ -11,7 +11,7 @@ use std::{
     },
 };
 
-use bytes::{Bytes, BytesMut};
+use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 use quinn::{RecvStream, SendStream};
 use tokio::sync::Notify;
 
@@ -88,13 +88,15 @@ impl Queue {
 pub(super) struct Reader {
     stream: RecvStream,
     buffer: BytesMut,
+    /// The bytes that follow the buffer.
+    chunks: VecDeque<Bytes>,
     /// The bytes read so far, including those of an incomplete frame.
     pub(super) received: Arc<AtomicU64>,
 }
 
 impl Reader {
     pub(super) fn new(stream: RecvStream) -> Self {
-        Self { stream, buffer: BytesMut::new(), received: Arc::default() }
+        Self { stream, buffer: BytesMut::new(), chunks: VecDeque::new(), received: Arc::default() }
     }
 
     /// The next packet.
@@ -103,12 +105,20 @@ impl Reader {
             if let Some(frame) = codec::split(&mut self.buffer)? {
                 return Ok(codec::decode(frame)?);
             }
+            if let Some(chunk) = self.chunks.front_mut() {
+                // The buffer has room for one frame. Growing it for the next would copy this one again.
+                let room = self.buffer.capacity() - self.buffer.len();
+                let count = if room == 0 { chunk.len() } else { chunk.len().min(room) };
+                self.buffer.put(chunk.take(count));
+                self.chunks.pop_front_if(|chunk| chunk.is_empty());
+                continue;
+            }
             let mut chunks = [const { Bytes::new() }; READ_CHUNKS];
             let count =
                 self.stream.read_chunks(&mut chunks).await?.ok_or(LinkError::StreamEnded)?;
-            for chunk in chunks.iter().take(count) {
+            for chunk in chunks.into_iter().take(count) {
                 self.received.fetch_add(chunk.len() as u64, Ordering::Relaxed);
-                self.buffer.extend_from_slice(chunk);
+                self.chunks.push_back(chunk);
             }
         }
     }
