@@ -93,7 +93,8 @@ pub struct Limits {
     pub append_entries_max: usize,
     /// Bytes sent to a peer and not acknowledged.
     pub inflight_bytes_max: usize,
-    /// Appends sent to a peer and not acknowledged.
+    /// Appends sent to a peer and not acknowledged. The default leaves the limit to the bytes, except for tiny appends,
+    /// whose frames and responses would otherwise fill their lanes.
     pub inflight_appends_max: usize,
     /// Bytes of the leader's own entries that wait for commit.
     pub uncommitted_bytes_max: usize,
@@ -128,7 +129,7 @@ impl Default for Limits {
             append_bytes_max: 256 << 10,
             append_entries_max: 1_024,
             inflight_bytes_max: 4 << 20,
-            inflight_appends_max: 16,
+            inflight_appends_max: 1_024,
             uncommitted_bytes_max: 16 << 20,
             pending_proposals_max: 16_384,
             pending_reads_max: 16_384,

@@ -534,7 +534,7 @@ fn draw_limits(rng: &mut Rng) -> Limits {
         append_bytes_max: *rng.pick(&[1 << 10, 8 << 10, 256 << 10]),
         append_entries_max: *rng.pick(&[1, 4, 1_024]),
         inflight_bytes_max: *rng.pick(&[2 << 10, 4 << 20]),
-        inflight_appends_max: *rng.pick(&[1, 2, 16]),
+        inflight_appends_max: *rng.pick(&[1, 2, 1_024]),
         uncommitted_bytes_max: *rng.pick(&[4 << 10, 16 << 20]),
         pending_proposals_max: *rng.pick(&[4, 16_384]),
         tail_bytes_max: *rng.pick(&[1 << 10, 16 << 20]),
