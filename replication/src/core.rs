@@ -93,7 +93,7 @@ pub(crate) struct Core {
     pub(crate) electorate_changed: bool,
     pub(crate) binding: Binding,
     links: BTreeMap<NodeId, Link>,
-    proposals: Proposals,
+    pub(crate) proposals: Proposals,
     /// Responses to forwarded proposals, sent together with the corresponding appends.
     responses: Vec<(NodeId, Message)>,
     /// The latest local append. While it is the last effect of this batch, new local entries are added to it.

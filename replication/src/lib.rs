@@ -34,6 +34,7 @@
 
 mod archive_repair;
 mod base_rtt;
+mod batch;
 mod boot;
 mod checkpoint;
 pub mod codec;
@@ -55,6 +56,7 @@ mod steady_clock;
 mod watermarks;
 
 pub use archive_repair::{ArchiveRepair, repair_archive, repair_ranges};
+pub use batch::{BatchInput, CommittedBatch};
 pub use boot::{Boot, Limits, Timing};
 pub use checkpoint::{CheckpointHeader, read_chunks};
 pub use codec::ENTRY_OVERHEAD_BYTES;

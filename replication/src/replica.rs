@@ -7,8 +7,8 @@
 use election::{Election, Micros, NodeId, VoterId};
 
 use crate::{
-    Boot, Committed, Effect, Effects, Fork, Input, LinkEvent, Message, Now, Role, Status,
-    Watermark,
+    BatchInput, Boot, Committed, CommittedBatch, Effect, Effects, Fork, Input, LinkEvent, Message,
+    Now, Role, Status, Watermark,
     core::{Core, fork::TrustChange},
 };
 
@@ -72,6 +72,26 @@ impl Replica {
         inputs: impl IntoIterator<Item = Input>,
         effects: &mut Effects,
     ) {
+        self.run(now, inputs.into_iter().map(BatchInput::One), effects);
+        for (at, batch) in self.core.proposals.commits.drain(..).rev() {
+            effects.splice(at..at, batch.replies());
+        }
+    }
+
+    /// Like [`handle_all`](Self::handle_all), but takes proposals in batches. It returns the committed ones in batches
+    /// too, so only the others get an [`Effect::Reply`]. Execute the effects first.
+    #[must_use]
+    pub fn handle_batches(
+        &mut self,
+        now: Now,
+        inputs: impl IntoIterator<Item = BatchInput>,
+        effects: &mut Effects,
+    ) -> Vec<CommittedBatch> {
+        self.run(now, inputs.into_iter(), effects);
+        self.core.proposals.commits.drain(..).map(|(_, batch)| batch).collect()
+    }
+
+    fn run(&mut self, now: Now, inputs: impl Iterator<Item = BatchInput>, effects: &mut Effects) {
         self.detect_pause(now);
         if !self.started && !self.core.halted {
             self.start(now, effects);
@@ -82,7 +102,12 @@ impl Replica {
                 return;
             }
             self.sync_election(now, effects);
-            self.handle_input(now, input, effects);
+            match input {
+                BatchInput::One(input) => self.handle_input(now, input, effects),
+                BatchInput::Proposals { first, bodies } => {
+                    self.core.propose(now, first, bodies, effects);
+                }
+            }
         }
         if !self.core.halted {
             self.core.halt_if_forked(now, effects);
@@ -207,7 +232,7 @@ impl Replica {
                 self.core.wake(now, effects);
             }
             Input::Message { from, message } => self.receive(now, from, message, effects),
-            Input::Propose { id, body } => self.core.propose(now, id, body, effects),
+            Input::Propose { id, body } => self.core.propose(now, id, [body], effects),
             Input::Reconfigure { id, change } => self.core.reconfigure(now, id, change, effects),
             Input::Read { id } => self.core.read(id, effects),
             Input::Durable(ticket) => {

@@ -56,36 +56,51 @@ impl SeenForwards {
 }
 
 impl Core {
-    /// Handles a proposal from a local client.
-    pub(crate) fn propose(&mut self, now: Now, id: ProposalId, body: Bytes, effects: &mut Effects) {
-        // A lane that overflows closes the link to the leader.
-        let is_lane_busy = self.proposals.forwarded_bytes > self.limits.uncommitted_bytes_max / 2;
-        let error = if body.len() + STAMP_BYTES > self.limits.entry_bytes_max {
-            Some(ProposeError::TooLarge)
-        } else if self.proposals.len() >= self.limits.pending_proposals_max || is_lane_busy {
-            Some(ProposeError::Busy)
-        } else {
-            None
-        };
-        if let Some(error) = error {
-            return reply(id, Outcome::NotAccepted(error), effects);
-        }
-        if self.lead.is_some() {
-            match self.append_command(now, body, effects) {
-                Ok(at) => self.proposals.record_append(at, id),
-                Err(error) => reply(id, Outcome::NotAccepted(error), effects),
+    /// Handles proposals from local clients, which have consecutive ids.
+    pub(crate) fn propose(
+        &mut self,
+        now: Now,
+        first: ProposalId,
+        bodies: impl IntoIterator<Item = Bytes>,
+        effects: &mut Effects,
+    ) {
+        let timestamp = self.timestamp(now);
+        for (id, body) in (first.0..=u64::MAX).map(ProposalId).zip(bodies) {
+            // A lane that overflows closes the link to the leader.
+            let is_lane_busy =
+                self.proposals.forwarded_bytes > self.limits.uncommitted_bytes_max / 2;
+            let accepted = if body.len() + STAMP_BYTES > self.limits.entry_bytes_max {
+                Err(ProposeError::TooLarge)
+            } else if self.proposals.len() >= self.limits.pending_proposals_max || is_lane_busy {
+                Err(ProposeError::Busy)
+            } else if self.lead.is_some() {
+                self.append_command(now, timestamp, body, effects)
+                    .map(|at| self.proposals.record_append(at, id, effects))
+            } else {
+                self.forward(now, id, body, effects)
+            };
+            if let Err(error) = accepted {
+                reply(id, Outcome::NotAccepted(error), effects);
             }
-        } else if let Some(leader) = self.reachable_leader() {
-            let request_id = self.next_request_id();
-            self.proposals.record_request(now.monotonic, request_id, id, body.len());
-            if let Some(body) = self.extend_forward(request_id, body, effects) {
-                let message = Message::Forward { id: request_id, body };
-                // A forward promises nothing, so it waits for no fsync, and a slow local disk delays no client.
-                self.send(leader, message, self.tickets.hard_state, effects);
-            }
-        } else {
-            reply(id, Outcome::NotAccepted(ProposeError::NoLeader), effects);
         }
+    }
+
+    fn forward(
+        &mut self,
+        now: Now,
+        id: ProposalId,
+        body: Bytes,
+        effects: &mut Effects,
+    ) -> Result<(), ProposeError> {
+        let leader = self.reachable_leader().ok_or(ProposeError::NoLeader)?;
+        let request_id = self.next_request_id();
+        self.proposals.record_request(now.monotonic, request_id, id, body.len());
+        if let Some(body) = self.extend_forward(request_id, body, effects) {
+            let message = Message::Forward { id: request_id, body };
+            // A forward promises nothing, so it waits for no fsync, and a slow local disk delays no client.
+            self.send(leader, message, self.tickets.hard_state, effects);
+        }
+        Ok(())
     }
 
     /// Adds a proposal to the previous forward, if that is the last effect and has room. Otherwise returns the body.
@@ -127,9 +142,9 @@ impl Core {
         if !self.forwards_seen.is_new(from.node, from.request_id) {
             return;
         }
-        let before = self.responses.len();
+        let (before, timestamp) = (self.responses.len(), self.timestamp(now));
         for (id, body) in (from.request_id..=u64::MAX).zip(bodies) {
-            let outcome = self.append_command(now, body, effects);
+            let outcome = self.append_command(now, timestamp, body, effects);
             let response = match (outcome, self.responses[before..].last_mut()) {
                 (Ok(_), Some((_, Message::ForwardedBatch { count, .. }))) if *count < u16::MAX => {
                     *count += 1;
@@ -171,7 +186,7 @@ impl Core {
         if !self.forwards_seen.is_new(from.node, from.request_id) {
             return;
         }
-        let outcome = self.append_command(now, body, effects);
+        let outcome = self.append_command(now, self.timestamp(now), body, effects);
         self.responses.push((from.node, Message::Forwarded { id: from.request_id, outcome }));
     }
 
@@ -196,6 +211,7 @@ impl Core {
     fn append_command(
         &mut self,
         now: Now,
+        timestamp: Option<u64>,
         body: Bytes,
         effects: &mut Effects,
     ) -> Result<EntryId, ProposeError> {
@@ -219,7 +235,7 @@ impl Core {
         if waiting > self.limits.uncommitted_bytes_max {
             return Err(ProposeError::Busy);
         }
-        let timestamp = self.timestamp(now).ok_or(ProposeError::NoLeader)?;
+        let timestamp = timestamp.ok_or(ProposeError::NoLeader)?;
         if self.payloads.capacity() < size_bytes {
             self.payloads = BytesMut::with_capacity(size_bytes.max(PAYLOADS_BYTES));
         }

@@ -199,6 +199,7 @@ impl Log {
             self.tail.push_back(entry);
         }
         self.configs.extend(configs);
+        self.unsynced.pop_back_if(|(written, _)| *written == ticket);
         self.unsynced.push_back((ticket, self.last.index));
         self.trim_tail();
     }

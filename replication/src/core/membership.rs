@@ -33,7 +33,7 @@ impl Core {
         }
         if self.lead.is_some() {
             match self.append_change(now, change, effects) {
-                Ok(at) => self.proposals.record_append(at, id),
+                Ok(at) => self.proposals.record_append(at, id, effects),
                 Err(error) => reply(id, Outcome::NotAccepted(error), effects),
             }
         } else if let Some(leader) = self.reachable_leader() {

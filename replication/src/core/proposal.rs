@@ -4,16 +4,20 @@
 //! exact entry. It is `Unknown` as soon as the entry can no longer be tracked, at most one election after its
 //! leader was lost.
 
-use std::collections::BTreeMap;
+mod positions;
+
+use std::{collections::BTreeMap, ops::RangeInclusive};
 
 use election::{EntryId, Index, Micros, Term};
 
+use self::positions::{Positions, Run};
 use super::{backoff::Backoff, log::Log};
-use crate::{Effect, Effects, Outcome, ProposalId, ProposeError};
+use crate::{CommittedBatch, Effect, Effects, Outcome, ProposalId, ProposeError};
 
 /// The time allowed for each forwarded byte, which is that of 20 kB/s. A proposal that times out is proposed again,
 /// and the copy would only queue behind a first one that is still being sent.
 const TIME_PER_BYTE: Micros = Micros(50);
+const ALL: RangeInclusive<Index> = Index(0)..=Index(u64::MAX);
 
 #[derive(Debug)]
 struct Forwarded {
@@ -33,7 +37,9 @@ pub(crate) struct Proposals {
     advanced_at: Micros,
     backoff: Backoff,
     /// Proposals by their position in the leader's log.
-    appended: BTreeMap<(Index, Term), ProposalId>,
+    appended: Positions,
+    /// The batches that the current inputs have committed, each with the number of effects before it.
+    pub(crate) commits: Vec<(usize, CommittedBatch)>,
     /// The deadline for proposals whose leader was lost. Until then they may still commit.
     expires_at: Option<Micros>,
     /// The term of the newest entry known to be committed.
@@ -42,6 +48,12 @@ pub(crate) struct Proposals {
 
 pub(crate) fn reply(id: ProposalId, outcome: Outcome, effects: &mut Effects) {
     effects.push(Effect::Reply { id, outcome });
+}
+
+fn reply_unknown(runs: impl IntoIterator<Item = Run>, effects: &mut Effects) {
+    for single in runs.into_iter().flat_map(Run::singles) {
+        reply(single.first, Outcome::Unknown, effects);
+    }
 }
 
 impl Proposals {
@@ -68,8 +80,9 @@ impl Proposals {
         first.map(|first| first.message_bytes += bytes).is_some()
     }
 
-    pub(crate) fn record_append(&mut self, at: EntryId, id: ProposalId) {
-        self.appended.insert((at.index, at.term), id);
+    pub(crate) fn record_append(&mut self, at: EntryId, id: ProposalId, effects: &mut Effects) {
+        // Two proposals cannot share a position, so a leader was wrong about the earlier one.
+        reply_unknown(self.appended.insert(at, id), effects);
     }
 
     /// Handles the leader's response.
@@ -88,28 +101,30 @@ impl Proposals {
             self.advanced_at = now;
         }
         match outcome {
-            Ok(at) => {
-                // Two proposals cannot share a position, so the leader is wrong about one of them.
-                if let Some(other) = self.appended.insert((at.index, at.term), id) {
-                    reply(other, Outcome::Unknown, effects);
-                }
-            }
+            Ok(at) => self.record_append(at, id, effects),
             Err(error) => reply(id, Outcome::NotAccepted(error), effects),
         }
     }
 
     /// Resolves the proposals up to `commit`.
     pub(crate) fn committed(&mut self, commit: Index, log: &Log, effects: &mut Effects) {
-        while let Some(entry) = self.appended.first_entry() {
-            let (index, term) = *entry.key();
-            if index > commit {
-                break;
-            }
-            let is_in_log = log.holds(EntryId { term, index });
-            let outcome = if is_in_log { Outcome::Committed(index) } else { Outcome::Unknown };
-            reply(entry.remove(), outcome, effects);
+        for run in self.appended.take(Index(0)..=commit, |_| true) {
+            self.resolve(run, log, effects);
         }
         self.superseded(log.term_of(commit).unwrap_or_default(), effects);
+    }
+
+    /// Terms never decrease along the log, so a log that holds both ends of a run holds all of it.
+    fn resolve(&mut self, run: Run, log: &Log, effects: &mut Effects) {
+        let is_in_log = log.holds(run.at) && log.holds(run.last());
+        if is_in_log {
+            let batch = CommittedBatch { first: run.first, index: run.at.index, count: run.count };
+            self.commits.push((effects.len(), batch));
+        } else if run.count == 1 {
+            reply(run.first, Outcome::Unknown, effects);
+        } else {
+            run.singles().for_each(|single| self.resolve(single, log, effects));
+        }
     }
 
     /// Fails the proposals of terms before `term`, which can never commit after an entry of `term`. So a client of
@@ -119,22 +134,18 @@ impl Proposals {
             return;
         }
         self.committed_term = term;
-        for (_, id) in self.appended.extract_if(.., |(_, appended), _| *appended < term) {
-            reply(id, Outcome::Unknown, effects);
-        }
+        reply_unknown(self.appended.take(ALL, |appended| appended < term), effects);
     }
 
     /// Fails the proposals after `index`, which were truncated.
     pub(crate) fn truncated(&mut self, index: Index, effects: &mut Effects) {
-        for id in self.appended.split_off(&(index.next(), Term(0))).into_values() {
-            reply(id, Outcome::Unknown, effects);
-        }
+        reply_unknown(self.appended.take(index.next()..=*ALL.end(), |_| true), effects);
     }
 
     /// Handles the loss of the leader, whose responses will not arrive.
     pub(crate) fn leader_lost(&mut self, expires_at: Micros, effects: &mut Effects) {
         self.responses_lost(effects);
-        if !self.appended.is_empty() {
+        if self.appended.len() > 0 {
             self.expires_at.get_or_insert(expires_at);
         }
     }
@@ -179,9 +190,7 @@ impl Proposals {
         }
         if self.expires_at.is_some_and(|at| at <= now) {
             self.expires_at = None;
-            for (_, id) in self.appended.extract_if(.., |(_, term), _| Some(*term) != lead) {
-                reply(id, Outcome::Unknown, effects);
-            }
+            reply_unknown(self.appended.take(ALL, |term| Some(term) != lead), effects);
         }
     }
 }

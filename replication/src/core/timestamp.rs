@@ -40,7 +40,7 @@ impl Core {
         let peers = self.lead.iter().flat_map(|lead| &lead.peers);
         let voters = peers.filter(|(node, _)| self.electorate.contains(**node));
         let own = self.electorate.contains(self.me.node).then(|| offset(now.wall, now.monotonic));
-        // This runs for every proposal, so it allocates nothing.
+        // This runs for every batch of proposals, so it allocates nothing.
         let (mut slots, mut count) = ([0; MEMBERS_MAX], 0);
         for known in voters.filter_map(|(_, peer)| peer.wall_offset).chain(own) {
             slots[count] = known;

@@ -1,11 +1,14 @@
-//! Proposals that a follower forwards together.
+//! Proposals that are made or forwarded together.
 
 use bytes::Bytes;
 use election::{Index, Micros};
 
-use super::harness::{Harness, append, at, entry, heartbeat, send};
+use super::{
+    disk::voter,
+    harness::{Harness, append, appended, at, entry, heartbeat, send},
+};
 use crate::{
-    Effect, Effects, Input, Limits, Message, Outcome, ProposalId, ProposeError,
+    BatchInput, Effect, Effects, Input, Limits, Message, Now, Outcome, ProposalId, ProposeError,
     codec::FORWARD_BATCH_MAX, core::forward::BATCH_BYTES_MAX,
 };
 
@@ -79,4 +82,31 @@ fn a_short_command_waits_for_the_long_one_in_its_batch() {
         }
         assert_eq!(replies(effects).len(), expired);
     }
+}
+
+#[test]
+fn a_local_batch_commits_in_runs_around_a_refused_command() {
+    let mut one = Harness::lead(1, Vec::new());
+    let too_large = Bytes::from(vec![0; Limits::default().entry_bytes_max]);
+    let bodies = vec!["a".into(), "b".into(), too_large, "c".into(), "d".into()];
+    let acknowledge = |node| Input::Message { from: voter(node), message: appended(2, 4) }.into();
+    let inputs =
+        [BatchInput::Proposals { first: ProposalId(7), bodies }, acknowledge(2), acknowledge(3)];
+    let (now, mut effects) = (Now { monotonic: one.now, wall: one.wall }, Effects::new());
+    let committed = one.replica.handle_batches(now, inputs, &mut effects);
+    let runs = Vec::from_iter(committed.iter().map(|it| (it.first.0, it.index.0, it.count)));
+    assert_eq!(runs, [(7, 2, 2), (10, 4, 1)]);
+    assert_eq!(replies(effects), [(9, Outcome::NotAccepted(ProposeError::TooLarge))]);
+    one.receive(2, appended(2, 5));
+    assert_eq!(replies(one.receive(3, appended(2, 5))), [(11, Outcome::Committed(Index(5)))]);
+}
+
+#[test]
+fn a_new_leader_commits_the_part_of_a_batch_that_it_has() {
+    let (mut one, messages) = forwarded(&[1, 1, 1]);
+    one.receive(2, Message::ForwardedBatch { id: messages[0].0, at: at(2, 1), count: 3 });
+    let effects = one.receive(3, append(3, at(0, 0), 2, vec![entry(2, 1), entry(3, 2)]));
+    let expected =
+        [(1, Outcome::Committed(Index(1))), (2, Outcome::Unknown), (3, Outcome::Unknown)];
+    assert_eq!(replies(effects), expected);
 }
