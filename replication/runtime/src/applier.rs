@@ -69,6 +69,9 @@ const HASH_SAMPLE_INTERVAL: u64 = 1_024;
 /// The response channel of a proposal. Dropping it means that the outcome is unknown.
 pub type Responder<O> = oneshot::Sender<Result<Submitted<O>, ProposeFailure>>;
 
+/// The index of an entry, and the responders of the proposals from there on.
+pub type Responders<O> = (u64, VecDeque<Responder<O>>);
+
 /// The reason why a proposal has no outcome.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum ProposeFailure {
@@ -160,12 +163,38 @@ struct Progress<O> {
     /// The end of the pause in inline applying.
     inline_from: Micros,
     waiting_readers: usize,
-    responders: BTreeMap<u64, Responder<O>>,
+    /// Ascending, and all after `applied`.
+    responders: VecDeque<Responders<O>>,
     /// The hash of the state at `applied`.
     hash: u64,
     /// The most recent indexes at which nodes compare state, ascending, with their hashes.
     hash_samples: VecDeque<(u64, u64)>,
     urgency: CheckpointUrgency,
+}
+
+impl<O> Progress<O> {
+    fn add_responders(&mut self, (mut index, mut responders): Responders<O>) {
+        while let Some(responder) = responders.pop_front_if(|_| index <= self.applied) {
+            if let Some(outcome) = self.unclaimed.remove(&index) {
+                deliver(responder, Ok(Submitted { index, outcome }));
+            }
+            index += 1;
+        }
+        if !self.is_stopped && !responders.is_empty() {
+            let at = self.responders.partition_point(|(first, _)| *first < index);
+            self.responders.insert(at, (index, responders));
+        }
+    }
+
+    /// Call this for each index in turn. If a leader has given one index to two proposals, one is dropped.
+    fn take_responder(&mut self, index: u64) -> Option<Responder<O>> {
+        let mut responder = None;
+        for (next, batch) in self.responders.iter_mut().take_while(|(next, _)| *next <= index) {
+            (*next, responder) = (index + 1, batch.pop_front().or(responder));
+        }
+        while self.responders.pop_front_if(|(_, batch)| batch.is_empty()).is_some() {}
+        responder
+    }
 }
 
 impl<S: StateMachine> Applier<S> {
@@ -189,7 +218,7 @@ impl<S: StateMachine> Applier<S> {
             unclaimed: BTreeMap::new(),
             inline_from: Micros(0),
             waiting_readers: 0,
-            responders: BTreeMap::new(),
+            responders: VecDeque::new(),
             hash: state.hash().unwrap_or(0),
             hash_samples: VecDeque::new(),
             urgency: CheckpointUrgency {
@@ -223,18 +252,12 @@ impl<S: StateMachine> Applier<S> {
     pub fn commit(
         &self,
         index: u64,
-        responders: impl IntoIterator<Item = (u64, Responder<S::Outcome>)>,
+        responders: impl IntoIterator<Item = Responders<S::Outcome>>,
         claimable_after: Option<u64>,
     ) -> Result<(), StateError> {
         let mut progress = self.progress();
-        for (index, responder) in responders {
-            if index > progress.applied {
-                if !progress.is_stopped {
-                    progress.responders.insert(index, responder);
-                }
-            } else if let Some(outcome) = progress.unclaimed.remove(&index) {
-                deliver(responder, Ok(Submitted { index, outcome }));
-            }
+        for batch in responders {
+            progress.add_responders(batch);
         }
         let claimable_after = claimable_after.unwrap_or(u64::MAX);
         progress.claimable_after = claimable_after;
@@ -436,7 +459,7 @@ impl<S: StateMachine> Applier<S> {
         for AppliedEntry { outcome, hash, .. } in results {
             let index = progress.applied + 1;
             (progress.applied, progress.hash) = (index, hash.unwrap_or(0));
-            match (progress.responders.remove(&index), outcome) {
+            match (progress.take_responder(index), outcome) {
                 (Some(responder), Some(outcome)) => {
                     responses.push((responder, Submitted { index, outcome }));
                 }

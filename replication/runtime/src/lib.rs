@@ -68,10 +68,10 @@ pub use wal::IndexSet;
 
 #[cfg(feature = "tokio")]
 pub use self::replicated_log::{
-    BackupInfo, COMMAND_BYTES_MAX, ChangeError, Command, Consistency, Error, ErrorKind, LEVEL_MIN,
-    MemberStatus, Metrics, Options, Proposal, ReadError, ReplicatedLog, Status, Stopped,
-    Subscription, backup_directory, create_cluster, create_node, member, renew_node,
-    restore_cluster,
+    BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, BackupInfo, COMMAND_BYTES_MAX, ChangeError, Command,
+    Consistency, Error, ErrorKind, LEVEL_MIN, MemberStatus, Metrics, Options, Proposal, ReadError,
+    ReplicatedLog, Status, Stopped, Subscription, backup_directory, create_cluster, create_node,
+    member, renew_node, restore_cluster,
 };
 #[doc(hidden)]
 #[cfg(feature = "tokio")]

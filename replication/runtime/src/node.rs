@@ -27,6 +27,7 @@ mod housekeeping;
 mod level_hold;
 mod links;
 mod peer_events;
+mod proposals;
 mod request;
 mod stats;
 mod stuck;
@@ -40,10 +41,11 @@ use std::{
     sync::Arc,
 };
 
+use bytes::Bytes;
 use election::{Index, Micros, NodeId, Ticket, VoterId};
 use replication::{
-    DiskSpace, Effect, Effects, FetchId, Halt, Input, Lane, Message, Outcome, ProposalId, ReadId,
-    Replica, ReserveFilter, Role, Watermarks, codec::Packet,
+    BatchInput, DiskSpace, Effect, Effects, FetchId, Halt, Input, Lane, Message, Outcome,
+    ProposalId, ReadId, Replica, ReserveFilter, Role, Watermarks, codec::Packet,
 };
 use tokio::sync::oneshot;
 
@@ -56,11 +58,15 @@ pub use self::{
     request::{Pace, Request},
 };
 use crate::{
-    StateMachine, applier::Responder, boot::Shared, datadir::free_space::FreeSpace,
-    error::CoreError, peers::CoreStatus,
+    StateMachine,
+    applier::{Responder, Responders},
+    boot::Shared,
+    datadir::free_space::FreeSpace,
+    error::CoreError,
+    peers::CoreStatus,
 };
 
-/// Maximum inputs handled between two deadline checks.
+/// Maximum requests, and maximum peer events, that are handled between two deadline checks.
 const INPUTS_PER_ITERATION_MAX: usize = 1_024;
 
 /// The outcome type of a host's state machine.
@@ -84,10 +90,13 @@ pub struct Node<H: Host> {
     wal_queue: WalQueue,
     watermarks: WatermarkStore,
     /// Inputs collected during this iteration.
-    inputs: Vec<Input>,
-    held_proposals: BackgroundQueue<Input>,
-    held_reads: BackgroundQueue<Input>,
+    inputs: Vec<BatchInput>,
+    /// The proposals of this iteration, which become one input.
+    open_batch: Vec<(Bytes, Responder<OutcomeOf<H>>)>,
+    held_proposals: BackgroundQueue<(Bytes, Responder<OutcomeOf<H>>)>,
+    held_reads: BackgroundQueue<BatchInput>,
     gather: gather::Gather,
+    should_gather: bool,
     housekeeping: housekeeping::Schedule,
     effects: Effects,
     view: CoreStatus,
@@ -95,11 +104,10 @@ pub struct Node<H: Host> {
     durable: Ticket,
     /// Messages that wait for durability, by ticket.
     awaiting_fsync: BTreeMap<Ticket, Vec<(VoterId, Lane, Message)>>,
-    /// Each proposal is kept with the commit index at its arrival, after which its entry must come.
-    proposals: BTreeMap<ProposalId, (Responder<OutcomeOf<H>>, Index)>,
+    proposals: proposals::Proposals<Responder<OutcomeOf<H>>>,
     changes: BTreeMap<ProposalId, oneshot::Sender<Outcome>>,
     /// Proposals committed in this iteration. The applier responds to them.
-    committed: Vec<(u64, Responder<OutcomeOf<H>>)>,
+    committed: Vec<Responders<OutcomeOf<H>>>,
     /// The commit index last passed to the applier.
     notified_commit: Index,
     reads: BTreeMap<ReadId, oneshot::Sender<Option<u64>>>,
@@ -146,15 +154,17 @@ impl<H: Host> Node<H> {
             wal_queue: WalQueue::default(),
             watermarks: WatermarkStore::new(watermarks),
             inputs: Vec::new(),
+            open_batch: Vec::new(),
             held_proposals: BackgroundQueue::new(),
             held_reads: BackgroundQueue::new(),
             gather: gather::Gather::default(),
+            should_gather: false,
             housekeeping: housekeeping::Schedule::default(),
             effects: Effects::new(),
             space: FreeSpace::UNLIMITED,
             durable: Ticket(0),
             awaiting_fsync: BTreeMap::new(),
-            proposals: BTreeMap::new(),
+            proposals: proposals::Proposals::new(),
             changes: BTreeMap::new(),
             committed: Vec::new(),
             notified_commit: view.commit,
@@ -254,7 +264,7 @@ impl<H: Host> Node<H> {
 
     /// Queues an input, such as the result of a fence request. The core receives all inputs of a step as one batch.
     pub fn push_input(&mut self, input: Input) {
-        self.inputs.push(input);
+        self.inputs.push(input.into());
     }
 
     /// Records that everything up to this ticket is fsynced.
@@ -308,7 +318,7 @@ impl<H: Host> Node<H> {
         if now >= self.replica.deadline() {
             self.push_input(Input::Wake);
         }
-        self.held_proposals.release_due(now, &mut self.inputs);
+        self.held_proposals.release_due(now, &mut self.open_batch);
         self.held_reads.release_due(now, &mut self.inputs);
         self.process_inputs()?;
         if self.gather.is_due(now, self.view.commit) {
@@ -320,7 +330,7 @@ impl<H: Host> Node<H> {
             self.process_inputs()?;
         }
         // A full round gains nothing by waiting, so the next one follows at once.
-        if self.load.is_high() && is_drained {
+        if self.should_gather && is_drained {
             self.gather.start(now, self.view.commit);
         }
         while let Some((to, notification)) = self.commit_notifier.due(now) {
@@ -331,37 +341,46 @@ impl<H: Host> Node<H> {
 
     /// Handles the events that wait in the host's queues. Returns false if the limit has left some there.
     fn drain(&mut self) -> Result<bool, CoreError> {
-        for _ in 0..INPUTS_PER_ITERATION_MAX {
-            if self.is_stopping {
-                return Ok(true);
-            }
-            if let Some(ticket) = self.host.poll_durable()? {
-                self.on_durable(ticket);
-            }
-            let event = self.host.poll_peer_event();
-            let request = if self.takes_requests() { self.host.poll_request() } else { None };
-            if event.is_none() && request.is_none() {
-                return Ok(true);
-            }
-            if let Some(event) = event {
-                self.on_peer(event);
-            }
-            if let Some(request) = request {
-                self.on_request(request);
-            }
+        if self.is_stopping {
+            return Ok(true);
         }
-        Ok(false)
+        if let Some(ticket) = self.host.poll_durable()? {
+            self.on_durable(ticket);
+        }
+        let mut events = 0;
+        while events < INPUTS_PER_ITERATION_MAX
+            && let Some(event) = self.host.poll_peer_event()
+        {
+            events += 1;
+            self.on_peer(event);
+        }
+        let requests = if self.takes_requests() {
+            self.host.poll_requests(INPUTS_PER_ITERATION_MAX)
+        } else {
+            Vec::new()
+        };
+        let is_drained = events.max(requests.len()) < INPUTS_PER_ITERATION_MAX;
+        for request in requests {
+            self.on_request(request);
+        }
+        Ok(is_drained)
     }
 
     /// Passes the queued inputs to the core and executes its effects in order.
     fn process_inputs(&mut self) -> Result<(), CoreError> {
         self.wal_queue.advance(|ticket, op| self.host.submit(ticket, op));
+        self.close_batch();
         while !self.inputs.is_empty() {
             let now = self.shared.clock.now();
-            self.replica.handle_all(now, self.inputs.drain(..), &mut self.effects);
+            let committed =
+                self.replica.handle_batches(now, self.inputs.drain(..), &mut self.effects);
             for effect in std::mem::take(&mut self.effects) {
                 self.host.observe(&effect);
                 self.execute(now.monotonic, effect);
+            }
+            for batch in committed {
+                self.host.observe_committed(batch);
+                self.complete_batch(batch);
             }
         }
         // While operations are in the overflow queue, log readers may miss an entry or see one that was
@@ -370,7 +389,7 @@ impl<H: Host> Node<H> {
             if self.wal_queue.is_drained() { self.view.commit } else { self.notified_commit };
         if readable_commit > self.notified_commit || !self.committed.is_empty() {
             self.notified_commit = readable_commit;
-            let oldest = self.proposals.first_key_value().map(|(_, (_, after))| after.0);
+            let oldest = self.proposals.oldest().map(|after| after.0);
             self.shared.applier.commit(readable_commit.0, self.committed.drain(..), oldest)?;
         }
         self.view.level = self.replica.level();
@@ -404,7 +423,9 @@ impl<H: Host> Node<H> {
             Effect::Commit(index) => self.view.commit = index,
             Effect::ReadReady { id, index } => self.complete_read(id, Some(index.0)),
             Effect::ReadFailed { id } => self.complete_read(id, None),
-            Effect::Reply { id, outcome } => self.complete_proposal(id, outcome),
+            Effect::Reply { id, outcome } => {
+                self.complete_proposals(id, 1, outcome);
+            }
             Effect::Fetch { fetch, first, last, bytes_max } => {
                 let request = Fetch { id: fetch, first, last, bytes_max };
                 if !self.host.fetch(request) {

@@ -39,7 +39,7 @@ pub use self::{
     metrics::Metrics,
     opening::{Launch, Opening},
     options::{LEVEL_MIN, Options},
-    propose::{COMMAND_BYTES_MAX, Proposal},
+    propose::{BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, COMMAND_BYTES_MAX, Proposal},
     read::Consistency,
     restore::restore_cluster,
     status::{MemberStatus, Status},

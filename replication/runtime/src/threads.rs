@@ -166,6 +166,7 @@ impl<S: StateMachine> Running<S> {
             space: SpaceMonitor::of(disk.clone(), Arc::clone(monitor)).watch(),
             watermarks: WatermarkWriter::start(file),
             storing_hold: None,
+            thread_times_ns: (0, 0),
             transfer_server: TransferServer::start(shared.store.clone(), Arc::clone(&transport))
                 .map_err(StartError::Thread)?,
             transport: Arc::clone(&transport),

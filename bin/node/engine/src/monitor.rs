@@ -49,8 +49,8 @@ impl Monitor for NodeMonitor {
         self.metrics.core.record_sent(lane);
     }
 
-    fn proposal_ended(&self, outcome: Outcome) {
-        self.metrics.core.record_outcome(outcome);
+    fn proposals_ended(&self, outcome: Outcome, count: u64) {
+        self.metrics.core.record_outcomes(outcome, count);
     }
 
     fn durable(&self, ticket: u64) {

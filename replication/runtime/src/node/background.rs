@@ -24,10 +24,18 @@ impl<T> BackgroundQueue<T> {
         Self { held: Vec::new(), release_at: Micros(0) }
     }
 
-    /// Holds a request, or moves it to `ready` behind those that were held.
-    pub(super) fn push(&mut self, request: T, pace: Pace, ready: &mut Vec<T>) {
-        self.held.push(request);
-        if pace == Pace::Now || self.held.len() == HELD_MAX {
+    /// Holds requests, or moves them to `ready` behind those that were held.
+    pub(super) fn extend(
+        &mut self,
+        requests: impl IntoIterator<Item = T>,
+        pace: Pace,
+        ready: &mut Vec<T>,
+    ) {
+        if pace == Pace::Now && self.held.is_empty() {
+            return ready.extend(requests);
+        }
+        self.held.extend(requests);
+        if pace == Pace::Now || self.held.len() >= HELD_MAX {
             ready.append(&mut self.held);
         }
     }
@@ -53,7 +61,7 @@ mod tests {
         let (mut queue, mut rounds) = (BackgroundQueue::new(), Vec::new());
         for now_ms in (0..1_000).step_by(10) {
             let mut ready = Vec::new();
-            queue.push((), Pace::Background, &mut ready);
+            queue.extend([()], Pace::Background, &mut ready);
             queue.release_due(Micros::from_millis(now_ms), &mut ready);
             rounds.extend((!ready.is_empty()).then_some((now_ms, ready.len())));
         }
@@ -64,9 +72,9 @@ mod tests {
     fn an_urgent_request_or_a_full_queue_releases_all_in_order() {
         for (count, last_pace) in [(3, Pace::Now), (HELD_MAX, Pace::Background)] {
             let (mut queue, mut ready) = (BackgroundQueue::new(), Vec::new());
-            (1..count).for_each(|number| queue.push(number, Pace::Background, &mut ready));
+            (1..count).for_each(|number| queue.extend([number], Pace::Background, &mut ready));
             assert!(ready.is_empty());
-            queue.push(count, last_pace, &mut ready);
+            queue.extend([count], last_pace, &mut ready);
             assert_eq!(ready, Vec::from_iter(1..=count));
         }
     }

@@ -1,7 +1,7 @@
 //! Tracks the commit rate.
 //!
-//! A node's step costs about the same for one input or many. Under high load the node gathers proposals
-//! and yields to other tasks. With a single client that would only add latency.
+//! A node's step costs about the same for one input or many. Under high load the node yields to other tasks,
+//! and may gather proposals. With a single client that would only add latency.
 
 use election::Index;
 

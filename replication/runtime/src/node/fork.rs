@@ -1,7 +1,7 @@
 //! The node's part in fork detection: random bits for epoch ids, and the record of forked peers.
 
 use election::VoterId;
-use replication::Input;
+use replication::{BatchInput, Input};
 
 use super::{Host, Node};
 
@@ -15,8 +15,7 @@ impl<H: Host> Node<H> {
     /// Whether this peer's history was found to agree on the current link. The core may not have seen the latest
     /// link event yet.
     pub(super) fn trusts(&self, peer: VoterId) -> bool {
-        let is_link_event =
-            |input: &Input| matches!(input, Input::Link { peer: node, .. } if *node == peer.node);
+        let is_link_event = |input: &BatchInput| matches!(input, BatchInput::One(Input::Link { peer: node, .. }) if *node == peer.node);
         self.replica.trusts(peer) && !self.inputs.iter().any(is_link_event)
     }
 

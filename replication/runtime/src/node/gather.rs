@@ -1,10 +1,11 @@
-//! Under high load, gathers proposals while a round of replication is uncommitted. Otherwise each would start a round
-//! as it arrives, and the nodes would spend their time on many small fsyncs and datagrams.
+//! Under high load and a shortage of CPU time, gathers proposals while a round of replication is uncommitted. Otherwise
+//! each would start a round as it arrives, and the nodes would spend their time on many small fsyncs and datagrams. The
+//! wait can double the latency, so it does not pay while a CPU is free.
 //!
 //! Local proposals wait in the request queue, and forwarded ones here.
 
 use election::{Index, Micros};
-use replication::Input;
+use replication::{BatchInput, Input};
 
 /// The longest wait. Distant or slow peers therefore still get several rounds in flight.
 const WAIT_MAX: Micros = Micros::from_millis(10);
@@ -17,7 +18,7 @@ pub(super) struct Gather {
     appended: Index,
     /// The last index of the round that is awaited, and the end of the wait.
     round: Option<(Index, Micros)>,
-    forwards: Vec<Input>,
+    forwards: Vec<BatchInput>,
 }
 
 impl Gather {
@@ -49,14 +50,14 @@ impl Gather {
     }
 
     /// Holds a forwarded proposal, or moves it to `ready`.
-    pub(super) fn push(&mut self, forward: Input, ready: &mut Vec<Input>) {
-        self.forwards.push(forward);
+    pub(super) fn push(&mut self, forward: Input, ready: &mut Vec<BatchInput>) {
+        self.forwards.push(forward.into());
         if !self.is_waiting() || self.forwards.len() == FORWARDS_MAX {
             self.release(ready);
         }
     }
 
-    pub(super) fn release(&mut self, ready: &mut Vec<Input>) {
+    pub(super) fn release(&mut self, ready: &mut Vec<BatchInput>) {
         self.round = None;
         ready.append(&mut self.forwards);
     }

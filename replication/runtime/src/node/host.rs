@@ -5,8 +5,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use election::{Index, NodeId, Ticket, VoterId};
 use replication::{
-    Effect, FenceMethod, FetchId, Lane, LinkEvent, LinkSample, Outcome, RttSamples, Status,
-    TransferRequest, Watermarks, codec::Packet,
+    CommittedBatch, Effect, FenceMethod, FetchId, Lane, LinkEvent, LinkSample, Outcome, RttSamples,
+    Status, TransferRequest, Watermarks, codec::Packet,
 };
 use wal::{Busy, Entry, Op, Reader};
 
@@ -33,8 +33,10 @@ pub trait Host: Sized {
     /// The log has failed.
     fn poll_durable(&mut self) -> Result<Option<Ticket>, CoreError>;
     fn poll_peer_event(&mut self) -> Option<PeerEvent>;
-    fn poll_request(&mut self) -> Option<Request<OutcomeOf<Self>>>;
+    fn poll_requests(&mut self, count_max: usize) -> Vec<Request<OutcomeOf<Self>>>;
     fn random(&mut self) -> u128;
+    /// Whether the node's thread has waited for a CPU longer than it has run since the last call.
+    fn is_short_of_cpu(&mut self) -> bool;
 
     /// Passes an operation to the log's writer. Readers see it at once.
     ///
@@ -80,8 +82,10 @@ pub trait Host: Sized {
     fn publish_forks(&mut self, _nodes: Vec<NodeId>) {}
     /// Receives every effect before it is executed.
     fn observe(&mut self, _effect: &Effect) {}
-    /// Receives the core's response to a command's proposal.
-    fn proposal_ended(&mut self, _outcome: Outcome) {}
+    /// Receives the committed proposals, which have no effect of their own.
+    fn observe_committed(&mut self, _batch: CommittedBatch) {}
+    /// Receives the core's response to this many commands.
+    fn proposals_ended(&mut self, _outcome: Outcome, _count: u64) {}
     /// Receives a sample for metrics, about twenty times a second.
     fn sample(&mut self, _sample: Sample<'_>) {}
     fn notice(&mut self, notice: Notice<'_>) {

@@ -58,6 +58,7 @@ impl<H: Host> Node<H> {
         self.watermarks.record_own(self.replica.watermark(), clock_ahead_s);
         self.watermarks.store_if_due(|watermarks| self.host.store_watermarks(watermarks));
         self.load.sample(self.view.commit);
+        self.should_gather = self.load.is_high() && self.host.is_short_of_cpu();
         self.commit_notifier.sample(self.load.is_steady());
         self.process_inputs()
     }

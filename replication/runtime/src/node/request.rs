@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use election::{Index, NodeId};
-use replication::{Change, Input, Outcome, ProposalId, ReadId};
+use replication::{BatchInput, Change, CommittedBatch, Input, Outcome, ProposalId, ReadId};
 use tokio::sync::oneshot;
 
 use super::{Host, Node, OutcomeOf};
@@ -27,6 +27,13 @@ pub enum Request<O> {
         /// Receives the outcome.
         responder: Responder<O>,
         /// Its urgency.
+        pace: Pace,
+    },
+    /// The same for several commands, in order.
+    ProposeAll {
+        /// Each command, and the receiver of its outcome.
+        commands: Vec<(Bytes, Responder<O>)>,
+        /// Their urgency.
         pace: Pace,
     },
     /// Requests the read index for a linearizable read. Responds with `None` if no leader could be confirmed.
@@ -62,26 +69,45 @@ impl<H: Host> Node<H> {
     pub fn on_request(&mut self, request: Request<OutcomeOf<H>>) {
         match request {
             Request::Propose { body, responder, pace } => {
-                let id = ProposalId(self.allocate_id());
-                self.proposals.insert(id, (responder, self.view.commit));
-                self.held_proposals.push(Input::Propose { id, body }, pace, &mut self.inputs);
+                self.held_proposals.extend([(body, responder)], pace, &mut self.open_batch);
+            }
+            Request::ProposeAll { commands, pace } => {
+                self.held_proposals.extend(commands, pace, &mut self.open_batch);
             }
             Request::Read { responder, pace } => {
                 let id = ReadId(self.allocate_id());
                 self.reads.insert(id, responder);
-                self.held_reads.push(Input::Read { id }, pace, &mut self.inputs);
+                self.held_reads.extend([Input::Read { id }.into()], pace, &mut self.inputs);
             }
             Request::Reconfigure { change, responder } => {
                 let id = ProposalId(self.allocate_id());
                 self.changes.insert(id, responder);
-                self.push_input(Input::Reconfigure { id, change });
+                self.push_in_order(Input::Reconfigure { id, change });
             }
-            Request::Drain { node, undo } => self.push_input(Input::Drain { node, undo }),
+            Request::Drain { node, undo } => self.push_in_order(Input::Drain { node, undo }),
             Request::Leave => {
-                self.held_proposals.push(Input::Shutdown, Pace::Now, &mut self.inputs);
+                self.held_proposals.extend([], Pace::Now, &mut self.open_batch);
+                self.push_in_order(Input::Shutdown);
             }
-            Request::Checkpoint => self.push_input(Input::Checkpoint),
+            Request::Checkpoint => self.push_in_order(Input::Checkpoint),
             Request::Stop => self.is_stopping = true,
+        }
+    }
+
+    /// Queues an input after the proposals that have arrived before it.
+    fn push_in_order(&mut self, input: Input) {
+        self.close_batch();
+        self.push_input(input);
+    }
+
+    /// Turns the proposals that have arrived into one input.
+    pub(super) fn close_batch(&mut self) {
+        if !self.open_batch.is_empty() {
+            let first = ProposalId(self.next_id);
+            self.next_id += self.open_batch.len() as u64;
+            let (bodies, responders) = self.open_batch.drain(..).unzip();
+            self.proposals.insert(first, responders, self.view.commit);
+            self.inputs.push(BatchInput::Proposals { first, bodies });
         }
     }
 
@@ -114,20 +140,45 @@ impl<H: Host> Node<H> {
         }
     }
 
-    pub(super) fn complete_proposal(&mut self, id: ProposalId, outcome: Outcome) {
-        if let Some(responder) = self.changes.remove(&id) {
-            return deliver(responder, outcome);
+    /// The core may join several batches, and membership changes between them.
+    pub(super) fn complete_batch(&mut self, batch: CommittedBatch) {
+        let mut done = 0;
+        while done < batch.count {
+            let outcome = Outcome::Committed(Index(batch.index.0 + done));
+            done += self.complete_proposals(
+                ProposalId(batch.first.0 + done),
+                batch.count - done,
+                outcome,
+            );
         }
-        let Some((responder, _)) = self.proposals.remove(&id) else { return };
-        self.host.proposal_ended(outcome);
+    }
+
+    /// Completes the proposal `first`, and up to `count` in all. Returns their number.
+    pub(super) fn complete_proposals(
+        &mut self,
+        first: ProposalId,
+        count: u64,
+        outcome: Outcome,
+    ) -> u64 {
+        let Some(responders) = self.proposals.take(first, count) else {
+            if let Some(responder) = self.changes.remove(&first) {
+                deliver(responder, outcome);
+            }
+            return 1;
+        };
+        let count = responders.len() as u64;
+        self.host.proposals_ended(outcome, count);
         let failure = match outcome {
             Outcome::Committed(index) => {
-                self.committed.push((index.0, responder));
-                return;
+                self.committed.push((index.0, responders));
+                return count;
             }
             Outcome::NotAccepted(failure) => ProposeFailure::NotAccepted(failure),
             Outcome::Unknown => ProposeFailure::Unknown,
         };
-        deliver(responder, Err(failure));
+        for responder in responders {
+            deliver(responder, Err(failure));
+        }
+        count
     }
 }

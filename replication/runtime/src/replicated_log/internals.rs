@@ -7,10 +7,10 @@ use std::{
 
 use election::{NodeId, StoreId};
 use replication::{Member, quic::Transport};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{Semaphore, mpsc, watch};
 use wal::Store;
 
-use super::{ReplicatedLog, Stopped, supervisor::Ending};
+use super::{ReplicatedLog, Stopped, propose::BATCH_SLOTS, supervisor::Ending};
 use crate::{
     StateMachine,
     applier::Applier,
@@ -41,6 +41,7 @@ pub struct Internals<S: StateMachine> {
     /// A handle must not keep the port of a stopped node.
     pub transport: Weak<Transport>,
     pub(super) requests: mpsc::Sender<Request<S::Outcome>>,
+    pub(super) batch_slots: Semaphore,
     pub(super) forks: watch::Receiver<Vec<NodeId>>,
 }
 
@@ -60,6 +61,7 @@ impl<S: StateMachine> Internals<S> {
             fencer: running.fencer.clone(),
             transport: Arc::downgrade(&running.transport),
             requests: running.requests.clone(),
+            batch_slots: Semaphore::new(BATCH_SLOTS),
             forks: running.forks.clone(),
         }
     }
@@ -104,6 +106,7 @@ impl<S: StateMachine> ReplicatedLog<S> {
             fencer: None,
             transport: Weak::new(),
             requests,
+            batch_slots: Semaphore::new(BATCH_SLOTS),
             forks: watch::channel(Vec::new()).1,
         });
         Self {

@@ -81,14 +81,13 @@ impl Monitor for Counters {
         self.sent.fetch_add(1, Relaxed);
     }
 
-    fn proposal_ended(&self, outcome: Outcome) {
+    fn proposals_ended(&self, outcome: Outcome, count: u64) {
         let counter = match outcome {
             Outcome::Committed(_) => &self.committed,
             Outcome::NotAccepted(_) => &self.refused,
             Outcome::Unknown => &self.unknown,
         };
-        // Only the consensus thread writes these, so they need no locked instruction for each command.
-        counter.store(counter.load(Relaxed) + 1, Relaxed);
+        counter.fetch_add(count, Relaxed);
     }
 
     fn synced(&self, _: FileKind, took: Duration, written: u64) {

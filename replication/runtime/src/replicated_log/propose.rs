@@ -19,6 +19,14 @@ use crate::{Pace, ProposeFailure, StateMachine, Submitted, node::Request};
 /// The largest size of a command.
 pub const COMMAND_BYTES_MAX: usize = (64 << 10) - STAMP_BYTES;
 
+/// The most commands of one [`ReplicatedLog::propose_all`].
+pub const BATCH_COMMANDS_MAX: usize = 1_024;
+/// The largest total size of those commands.
+pub const BATCH_BYTES_MAX: usize = 1 << 20;
+/// A batch in flight takes a slot for each command or each KiB, whichever is more. Further batches wait, so that they
+/// alone never make the core refuse commands as busy.
+pub(super) const BATCH_SLOTS: usize = 4 * BATCH_COMMANDS_MAX;
+
 type Response<O> = Result<Submitted<O>, ProposeFailure>;
 
 /// The future outcome of a queued command. The command takes its course whether or not this is awaited.
@@ -54,6 +62,46 @@ impl<S: StateMachine> ReplicatedLog<S> {
             .await;
         sent.map_err(|_stopped| ProposeFailure::NotAccepted(ProposeError::Draining))?;
         Proposal(self.unless_stopped(response)).await
+    }
+
+    /// Proposes several commands as one request, and returns the result of each. Those that succeed are applied in
+    /// this order. The batch is not atomic: any of them may fail, and other commands may come between them.
+    /// While batches of 4,096 commands or 4 MiB are in flight, the next one waits.
+    ///
+    /// # Errors
+    /// Nothing was proposed. [`ProposeError::TooLarge`] means that the batch exceeds [`BATCH_COMMANDS_MAX`] or
+    /// [`BATCH_BYTES_MAX`], or a command [`COMMAND_BYTES_MAX`]. [`ProposeError::Draining`] means that the node has
+    /// stopped.
+    pub async fn propose_all(
+        &self,
+        commands: Vec<Vec<u8>>,
+        pace: Pace,
+    ) -> Result<Vec<Result<Submitted<S::Outcome>, ProposeFailure>>, ProposeError> {
+        let bytes: usize = commands.iter().map(Vec::len).sum();
+        if commands.len() > BATCH_COMMANDS_MAX
+            || commands.iter().any(|command| command.len() > COMMAND_BYTES_MAX)
+            || bytes > BATCH_BYTES_MAX
+        {
+            return Err(ProposeError::TooLarge);
+        }
+        let slots = u32::try_from(commands.len().max(bytes / 1_024)).unwrap_or(u32::MAX);
+        let _slots = self.inner.batch_slots.acquire_many(slots).await;
+        let with_channel = |command| {
+            let (responder, response) = oneshot::channel();
+            ((Bytes::from(command), responder), response)
+        };
+        let (commands, responses): (_, Vec<_>) = commands.into_iter().map(with_channel).unzip();
+        let sent = self.inner.requests.send(Request::ProposeAll { commands, pace }).await;
+        sent.map_err(|_stopped| ProposeError::Draining)?;
+        let proposals: Vec<_> =
+            responses.into_iter().map(|it| Proposal(self.unless_stopped(it))).collect();
+        let mut results = Vec::with_capacity(proposals.len());
+        // The last response usually comes last, so waiting for it first wakes this task only once.
+        for proposal in proposals.into_iter().rev() {
+            results.push(proposal.await);
+        }
+        results.reverse();
+        Ok(results)
     }
 
     /// Like [`propose`](Self::propose), but queues the command before it returns. Commands that are queued one after

@@ -1,6 +1,10 @@
 //! The production [`Host`]: channels to the other threads, and the QUIC transport.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::Arc,
+    task::{Context, Waker},
+    time::Duration,
+};
 
 use election::{NodeId, Ticket, VoterId};
 use replication::{
@@ -20,7 +24,7 @@ use super::{
     broadcast::BroadcastRelay,
     fencing::Fencing,
     fetch::{Fetched, Fetches},
-    random_u128,
+    platform, random_u128,
     timed_io::SyncTimes,
     transfer_server::TransferServer,
     watermark_writer::WatermarkWriter,
@@ -52,6 +56,8 @@ pub(super) struct ThreadHost<S: StateMachine> {
     pub(super) fetches: Fetches,
     pub(super) fetched: mpsc::Receiver<Fetched>,
     pub(super) sync_times: SyncTimes,
+    /// The last result of [`platform::thread_times_ns`].
+    pub(super) thread_times_ns: (u64, u64),
     pub(super) space: watch::Receiver<FreeSpace>,
     pub(super) watermarks: WatermarkWriter,
     pub(super) storing_hold: Option<JoinHandle<()>>,
@@ -85,12 +91,25 @@ impl<S: StateMachine> Host for ThreadHost<S> {
         self.peer_events.try_recv().ok().map(PeerEvent::from)
     }
 
-    fn poll_request(&mut self) -> Option<Request<S::Outcome>> {
-        self.requests.try_recv().ok()
+    fn poll_requests(&mut self, count_max: usize) -> Vec<Request<S::Outcome>> {
+        let mut requests = Vec::with_capacity(self.requests.len().min(count_max));
+        if requests.capacity() > 0 {
+            // This frees all slots under one lock. The event loop registers its own waker again before it waits.
+            let context = &mut Context::from_waker(Waker::noop());
+            let _count = self.requests.poll_recv_many(context, &mut requests, count_max);
+        }
+        requests
     }
 
     fn random(&mut self) -> u128 {
         random_u128()
+    }
+
+    fn is_short_of_cpu(&mut self) -> bool {
+        let Some((ran, waited)) = platform::thread_times_ns() else { return false };
+        let (ran_before, waited_before) =
+            std::mem::replace(&mut self.thread_times_ns, (ran, waited));
+        waited.saturating_sub(waited_before) > ran.saturating_sub(ran_before)
     }
 
     fn submit(&mut self, ticket: Ticket, op: Op) -> Result<(), Busy> {
@@ -186,8 +205,8 @@ impl<S: StateMachine> Host for ThreadHost<S> {
         }
     }
 
-    fn proposal_ended(&mut self, outcome: Outcome) {
-        self.monitor.proposal_ended(outcome);
+    fn proposals_ended(&mut self, outcome: Outcome, count: u64) {
+        self.monitor.proposals_ended(outcome, count);
     }
 
     fn sample(&mut self, sample: Sample<'_>) {

@@ -23,7 +23,7 @@ pub trait Monitor: fmt::Debug + Send + Sync {
     fn role_changed(&self, _before: Leadership, _after: Leadership) {}
     /// A consensus message was sent.
     fn sent(&self, _lane: Lane) {}
-    fn proposal_ended(&self, _outcome: Outcome) {}
+    fn proposals_ended(&self, _outcome: Outcome, _count: u64) {}
     /// Everything up to this ticket is fsynced.
     fn durable(&self, _ticket: u64) {}
     /// A file was synced, with this many bytes written since its last sync.

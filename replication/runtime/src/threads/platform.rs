@@ -54,6 +54,14 @@ mod linux {
         fs::read_to_string("/proc/self/statm").ok()?.split(' ').nth(1)?.parse().ok()
     }
 
+    /// Returns the times for which this thread has run, and has waited for a CPU.
+    #[must_use]
+    pub fn thread_times_ns() -> Option<(u64, u64)> {
+        let times = fs::read_to_string("/proc/thread-self/schedstat").ok()?;
+        let mut times = times.split(' ').map_while(|time| time.parse().ok());
+        times.next().zip(times.next())
+    }
+
     /// Returns a path that runs this program, even if its file has been rebuilt.
     ///
     /// # Errors
@@ -115,6 +123,12 @@ mod portable {
     /// Returns `None`, because there is no portable call for it.
     #[must_use]
     pub const fn resident_pages() -> Option<u64> {
+        None
+    }
+
+    /// Returns `None`, because there is no portable call for it.
+    #[must_use]
+    pub const fn thread_times_ns() -> Option<(u64, u64)> {
         None
     }
 

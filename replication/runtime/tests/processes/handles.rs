@@ -3,11 +3,11 @@
 use std::{fs, time::Duration};
 
 use replicated_log::{
-    COMMAND_BYTES_MAX, Change, ChangeError, Consistency, ErrorKind, LEVEL_MIN, NodeId, Pace,
-    ProposeError, ProposeFailure, ReadError, Role, Setting, Status, create_node, member,
-    renew_node,
+    BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, COMMAND_BYTES_MAX, Change, ChangeError, Consistency,
+    ErrorKind, LEVEL_MIN, NodeId, Pace, ProposeError, ProposeFailure, ReadError, Role, Setting,
+    Status, create_node, member, renew_node,
 };
-use tokio::time::timeout;
+use tokio::{task::JoinSet, time::timeout};
 
 use super::{
     PATIENCE,
@@ -167,4 +167,60 @@ async fn a_waiting_node_says_why_and_a_named_disk_is_replaced_only_once() {
         commit(&three, b"-").await;
         wait_for(&three, |status| status.voters.len() == 3).await;
     }
+}
+
+#[tokio::test]
+async fn a_batch_keeps_its_order_on_every_node_and_is_refused_whole_beyond_its_limits() {
+    let (_directory, directories, _) = cluster(3);
+    let mut logs = Vec::new();
+    for directory in &directories {
+        let mut options = options(directory);
+        // An election would leave outcomes unknown.
+        options.election_timeout = Duration::from_secs(2);
+        logs.push(Log::open(options, Kept::default()).await.unwrap());
+    }
+    let batch = |count, bytes| vec![vec![b'+'; bytes]; count];
+    let mut applied = 0;
+    for log in &logs {
+        commit(log, b"-").await;
+        let beyond = [
+            batch(BATCH_COMMANDS_MAX + 1, 1),
+            [batch(1, 1), batch(32, BATCH_BYTES_MAX / 32)].concat(),
+            [batch(1, 1), batch(1, COMMAND_BYTES_MAX + 1)].concat(),
+        ];
+        for commands in beyond {
+            assert_eq!(
+                log.propose_all(commands, Pace::Now).await.err(),
+                Some(ProposeError::TooLarge)
+            );
+        }
+        for (count, pace) in
+            [(0, Pace::Now), (3, Pace::Background), (BATCH_COMMANDS_MAX, Pace::Now)]
+        {
+            let commands = batch(count, BATCH_BYTES_MAX / BATCH_COMMANDS_MAX);
+            let results = log.propose_all(commands, pace).await.unwrap();
+            let outcomes = results.into_iter().map(|result| result.unwrap().outcome);
+            assert!(outcomes.eq(applied + 1..=applied + count));
+            applied += count;
+        }
+    }
+    for log in &logs {
+        log.close().await;
+        assert_eq!(
+            log.propose_all(batch(1, 1), Pace::Now).await.err(),
+            Some(ProposeError::Draining)
+        );
+    }
+}
+
+#[tokio::test]
+async fn more_batches_than_the_core_accepts_wait_for_their_turn() {
+    let (_directory, directories, _) = cluster(1);
+    let log = open(&directories[0]).await;
+    commit(&log, b"-").await;
+    let propose = |log: Log| async move {
+        log.propose_all(vec![Vec::new(); BATCH_COMMANDS_MAX], Pace::Now).await.unwrap()
+    };
+    let batches: JoinSet<_> = vec![log; 40].into_iter().map(propose).collect();
+    assert!(batches.join_all().await.concat().iter().all(Result::is_ok));
 }

@@ -10,6 +10,8 @@
 
 mod links;
 mod nodes;
+#[cfg(test)]
+mod tests;
 
 use std::{cell::RefCell, collections::BTreeMap, rc::Rc};
 

@@ -151,7 +151,7 @@ impl Core {
     }
 
     /// Records a proposal's outcome.
-    pub(crate) fn record_outcome(&self, outcome: Outcome) {
+    pub(crate) fn record_outcomes(&self, outcome: Outcome, count: u64) {
         let outcome = match outcome {
             Outcome::Committed(_) => "committed",
             Outcome::NotAccepted(ProposeError::NoLeader) => "no_leader",
@@ -172,7 +172,7 @@ impl Core {
             ) => "config_refused",
             Outcome::Unknown => "unknown",
         };
-        self.proposals.get_or_create(&OutcomeLabel { outcome }).inc();
+        self.proposals.get_or_create(&OutcomeLabel { outcome }).inc_by(count);
     }
 
     /// Counts a message that was passed to the transport.

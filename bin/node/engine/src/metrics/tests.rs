@@ -101,7 +101,7 @@ fn each_election_and_each_leader_counts_once() {
     for pair in steps.windows(2) {
         metrics.core.record_role(state(pair[0]), state(pair[1]));
     }
-    metrics.core.record_outcome(Outcome::NotAccepted(ProposeError::NoSpace));
+    metrics.core.record_outcomes(Outcome::NotAccepted(ProposeError::NoSpace), 1);
     let text = metrics.text();
     for (name, value) in [
         ("holdfast_elections_started_total", 2.0),

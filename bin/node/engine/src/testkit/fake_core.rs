@@ -255,7 +255,7 @@ async fn run_leader(
                 let mut payload = clock.client_us().to_le_bytes().to_vec();
                 payload.extend_from_slice(&body);
                 append(&mut log, Entry::new(last, TERM, EntryKind::Command, payload.into()));
-                fold.applier.commit(last, [(last, responder)], None).unwrap();
+                fold.applier.commit(last, [(last, [responder].into())], None).unwrap();
             }
             Request::Read { responder, .. } => drop(responder.send(Some(last))),
             Request::Reconfigure { change, responder } => {
@@ -283,6 +283,7 @@ async fn run_leader(
                 responder.send(Outcome::NotAccepted(reason)).ok();
             }
             Request::Drain { .. } | Request::Checkpoint | Request::Leave => {}
+            Request::ProposeAll { .. } => unreachable!("the server proposes single commands"),
             Request::Stop => break,
         }
     }

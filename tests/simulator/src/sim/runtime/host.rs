@@ -15,8 +15,8 @@ use replicated_log::{
     peers::links::Cause,
 };
 use replication::{
-    Effect, FenceMethod, Lane, LinkEvent, LinkSample, RttSamples, TransferRequest, Watermarks,
-    codec::Packet, serve_transfer,
+    CommittedBatch, Effect, FenceMethod, Lane, LinkEvent, LinkSample, RttSamples, TransferRequest,
+    Watermarks, codec::Packet, serve_transfer,
 };
 use wal::{Busy, Log, Op, Store};
 
@@ -37,6 +37,8 @@ pub(crate) struct SimHost<S: StateMachine> {
     pub(crate) fence_methods: BTreeMap<NodeId, FenceMethod>,
     /// Replaces the constant round-trip time of [`Delays`](super::Delays).
     pub(crate) link_sampler: Option<LinkSampler>,
+    /// Without an idle CPU, the node gathers proposals whenever its load is high.
+    pub(crate) has_idle_cpu: bool,
     pub(super) peer_events: VecDeque<PeerEvent>,
     pub(super) requests: VecDeque<Request<S::Outcome>>,
     pub(super) durable: Option<Ticket>,
@@ -111,6 +113,7 @@ impl<S: StateMachine> SimHost<S> {
         Self {
             fence_methods: BTreeMap::new(),
             link_sampler: None,
+            has_idle_cpu: false,
             peer_events: VecDeque::new(),
             requests: VecDeque::new(),
             durable: None,
@@ -176,13 +179,18 @@ impl<S: StateMachine> Host for SimHost<S> {
         self.count(event)
     }
 
-    fn poll_request(&mut self) -> Option<Request<S::Outcome>> {
-        let request = self.requests.pop_front();
-        self.count(request)
+    fn poll_requests(&mut self, count_max: usize) -> Vec<Request<S::Outcome>> {
+        let count = self.requests.len().min(count_max);
+        self.polled += count;
+        self.requests.drain(..count).collect()
     }
 
     fn random(&mut self) -> u128 {
         self.rng.next_u128()
+    }
+
+    fn is_short_of_cpu(&mut self) -> bool {
+        !self.has_idle_cpu
     }
 
     fn submit(&mut self, ticket: Ticket, op: Op) -> Result<(), Busy> {
@@ -244,6 +252,10 @@ impl<S: StateMachine> Host for SimHost<S> {
 
     fn fence(&mut self, node: Option<NodeId>) {
         self.outputs.push(Output::Fence(node));
+    }
+
+    fn observe_committed(&mut self, batch: CommittedBatch) {
+        batch.replies().for_each(|reply| self.observe(&reply));
     }
 
     fn observe(&mut self, effect: &Effect) {

@@ -90,6 +90,15 @@ impl Links {
         Self { profile, lossy: None, rng, directions }
     }
 
+    /// Gives all links this round trip, no loss and an ample rate.
+    #[cfg(test)]
+    pub(super) fn set_clean(&mut self, rtt_us: u64) {
+        self.profile = Profile { rtt_us, loss_per_mille: 0, bytes_per_s: 1 << 30, queue_us: 0 };
+        for direction in self.directions.values_mut() {
+            direction.rtt_us = rtt_us;
+        }
+    }
+
     /// Moves all links to routes that are much longer or much shorter. Returns whether they are longer.
     pub(super) fn change_routes(&mut self) -> bool {
         let before_us = self.profile.rtt_us;
