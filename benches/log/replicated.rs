@@ -7,7 +7,7 @@ use benches::{
     Threshold::AtMost,
     filled_log::options,
     interleave, is_full_run, median_of, median_ratio,
-    replicated::{At, IN_FLIGHT, NODES, span, start, workload},
+    replicated::{At, IN_FLIGHT, Load, NODES, span, start, workload},
     report_target,
     wal::{Figures, Limit, RawLoop},
 };
@@ -25,15 +25,23 @@ pub(crate) fn run(dir: &Path, table: &mut Table) -> Result<()> {
         "Replicated log: 3 processes, TLS, 256 B",
         "3 such loops at once, without a network",
     );
-    for in_flight in IN_FLIGHT {
+    let singles = IN_FLIGHT.map(|count| (count, "", Load::in_flight(count)));
+    let batches = (64 * 64, ", 64 per call", Load::Batches(64, 64));
+    for (in_flight, note, load) in singles.into_iter().chain([batches]) {
         let rounds = interleave(ROUNDS, 2, |system| {
             cluster.settle();
             match system {
-                0 => cluster.propose(At::Leader, in_flight, span()),
+                0 => cluster.run(At::Leader, load, span()),
                 _ => run_together(&raws, in_flight, limit.span),
             }
         })?;
-        table.appends(&format!("{in_flight} in flight"), &rounds[0], &rounds[1], None);
+        table.appends(&format!("{in_flight} in flight{note}"), &rounds[0], &rounds[1], None);
+    }
+    table.section("Linearizable reads on the leader", "as many proposals in flight");
+    for in_flight in [1, 512] {
+        let loads = [Load::Reads(in_flight), Load::in_flight(in_flight)];
+        let rounds = interleave(ROUNDS, 2, |at| cluster.run(At::Leader, loads[at], limit.span))?;
+        table.requests(&format!("{in_flight} in flight"), "reads", [&rounds[0], &rounds[1]], None);
     }
     Ok(())
 }
@@ -58,12 +66,12 @@ pub(crate) fn while_filling(dir: &Path) -> Result<()> {
     let rounds = interleave(ROUNDS, 2, |system| {
         settled.settle();
         if system == 1 {
-            return settled.propose(At::Leader, 1, span());
+            return settled.run(At::Leader, Load::in_flight(1), span());
         }
         // Larger segments make the filling last for the whole measurement.
         let large = 16 * segment_bytes;
         let mut filling = start(dir, large)?;
-        let figures = filling.propose(At::Leader, 1, span())?;
+        let figures = filling.run(At::Leader, Load::in_flight(1), span())?;
         let is_filled = filling.bytes()? > 2 * large * NODES as u64;
         ensure!(!is_filled || !is_full_run(), "this disk fills segments too fast to measure it");
         Ok(figures)
@@ -84,7 +92,8 @@ pub(crate) fn forwarding(dir: &Path) -> Result<()> {
     let mut cluster = start(dir, options().segment_bytes)?;
     let rounds = interleave(5, 2, |system| {
         cluster.settle();
-        cluster.propose([At::AllNodes, At::Leader][system], 513, span())
+        let (at, in_flight) = [(At::AllNodes, 513 / NODES), (At::Leader, 513)][system];
+        cluster.run(at, Load::in_flight(in_flight), span())
     })?;
     let [all, leader] = [0, 1].map(|at| median_of(&rounds[at], |it| it.cpu_us));
     let ratio = median_ratio(&rounds[0], &rounds[1], |it| it.cpu_us);

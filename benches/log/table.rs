@@ -23,7 +23,18 @@ impl Table {
         raw: &[Figures],
         target: Option<f64>,
     ) {
-        let rate = format!("{} entries/s", thousands(median_of(ours, |it| it.per_second)));
+        self.requests(name, "entries", [ours, raw], target);
+    }
+
+    /// Adds the medians of interleaved rounds of any requests, and of their baseline.
+    pub(crate) fn requests(
+        &mut self,
+        name: &str,
+        unit: &str,
+        [ours, raw]: [&[Figures]; 2],
+        target: Option<f64>,
+    ) {
+        let rate = format!("{} {unit}/s", thousands(median_of(ours, |it| it.per_second)));
         let latencies = [median_of(ours, |it| it.p50_us), median_of(ours, |it| it.p99_us)];
         let latencies = latencies.map(|us| format!("{:.2} ms", us / 1e3));
         self.row(name, &rate, &latencies, median_ratio(ours, raw, |it| it.per_second), target);

@@ -6,14 +6,17 @@
 //! appends from one thread, which only this log supports.
 //!
 //! `cargo bench --manifest-path benches/peers/Cargo.toml`, with `-- append`, `-- stored` or `-- replicated` for one
-//! part, or with a part of a workload's name.
+//! part, or with a part of a workload's name. `--rounds=N` and `--baseline=PROGRAM` apply to the replicated log; the
+//! program is this one from another commit.
 
 mod holdfast_adapter;
+mod namespaces;
 mod okaywal_adapter;
 mod raft_engine_adapter;
 mod raft_rs;
 mod reads;
 mod replicated;
+mod slow_disk;
 
 use std::{
     env,

@@ -22,7 +22,7 @@ use std::{
 };
 
 use anyhow::{Context as _, Result};
-use benches::replicated::{Cluster, NODES, Node, free_addresses, serve};
+use benches::replicated::{Cluster, Host, NODES, Node, serve};
 use raft::{
     RawNode, StateRole,
     eraftpb::{Entry, HardState, Message, MessageType},
@@ -39,7 +39,7 @@ const ROLE: &str = "raft-rs-node";
 const GROUP: u64 = 1;
 const TICK: Duration = Duration::from_millis(50);
 /// The log is compacted after about as many bytes as Holdfast has between two checkpoints.
-const COMPACT_ENTRIES: u64 = 160_000;
+const COMPACT_BYTES: u64 = 40 << 20;
 /// The capacity of each queue, which the proposals in flight never reach.
 const QUEUE_MAX: usize = 16_384;
 
@@ -87,10 +87,10 @@ impl Node for Handle {
 }
 
 /// Starts three nodes below `dir`.
-pub fn start(dir: &Path, syncs: Syncs) -> Result<Cluster> {
-    let addresses: Vec<String> = free_addresses()?.iter().map(ToString::to_string).collect();
+pub fn start(hosts: Vec<Host>, dir: &Path, syncs: Syncs) -> Result<Cluster> {
+    let addresses: Vec<String> = hosts.iter().map(|host| host.address.to_string()).collect();
     let is_inline = (syncs == Syncs::Inline).to_string();
-    Cluster::start(tempfile::tempdir_in(dir)?, &[ROLE, &is_inline, &addresses.join(",")])
+    Cluster::start(tempfile::tempdir_in(dir)?, hosts, &[ROLE, &is_inline, &addresses.join(",")])
 }
 
 /// In a process that [`start`] has started, runs the node and exits.
@@ -190,6 +190,7 @@ struct Driver {
     waiting: VecDeque<oneshot::Sender<u64>>,
     is_leader: Arc<AtomicBool>,
     sum: u64,
+    /// The sum at the last compaction.
     compacted: u64,
 }
 
@@ -265,8 +266,8 @@ impl Driver {
         let raft = &self.raft.raft;
         let peers = raft.prs().iter().filter(|_| raft.state == StateRole::Leader);
         let upto = peers.map(|(_, peer)| peer.matched).fold(raft.raft_log.applied, u64::min);
-        if upto >= self.compacted + COMPACT_ENTRIES {
-            self.compacted = upto;
+        if self.sum >= self.compacted + COMPACT_BYTES && upto > 0 {
+            self.compacted = self.sum;
             self.raft.store().wl().compact(upto - 1)?;
             let engine = Arc::clone(&self.engine);
             spawn(move || {

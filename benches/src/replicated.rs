@@ -8,30 +8,27 @@
 //! - a node ends when its standard input does, so none outlives the benchmark.
 
 mod holdfast;
+mod load;
 
 use std::{
-    env,
-    io::{self, BufRead as _, BufReader, Write as _},
+    io::{BufRead as _, BufReader, Write as _},
     net::{SocketAddr, TcpListener, UdpSocket},
     path::PathBuf,
     process::{Child, ChildStdin, ChildStdout, Command, Stdio},
-    rc::Rc,
     thread::park_timeout,
     time::{Duration, Instant},
 };
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, ensure};
 use tempfile::TempDir;
-use tokio::{
-    runtime::Builder,
-    task::{JoinSet, LocalSet},
-    time::timeout,
-};
 
-pub use self::holdfast::{serve_if_requested, start};
+pub use self::{
+    holdfast::{serve_if_requested, start, start_on},
+    load::{Load, Node, serve},
+};
 use crate::{
-    files_bytes, is_full_run, payload, report_line,
-    wal::{Figures, Workload, cpu_time},
+    files_bytes, is_full_run,
+    wal::{Figures, Workload},
 };
 
 /// The number of nodes.
@@ -42,60 +39,6 @@ pub const COMMAND_BYTES: usize = 256;
 pub const IN_FLIGHT: [usize; 4] = [1, 64, 512, 4_096];
 const TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-
-/// One node of a system under test.
-pub trait Node: 'static {
-    /// Whether the node is the leader and accepts proposals.
-    fn is_leader(&self) -> bool;
-    /// Completes when the command is durable on a majority and applied on this node.
-    fn propose(&self, command: Vec<u8>) -> impl Future<Output = Result<()>>;
-}
-
-/// Opens a node and serves the benchmark's commands until they end.
-///
-/// # Errors
-/// The node fails.
-pub fn serve<N: Node>(open: impl Future<Output = Result<N>>) -> Result<()> {
-    let runtime = Builder::new_current_thread().enable_all().build()?;
-    let node = Rc::new(runtime.block_on(open)?);
-    for line in io::stdin().lines() {
-        let numbers = match *line?.split(' ').collect::<Vec<_>>() {
-            ["leads"] => vec![f64::from(node.is_leader())],
-            ["cpu"] => vec![cpu_time().as_secs_f64()],
-            ["propose", in_flight, ms] => {
-                let load =
-                    propose_for(&node, in_flight.parse()?, Duration::from_millis(ms.parse()?));
-                let figures = LocalSet::new().block_on(&runtime, load)?;
-                vec![figures.per_second, figures.p50_us, figures.p99_us, figures.appends as f64]
-            }
-            _ => bail!("unknown command"),
-        };
-        report_line(&numbers.iter().map(f64::to_string).collect::<Vec<_>>().join(" "));
-    }
-    Ok(())
-}
-
-async fn propose_for<N: Node>(node: &Rc<N>, in_flight: usize, span: Duration) -> Result<Figures> {
-    let (start, mut proposers) = (Instant::now(), JoinSet::new());
-    for number in 0..in_flight {
-        let (node, command) = (Rc::clone(node), payload(number as u64, COMMAND_BYTES));
-        proposers.spawn_local(async move {
-            let (mut samples, mut proposed) = (Vec::new(), Instant::now());
-            while samples.is_empty() || proposed < start + span {
-                node.propose(command.clone()).await?;
-                let now = Instant::now();
-                samples.push((now - proposed).as_secs_f64() * 1e6);
-                proposed = now;
-            }
-            anyhow::Ok(samples)
-        });
-    }
-    let ended = timeout(span + TIMEOUT, proposers.join_all()).await;
-    let samples =
-        ended.context("a proposal has no outcome")?.into_iter().collect::<Result<Vec<_>>>()?;
-    let took = start.elapsed();
-    Ok(Figures::new(workload(in_flight), &samples.concat(), took, Duration::ZERO))
-}
 
 /// The appends that this many proposals in flight amount to.
 #[must_use]
@@ -124,12 +67,21 @@ pub fn free_addresses() -> Result<Vec<SocketAddr>> {
     Ok(held.into_iter().map(|(address, ..)| address).collect())
 }
 
-/// The nodes at which commands are proposed.
+/// The place where one node runs.
+#[derive(Debug)]
+pub struct Host {
+    /// The address on which the node listens.
+    pub address: SocketAddr,
+    /// Runs the benchmark's program there.
+    pub command: Command,
+}
+
+/// The nodes that have clients.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum At {
     /// Only the leader.
     Leader,
-    /// Each node, with an equal share of the proposals in flight.
+    /// Each node.
     AllNodes,
 }
 
@@ -148,20 +100,20 @@ struct Process {
 }
 
 impl Cluster {
-    /// Runs this program once per node, with `arguments` and then the node's id and its directory, `dir/nodes/node-ID`.
+    /// Runs the program on each host, with `arguments` and then the node's id and its directory, `dir/nodes/node-ID`.
     ///
     /// # Errors
     /// A node fails, or none becomes the leader.
-    pub fn start(dir: TempDir, arguments: &[&str]) -> Result<Self> {
-        let start = |id: usize| {
-            let mut command = Command::new(env::current_exe()?);
+    pub fn start(dir: TempDir, hosts: Vec<Host>, arguments: &[&str]) -> Result<Self> {
+        let start = |(id, Host { mut command, .. }): (usize, Host)| {
             command.args(arguments).arg(id.to_string()).arg(node_dir(&dir, id));
             let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
             let (input, output) =
                 child.stdin.take().zip(child.stdout.take()).context("no pipes")?;
             Ok(Process { child, input, output: BufReader::new(output) })
         };
-        let mut cluster = Self { processes: (1..=NODES).map(start).collect::<Result<_>>()?, dir };
+        let mut cluster =
+            Self { processes: (1..).zip(hosts).map(start).collect::<Result<_>>()?, dir };
         cluster.leader()?;
         Ok(cluster)
     }
@@ -187,15 +139,15 @@ impl Cluster {
         }
     }
 
-    /// Keeps this many proposals in flight for `span`. The CPU time is that of all processes. With several proposing
-    /// nodes, the latencies are those of the slowest.
+    /// Runs a load for `span`. The CPU time is that of all processes, per request. If several nodes have clients, the
+    /// latencies are those of the slowest.
     ///
     /// # Errors
     /// A node or a proposal fails.
-    pub fn propose(&mut self, at: At, in_flight: usize, span: Duration) -> Result<Figures> {
+    pub fn run(&mut self, at: At, load: Load, span: Duration) -> Result<Figures> {
         let leader = self.leader()?;
         let proposing = if at == At::Leader { leader..leader + 1 } else { 0..NODES };
-        let command = format!("propose {} {}", in_flight / proposing.len(), span.as_millis());
+        let command = format!("run {} {load}", span.as_millis());
         let before = self.cpu_seconds()?;
         for process in &mut self.processes[proposing.clone()] {
             process.send(&command)?;

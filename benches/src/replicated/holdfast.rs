@@ -1,14 +1,18 @@
 //! A node of the `replicated-log` library, whose state machine adds up the sizes of the commands.
 
-use std::{env, path::Path, process};
+use std::{
+    env,
+    path::Path,
+    process::{self, Command},
+};
 
 use anyhow::Result;
 use replicated_log::{
-    Applied, CheckpointError, Chunks, LogError, Options, Pace, ReplicatedLog, Role, Sink,
-    StateMachine, Unsupported, create_cluster,
+    Applied, CheckpointError, Chunks, Consistency, LogError, Options, Pace, ReplicatedLog, Role,
+    Sink, StateMachine, Unsupported, create_cluster,
 };
 
-use super::{Cluster, Node, free_addresses, serve};
+use super::{Cluster, Host, Node, free_addresses, serve};
 
 /// The first argument of a node's process.
 const ROLE: &str = "holdfast-node";
@@ -45,18 +49,40 @@ impl Node for ReplicatedLog<Sum> {
         self.propose(command, Pace::Now).await?;
         Ok(())
     }
+
+    async fn propose_all(&self, commands: Vec<Vec<u8>>) -> Result<()> {
+        for result in self.propose_all(commands, Pace::Now).await? {
+            result?;
+        }
+        Ok(())
+    }
+
+    async fn read(&self) -> Result<()> {
+        self.read(Consistency::Linearizable).await?;
+        Ok(())
+    }
 }
 
-/// Starts three nodes below `dir`, with the default options except for the size of a segment.
+/// Starts three nodes on loopback, below `dir`, with the default options except for the size of a segment.
 ///
 /// # Errors
 /// A node fails.
 pub fn start(dir: &Path, segment_bytes: u64) -> Result<Cluster> {
+    let program = env::current_exe()?;
+    let host = |address| Host { address, command: Command::new(&program) };
+    start_on(free_addresses()?.into_iter().map(host).collect(), dir, segment_bytes)
+}
+
+/// Like [`start`], on the given hosts.
+///
+/// # Errors
+/// A node fails.
+pub fn start_on(hosts: Vec<Host>, dir: &Path, segment_bytes: u64) -> Result<Cluster> {
     let dir = tempfile::tempdir_in(dir)?;
-    let addresses: Vec<String> = free_addresses()?.iter().map(ToString::to_string).collect();
+    let addresses: Vec<String> = hosts.iter().map(|host| host.address.to_string()).collect();
     let nodes: Vec<_> = (1..).zip(addresses.iter().map(String::as_str)).collect();
     create_cluster(dir.path().join("nodes"), &nodes)?;
-    Cluster::start(dir, &[ROLE, &segment_bytes.to_string()])
+    Cluster::start(dir, hosts, &[ROLE, &segment_bytes.to_string()])
 }
 
 /// In a process that [`start`] has started, runs the node and exits.

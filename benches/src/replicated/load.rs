@@ -1,0 +1,184 @@
+//! The clients in a node's process, and the commands that start them.
+
+use std::{
+    fmt, io,
+    rc::Rc,
+    thread::{self, park_timeout},
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context as _, Result, bail};
+use tokio::{
+    runtime::Builder,
+    sync::mpsc,
+    task::{JoinSet, LocalSet},
+    time::timeout,
+};
+
+use super::{COMMAND_BYTES, TIMEOUT, workload};
+use crate::{
+    payload, report_line,
+    wal::{Figures, Workload, cpu_time},
+};
+
+/// At a fixed rate, the proposals of this interval arrive together.
+const ARRIVAL_INTERVAL: Duration = Duration::from_micros(250);
+/// The intervals by which the proposers may fall behind before the timer waits for them.
+const ARRIVALS_QUEUED_MAX: usize = 1_024;
+/// At a fixed rate, further proposals wait for a response, as neither system queues without limit.
+const PACED_IN_FLIGHT_MAX: usize = 8_192;
+
+/// One node of a system under test.
+pub trait Node: 'static {
+    /// Whether the node is the leader and accepts proposals.
+    fn is_leader(&self) -> bool;
+    /// Completes when the command is durable on a majority and applied on this node.
+    fn propose(&self, command: Vec<u8>) -> impl Future<Output = Result<()>>;
+    /// Proposes several commands in one request.
+    fn propose_all(&self, _commands: Vec<Vec<u8>>) -> impl Future<Output = Result<()>> {
+        async { bail!("this system is not measured with batches") }
+    }
+    /// Completes a linearizable read.
+    fn read(&self) -> impl Future<Output = Result<()>> {
+        async { bail!("this system is not measured with reads") }
+    }
+}
+
+/// The requests of one node's clients.
+#[derive(Clone, Copy, Debug)]
+pub enum Load {
+    /// This many proposals in flight, of this many bytes each.
+    Proposals(usize, usize),
+    /// This many batches in flight, of this many commands each.
+    Batches(usize, usize),
+    /// This many proposals per second. A latency counts from the time at which the proposal was due.
+    Paced(f64),
+    /// This many linearizable reads in flight.
+    Reads(usize),
+}
+
+impl Load {
+    /// This many proposals of the usual size in flight.
+    #[must_use]
+    pub const fn in_flight(count: usize) -> Self {
+        Self::Proposals(count, COMMAND_BYTES)
+    }
+
+    fn parse(words: &[&str]) -> Result<Self> {
+        Ok(match *words {
+            ["proposals", count, bytes] => Self::Proposals(count.parse()?, bytes.parse()?),
+            ["batches", count, size] => Self::Batches(count.parse()?, size.parse()?),
+            ["paced", rate] => Self::Paced(rate.parse()?),
+            ["reads", count] => Self::Reads(count.parse()?),
+            _ => bail!("unknown load"),
+        })
+    }
+
+    async fn run<N: Node>(self, node: &Rc<N>, span: Duration) -> Result<Figures> {
+        let start = Instant::now();
+        let (count, bytes, batch) = match self {
+            Self::Proposals(count, bytes) => (count, bytes, 1),
+            Self::Batches(count, size) => (count, COMMAND_BYTES, size),
+            Self::Reads(count) => (count, 0, 1),
+            Self::Paced(rate) => return propose_paced(node, rate, span).await,
+        };
+        let mut clients = JoinSet::new();
+        for number in 0..count {
+            let (node, command) = (Rc::clone(node), payload(number as u64, bytes));
+            clients.spawn_local(async move {
+                let (mut samples, mut sent) = (Vec::new(), Instant::now());
+                while samples.is_empty() || sent < start + span {
+                    match self {
+                        Self::Reads(_) => node.read().await?,
+                        Self::Batches(..) => node.propose_all(vec![command.clone(); batch]).await?,
+                        Self::Proposals(..) | Self::Paced(_) => {
+                            node.propose(command.clone()).await?;
+                        }
+                    }
+                    let now = Instant::now();
+                    samples.push((now - sent).as_secs_f64() * 1e6);
+                    sent = now;
+                }
+                anyhow::Ok(samples)
+            });
+        }
+        let samples = clients.join_all().await.into_iter().collect::<Result<Vec<_>>>()?;
+        let (workload, took) = (Workload { batch, ..workload(count) }, start.elapsed());
+        Ok(Figures::new(workload, &samples.concat(), took, Duration::ZERO))
+    }
+}
+
+impl fmt::Display for Load {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Proposals(count, bytes) => write!(f, "proposals {count} {bytes}"),
+            Self::Batches(count, size) => write!(f, "batches {count} {size}"),
+            Self::Paced(rate) => write!(f, "paced {rate}"),
+            Self::Reads(count) => write!(f, "reads {count}"),
+        }
+    }
+}
+
+/// Opens a node and serves the benchmark's commands until they end.
+///
+/// # Errors
+/// The node fails.
+pub fn serve<N: Node>(open: impl Future<Output = Result<N>>) -> Result<()> {
+    let runtime = Builder::new_current_thread().enable_all().build()?;
+    let node = Rc::new(runtime.block_on(open)?);
+    for line in io::stdin().lines() {
+        let numbers = match *line?.split(' ').collect::<Vec<_>>() {
+            ["leads"] => vec![f64::from(node.is_leader())],
+            ["cpu"] => vec![cpu_time().as_secs_f64()],
+            ["run", ms, ref load @ ..] => {
+                let (load, span) = (Load::parse(load)?, Duration::from_millis(ms.parse()?));
+                let run = async { timeout(span + TIMEOUT, load.run(&node, span)).await };
+                let figures = LocalSet::new()
+                    .block_on(&runtime, run)
+                    .context("a request has no response")??;
+                vec![figures.per_second, figures.p50_us, figures.p99_us, figures.appends as f64]
+            }
+            _ => bail!("unknown command"),
+        };
+        report_line(&numbers.iter().map(f64::to_string).collect::<Vec<_>>().join(" "));
+    }
+    Ok(())
+}
+
+async fn propose_paced<N: Node>(node: &Rc<N>, rate: f64, span: Duration) -> Result<Figures> {
+    let (start, command) = (Instant::now(), payload(0, COMMAND_BYTES));
+    let (timer, mut arrivals) = mpsc::channel(ARRIVALS_QUEUED_MAX);
+    // Tokio's timers have a resolution of 1 ms, which is more than some of the latencies.
+    thread::spawn(move || {
+        for due in (1..).map(|tick| start + ARRIVAL_INTERVAL * tick) {
+            while let Some(left) = due.checked_duration_since(Instant::now()) {
+                park_timeout(left);
+            }
+            if due > start + span || timer.blocking_send(due).is_err() {
+                return;
+            }
+        }
+    });
+    let (mut clients, mut samples) = (JoinSet::<Result<f64>>::new(), Vec::new());
+    while let Some(due) = arrivals.recv().await {
+        while let Some(sample) = clients.try_join_next() {
+            samples.push(sample??);
+        }
+        while ((clients.len() + samples.len()) as f64) < (due - start).as_secs_f64() * rate {
+            if clients.len() == PACED_IN_FLIGHT_MAX
+                && let Some(sample) = clients.join_next().await
+            {
+                samples.push(sample??);
+            }
+            let (node, command) = (Rc::clone(node), command.clone());
+            clients.spawn_local(async move {
+                node.propose(command).await?;
+                Ok(due.elapsed().as_secs_f64() * 1e6)
+            });
+        }
+    }
+    for sample in clients.join_all().await {
+        samples.push(sample?);
+    }
+    Ok(Figures::new(workload(1), &samples, start.elapsed(), Duration::ZERO))
+}
