@@ -1,5 +1,5 @@
-//! Periods in which entries may have got timestamps that are too early, because the last voters could not be sure of
-//! the time.
+//! Periods in which entries may have got timestamps that are too early, because the leader could not be sure of the
+//! time.
 //!
 //! Invariant: nothing that was stamped in such a period expires while it is open, nor afterwards before its timestamp
 //! plus the error that was found.
@@ -24,6 +24,11 @@ pub struct UncertainTime {
     pub since_us: u64,
     /// `None` while the period is open.
     pub end: Option<Confirmation>,
+}
+
+impl UncertainTime {
+    /// Opens a period that includes the log time of its own entry.
+    pub const FROM_NOW: Self = Self { since_us: u64::MAX, end: None };
 }
 
 /// The end of a period of uncertain timestamps.
@@ -60,7 +65,10 @@ impl State {
         self.uncertain_times.open_since_us
     }
 
-    pub(crate) fn record_uncertain_time(&mut self, UncertainTime { since_us, end }: UncertainTime) {
+    pub(crate) fn record_uncertain_time(&mut self, time_us: u64, period: UncertainTime) {
+        let UncertainTime { since_us, end } = period;
+        let since_us =
+            if period == UncertainTime::FROM_NOW { time_us.saturating_sub(1) } else { since_us };
         let UncertainTimes { ended, open_since_us } = &mut self.uncertain_times;
         let Some(Confirmation { at_us, lag_us }) = end else {
             *open_since_us = Some(since_us.min(open_since_us.unwrap_or(u64::MAX)));

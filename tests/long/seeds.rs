@@ -28,6 +28,7 @@ const REQUIRED_COUNTERS: &[&str] = &[
     // The node's steps.
     "a node handled several inputs at once",
     "a request waited for the previous round",
+    "a disputed timestamp was marked",
     "the log's queue overflowed",
     // Clients.
     "a request took effect",

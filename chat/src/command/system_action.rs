@@ -119,7 +119,7 @@ impl State {
             SystemAction::Mail(step) => self.apply_mail_step(entry, *step),
             SystemAction::RestartUndoPeriods => self.restart_undo_periods(entry),
             SystemAction::UncertainTime(period) => {
-                self.record_uncertain_time(*period);
+                self.record_uncertain_time(entry.time_us, *period);
                 Ok(())
             }
             SystemAction::PushKey(key) => self.offer_push_key(key),

@@ -93,3 +93,19 @@ fn periods_beyond_the_limit_are_merged_and_still_postpone() {
         (Some(33), 0)
     );
 }
+
+#[test]
+fn a_period_from_now_covers_messages_whose_log_time_is_frozen_by_a_slow_clock() {
+    let mut world = new_team();
+    raise(&mut world.state, RESILIENCE_LEVEL);
+    let keep = Setting::KeepFor { within_us: 30 * DAY_US };
+    must(&mut world, "olga", Action::Team(TeamAction::Set(keep)));
+    let frozen_us = world.state.time_us();
+    world.clock_us = frozen_us - 60_000_000;
+    record(&mut world, UncertainTime::FROM_NOW.since_us, None);
+    world.send("olga", "@max", "meanwhile").unwrap();
+    assert_eq!((world.state.time_us(), days_due(&world, frozen_us)[2]), (frozen_us, None));
+    record(&mut world, frozen_us - 1, Some((5, 999)));
+    // The message may have been sent at the end of the period, and is due 35 whole days after its log time.
+    assert_eq!(days_due(&world, frozen_us)[2], Some(34));
+}

@@ -81,6 +81,13 @@ pub trait StateMachine: Clone + Send + Sync + 'static {
         format!("a command of {} bytes", command.len())
     }
 
+    /// A short command that the leader appends before commands whose timestamps may be too early, at this feature level.
+    /// That happens while it knows only some of the voters' clocks, and those disagree.
+    #[must_use]
+    fn dispute_marker(_level: u16) -> Option<Vec<u8>> {
+        None
+    }
+
     /// Whether a command is still accepted when the disks are nearly full, because it frees space.
     #[must_use]
     fn may_use_reserve(_command: &[u8]) -> bool {

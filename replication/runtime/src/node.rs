@@ -197,6 +197,7 @@ impl<H: Host> Node<H> {
     /// See [`Node::step`].
     pub fn start(&mut self, space: FreeSpace) -> Result<(), CoreError> {
         self.replica.set_level_floor(self.shared.reports.hold.floor);
+        self.replica.set_dispute_marker(H::Machine::dispute_marker);
         self.update_level_hold(&self.replica.status().config);
         self.check_corruption()?;
         self.renew_entropy();

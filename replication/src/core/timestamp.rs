@@ -3,6 +3,10 @@
 //!
 //! A new leader issues no timestamp until it knows the clocks of a majority, and treats unknown clocks as slow. So
 //! a timestamp is never ahead of all correct clocks. This matters because log time cannot be turned back.
+//!
+//! It can be behind all correct clocks, though, if the known ones disagree and the unknown ones would decide. Such a
+//! timestamp is *disputed*. It is not published as the cluster's time, and a command of the application marks
+//! its use in the log.
 
 use election::Micros;
 
@@ -18,6 +22,14 @@ pub(crate) fn offset(wall: Micros, monotonic: Micros) -> i64 {
 
 /// The number of clocks needed to outvote a wrong one.
 const CLOCKS_MIN: usize = 3;
+/// Clocks that differ by less agree.
+const TOLERANCE_US: u64 = 10_000_000;
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Timestamp {
+    pub(crate) us: u64,
+    pub(crate) is_disputed: bool,
+}
 
 impl Core {
     /// The median clock, if at least three voters (or all, if there are fewer) responded recently. Nodes store it,
@@ -32,11 +44,13 @@ impl Core {
                 })
         });
         let enough = others.count() + 1 >= CLOCKS_MIN.min(self.electorate.voters().len());
-        self.timestamp(now).filter(|_| enough)
+        // A learner that leads would pass off the clock of a sole voter as confirmed, even one that is in doubt.
+        let votes = self.electorate.contains(self.me.node);
+        self.timestamp(now).filter(|it| enough && votes && !it.is_disputed).map(|it| it.us)
     }
 
     /// The median of the voters' clocks, or the lower median for an even number. `None` until a majority is known.
-    pub(crate) fn timestamp(&self, now: Now) -> Option<u64> {
+    pub(crate) fn timestamp(&self, now: Now) -> Option<Timestamp> {
         let peers = self.lead.iter().flat_map(|lead| &lead.peers);
         let voters = peers.filter(|(node, _)| self.electorate.contains(**node));
         let own = self.electorate.contains(self.me.node).then(|| offset(now.wall, now.monotonic));
@@ -50,6 +64,8 @@ impl Core {
         offsets.sort_unstable();
         let majority = self.electorate.voters().len() / 2 + 1;
         let middle = offsets.len().checked_sub(majority)?;
-        Some(now.monotonic.0.saturating_add_signed(offsets[middle]))
+        let is_disputed = count < self.electorate.voters().len()
+            && offsets[majority - 1].abs_diff(offsets[middle]) >= TOLERANCE_US;
+        Some(Timestamp { us: now.monotonic.0.saturating_add_signed(offsets[middle]), is_disputed })
     }
 }

@@ -360,6 +360,11 @@ fn trap_29_a_learner_with_the_newest_log_leads_until_a_voter_has_it() {
         disk.entries = entries;
     }
     [1, 3, 4].into_iter().for_each(|node| cluster.start(NodeId(node)));
+    let (learner, now) = (NodeId(4), |cluster: &Cluster| cluster.clock(NodeId(4)));
+    cluster.run_until("the learner knows the voters' clocks", |cluster| {
+        cluster.replica(learner).timestamp_us(now(cluster)).is_some()
+    });
+    assert_eq!(cluster.replica(learner).clock_us(now(&cluster)), None, "it confirms no time");
     cluster.run_until("a voter that leads", |cluster| {
         cluster.leader().is_some_and(|leader| leader != NodeId(4))
     });

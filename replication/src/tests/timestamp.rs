@@ -8,7 +8,7 @@ use super::{
     cluster_membership::millis,
     harness::{Harness, bound_boot, heartbeat_response},
 };
-use crate::{Effect, Outcome, ProposalId, ProposeError, split_stamp};
+use crate::{Effect, Input, Now, Outcome, ProposalId, ProposeError, split_stamp};
 
 #[test]
 fn log_time_is_the_median_of_the_voters_clocks() {
@@ -62,4 +62,23 @@ fn two_wrong_clocks_of_five_do_not_move_log_time() {
         stamps.push(stamp(&mut one, node));
     }
     assert_eq!(stamps, [None, Some(0), Some(5_000), Some(9_000)]);
+}
+
+#[test]
+fn a_disputed_timestamp_is_marked_before_each_batch_and_is_not_published() {
+    let mut one = Harness::elected(bound_boot(5, 1, Vec::new()));
+    one.replica.set_dispute_marker(|_| Some(b"!".to_vec()));
+    one.receive(2, heartbeat_response(2, 1, EPOCH.since(millis(3_600_000))));
+    for (node, expected) in [(3, "!xx"), (3, "!xx"), (4, "xx")] {
+        one.receive(node, heartbeat_response(2, 1, EPOCH));
+        let batch = [1, 2].map(|id| Input::Propose { id: ProposalId(id), body: "x".into() });
+        let Effect::Persist { op: Op::Append(entries), .. } = &one.inputs(batch.into())[0] else {
+            panic!("it knows a majority of the clocks");
+        };
+        let bodies = entries.iter().flat_map(|entry| split_stamp(&entry.payload).unwrap().1);
+        assert!(bodies.eq(expected.bytes()), "{entries:?}");
+        let (now, is_agreed) = (Now { monotonic: one.now, wall: one.wall }, node == 4);
+        assert_eq!(one.replica.has_agreed_timestamp(now), is_agreed);
+        assert_eq!(one.replica.clock_us(now), is_agreed.then_some(EPOCH.0));
+    }
 }

@@ -19,6 +19,7 @@ pub(super) struct Uncertainty {
     open: Option<OpenPeriod>,
     /// A period that has ended, until the application has recorded it.
     ended: Option<UncertainPeriod>,
+    is_agreed: bool,
 }
 
 #[derive(Debug)]
@@ -58,11 +59,20 @@ impl Uncertainty {
 }
 
 impl Clock {
+    /// Whether this node leads, and its timestamps are not disputed. Only then may it end another node's period.
+    pub fn is_agreed(&self) -> bool {
+        self.inner().uncertainty.is_agreed
+    }
+
+    pub(crate) fn set_agreed(&self, is_agreed: bool) {
+        self.inner().uncertainty.is_agreed = is_agreed;
+    }
+
     /// The period that the application should record in its state, so that every later leader knows it.
     pub fn uncertain_period(&self) -> Option<UncertainPeriod> {
         let mut inner = self.inner();
         inner.read(&*self.source);
-        let Uncertainty { open, ended } = &inner.uncertainty;
+        let Uncertainty { open, ended, .. } = &inner.uncertainty;
         let open = open.as_ref().filter(|open| open.was_used);
         ended.or_else(|| open.map(|open| UncertainPeriod { since_us: open.since_us, end: None }))
     }
