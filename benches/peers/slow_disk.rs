@@ -23,6 +23,7 @@ extern "C" fn fsync(file: c_int) -> c_int {
     delayed(SYS_fsync, file)
 }
 
+#[expect(clippy::disallowed_methods, reason = "the delay is the purpose")]
 fn delayed(call: c_long, file: c_int) -> c_int {
     thread::sleep(*DELAY);
     // SAFETY: both calls take only a file descriptor, and touch no memory.
