@@ -104,8 +104,9 @@ fn a_period_from_now_covers_messages_whose_log_time_is_frozen_by_a_slow_clock() 
     world.clock_us = frozen_us - 60_000_000;
     record(&mut world, UncertainTime::FROM_NOW.since_us, None);
     world.send("olga", "@max", "meanwhile").unwrap();
-    assert_eq!((world.state.time_us(), days_due(&world, frozen_us)[2]), (frozen_us, None));
-    record(&mut world, frozen_us - 1, Some((5, 999)));
+    // Each command still advances log time by a microsecond.
+    assert_eq!((world.state.time_us(), days_due(&world, frozen_us)[2]), (frozen_us + 2, None));
+    record(&mut world, frozen_us, Some((5, 999)));
     // The message may have been sent at the end of the period, and is due 35 whole days after its log time.
     assert_eq!(days_due(&world, frozen_us)[2], Some(34));
 }

@@ -8,7 +8,7 @@ use super::{
     cluster_membership::millis,
     harness::{Harness, bound_boot, heartbeat_response},
 };
-use crate::{Effect, Input, Now, Outcome, ProposalId, ProposeError, split_stamp};
+use crate::{BatchInput, Effect, Now, Outcome, ProposalId, ProposeError, split_stamp};
 
 #[test]
 fn log_time_is_the_median_of_the_voters_clocks() {
@@ -71,13 +71,15 @@ fn a_disputed_timestamp_is_marked_before_each_batch_and_is_not_published() {
     one.receive(2, heartbeat_response(2, 1, EPOCH.since(millis(3_600_000))));
     for (node, expected) in [(3, "!xx"), (3, "!xx"), (4, "xx")] {
         one.receive(node, heartbeat_response(2, 1, EPOCH));
-        let batch = [1, 2].map(|id| Input::Propose { id: ProposalId(id), body: "x".into() });
-        let Effect::Persist { op: Op::Append(entries), .. } = &one.inputs(batch.into())[0] else {
+        let (now, mut effects) = (Now { monotonic: one.now, wall: one.wall }, Vec::new());
+        let batch = BatchInput::Proposals { first: ProposalId(1), bodies: vec!["x".into(); 2] };
+        assert_eq!(one.replica.handle_batches(now, [batch], &mut effects), []);
+        let Effect::Persist { op: Op::Append(entries), .. } = &effects[0] else {
             panic!("it knows a majority of the clocks");
         };
         let bodies = entries.iter().flat_map(|entry| split_stamp(&entry.payload).unwrap().1);
         assert!(bodies.eq(expected.bytes()), "{entries:?}");
-        let (now, is_agreed) = (Now { monotonic: one.now, wall: one.wall }, node == 4);
+        let is_agreed = node == 4;
         assert_eq!(one.replica.has_agreed_timestamp(now), is_agreed);
         assert_eq!(one.replica.clock_us(now), is_agreed.then_some(EPOCH.0));
     }
