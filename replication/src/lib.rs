@@ -82,7 +82,7 @@ pub use state_transfer::{
     serve_transfer,
 };
 pub use status::{LostRange, PeerStatus, RemovalReason, Status};
-pub use steady_clock::SteadyClock;
+pub use steady_clock::{CLOCK_TOLERANCE_US, SteadyClock};
 pub use watermarks::{DISKS_MAX, Watermark, Watermarks};
 
 #[cfg(test)]

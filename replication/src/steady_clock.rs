@@ -9,8 +9,9 @@ use election::Micros;
 
 use crate::core::timestamp::offset;
 
-/// Smaller steps are followed immediately: time services make them, and they are harmless.
-const JUMP_US_MIN: u64 = 10_000_000;
+/// Clocks that differ by less agree. Smaller steps are followed immediately: time services make them, and they are
+/// harmless.
+pub const CLOCK_TOLERANCE_US: u64 = 10_000_000;
 /// A jump that lasts this long is accepted as a correction.
 const JUMP_ACCEPTED_AFTER: Micros = Micros::from_millis(30_000);
 /// Two clocks drift apart by less than one part in this many.
@@ -62,7 +63,7 @@ impl SteadyClock {
 impl Reading {
     fn continues(self, before: Self) -> bool {
         let drift_us = self.at.since(before.at).0 / DRIFT;
-        self.ahead_us.abs_diff(before.ahead_us) <= JUMP_US_MIN + drift_us
+        self.ahead_us.abs_diff(before.ahead_us) <= CLOCK_TOLERANCE_US + drift_us
     }
 }
 

@@ -135,9 +135,12 @@ impl Clock {
         self.trusted_us().saturating_sub(self.source.boot_time().0)
     }
 
-    /// Records the timestamp that this node would give an entry now, or `None` if it does not lead.
-    pub fn on_own_timestamp(&self, stamp_us: Option<u64>) {
-        self.inner().timestamp = stamp_us.map(|us| Running::at(&*self.source, us));
+    /// Records the timestamp that this node would give an entry now, or `None` if it does not lead, and whether a
+    /// majority of the clocks agrees with it.
+    pub fn on_own_timestamp(&self, stamp_us: Option<u64>, is_agreed: bool) {
+        let mut inner = self.inner();
+        inner.timestamp = stamp_us.map(|us| Running::at(&*self.source, us));
+        inner.uncertainty.is_agreed = is_agreed;
     }
 
     /// Returns the time up to which a leader's work is due, or `None` during a gap. It is never ahead of the

@@ -11,7 +11,7 @@
 use election::Micros;
 
 use super::Core;
-use crate::{MEMBERS_MAX, Now};
+use crate::{CLOCK_TOLERANCE_US, MEMBERS_MAX, Now};
 
 /// The offset of a wall clock from this node's monotonic clock, in microseconds. The local wall clock cannot be the
 /// base, because it may be set between a response and a timestamp.
@@ -22,8 +22,6 @@ pub(crate) fn offset(wall: Micros, monotonic: Micros) -> i64 {
 
 /// The number of clocks needed to outvote a wrong one.
 const CLOCKS_MIN: usize = 3;
-/// Clocks that differ by less agree.
-const TOLERANCE_US: u64 = 10_000_000;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Timestamp {
@@ -65,7 +63,7 @@ impl Core {
         let majority = self.electorate.voters().len() / 2 + 1;
         let middle = offsets.len().checked_sub(majority)?;
         let is_disputed = count < self.electorate.voters().len()
-            && offsets[majority - 1].abs_diff(offsets[middle]) >= TOLERANCE_US;
+            && offsets[majority - 1].abs_diff(offsets[middle]) >= CLOCK_TOLERANCE_US;
         Some(Timestamp { us: now.monotonic.0.saturating_add_signed(offsets[middle]), is_disputed })
     }
 }

@@ -10,14 +10,10 @@
 //! - access ends by the later reading, and nothing is deleted;
 //! - the stored offset stays, so a restart confirms nothing.
 
-use replication::Watermarks;
+use replication::{CLOCK_TOLERANCE_US, Watermarks};
 use serde::{Deserialize, Serialize};
 
-use super::{Clock, Running, SECOND_US, TimeSource, gap::JUMP_US_MAX};
-
-/// Readings that differ by less are the same. A time service corrects such errors in steps that are not noticed as
-/// jumps, so a smaller offset is not restored.
-pub(super) const TOLERANCE_US: u64 = 10 * SECOND_US;
+use super::{Clock, Running, TimeSource, gap::JUMP_US_MAX};
 
 /// A node has restarted with a clock that was wrong, and cannot tell whether it was corrected. Retention is paused
 /// while the leader is in doubt.
@@ -66,12 +62,12 @@ impl Doubt {
         let is_plausible = peer_us.saturating_sub(self.used.us(source)) <= JUMP_US_MAX;
         !self.rules_out(source, peer_us)
             && (is_voter && is_plausible
-                || readings_us.any(|us| us.abs_diff(peer_us) < TOLERANCE_US))
+                || readings_us.any(|us| us.abs_diff(peer_us) < CLOCK_TOLERANCE_US))
     }
 }
 
 const fn precedes(time_us: u64, other_us: u64) -> bool {
-    time_us.saturating_add(TOLERANCE_US) <= other_us
+    time_us.saturating_add(CLOCK_TOLERANCE_US) <= other_us
 }
 
 impl Clock {
@@ -79,7 +75,8 @@ impl Clock {
     pub fn restore(&self, stored: &Watermarks, log_time_us: u64) {
         self.resume(stored.last_ran_us, log_time_us);
         let (source, offset_us) = (&*self.source, stored.clock_ahead_s.saturating_mul(1_000_000));
-        if offset_us.unsigned_abs() < TOLERANCE_US {
+        // A time service corrects a small error in steps that are not noticed as jumps, so it is not restored.
+        if offset_us.unsigned_abs() < CLOCK_TOLERANCE_US {
             return;
         }
         let host_us = source.host_us();
@@ -88,7 +85,8 @@ impl Clock {
         // After a reboot, or on another host, this matches a reading only by chance.
         let by_uptime_us =
             Some(stored.booted_us.saturating_add(source.boot_time().0)).filter(|us| {
-                stored.booted_us > 0 && readings_us.iter().any(|it| it.abs_diff(*us) < TOLERANCE_US)
+                stored.booted_us > 0
+                    && readings_us.iter().any(|it| it.abs_diff(*us) < CLOCK_TOLERANCE_US)
             });
         // Release 0.2.0 stored no time.
         let last_ran_us = if stored.last_ran_us > 0 { stored.last_ran_us } else { log_time_us };
@@ -139,7 +137,7 @@ impl Clock {
     /// the time that clients get.
     pub fn on_doubtful_voter_time(&self, peer_us: u64) {
         if let Some(Doubt { used, .. }) = &mut self.inner().doubt
-            && peer_us.saturating_add(TOLERANCE_US / 2) < used.us(&*self.source)
+            && peer_us.saturating_add(CLOCK_TOLERANCE_US / 2) < used.us(&*self.source)
         {
             *used = Running::at(&*self.source, peer_us);
         }

@@ -3,7 +3,9 @@
 //! One or two voters stamp entries with an early time during a gap or a doubt. If a later time is then confirmed, those
 //! entries look older than they are, and the application has to postpone their expiry.
 
-use super::{Clock, Running, TimeSource, doubt::TOLERANCE_US};
+use replication::CLOCK_TOLERANCE_US;
+
+use super::{Clock, Running, TimeSource};
 
 /// A period of uncertain timestamps, in microseconds since 1970.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -19,7 +21,7 @@ pub(super) struct Uncertainty {
     open: Option<OpenPeriod>,
     /// A period that has ended, until the application has recorded it.
     ended: Option<UncertainPeriod>,
-    is_agreed: bool,
+    pub(super) is_agreed: bool,
 }
 
 #[derive(Debug)]
@@ -41,8 +43,8 @@ impl Uncertainty {
 
     pub(super) fn on_confirmed(&mut self, source: &dyn TimeSource, now_us: u64) {
         let Some(open) = self.open.take().filter(|open| open.was_used) else { return };
-        let lag_us =
-            Some(now_us.saturating_sub(open.time.us(source))).filter(|us| *us >= TOLERANCE_US);
+        let lag_us = Some(now_us.saturating_sub(open.time.us(source)))
+            .filter(|us| *us >= CLOCK_TOLERANCE_US);
         self.ended = Some(UncertainPeriod {
             since_us: self.ended.map_or(open.since_us, |earlier| earlier.since_us),
             end: Some((now_us, lag_us.unwrap_or(0).max(self.unrecorded_lag_us()))),
@@ -62,10 +64,6 @@ impl Clock {
     /// Whether this node leads, and its timestamps are not disputed. Only then may it end another node's period.
     pub fn is_agreed(&self) -> bool {
         self.inner().uncertainty.is_agreed
-    }
-
-    pub(crate) fn set_agreed(&self, is_agreed: bool) {
-        self.inner().uncertainty.is_agreed = is_agreed;
     }
 
     /// The period that the application should record in its state, so that every later leader knows it.

@@ -15,7 +15,10 @@ impl<H: Host> Node<H> {
     /// Whether this peer's history was found to agree on the current link. The core may not have seen the latest
     /// link event yet.
     pub(super) fn trusts(&self, peer: VoterId) -> bool {
-        let is_link_event = |input: &BatchInput| matches!(input, BatchInput::One(Input::Link { peer: node, .. }) if *node == peer.node);
+        let is_link_event = |input: &BatchInput| {
+            let BatchInput::One(Input::Link { peer: node, .. }) = input else { return false };
+            *node == peer.node
+        };
         self.replica.trusts(peer) && !self.inputs.iter().any(is_link_event)
     }
 

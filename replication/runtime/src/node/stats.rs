@@ -39,8 +39,8 @@ impl<H: Host> Node<H> {
     pub(super) fn report(&mut self) {
         let status = self.replica.status();
         let now = self.shared.clock.now();
-        self.shared.clock.on_own_timestamp(self.replica.timestamp_us(now));
-        self.shared.clock.set_agreed(self.replica.has_agreed_timestamp(now));
+        let is_agreed = self.replica.has_agreed_timestamp(now);
+        self.shared.clock.on_own_timestamp(self.replica.timestamp_us(now), is_agreed);
         let clock_us = self.replica.clock_us(now);
         let clock_us = clock_us.filter(|median_us| self.shared.clock.on_own_median(*median_us));
         self.shared.clock.log_changes();

@@ -152,6 +152,7 @@ mod portable {
     ///
     /// # Errors
     /// The thread cannot be started.
+    #[expect(clippy::disallowed_methods, reason = "no portable call waits for the parent")]
     pub fn terminate_with_parent() -> io::Result<()> {
         let parent = getppid();
         let watch = move || {

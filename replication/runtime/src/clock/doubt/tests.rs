@@ -5,7 +5,7 @@ use std::sync::Arc;
 use election::Micros;
 
 use super::*;
-use crate::clock::{ClockBehind, UncertainPeriod};
+use crate::clock::{ClockBehind, SECOND_US, UncertainPeriod};
 
 const HOUR_US: i64 = 3_600_000_000;
 const UPTIME_US: u64 = 500 * SECOND_US;
@@ -134,7 +134,7 @@ fn other_doubtful_times_confirm_nothing() {
 #[test]
 fn nothing_is_due_before_the_leaders_timestamp() {
     let clock = restart(0, 0, 72, true);
-    clock.on_own_timestamp(Some(hour(0)));
+    clock.on_own_timestamp(Some(hour(0)), false);
     assert_eq!((clock.due_us(), clock.retention_us()), (Some(hour(0)), Some(hour(0))));
 }
 
