@@ -1,13 +1,13 @@
 //! Compares the replicated log with raft-rs over raft-engine. Both sync on a majority, but only ours encrypts.
 
-use std::{env, path::Path, process::Command, time::Duration};
+use std::{env, path::Path, time::Duration};
 
 use anyhow::Result;
 use benches::{
     Threshold::{AtLeast, AtMost},
     filled_log::options,
     interleave, median_of, median_ratio,
-    replicated::{At, COMMAND_BYTES, Cluster, Host, Load, free_addresses, span, start_on},
+    replicated::{At, COMMAND_BYTES, Cluster, Load, loopback_hosts, span, start_on},
     report_line, report_target,
     wal::Figures,
 };
@@ -120,10 +120,10 @@ impl Systems {
         let mut network =
             (!rtt.is_zero()).then(|| Network::start(rtt, setting.loss)).transpose()?;
         let mut hosts = |program: &Path| {
-            let on_loopback = |address| Host { address, command: Command::new(program) };
+            
             let mut hosts = match &mut network {
                 Some(network) => network.hosts(program),
-                None => free_addresses()?.into_iter().map(on_loopback).collect(),
+                None => loopback_hosts(program)?,
             };
             for host in &mut hosts {
                 host.command.env(slow_disk::DELAY_VARIABLE, setting.sync_ms.to_string());

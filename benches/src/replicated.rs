@@ -13,7 +13,7 @@ mod load;
 use std::{
     io::{BufRead as _, BufReader, Write as _},
     net::{SocketAddr, TcpListener, UdpSocket},
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::{Child, ChildStdin, ChildStdout, Command, Stdio},
     thread::park_timeout,
     time::{Duration, Instant},
@@ -65,6 +65,15 @@ pub fn free_addresses() -> Result<Vec<SocketAddr>> {
     let held: Vec<_> = (0..100).filter_map(bind).take(NODES).collect();
     ensure!(held.len() == NODES, "no free ports on 127.0.0.1");
     Ok(held.into_iter().map(|(address, ..)| address).collect())
+}
+
+/// Three hosts on loopback that run this program.
+///
+/// # Errors
+/// There are no free ports.
+pub fn loopback_hosts(program: &Path) -> Result<Vec<Host>> {
+    let host = |address| Host { address, command: Command::new(program) };
+    Ok(free_addresses()?.into_iter().map(host).collect())
 }
 
 /// The place where one node runs.

@@ -1,10 +1,6 @@
 //! A node of the `replicated-log` library, whose state machine adds up the sizes of the commands.
 
-use std::{
-    env,
-    path::Path,
-    process::{self, Command},
-};
+use std::{env, path::Path, process};
 
 use anyhow::Result;
 use replicated_log::{
@@ -12,7 +8,7 @@ use replicated_log::{
     Sink, StateMachine, Unsupported, create_cluster,
 };
 
-use super::{Cluster, Host, Node, free_addresses, serve};
+use super::{Cluster, Host, Node, loopback_hosts, serve};
 
 /// The first argument of a node's process.
 const ROLE: &str = "holdfast-node";
@@ -68,9 +64,7 @@ impl Node for ReplicatedLog<Sum> {
 /// # Errors
 /// A node fails.
 pub fn start(dir: &Path, segment_bytes: u64) -> Result<Cluster> {
-    let program = env::current_exe()?;
-    let host = |address| Host { address, command: Command::new(&program) };
-    start_on(free_addresses()?.into_iter().map(host).collect(), dir, segment_bytes)
+    start_on(loopback_hosts(&env::current_exe()?)?, dir, segment_bytes)
 }
 
 /// Like [`start`], on the given hosts.
