@@ -185,3 +185,17 @@ async fn an_idle_cluster_stops_writing_whatever_its_leaders_clock_shows() {
         assert!(team.cluster.log(3).matches("checkpoint index=").count() <= 2);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_slow_clock_in_a_bare_majority_expires_nothing_early() {
+    let mut team = Team::start("+4d").await;
+    team.cluster.kill_all(&[1, 2, 3]);
+    team.cluster.set_clock(3, "+5d");
+    team.cluster.spawn(3);
+    team.restart(2, "+8d").await;
+    assert!(days_ahead(&send(&team.owner, "meanwhile").await) <= 5);
+    team.restart(1, "+8d").await;
+    eventually("retention resumes", async || !team.has("before").await).await;
+    team.await_idle().await;
+    assert!(team.has("meanwhile").await);
+}
