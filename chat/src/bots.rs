@@ -8,6 +8,7 @@
 //!   webhooks read nothing, so they stay, and post for as long as the bot is in their channel.
 //! - A bot has the member role and no session.
 
+pub mod blocks;
 pub mod cards;
 pub mod incoming;
 pub mod layout;
@@ -220,7 +221,7 @@ impl State {
         self.is_active(account) && self.check_permission(account, Permission::ManageBots).is_ok()
     }
 
-    fn is_unmanaged(&self, bot: AccountId) -> bool {
+    pub(crate) fn is_unmanaged(&self, bot: AccountId) -> bool {
         self.bots.get(&bot).is_none_or(|manager| !self.can_manage_bots(*manager))
     }
 

@@ -6,7 +6,7 @@
 //! - Enum variants are only appended, and fields are frozen once released (see the golden files). Any other change
 //!   needs a new version in addition to `V1`.
 //! - Only the canonical encoding is accepted, without trailing bytes, and up to [`COMMAND_BYTES_MAX`]
-//!   ([`CHUNK_COMMAND_BYTES_MAX`] for a file chunk). Bytes that decode therefore re-encode to themselves.
+//!   ([`CHUNK_COMMAND_BYTES_MAX`] for a file chunk or blocks). Bytes that decode therefore re-encode to themselves.
 //! - No type is recursive or holds a list of zero-sized values, so decoding work is limited by the input length.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
@@ -35,6 +35,7 @@ pub use self::{
 use crate::{
     accounts::registration::Register,
     bots::{
+        blocks::Blocks,
         cards::{Byline, Card},
         layout::{Button, Layout},
     },
@@ -314,6 +315,11 @@ impl Command {
         self.layout().map_or(&[], |layout| &layout.buttons)
     }
 
+    pub(crate) fn blocks(&self) -> Option<&Blocks> {
+        let (_, Action::Message(action)) = self.body().action()? else { return None };
+        action.blocks()
+    }
+
     fn layout(&self) -> Option<&Layout> {
         self.body().action()?.1.layout()
     }
@@ -355,7 +361,10 @@ impl Command {
             return Err(too_long);
         }
         let (command, rest) = postcard::take_from_bytes::<Self>(bytes).map_err(reason)?;
-        if bytes.len() > COMMAND_BYTES_MAX && !matches!(command.body(), Body::FileChunk(_)) {
+        if bytes.len() > COMMAND_BYTES_MAX
+            && !matches!(command.body(), Body::FileChunk(_))
+            && command.blocks().is_none()
+        {
             return Err(too_long);
         }
         if !rest.is_empty() || !command.has_valid_request_ids() {

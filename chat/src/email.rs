@@ -8,6 +8,8 @@
 //! - No account gets a password-reset link by mail while it is linked to the single sign-on provider.
 
 pub(crate) mod checkpoint;
+mod failures;
+mod invites;
 mod mails;
 mod missed;
 
@@ -15,8 +17,12 @@ use alloc::{string::String, vec::Vec};
 
 use serde::{Deserialize, Serialize};
 
-pub use self::mails::{
-    Delivery, MAILS_MAX, MAILS_PER_DAY_MAX, Mail, MailId, MailStep, Purpose, TOKENS_PER_MAIL_MAX,
+pub use self::{
+    failures::MailKey,
+    mails::{
+        Delivery, MAILS_MAX, MAILS_PER_DAY_MAX, Mail, MailId, MailStep, Purpose,
+        TOKENS_PER_MAIL_MAX,
+    },
 };
 use crate::{
     apply::{Entry, ExecResult},
@@ -109,6 +115,7 @@ pub(crate) struct Email {
     by_address: Map<TokenHash, AccountId>,
     mails: Map<MailId, Mail>,
     by_token: Map<TokenHash, MailId>,
+    failures: Map<MailKey, String>,
 }
 
 impl Address {
@@ -138,6 +145,7 @@ impl Email {
     fn remove_contact(&mut self, account: AccountId) -> Option<Contact> {
         let contact = self.contacts.remove(&account)?;
         self.by_address.remove(&contact.address.hash);
+        self.failures.remove(&MailKey::Notification(account));
         Some(contact)
     }
 
@@ -199,23 +207,6 @@ impl State {
         Ok((CommandResponse::SettingChanged, None))
     }
 
-    fn mail_invite(
-        &mut self,
-        entry: Entry,
-        by: AccountId,
-        to: &Address,
-        terms: InviteTerms<'_>,
-    ) -> ExecResult {
-        self.check_permission(by, Permission::Invite)?;
-        self.check_address_free(to, None)?;
-        self.check_mail(entry, to, Purpose::Invite)?;
-        let made = self.make_invite(entry, by, mails::invite_key(MailId(entry.index)), terms)?;
-        if let (CommandResponse::InviteMade { expires_us, .. }, _) = made {
-            self.queue_mail(entry, to, (by, Purpose::Invite), expires_us);
-        }
-        Ok(made)
-    }
-
     fn mail_claim_link(
         &mut self,
         entry: Entry,
@@ -273,6 +264,7 @@ impl State {
 
     /// Gives an account its first address, unless that is taken.
     fn add_contact(&mut self, account: AccountId, address: Address) {
+        self.revoke_invites_to(address.hash, |_| true);
         if self.contact(account).is_none() && self.account_by_address(&address.hash).is_none() {
             self.email.by_address.insert(address.hash, account);
             let contact = Contact {
@@ -322,6 +314,7 @@ impl State {
             self.invites.remove(&mails::invite_key(*id));
         }
         (self.email.mails, self.email.by_token) = (Map::new(), Map::new());
+        self.email.failures = Map::new();
     }
 
     /// An account's confirmed address.

@@ -109,6 +109,41 @@ impl State {
         self.remove_moderator_roles(account);
     }
 
+    /// A guest's private channels and group DMs that `admin` cannot see. One without another person is left out:
+    /// nobody else writes there, and removing the guest would delete it.
+    pub fn hidden_channels(
+        &self,
+        admin: AccountId,
+        guest: AccountId,
+    ) -> impl Iterator<Item = ConversationId> {
+        let account = self.accounts.get(guest).filter(|_| self.is_guest(guest));
+        account.into_iter().flat_map(|it| it.conversations.keys().copied()).filter(move |id| {
+            let channel = self.conversation_known(*id);
+            channel.is_private_channel()
+                && !self.is_member(admin, *id)
+                && channel.members.keys().any(|member| *member != guest && !self.is_bot(*member))
+        })
+    }
+
+    /// Removes a guest from one [hidden channel](Self::hidden_channels), because an entry has one event.
+    pub(crate) fn remove_from_hidden_channel(
+        &mut self,
+        entry: Entry,
+        by: AccountId,
+        user: &str,
+    ) -> ExecResult {
+        self.check_permission(by, Permission::Suspend)?;
+        let guest = self.existing_user(user)?;
+        self.is_guest(guest).then_some(()).ok_or(Rejection::NotAGuest)?;
+        let first = self.hidden_channels(by, guest).next();
+        let event = first.and_then(|id| {
+            let left = self.leave_channel(entry, guest, id);
+            self.record_departure(id, by, guest);
+            left
+        });
+        Ok((CommandResponse::SettingChanged, event))
+    }
+
     /// The channels that list the account as a moderator.
     pub(crate) fn moderated_by(&self, account: AccountId) -> impl Iterator<Item = ConversationId> {
         let conversations = self.account_known(account).conversations.keys().copied();

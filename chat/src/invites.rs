@@ -16,6 +16,7 @@ use crate::{
     outcome::{Change, CommandResponse, Event},
     permissions::Permission,
     persistent_map::Map,
+    problems::Problem,
     rejection::Rejection,
     scheduled::check_time,
     state::State,
@@ -75,6 +76,8 @@ pub struct InviteView {
     pub channels: Vec<String>,
     /// Set if it creates guests.
     pub guest: Option<GuestTerms>,
+    /// The reason why nobody can join with it for now.
+    pub problem: Option<Problem>,
 }
 
 impl State {
@@ -161,6 +164,8 @@ impl State {
         }
         if let Some(invite) = self.invites.get_mut(&self.invite_key(token)) {
             invite.used += 1;
+            let id = invite.id;
+            self.revoke_copies_of(id);
         }
         let event = Event::InviteAccepted { index: entry.index, account };
         Ok((CommandResponse::SettingChanged, Some(event)))
@@ -297,6 +302,7 @@ impl State {
                 uses: invite.uses,
                 used: invite.used,
                 guest: invite.guest,
+                problem: self.invite_problem(invite),
                 channels: self.visible_channel_names(reader.unwrap_or(invite.by), &invite.channels),
             })
             .collect();

@@ -58,6 +58,7 @@ impl State {
         }
         if level >= RESILIENCE_LEVEL {
             self.remove_guest_moderators();
+            self.revoke_spare_invites();
         }
         // Outcomes forgotten before this level raised no floor, so the floor is raised now. In the log's first
         // entries nothing was forgotten yet.

@@ -73,6 +73,7 @@ pub mod notifications;
 pub mod password_resets;
 pub mod pins;
 pub mod preferences;
+pub mod problems;
 pub mod profiles;
 pub mod push;
 pub mod reactions;

@@ -71,11 +71,13 @@ pub const DISPLAY_NAME_BYTES_MAX: usize = 64;
 pub const STATUS_BYTES_MAX: usize = 128;
 /// Maximum size of an emoji, in UTF-8. The longest are families with skin tones.
 pub const EMOJI_BYTES_MAX: usize = 64;
+/// Maximum size of the stored reason why a mail or a recheck has failed.
+pub const REASON_BYTES_MAX: usize = 512;
 /// Maximum size of an encoded command.
 pub const COMMAND_BYTES_MAX: usize = 20 << 10;
 /// Size of a file chunk. Only the last chunk may be shorter.
 pub const CHUNK_BYTES_MAX: usize = 60 << 10;
-/// Maximum size of an encoded command that carries a file chunk.
+/// Maximum size of an encoded command that carries a file chunk, or a bot's blocks.
 pub const CHUNK_COMMAND_BYTES_MAX: usize = CHUNK_BYTES_MAX + 128;
 /// Maximum size of a file name, in UTF-8. Matches common file systems.
 pub const FILE_NAME_BYTES_MAX: usize = 255;
@@ -170,6 +172,7 @@ pub const PEOPLE_LEVEL: u16 = 15;
 pub const SOCKETS_LEVEL: u16 = 15;
 /// The level of release 0.6.0. A guest returns from an undo without the moderator role, and periods of uncertain
 /// timestamps postpone expiry. Group DMs have their own limit, and suspended accounts do not fill a channel.
+/// Unlinked guests keep their passwords, an address has one invited role, and bots' blocks are stored.
 pub const RESILIENCE_LEVEL: u16 = 16;
 /// The newest feature level, and so the one that a node of this build understands.
 pub const NEWEST_LEVEL: u16 = RESILIENCE_LEVEL;

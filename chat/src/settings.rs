@@ -34,7 +34,7 @@ pub enum Setting {
     PushText(bool),
     /// Require a second factor of every person.
     RequireSecondFactor(bool),
-    /// Let only owners log in with a password.
+    /// Let only owners and unlinked guests log in with a password.
     SsoOnly(bool),
     /// Delay destructive actions, so that they can be undone.
     UndoWithin {
@@ -72,7 +72,7 @@ pub struct Settings {
     pub push_text: bool,
     /// Whether every person needs a second factor.
     pub require_second_factor: bool,
-    /// Whether only owners can log in with a password.
+    /// Whether only owners and unlinked guests can log in with a password.
     pub sso_only: bool,
     /// Whether e-mail waits, as it does after a restore.
     pub email_paused: bool,

@@ -3,6 +3,7 @@
 //! The proposing node verifies the ID token. An identity is the SHA-256 of issuer and subject, and is never matched to
 //! an account by name or e-mail address.
 
+pub(crate) mod last_check;
 pub(crate) mod recheck;
 
 use alloc::{format, string::String};
@@ -10,8 +11,8 @@ use core::iter;
 
 use serde::{Deserialize, Serialize};
 
-use self::recheck::Grant;
 pub use self::recheck::{REFRESH_TOKEN_BYTES_MAX, RecheckCounts, Rechecked};
+use self::{last_check::LastCheck, recheck::Grant};
 use crate::{
     accounts::{Account, Role, passwords::NO_PASSWORD},
     apply::{Caller, Entry, ExecResult},
@@ -32,7 +33,7 @@ use crate::{
 };
 
 /// A sign-in at the provider is trusted for this long. Its session is not renewed, and the account's API tokens then
-/// stop working, so that someone who was disabled at the provider loses access.
+/// stop working unless a recheck succeeds, so that someone who was disabled at the provider loses access.
 pub const SSO_LIFETIME_US: u64 = 7 * DAY_US;
 /// Maximum size of the name of a group at the provider, in UTF-8.
 pub const GROUP_BYTES_MAX: usize = 256;
@@ -100,6 +101,8 @@ pub(crate) struct Identities {
     by_identity: Map<TokenHash, AccountId>,
     /// Only of linked accounts.
     grants: Map<AccountId, Grant>,
+    /// Only of linked accounts, and only since their last sign-in at the provider.
+    checks: Map<AccountId, LastCheck>,
 }
 
 impl Identities {
@@ -132,6 +135,7 @@ impl Identities {
     }
 
     pub(crate) fn unlink(&mut self, account: AccountId) {
+        self.checks.remove(&account);
         self.grants.remove(&account);
         if let Some(linked) = self.by_account.get_mut(&account) {
             linked.signed_in_us = None;
@@ -139,6 +143,7 @@ impl Identities {
     }
 
     pub(crate) fn forget(&mut self, account: AccountId) {
+        self.checks.remove(&account);
         self.grants.remove(&account);
         if let Some(linked) = self.by_account.remove(&account) {
             self.by_identity.remove(&linked.identity);
@@ -329,9 +334,11 @@ impl State {
     /// do. A bot depends on its manager, who holds its secrets.
     pub(crate) fn has_stale_sso(&self, account: AccountId, time_us: u64) -> bool {
         let person = self.bots.get(&account).copied().unwrap_or(account);
-        let until_us = self.identities.trusted_until_us(person);
-        (until_us.map_or(self.settings.sso_only, |until_us| time_us >= until_us)
-            || self.identities.is_refused(person))
+        let is_stale = self.identities.accepted_us(person).map_or_else(
+            || self.check_password_login(person).is_err(),
+            |accepted_us| time_us >= accepted_us + SSO_LIFETIME_US,
+        );
+        (is_stale || self.identities.is_refused(person))
             && self.account_known(person).role != Role::Owner
     }
 

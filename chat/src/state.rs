@@ -462,4 +462,6 @@ pub(crate) const SECTIONS: &[Section] = &[
     sso::recheck::GRANTS,
     bots::sockets::BOT_CLIENTS,
     uncertain_time::UNCERTAIN_TIMES,
+    sso::last_check::LAST_CHECKS,
+    email::checkpoint::FAILURES,
 ];

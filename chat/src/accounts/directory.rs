@@ -83,7 +83,7 @@ impl State {
         after: Option<&str>,
         limit: usize,
     ) -> Result<AccountPage, Rejection> {
-        self.accounts_where(reader, pattern, after, limit, |_| true)
+        self.accounts_where(reader, pattern, after, limit, |_, _| true)
     }
 
     /// Like [`accounts`](Self::accounts), but only those whose names satisfy `matches`.
@@ -96,13 +96,13 @@ impl State {
         pattern: &str,
         after: Option<&str>,
         limit: usize,
-        matches: impl Fn(AccountName<'_>) -> bool,
+        matches: impl Fn(AccountId, AccountName<'_>) -> bool,
     ) -> Result<AccountPage, Rejection> {
         let glob = Glob::parse(pattern)?;
         let view = |id| {
             let account = self.accounts.get(id)?;
             let display_name = self.profiles.get(&id).map_or("", |it| it.display_name.as_str());
-            matches(AccountName { username: &account.name, display_name })
+            matches(id, AccountName { username: &account.name, display_name })
                 .then(|| self.known_account_for(reader, id))?
         };
         let (items, next) = page(&self.listed_accounts(reader), &glob, after, limit, view)?;

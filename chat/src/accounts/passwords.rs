@@ -52,15 +52,23 @@ impl State {
         changed.password_generation = changed.password_generation.wrapping_add(1);
     }
 
-    /// Owners can always use their passwords, so that the team works while the single sign-on provider is down.
+    /// Owners can always use their passwords, so that the team works while the single sign-on provider is down. So can
+    /// a guest without a linked identity, who has no account there.
     ///
     /// # Errors
     /// [`Rejection::PasswordLoginDisabled`].
     pub fn check_password_login(&self, account: AccountId) -> Result<(), Rejection> {
-        if self.settings.sso_only && self.account_known(account).role != Role::Owner {
+        let role = self.account_known(account).role;
+        if self.settings.sso_only && !self.keeps_password(role, self.has_identity(account)) {
             return Err(Rejection::PasswordLoginDisabled);
         }
         Ok(())
+    }
+
+    /// Whether such an account may use a password although the team has turned passwords off.
+    pub(crate) fn keeps_password(&self, role: Role, has_identity: bool) -> bool {
+        role == Role::Owner
+            || (role == Role::Guest && !has_identity && self.level >= limits::RESILIENCE_LEVEL)
     }
 
     pub(crate) fn check_has_password(&self, account: AccountId) -> Result<(), Rejection> {

@@ -127,7 +127,7 @@ impl State {
         time_us: u64,
     ) -> Result<Role, Rejection> {
         let role = self.initial_role(invite, time_us)?;
-        if self.settings.sso_only && role != Role::Owner {
+        if self.settings.sso_only && !self.keeps_password(role, false) {
             return Err(Rejection::PasswordLoginDisabled);
         }
         Ok(role)
@@ -205,6 +205,11 @@ impl State {
     ) -> Result<(), Rejection> {
         if self.accounts.id_of(name).is_some_and(|id| self.remembers(id, request)) {
             return Ok(());
+        }
+        // Older feature levels do not revoke such an invite, and their fold must go on accepting it.
+        let open = invite.and_then(|token| self.open_invite(&token, self.time_us()));
+        if open.is_some_and(|invite| self.email.is_for_known_address(invite)) {
+            return Err(Rejection::InviteUnknown);
         }
         self.role_with_password(invite, self.time_us()).map(|_role| ())
     }

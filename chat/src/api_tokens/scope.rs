@@ -126,6 +126,7 @@ const fn team_action_needs_login(action: &TeamAction) -> bool {
         | TeamAction::MakeInvite { .. }
         | TeamAction::MakeGuestInvite { .. }
         | TeamAction::SetGuestEnd { .. }
+        | TeamAction::RemoveFromHiddenChannel { .. }
         | TeamAction::RevokeInvite { .. }
         | TeamAction::SetChannel(_)
         | TeamAction::SetTitledChannel { .. }

@@ -24,11 +24,13 @@ pub const CARDS_MAX: usize = 20;
 pub const CARD_FIELDS_MAX: usize = 100;
 
 const SPAN_BYTES_MAX: usize = 6;
+/// The encoded size of a card without its fields.
+pub(super) const CARD_BYTES_MAX: usize = 5 * SPAN_BYTES_MAX + 5;
 const _: () = assert!(TEXT_BYTES_MAX <= u16::MAX as usize, "a span can point anywhere in a text");
 const _: () = assert!(
     TEXT_BYTES_MAX
         + MENTIONS_MAX * 10
-        + CARDS_MAX * (5 * SPAN_BYTES_MAX + 5)
+        + CARDS_MAX * CARD_BYTES_MAX
         + CARD_FIELDS_MAX * (2 * SPAN_BYTES_MAX + 1)
         + 1024
         <= COMMAND_BYTES_MAX,
@@ -109,10 +111,14 @@ pub struct Byline {
 /// Whether `cards` are within the limits and point into `text`.
 #[must_use]
 pub fn are_valid(cards: &[Card], text: &str) -> bool {
+    are_valid_within(cards, text, CARDS_MAX)
+}
+
+pub(super) fn are_valid_within(cards: &[Card], text: &str, cards_max: usize) -> bool {
     let fields = || cards.iter().flat_map(|card| &card.fields);
     let spans = cards.iter().flat_map(|it| [it.pretext, it.title, it.link, it.text, it.footer]);
     let mut spans = spans.chain(fields().flat_map(|field| [field.title, field.value]));
-    cards.len() <= CARDS_MAX
+    cards.len() <= cards_max
         && fields().count() <= CARD_FIELDS_MAX
         && spans.all(|span| span.of(text).is_some())
 }

@@ -6,7 +6,10 @@ use alloc::{string::String, vec::Vec};
 
 use serde::{Deserialize, Serialize};
 
-use super::cards::{self, Card};
+use super::{
+    blocks::Blocks,
+    cards::{self, CARDS_MAX, Card},
+};
 use crate::{
     id::AccountId,
     limits::{self, TEXT_BYTES_MAX},
@@ -14,7 +17,7 @@ use crate::{
     state::State,
 };
 
-/// Buttons of one message.
+/// Buttons of a message without [`Blocks`].
 pub const BUTTONS_MAX: usize = 5;
 /// Maximum size of a button's label, in UTF-8. Slack allows 75 characters.
 pub const BUTTON_LABEL_BYTES_MAX: usize = 300;
@@ -79,6 +82,15 @@ impl Layout {
     /// # Errors
     /// [`Rejection::TextTooLong`], or a part is invalid.
     pub fn check(&self, text: &str) -> Result<(), Rejection> {
+        self.check_within(text, CARDS_MAX, BUTTONS_MAX)
+    }
+
+    pub(super) fn check_within(
+        &self,
+        text: &str,
+        cards_max: usize,
+        buttons_max: usize,
+    ) -> Result<(), Rejection> {
         let bytes = |Button { label, confirm, action_id, block_id, value, style: _ }: &Button| {
             [label, confirm, action_id, block_id, value].map(String::len).iter().sum::<usize>()
                 + BUTTON_BYTES_MIN
@@ -91,8 +103,8 @@ impl Layout {
                 && limits::line(&button.label, BUTTON_LABEL_BYTES_MAX).is_ok()
                 && limits::caption(&button.confirm).is_ok()
         };
-        let is_valid = cards::are_valid(&self.cards, text)
-            && self.buttons.len() <= BUTTONS_MAX
+        let is_valid = cards::are_valid_within(&self.cards, text, cards_max)
+            && self.buttons.len() <= buttons_max
             && self.buttons.iter().all(is_readable);
         if is_valid { limits::display_name(&self.sender) } else { Err(Rejection::Malformed) }
     }
@@ -104,8 +116,10 @@ impl State {
         &self,
         author: AccountId,
         layout: &Layout,
+        blocks: Option<&Blocks>,
         text: &str,
     ) -> Result<(), Rejection> {
-        if self.is_bot(author) { layout.check(text) } else { Err(Rejection::NotAllowed) }
+        self.is_bot(author).then_some(()).ok_or(Rejection::NotAllowed)?;
+        blocks.map_or_else(|| layout.check(text), |blocks| blocks.check(layout, text))
     }
 }

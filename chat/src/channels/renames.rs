@@ -30,8 +30,9 @@ impl State {
         }
     }
 
-    /// Whether a public channel may have been renamed after the entry at `index`.
-    pub(crate) fn may_be_renamed(&self, id: ConversationId, index: u64) -> bool {
+    /// Whether a channel may have been renamed after the entry at `index`.
+    #[must_use]
+    pub fn may_be_renamed(&self, id: ConversationId, index: u64) -> bool {
         if let Some(renames) = &self.renames {
             return renames.get(&id).is_some_and(|last| *last > index);
         }

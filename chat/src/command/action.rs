@@ -191,7 +191,8 @@ impl Action {
         if let Self::Message(
             MessageAction::Post(posting)
             | MessageAction::PostInThread { posting, .. }
-            | MessageAction::PostWithLayout { posting, .. },
+            | MessageAction::PostWithLayout { posting, .. }
+            | MessageAction::PostWithBlocks { posting, .. },
         )
         | Self::File(FileAction::Post { posting, .. }) = self
         {
@@ -215,7 +216,10 @@ impl Action {
     #[must_use]
     pub const fn edit(&self) -> Option<(MessageId, &str)> {
         if let Self::Edit { message, text }
-        | Self::Message(MessageAction::EditWithLayout { message, text, .. }) = self
+        | Self::Message(
+            MessageAction::EditWithLayout { message, text, .. }
+            | MessageAction::EditWithBlocks { message, text, .. },
+        ) = self
         {
             Some((*message, text.as_str()))
         } else {
@@ -227,7 +231,9 @@ impl Action {
     pub(crate) fn layout(&self) -> Option<&Layout> {
         if let Self::Message(
             MessageAction::PostWithLayout { layout, .. }
-            | MessageAction::EditWithLayout { layout, .. },
+            | MessageAction::EditWithLayout { layout, .. }
+            | MessageAction::PostWithBlocks { layout, .. }
+            | MessageAction::EditWithBlocks { layout, .. },
         ) = self
         {
             Some(layout)
@@ -312,6 +318,9 @@ impl Action {
                     layout,
                 }))
             }
+            Self::Message(action) => {
+                action.without_blocks().map_or_else(|| hash_of(self), |it| it.hash())
+            }
             Self::File(action) => hash_of(&Self::File(action.as_retried())),
             Self::Bot(action) => hash_of(&Self::Bot(action.as_retried())),
             Self::Account(action) => action.hash(),
@@ -327,7 +336,6 @@ impl Action {
             | Self::Edit { .. }
             | Self::Delete { .. }
             | Self::SetEraseWithin { .. }
-            | Self::Message(_)
             | Self::Import(_)
             | Self::UserGroup(..)
             | Self::Schedule(_)

@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     apply::{Entry, ExecResult},
-    bots::layout::Layout,
-    command::Target,
+    bots::{blocks::Blocks, layout::Layout},
+    command::{Action, Target},
     id::{AccountId, FileId, MessageId},
-    limits::{FOLLOW_LEVEL, SCALE_LEVEL, SOCKETS_LEVEL, THREADS_LEVEL},
+    limits::{FOLLOW_LEVEL, RESILIENCE_LEVEL, SCALE_LEVEL, SOCKETS_LEVEL, THREADS_LEVEL},
     messages::Posting,
     reactions::ReactionChange,
     state::State,
@@ -99,6 +99,28 @@ pub enum MessageAction {
         /// The new layout.
         layout: Box<Layout>,
     },
+    /// Like [`PostWithLayout`](Self::PostWithLayout), with blocks.
+    PostWithBlocks {
+        /// The message.
+        posting: Posting,
+        /// Whether it is a reply that appears only in its thread.
+        thread_only: bool,
+        /// The layout.
+        layout: Box<Layout>,
+        /// The blocks.
+        blocks: Box<Blocks>,
+    },
+    /// Like [`EditWithLayout`](Self::EditWithLayout), with blocks.
+    EditWithBlocks {
+        /// The message.
+        message: MessageId,
+        /// The new body.
+        text: String,
+        /// The new layout.
+        layout: Box<Layout>,
+        /// The new blocks.
+        blocks: Box<Blocks>,
+    },
 }
 
 impl MessageAction {
@@ -116,7 +138,44 @@ impl MessageAction {
             | Self::MarkAll => FOLLOW_LEVEL,
             Self::MarkAsOf { .. } => SCALE_LEVEL,
             Self::PostWithLayout { .. } | Self::EditWithLayout { .. } => SOCKETS_LEVEL,
+            Self::PostWithBlocks { .. } | Self::EditWithBlocks { .. } => RESILIENCE_LEVEL,
         }
+    }
+
+    /// The blocks, if the action sends or edits a message with them.
+    pub(crate) fn blocks(&self) -> Option<&Blocks> {
+        let (Self::PostWithBlocks { blocks, .. } | Self::EditWithBlocks { blocks, .. }) = self
+        else {
+            return None;
+        };
+        Some(blocks)
+    }
+
+    /// The action that sends or edits the same message below [`RESILIENCE_LEVEL`], if this one has blocks. A retry may
+    /// cross that level, so the two have the same hash.
+    #[must_use]
+    #[expect(clippy::wildcard_enum_match_arm, reason = "only two actions have blocks")]
+    pub fn without_blocks(&self) -> Option<Action> {
+        self.blocks()?;
+        let older = match self.clone() {
+            Self::PostWithBlocks { posting, thread_only, layout, .. }
+                if *layout != Layout::default() =>
+            {
+                Self::PostWithLayout { posting, thread_only, layout }
+            }
+            Self::PostWithBlocks { posting, thread_only: true, .. } => {
+                Self::PostInThread { posting, files: Vec::new() }
+            }
+            Self::PostWithBlocks { posting, .. } => Self::Post(posting),
+            Self::EditWithBlocks { message, text, layout, .. } if *layout != Layout::default() => {
+                Self::EditWithLayout { message, text, layout }
+            }
+            Self::EditWithBlocks { message, text, .. } => {
+                return Some(Action::Edit { message, text });
+            }
+            other => other,
+        };
+        Some(Action::Message(older))
     }
 }
 
@@ -142,16 +201,18 @@ impl State {
             MessageAction::PostInThread { posting, files } => {
                 self.send_thread_only(entry, account, posting, files)
             }
-            MessageAction::PostWithLayout { posting, thread_only, layout } => {
-                self.check_layout(account, layout, &posting.text)?;
+            MessageAction::PostWithLayout { posting, thread_only, layout }
+            | MessageAction::PostWithBlocks { posting, thread_only, layout, .. } => {
+                self.check_layout(account, layout, action.blocks(), &posting.text)?;
                 if *thread_only {
                     self.send_thread_only(entry, account, posting, &[])
                 } else {
                     self.send_posting(entry, account, posting, posting.recipients())
                 }
             }
-            MessageAction::EditWithLayout { message, text, layout } => {
-                self.check_layout(account, layout, text)?;
+            MessageAction::EditWithLayout { message, text, layout }
+            | MessageAction::EditWithBlocks { message, text, layout, .. } => {
+                self.check_layout(account, layout, action.blocks(), text)?;
                 self.edit(entry, account, *message, text)
             }
             MessageAction::Follow { message, following } => {

@@ -71,6 +71,7 @@ const fn in_team(action: &TeamAction) -> bool {
         | TeamAction::MakeInvite { .. }
         | TeamAction::MakeGuestInvite { .. }
         | TeamAction::SetGuestEnd { .. }
+        | TeamAction::RemoveFromHiddenChannel { .. }
         | TeamAction::RevokeInvite { .. }
         | TeamAction::RemoveMember { .. }
         | TeamAction::SetModerator { .. }

@@ -58,6 +58,7 @@ const fn ends_access(action: &Action) -> bool {
                 TeamAction::SetRole { .. }
                     | TeamAction::Suspend { .. }
                     | TeamAction::SetGuestEnd { .. }
+                    | TeamAction::RemoveFromHiddenChannel { .. }
                     | TeamAction::OpenReset { .. }
                     | TeamAction::RevokeReset { .. }
                     | TeamAction::RevokeInvite { .. }

@@ -1,6 +1,6 @@
 //! Actions that a node proposes on its own behalf, without a session.
 
-use alloc::{boxed::Box, vec::Vec};
+use alloc::{boxed::Box, string::String, vec::Vec};
 
 use serde::{Deserialize, Serialize};
 
@@ -9,7 +9,7 @@ use crate::{
     apply::Entry,
     bots::{outgoing::Attempt, sockets::SocketStep},
     delivery::{Delivered, StreamId},
-    email::MailStep,
+    email::{MailKey, MailStep},
     id::AccountId,
     limits::{
         BOTS_LEVEL, PEOPLE_LEVEL, RESILIENCE_LEVEL, SAFEGUARDS_LEVEL, SCHEDULE_LEVEL,
@@ -65,6 +65,10 @@ pub enum SystemAction {
     Socket(AccountId, SocketStep),
     /// Begin or end a period of uncertain timestamps.
     UncertainTime(UncertainTime),
+    /// Record that the single sign-on provider has accepted this account, or else the reason why its recheck fails.
+    LastCheck(AccountId, Option<String>),
+    /// Record the reason why a mail was not sent, or that it no longer applies.
+    MailFailure(MailKey, Option<String>),
 }
 
 impl SystemAction {
@@ -75,7 +79,9 @@ impl SystemAction {
             Self::WebhookAttempts(_) => BOTS_LEVEL,
             Self::PushKey(_) | Self::Pushed(_) => SIGN_IN_LEVEL,
             Self::HoldOverdue => SCHEDULE_LEVEL,
-            Self::UncertainTime(_) => RESILIENCE_LEVEL,
+            Self::UncertainTime(_) | Self::LastCheck(..) | Self::MailFailure(..) => {
+                RESILIENCE_LEVEL
+            }
             Self::Socket(..) => SOCKETS_LEVEL,
             Self::EndGuest(_) | Self::Mail(_) | Self::Rechecked(_) => PEOPLE_LEVEL,
             Self::ExpireScheduled(_)
@@ -121,6 +127,12 @@ impl State {
             SystemAction::UncertainTime(period) => {
                 self.record_uncertain_time(entry.time_us, *period);
                 Ok(())
+            }
+            SystemAction::LastCheck(account, failure) => {
+                self.record_last_check(entry, *account, failure.as_deref())
+            }
+            SystemAction::MailFailure(key, reason) => {
+                self.record_mail_failure(*key, reason.as_deref())
             }
             SystemAction::PushKey(key) => self.offer_push_key(key),
             SystemAction::Pushed(pushed) => {

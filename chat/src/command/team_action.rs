@@ -12,8 +12,8 @@ use crate::{
     id::{AccountId, InviteId, MessageId, SessionId, TokenHash},
     invites::InviteTerms,
     limits::{
-        ACCESS_LEVEL, FOLLOW_LEVEL, NOTICES_LEVEL, PEOPLE_LEVEL, RECOVERY_LEVEL, SAFEGUARDS_LEVEL,
-        SCHEDULE_LEVEL, TEAM_LEVEL,
+        ACCESS_LEVEL, FOLLOW_LEVEL, NOTICES_LEVEL, PEOPLE_LEVEL, RECOVERY_LEVEL, RESILIENCE_LEVEL,
+        SAFEGUARDS_LEVEL, SCHEDULE_LEVEL, TEAM_LEVEL,
     },
     moderation::ModeratorChange,
     outcome::CommandResponse,
@@ -193,6 +193,11 @@ pub enum TeamAction {
         /// The time, in microseconds since 1970.
         until_us: Option<u64>,
     },
+    /// Remove a guest from one of their private channels that the caller cannot see, if there is one.
+    RemoveFromHiddenChannel {
+        /// The username.
+        user: String,
+    },
 }
 
 impl TeamAction {
@@ -216,6 +221,7 @@ impl TeamAction {
             | Self::SetPreference { .. }
             | Self::OpenGroup { .. } => TEAM_LEVEL,
             Self::Set(setting) => setting.level(),
+            Self::RemoveFromHiddenChannel { .. } => RESILIENCE_LEVEL,
             Self::RevokeReset { .. } | Self::DeleteChannel { .. } => ACCESS_LEVEL,
             Self::SetTeamName { .. } | Self::AcceptInvite { .. } => FOLLOW_LEVEL,
             Self::DropSecrets { .. } => RECOVERY_LEVEL,
@@ -242,22 +248,20 @@ impl State {
     pub(crate) fn apply_team_action(
         &mut self,
         entry: Entry,
-        account: AccountId,
+        by: AccountId,
         session: SessionId,
         action: &TeamAction,
     ) -> ExecResult {
         match action {
-            TeamAction::SetRole { user, role } => self.set_role(entry, account, user, *role),
-            TeamAction::Suspend { user, suspended } => {
-                self.suspend(entry, account, user, *suspended)
-            }
+            TeamAction::SetRole { user, role } => self.set_role(entry, by, user, *role),
+            TeamAction::Suspend { user, suspended } => self.suspend(entry, by, user, *suspended),
             TeamAction::OpenReset { user, token_hash } => {
-                self.open_reset(entry, account, user, *token_hash)
+                self.open_reset(entry, by, user, *token_hash)
             }
             TeamAction::MakeInvite { token_hash, uses, lifetime_us, channels } => {
                 let terms =
                     InviteTerms { uses: *uses, lifetime_us: *lifetime_us, channels, guest: None };
-                self.make_invite(entry, account, *token_hash, terms)
+                self.make_invite(entry, by, *token_hash, terms)
             }
             TeamAction::MakeGuestInvite { token_hash, uses, lifetime_us, channels, terms } => {
                 let terms = InviteTerms {
@@ -266,54 +270,53 @@ impl State {
                     channels,
                     guest: Some(*terms),
                 };
-                self.make_invite(entry, account, *token_hash, terms)
+                self.make_invite(entry, by, *token_hash, terms)
             }
             TeamAction::SetGuestEnd { user, until_us } => {
-                self.set_guest_end(entry, account, user, *until_us)
+                self.set_guest_end(entry, by, user, *until_us)
             }
-            TeamAction::RevokeInvite { invite } => self.revoke_invite(entry, account, *invite),
-            TeamAction::SetProfile(profile) => self.set_profile(entry, account, profile),
-            TeamAction::SetChannel(change) => self.set_channel(entry, account, change),
+            TeamAction::RemoveFromHiddenChannel { user } => {
+                self.remove_from_hidden_channel(entry, by, user)
+            }
+            TeamAction::RevokeInvite { invite } => self.revoke_invite(entry, by, *invite),
+            TeamAction::SetProfile(profile) => self.set_profile(entry, by, profile),
+            TeamAction::SetChannel(change) => self.set_channel(entry, by, change),
             TeamAction::RemoveMember { channel, user } => {
-                self.remove_member(entry, account, channel, user)
+                self.remove_member(entry, by, channel, user)
             }
             TeamAction::SetModerator { channel, user, is_moderator } => self.change_moderator(
                 entry,
-                account,
+                by,
                 ModeratorChange { channel, user, is_added: *is_moderator },
             ),
-            TeamAction::RemoveMessage { message } => self.remove_message(entry, account, *message),
-            TeamAction::SetPreference { key, value } => {
-                self.set_preference(entry, account, key, value)
-            }
+            TeamAction::RemoveMessage { message } => self.remove_message(entry, by, *message),
+            TeamAction::SetPreference { key, value } => self.set_preference(entry, by, key, value),
             TeamAction::SetAnnouncement { channel, enabled } => {
-                self.set_announcement(entry, account, channel, *enabled)
+                self.set_announcement(entry, by, channel, *enabled)
             }
-            TeamAction::Pause(until_us) => self.pause(entry, account, *until_us),
-            TeamAction::SetKeywords(words) => self.set_keywords(entry, account, words),
-            TeamAction::Set(setting) => self.set(entry, account, *setting),
-            TeamAction::OpenGroup { users } => self.open_group(entry, account, users),
-            TeamAction::RevokeReset { user } => self.revoke_reset(entry, account, user),
-            TeamAction::DeleteChannel { channel } => self.delete_channel(entry, account, channel),
-            TeamAction::SetTeamName { name } => self.set_team_name(entry, account, name),
-            TeamAction::AcceptInvite { token_hash } => {
-                self.accept_invite(entry, account, token_hash)
-            }
+            TeamAction::Pause(until_us) => self.pause(entry, by, *until_us),
+            TeamAction::SetKeywords(words) => self.set_keywords(entry, by, words),
+            TeamAction::Set(setting) => self.set(entry, by, *setting),
+            TeamAction::OpenGroup { users } => self.open_group(entry, by, users),
+            TeamAction::RevokeReset { user } => self.revoke_reset(entry, by, user),
+            TeamAction::DeleteChannel { channel } => self.delete_channel(entry, by, channel),
+            TeamAction::SetTeamName { name } => self.set_team_name(entry, by, name),
+            TeamAction::AcceptInvite { token_hash } => self.accept_invite(entry, by, token_hash),
             TeamAction::DropSecrets { keep } => {
-                self.drop_secrets(entry, Caller { account, session }, *keep)
+                self.drop_secrets(entry, Caller { account: by, session }, *keep)
             }
             TeamAction::CreateTitledChannel { name, title, private, topic } => {
                 let channel = NewChannel { name, topic, private: *private };
-                self.create_titled_channel(entry, account, channel, title)
+                self.create_titled_channel(entry, by, channel, title)
             }
             TeamAction::SetTitledChannel { change, title } => {
-                self.set_titled_channel(entry, account, change, title)
+                self.set_titled_channel(entry, by, change, title)
             }
-            TeamAction::Undo { id, name } => self.undo(entry, account, *id, name.as_deref()),
+            TeamAction::Undo { id, name } => self.undo(entry, by, *id, name.as_deref()),
             TeamAction::Discard { id, password_generation } => {
-                self.discard(entry, account, *id, *password_generation)
+                self.discard(entry, by, *id, *password_generation)
             }
-            TeamAction::KeepSession => self.renew_session(entry, account, session),
+            TeamAction::KeepSession => self.renew_session(entry, by, session),
         }
     }
 

@@ -1,6 +1,8 @@
 //! The checkpoint sections of e-mail.
 
-use super::{Address, Contact, MAILS_MAX, Mail, MailId, TOKENS_PER_MAIL_MAX};
+use alloc::string::String;
+
+use super::{Address, Contact, MAILS_MAX, Mail, MailId, MailKey, TOKENS_PER_MAIL_MAX};
 use crate::{
     checkpoint::section::{Section, all, item},
     id::AccountId,
@@ -53,5 +55,22 @@ pub(crate) const MAILS: Section = Section {
             require("too_large", mail.to.as_ref().is_none_or(Address::is_valid));
             require("token_count", mail.tokens.len() <= TOKENS_PER_MAIL_MAX);
         }
+    },
+};
+
+pub(crate) const FAILURES: Section = Section {
+    tag: 87,
+    name: "mail_failures",
+    items: |state| all(state.email.failures.iter()),
+    load: |state, bytes| {
+        let (key, reason) = item::<(MailKey, String)>(bytes)?;
+        state.email.failures.push(key, reason).ok()
+    },
+    check: |state, policy| {
+        policy.require(
+            (),
+            "missing_mail",
+            state.email.failures.keys().all(|key| state.email.contains(*key)),
+        );
     },
 };

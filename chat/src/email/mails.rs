@@ -16,7 +16,7 @@ use core::mem::discriminant;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Address, Email};
+use super::{Address, Email, MailKey};
 use crate::{
     apply::Entry,
     id::{AccountId, TokenHash},
@@ -59,7 +59,7 @@ pub enum Delivery {
     Waiting,
     /// The relay has accepted it.
     Sent,
-    /// The relay will never accept its recipient.
+    /// The relay will never accept it.
     Refused,
 }
 
@@ -240,6 +240,7 @@ impl State {
                     {
                         self.email.by_token.remove(&token);
                     }
+                    self.email.failures.remove(&MailKey::Queued(id));
                     self.erasure.record_deletion(entry.time_us);
                 }
             }

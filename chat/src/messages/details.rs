@@ -3,7 +3,7 @@
 use alloc::{borrow::ToOwned, string::String, vec::Vec};
 
 use crate::{
-    bots::{cards::Card, layout::Button},
+    bots::{blocks::Blocks, cards::Card, layout::Button},
     files::query::FileView,
     mentions::{EVERYONE, HERE},
     messages::history::MessageMeta,
@@ -51,6 +51,8 @@ pub struct Details {
     pub cards: Vec<Card>,
     /// The buttons, each with its id. The id changes with every edit.
     pub buttons: Vec<(String, Button)>,
+    /// The places of the buttons and, for the author, the posted JSON.
+    pub blocks: Blocks,
     /// The name under which a bot posted it, or empty.
     pub sender: String,
     /// For the reply to a slash command, the username of its caller and its name.
@@ -94,6 +96,7 @@ impl State {
             imported: conversation.is_imported(at.seq),
             cards: Vec::new(),
             buttons: Vec::new(),
+            blocks: Blocks::default(),
             sender: String::new(),
             command: None,
             unreadable: false,

@@ -4,7 +4,7 @@
 use alloc::{borrow::ToOwned, boxed::Box, collections::BTreeMap, format, string::String, vec::Vec};
 
 use crate::{
-    bots::cards::Byline,
+    bots::{blocks::Blocks, cards::Byline},
     command::{Command, Target},
     id::{AccountId, ConversationId, MessageId},
     limits,
@@ -243,6 +243,10 @@ impl State {
         let body = body.filter(|_| content.is_some());
         let cards = body.map(Command::cards).unwrap_or_default();
         let buttons = body.map(Command::buttons).unwrap_or_default().iter().enumerate();
+        let blocks = body.and_then(Command::blocks).map(|it| Blocks {
+            source: if reader == at.author { it.source.clone() } else { String::new() },
+            positions: it.positions.clone(),
+        });
         let button_id = |number| format!("{}-{number}", at.body.unwrap_or_default());
         let Byline { sender, command } = body.map(Command::byline).unwrap_or_default();
         let command = command.and_then(|(by, name)| Some((self.author_name(by)?, name)));
@@ -256,6 +260,7 @@ impl State {
             content,
             details: Box::new(Details {
                 cards: cards.to_vec(),
+                blocks: blocks.unwrap_or_default(),
                 buttons: buttons.map(|(number, it)| (button_id(number), it.clone())).collect(),
                 sender,
                 command,

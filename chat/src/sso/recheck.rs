@@ -71,7 +71,7 @@ impl Identities {
         self.grants.get(&account)?.token()
     }
 
-    pub(super) fn is_refused(&self, account: AccountId) -> bool {
+    pub(crate) fn is_refused(&self, account: AccountId) -> bool {
         self.grants.get(&account) == Some(&Grant::Refused)
     }
 

@@ -1,5 +1,7 @@
 //! E-mail: mailed links, their revocation, the limits against flooding, and refusals by the single sign-on provider.
 
+mod combinations;
+
 use std::{format, vec::Vec};
 
 use crate::{

@@ -2,7 +2,10 @@
 
 use chat::{
     Action, Body, SystemAction, TokenHash,
-    email::{Address, Delivery, EmailAction, MailId, MailStep, Purpose, SEALED_ADDRESS_BYTES_MAX},
+    email::{
+        Address, Delivery, EmailAction, MailId, MailKey, MailStep, Purpose,
+        SEALED_ADDRESS_BYTES_MAX,
+    },
     guests::GuestTerms,
     limits::INVITE_CHANNELS_MAX,
 };
@@ -46,6 +49,14 @@ impl Draw<'_> {
             sealed: self.sealed(SEALED_ADDRESS_BYTES_MAX),
             hash: token(b'a', number),
             mailbox: (number / 2).to_le_bytes(),
+        }
+    }
+
+    pub(super) fn mail_key(&mut self) -> MailKey {
+        if self.one_in(2) {
+            MailKey::Queued(self.mail())
+        } else {
+            MailKey::Notification(self.focus.actor)
         }
     }
 

@@ -5,6 +5,7 @@ use chat::{
     acme::{AcmeCertificate, AcmeRecord, CHAIN_CERTIFICATES_MAX, ITEM_BYTES_MAX},
     api_tokens::{LABEL_BYTES_MAX, NewToken},
     bots::{
+        blocks::{Blocks, SOURCE_BYTES_MAX},
         cards::{BotPost, Byline, CARDS_MAX, Card, Span},
         incoming::NewHook,
         layout::{BUTTON_LABEL_BYTES_MAX, BUTTONS_MAX, Button, Layout},
@@ -13,7 +14,10 @@ use chat::{
         sockets::{METHOD_BYTES_MAX, Position, Progress, SocketId, SocketStep, UNACKNOWLEDGED_MAX},
     },
     delivery::{DELIVERY_STREAMS_MAX, Delivered, StreamId},
-    limits::{DISPLAY_NAME_BYTES_MAX, MENTIONS_MAX, SECOND_US, SOCKETS_LEVEL, TEXT_BYTES_MAX},
+    limits::{
+        DISPLAY_NAME_BYTES_MAX, MENTIONS_MAX, REASON_BYTES_MAX, SECOND_US, SOCKETS_LEVEL,
+        TEXT_BYTES_MAX,
+    },
     push::{PUBLIC_KEY_BYTES, Pushed, SEALED_BYTES_MAX, VapidKey},
     sso::{REFRESH_TOKEN_BYTES_MAX, Rechecked},
     uncertain_time::{Confirmation, UncertainTime},
@@ -75,6 +79,8 @@ recipes!(SYSTEM: SystemAction, |d|
         UncertainTime { since_us, end: (!d.one_in(4)).then_some(end) }
     }),
     10 => Mail(d.variant(super::email::STEPS)),
+    2 => LastCheck(d.any(d.state.rechecked_accounts()), d.maybe(|d| d.text(REASON_BYTES_MAX))),
+    2 => MailFailure(d.mail_key(), d.maybe(|d| d.text(REASON_BYTES_MAX))),
     4 => Rechecked({
         let account = d.any(d.state.rechecked_accounts());
         let redeemed = d.state.refresh_token(account).map_or([0; 12], |it| it.nonce);
@@ -137,17 +143,26 @@ impl Draw<'_> {
             (Target::User(state.name(actor)?), self.text(TEXT_BYTES_MAX), self.layout());
         let last =
             state.message_until(bot.id, &to, u64::MAX).ok().flatten().filter(|_| self.one_in(2));
-        let action = if let Some(last) = last {
-            self.kinds.push("MessageAction::EditWithLayout");
-            MessageAction::EditWithLayout { message: last.id, text, layout }
-        } else {
-            self.kinds.push("MessageAction::PostWithLayout");
-            MessageAction::PostWithLayout {
-                posting: Posting { to, text, ..self.posting() },
-                thread_only: false,
-                layout,
-            }
+        let posting = Posting { to, text: text.clone(), ..self.posting() };
+        let (kind, action) = match (last.map(|it| it.id), self.one_in(2).then(|| self.blocks())) {
+            (Some(message), None) => (
+                "MessageAction::EditWithLayout",
+                MessageAction::EditWithLayout { message, text, layout },
+            ),
+            (Some(message), Some(blocks)) => (
+                "MessageAction::EditWithBlocks",
+                MessageAction::EditWithBlocks { message, text, layout, blocks },
+            ),
+            (None, None) => (
+                "MessageAction::PostWithLayout",
+                MessageAction::PostWithLayout { posting, thread_only: false, layout },
+            ),
+            (None, Some(blocks)) => (
+                "MessageAction::PostWithBlocks",
+                MessageAction::PostWithBlocks { posting, thread_only: false, layout, blocks },
+            ),
         };
+        self.kinds.push(kind);
         Some(Body::Act { account: bot.id, session: token.id, action: Action::Message(action) })
     }
 
@@ -194,6 +209,12 @@ impl Draw<'_> {
             buttons: self.list(BUTTONS_MAX, button),
             sender: self.name(),
         })
+    }
+
+    pub(super) fn blocks(&mut self) -> Box<Blocks> {
+        let positions =
+            if self.one_in(4) { self.list(BUTTONS_MAX, |d| d.rng.u8(..3)) } else { Vec::new() };
+        Box::new(Blocks { source: self.text(SOURCE_BYTES_MAX), positions })
     }
 
     fn stream(&mut self) -> StreamId {

@@ -26,6 +26,8 @@ recipes!(ACTIONS: MessageAction, |d|
     1 => MarkThread { message: d.message(), upto: d.about(d.seq()) },
     1 => MarkAll {},
     4 => PostWithLayout { posting: d.posting(), thread_only: d.one_in(4), layout: d.layout() },
+    3 => PostWithBlocks { posting: d.posting(), thread_only: d.one_in(4), layout: d.layout(), blocks: d.blocks() },
+    3 => EditWithBlocks { message: d.message(), text: d.text(TEXT_BYTES_MAX), layout: d.layout(), blocks: d.blocks() },
     4 => EditWithLayout { message: d.message(), text: d.text(TEXT_BYTES_MAX), layout: d.layout() },
     2 => MarkAsOf { to: d.target(), upto: d.about(d.seq()), as_of: d.message().0 },
 );

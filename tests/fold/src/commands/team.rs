@@ -35,6 +35,7 @@ recipes!(ACTIONS: TeamAction, |d|
         channels: d.list(INVITE_CHANNELS_MAX, |d| d.channel()),
         terms: d.guest_terms(),
     },
+    1 => RemoveFromHiddenChannel { user: d.user_where(chat::State::is_guest) },
     1 => SetGuestEnd { user: d.user_where(chat::State::is_guest), until_us: d.maybe(Draw::future_us) },
     1 => RevokeInvite { invite: d.invite() },
     1 => SetProfile(SetProfile {
