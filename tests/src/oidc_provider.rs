@@ -8,7 +8,10 @@
 
 use std::{
     fs,
-    sync::{Arc, Mutex, MutexGuard},
+    sync::{
+        Arc, Mutex, MutexGuard,
+        atomic::{AtomicU64, Ordering},
+    },
 };
 
 use axum::{
@@ -54,6 +57,7 @@ pub struct OidcProvider {
 struct Shared {
     stand_in: Mutex<StandIn>,
     health: watch::Sender<Health>,
+    ahead_s: AtomicU64,
 }
 
 impl OidcProvider {
@@ -73,7 +77,11 @@ impl OidcProvider {
         let listener = TcpListener::bind(address).await.expect("a free port");
         let issuer = format!("http://{}", listener.local_addr().expect("an address"));
         let stand_in = Mutex::new(StandIn::new(&issuer));
-        let shared = Arc::new(Shared { stand_in, health: watch::Sender::new(Health::Up) });
+        let shared = Arc::new(Shared {
+            stand_in,
+            health: watch::Sender::new(Health::Up),
+            ahead_s: AtomicU64::new(0),
+        });
         let router = Router::new().fallback(respond).with_state(Arc::clone(&shared));
         let server = tokio::spawn(async {
             axum::serve(listener, router).await.expect("the provider serves");
@@ -96,6 +104,11 @@ impl OidcProvider {
     /// Changes how the provider responds.
     pub fn set_health(&self, health: Health) {
         self.shared.health.send_replace(health);
+    }
+
+    /// Sets the provider's clock ahead of the real time.
+    pub fn set_clock(&self, ahead_s: u64) {
+        self.shared.ahead_s.store(ahead_s, Ordering::Relaxed);
     }
 
     /// Locks the provider's state.
@@ -158,7 +171,7 @@ async fn respond(State(shared): State<Arc<Shared>>, request: Request) -> Respons
     let (true, Ok(body)) = (is_up, to_bytes(body, REQUEST_BYTES_MAX).await) else {
         return StatusCode::SERVICE_UNAVAILABLE.into_response();
     };
-    let now_s = engine::clock::host_us() / SECOND_US;
+    let now_s = engine::clock::host_us() / SECOND_US + shared.ahead_s.load(Ordering::Relaxed);
     let mut stand_in = shared.stand_in.lock().expect("no request has panicked");
     stand_in.handle(&Request::from_parts(head, body.into()), now_s).map(Body::from)
 }

@@ -4,7 +4,7 @@ use std::fmt;
 
 use openidconnect::{
     AccessToken, OAuth2TokenResponse, RequestTokenError, TokenIntrospectionResponse, TokenResponse,
-    core::CoreErrorResponseType::{InvalidGrant, InvalidRequest},
+    core::CoreErrorResponseType::{Extension, InvalidGrant, InvalidRequest},
 };
 use serde::Deserialize;
 
@@ -15,6 +15,9 @@ use crate::{
 };
 
 pub(crate) const OFFLINE_SCOPE: &str = "offline_access";
+/// The errors besides `invalid_grant` with which a provider's policy refuses a person.
+const POLICY_REFUSALS: [&str; 4] =
+    ["access_denied", "consent_required", "interaction_required", "login_required"];
 
 /// A provider whose departures from the standard cannot be detected.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq)]
@@ -24,6 +27,10 @@ pub enum Quirks {
     /// `invalid_request`. That code alone proves nothing: every token that it cannot load gets it.
     #[serde(rename = "lemonldap-ng")]
     LemonLdap,
+    /// Dex returns `invalid_request` with status 400 for a token that is revoked or has expired. A deleted person gets
+    /// status 500, as everybody does while its connector is down, so that is no refusal.
+    #[serde(rename = "dex")]
+    Dex,
 }
 
 /// A request for a refresh token.
@@ -49,8 +56,8 @@ impl fmt::Debug for RefreshToken {
 pub struct Refreshed {
     /// The token to use next time, if it is another. It must be stored even if `groups` is an error.
     pub successor: Option<RefreshToken>,
-    /// The person's groups, if they were asked for. Providers omit the claim for a person who has none.
-    pub groups: Result<Vec<String>, OidcError>,
+    /// The person's groups, if they were asked for and the provider has sent the claim.
+    pub groups: Result<Option<Vec<String>>, OidcError>,
 }
 
 impl Provider {
@@ -69,8 +76,7 @@ impl Provider {
             .refresh_token()
             .map(|it| RefreshToken(it.secret().clone()))
             .filter(|it| it != token);
-        let groups =
-            if needs_groups { self.groups(&metadata, &tokens).await } else { Ok(Vec::new()) };
+        let groups = if needs_groups { self.groups(&metadata, &tokens).await } else { Ok(None) };
         Ok(Some(Refreshed { successor, groups }))
     }
 
@@ -94,6 +100,8 @@ impl Provider {
         let is_unexplained =
             matches!(&result, Err(RequestTokenError::Request(it)) if it.is_empty_bad_request());
         if has_code(&result, refusal)
+            || POLICY_REFUSALS.iter().any(|code| has_code(&result, Extension((*code).to_owned())))
+            || (self.settings.quirks == Some(Quirks::Dex) && has_code(&result, InvalidRequest))
             || (is_unexplained && self.is_inactive(metadata, token).await?)
         {
             return Ok(None);
@@ -120,13 +128,17 @@ impl Provider {
         })
     }
 
-    async fn groups(&self, metadata: &Metadata, tokens: &Tokens) -> Result<Vec<String>, OidcError> {
+    async fn groups(
+        &self,
+        metadata: &Metadata,
+        tokens: &Tokens,
+    ) -> Result<Option<Vec<String>>, OidcError> {
         let claim = &self.settings.groups_claim;
         if let Some(token) = tokens.id_token()
             && let Some(groups) =
                 self.verify(token, metadata, None).await?.additional_claims().list(claim)
         {
-            return Ok(groups);
+            return Ok(Some(groups));
         }
         match self.user_info(&self.client(metadata), tokens.access_token(), None).await? {
             None if tokens.id_token().is_none() => Err(OidcError::unavailable(
@@ -134,8 +146,7 @@ impl Provider {
             )),
             info => Ok(info
                 .as_ref()
-                .and_then(|it: &claims::UserInfo| it.additional_claims().list(claim))
-                .unwrap_or_default()),
+                .and_then(|it: &claims::UserInfo| it.additional_claims().list(claim))),
         }
     }
 }

@@ -35,6 +35,7 @@ pub struct StandIn {
     /// The subject of each unused refresh token.
     refresh_tokens: BTreeMap<String, String>,
     /// The current claims of each subject that has a refresh token. Removing one disables the person.
+    /// Null claims fail the check, as Dex does for a deleted person.
     pub people: BTreeMap<String, Value>,
     /// Every code and token that was issued.
     pub issued: Vec<String>,
@@ -167,6 +168,10 @@ impl StandIn {
             let subject =
                 self.refresh_tokens.remove(field("refresh_token")).ok_or("invalid_grant")?;
             let claims = self.people.get(&subject).cloned().ok_or("invalid_grant")?;
+            if claims.is_null() {
+                self.refresh_tokens.insert(field("refresh_token").to_owned(), subject);
+                return Err("server_error");
+            }
             return Ok(self.issue(claims, None, true, now_s));
         }
         let (request, claims) = self.codes.remove(field("code")).ok_or("invalid_grant")?;

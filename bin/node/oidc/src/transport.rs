@@ -42,6 +42,14 @@ impl<'c> AsyncHttpClient<'c> for Transport {
             if status == StatusCode::BAD_REQUEST && response.body().is_empty() {
                 return Err(TransportError(EMPTY_BAD_REQUEST.to_owned()));
             }
+            // Auth0 reports a wrong client secret like this, which must not count as the refusal of a person.
+            if status == StatusCode::UNAUTHORIZED
+                && String::from_utf8_lossy(response.body()).contains("access_denied")
+            {
+                return Err(TransportError(format!(
+                    "HTTP status {status}: check the client secret"
+                )));
+            }
             Ok(response)
         };
         self.0.send(request).map(check).boxed()

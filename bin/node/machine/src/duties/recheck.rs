@@ -1,7 +1,11 @@
 //! Rechecks: the leader asks the single sign-on provider about each account once per `sso.recheck`.
+//!
+//! One response does not show whether a failure is the account's own or an outage. It counts as the account's own only
+//! if the account fails, then another passes, and then the account fails in the same way again.
 
 use std::{
     collections::{BTreeMap, VecDeque},
+    mem::discriminant,
     time::Duration,
 };
 
@@ -18,14 +22,38 @@ const POLL_INTERVAL_MAX: Duration = Duration::from_secs(10);
 const RETRY_MAX: Duration = Duration::from_mins(1);
 
 /// The provider's response to a refresh token.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Verdict {
-    /// It has accepted the token, or could not be asked. Neither changes the account's access.
-    Unchanged,
-    /// It has replaced the token with this one.
-    Rotated(Sealed),
+    /// It accepts the account.
+    Accepted,
     /// It no longer accepts the account.
     Refused,
+    /// It has omitted the groups claim. Providers do that for a person without groups, and some also in an outage.
+    NoGroups,
+    /// The check has failed for this reason.
+    Failed(String),
+}
+
+impl Verdict {
+    fn reason(&self) -> Option<&str> {
+        match self {
+            Self::Accepted | Self::Refused => None,
+            Self::NoGroups => {
+                Some("the provider sends no groups claim, so its user directory may be down")
+            }
+            Self::Failed(reason) => Some(reason),
+        }
+    }
+}
+
+/// An account's consecutive failures of one kind.
+#[derive(Debug)]
+struct Failing {
+    verdict: Verdict,
+    /// The end of the first.
+    since: Duration,
+    /// The end of the first successful check of another account that began after it.
+    other_passed: Option<Duration>,
 }
 
 /// The duty that redeems refresh tokens.
@@ -38,13 +66,13 @@ pub struct Recheck {
     due: VecDeque<AccountId>,
     /// The start of each recheck whose result is not recorded yet.
     in_flight: BTreeMap<AccountId, Duration>,
-    errors: BTreeMap<AccountId, String>,
+    errors: BTreeMap<AccountId, Failing>,
 }
 
 impl Duty for Recheck {
     type Request = (AccountId, Sealed);
-    /// The verdict, and the reason if it is incomplete.
-    type Response = (Verdict, Option<String>);
+    /// The verdict, and the token that replaces the redeemed one.
+    type Response = (Verdict, Option<Sealed>);
 
     fn poll_interval(&self) -> Duration {
         POLL_INTERVAL_MAX.min(self.period / 10)
@@ -54,7 +82,9 @@ impl Duty for Recheck {
         let mut effects = Vec::new();
         match event {
             Event::Poll => self.find_due(node),
-            Event::Sent(request, response) => effects.extend(self.on_response(request, response)),
+            Event::Sent(request, response) => {
+                effects.extend(self.on_response(node, request, response));
+            }
             // A rejection means that a sign-in has replaced the token meanwhile.
             Event::Proposed(Body::System(SystemAction::Rechecked(result)), _) => {
                 self.in_flight.remove(&result.account);
@@ -66,7 +96,9 @@ impl Duty for Recheck {
             && self.in_flight.len() < IN_FLIGHT_MAX
             && let Some(account) = self.due.pop_front()
         {
-            if let Some(token) = node.state.refresh_token(account) {
+            if let Some(token) =
+                node.state.refresh_token(account).filter(|_| !self.in_flight.contains_key(&account))
+            {
                 self.in_flight.insert(account, node.monotonic);
                 effects.push(Effect::Send((account, token.clone())));
             }
@@ -84,8 +116,8 @@ impl Recheck {
 
     /// An account whose last recheck failed, with the reason. One account's success does not hide another's failure.
     #[must_use]
-    pub fn error(&self) -> Option<(&AccountId, &String)> {
-        self.errors.first_key_value()
+    pub fn error(&self) -> Option<(AccountId, &str)> {
+        self.errors.iter().find_map(|(account, it)| Some((*account, it.verdict.reason()?)))
     }
 
     fn find_due(&mut self, node: &Node<'_>) {
@@ -103,24 +135,75 @@ impl Recheck {
 
     fn on_response(
         &mut self,
+        node: &Node<'_>,
         (account, token): (AccountId, Sealed),
-        (verdict, error): (Verdict, Option<String>),
-    ) -> Option<Effect<Self>> {
+        (verdict, successor): (Verdict, Option<Sealed>),
+    ) -> Vec<Effect<Self>> {
+        let Some(&began) = self.in_flight.get(&account) else { return Vec::new() };
         // The rest of the period is for the poll interval, the queue and the provider's response.
-        let pause =
-            if error.is_none() { self.period * 3 / 4 } else { RETRY_MAX.min(self.period / 4) };
-        self.next.insert(account, *self.in_flight.get(&account)? + pause);
-        self.errors.remove(&account);
-        self.errors.extend(error.map(|error| (account, error)));
-        let successor = match verdict {
-            Verdict::Rotated(successor) => Some(successor),
-            Verdict::Refused => None,
-            Verdict::Unchanged => {
-                self.in_flight.remove(&account);
-                return None;
-            }
+        let pause = if verdict.reason().is_none() {
+            self.period * 3 / 4
+        } else {
+            RETRY_MAX.min(self.period / 4)
         };
-        let result = Rechecked { account, redeemed: token.nonce, successor };
-        Some(Effect::Record(SystemAction::Rechecked(result)))
+        self.next.insert(account, began + pause);
+        let is_certain = self.compare_with_others(account, &verdict, began, node.monotonic);
+        let is_refused = is_certain && matches!(verdict, Verdict::Refused | Verdict::NoGroups);
+
+        let mut effects = Vec::new();
+        if is_refused || successor.is_some() {
+            let successor = successor.filter(|_| !is_refused);
+            let result = Rechecked { account, redeemed: token.nonce, successor };
+            effects.push(Effect::Record(SystemAction::Rechecked(result)));
+        } else {
+            self.in_flight.remove(&account);
+        }
+        let (failure, now_us) = (verdict.reason(), node.clock.due_us().unwrap_or(0));
+        if is_certain
+            && !is_refused
+            && node.state.is_check_worth_recording(account, failure.is_some(), now_us)
+        {
+            effects.push(SystemAction::LastCheck(account, failure.map(str::to_owned)).into());
+        }
+        effects
+    }
+
+    /// Returns whether the verdict is about the account, and no outage. Brings forward the checks that will show it.
+    fn compare_with_others(
+        &mut self,
+        account: AccountId,
+        verdict: &Verdict,
+        began: Duration,
+        ended: Duration,
+    ) -> bool {
+        let earlier = self
+            .errors
+            .remove(&account)
+            .filter(|it| discriminant(&it.verdict) == discriminant(verdict));
+        if verdict.reason().is_none() {
+            for (id, failing) in &mut self.errors {
+                if *verdict == Verdict::Accepted
+                    && failing.other_passed.is_none()
+                    && failing.since <= began
+                {
+                    failing.other_passed = Some(ended);
+                    self.next.insert(*id, ended);
+                }
+            }
+            return true;
+        }
+        let (since, other_passed) = earlier.map_or((ended, None), |it| (it.since, it.other_passed));
+        self.errors.insert(account, Failing { verdict: verdict.clone(), since, other_passed });
+        if other_passed.is_none() && self.due.is_empty() {
+            let is_healthy =
+                |id: &AccountId| !self.errors.contains_key(id) && !self.in_flight.contains_key(id);
+            if let Some((_, at)) = self.next.iter_mut().find(|(id, _)| is_healthy(id)) {
+                *at = ended;
+            }
+        }
+        other_passed.is_some_and(|at| at <= began)
     }
 }
+
+#[cfg(test)]
+mod tests;

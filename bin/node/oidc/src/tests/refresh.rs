@@ -91,6 +91,7 @@ fn outage_and_client_errors_refuse_nobody() {
     assert!(fixture.is_refusal(&[INVALID_GRANT]));
     for response in [
         (401, r#"{"error":"invalid_client"}"#),
+        (401, r#"{"error":"access_denied"}"#),
         (400, r#"{"error":"unauthorized_client"}"#),
         (400, r#"{"error":"temporarily_unavailable"}"#),
         INVALID_REQUEST,
@@ -137,7 +138,13 @@ fn groups_come_from_the_id_token_and_then_from_user_info() {
         let token = fixture.refresh_token();
         fixture.world().stand_in.people.insert("7".into(), patched(json!({"sub": "7"}), &info));
         fixture.patch("/token", json!({"id_token": id_token}));
-        fixture.refresh(&token).unwrap().unwrap().groups.unwrap()
+        fixture
+            .refresh(&token)
+            .unwrap()
+            .unwrap()
+            .groups
+            .unwrap()
+            .unwrap_or_else(|| vec!["no claim".to_owned()])
     };
     let signed = |claims: Value| {
         json!(fixture.world().stand_in.sign(patched(payload(), &claims).to_string().as_bytes()))
@@ -145,7 +152,8 @@ fn groups_come_from_the_id_token_and_then_from_user_info() {
     assert_eq!(groups(signed(json!({"teams": ["a"]})), json!({"teams": ["b"]})), ["a"]);
     assert_eq!(groups(signed(json!({})), json!({"teams": ["b"]})), ["b"]);
     assert_eq!(groups(Value::Null, json!({"teams": "b"})), ["b"]);
-    assert_eq!(groups(Value::Null, json!({})), [""; 0]);
+    assert_eq!(groups(Value::Null, json!({})), ["no claim"]);
+    assert_eq!(groups(Value::Null, json!({"teams": []})), [""; 0]);
 }
 
 #[test]
@@ -164,6 +172,16 @@ fn unknown_groups_are_an_error_and_keep_the_successor() {
         refreshed.groups.unwrap_err();
         let successor = refreshed.successor.unwrap();
         let refreshed = fixture.provider.refresh(&successor, false).now_or_never().unwrap();
-        assert_eq!(refreshed.unwrap().unwrap().groups, Ok(Vec::new()), "they are not needed");
+        assert_eq!(refreshed.unwrap().unwrap().groups, Ok(None), "they are not needed");
     }
+}
+
+#[test]
+fn a_policy_refuses_a_person_and_so_does_a_token_that_dex_has_revoked() {
+    let mut fixture = Fixture::new();
+    assert!(fixture.is_refusal(&[(400, r#"{"error":"interaction_required"}"#)]));
+    assert!(fixture.is_refusal(&[(403, r#"{"error":"access_denied"}"#)]));
+    fixture.provider.settings.quirks = Some(Quirks::Dex);
+    assert!(fixture.is_refusal(&[INVALID_REQUEST]) && fixture.is_refusal(&[INVALID_GRANT]));
+    assert!(!fixture.is_refusal(&[(500, INVALID_REQUEST.1)]));
 }

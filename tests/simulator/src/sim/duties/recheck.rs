@@ -53,27 +53,27 @@ impl Simulated for Recheck {
     ) -> Result<Self::Response, Violation> {
         let (is_healed, Duties { rng, checkers, .. }) = (world.is_healed, world.duties());
         let Some(person) = checkers.provider.people.get_mut(account) else {
-            return Ok((Verdict::Unchanged, None));
+            return Ok((Verdict::Accepted, None));
         };
-        let (verdict, error, counter) = if !is_healed && rng.chance(OUTAGE_PER_MILLE) {
-            (Verdict::Unchanged, Some("an outage".into()), "a recheck failed")
+        let (verdict, successor, counter) = if !is_healed && rng.chance(OUTAGE_PER_MILLE) {
+            (Verdict::Failed("an outage".into()), None, "a recheck failed")
         } else if person.has_left || person.token != token.nonce {
             person.was_refused = true;
             (Verdict::Refused, None, "a recheck was refused")
         } else if is_healed {
             // The cluster could otherwise never become idle.
-            (Verdict::Unchanged, None, "a recheck changed nothing")
+            (Verdict::Accepted, None, "a recheck changed nothing")
         } else {
             person.token[..8].copy_from_slice(&rng.next_u64().to_le_bytes());
             person.has_left = rng.chance(LEAVING_PER_MILLE);
             (
-                Verdict::Rotated(Sealed { nonce: person.token, ..sealed() }),
-                None,
+                Verdict::Accepted,
+                Some(Sealed { nonce: person.token, ..sealed() }),
                 "a recheck rotated a token",
             )
         };
         world.trace.count(counter);
-        Ok((verdict, error))
+        Ok((verdict, successor))
     }
 }
 
