@@ -83,7 +83,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         caught: Duties(50),
         changes: &[(
             MACHINE,
-            "Response::NotSent(outcome)) => «(Job::Queued(id), outcome)»",
+            "Response::NotSent(outcome)) => «(MailKey::Queued(id), outcome)»",
             "return record(MailStep::Finish(id, Delivery::Sent))",
         )],
     },
@@ -101,8 +101,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         caught: Duties(50),
         changes: &[(
             MACHINE,
-            "let successor = match «verdict» {",
-            "if self.errors.contains_key(&account) { Verdict::Refused } else { verdict }",
+            "matches!(verdict, Verdict::Refused | Verdict::NoGroups)",
+            "verdict != Verdict::Accepted",
         )],
     },
     Mutant {
@@ -110,6 +110,10 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "refusal-keeps-access",
         removed: "the record of a provider's refusal",
         caught: Duties(50),
-        changes: &[(MACHINE, "Verdict::Refused => «None»", "Some(token.clone())")],
+        changes: &[(
+            MACHINE,
+            "successor.filter(|_| !is_refused)",
+            "successor.or(Some(token.clone()))",
+        )],
     },
 ];

@@ -7,6 +7,7 @@ use url::Host;
 
 /// Maximum size of an address, from RFC 5321.
 pub const ADDRESS_BYTES_MAX: usize = 254;
+const BRACKETS: [char; 6] = ['<', '>', '(', ')', '[', ']'];
 
 /// A recipient. It is ASCII, so that every relay accepts it.
 #[derive(Clone, Eq, PartialEq)]
@@ -18,20 +19,33 @@ pub struct Sender(pub(crate) Mailbox);
 
 impl Address {
     /// Parses `ann@example.org`, `mailto:ann@example.org` or `Ann <ann@example.org>`. An international domain becomes
-    /// Punycode.
+    /// Punycode. The text may repeat the address, as in `ann@example.org<mailto:ann@example.org>`, but have no other.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let text = text.trim_matches(is_blank);
-        let text = match text.strip_suffix('>').and_then(|it| it.rsplit_once('<')) {
-            // An address in place of the name would be a second recipient, unless it is quoted or repeats the first.
-            Some((name, inner))
-                if !name.contains('@') || is_quoted(name.trim()) || name.trim() == inner =>
-            {
-                inner
-            }
-            Some(_) => return None,
-            None => text,
+        let text = match text.rfind('<').map(|at| text.split_at(at)) {
+            // A quoted name is a name, whatever it looks like.
+            Some((name, rest)) if is_quoted(name.trim()) => rest,
+            Some(_) | None => text,
         };
+        let (mut found, mut previous): (Option<Self>, _) = (None, "");
+        for part in text.split_inclusive(BRACKETS) {
+            if part.contains('@') {
+                // Otherwise a bracket within an address would leave a part of it, which is somebody else's.
+                let is_whole = previous.is_empty()
+                    || (previous.ends_with(['<', '(', '[']) && part.ends_with(BRACKETS));
+                let address =
+                    Self::parse_bare(part.trim_end_matches(BRACKETS).trim_matches(is_blank))?;
+                (is_whole && found.is_none_or(|it| it.normalized() == address.normalized()))
+                    .then_some(())?;
+                found = Some(address);
+            }
+            previous = part;
+        }
+        found.filter(|_| text.ends_with(['>', ')', ']']) || !text.contains(BRACKETS))
+    }
+
+    fn parse_bare(text: &str) -> Option<Self> {
         let text = if is_quoted(text) { text.trim_matches(['"', '\'']) } else { text };
         let (user, domain) = text.strip_prefix("mailto:").unwrap_or(text).split_once('@')?;
         // `%` and `!` would let a relay forward the mail to another mailbox than the one that the limits count.
@@ -95,25 +109,51 @@ fn is_quoted(text: &str) -> bool {
         && ['"', '\''].into_iter().any(|quote| text.starts_with(quote) && text.ends_with(quote))
 }
 
-/// Splits a pasted list at commas, semicolons, tabs and line ends, and between bare addresses at spaces. Every piece
-/// of the text is in one item, so that none is dropped in silence.
+/// Splits a pasted list at commas, semicolons, tabs and line ends, and between bare addresses at spaces. Names and
+/// other cells beside an address are left out. A line without any address is an item, so that it is reported.
 #[must_use]
 pub fn split_list(text: &str) -> Vec<&str> {
-    let mut in_quotes = false;
-    let is_separator = |c: char| {
-        in_quotes = (in_quotes != (c == '"')) && !matches!(c, '\n' | '\r');
-        !in_quotes && matches!(c, ',' | ';' | '\t' | '\n' | '\r' | '，' | '；')
-    };
     let mut items = Vec::new();
-    for piece in text.split(is_separator).map(|piece| piece.trim_matches(is_blank)) {
-        let words = || piece.split(is_blank).filter(|word| !word.is_empty());
-        if !piece.contains('<') && words().all(|word| word.contains('@')) {
-            items.extend(words());
-        } else {
-            items.push(piece);
+    for line in text.split(['\n', '\r']).map(|line| line.trim_matches(is_blank)) {
+        if !line.contains('@') {
+            items.extend(line.contains(char::is_alphanumeric).then_some(line));
+            continue;
+        }
+        let mut in_quotes = false;
+        let is_separator = |c: char| {
+            in_quotes ^= c == '"';
+            !in_quotes && matches!(c, ',' | ';' | '\t' | '，' | '；')
+        };
+        let domain = line
+            .rsplit('@')
+            .next()
+            .and_then(|it| it.split(|c: char| !c.is_alphanumeric() && !".-".contains(c)).next());
+        for cell in
+            without_header_name(line).split(is_separator).map(|it| it.trim_matches(is_blank))
+        {
+            let words = || cell.split(is_blank).filter(|word| !word.is_empty());
+            if !cell.contains(BRACKETS) && words().all(|word| word.contains('@')) {
+                items.extend(words());
+            } else if cell.contains(['@', '＠', '<'])
+                || domain.is_some_and(|it| lacks_at_sign(cell, it))
+            {
+                items.push(cell);
+            }
         }
     }
     items
+}
+
+/// Removes `To:`, `Cc:` or their like in any language.
+fn without_header_name(line: &str) -> &str {
+    let is_name = |name: &str| name.trim_end().chars().all(|c| c.is_alphabetic() || c == '-');
+    line.split_once([':', '：']).filter(|(name, _)| is_name(name)).map_or(line, |(_, rest)| rest)
+}
+
+/// Whether a cell looks like a mistyped address in this domain, such as `bob.example.org`.
+fn lacks_at_sign(cell: &str, domain: &str) -> bool {
+    let user = cell.strip_suffix(domain).filter(|_| domain.contains('.'));
+    user.is_some_and(|user| !["", "www."].contains(&user) && !user.contains('/'))
 }
 
 #[cfg(test)]
@@ -143,6 +183,28 @@ mod tests {
     }
 
     #[test]
+    fn names_and_cells_beside_an_address_are_no_recipients() {
+        for line in [
+            "Lee, Ann <ann@example.org>",
+            "Lee, Ann (Sales, EU) <ann@example.org>",
+            "Ann Lee (ann@example.org) <ann@example.org>",
+            "Ann@example.org <ann@example.org>",
+            "ann@example.org<mailto:ann@example.org>",
+            "Ann <ann@example.org<mailto:ann@example.org>>",
+            "Ann [mailto:ann@example.org]",
+            "ann@example.org (Ann Lee)",
+            "To: ann@example.org",
+            "À : Lee, Ann <ann@example.org>;",
+            "Ann\tLee\tann@example.org\thttps://example.org\n\t\t",
+            "\"Ann\",\"Lee\",\"ann@example.org\",42\r\n,,,",
+        ] {
+            assert_eq!(parsed(line), ["ann@example.org"], "{line}");
+        }
+        let expected = ["ann@example.org", "invalid: bob.example.org", "invalid: Cy\tLee"];
+        assert_eq!(parsed("ann@example.org, bob.example.org\nCy\tLee"), expected);
+    }
+
+    #[test]
     fn anything_else_is_reported_and_never_guessed() {
         let long = format!("{}@{}.org", "a".repeat(64), ["b".repeat(62).as_str(); 3].join("."));
         for text in [
@@ -151,6 +213,9 @@ mod tests {
             "a@example.org <b@example.org>",
             "A <a@example.org> B <b@example.org>",
             "a@localhost",
+            "a(b)c@example.org",
+            "a(b@example.org",
+            "a@example.o(rg",
             "a@127.0.0.1",
             "a@[::1]",
             "jörg@example.org",

@@ -7,6 +7,8 @@
 
 mod address;
 mod mail;
+mod pool;
+mod refusal;
 mod relay;
 
 pub use crate::{

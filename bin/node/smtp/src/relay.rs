@@ -1,4 +1,4 @@
-//! The SMTP client. Each mail has a connection of its own, so one that fails affects no other.
+//! The SMTP client.
 
 use std::{error::Error as _, fmt, time::Duration};
 
@@ -12,14 +12,18 @@ use lettre::transport::smtp::{
 };
 use tokio::time::timeout;
 
-use crate::{address::Sender, mail::Mail};
+use crate::{
+    address::Sender,
+    mail::Mail,
+    pool::{Pool, close},
+    refusal::{Refusal, Step},
+};
 
 /// Time allowed for connecting and logging in.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(20);
 /// Time allowed for a mail after that. A relay may scan it before it responds.
 const SEND_TIMEOUT: Duration = Duration::from_mins(1);
-/// Time allowed for the goodbye, which changes nothing.
-const QUIT_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// Maximum length of a failure's reason, in characters.
 const REASON_CHARS_MAX: usize = 400;
 
@@ -52,7 +56,7 @@ pub enum Fault {
     Relay,
     /// This mail cannot be sent for now.
     Mail,
-    /// The recipient does not exist.
+    /// This mail will never be accepted, usually because its recipient does not exist.
     Recipient,
 }
 
@@ -74,11 +78,15 @@ pub trait Transport: fmt::Debug + Send + Sync {
     fn send<'a>(&'a self, mail: Option<&'a Mail>) -> BoxFuture<'a, Result<(), Failure>>;
 }
 
+/// An error in the middle of a mail, with its meaning.
+type Interrupted = (Refusal, smtp::Error);
+
 /// An SMTP relay.
 pub struct Relay {
     settings: Settings,
     tls: TlsParameters,
     credentials: Option<Credentials>,
+    pool: Pool,
 }
 
 /// Omits the credentials, so that they are never logged.
@@ -108,14 +116,21 @@ impl Relay {
             );
         }
         let tls = tls.build_rustls().map_err(|error| error.to_string())?;
-        Ok(Self { settings, tls, credentials: credentials.map(Credentials::from) })
+        Ok(Self {
+            settings,
+            tls,
+            credentials: credentials.map(Credentials::from),
+            pool: Pool::default(),
+        })
     }
 
     async fn connect(&self) -> Result<AsyncSmtpConnection, Failure> {
         let Settings { host, port, security, from } = &self.settings;
         let name = ClientId::Domain(from.0.email.domain().to_owned());
         let failed = |error: smtp::Error| {
-            let fix = if error.to_string().contains("certificate") {
+            let fix = if error.to_string().contains("CaUsedAsEndEntity") {
+                "the relay's certificate is marked as an authority: issue it with basicConstraints=CA:FALSE"
+            } else if error.to_string().contains("certificate") {
                 "check email.host, or add the relay's authority as email.ca"
             } else {
                 "check email.host, email.port and email.security, and that this host may use that port"
@@ -140,39 +155,88 @@ impl Relay {
                 )
             })?;
         }
-        let sender =
-            connection.command(commands::Mail::new(Some(from.0.email.clone()), Vec::new())).await;
-        let fix = "check email.from and email.credentials_file";
-        sender.map_err(|error| {
-            self.failure(Fault::Relay, "the sender was refused by", &error, fix)
-        })?;
         Ok(connection)
     }
 
-    async fn transfer(
+    /// Announces a mail to this recipient.
+    async fn begin(
         &self,
         connection: &mut AsyncSmtpConnection,
-        mail: &Mail,
-    ) -> Result<(), Failure> {
-        let fix = "see the relay's log";
-        let bytes = mail.format(&self.settings.from);
-        let bytes = bytes
-            .map_err(|error| self.failure(Fault::Mail, "cannot write a mail for", &error, fix))?;
-        connection.command(Rcpt::new(mail.to.0.clone(), Vec::new())).await.map_err(|error| {
-            let status = error.status().map(u16::from);
-            let (fault, fix) = if is_unknown_recipient(
-                status,
-                &error.source().map_or_else(String::new, ToString::to_string),
-            ) {
-                (Fault::Recipient, "check the address")
-            } else {
-                (Fault::Mail, "check that the relay accepts mail from this host to other domains")
-            };
-            self.failure(fault, "the recipient was refused by", &error, fix)
+        to: &lettre::Address,
+    ) -> Result<(), Interrupted> {
+        let sender = commands::Mail::new(Some(self.settings.from.0.email.clone()), Vec::new());
+        connection.command(sender).await.map_err(|error| {
+            // No recipient is named yet, so this concerns every mail.
+            let is_limit =
+                error.is_transient() || refusal(Step::Recipient, &error) == Refusal::SendingLimit;
+            (if is_limit { Refusal::SendingLimit } else { Refusal::Sender }, error)
         })?;
-        let refused = |error| self.failure(Fault::Mail, "a mail was refused by", &error, fix);
-        connection.command(Data).await.map_err(refused)?;
-        connection.message(&bytes).await.map(drop).map_err(refused)
+        let recipient = connection.command(Rcpt::new(to.clone(), Vec::new())).await;
+        recipient.map(drop).map_err(|error| (refusal(Step::Recipient, &error), error))
+    }
+
+    async fn transfer(&self, mail: &Mail) -> Result<(), Failure> {
+        let bytes = mail.format(&self.settings.from).map_err(|error| {
+            self.failure(Fault::Mail, "cannot write a mail for", &error, "check email.from")
+        })?;
+        let mut connection = match self.pool.take().await {
+            Some(connection) => connection,
+            None => self.connect_in_time().await?,
+        };
+        let exchange = async {
+            self.begin(&mut connection, &mail.to.0).await?;
+            let refused = |error| (refusal(Step::Content, &error), error);
+            connection.command(Data).await.map_err(refused)?;
+            connection.message(&bytes).await.map(drop).map_err(refused)
+        };
+        let result = timeout(SEND_TIMEOUT, exchange)
+            .await
+            .map_err(|_elapsed| self.timed_out(Fault::Mail))?;
+        // A limit on the mails of one connection ends only with that connection.
+        match &result {
+            Err((_, error))
+                if ["connection", "session"]
+                    .iter()
+                    .any(|it| error.to_string().to_lowercase().contains(it)) =>
+            {
+                close(connection).await;
+            }
+            Err((_, error)) if error.status().is_none() => drop(connection),
+            Ok(()) | Err(_) => self.pool.put(connection),
+        }
+        result.map_err(|it| self.interrupted(it))
+    }
+
+    /// Logs in, and announces a mail to the sender itself without sending it. Most relays check the sender only then.
+    async fn check(&self) -> Result<(), Failure> {
+        let mut connection = self.connect_in_time().await?;
+        let begun =
+            timeout(CONNECT_TIMEOUT, self.begin(&mut connection, &self.settings.from.0.email))
+                .await;
+        close(connection).await;
+        match begun.map_err(|_elapsed| self.timed_out(Fault::Relay))? {
+            Err(it @ (Refusal::Sender | Refusal::SendingLimit, _)) => Err(self.interrupted(it)),
+            Ok(()) | Err(_) => Ok(()),
+        }
+    }
+
+    async fn connect_in_time(&self) -> Result<AsyncSmtpConnection, Failure> {
+        timeout(CONNECT_TIMEOUT, self.connect())
+            .await
+            .map_err(|_elapsed| self.timed_out(Fault::Relay))?
+    }
+
+    fn interrupted(&self, (refusal, error): Interrupted) -> Failure {
+        if error.status().is_none() {
+            return self.failure(
+                Fault::Mail,
+                "lost the connection to",
+                &error,
+                "see the relay's log",
+            );
+        }
+        let (fault, step, fix) = refusal.meaning();
+        self.failure(fault, step, &error, fix)
     }
 
     fn failure(
@@ -182,14 +246,15 @@ impl Relay {
         error: &dyn fmt::Display,
         fix: &'static str,
     ) -> Failure {
-        // `lettre` prefixes this at each level. A response often repeats the recipient.
+        // `lettre` prefixes this at each level.
         let error = error.to_string().replace("Connection error: ", "");
-        let words: Vec<_> = error
-            .split_whitespace()
-            .map(|word| if word.contains('@') { "[address]" } else { word })
-            .collect();
-        let reason =
-            format!("{step} {}:{}: {}", self.settings.host, self.settings.port, words.join(" "));
+
+        let reason = format!(
+            "{step} {}:{}: {}",
+            self.settings.host,
+            self.settings.port,
+            without_addresses(&error)
+        );
         let printable = reason
             .chars()
             .take(REASON_CHARS_MAX)
@@ -205,44 +270,20 @@ impl Relay {
 
 impl Transport for Relay {
     fn send<'a>(&'a self, mail: Option<&'a Mail>) -> BoxFuture<'a, Result<(), Failure>> {
-        async move {
-            let connection = timeout(CONNECT_TIMEOUT, self.connect()).await;
-            let mut connection = connection.map_err(|_elapsed| self.timed_out(Fault::Relay))??;
-            let result = match mail {
-                Some(mail) => timeout(SEND_TIMEOUT, self.transfer(&mut connection, mail)).await,
-                None => Ok(Ok(())),
-            };
-            drop(timeout(QUIT_TIMEOUT, connection.quit()).await);
-            result.map_err(|_elapsed| self.timed_out(Fault::Mail))?
-        }
-        .boxed()
+        mail.map_or_else(|| self.check().boxed(), |mail| self.transfer(mail).boxed())
     }
 }
 
-/// Whether the response to a recipient is about that address. Relays also answer a missing login or a forbidden sender
-/// there, with an enhanced status of class 7 or the word "relay". Such a mail must wait until the operator fixes that.
-fn is_unknown_recipient(status: Option<u16>, text: &str) -> bool {
-    let text = text.to_ascii_lowercase();
-    matches!(status, Some(501 | 550 | 551 | 553))
-        && (text.contains("5.1.")
-            || !["5.7.", "relay", "auth"].iter().any(|word| text.contains(word)))
+fn refusal(step: Step, error: &smtp::Error) -> Refusal {
+    let text = error.source().map_or_else(String::new, ToString::to_string);
+    error.status().map_or(Refusal::Temporary, |status| {
+        Refusal::of(step, status.into(), &without_addresses(&text))
+    })
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_wrong_address_ends_the_attempts() {
-        for (status, text, is_final) in [
-            (550, "5.1.1 User unknown in relay recipient table", true),
-            (550, "Unrouteable address", true),
-            (550, "relay not permitted", false),
-            (553, "5.7.1 Sender address rejected: not owned by user", false),
-            (554, "5.7.1 Relay access denied", false),
-            (451, "4.3.0 Try again", false),
-        ] {
-            assert_eq!(is_unknown_recipient(Some(status), text), is_final, "{text}");
-        }
-    }
+/// A response often repeats the recipient.
+fn without_addresses(text: &str) -> String {
+    let words =
+        text.split_whitespace().map(|word| if word.contains('@') { "[address]" } else { word });
+    words.collect::<Vec<_>>().join(" ")
 }

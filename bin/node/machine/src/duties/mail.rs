@@ -2,8 +2,8 @@
 //!
 //! Invariants:
 //! - Work is derived from the state, so a new leader sends whatever its predecessor did not record as sent.
-//! - A mail with a link goes before any notification.
-//! - A mail that fails waits by itself. Only a failure of the relay delays the others.
+//! - A mail with a link goes before any notification, unless it has failed more often.
+//! - A mail that fails waits by itself. Only a failure of the relay, or several failures in a row, delay the others.
 
 mod duty;
 
@@ -14,7 +14,7 @@ use std::{
 
 use chat::{
     AccountId, MessageMeta, State,
-    email::MailId,
+    email::MailKey,
     limits::{DAY_US, SECOND_US},
     push::due::IndexRange,
 };
@@ -33,19 +33,14 @@ pub const INTERVAL_US: u64 = 3_600 * SECOND_US;
 pub const AGE_US_MAX: u64 = 7 * DAY_US;
 /// Maximum concurrent mails. Microsoft 365 allows three connections.
 pub const IN_FLIGHT_MAX: usize = 3;
+/// Failures in a row that slow the whole queue, because a relay may be limiting its rate without saying so.
+pub const STREAK_MAX: u32 = 3;
+/// Maximum pause after such failures. It is short, because they may be those mails' own.
+pub const STREAK_PAUSE_MAX: Duration = Duration::from_secs(30);
 /// The preference with the account's time zone, in minutes east of UTC.
 const UTC_OFFSET: &str = "utc-offset";
 /// The searches for missed messages within one delay. Each visits every address.
 const SEARCHES_PER_DELAY: u32 = 30;
-
-/// A mail to send.
-#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub enum Job {
-    /// One from the state's queue.
-    Queued(MailId),
-    /// A notification of an account's missed messages.
-    Notification(AccountId),
-}
 
 /// The result of a job.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -72,11 +67,13 @@ pub struct MailSchedule {
     next_search: Duration,
     /// The messages that are old enough to be announced, and not too old.
     range: IndexRange,
-    queued: VecDeque<Job>,
-    notifications: VecDeque<Job>,
-    in_flight: BTreeSet<Job>,
-    failed: BTreeMap<Job, BackOff>,
+    queued: VecDeque<MailKey>,
+    notifications: VecDeque<MailKey>,
+    in_flight: BTreeSet<MailKey>,
+    failed: BTreeMap<MailKey, BackOff>,
     relay: BackOff,
+    /// The mails that have failed since the last one was done.
+    streak: u32,
 }
 
 impl BackOff {
@@ -101,13 +98,15 @@ impl MailSchedule {
             in_flight: BTreeSet::new(),
             failed: BTreeMap::new(),
             relay: BackOff::default(),
+            streak: 0,
         }
     }
 
     /// Finds what is to be sent. Call it periodically. It may visit every conversation, so do not hold the state's lock.
     pub fn plan(&mut self, state: &State, now: Now) {
         self.ages.sample(state.time_us(), now.monotonic);
-        self.queued = state.waiting_mails(now.wall_us).map(|(id, _)| Job::Queued(id)).collect();
+        self.queued = state.waiting_mails(now.wall_us).map(|(id, _)| MailKey::Queued(id)).collect();
+        self.queued.make_contiguous().sort_by_key(|job| failures(&self.failed, *job));
         if now.monotonic < self.next_search {
             return;
         }
@@ -119,17 +118,24 @@ impl MailSchedule {
         let due = state
             .contacts()
             .filter(|(account, _)| !missed(state, *account, self.range, now.wall_us).is_empty());
-        self.notifications = due.map(|(account, _)| Job::Notification(account)).collect();
+        self.notifications = due.map(|(account, _)| MailKey::Notification(account)).collect();
+        self.notifications.make_contiguous().sort_by_key(|job| failures(&self.failed, *job));
         let wanted: BTreeSet<_> = self.queued.iter().chain(&self.notifications).collect();
         self.failed.retain(|job, _| wanted.contains(job));
     }
 
     /// Returns the next job, with the range to pass to [`missed`]. Each must be followed by [`finish`](Self::finish).
-    pub fn start(&mut self, now: Now) -> Option<(Job, IndexRange)> {
+    pub fn start(&mut self, now: Now) -> Option<(MailKey, IndexRange)> {
         // One attempt at a time finds out whether a relay is back.
         let slots = if self.relay.failures > 0 { 1 } else { IN_FLIGHT_MAX };
         while self.in_flight.len() < slots && self.relay.until <= now.monotonic {
-            let job = self.queued.pop_front().or_else(|| self.notifications.pop_front())?;
+            // Mails that have failed go last, so that one which always fails does not take every attempt.
+            let failures = |queue: &VecDeque<MailKey>| {
+                queue.front().map_or(u32::MAX, |job| failures(&self.failed, *job))
+            };
+            let is_link = failures(&self.queued) <= failures(&self.notifications);
+            let job =
+                if is_link { &mut self.queued } else { &mut self.notifications }.pop_front()?;
             if self.failed.get(&job).is_none_or(|it| it.until <= now.monotonic)
                 && self.in_flight.insert(job)
             {
@@ -140,20 +146,26 @@ impl MailSchedule {
     }
 
     /// Records the result of a job.
-    pub fn finish(&mut self, job: Job, outcome: Outcome, now: Now) {
+    pub fn finish(&mut self, job: MailKey, outcome: Outcome, now: Now) {
         self.in_flight.remove(&job);
-        match outcome {
-            Outcome::Done => {
-                self.failed.remove(&job);
-                self.relay = BackOff::default();
-            }
-            Outcome::Failed => {
-                self.failed.entry(job).or_default().fail(now.monotonic);
-                self.relay = BackOff::default();
-            }
-            Outcome::RelayDown => self.relay.fail(now.monotonic),
+        if outcome == Outcome::Done {
+            self.failed.remove(&job);
+            (self.relay, self.streak) = Default::default();
+            return;
+        }
+        self.failed.entry(job).or_default().fail(now.monotonic);
+        self.streak = self.streak.saturating_add(1);
+        if outcome == Outcome::RelayDown {
+            self.relay.fail(now.monotonic);
+        } else if self.streak >= STREAK_MAX {
+            self.relay.fail(now.monotonic);
+            self.relay.until = self.relay.until.min(now.monotonic + STREAK_PAUSE_MAX);
         }
     }
+}
+
+fn failures(failed: &BTreeMap<MailKey, BackOff>, job: MailKey) -> u32 {
+    failed.get(&job).map_or(0, |it| it.failures)
 }
 
 /// The messages in `range` of which an account is to be told now, newest first.

@@ -46,17 +46,17 @@ impl Simulated for Mailer {
         Self::new(Duration::from_secs(2))
     }
 
-    fn serve(world: &mut World, _: NodeId, request: &Request) -> Result<Response, Violation> {
+    fn serve(world: &mut World, _: NodeId, request: &Request) -> Result<Self::Response, Violation> {
         let (&Request::Queued(id, ref token), Some(Duties { rng, checkers, .. })) =
             (request, &mut world.duties)
         else {
-            return Ok(Response::Final(Delivery::Sent));
+            return Ok((Response::Final(Delivery::Sent), None));
         };
         let relay = &mut checkers.relay;
         let Some(token) = token else {
             let (token, hash) = (relay.hashes.len().to_string(), token_hash(rng));
             relay.hashes.insert(token.clone(), hash);
-            return Ok(Response::Token(token, hash));
+            return Ok((Response::Token(token, hash), None));
         };
         let is_logged =
             world.reference.mail(id).is_some_and(|it| it.has_token(&relay.hashes[token]));
@@ -65,7 +65,8 @@ impl Simulated for Mailer {
         }
         if !world.is_healed && rng.chance(FAILURE_PER_MILLE) {
             world.trace.count("a mail failed");
-            return Ok(Response::NotSent(*rng.pick(&[Outcome::Failed, Outcome::RelayDown])));
+            let outcome = *rng.pick(&[Outcome::Failed, Outcome::RelayDown]);
+            return Ok((Response::NotSent(outcome), Some("451".into())));
         }
         let delivery =
             if id.0.is_multiple_of(REFUSED_EVERY) { Delivery::Refused } else { Delivery::Sent };
@@ -74,7 +75,7 @@ impl Simulated for Mailer {
             (Some(_), _) => "a mail was repeated",
             (None, _) => "a mail arrived",
         });
-        Ok(Response::Final(delivery))
+        Ok((Response::Final(delivery), (delivery == Delivery::Refused).then(|| "550".into())))
     }
 }
 

@@ -9,10 +9,11 @@ use std::{collections::BTreeMap, time::Duration};
 use chat::{
     AccountId, Body, SystemAction, TokenHash,
     email::{Delivery, MailId, MailStep},
+    limits::RESILIENCE_LEVEL,
     push::due::IndexRange,
 };
 
-use super::{Job, MailSchedule, Outcome};
+use super::{MailKey, MailSchedule, Outcome, failures};
 use crate::duty::{Duty, Effect, Event, Node, Proposed};
 
 /// Maximum time between searches for queued mails.
@@ -44,7 +45,7 @@ pub enum Request {
 pub enum Response {
     /// A new token, and its hash.
     Token(String, TokenHash),
-    /// The relay has accepted the mail, or has refused its recipient.
+    /// The relay has accepted the mail, or has refused it permanently.
     Final(Delivery),
     /// Nothing was sent.
     NotSent(Outcome),
@@ -52,7 +53,8 @@ pub enum Response {
 
 impl Duty for Mailer {
     type Request = Request;
-    type Response = Response;
+    /// The result, and the reason if the mail was not sent.
+    type Response = (Response, Option<String>);
 
     fn poll_interval(&self) -> Duration {
         POLL_INTERVAL_MAX.min(self.schedule.delay / 4)
@@ -70,7 +72,8 @@ impl Duty for Mailer {
                     self.schedule.plan(state, now);
                 }
             }
-            Event::Sent(request, response) => {
+            Event::Sent(request, (response, reason)) => {
+                effects.extend(self.report(node, &request, &response, reason));
                 effects.extend(self.on_response(node, &request, response));
             }
             Event::Proposed(Body::System(SystemAction::Mail(step)), outcome) => {
@@ -82,8 +85,10 @@ impl Duty for Mailer {
             && let Some((job, range)) = self.schedule.start(now)
         {
             effects.push(match job {
-                Job::Queued(id) => self.send_queued(node, id),
-                Job::Notification(account) => Effect::Send(Request::Notification(account, range)),
+                MailKey::Queued(id) => self.send_queued(node, id),
+                MailKey::Notification(account) => {
+                    Effect::Send(Request::Notification(account, range))
+                }
             });
         }
         effects
@@ -100,6 +105,27 @@ impl Mailer {
             is_active: false,
             waiting: 0,
         }
+    }
+
+    /// Records a new reason for the admins. A relay's responses may all differ by an id, so those of later attempts are
+    /// recorded ever more rarely.
+    fn report(
+        &self,
+        node: &Node<'_>,
+        request: &Request,
+        response: &Response,
+        reason: Option<String>,
+    ) -> Option<Effect<Self>> {
+        let key = match *request {
+            Request::Queued(id, _) => MailKey::Queued(id),
+            Request::Notification(account, _) => MailKey::Notification(account),
+        };
+        let attempts = failures(&self.schedule.failed, key).saturating_add(1);
+        let is_due = matches!(response, Response::Final(_))
+            || (reason.is_some() && attempts.is_power_of_two());
+        let is_new = node.state.mail_failure(key, node.now().wall_us) != reason.as_deref();
+        (is_due && is_new && node.status.level >= RESILIENCE_LEVEL)
+            .then(|| SystemAction::MailFailure(key, reason).into())
     }
 
     fn send_queued(&self, node: &Node<'_>, id: MailId) -> Effect<Self> {
@@ -123,9 +149,9 @@ impl Mailer {
             (&Request::Queued(id, _), Response::Final(delivery)) => {
                 return record(MailStep::Finish(id, delivery));
             }
-            (&Request::Queued(id, _), Response::NotSent(outcome)) => (Job::Queued(id), outcome),
+            (&Request::Queued(id, _), Response::NotSent(outcome)) => (MailKey::Queued(id), outcome),
             (&Request::Notification(account, _), Response::NotSent(outcome)) => {
-                (Job::Notification(account), outcome)
+                (MailKey::Notification(account), outcome)
             }
             (&Request::Notification(account, range), _) => {
                 return record(MailStep::Notified(account, range.upto));
@@ -146,9 +172,9 @@ impl Mailer {
             MailStep::AddToken(id, _) if outcome == Proposed::Accepted => {
                 return Some(self.send_queued(node, id));
             }
-            MailStep::AddToken(id, _) => (Job::Queued(id), Outcome::Failed),
-            MailStep::Finish(id, _) => (Job::Queued(id), Outcome::Done),
-            MailStep::Notified(account, _) => (Job::Notification(account), Outcome::Done),
+            MailStep::AddToken(id, _) => (MailKey::Queued(id), Outcome::Failed),
+            MailStep::Finish(id, _) => (MailKey::Queued(id), Outcome::Done),
+            MailStep::Notified(account, _) => (MailKey::Notification(account), Outcome::Done),
             MailStep::RequestReset(_) | MailStep::Unsubscribe(_) | MailStep::Sweep => return None,
         };
         self.schedule.finish(job, outcome, node.now());

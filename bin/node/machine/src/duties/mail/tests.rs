@@ -9,7 +9,7 @@ use chat::{
     sealed::Sealed,
 };
 
-use super::{IN_FLIGHT_MAX, Job, MailSchedule, Outcome, RETRY_MIN, missed};
+use super::{IN_FLIGHT_MAX, MailKey, MailSchedule, Outcome, RETRY_MIN, missed};
 use crate::duties::test_team::{ANN, BOB, NO_IDS, OPS, Team};
 
 const MINUTE: Duration = Duration::from_mins(1);
@@ -51,7 +51,8 @@ impl Mailer {
     /// Waits, sends Bob's notification if there is one, and returns the ids of its messages.
     fn notified(&mut self, minutes: u32) -> Vec<u64> {
         self.wait(minutes * MINUTE);
-        let Some((job @ Job::Notification(bob), range)) = self.schedule.start(self.team.now) else {
+        let Some((job @ MailKey::Notification(bob), range)) = self.schedule.start(self.team.now)
+        else {
             return Vec::new();
         };
         let messages = missed(&self.team.state, bob, range, self.team.now.wall_us);
@@ -74,7 +75,7 @@ impl Mailer {
         self.team.state.applied()
     }
 
-    fn jobs(&mut self) -> Vec<Job> {
+    fn jobs(&mut self) -> Vec<MailKey> {
         iter::from_fn(|| Some(self.schedule.start(self.team.now)?.0)).collect()
     }
 }
@@ -153,14 +154,14 @@ fn links_go_first_and_only_a_failing_relay_delays_other_mails() {
             MailId(it.team.state.applied())
         })
         .collect();
-    let jobs: Vec<_> = queued.iter().copied().map(Job::Queued).collect();
+    let jobs: Vec<_> = queued.iter().copied().map(MailKey::Queued).collect();
     it.wait(16 * MINUTE);
     assert_eq!(it.jobs(), jobs[..IN_FLIGHT_MAX]);
     it.schedule.finish(jobs[0], Outcome::Failed, it.team.now);
     it.step(MailStep::Finish(queued[1], Delivery::Refused));
     it.schedule.finish(jobs[1], Outcome::Done, it.team.now);
     it.wait(Duration::ZERO);
-    let notification = Job::Notification(it.team.people[BOB].0);
+    let notification = MailKey::Notification(it.team.people[BOB].0);
     assert_eq!(it.jobs(), [jobs[3], notification]);
 
     for job in [jobs[2], jobs[3], notification] {
@@ -170,4 +171,29 @@ fn links_go_first_and_only_a_failing_relay_delays_other_mails() {
     assert_eq!(it.jobs(), []);
     it.wait(4 * RETRY_MIN);
     assert_eq!(it.jobs(), [jobs[0]], "one attempt finds out whether the relay is back");
+}
+
+#[test]
+fn a_relay_that_defers_every_mail_gets_few_attempts_and_each_is_another_mail() {
+    for outcome in [Outcome::Failed, Outcome::RelayDown] {
+        let mut it = Mailer::new();
+        for number in 1..=200 {
+            let invite = EmailAction::Invite {
+                to: address(number),
+                lifetime_us: DAY_US,
+                channels: Vec::new(),
+                guest: None,
+            };
+            it.team.act(ANN, Action::Email(invite));
+        }
+        let mut tried = std::collections::BTreeSet::new();
+        for _second in 0..60 {
+            it.wait(RETRY_MIN);
+            while let Some((job, _)) = it.schedule.start(it.team.now) {
+                assert!(tried.insert(job));
+                it.schedule.finish(job, outcome, it.team.now);
+            }
+        }
+        assert!((5..10).contains(&tried.len()), "{tried:?}");
+    }
 }
