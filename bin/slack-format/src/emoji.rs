@@ -5,6 +5,7 @@
 
 use std::{collections::HashMap, sync::LazyLock};
 
+use chat::limits::EMOJI_BYTES_MAX;
 use emojis::{Emoji, SkinTone};
 
 /// Bytes in the longest name, with a skin tone.
@@ -82,6 +83,28 @@ pub fn reaction_name(stored: &str) -> String {
     };
     standard()
         .unwrap_or_else(|| chat::limits::custom_emoji_name(stored).unwrap_or(stored).to_owned())
+}
+
+/// Replaces each emoji that has a shortcode by `:name:`, as Slack does in the text that a bot gets.
+#[must_use]
+pub fn to_shortcodes(mut text: &str) -> String {
+    let mut named = String::with_capacity(text.len());
+    while let Some(c) = text.chars().next() {
+        let may_be_emoji = !(c.is_ascii() || c.is_alphabetic())
+            || text.split_at(c.len_utf8()).1.starts_with('\u{fe0f}');
+        let mut heads = (1..=if may_be_emoji { EMOJI_BYTES_MAX } else { 0 })
+            .rev()
+            .filter_map(|end| text.get(..end));
+        // Without its variation selector, a sign such as © is text.
+        let emoji = heads.find(|head| emojis::get(head).is_some_and(|it| it.as_str() == *head));
+        let (head, rest) = text.split_at(emoji.map_or_else(|| c.len_utf8(), str::len));
+        match emoji.map(reaction_name).filter(|name| name != head) {
+            Some(name) => named.extend([":", &name, ":"]),
+            None => named.push_str(head),
+        }
+        text = rest;
+    }
+    named
 }
 
 fn slack_name(emoji: &Emoji) -> Option<&str> {

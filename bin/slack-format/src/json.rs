@@ -60,6 +60,25 @@ pub(crate) fn items(value: &Value) -> &[Value] {
     value.as_array().map_or_else(|| slice::from_ref(value), Vec::as_slice)
 }
 
+/// Returns the blocks of a message, and then those of its attachments.
+pub(crate) fn blocks_mut(payload: &mut Value) -> Vec<&mut Value> {
+    fn items(value: &mut Value) -> &mut [Value] {
+        if let Value::Array(items) = value { items } else { slice::from_mut(value) }
+    }
+    let (mut own, mut attached) = (Vec::new(), Vec::new());
+    for (name, value) in payload.as_object_mut().into_iter().flatten() {
+        match name.as_str() {
+            "blocks" => own.extend(items(value)),
+            "attachments" => attached.extend(
+                items(value).iter_mut().filter_map(|it| it.get_mut("blocks")).flat_map(items),
+            ),
+            _ => {}
+        }
+    }
+    own.append(&mut attached);
+    own
+}
+
 /// Returns a value as text: a scalar as written, a text object's `text`, and an array's items on separate lines.
 pub(crate) fn string(value: &Value) -> Cow<'_, str> {
     match value {

@@ -71,7 +71,17 @@ pub(crate) fn message(text: &str, mut drafts: Vec<Draft>) -> Option<Message> {
         Some(first) => first.pretext = format!("{text}\n{}", first.pretext),
         None => drafts.push(Draft { pretext: text.to_owned(), ..Draft::default() }),
     }
-    flatten_excess(&mut drafts);
+    flatten_excess_cards(&mut drafts);
+    let mut message = fitted(drafts);
+    if !has_cards {
+        message.cards.clear();
+    }
+    (!message.text.is_empty()).then_some(message)
+}
+
+/// Lays out one card for each draft, within the limits on fields and on the text.
+pub(crate) fn fitted(mut drafts: Vec<Draft>) -> Message {
+    flatten_excess_fields(&mut drafts);
     let mut message = Writer::write(&drafts, TEXT_BYTES_MAX);
     if message.text.len() > TEXT_BYTES_MAX {
         // Binary search for the largest limit per part. Zero fits, because the number of parts is bounded.
@@ -83,10 +93,7 @@ pub(crate) fn message(text: &str, mut drafts: Vec<Draft>) -> Option<Message> {
         }
         message = Writer::write(&drafts, fitting);
     }
-    if !has_cards {
-        message.cards.clear();
-    }
-    (!message.text.is_empty()).then_some(message)
+    message
 }
 
 /// Lays out everything, however long. The result has cards only if it is within the limits of a message.
@@ -102,14 +109,20 @@ pub(crate) fn untruncated(text: String, mut drafts: Vec<Draft>) -> Message {
     message
 }
 
-/// Turns the cards and fields beyond the limits into ordinary text.
-fn flatten_excess(drafts: &mut Vec<Draft>) {
-    let flatten = |excess: &[Draft]| Writer::write(excess, TEXT_BYTES_MAX).text;
+/// Turns cards into ordinary text.
+fn flatten(excess: &[Draft]) -> String {
+    Writer::write(excess, TEXT_BYTES_MAX).text
+}
+
+fn flatten_excess_cards(drafts: &mut Vec<Draft>) {
     if drafts.len() > CARDS_MAX {
         let excess = drafts.split_off(CARDS_MAX - 1);
         let pretext = format!("{} more:\n{}", excess.len(), flatten(&excess));
         drafts.push(Draft { pretext, ..Draft::default() });
     }
+}
+
+fn flatten_excess_fields(drafts: &mut [Draft]) {
     let mut fields_left = CARD_FIELDS_MAX;
     for draft in drafts {
         let fields = draft.fields.split_off(draft.fields.len().min(fields_left));

@@ -23,6 +23,7 @@ pub mod id;
 mod inline;
 mod json;
 mod layout;
+mod markdown;
 mod mrkdwn;
 mod rich_text;
 #[cfg(test)]
@@ -79,6 +80,7 @@ pub fn command_reply(body: &[u8], workspace: &impl Workspace) -> Reply {
     let body = String::from_utf8_lossy(body);
     let mut payload = json::object(&body).unwrap_or_else(|| Value::from_iter([("text", body)]));
     history::resolve(&mut payload, workspace);
+    markdown::resolve_blocks(&mut payload, workspace);
     Reply {
         message: convert(&payload, Dialect::Mixed),
         in_channel: payload["response_type"] == "in_channel",

@@ -15,7 +15,8 @@ pub(super) const TARGET: Target = Target {
             r#"{"text":"a","markdown_text":"*b*","mrkdwn":false,"username":"c"}"#,
             r#"{"blocks":[{"type":"actions","block_id":"a","elements":[{"type":"button","text":{"type":"plain_text",
                "text":"b :tada:\n"},"value":1,"style":"danger","confirm":{"title":"c","text":{"text":"d\u202e"}}}]}]}"#,
-            "1700000000.000042",
+            r#"{"blocks":[{"text":"a","accessory":{"type":"button","text":"b"}},{"type":"markdown","text":"<!here> `c`"}]}"#,
+"1700000000.000042",
             "xoxb-6866745f41",
         ]
         .map(Vec::from)
@@ -32,10 +33,11 @@ fn run(bytes: &[u8]) -> bool {
     assert!(api_token(&text).len() <= text.len());
     assert!(parse_ts(&text).is_none_or(|time_us| parse_ts(&ts(time_us)) == Some(time_us)));
     if let Ok(payload) = serde_json::from_slice::<serde_json::Map<_, _>>(bytes)
-        && let Ok((text, layout)) = slack_format::api::message(payload.into(), &())
+        && let Ok(slack_format::api::BotMessage { text, layout, blocks, .. }) =
+            slack_format::api::message(payload.into(), &())
     {
         assert_eq!(chat::limits::text(&text), Ok(()));
-        assert!(matches!(layout.check(&text), Ok(()) | Err(chat::Rejection::TextTooLong)));
+        assert!(matches!(blocks.check(&layout, &text), Ok(()) | Err(chat::Rejection::TextTooLong)));
     }
     Arguments::parse(&text, bytes).is_ok()
 }

@@ -49,7 +49,8 @@ impl Arguments {
         } else {
             arguments.add_form(body);
         }
-        arguments.0.retain(|_, value| !value.is_null() && value != "");
+        // In an update, an empty text removes the text, whereas a missing one keeps it.
+        arguments.0.retain(|name, value| !value.is_null() && (value != "" || name == "text"));
         for (name, code) in ARRAYS {
             let Some(value) = arguments.0.get_mut(name) else { continue };
             if let Value::String(text) = value {
@@ -137,6 +138,9 @@ impl Arguments {
         let mut payload: Value =
             parts.filter_map(|(key, name)| Some((key, self.0.get(name)?.clone()))).collect();
         payload["mrkdwn"] = self.flag("mrkdwn")?.into();
+        payload["link_names"] = (self.is_set("link_names") == Ok(true)
+            || self.text("parse") == Ok(Some("full")))
+        .into();
         Ok(payload)
     }
 }

@@ -3,7 +3,10 @@
 //! Slack's libraries retry after status 503, and give up after `"ok": false` with status 200. Only an error that a
 //! retry cannot fix may therefore have status 200.
 
-use chat::Rejection;
+use chat::{
+    Rejection,
+    bots::blocks::{BLOCK_BUTTONS_MAX, BLOCK_CARDS_MAX},
+};
 use engine::service::{Kind, ServiceError};
 use serde_json::{Value, json};
 use slack_format::api::MessageError;
@@ -89,8 +92,9 @@ impl From<MessageError> for Error {
         match error {
             MessageError::NoText => Self::new("no_text", "the message has nothing to show"),
             MessageError::TooManyButtons => {
-                let count = chat::bots::layout::BUTTONS_MAX;
-                Self::new("invalid_blocks", format!("a message can have at most {count} buttons"))
+                let limits =
+                    format!("{BLOCK_BUTTONS_MAX} buttons, between {BLOCK_CARDS_MAX} cards");
+                Self::new("invalid_blocks", format!("a message can have at most {limits}"))
             }
             MessageError::ButtonLabel => {
                 Self::new("invalid_blocks", "a button needs a `text` of at most 75 characters")

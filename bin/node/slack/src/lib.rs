@@ -28,7 +28,7 @@ use engine::{
 pub use crate::{
     arguments::Arguments,
     error::Error,
-    methods::{call, respond},
+    methods::{ADDED_METHODS, call, respond},
     socket::{Acknowledgement, Frames, Socket},
     ticket::open_upload,
 };

@@ -4,15 +4,28 @@ mod conversations;
 mod files;
 mod history;
 mod messages;
+mod pins;
+mod responses;
 mod users;
 
 use serde_json::{Value, json};
 
-pub use self::messages::respond;
+pub use self::responses::respond;
 use crate::{Arguments, Bot, Error, Request, objects::merged, ticket::SocketTicket};
 
 /// The largest page of users or conversations. Many bots read only the first.
 const LIST_MAX: usize = 1_000;
+/// The methods that release 0.5.0 may have recorded as unknown, and that exist now.
+pub const ADDED_METHODS: [&str; 8] = [
+    "chat.getPermalink",
+    "files.info",
+    "pins.add",
+    "pins.list",
+    "pins.remove",
+    "reactions.get",
+    "users.conversations",
+    "users.profile.get",
+];
 
 /// Calls a method, and returns the body of the response. Without a `bearer` token, the argument `token` has it.
 ///
@@ -32,23 +45,31 @@ pub async fn call(
         "auth.test" => users::own_identity(bot),
         "bots.info" => users::bot(bot, arguments),
         "chat.delete" => messages::delete(bot, arguments).await,
+        "chat.getPermalink" => messages::permalink(bot, arguments),
         "chat.postEphemeral" => messages::post_ephemeral(bot, arguments).await,
         "chat.postMessage" => messages::post(bot, arguments).await,
         "chat.update" => messages::update(bot, arguments).await,
         "conversations.history" => history::history(bot, arguments).await,
         "conversations.info" => conversations::info(bot, arguments),
         "conversations.join" => conversations::join(bot, arguments).await,
-        "conversations.list" => conversations::list(bot, arguments).await,
+        "conversations.list" => conversations::list(bot, arguments, None).await,
         "conversations.members" => conversations::members(bot, arguments),
         "conversations.open" => conversations::open(bot, arguments).await,
         "conversations.replies" => history::replies(bot, arguments).await,
         "files.completeUploadExternal" => files::complete(bot, arguments).await,
         "files.getUploadURLExternal" => files::begin(bot, arguments).await,
+        "files.info" => files::info(bot, arguments),
+        "pins.add" => pins::change(bot, arguments, true).await,
+        "pins.list" => pins::list(bot, arguments).await,
+        "pins.remove" => pins::change(bot, arguments, false).await,
         "reactions.add" => messages::react(bot, arguments, true).await,
+        "reactions.get" => messages::reactions(bot, arguments).await,
         "reactions.remove" => messages::react(bot, arguments, false).await,
         "team.info" => Ok(users::team(bot)),
+        "users.conversations" => conversations::of_user(bot, arguments).await,
         "users.info" => users::info(bot, arguments),
         "users.list" => users::list(bot, arguments),
+        "users.profile.get" => users::profile(bot, arguments),
         _ => {
             bot.context().record_unknown_method(bot.caller, name).await;
             Err(Error::new(

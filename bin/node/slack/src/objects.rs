@@ -30,6 +30,9 @@ pub(crate) fn user(account: &AccountView) -> Value {
         "display_name": account.name,
         "display_name_normalized": account.name,
         "avatar_hash": "",
+        "status_text": account.status.as_ref().map_or("", |it| &it.text),
+        "status_emoji": "",
+        "status_expiration": account.status.as_ref().and_then(|it| it.until_us).unwrap_or(0) / SECOND_US,
         "team": TEAM,
     });
     if account.is_bot {
@@ -59,6 +62,11 @@ pub(crate) fn merged(mut object: Value, more: Value) -> Value {
         object.extend(more);
     }
     object
+}
+
+/// The payload of the reader's own message, or null if it is not stored.
+pub(crate) fn source(message: &MessageView) -> Value {
+    serde_json::from_str(&message.details.blocks.source).unwrap_or_default()
 }
 
 impl Bot {
@@ -121,6 +129,20 @@ impl Bot {
             );
         };
         json["text"] = json!(self.context().mrkdwn(self.caller, message));
+        let source = source(message);
+        // The stored text has the words of blocks and attachments too, which a bot that posts it again would repeat.
+        if !source["attachments"][0].is_null() {
+            json["text"] = json!(source["markdown_text"].as_str().unwrap_or_default());
+        }
+        for name in ["text", "blocks", "attachments"]
+            .into_iter()
+            .filter(|it| source[it].is_string() || !source[it][0].is_null())
+        {
+            json[name] = source[name].clone();
+        }
+        if details.pinned {
+            json["pinned_to"] = json!([conversation.id()]);
+        }
         if let Some(root) = details
             .thread
             .and_then(|seq| self.context().message_at(self.caller, &conversation.to, seq))
@@ -150,6 +172,13 @@ impl Bot {
             json["files"] = details.files.iter().map(|file| self.file_json(file)).collect();
         }
         json
+    }
+
+    /// A message as the methods for pins and reactions return it.
+    pub(crate) fn item_json(&self, conversation: &Conversation, message: &MessageView) -> Value {
+        let link = json!({"permalink": self.context().permalink(message.id)});
+        let message = merged(self.message_json(conversation, message), link);
+        json!({"type": "message", "channel": conversation.id(), "message": message})
     }
 
     fn reaction_json(&self, emoji: &str, by: &[String]) -> Value {

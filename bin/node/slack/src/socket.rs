@@ -119,8 +119,10 @@ impl Socket {
         tracing::debug!(?code, "a bot's socket closed");
         let reason =
             if code == Some("invalid_auth") { "link_disabled" } else { "refresh_requested" };
+        let debug_info = self.debug_info();
         let goodbye = async {
-            send(&mut frames, [json!({"type": "disconnect", "reason": reason})]).await?;
+            let frame = json!({"type": "disconnect", "reason": reason, "debug_info": debug_info});
+            send(&mut frames, [frame]).await?;
             let close = CloseFrame { code: CloseCode::Away, reason: reason.into() };
             frames.send(Message::Close(Some(close))).await.map_err(|_closed| disconnected())
         };
@@ -133,8 +135,9 @@ impl Socket {
         mut shutdown: watch::Receiver<bool>,
     ) -> Result<(), Error> {
         let app = json!({"app_id": app_id(self.bot.caller.account)});
-        send(frames, [json!({"type": "hello", "num_connections": 1, "connection_info": app})])
-            .await?;
+        let mut hello = json!({"type": "hello", "num_connections": 1, "connection_info": app});
+        hello["debug_info"] = self.debug_info();
+        send(frames, [hello]).await?;
         let mut stopped = pin!(shutdown.wait_for(|stop| *stop).map(drop));
         let (mut pings, mut check) = (interval(PING_INTERVAL), self.link.check().boxed());
         pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -172,6 +175,11 @@ impl Socket {
                 }
             }
         }
+    }
+
+    /// Some libraries refuse a frame without this.
+    fn debug_info(&self) -> Value {
+        json!({"host": self.bot.request.origin.rsplit('/').next()})
     }
 
     /// Starts or ends the feed, if the socket has become active or idle.
@@ -262,25 +270,22 @@ impl Socket {
         let Some((_, ticket)) = self.calls.remove(&call) else { return };
         let mut reply = match payload {
             // Slack ignores the payload of a click's acknowledgement.
-            _ if ticket.message.is_some() => String::new(),
+            _ if ticket.is_click() => String::new(),
             Value::Object(_) => payload.to_string(),
             Value::String(text) => json!({"text": text}).to_string(),
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::Array(_) => String::new(),
         };
-        // Only the bot's own token can post buttons. If it cannot post here, the reply goes the usual way without them.
+        // Only the bot's own token can post buttons. If it cannot post here, the reply goes to the caller.
         if let Ok(arguments) = Arguments::parse("", reply.as_bytes())
             && arguments.text("response_type") == Ok(Some("in_channel"))
-            && self
-                .bot
-                .convert(&arguments, "text")
-                .is_ok_and(|(_, layout)| !layout.buttons.is_empty())
+            && self.bot.convert(&arguments, "text").is_ok_and(|it| !it.layout.buttons.is_empty())
         {
             self.renew_deadline();
             if self
                 .bot
-                .respond(ticket, &arguments)
+                .try_post(ticket.conversation, &arguments)
                 .await
-                .map_or_else(|error| error.is_temporary, |()| true)
+                .unwrap_or_else(|error| error.is_temporary)
             {
                 reply.clear();
             }

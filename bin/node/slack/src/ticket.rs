@@ -37,6 +37,16 @@ pub(crate) struct ResponseTicket {
     pub(crate) conversation: ConversationKey,
     /// The message with the button.
     pub(crate) message: Option<MessageId>,
+    /// The id of the ephemeral message with the button.
+    pub(crate) ephemeral: Option<u64>,
+    /// The `seq` of the thread in which a private reply appears.
+    pub(crate) thread: Option<u64>,
+}
+
+impl ResponseTicket {
+    pub(crate) const fn is_click(&self) -> bool {
+        self.message.is_some() || self.ephemeral.is_some()
+    }
 }
 
 impl Ticket for ResponseTicket {

@@ -21,8 +21,17 @@ pub(super) fn info(bot: &Bot, arguments: &Arguments) -> Result<Value, Error> {
     )
 }
 
+/// Lists a user's conversations, as far as the bot can see them.
+pub(super) async fn of_user(bot: &Bot, arguments: &Arguments) -> Result<Value, Error> {
+    list(bot, arguments, Some(super::users::user_or_self(bot, arguments)?.id)).await
+}
+
 /// Lists channels by name, and then direct conversations.
-pub(super) async fn list(bot: &Bot, arguments: &Arguments) -> Result<Value, Error> {
+pub(super) async fn list(
+    bot: &Bot,
+    arguments: &Arguments,
+    member: Option<chat::AccountId>,
+) -> Result<Value, Error> {
     let mut kinds = arguments.list("types")?;
     if kinds.is_empty() {
         kinds.push("public_channel");
@@ -34,6 +43,7 @@ pub(super) async fn list(bot: &Bot, arguments: &Arguments) -> Result<Value, Erro
     let excludes_archived = arguments.is_set("exclude_archived")?;
     let is_wanted = |it: &Conversation| {
         kinds.contains(&it.kind())
+            && member.is_none_or(|member| bot.context().is_member(bot.caller, it.key, member))
             && !(excludes_archived && it.channel.as_ref().is_some_and(|it| it.archived))
     };
     let direct_cursor = cursor.and_then(|cursor| cursor.strip_prefix(DIRECT_CURSOR));
@@ -57,7 +67,8 @@ pub(super) async fn list(bot: &Bot, arguments: &Arguments) -> Result<Value, Erro
             let size = (limit - items.len()).min(PAGE_MAX);
             let (own, after) = bot.context().conversations(bot.caller, after, Some(size)).await?;
             let direct = own.iter().filter(|it| it.label.starts_with('@'));
-            items.extend(direct.filter_map(|it| bot.conversation(&it.label).ok()));
+            items
+                .extend(direct.filter_map(|it| bot.conversation(&it.label).ok()).filter(is_wanted));
             next = after.map(|after| format!("{DIRECT_CURSOR}{after}"));
         }
     }

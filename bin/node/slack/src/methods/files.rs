@@ -1,8 +1,8 @@
-//! The first and the last step of an upload. In between, the client sends the file to a URL.
+//! A file's details, and the first and the last step of an upload. In between, the client sends the file to a URL.
 
 use chat::{FileId, NewFile, Rejection};
 use serde_json::{Value, json};
-use slack_format::id::Id;
+use slack_format::{api::BotMessage, id::Id};
 
 use crate::{Arguments, Bot, Error, ticket::UploadTicket};
 
@@ -39,13 +39,21 @@ pub(super) async fn complete(bot: &Bot, arguments: &Arguments) -> Result<Value, 
         return Err(Error::invalid("channels", "a single conversation"));
     }
     if let Some(place) = places.first() {
-        let text = match bot.convert(arguments, "initial_comment") {
-            Err(error) if error.code == "no_text" => String::new(),
-            converted => converted?.0,
+        let comment = match bot.convert(arguments, "initial_comment") {
+            Err(error) if error.code == "no_text" => BotMessage::default(),
+            converted => converted?,
         };
-        let mut draft = bot.draft(&bot.conversation(place)?, arguments, text)?;
+        let mut draft = bot.draft(&bot.conversation(place)?, arguments, &comment)?;
         draft.files = files.iter().map(|file| file.id).collect();
         bot.context().send(bot.caller, bot.request_id()?, &draft).await?;
     }
     Ok(json!({"files": files.iter().map(|file| bot.file_json(file)).collect::<Value>()}))
+}
+
+pub(super) fn info(bot: &Bot, arguments: &Arguments) -> Result<Value, Error> {
+    let id = Id::parse(arguments.required("file")?, &['F']).ok_or(Rejection::NoSuchFile)?;
+    let file = bot.context().file(bot.caller, FileId(id))?.about;
+    Ok(
+        json!({"file": bot.file_json(&file), "comments": [], "response_metadata": {"next_cursor": ""}}),
+    )
 }

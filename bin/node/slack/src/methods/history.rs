@@ -9,25 +9,36 @@ use super::{invalid_cursor, page};
 use crate::{Arguments, Bot, Error, ids::Conversation};
 
 const PAGE_DEFAULT: usize = 100;
+/// The reads with which one request looks past deleted messages. Its cursor continues from there.
+const READS_MAX: usize = 100;
 
 /// Returns the newest messages first, without thread-only replies.
 pub(super) async fn history(bot: &Bot, arguments: &Arguments) -> Result<Value, Error> {
     let conversation = bot.conversation(arguments.required("channel")?)?;
     let (range, limit) =
         (range(bot, &conversation, arguments)?, arguments.limit(PAGE_DEFAULT, PAGE_MAX)?);
-    let window = Window::Before(cursor(arguments)?.unwrap_or(u64::MAX).min(range.end() + 1));
-    let found =
-        bot.context().collapsed_history(bot.caller, &conversation.to, window, Some(limit)).await?;
-    let next = (found.more_before && found.first > *range.start()).then_some(found.first);
-    Ok(messages(
-        bot,
-        &conversation,
-        found.items.iter().rev().filter(|it| range.contains(&it.seq)),
-        next,
-    ))
+    let mut next = Some(cursor(arguments)?.unwrap_or(u64::MAX).min(range.end() + 1));
+    let mut items = Vec::new();
+    for read in 0..READS_MAX {
+        let Some(before) = next.filter(|_| items.len() < limit) else { break };
+        let size = if read == 0 { limit } else { PAGE_MAX };
+        let found = bot
+            .context()
+            .collapsed_history(bot.caller, &conversation.to, Window::Before(before), Some(size))
+            .await?;
+        next = (found.more_before && found.first > *range.start()).then_some(found.first);
+        items.extend(
+            found.items.into_iter().rev().filter(|it| range.contains(&it.seq) && is_shown(it)),
+        );
+    }
+    if items.len() > limit {
+        items.truncate(limit);
+        next = items.last().map(|it| it.seq);
+    }
+    Ok(messages(bot, &conversation, items.iter(), next))
 }
 
-/// Returns a thread's oldest messages first, beginning with its root.
+/// Returns a thread's oldest messages first, beginning with its root, whatever the bounds.
 pub(super) async fn replies(bot: &Bot, arguments: &Arguments) -> Result<Value, Error> {
     let conversation = bot.conversation(arguments.required("channel")?)?;
     let message = bot
@@ -41,7 +52,15 @@ pub(super) async fn replies(bot: &Bot, arguments: &Arguments) -> Result<Value, E
         .thread(bot.caller, &conversation.to, message.seq, window, Some(limit))
         .await?;
     let next = (found.more_after && found.last < *range.end()).then_some(found.last);
-    Ok(messages(bot, &conversation, found.items.iter().filter(|it| range.contains(&it.seq)), next))
+    let mut items: Vec<_> = found.items.into_iter().filter(|it| range.contains(&it.seq)).collect();
+    if cursor(arguments)?.is_none() && items.first().is_none_or(|it| it.details.thread.is_some()) {
+        let root = bot
+            .context()
+            .thread(bot.caller, &conversation.to, message.seq, Window::After(0), Some(1))
+            .await?;
+        items.splice(..0, root.items.into_iter().filter(|it| it.details.thread.is_none()));
+    }
+    Ok(messages(bot, &conversation, items.iter().filter(|it| is_shown(it)), next))
 }
 
 fn cursor(arguments: &Arguments) -> Result<Option<u64>, Error> {
@@ -66,13 +85,16 @@ fn range(
 }
 
 /// A deleted message is omitted, unless it is the root of a thread.
+fn is_shown(message: &MessageView) -> bool {
+    message.content.is_some() || message.details.replies > 0
+}
+
 fn messages<'a>(
     bot: &Bot,
     conversation: &Conversation,
-    found: impl Iterator<Item = &'a MessageView>,
+    shown: impl Iterator<Item = &'a MessageView>,
     next: Option<u64>,
 ) -> Value {
-    let shown = found.filter(|it| it.content.is_some() || it.details.replies > 0);
     let items = shown.map(|message| bot.message_json(conversation, message)).collect();
     let mut response = page("messages", items, next.map(|seq| seq.to_string()));
     response["has_more"] = json!(next.is_some());

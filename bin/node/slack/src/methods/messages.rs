@@ -1,14 +1,14 @@
-//! Posting, updating and deleting messages, reactions, and the responses to clicks and commands.
+//! Posting, updating and deleting messages, their links and their reactions.
 
-use chat::{MessageId, MessageMeta, MessageView, Rejection, bots::layout::Layout};
-use engine::service::{Draft, display_emoji, ephemeral::Ephemeral};
+use chat::{MessageMeta, MessageView, Rejection};
+use engine::service::{Draft, display_emoji, ephemeral::Destination};
 use serde_json::{Value, json};
-use slack_format::id::ts;
+use slack_format::{api::BotMessage, id::ts};
 
 use crate::{
-    Arguments, Bot, Error, Request,
+    Arguments, Bot, Error,
     ids::{self, Conversation},
-    ticket::ResponseTicket,
+    objects::{merged, source},
 };
 
 pub(super) async fn post(bot: &Bot, arguments: &Arguments) -> Result<Value, Error> {
@@ -23,7 +23,7 @@ pub(super) async fn post_ephemeral(bot: &Bot, arguments: &Arguments) -> Result<V
     let conversation = bot.conversation(arguments.required("channel")?)?;
     let (user, thread) =
         (ids::account(arguments.required("user")?)?, bot.thread(&conversation, arguments)?);
-    let (text, Layout { cards, .. }) = bot.convert(arguments, "text")?;
+    let message = bot.convert(arguments, "text")?;
     let root = match thread {
         Some(message) => bot
             .context()
@@ -34,19 +34,58 @@ pub(super) async fn post_ephemeral(bot: &Bot, arguments: &Arguments) -> Result<V
             .or(Some(message.seq)),
         None => None,
     };
-    let message = Ephemeral { user, conversation: conversation.key, thread: root, text, cards };
-    let posted = bot.context().post_ephemeral(bot.caller, message);
+    let to = Destination { user, conversation: conversation.key, thread: root, replaces: None };
+    let posted = bot.context().post_ephemeral(bot.caller, to, message);
     posted.map_err(|error| Error::from(error).renamed("user_not_found", "user_not_in_channel"))?;
     Ok(json!({"message_ts": ts(bot.request.service.clock_us())}))
 }
 
 pub(super) async fn update(bot: &Bot, arguments: &Arguments) -> Result<Value, Error> {
     let conversation = bot.conversation(arguments.required("channel")?)?;
-    let message = bot.update(bot.message_at(&conversation, arguments, "ts")?.id, arguments).await?;
+    let before = bot
+        .context()
+        .message(bot.caller, bot.message_at(&conversation, arguments, "ts")?.id)
+        .await?;
+    let payload = updated(&before, arguments.payload("text")?);
+    let message = bot.replace(before, payload).await?;
     let json = bot.message_json(&conversation, &message);
     Ok(
         json!({"channel": conversation.id(), "ts": json["ts"], "text": json["text"], "message": json}),
     )
+}
+
+/// Adds what an update keeps. As in Slack, attachments and the rest of a message are replaced separately.
+fn updated(before: &MessageView, mut given: Value) -> Value {
+    let stored = source(before);
+    if ["text", "markdown_text", "blocks"].iter().any(|name| !given[name].is_null()) {
+        if given["attachments"].is_null() {
+            given["attachments"] = stored["attachments"].clone();
+        }
+        given
+    } else if given["attachments"].is_null() {
+        given
+    } else if stored.is_object() {
+        merged(stored, json!({"attachments": given["attachments"]}))
+    } else {
+        // With cards, the text has the words of the old attachments too.
+        let text =
+            before.content.as_ref().filter(|_| before.details.cards.is_empty()).map(|it| &it.text);
+        merged(given, json!({"markdown_text": text}))
+    }
+}
+
+pub(super) fn permalink(bot: &Bot, arguments: &Arguments) -> Result<Value, Error> {
+    let conversation = bot.conversation(arguments.required("channel")?)?;
+    let message = bot.message_at(&conversation, arguments, "message_ts")?;
+    message.body.ok_or(Rejection::MessageDeleted)?;
+    Ok(json!({"channel": conversation.id(), "permalink": bot.context().permalink(message.id)}))
+}
+
+pub(super) async fn reactions(bot: &Bot, arguments: &Arguments) -> Result<Value, Error> {
+    let conversation = bot.conversation(arguments.required("channel")?)?;
+    let message = bot.message_at(&conversation, arguments, "timestamp")?;
+    message.body.ok_or(Rejection::MessageDeleted)?;
+    Ok(bot.item_json(&conversation, &bot.context().message(bot.caller, message.id).await?))
 }
 
 pub(super) async fn delete(bot: &Bot, arguments: &Arguments) -> Result<Value, Error> {
@@ -80,15 +119,6 @@ pub(super) async fn react(bot: &Bot, arguments: &Arguments, adds: bool) -> Resul
     }
 }
 
-/// Handles a request to a `response_url`.
-///
-/// # Errors
-/// The ticket or its token has ended, or the response is invalid or not allowed.
-pub async fn respond(request: Request, ticket: &str, arguments: &Arguments) -> Result<(), Error> {
-    let (bot, ticket) = request.redeem(ticket).await?;
-    bot.respond(ticket, arguments).await
-}
-
 impl Bot {
     /// Finds the message whose time is in an argument.
     pub(super) fn message_at(
@@ -118,8 +148,11 @@ impl Bot {
         &self,
         arguments: &Arguments,
         text_name: &str,
-    ) -> Result<(String, Layout), Error> {
-        let payload = arguments.payload(text_name)?;
+    ) -> Result<BotMessage, Error> {
+        self.convert_payload(arguments.payload(text_name)?)
+    }
+
+    fn convert_payload(&self, payload: Value) -> Result<BotMessage, Error> {
         let names = self.context().names_in(self.caller.account, &payload.to_string());
         Ok(slack_format::api::message(payload, &names)?)
     }
@@ -128,88 +161,46 @@ impl Bot {
         &self,
         conversation: &Conversation,
         arguments: &Arguments,
-        text: String,
+        message: &BotMessage,
     ) -> Result<Draft, Error> {
         let reply_to = self.thread(conversation, arguments)?.map(|message| message.id);
         let thread_only = reply_to.is_some() && !arguments.is_set("reply_broadcast")?;
         Ok(Draft {
             to: conversation.to.to_string(),
-            text,
+            text: message.text.clone(),
+            broadcast: message.broadcast,
             reply_to,
             thread_only,
             ..Draft::default()
         })
     }
 
-    async fn post(
+    pub(super) async fn post(
         &self,
         conversation: &Conversation,
         arguments: &Arguments,
     ) -> Result<MessageView, Error> {
-        let (text, layout) = self.convert(arguments, "text")?;
-        let draft = self.draft(conversation, arguments, text)?;
+        let message = self.convert(arguments, "text")?;
+        let (draft, parts) =
+            (self.draft(conversation, arguments, &message)?, (message.layout, message.blocks));
         Ok(self
             .context()
-            .send_with_layout(self.caller, self.request_id()?, draft, layout)
+            .send_with_layout(self.caller, self.request_id()?, draft, parts)
             .await?
             .message)
     }
 
-    async fn update(
+    pub(super) async fn replace(
         &self,
-        message: MessageId,
-        arguments: &Arguments,
+        before: MessageView,
+        payload: Value,
     ) -> Result<MessageView, Error> {
-        let (text, layout) = self.convert(arguments, "text")?;
-        let before = self.context().message(self.caller, message).await?;
+        let mut message = self.convert_payload(payload)?;
         // As in Slack, an update cannot change the sender's name.
-        let content = (text, Layout { sender: before.details.sender, ..layout });
+        message.layout.sender = before.details.sender;
         Ok(self
             .context()
-            .edit_with_layout(self.caller, self.request_id()?, message, content)
+            .edit_with_layout(self.caller, self.request_id()?, before.id, message)
             .await?)
-    }
-
-    /// A response is public only if it says so, or replaces the message with the button.
-    pub(crate) async fn respond(
-        &self,
-        ticket: ResponseTicket,
-        arguments: &Arguments,
-    ) -> Result<(), Error> {
-        let ResponseTicket { user, conversation: key, message: original } = ticket;
-        let kind = arguments.text("response_type")?;
-        if let Some(original) = original {
-            if arguments.is_set("delete_original")? {
-                return Ok(self
-                    .context()
-                    .delete(self.caller, self.request_id()?, original)
-                    .await
-                    .map(drop)?);
-            }
-            // A response that is marked as ephemeral must not become public by replacing a message.
-            if kind != Some("ephemeral") && arguments.is_set("replace_original")? {
-                return self.update(original, arguments).await.map(drop);
-            }
-        }
-        if kind == Some("in_channel") {
-            let conversation = self.conversation_at(key)?;
-            // In Slack, a command can answer in a public channel that its bot is not in.
-            if let Some(channel) = conversation.channel.as_ref().filter(|it| !it.joined) {
-                self.context()
-                    .join(self.caller, self.request.service.request_id()?, &channel.name)
-                    .await?;
-            }
-            return self.post(&conversation, arguments).await.map(drop);
-        }
-        let (text, Layout { cards, .. }) = self.convert(arguments, "text")?;
-        let thread = match original {
-            Some(original) => self.context().message(self.caller, original).await.ok(),
-            None => None,
-        };
-        let thread = thread.and_then(|it| it.details.thread.filter(|_| it.details.thread_only));
-        Ok(self.context().reply_ephemeral(
-            self.caller,
-            Ephemeral { user, conversation: key, thread, text, cards },
-        )?)
     }
 }

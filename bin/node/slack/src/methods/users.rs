@@ -45,9 +45,27 @@ pub(super) fn bot(bot: &Bot, arguments: &Arguments) -> Result<Value, Error> {
 }
 
 pub(super) fn info(bot: &Bot, arguments: &Arguments) -> Result<Value, Error> {
-    let account =
-        bot.context().account_by_id(bot.caller, ids::account(arguments.required("user")?)?)?;
-    Ok(json!({"user": objects::user(&account)}))
+    let user = |id: &str| {
+        Ok::<_, Error>(objects::user(&bot.context().account_by_id(bot.caller, ids::account(id)?)?))
+    };
+    match arguments.list("users")? {
+        ids if ids.is_empty() => Ok(json!({"user": user(arguments.required("user")?)?})),
+        ids if ids.len() > LIST_MAX => {
+            Err(Error::new("too_many_users", format!("the limit is {LIST_MAX}")))
+        }
+        ids => Ok(json!({"users": ids.into_iter().map(user).collect::<Result<Value, _>>()?})),
+    }
+}
+
+pub(super) fn profile(bot: &Bot, arguments: &Arguments) -> Result<Value, Error> {
+    let account = user_or_self(bot, arguments)?;
+    Ok(json!({"profile": objects::user(&account)["profile"]}))
+}
+
+/// The account in the argument `user`, or else the bot's own.
+pub(super) fn user_or_self(bot: &Bot, arguments: &Arguments) -> Result<chat::AccountView, Error> {
+    let id = arguments.text("user")?.map_or(Ok(bot.caller.account), ids::account)?;
+    Ok(bot.context().account_by_id(bot.caller, id)?)
 }
 
 pub(super) fn list(bot: &Bot, arguments: &Arguments) -> Result<Value, Error> {

@@ -20,7 +20,7 @@ use slack_format::{
 
 use crate::{
     Bot, Error,
-    ids::{TEAM, conversation_id},
+    ids::{Conversation, TEAM, conversation_id},
     objects::{self, app_id, merged},
     ticket::ResponseTicket,
 };
@@ -149,10 +149,35 @@ pub(super) async fn interaction(
     // This node may not have applied the message yet, or the end of the bot's access.
     bot.request.caller(&bot.token).await?;
     let Interaction { user, user_name, conversation: key, kind } = interaction;
-    let (id, mut ticket) = (
-        EnvelopeId::Call(call).to_string(),
-        ResponseTicket { user, conversation: key, message: None },
-    );
+    let mut ticket =
+        ResponseTicket { user, conversation: key, message: None, ephemeral: None, thread: None };
+    // The bot may be unable to see the conversation of a command, or of its ephemeral reply.
+    let visible = bot.conversation_at(key);
+    let channel_id =
+        visible.as_ref().map_or_else(|_hidden| conversation_id(key, false), Conversation::id);
+    let name = visible
+        .as_ref()
+        .map_or("privategroup", |it| it.channel.as_ref().map_or("directmessage", |it| &it.name));
+    let now = ts(bot.request.service.clock_us());
+    let click = |button: &Button, message: Option<Value>| {
+        let mut payload = json!({
+            "type": "block_actions",
+            "team": {"id": TEAM, "domain": "holdfast"},
+            "user": {"id": Id::user(user), "username": user_name, "name": user_name, "team_id": TEAM},
+            "channel": {"id": channel_id, "name": name},
+            "container": {"type": "message", "message_ts": now, "channel_id": channel_id, "is_ephemeral": message.is_none()},
+            "state": {"values": {}},
+            "actions": [merged(button_json(button), json!({"block_id": button.block_id, "action_ts": now}))],
+        });
+        if let Some(message) = message {
+            payload["container"]["message_ts"] = message["ts"].clone();
+            if let Some(thread) = message.get("thread_ts") {
+                payload["container"]["thread_ts"] = thread.clone();
+            }
+            payload["message"] = message;
+        }
+        ("interactive", payload)
+    };
     let (kind, own) = match kind {
         InteractionKind::Command { name, text, channel_name } => {
             let payload = json!({
@@ -160,7 +185,7 @@ pub(super) async fn interaction(
                 "text": engine::service::slack::escape(&text),
                 "team_id": TEAM,
                 "team_domain": "holdfast",
-                "channel_id": bot.conversation_at(key).map_or_else(|_hidden| conversation_id(key, false), |it| it.id()),
+                "channel_id": channel_id,
                 "channel_name": channel_name,
                 "user_id": Id::user(user),
                 "user_name": user_name,
@@ -170,44 +195,54 @@ pub(super) async fn interaction(
         InteractionKind::Click(message, button) => {
             ticket.message = Some(message);
             let (conversation, message) =
-                (bot.conversation_at(key)?, bot.context().message(bot.caller, message).await?);
-            let mut json = bot.message_json(&conversation, &message);
-            // The blocks that the bot sent are not stored. These stand in for them, because bots edit them in a reply.
-            json["blocks"] = json!([
-                {"type": "section", "text": {"type": "mrkdwn", "text": json["text"]}},
-                {"type": "actions", "block_id": button.block_id, "elements": message.details.buttons.iter().map(|(_, it)| button_json(it)).collect::<Value>()},
-            ]);
-            let clicked = json!({"block_id": button.block_id, "action_ts": ts(bot.request.service.clock_us())});
-            let name =
-                conversation.channel.as_ref().map_or("directmessage", |channel| &channel.name);
-            let mut container = json!({"type": "message", "message_ts": json["ts"], "channel_id": conversation.id(), "is_ephemeral": false});
-            if let Some(thread) = json.get("thread_ts") {
-                container["thread_ts"] = thread.clone();
-            }
-            let payload = json!({
-                "type": "block_actions",
-                "team": {"id": TEAM, "domain": "holdfast"},
-                "user": {"id": Id::user(user), "username": user_name, "name": user_name, "team_id": TEAM},
-                "channel": {"id": conversation.id(), "name": name},
-                "container": container,
-                "message": json,
-                "state": {"values": {}},
-                "actions": [merged(button_json(&button), clicked)],
-            });
-            ("interactive", payload)
+                (visible.clone()?, bot.context().message(bot.caller, message).await?);
+            ticket.thread = message.details.thread.filter(|_| message.details.thread_only);
+            click(&button, Some(with_blocks(bot.message_json(&conversation, &message), &message)))
+        }
+        InteractionKind::EphemeralClick { id, thread, button } => {
+            (ticket.ephemeral, ticket.thread) = (Some(id), thread);
+            click(&button, None)
         }
     };
+    Ok((envelope(bot, call, kind, own, &ticket)?, ticket))
+}
+
+fn envelope(
+    bot: &Bot,
+    call: CallId,
+    kind: &str,
+    own: Value,
+    ticket: &ResponseTicket,
+) -> Result<Value, Error> {
+    let id = EnvelopeId::Call(call).to_string();
     let common = json!({
         "api_app_id": app_id(bot.caller.account),
-        "is_enterprise_install": if kind == "interactive" { json!(false) } else { json!("false") },
-        "response_url": bot.url(&ticket)?,
+        "is_enterprise_install": if ticket.is_click() { json!(false) } else { json!("false") },
+        "response_url": bot.url(ticket)?,
         "trigger_id": id,
     });
-    let accepts_reply = ticket.message.is_none();
-    Ok((
-        json!({"type": kind, "envelope_id": id, "accepts_response_payload": accepts_reply, "payload": merged(own, common)}),
-        ticket,
-    ))
+    Ok(json!({
+        "type": kind,
+        "envelope_id": id,
+        "accepts_response_payload": !ticket.is_click(),
+        "payload": merged(own, common),
+    }))
+}
+
+/// Adds substitutes for blocks that are not stored, because bots edit them in a reply.
+fn with_blocks(mut json: Value, message: &MessageView) -> Value {
+    if message.details.blocks.source.is_empty() {
+        let rows =
+            message.details.buttons.chunk_by(|one, other| one.1.block_id == other.1.block_id).map(
+                |row| {
+                    let elements: Value = row.iter().map(|(_, it)| button_json(it)).collect();
+                    json!({"type": "actions", "block_id": row[0].1.block_id, "elements": elements})
+                },
+            );
+        let section = json!({"type": "section", "text": {"type": "mrkdwn", "text": json["text"]}});
+        json["blocks"] = [section].into_iter().chain(rows).collect();
+    }
+    json
 }
 
 fn button_json(button: &Button) -> Value {
