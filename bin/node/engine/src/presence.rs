@@ -73,6 +73,20 @@ pub struct Ephemeral {
     pub text: String,
     /// The cards that lay out the text.
     pub cards: Vec<Card>,
+    /// Sent separately, because older nodes know only the other fields.
+    #[serde(skip)]
+    pub controls: Option<Controls>,
+}
+
+/// The buttons of an [`Ephemeral`] message, or of the one that replaces it after a click.
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+pub struct Controls {
+    /// A random id. A later message with the same id replaces this one, or removes it if it has no text.
+    pub id: u64,
+    /// The buttons.
+    pub buttons: Vec<chat::bots::layout::Button>,
+    /// For each button, the number of cards before it; may be empty.
+    pub positions: Vec<u8>,
 }
 
 /// A typing notification.

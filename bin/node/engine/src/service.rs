@@ -76,7 +76,10 @@ pub use self::{
         subscription::{ClientEvent, Delivery, Subscription},
         team, threads, undo,
         upload::Upload,
-        users::ChangeUser,
+        users::{
+            ChangeUser,
+            status::{AccountFilter, AccountState, AccountStatus},
+        },
         webhooks,
     },
     gateway::{Gateway, GatewayError},

@@ -32,6 +32,7 @@ pub(crate) mod password_resets;
 pub(crate) mod pins;
 pub(crate) mod preferences;
 pub(crate) mod presence;
+mod problems;
 pub(crate) mod profiles;
 pub(crate) mod push;
 pub(crate) mod quotas;

@@ -107,6 +107,7 @@ pub const PARSERS: &[Parser] = &[
     body::<api::webhooks::SetWebhook>("SetWebhook"),
     body::<api::webhooks::PauseWebhook>("PauseWebhook"),
     body::<api::commands::SetCommand>("SetCommand"),
+    body::<api::buttons::EphemeralClick>("EphemeralClick"),
     body::<api::commands::RunCommand>("RunCommand"),
     body::<api::sso::StartSso>("StartSso"),
     body::<api::sso::FinishSso>("FinishSso"),

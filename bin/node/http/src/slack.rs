@@ -90,8 +90,7 @@ async fn upload(State(api): State<Api>, request: Request) -> Response {
     let result = async {
         let (call, _held) = admit(&api, &request, REQUEST_BYTES_MIN)?;
         let upload = slack_api::open_upload(call, &ticket(&request)).await?;
-        let (size, kind) = (upload.size(), request.headers().get(header::CONTENT_TYPE));
-        let boundary = kind.and_then(|kind| multer::parse_boundary(kind.to_str().ok()?).ok());
+        let (size, boundary) = (upload.size(), boundary(request.headers()));
         let stream = request.into_body().into_data_stream();
         let received = match boundary {
             None => files::receive(&api, upload, stream, 0).await,
@@ -223,17 +222,26 @@ fn ticket(request: &Request) -> String {
 }
 
 async fn arguments(api: &Api, request: Request) -> Result<Arguments, Error> {
-    if request
-        .headers()
-        .get(header::CONTENT_TYPE)
-        .is_some_and(|kind| kind.as_bytes().starts_with(b"multipart/"))
-    {
-        return Err(Error::new("invalid_post_type", "send JSON or a URL-encoded form"));
-    }
+    let boundary = boundary(request.headers());
     let query = request.uri().query().unwrap_or_default().to_owned();
     let body =
         request::read_body(request, api, BODY_BYTES_MAX as u64).await.map_err(slack_error)?;
-    Arguments::parse(&query, &body)
+    let Some(boundary) = boundary else { return Arguments::parse(&query, &body) };
+    let invalid =
+        |error: &dyn std::fmt::Display| Error::new("invalid_form_data", error.to_string());
+    let body = futures_util::stream::iter([Ok::<_, std::convert::Infallible>(body)]);
+    let (mut form, mut fields) = (multer::Multipart::new(body, boundary), serde_json::Map::new());
+    while let Some(field) = form.next_field().await.map_err(|it| invalid(&it))? {
+        let name = field.name().unwrap_or_default().to_owned();
+        let value = field.bytes().await.map_err(|it| invalid(&it))?;
+        fields.insert(name, str::from_utf8(&value).map_err(|it| invalid(&it))?.into());
+    }
+    Arguments::parse(&query, Value::from(fields).to_string().as_bytes())
+}
+
+/// The boundary of a multipart form.
+fn boundary(headers: &HeaderMap) -> Option<String> {
+    multer::parse_boundary(headers.get(header::CONTENT_TYPE)?.to_str().ok()?).ok()
 }
 
 fn slack_error(error: ApiError) -> Error {

@@ -90,7 +90,7 @@ pub(super) fn check(
     });
     Ok(Sso {
         recheck: recheck.transpose()?,
-        prompt_consent: raw.prompt_consent.unwrap_or(true),
+        prompt_consent: raw.prompt_consent.unwrap_or_else(|| !is_entra_id(raw.issuer.get_ref())),
         client: oidc::Settings {
             issuer: text("sso.issuer", &raw.issuer, is_issuer, &url)?,
             client_id: text("sso.client_id", &raw.client_id, is_word, &word)?,
@@ -135,10 +135,38 @@ fn scopes(
     Err(source.at(raw, "sso.scopes", "is not valid", &allowed))
 }
 
+/// Entra ID issues refresh tokens without `prompt=consent`. With it, people who may not consent themselves need an
+/// admin's approval at every sign-in.
+fn is_entra_id(issuer: &str) -> bool {
+    let host = issuer.split('/').nth(2).unwrap_or_default().to_ascii_lowercase();
+    [
+        ".microsoftonline.com",
+        ".microsoftonline.us",
+        ".microsoftonline.cn",
+        ".ciamlogin.com",
+        "sts.windows.net",
+    ]
+    .iter()
+    .any(|it| host.ends_with(it))
+}
+
 fn is_word(text: &str) -> bool {
     (1..=TEXT_BYTES_MAX).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_graphic())
 }
 
 fn is_label(text: &str) -> bool {
     !text.trim().is_empty() && text.len() <= LABEL_BYTES_MAX && !text.contains(char::is_control)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_microsofts_issuers_get_no_consent_prompt() {
+        let issuers = [
+            "https://login.microsoftonline.com/1/v2.0",
+            "https://sts.windows.net/1/",
+            "https://id.example.org/login.microsoftonline.com",
+        ];
+        assert_eq!(issuers.map(super::is_entra_id), [true, true, false]);
+    }
 }

@@ -291,8 +291,15 @@ fn a_socket_that_does_not_read_holds_a_limited_number_of_ephemeral_messages() {
     let [page, program] = [(); 2].map(|()| subscribers.open(user, Wakeup::default()));
     subscribers.view(page, None);
     let conversation = ConversationKey::Direct(user, AccountId(2));
-    let message =
-        Ephemeral { user, conversation, thread: None, text: "hi".into(), cards: Vec::new() }.into();
+    let message = Ephemeral {
+        user,
+        conversation,
+        thread: None,
+        text: "hi".into(),
+        cards: Vec::new(),
+        controls: None,
+    }
+    .into();
     (0..=PENDING_EPHEMERAL_MAX).for_each(|_| subscribers.show(AccountId(2), &message));
     assert_eq!(
         [page, program].map(|id| subscribers.take(id).ephemeral.len()),

@@ -82,19 +82,20 @@ impl Sender for Recheck {
 
     async fn send(service: &Service, (account, token): &Self::Request) -> Self::Response {
         let response = service.recheck(*account, token).await;
-        response.unwrap_or_else(|error| (Verdict::Unchanged, Some(error)))
+        response.unwrap_or_else(|error| (Verdict::Failed(error), None))
     }
 
     fn publish(&self, service: &Service) {
         let Ok(sso) = service.sso() else { return };
         let mut last = sso.recheck_error.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((account, reason)) = self.error().filter(|(_, it)| last.as_ref() != Some(it)) {
+        if let Some((account, reason)) = self.error().filter(|(_, it)| last.as_deref() != Some(it))
+        {
             tracing::warn!(
                 account = account.0,
                 reason,
                 "cannot recheck an account at the single sign-on provider"
             );
         }
-        *last = self.error().map(|(_, reason)| reason.clone());
+        *last = self.error().map(|(_, reason)| reason.to_owned());
     }
 }

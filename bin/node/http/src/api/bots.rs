@@ -11,6 +11,7 @@ use engine::{
 };
 use serde::{Deserialize, Serialize};
 
+use super::problems::Problem;
 #[cfg(test)]
 use crate::schema;
 use crate::{
@@ -66,7 +67,8 @@ async fn bots(
     caller: Caller,
     _: Params<EmptyQuery>,
 ) -> Result<Json<Page<Bot>>, ApiError> {
-    let items = call.bots(caller).await?.into_iter().map(Bot::from).collect();
+    let item = |bot| Bot { problem: call.bot_problem(&bot).map(Into::into), ..Bot::from(bot) };
+    let items = call.bots(caller).await?.into_iter().map(item).collect();
     Ok(Json(Page { items, next: None }))
 }
 
@@ -132,6 +134,9 @@ pub(crate) struct Bot {
     /// The first 32 methods of Slack's API that it has called and that Holdfast lacks; absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     unknown_methods: Vec<String>,
+    /// The reason why its tokens and outgoing webhook have stopped. Only the list of bots has it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    problem: Option<Problem>,
 }
 
 /// A bot's outgoing webhook, without its secret URL.
@@ -165,7 +170,8 @@ struct DeliveryResult {
 }
 
 impl From<BotView> for Bot {
-    fn from(view: BotView) -> Self {
+    fn from(mut view: BotView) -> Self {
+        view.unknown_methods.retain(|name| !slack_api::ADDED_METHODS.contains(&name.as_str()));
         Self {
             name: view.name,
             display_name: view.display_name,
@@ -174,6 +180,7 @@ impl From<BotView> for Bot {
             suspended: view.suspended,
             webhook: view.webhook.map(WebhookStatus::from),
             unknown_methods: view.unknown_methods,
+            problem: None,
         }
     }
 }

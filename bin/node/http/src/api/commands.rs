@@ -15,7 +15,7 @@ use engine::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::cards::Card;
+use super::{buttons::Button, cards::Card};
 #[cfg(test)]
 use crate::request::Fresh;
 #[cfg(test)]
@@ -165,6 +165,12 @@ struct CommandResult {
     /// The cards to show instead of `text`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     cards: Vec<Card>,
+    /// Present if it has buttons. An `ephemeral` frame with this id replaces the reply.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    id: Option<String>,
+    /// The buttons, for `POST /v1/ephemeral/clicks`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    buttons: Vec<Button>,
 }
 
 impl From<CommandReply> for CommandResult {
@@ -172,11 +178,19 @@ impl From<CommandReply> for CommandResult {
         match reply {
             CommandReply::Posted => Self { posted: true, ..Self::default() },
             CommandReply::Ephemeral(None) => Self::default(),
-            CommandReply::Ephemeral(Some(message)) => {
-                let cards = Card::all_ephemeral(&message.cards, &message.text);
-                let rich = Some(markdown::parse_sent(&message.text, &[]));
-                Self { posted: false, text: Some(message.text), rich, cards }
+            CommandReply::Ephemeral(Some(message)) => Self::private(&message.text, &message.cards),
+            CommandReply::WithButtons(view) => {
+                let (id, buttons) = Button::of_ephemeral(&view);
+                Self { id, buttons, ..Self::private(&view.message.text, &view.message.cards) }
             }
         }
+    }
+}
+
+impl CommandResult {
+    fn private(text: &str, cards: &[chat::bots::cards::Card]) -> Self {
+        let (rich, cards) =
+            (Some(markdown::parse_sent(text, &[])), Card::all_ephemeral(cards, text));
+        Self { text: Some(text.to_owned()), rich, cards, ..Self::default() }
     }
 }

@@ -108,8 +108,15 @@ async fn email_status(
     caller: Caller,
     _: Params<EmptyQuery>,
 ) -> Result<Json<EmailStatus>, ApiError> {
-    let service::email::EmailStatus { from, is_paused, waiting, oldest_waiting_us, refused, error } =
-        call.email_status(caller).await?;
+    let service::email::EmailStatus {
+        from,
+        is_paused,
+        waiting,
+        oldest_waiting_us,
+        refused,
+        error,
+        failed,
+    } = call.email_status(caller).await?;
     let oldest_waiting = oldest_waiting_us.map(rfc3339);
     Ok(Json(EmailStatus {
         configured: from.is_some(),
@@ -119,6 +126,7 @@ async fn email_status(
         oldest_waiting,
         refused,
         error,
+        failed,
     }))
 }
 
@@ -142,7 +150,7 @@ fn error_object(error: ServiceError) -> ErrorObject {
 #[serde(deny_unknown_fields)]
 pub(crate) struct MailInvites {
     /// Up to 200 addresses, such as `ann@example.org` or `Ann <ann@example.org>`, separated by commas, semicolons, tabs
-    /// or line ends.
+    /// or line ends. Names and other cells beside an address are ignored.
     to: String,
     /// The lifetime in seconds. Default: one week.
     #[cfg_attr(test, schema(value_type = Option<schema::InviteLifetime>))]
@@ -226,6 +234,9 @@ struct EmailStatus {
     /// The reason why this node's last mail was not sent. Only the leader sends.
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<String>,
+    /// The first 200 mails that the relay has not accepted; absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    failed: Vec<service::email::FailedMail>,
 }
 
 /// The request body of `POST /v1/admin/email/test`.

@@ -9,6 +9,7 @@ use engine::{
 };
 use serde::{Deserialize, Serialize};
 
+use super::problems::Problem;
 #[cfg(test)]
 use crate::schema;
 use crate::{
@@ -58,7 +59,12 @@ async fn invites(
     let items = invites.map(|invite| {
         let (email, delivery) =
             call.invite_mail(invite.id).map(|(email, it)| (email, delivery_name(it))).unzip();
-        Invitation { email, delivery, ..Invitation::of(invite, None) }
+        Invitation {
+            email,
+            delivery,
+            delivery_error: call.invite_mail_failure(invite.id),
+            ..Invitation::of(invite, None)
+        }
     });
     let items = items.collect();
     Ok(Json(Page { items, next: None }))
@@ -130,6 +136,12 @@ pub(crate) struct Invitation {
     /// The progress of that mail: `waiting`, `sent`, or `refused` by the relay.
     #[serde(skip_serializing_if = "Option::is_none")]
     delivery: Option<&'static str>,
+    /// The reason why the relay has not accepted that mail.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    delivery_error: Option<String>,
+    /// The reason why nobody can join with it for now.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    problem: Option<Problem>,
 }
 
 impl TryFrom<NewInvite> for service::NewInvite {
@@ -183,6 +195,8 @@ impl Invitation {
             until: invite.guest.and_then(|it| it.until_us).map(rfc3339),
             email: None,
             delivery: None,
+            delivery_error: None,
+            problem: invite.problem.map(Into::into),
         }
     }
 }

@@ -232,6 +232,7 @@ impl From<SendMessage> for Draft {
             after_request,
             files,
             thread_only,
+            ..Self::default()
         }
     }
 }
@@ -516,7 +517,7 @@ impl From<MessageView> for Message {
                 guest: details.guest,
                 imported: details.imported,
                 cards: Card::all(&details.cards, &content.text),
-                buttons: details.buttons.into_iter().map(Button::from).collect(),
+                buttons: Button::all(details.buttons, &details.blocks.positions),
                 text: chat::normalize::strip_bom(content.text),
                 rich: None,
                 edited: content.edited,

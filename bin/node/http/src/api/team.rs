@@ -75,7 +75,7 @@ pub(crate) struct Setup {
     /// False until the owner token is used.
     has_owner: bool,
     registration: Registration,
-    /// False if only owners can log in with a password.
+    /// False if only owners and unlinked guests can log in with a password.
     password_login: bool,
     /// True if this node can send e-mail; otherwise absent.
     #[serde(skip_serializing_if = "std::ops::Not::not")]

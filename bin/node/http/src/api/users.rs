@@ -9,7 +9,7 @@ use engine::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::profiles::Profile;
+use super::{problems::Problem, profiles::Profile};
 #[cfg(test)]
 use crate::request::Fresh;
 #[cfg(test)]
@@ -41,13 +41,14 @@ async fn users(
     Params(params): Params<UsersQuery>,
 ) -> Result<Json<Page<UserItem>>, ApiError> {
     let (glob, after) = (params.glob.as_deref().unwrap_or("*"), params.after.as_deref());
-    let page = match &params.q {
-        Some(text) => call.find_accounts(caller, text, glob, after, params.limit)?,
-        None => call.accounts(caller, glob, after, params.limit)?,
+    let filter = service::AccountFilter {
+        text: params.q.as_deref(),
+        role: params.role.map(Into::into),
+        state: params.state,
     };
-    let unclaimed = call.are_unclaimed(caller, &page.items);
-    let items = page.items.into_iter().zip(unclaimed);
-    let items = items.map(|(view, unclaimed)| UserItem { unclaimed, ..view.into() }).collect();
+    let page = call.find_accounts(caller, filter, glob, after, params.limit)?;
+    let items =
+        page.items.into_iter().map(|view| UserItem::with_status(&call, caller, view)).collect();
     Ok(Json(Page { items, next: page.next }))
 }
 
@@ -58,7 +59,8 @@ async fn change_user(
     Segment(name): Segment,
     Body(params): Body<ChangeUser>,
 ) -> Result<Json<UserItem>, ApiError> {
-    Ok(Json(call.change_user(caller, key.id, &name, params.try_into()?).await?.into()))
+    let view = call.change_user(caller, key.id, &name, params.try_into()?).await?;
+    Ok(Json(UserItem::with_status(&call, caller, view)))
 }
 
 /// Query parameters for the user list.
@@ -74,6 +76,12 @@ pub(crate) struct UsersQuery {
     /// are ignored. In scripts without spaces, the text may be anywhere in the display name.
     #[cfg_attr(test, param(value_type = Option<schema::SearchText>))]
     q: Option<String>,
+    /// Return only users with this role.
+    #[cfg_attr(test, param(value_type = Option<schema::Role>))]
+    role: Option<RoleName>,
+    /// Return only users in this state. Owners and admins only.
+    #[cfg_attr(test, param(inline))]
+    state: Option<service::AccountState>,
     #[cfg_attr(test, param(value_type = Option<schema::Name>))]
     after: Option<String>,
     #[cfg_attr(test, param(value_type = Option<schema::Limit>))]
@@ -95,10 +103,22 @@ pub(crate) struct UserItem {
     /// True if the user is suspended and cannot log in; otherwise absent.
     #[serde(skip_serializing_if = "is_false")]
     pub(crate) suspended: bool,
-    /// True for an imported account that nobody has signed in to; otherwise absent. Only admins get it, and only in
-    /// the list of users.
+    /// True for an imported account that nobody has signed in to; otherwise absent. Only admins get it and the
+    /// next four fields, and not in frames.
     #[serde(skip_serializing_if = "is_false")]
     pub(crate) unclaimed: bool,
+    /// True if the user has a second factor; otherwise absent.
+    #[serde(skip_serializing_if = "is_false")]
+    second_factor: bool,
+    /// The problem with the user's sign-in, if there is one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    problem: Option<Problem>,
+    /// The provider's error, if the user's rechecks fail.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    recheck_error: Option<String>,
+    /// The number of a guest's private channels and group DMs that you cannot see; absent if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    hidden_channels: Option<usize>,
     /// True for a bot; otherwise absent.
     #[serde(skip_serializing_if = "is_false")]
     pub(crate) bot: bool,
@@ -114,6 +134,20 @@ pub(crate) struct UserItem {
     pub(crate) profile: Profile,
 }
 
+impl UserItem {
+    fn with_status(call: &RequestContext, caller: Caller, view: AccountView) -> Self {
+        let status = call.account_status(caller, &view);
+        Self {
+            unclaimed: status.is_unclaimed,
+            second_factor: status.has_second_factor,
+            problem: status.problem.map(Into::into),
+            recheck_error: status.recheck_failure,
+            hidden_channels: Some(status.hidden_channels).filter(|count| *count > 0),
+            ..view.into()
+        }
+    }
+}
+
 impl From<AccountView> for UserItem {
     fn from(view: AccountView) -> Self {
         Self {
@@ -122,6 +156,10 @@ impl From<AccountView> for UserItem {
             deleted: view.deleted,
             suspended: view.suspended,
             unclaimed: false,
+            second_factor: false,
+            problem: None,
+            recheck_error: None,
+            hidden_channels: None,
             bot: view.is_bot,
             manager: view.manager,
             until: view.guest_until_us.map(rfc3339),
@@ -140,6 +178,9 @@ pub(crate) struct ChangeUser {
     /// The end of a guest's access: an RFC 3339 time within a year, or `never`.
     until: Option<String>,
     suspended: Option<bool>,
+    /// Remove a guest from all private channels and group DMs that you cannot see.
+    #[serde(default)]
+    leave_hidden_channels: bool,
 }
 
 #[derive(Clone, Copy, Deserialize)]
@@ -158,12 +199,22 @@ impl TryFrom<ChangeUser> for service::ChangeUser {
         let end =
             |until: String| (until != "never").then(|| parse_time("until", &until)).transpose();
         let guest = params.until.map(end).transpose()?.map(|until_us| GuestTerms { until_us });
-        let role = params.role.map(|role| match role {
-            RoleName::Guest => chat::Role::Guest,
-            RoleName::Member => chat::Role::Member,
-            RoleName::Admin => chat::Role::Admin,
-            RoleName::Owner => chat::Role::Owner,
-        });
-        Ok(Self { role, guest, suspended: params.suspended })
+        Ok(Self {
+            role: params.role.map(Into::into),
+            guest,
+            suspended: params.suspended,
+            leaves_hidden_channels: params.leave_hidden_channels,
+        })
+    }
+}
+
+impl From<RoleName> for chat::Role {
+    fn from(role: RoleName) -> Self {
+        match role {
+            RoleName::Guest => Self::Guest,
+            RoleName::Member => Self::Member,
+            RoleName::Admin => Self::Admin,
+            RoleName::Owner => Self::Owner,
+        }
     }
 }

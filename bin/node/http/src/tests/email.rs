@@ -114,7 +114,7 @@ impl Team {
 async fn each_address_of_a_list_gets_a_result_and_no_link_is_returned() {
     let team = Team::start().await;
     let bob = team.bob().await;
-    let to = "Cy <cy@example.org>, CY@example.org\nnonsense; Bob@Example.org unknown@example.org";
+    let to = "Cy <cy@example.org>, CY@example.org\nnonsense\nBob@Example.org unknown@example.org";
     let results =
         team.node.write(&team.ann, "POST /v1/admin/invites/email", json!({"to": to})).await;
     let result = |it: &Value| {
@@ -276,4 +276,23 @@ async fn without_a_relay_nothing_is_offered_or_queued() {
         node.call(Method::POST, "/v1/reset/request", None, address).await.code(),
         "email_not_configured"
     );
+}
+
+#[tokio::test]
+async fn a_spreadsheet_is_invited_and_the_admin_sees_each_refusal() {
+    let team = Team::start().await;
+    let names = ["unknown".to_owned()].into_iter().chain((1..120).map(|it| format!("p{it}")));
+    let to: String = names.map(|name| format!("First\tLast\t{name}@example.org\r\n")).collect();
+    let results =
+        team.node.write(&team.ann, "POST /v1/admin/invites/email", json!({"to": to})).await;
+    assert!(
+        results["items"].as_array().unwrap().len() == 120 && !results.to_string().contains("error")
+    );
+    for path in ["/v1/admin/invites", "/v1/admin/email", "/v1/admin/cluster/findings"] {
+        eventually(async || {
+            let text = team.node.get(path, &team.ann).await.json.to_string();
+            text.contains("unknown@example.org") && text.contains("no such user")
+        })
+        .await;
+    }
 }

@@ -132,3 +132,23 @@ async fn access_ends_at_the_end_date_on_an_open_socket() {
         .await;
     drop(stop);
 }
+
+#[tokio::test]
+async fn an_admin_removes_a_guest_from_channels_that_she_cannot_see() {
+    let (node, ann, gus) = team(None).await;
+    node.write(&ann, "PATCH /v1/admin/users/gus", json!({"role": "member"})).await;
+    node.write(&gus, "POST /v1/channels", json!({"name": "secret", "private": true})).await;
+    node.write(&ann, "PATCH /v1/admin/users/gus", json!({"role": "guest"})).await;
+    let hidden = async || {
+        node.get("/v1/users?match=gus", &ann).await.json["items"][0]["hidden_channels"].clone()
+    };
+    assert_eq!(hidden().await, 1);
+
+    let (mut socket, _) = node.follow(&gus, None).await;
+    node.write(&ann, "PATCH /v1/admin/users/gus", json!({"leave_hidden_channels": true})).await;
+    let frame = recv_frame(&mut socket).await;
+    assert_eq!((&frame["conversation"], &frame["change"]), (&json!("#secret"), &json!("left")));
+    assert_eq!(hidden().await, Value::Null);
+    assert_eq!(node.get("/v1/channels/secret", &gus).await.code(), "no_such_channel");
+    assert!(node.get("/v1/channels/project", &gus).await.status.is_success());
+}

@@ -1,10 +1,12 @@
 //! Slack's Web API. `tests/external` runs Slack's own libraries against real nodes.
 
 mod access;
+mod blocks;
 mod interactions;
+mod methods;
 mod sockets;
 
-use chat::bots::{layout::BUTTONS_MAX, sockets::UNKNOWN_METHODS_MAX};
+use chat::bots::{blocks::BLOCK_BUTTONS_MAX, sockets::UNKNOWN_METHODS_MAX};
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -81,7 +83,8 @@ impl Team {
     async fn try_connect(&self, url: &str) -> Option<Socket> {
         let stream = tokio::net::TcpStream::connect(self.node.address).await.unwrap();
         let mut socket = tokio_tungstenite::client_async(url, stream).await.ok()?.0;
-        assert_eq!(recv_frame(&mut socket).await["type"], "hello");
+        let hello = recv_frame(&mut socket).await;
+        assert!(hello["type"] == "hello" && hello["debug_info"]["host"].is_string(), "{hello}");
         Some(socket)
     }
 
@@ -216,7 +219,7 @@ async fn history_and_threads_are_paged_within_their_bounds() {
         ("history", json!({"oldest": times[0], "latest": times[3], "inclusive": true}), "3210"),
         ("history", json!({"oldest": times[3], "latest": times[0]}), ""),
         ("replies", json!({"ts": times[1]}), "1ab"),
-        ("replies", json!({"ts": times[1], "oldest": reply["ts"]}), "b"),
+        ("replies", json!({"ts": times[1], "oldest": reply["ts"]}), "1b"),
     ] {
         for limit in [1, 1_000] {
             let (mut arguments, mut all) = (bounds.clone(), String::new());
@@ -238,19 +241,22 @@ async fn an_update_replaces_cards_and_buttons_and_a_refused_one_changes_nothing(
         .ok("chat.postMessage", json!({"channel": "ops", "text": "wait", "username": "CI"}))
         .await["ts"]
         .clone();
-    team.ok("chat.update", json!({"channel": "ops", "ts": ts, "blocks": approval(BUTTONS_MAX)}))
-        .await;
+    team.ok(
+        "chat.update",
+        json!({"channel": "ops", "ts": ts, "blocks": approval(BLOCK_BUTTONS_MAX)}),
+    )
+    .await;
     let stored = team.last().await;
     assert_eq!(
         (&stored["cards"][0]["title"], &stored["sender_name"]),
         (&json!("Deploy?"), &json!("CI"))
     );
-    assert_eq!(stored["buttons"][BUTTONS_MAX - 1]["label"], "Approve 🎉");
+    assert_eq!(stored["buttons"][BLOCK_BUTTONS_MAX - 1]["label"], "Approve 🎉");
     assert!(!stored.to_string().contains("secret"), "only the bot gets a button's value");
     let mut huge = approval(1);
     huge[1]["elements"][0]["value"] = json!("a".repeat(chat::limits::TEXT_BYTES_MAX));
     for (blocks, error) in [
-        (approval(BUTTONS_MAX + 1), "invalid_blocks"),
+        (approval(BLOCK_BUTTONS_MAX + 1), "invalid_blocks"),
         (huge, "msg_too_long"),
         (json!([]), "no_text"),
     ] {

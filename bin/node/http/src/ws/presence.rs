@@ -14,7 +14,10 @@ use super::{
     frame::json,
     socket::{CloseReason, Socket},
 };
-use crate::{api::cards::Card, error::ApiError};
+use crate::{
+    api::{buttons::Button, cards::Card},
+    error::ApiError,
+};
 
 /// A frame that the node sends only after the client has sent `watch` or `viewing`.
 #[derive(Debug, Serialize)]
@@ -48,7 +51,16 @@ pub(super) enum PresenceFrame {
         /// The cards to show instead of `text`.
         #[serde(skip_serializing_if = "Vec::is_empty")]
         cards: Vec<Card>,
+        /// Present if it has buttons, or replaces the earlier message with this id.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        id: Option<String>,
+        /// The buttons, for `POST /v1/ephemeral/clicks`.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        buttons: Vec<Button>,
     },
+    /// The bot has removed the ephemeral message with this id.
+    #[serde(rename = "ephemeral_deleted")]
+    EphemeralDeleted { id: String },
 }
 
 /// Buffers the session's pending frames.
@@ -66,11 +78,25 @@ pub(super) async fn write(
         let frame = PresenceFrame::Typing { conversation, user, thread };
         socket.feed_text(json(&frame)?.into()).await?;
     }
-    for EphemeralView { conversation, bot, message } in ephemeral {
+    for view in ephemeral {
+        let (id, buttons) = Button::of_ephemeral(&view);
+        let EphemeralView { conversation, bot, message, .. } = view;
         let (thread, text) = (message.thread, message.text.clone());
         let rich = engine::markdown::parse_sent(&text, &[]);
         let cards = Card::all_ephemeral(&message.cards, &text);
-        let frame = PresenceFrame::Ephemeral { conversation, bot, thread, text, rich, cards };
+        let frame = match id {
+            Some(id) if text.is_empty() => PresenceFrame::EphemeralDeleted { id },
+            id => PresenceFrame::Ephemeral {
+                conversation,
+                bot,
+                thread,
+                text,
+                rich,
+                cards,
+                id,
+                buttons,
+            },
+        };
         socket.feed_text(json(&frame)?.into()).await?;
     }
     Ok(())

@@ -65,6 +65,15 @@ pub enum InteractionKind {
         /// The name of the conversation that the bot may know.
         channel_name: String,
     },
+    /// A click on a button of an ephemeral message.
+    EphemeralClick {
+        /// The message's id.
+        id: u64,
+        /// The `seq` of its thread's root.
+        thread: Option<u64>,
+        /// The button.
+        button: Button,
+    },
 }
 
 /// An open socket of a bot.

@@ -81,6 +81,13 @@ impl RequestContext {
         Ok(self.read_state(|state| state.bots(caller.account))?)
     }
 
+    /// The reason why a listed bot has stopped.
+    #[must_use]
+    pub fn bot_problem(&self, bot: &BotView) -> Option<chat::problems::Problem> {
+        let now_us = self.service.access_time().latest_us;
+        self.read_untracked(|state| state.bot_problem(bot.id, now_us))
+    }
+
     pub(crate) fn bot(&self, caller: Caller, name: &str) -> Result<BotView, ServiceError> {
         let name = lookup_bot_name(name)?;
         Ok(self.read_state(|state| state.bot(caller.account, &name))?)
@@ -96,7 +103,11 @@ impl RequestContext {
         slack_format::Message { text, cards, sender }: slack_format::Message,
         command: Option<(AccountId, String)>,
     ) -> Result<Vec<String>, ServiceError> {
-        let (mentions, everyone) = self.service.admit_mentions(caller.account, &text)?;
+        let (mentions, everyone) = self.service.admit_mentions(
+            caller.account,
+            &text,
+            slack_format::api::Broadcast::Everyone,
+        )?;
         let post = BotPost { conversation, text, cards, mentions: mentions.clone(), everyone };
         let byline = Byline { sender, command };
         let action = if byline == Byline::default()

@@ -4,8 +4,12 @@
 
 use chat::{
     Action, MessageAction, MessageId, MessageView, Posting, Rejection, RequestId, Target,
-    TokenHash, bots::layout::Layout, normalize,
+    TokenHash,
+    bots::{blocks::Blocks, layout::Layout},
+    limits::RESILIENCE_LEVEL,
+    normalize,
 };
+use slack_format::api::BotMessage;
 
 use super::{
     bot_sockets::{Interaction, InteractionKind},
@@ -26,18 +30,23 @@ impl RequestContext {
         caller: Caller,
         request: RequestId,
         draft: Draft,
-        layout: Layout,
+        (layout, blocks): (Layout, Blocks),
     ) -> Result<Sent, ServiceError> {
-        if layout == Layout::default() {
+        if layout == Layout::default() && blocks == Blocks::default() {
             return self.send(caller, request, &draft).await;
         }
-        let Draft { to, text, reply_to, thread_only, .. } = draft;
-        layout.check(&text)?;
-        let (mentions, everyone) = self.service.admit_mentions(caller.account, &text)?;
+        let Draft { to, text, reply_to, thread_only, broadcast, .. } = draft;
+        let has_blocks = self.check_blocks(&text, &layout, &blocks).await?;
+        let (mentions, everyone) = self.service.admit_mentions(caller.account, &text, broadcast)?;
         let to = Target::parse_lenient(&to);
         let posting = Posting { to, text, reply_to, after_request: None, mentions, everyone };
-        let action = MessageAction::PostWithLayout { posting, thread_only, layout: layout.into() };
-        let command = command_of(caller, request, Action::Message(action));
+        let action = MessageAction::PostWithBlocks {
+            posting,
+            thread_only,
+            layout: layout.into(),
+            blocks: blocks.into(),
+        };
+        let command = command_of(caller, request, supported(action, has_blocks));
         let accepted = self.submit(&command).await;
         self.send_result(caller.account, command, accepted).await
     }
@@ -51,14 +60,33 @@ impl RequestContext {
         caller: Caller,
         request: RequestId,
         message: MessageId,
-        (text, layout): (String, Layout),
+        BotMessage { text, layout, blocks, .. }: BotMessage,
     ) -> Result<MessageView, ServiceError> {
-        if layout == Layout::default() {
+        if layout == Layout::default() && blocks == Blocks::default() {
             return self.edit(caller, request, message, &text).await;
         }
-        layout.check(&text)?;
-        let action = MessageAction::EditWithLayout { message, text, layout: layout.into() };
-        self.change(caller, request, Action::Message(action)).await
+        let has_blocks = self.check_blocks(&text, &layout, &blocks).await?;
+        let action = MessageAction::EditWithBlocks {
+            message,
+            text,
+            layout: layout.into(),
+            blocks: blocks.into(),
+        };
+        self.change(caller, request, supported(action, has_blocks)).await
+    }
+
+    /// Validates a message, and returns whether the cluster can store its blocks.
+    async fn check_blocks(
+        &self,
+        text: &str,
+        layout: &Layout,
+        blocks: &Blocks,
+    ) -> Result<bool, ServiceError> {
+        blocks.check(layout, text)?;
+        if layout.check(text).is_err() {
+            self.service.await_level(RESILIENCE_LEVEL, self.deadline).await?;
+        }
+        Ok(self.service.inner.core.borrow().level >= RESILIENCE_LEVEL)
     }
 
     /// Tells a bot of a click, at most once. The fold never sees it, so the token is checked here, against the newest
@@ -77,22 +105,43 @@ impl RequestContext {
         caller.require_write()?;
         let view = self.message(caller, message).await?;
         let found = view.details.buttons.into_iter().find(|(id, _)| id == normalize::word(button));
-        let (_, button) = found.ok_or_else(|| {
-            let message = "the message no longer has this button";
-            ServiceError::new(Kind::NotFound, "no_such_button", message, "read the message again")
-        })?;
-        let (bot, interaction) = self.read_state(|state| {
-            check_can_write(state, caller.account, &Target::parse(&view.conversation)?)?;
-            let conversation = resolve(state, caller.account, &view.conversation);
-            let interaction = Interaction {
-                user: caller.account,
-                user_name: state.name(caller.account).unwrap_or_default(),
-                conversation: conversation.ok_or(Rejection::AccountDeleted)?,
-                kind: InteractionKind::Click(message, button),
-            };
-            Ok::<_, Rejection>((state.message(caller.account, message)?.author, interaction))
-        })?;
-        let _permits = self.service.shared.command_limits.take(caller.account, bot.0)?;
-        self.call_bot(bot, interaction).await.map(drop)
+        let (_, button) = found.ok_or_else(no_such_button)?;
+        let bot = self.read_state(|state| state.message(caller.account, message))?.author;
+        self.pass_click(
+            caller,
+            bot,
+            &Target::parse(&view.conversation)?,
+            InteractionKind::Click(message, button),
+        )
+        .await
     }
+
+    pub(super) async fn pass_click(
+        &self,
+        caller: Caller,
+        bot: chat::AccountId,
+        to: &Target,
+        kind: InteractionKind,
+    ) -> Result<(), ServiceError> {
+        let user = caller.account;
+        let (user_name, conversation) = self.read_state(|state| {
+            check_can_write(state, user, to)?;
+            state
+                .name(user)
+                .zip(resolve(state, user, &to.to_string()))
+                .ok_or(Rejection::AccountDeleted)
+        })?;
+        let _permits = self.service.shared.command_limits.take(user, bot.0)?;
+        self.call_bot(bot, Interaction { user, user_name, conversation, kind }).await.map(drop)
+    }
+}
+
+fn supported(action: MessageAction, has_blocks: bool) -> Action {
+    let older = if has_blocks { None } else { action.without_blocks() };
+    older.unwrap_or(Action::Message(action))
+}
+
+pub(super) fn no_such_button() -> ServiceError {
+    let message = "the message no longer has this button";
+    ServiceError::new(Kind::NotFound, "no_such_button", message, "read the message again")
 }

@@ -76,18 +76,6 @@ impl RequestContext {
         };
         Ok(expires_us)
     }
-
-    /// Returns for each of `accounts` whether it is imported and unclaimed. Only admins learn this, so all are false
-    /// for other callers.
-    #[must_use]
-    pub fn are_unclaimed(&self, caller: Caller, accounts: &[AccountView]) -> Vec<bool> {
-        // The role is the current one, even in a point-in-time read.
-        let reader = self.service.inner.fold.state().account(caller.account);
-        let is_admin = reader.is_some_and(|reader| reader.role >= Role::Admin);
-        self.read_untracked(|state| {
-            accounts.iter().map(|account| is_admin && state.is_unclaimed(account.id)).collect()
-        })
-    }
 }
 
 /// Returns the accounts that can get a link, and the cursor of the next page.

@@ -23,7 +23,7 @@ use chat::{
 use ring::hmac;
 pub use smtp::{Failure, Fault, Mail, Transport};
 
-pub use self::admin::{EmailStatus, MailedInvite, RECIPIENTS_MAX};
+pub use self::admin::{EmailStatus, FailedMail, MailedInvite, RECIPIENTS_MAX};
 use super::link::extract_token;
 use crate::{
     genesis::token_hash,

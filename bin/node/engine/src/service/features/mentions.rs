@@ -13,6 +13,7 @@ use chat::{
     mentions::HERE,
     normalize,
 };
+use slack_format::api::Broadcast;
 use words::Normalized;
 
 use crate::{
@@ -55,13 +56,19 @@ impl LargeMentions {
 }
 
 impl Service {
-    /// Like [`mentions_in`](Self::mentions_in), under the author's rate limit.
+    /// Like [`mentions_in`](Self::mentions_in), under the author's rate limit, and no wider than `broadcast`.
     pub(crate) fn admit_mentions(
         &self,
         author: AccountId,
         text: &str,
+        broadcast: Broadcast,
     ) -> Result<(Vec<AccountId>, bool), ServiceError> {
-        let (mentions, everyone) = self.mentions_in(author, text);
+        let (mut mentions, mut everyone) = self.mentions_in(author, text);
+        if broadcast < Broadcast::Everyone {
+            everyone &= broadcast == Broadcast::Here;
+            mentions.retain(|it| *it != HERE);
+            mentions.extend(everyone.then_some(HERE));
+        }
         if !mentions.is_empty() {
             let reach = self.inner.fold.state().group_reach(&mentions);
             self.shared.large_mentions.admit(author, reach, Instant::now())?;
@@ -106,6 +113,11 @@ impl RequestContext {
     }
 }
 
+/// Whether a mention of everyone is written as `@here`.
+pub(super) fn is_here(typed: &str) -> bool {
+    Normalized::of(typed).plain == " here "
+}
+
 /// Finds the mentions in a text. `find` looks up a lowercase username.
 pub(crate) fn resolve(text: &str, find: impl Fn(&str) -> Option<AccountId>) -> Mentioned {
     let mut mentioned = Mentioned::default();
@@ -119,7 +131,7 @@ pub(crate) fn resolve(text: &str, find: impl Fn(&str) -> Option<AccountId>) -> M
     let mentions =
         markdown::descendants(&nodes).into_iter().filter(|node| node.kind == Kind::Mention);
     for (name, typed) in mentions.filter_map(|node| Some((node.value.as_deref()?, &node.text))) {
-        mentioned.includes_away |= name == EVERYONE && Normalized::of(typed).plain != " here ";
+        mentioned.includes_away |= name == EVERYONE && !is_here(typed);
         mentioned.everyone |= name == EVERYONE;
         // Removing the name counts each account once.
         mentioned.accounts.extend(known.remove(name).flatten());

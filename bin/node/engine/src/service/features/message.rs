@@ -29,6 +29,8 @@ pub struct Draft {
     pub files: Vec<FileId>,
     /// Whether a reply appears only in its thread.
     pub thread_only: bool,
+    /// The widest mention of the whole conversation that counts.
+    pub broadcast: slack_format::api::Broadcast,
 }
 
 /// A message that is in the log.
@@ -166,7 +168,7 @@ impl RequestContext {
         if is_plain && self.service.inner.core.borrow().level < limits::THREADS_LEVEL {
             return Ok(Action::Send { to, text, reply_to, after_request });
         }
-        let (mentions, everyone) = self.service.admit_mentions(author, &text)?;
+        let (mentions, everyone) = self.service.admit_mentions(author, &text, draft.broadcast)?;
         let posting = Posting { to, text, reply_to, after_request, mentions, everyone };
         // Truncate to one over the limit, which is enough for the fold to reject the message.
         let files = draft.files.iter().take(limits::FILES_PER_MESSAGE_MAX + 1).copied().collect();

@@ -2,8 +2,9 @@
 //!
 //! `mrkdwn` has no lists, tables or headings. Lists and tables stay as typed, and a heading becomes bold.
 
-use slack_format::id::Id;
+use slack_format::{emoji::to_shortcodes, id::Id};
 
+use super::mentions::is_here;
 use crate::markdown::{self, EVERYONE, Kind, Node};
 
 /// The things that a message's text can refer to.
@@ -12,6 +13,8 @@ pub(super) struct References<'a> {
     pub(super) user: &'a dyn Fn(&str) -> Option<Id>,
     /// Whether everybody is mentioned.
     pub(super) everyone: bool,
+    /// Whether emoji become `:name:`.
+    pub(super) uses_shortcodes: bool,
     /// Looks up a channel by name, and returns the name to show with its id.
     pub(super) channel: &'a dyn Fn(&str) -> Option<(Id, String)>,
 }
@@ -37,7 +40,9 @@ impl References<'_> {
     fn node(&self, node: &Node, is_bold: bool) -> String {
         let value = node.value.as_deref().unwrap_or_default();
         match node.kind {
+            Kind::Text if self.uses_shortcodes => escape(&to_shortcodes(&node.text)),
             Kind::Text | Kind::Markup | Kind::Emoji => escape(&node.text),
+            Kind::Mention if value == EVERYONE && is_here(&node.text) => "<!here>".to_owned(),
             Kind::Mention => {
                 (self.user)(value).map_or_else(|| "<!channel>".to_owned(), |id| format!("<@{id}>"))
             }
@@ -94,11 +99,13 @@ mod tests {
         let references = References {
             user: &|name| (name == "bob").then_some(Id('U', 2)),
             everyone: true,
+            uses_shortcodes: true,
             channel: &|name| (name == "general").then(|| (Id('C', 7), name.to_owned())),
         };
         for (markdown, mrkdwn) in [
             ("**a** *b* _c_ ~~d~~ ***e***", "*a* _b_ _c_ ~d~ _*e*_"),
             ("a < b && <@U1> <!here>", "a &lt; b &amp;&amp; &lt;@U1&gt; &lt;!here&gt;"),
+            ("@here 🌮👍🏽 1️⃣ © `🌮`", "<!here> :taco::+1::skin-tone-4: :one: © `🌮`"),
             ("@Bob @eve @all", "<@U0000000002> @eve <!channel>"),
             ("#general #secret :tada:", "<#C0000000007|general> #secret :tada:"),
             (

@@ -217,8 +217,9 @@ impl PresenceSession {
                 .filter(|(id, _)| state.knows(reader, *id))
                 .filter_map(|(id, presence)| Some((state.name(id)?, presence)));
             let typing = typing.into_iter().filter_map(|typing| typing_view(state, reader, typing));
-            let ephemeral =
-                ephemeral.into_iter().filter_map(|(bot, it)| EphemeralView::of(state, bot, it));
+            let ephemeral = ephemeral
+                .into_iter()
+                .filter_map(|(bot, it)| EphemeralView::of(&self.service, state, bot, it));
             PresenceUpdates {
                 users: users.collect(),
                 typing: typing.collect(),

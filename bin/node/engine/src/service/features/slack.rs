@@ -112,6 +112,19 @@ impl RequestContext {
         })
     }
 
+    /// Whether an account is in a conversation that the caller can see.
+    #[must_use]
+    pub fn is_member(&self, caller: Caller, key: ConversationKey, account: AccountId) -> bool {
+        self.target(caller, key).is_ok()
+            && self.read_state(|state| member_label(state, account, key).is_some())
+    }
+
+    /// The link that opens a message in the web client.
+    #[must_use]
+    pub fn permalink(&self, message: chat::MessageId) -> String {
+        format!("{}/#/m/{message}", self.service.address().trim_end_matches('/'))
+    }
+
     /// Resolves the ids in a payload, as far as `reader` can see them.
     #[must_use]
     pub fn names_in(&self, reader: AccountId, payload: &str) -> Names {
@@ -136,6 +149,7 @@ impl RequestContext {
     #[must_use]
     pub fn mrkdwn(&self, caller: Caller, message: &MessageView) -> String {
         let references = References {
+            uses_shortcodes: true,
             user: &|name| self.account_id(caller, name).map(Id::user),
             everyone: message.details.mentions.iter().any(|name| name == crate::markdown::EVERYONE),
             channel: &|name| self.channel(caller, name).ok().map(|it| (Id('C', it.id.0), it.name)),

@@ -25,6 +25,7 @@ use tokio::{
 
 use super::{
     bot_sockets::{Interaction, InteractionKind},
+    ephemeral::{Destination, EphemeralView},
     presence::resolve,
     webhooks::{HttpRequest, HttpResponse, Traffic, endpoint::Endpoint},
 };
@@ -72,6 +73,8 @@ pub enum CommandReply {
     Posted,
     /// The reply, if there is one, is for the caller alone.
     Ephemeral(Option<Message>),
+    /// The same with buttons.
+    WithButtons(EphemeralView),
 }
 
 /// Concurrency limits for running commands.
@@ -289,10 +292,10 @@ impl RequestContext {
             origin: &origin,
             user: (caller.account, &user_name),
         };
-        let Reply { message, in_channel } = if endpoint.is_socket() {
+        let (Reply { message, in_channel }, with_buttons) = if endpoint.is_socket() {
             self.call_over_socket(command.bot, call).await?
         } else {
-            self.call_url(&endpoint, request, call).await?
+            (self.call_url(&endpoint, request, call).await?, None)
         };
         // The command has run, so a reply that cannot be posted goes to the caller.
         if let Some(message) = message.as_ref().filter(|_| in_channel)
@@ -300,14 +303,15 @@ impl RequestContext {
         {
             return Ok(CommandReply::Posted);
         }
-        Ok(CommandReply::Ephemeral(message))
+        Ok(with_buttons.map_or(CommandReply::Ephemeral(message), CommandReply::WithButtons))
     }
 
+    /// Returns the reply and, if it has buttons, its form as an ephemeral message.
     async fn call_over_socket(
         &self,
         bot: AccountId,
         call: Call<'_>,
-    ) -> Result<Reply, ServiceError> {
+    ) -> Result<(Reply, Option<EphemeralView>), ServiceError> {
         let (user, user_name) = call.user;
         let interaction = Interaction {
             user,
@@ -321,8 +325,22 @@ impl RequestContext {
                 channel_name: call.origin.name.clone(),
             },
         };
+        let to = Destination {
+            user,
+            conversation: interaction.conversation,
+            thread: None,
+            replaces: None,
+        };
         let reply = self.call_bot(bot, interaction).await?;
-        Ok(slack_format::command_reply(reply.as_bytes(), &self.names_in(bot, &reply)))
+        let names = self.names_in(bot, &reply);
+        let with_buttons = serde_json::from_str::<serde_json::Map<_, _>>(&reply)
+            .ok()
+            .and_then(|payload| slack_format::api::message(payload.into(), &names).ok())
+            .and_then(|message| self.ephemeral(to, message).ok().filter(|it| it.controls.is_some()))
+            .and_then(|it| {
+                self.read_untracked(|state| EphemeralView::of(&self.service, state, bot, it.into()))
+            });
+        Ok((slack_format::command_reply(reply.as_bytes(), &names), with_buttons))
     }
 
     async fn call_url(
@@ -397,7 +415,7 @@ impl RequestContext {
 }
 
 /// Describes a failure to any member, and so without the receiver's host.
-fn describe(attempt: Attempt) -> String {
+pub(crate) fn describe(attempt: Attempt) -> String {
     let reason = match attempt {
         Attempt::Status(200..300) => "the reply is too large",
         Attempt::Status(status) => return format!("the receiver responded with HTTP {status}"),

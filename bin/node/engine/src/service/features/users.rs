@@ -1,13 +1,14 @@
 //! Finding users by name, and their roles and suspension.
 
 mod name_query;
+pub(crate) mod status;
 
 use chat::{
     AccountPage, AccountView, Rejection, RequestId, Role, TeamAction, guests::GuestTerms, limits,
     normalize,
 };
 
-use self::name_query::NameQuery;
+use self::{name_query::NameQuery, status::AccountFilter};
 use super::settings::derived_request_id;
 use crate::{
     search::query::QUERY_BYTES_MAX,
@@ -23,30 +24,36 @@ pub struct ChangeUser {
     pub suspended: Option<bool>,
     /// The end of a guest's access.
     pub guest: Option<GuestTerms>,
+    /// Whether a guest is removed from the private channels that the caller cannot see.
+    pub leaves_hidden_channels: bool,
 }
 
 impl RequestContext {
-    /// Like [`accounts`](Self::accounts), but only those whose username, or a word of whose display name, begins with
-    /// `text`.
+    /// Like [`accounts`](Self::accounts), but only those that match a filter.
     ///
     /// # Errors
-    /// `text` is too long, or `limit` is too large.
+    /// The text is too long, the filter is only for admins, or `limit` is too large.
     pub fn find_accounts(
         &self,
         caller: Caller,
-        text: &str,
+        filter: AccountFilter<'_>,
         glob: &str,
         after: Option<&str>,
         limit: Option<usize>,
     ) -> Result<AccountPage, ServiceError> {
-        if text.len() > QUERY_BYTES_MAX {
+        if filter.state.is_some() && !self.sees_account_status(caller) {
+            return Err(Rejection::NotAllowed.into());
+        }
+        if filter.text.is_some_and(|text| text.len() > QUERY_BYTES_MAX) {
             let message = format!("the name to look for can have at most {QUERY_BYTES_MAX} bytes");
             return Err(ServiceError::malformed(message));
         }
         let (query, glob, limit) =
-            (NameQuery::new(text), normalize::name(glob, '@'), page_size(limit)?);
+            (filter.text.map(NameQuery::new), normalize::name(glob, '@'), page_size(limit)?);
         Ok(self.read_state(|state| {
-            state.accounts_where(caller.account, glob, after, limit, |name| query.matches(name))
+            state.accounts_where(caller.account, glob, after, limit, |id, name| {
+                query.as_ref().is_none_or(|it| it.matches(name)) && filter.matches(state, id)
+            })
         })?)
     }
 
@@ -70,13 +77,23 @@ impl RequestContext {
         // The request ids of the role and the suspension are those that earlier releases derived.
         let suspension = change.suspended.map(|it| (u8::from(role.is_some()), suspend(it)));
         let actions = [role.map(|it| (0, it)), end.map(|it| (2, it)), suspension];
-        if actions.iter().all(Option::is_none) {
+        if actions.iter().all(Option::is_none) && !change.leaves_hidden_channels {
             return Err(ServiceError::malformed(
                 "specify a role, an end, or whether the account is suspended",
             ));
         }
         for (number, action) in actions.into_iter().flatten() {
             self.execute_team_action(caller, derived_request_id(request, number)?, action).await?;
+        }
+        if change.leaves_hidden_channels {
+            let count = self.read_untracked(|state| {
+                Some(state.hidden_channels(caller.account, state.undeleted_account(&user)?).count())
+            });
+            // The action is harmless to repeat. It is sent at least once, so that the fold checks the permission.
+            for _ in 0..count.unwrap_or(0).max(1) {
+                let action = TeamAction::RemoveFromHiddenChannel { user: user.clone() };
+                self.execute_team_action(caller, self.service.request_id()?, action).await?;
+            }
         }
         Ok(self.read_state(|state| state.account_named(&user)).ok_or(Rejection::NoSuchUser)?)
     }

@@ -1,6 +1,8 @@
-//! The problems that only a node itself can see, for `chatctl doctor`.
+//! The problems that a node finds in itself and in the state, for `chatctl doctor`.
 
-use chat::{Role, State, Usage};
+mod team;
+
+use chat::{AccountId, Role, State, Usage};
 use replicated_log::{addresses::differences, check::Memory as _};
 use serde::Serialize;
 use tokio::task::spawn_blocking;
@@ -27,7 +29,7 @@ const MEMORY_BYTES_MIN: u64 = 64 << 20;
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
 pub struct NodeFinding {
-    /// `damage`, `address`, `memory` or `limits`.
+    /// `damage`, `address`, `memory` or `limits`; for the whole team `bots`, `email`, `sign-in` or `invites`.
     pub check: &'static str,
     /// Whether something is broken. Otherwise this is a warning.
     pub failed: bool,
@@ -45,13 +47,13 @@ impl RequestContext {
     pub async fn node_findings(&self, caller: Caller) -> Result<Vec<NodeFinding>, ServiceError> {
         self.require_role(caller, Role::Admin).await?;
         let service = self.service.clone();
-        let findings = spawn_blocking(move || service.findings()).await;
+        let findings = spawn_blocking(move || service.findings(caller.account)).await;
         Ok(findings.map_err(|error| ReadError::Log(error.to_string()))?)
     }
 }
 
 impl Service {
-    fn findings(&self) -> Vec<NodeFinding> {
+    fn findings(&self, admin: AccountId) -> Vec<NodeFinding> {
         let (parts, core) = (&self.inner, self.inner.core.borrow().clone());
         let state = parts.fold.state().clone();
         let lost = describe_lost(&state, &parts.history.lost());
@@ -65,6 +67,7 @@ impl Service {
             )
             .chain(memory)
             .chain(state.fixed_limits().into_iter().filter_map(limit))
+            .chain(self.team_findings(&state, admin))
             .collect()
     }
 }

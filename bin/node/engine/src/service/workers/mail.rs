@@ -27,11 +27,16 @@ use crate::{
     },
 };
 
+/// The result of a request, and the reason if its mail was not sent.
+type Attempt = (Response, Option<String>);
+
+const UNWANTED: Attempt = (Response::NotSent(Outcome::Done), None);
+
 impl Sender for Mailer {
     const HAS_SLOW_POLLS: bool = true;
     const FINISHES_AT_SHUTDOWN: bool = true;
 
-    async fn send(service: &Service, request: &Request) -> Response {
+    async fn send(service: &Service, request: &Request) -> Attempt {
         let now_us = service.inner.clock.cluster_time_us();
         let response = match request.clone() {
             Request::Queued(id, token) => service.send_queued(id, token, now_us).await,
@@ -40,8 +45,8 @@ impl Sender for Mailer {
             }
         };
         response.unwrap_or_else(|error| {
-            service.set_mail_failure(Some(error.message));
-            Response::NotSent(Outcome::Failed)
+            service.set_mail_failure(Some(error.message.clone()));
+            (Response::NotSent(Outcome::Failed), Some(error.message))
         })
     }
 
@@ -64,20 +69,19 @@ impl Service {
         *last = reason;
     }
 
-    async fn deliver_mail(&self, mail: &Mail) -> Result<Response, ServiceError> {
+    async fn deliver_mail(&self, mail: &Mail) -> Result<Attempt, ServiceError> {
         let failure = self.mailer()?.transport.send(Some(mail)).await.err();
         let fault = failure.as_ref().map(|it| it.fault);
         self.metrics().email.count_attempt(fault);
-        // A wrong address is the admin's to fix, and shows with its invite.
-        self.set_mail_failure(
-            failure.filter(|it| it.fault != Fault::Recipient).map(|it| it.to_string()),
-        );
-        Ok(match fault {
+        let reason = failure.map(|it| it.to_string());
+        self.set_mail_failure(reason.clone());
+        let response = match fault {
             None => Response::Final(Delivery::Sent),
             Some(Fault::Recipient) => Response::Final(Delivery::Refused),
             Some(Fault::Mail) => Response::NotSent(Outcome::Failed),
             Some(Fault::Relay) => Response::NotSent(Outcome::RelayDown),
-        })
+        };
+        Ok((response, reason))
     }
 
     async fn send_queued(
@@ -85,14 +89,14 @@ impl Service {
         id: MailId,
         token: Option<String>,
         now_us: u64,
-    ) -> Result<Response, ServiceError> {
+    ) -> Result<Attempt, ServiceError> {
         let Some(queued) = self.inner.fold.state().waiting_mail(id, now_us).cloned() else {
-            return Ok(Response::NotSent(Outcome::Done));
+            return Ok(UNWANTED);
         };
-        let Some(to) = &queued.to else { return Ok(Response::NotSent(Outcome::Done)) };
+        let Some(to) = &queued.to else { return Ok(UNWANTED) };
         let to = parse_address(&self.open_address(to)?)?;
         let Some(token) = token else {
-            return generate_token().map(|(token, hash)| Response::Token(token, hash));
+            return generate_token().map(|(token, hash)| (Response::Token(token, hash), None));
         };
         let text = self.queued_text(&queued, token);
         let mail = text.mail(to, format!("{}.{}", id.0, queued.created_us), now_us);
@@ -127,11 +131,11 @@ impl Service {
         account: AccountId,
         range: IndexRange,
         now_us: u64,
-    ) -> Result<Response, ServiceError> {
+    ) -> Result<Attempt, ServiceError> {
         let state = State::clone(&self.inner.fold.state());
         let messages = mail::missed(&state, account, range, now_us);
         let (Some(contact), Some(newest)) = (state.contact(account), messages.first()) else {
-            return Ok(Response::NotSent(Outcome::Done));
+            return Ok(UNWANTED);
         };
         let (writer, address) =
             (self.writer(account), self.address().trim_end_matches('/').to_owned());

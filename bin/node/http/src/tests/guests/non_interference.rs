@@ -29,7 +29,7 @@ const USERS: [&str; 5] = ["bob", "hal", "eve", "secret", "secret-group"];
 const CHANNELS: [&str; 5] = ["project", "former", "secret", "secret-private", "secret-renamed"];
 const PNG: &[u8] = b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR\0\0\0\x01\0\0\0\x01";
 /// The log index at which both teams are after each phase.
-const PHASES: [u64; 3] = [200, 240, 250];
+const PHASES: [u64; 3] = [200, 240, 255];
 
 /// Ann owns the team. Gus shares `#project` with her, Bob and a bot. Eve has left it, Hal is an admin who never was in
 /// it, and Gus was removed from `#former`. Each name but Ann's and Gus's is also a token.
@@ -210,6 +210,25 @@ impl Team {
         socket
     }
 
+    /// The bot posts buttons, whose hidden parts differ between the teams.
+    async fn post_blocks(&self, secret: &str) {
+        let token = json!({"bot": "robot", "label": "x", "scope": "write"});
+        let token = self.write(&self.ann, "POST /v1/tokens", token).await["token"]
+            .as_str()
+            .unwrap()
+            .to_owned();
+        // The first use of a token would otherwise be logged in the background, at any index.
+        self.write(&token, "POST /v1/channels/project/join", Value::Null).await;
+        let button = json!({"type": "button", "text": "Yes", "action_id": secret, "value": secret});
+        let section =
+            json!({"type": "section", "block_id": secret, "text": "word", "accessory": button});
+        let message = json!({"channel": "project", "text": secret, "blocks": [section, section]});
+        assert_eq!(
+            self.write(&token, "POST /slack/api/chat.postMessage", message).await["ok"],
+            true
+        );
+    }
+
     /// Records the frames of a socket that replays the whole log, and stays open through the live phase.
     async fn frames(&self) -> (Vec<Value>, Option<Socket>) {
         let mut socket = self.node.connect().await;
@@ -237,6 +256,7 @@ impl Team {
         self.write(stranger, "PUT /v1/emoji/party", json!({"file": self.upload(stranger).await}))
             .await;
         self.write(stranger, "PATCH /v1/channels/project", json!({"topic": "plans"})).await;
+        self.post_blocks(stranger).await;
         self.write(&self.ann, "PATCH /v1/bots/robot", json!({"manager": stranger})).await;
         self.pad(2).await;
         self.node.send("bob", "#project", "the end").await;
@@ -356,7 +376,17 @@ fn requests(
     let ids: Vec<_> = ids.iter().map(String::as_str).collect();
     let queries = match (method, path) {
         ("GET", "/v1/users") => each(
-            &["", "?limit=1", "?limit=3&after=bob", "?match=s*", "?q=sec", "?q=hal"],
+            &[
+                "",
+                "?limit=1",
+                "?limit=3&after=bob",
+                "?match=s*",
+                "?q=sec",
+                "?q=hal",
+                "?role=admin",
+                "?role=member&limit=1",
+                "?state=password_only",
+            ],
             &str::to_owned,
         ),
         ("GET", "/v1/channels") => {

@@ -32,12 +32,15 @@ async fn compare(team: &Team, channel: &Value, ts: &Value, file: &Value) -> Vec<
         ("/v1/channels/ops/messages", "conversations.history", "hush"),
         ("/v1/channels/ops/messages?thread=1", "conversations.replies", "hush"),
         ("/v1/users", "users.list", "bob"),
+        ("/v1/conversations", "users.conversations", "ops"),
+        ("/v1/channels/ops/pins", "pins.list", "["),
+        ("/v1/channels/ops/messages", "reactions.get", "hush"),
     ] {
         let native = team.node.get(path, &team.token).await;
         let slack = team
             .call(
                 method,
-                json!({"channel": channel, "ts": ts, "types": "public_channel,private_channel"}),
+                json!({"channel": channel, "ts": ts, "timestamp": ts, "types": "public_channel,private_channel"}),
             )
             .await;
         let sees = native.status.is_success() && native.json.to_string().contains(marker);
@@ -61,6 +64,10 @@ async fn compare(team: &Team, channel: &Value, ts: &Value, file: &Value) -> Vec<
     };
     let number: u64 = text(&file["id"]).trim_start_matches('F').parse().unwrap();
     results.push(download(format!("http://{}/v1/files/{number}", team.node.address)).await);
+    assert_eq!(
+        team.call("files.info", json!({"file": file["id"]})).await["ok"].as_bool().as_ref(),
+        results.last()
+    );
     assert_eq!(Some(&download(text(&file["url_private"])).await), results.last());
     let native =
         team.node.post("/v1/messages", &team.token, json!({"to": "#ops", "text": "x"})).await;

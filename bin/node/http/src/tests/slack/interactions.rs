@@ -65,6 +65,7 @@ async fn the_bot_learns_who_clicked_and_replaces_its_message() {
         (clicked.status.as_u16(), &payload["user"]["id"]),
         (204, &json!(team.user_id("bob").await))
     );
+    assert_eq!(payload["message"]["blocks"], approval(1));
     let action = &payload["actions"][0];
     assert_eq!(
         [&action["action_id"], &action["block_id"], &action["value"]],
@@ -139,10 +140,12 @@ async fn a_command_and_its_private_replies_stay_out_of_the_log() {
     );
     team.respond(&payload, json!({"text": "done"})).await;
     assert_eq!(next(&mut page, "ephemeral").await["conversation"], "#hidden");
-    assert_eq!(
-        team.respond(&payload, json!({"text": "x", "response_type": "in_channel"})).await["error"],
-        "channel_not_found"
-    );
+    team.respond(&payload, json!({"text": "late", "response_type": "in_channel"})).await;
+    assert_eq!(next(&mut page, "ephemeral").await["text"], "late");
+    let (_, payload) =
+        tokio::join!(run("@ann"), answer(&mut socket, "slash_commands", Value::Null));
+    team.respond(&payload, json!({"text": "late", "response_type": "in_channel"})).await;
+    assert_eq!(next(&mut page, "ephemeral").await["conversation"], "@ann");
     assert_eq!(node.service.applied_index(), index);
 
     for reply in [json!({"text": "hi"}), json!({"blocks": approval(1)})] {
@@ -180,4 +183,45 @@ async fn an_ephemeral_message_reaches_one_member_or_nobody() {
     team.node.write(&team.ann, "DELETE /v1/channels/ops/members/robot", Value::Null).await;
     let arguments = json!({"channel": "ops", "user": team.user_id("bob").await, "text": "x"});
     assert_eq!(team.call("chat.postEphemeral", arguments).await["error"], "not_in_channel");
+}
+
+#[tokio::test]
+async fn an_ephemeral_button_works_for_its_user_while_they_can_write() {
+    let team = Team::start(false).await;
+    let node = &team.node;
+    node.write(&team.ann, "PUT /v1/commands/deploy", json!({"bot": "robot"})).await;
+    let (mut socket, mut page) = (team.connect().await, team.page(&team.bob).await);
+    let index = node.service.applied_index();
+    let arguments =
+        json!({"channel": "ops", "user": team.user_id("bob").await, "blocks": approval(1)});
+    team.ok("chat.postEphemeral", arguments).await;
+    let posted = next(&mut page, "ephemeral").await;
+    let run = node.post("/v1/commands/deploy", &team.bob, json!({"to": "@ann"}));
+    let (ran, _) =
+        tokio::join!(run, answer(&mut socket, "slash_commands", json!({"blocks": approval(1)})));
+    let click = |token, message: &Value| {
+        node.post("/v1/ephemeral/clicks", token, json!({"button": message["buttons"][0]["id"]}))
+    };
+    for message in [&posted, &ran.json] {
+        assert!(!message.to_string().contains("secret"));
+        assert_eq!(click(&team.ann, message).await.code(), "no_such_button");
+        let (clicked, payload) = tokio::join!(
+            click(&team.bob, message),
+            answer(&mut socket, "interactive", Value::Null)
+        );
+        assert_eq!(clicked.status, 204);
+        assert_eq!(payload["actions"][0]["value"], "<secret>");
+        assert_eq!(payload["container"]["is_ephemeral"], true);
+        team.respond(
+            &payload,
+            json!({"text": "done", "replace_original": true, "response_type": "in_channel"}),
+        )
+        .await;
+        assert_eq!(next(&mut page, "ephemeral").await["id"], text(&message["id"]));
+        team.respond(&payload, json!({"delete_original": true})).await;
+        assert_eq!(next(&mut page, "ephemeral_deleted").await["id"], message["id"]);
+    }
+    assert_eq!(node.service.applied_index(), index, "nothing has become public");
+    node.write(&team.bob, "POST /v1/channels/ops/leave", Value::Null).await;
+    assert_eq!(click(&team.bob, &posted).await.code(), "not_a_member");
 }

@@ -18,7 +18,7 @@ use tokio::{
 
 use super::Interaction;
 use crate::{
-    presence::Ephemeral,
+    presence::{Controls, Ephemeral},
     service::{Service, ServiceError, features::session::random},
 };
 
@@ -40,6 +40,8 @@ pub(crate) enum Signal {
     Answer(CallId, String),
     /// A message of this bot.
     Ephemeral(AccountId, Ephemeral),
+    /// The same with buttons.
+    WithControls(AccountId, Ephemeral, Controls),
 }
 
 /// This node's sockets, and its calls that wait for an answer.
@@ -129,6 +131,10 @@ impl Service {
                 let waiting = relay.tables().calls.remove(&id);
                 waiting.map(|it| it.send(reply)).is_some()
             }
+            Signal::WithControls(bot, message, controls) => self.handle_signal(Signal::Ephemeral(
+                bot,
+                Ephemeral { controls: Some(controls), ..message },
+            )),
             Signal::Ephemeral(bot, message) => {
                 self.shared
                     .presence

@@ -4,20 +4,22 @@ use std::{collections::BTreeSet, sync::PoisonError, time::Instant};
 
 use chat::{
     Action, CommandResponse, InviteId, Rejection, RequestId, Role, State,
-    email::{Delivery, EmailAction, MailId},
+    email::{Delivery, EmailAction, MailId, MailKey, Purpose},
 };
 use futures_util::future::join_all;
 use tokio::time::timeout_at;
 
 use super::parse_address;
 use crate::service::{
-    Caller, Kind, NewInvite, RequestContext, ServiceError,
+    Caller, Kind, NewInvite, RequestContext, Service, ServiceError,
     context::{command_of, unexpected_result},
     features::{settings::derived_request_id, users::lookup_username},
 };
 
 /// Maximum recipients of one request. Each is a command, whose request id is derived from one byte.
 pub const RECIPIENTS_MAX: usize = 200;
+/// Failed mails that the status lists.
+const FAILED_MAILS_MAX: usize = 200;
 
 /// The result for one item of a list of addresses.
 #[expect(missing_debug_implementations, reason = "it holds an address")]
@@ -29,7 +31,7 @@ pub struct MailedInvite {
 }
 
 /// The state of e-mail, as one node sees it.
-#[derive(Clone, Debug)]
+#[expect(missing_debug_implementations, reason = "it holds addresses")]
 pub struct EmailStatus {
     /// The sender, if this node has a relay.
     pub from: Option<String>,
@@ -43,6 +45,55 @@ pub struct EmailStatus {
     pub refused: usize,
     /// The reason why this node's last mail was not sent, if it was not.
     pub error: Option<String>,
+    /// The first mails that the relay has not accepted.
+    pub failed: Vec<FailedMail>,
+}
+
+/// A mail that the relay has not accepted.
+#[expect(missing_debug_implementations, reason = "it holds an address")]
+#[derive(serde::Serialize)]
+#[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
+pub struct FailedMail {
+    /// The recipient.
+    pub email: String,
+    /// `invite`, `claim`, `reset`, `confirmation`, `removal` or `notification`.
+    pub kind: &'static str,
+    /// Whether it was given up. Otherwise it is retried, or is a notification.
+    pub refused: bool,
+    /// The relay's response, and the fix.
+    pub reason: String,
+}
+
+impl Service {
+    pub(crate) fn failed_mails<'a>(
+        &'a self,
+        state: &'a State,
+    ) -> impl Iterator<Item = FailedMail> + 'a {
+        state.mail_failures(self.clock_us()).filter_map(|(key, reason)| {
+            let (to, kind, refused) = match key {
+                MailKey::Notification(account) => {
+                    (&state.contact(account)?.address, "notification", false)
+                }
+                MailKey::Queued(id) => {
+                    let mail = state.mail(id)?;
+                    let kind = match mail.purpose {
+                        Purpose::Invite => "invite",
+                        Purpose::Claim(_) => "claim",
+                        Purpose::Reset(_) => "reset",
+                        Purpose::Confirm(_) => "confirmation",
+                        Purpose::Removed(_) => "removal",
+                    };
+                    (mail.to.as_ref()?, kind, mail.delivery == Delivery::Refused)
+                }
+            };
+            Some(FailedMail {
+                email: self.open_address(to).unwrap_or_default(),
+                kind,
+                refused,
+                reason: reason.to_owned(),
+            })
+        })
+    }
 }
 
 impl RequestContext {
@@ -153,6 +204,13 @@ impl RequestContext {
         Some((self.service.open_address(&mail.to?).ok()?, mail.delivery))
     }
 
+    /// Returns the reason why a listed invite's mail was not sent.
+    #[must_use]
+    pub fn invite_mail_failure(&self, invite: InviteId) -> Option<String> {
+        let (key, now_us) = (MailKey::Queued(MailId(invite.0)), self.service.clock_us());
+        self.read_untracked(|state| state.mail_failure(key, now_us).map(str::to_owned))
+    }
+
     /// Returns a user's confirmed address. Owners and admins only.
     ///
     /// # Errors
@@ -187,6 +245,7 @@ impl RequestContext {
             waiting: waiting().count(),
             oldest_waiting_us: waiting().next().map(|(_, mail)| mail.created_us),
             refused: state.refused_mails(),
+            failed: self.service.failed_mails(&state).take(FAILED_MAILS_MAX).collect(),
             error: mailer
                 .and_then(|it| it.failure.lock().unwrap_or_else(PoisonError::into_inner).clone()),
         })

@@ -118,6 +118,7 @@ pub(super) fn message(
     let references = References {
         user: &|name| mentioned(name).map(|(id, _)| Id::user(*id)),
         everyone: message.everyone,
+        uses_shortcodes: false,
         channel: &|name| channels.channel(name).map(|(id, name)| (id, name.to_owned())),
     };
     json["text"] = json!(chat::normalize::marks::strip(&mrkdwn::from_markdown(text, &references)));

@@ -9,7 +9,7 @@ use chat::{
     sso::{REFRESH_TOKEN_BYTES_MAX, RecheckCounts},
 };
 use machine::duties::recheck::Verdict;
-use oidc::{RefreshToken, Refreshed};
+use oidc::{OidcError, RefreshToken, Refreshed};
 
 use crate::{
     seal::Purpose,
@@ -45,34 +45,39 @@ impl Service {
         sealed.inspect_err(|error| tracing::warn!(error, "cannot store a refresh token")).ok()
     }
 
-    /// Asks the provider whether it still accepts an account. The second value is the reason why its groups are unknown.
+    /// Asks the provider whether it still accepts an account. The second value is its next token.
     pub(crate) async fn recheck(
         &self,
         account: AccountId,
         sealed: &Sealed,
-    ) -> Result<(Verdict, Option<String>), String> {
+    ) -> Result<(Verdict, Option<Sealed>), String> {
         let sso = self.sso().map_err(|error| error.message)?;
         let token =
             self.unseal(Purpose::RefreshToken, sealed).map_err(|error| error.to_string())?;
         let token = RefreshToken(String::from_utf8_lossy(&token).into_owned());
         let refreshed = sso.provider.refresh(&token, sso.required_group.is_some()).await;
-        let has_left = |groups: &Vec<String>| {
-            sso.required_group.as_ref().is_some_and(|group| !groups.contains(group))
+        let (verdict, successor) = match refreshed.map_err(|error| error.to_string())? {
+            Some(Refreshed { successor, groups }) => {
+                (verdict(sso.required_group.as_ref(), groups), successor)
+            }
+            None => (Verdict::Refused, None),
         };
-        match refreshed.map_err(|error| error.to_string())? {
-            Some(Refreshed { successor, groups }) if !groups.as_ref().is_ok_and(has_left) => {
-                let successor = self.seal_refresh_token(successor.as_ref());
-                let verdict = successor.map_or(Verdict::Unchanged, Verdict::Rotated);
-                Ok((verdict, groups.err().map(|error| error.to_string())))
-            }
-            Some(_) | None => {
-                tracing::info!(
-                    account = account.0,
-                    "the single sign-on provider no longer accepts an account"
-                );
-                Ok((Verdict::Refused, None))
-            }
+        if verdict == Verdict::Refused {
+            tracing::info!(
+                account = account.0,
+                "the single sign-on provider no longer accepts an account"
+            );
         }
+        Ok((verdict, self.seal_refresh_token(successor.as_ref())))
+    }
+}
+
+fn verdict(required: Option<&String>, groups: Result<Option<Vec<String>>, OidcError>) -> Verdict {
+    match (required, groups) {
+        (_, Err(error)) => Verdict::Failed(error.to_string()),
+        (Some(_), Ok(None)) => Verdict::NoGroups,
+        (Some(group), Ok(Some(groups))) if !groups.contains(group) => Verdict::Refused,
+        (_, Ok(_)) => Verdict::Accepted,
     }
 }
 

@@ -172,7 +172,7 @@ pub(super) fn client_event(
             conversation: state
                 .label(reader, conversation)
                 .filter(|_| state.reads(reader, conversation))
-                .or_else(|| channel_label_from_command(buffered))?,
+                .or_else(|| lost_label(state, reader, conversation, buffered))?,
             user: state.name(account)?,
             change,
         }),
@@ -200,6 +200,25 @@ pub(super) fn client_event(
         Event::Emoji { .. } => emoji(state, reader, buffered),
         Event::Preference { .. } | Event::Saved { .. } => private_event(buffered),
     }
+}
+
+/// The `#channel` that the reader has lost, as it was called then.
+fn lost_label(
+    state: &State,
+    reader: AccountId,
+    channel: ConversationId,
+    buffered: &BufferedEvent,
+) -> Option<String> {
+    let command = buffered.command();
+    if let (_, Action::Team(TeamAction::RemoveFromHiddenChannel { .. })) =
+        command.body().action()?
+    {
+        // Its sender cannot see the channel, so the command does not name it.
+        return state
+            .label(reader, channel)
+            .filter(|_| !state.may_be_renamed(channel, buffered.index));
+    }
+    channel_label_from_command(buffered)
 }
 
 /// The `#channel` that the event's command leaves or deletes. The state no longer has the name of a deleted channel.
