@@ -26,6 +26,7 @@ mod messages;
 mod passwords;
 mod pins;
 mod presence;
+mod problems;
 mod reactions;
 mod read;
 mod read_markers;

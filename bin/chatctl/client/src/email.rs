@@ -69,6 +69,24 @@ pub struct EmailStatus {
     /// The node's last failure. Only the leader sends, so only the leader has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
+    /// The first mails that the relay has not accepted.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub failed: Vec<FailedMail>,
+}
+
+/// A mail that the relay has not accepted.
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct FailedMail {
+    /// The recipient.
+    pub email: String,
+    /// Its purpose, such as `invite` or `notification`.
+    pub kind: String,
+    /// Whether it was given up.
+    pub refused: bool,
+    /// The relay's response, and the fix.
+    pub reason: String,
 }
 
 impl Client {

@@ -93,6 +93,22 @@ impl Client {
         self.get(vec!["users"], query).await
     }
 
+    /// Lists the users that match all filters: pairs of a parameter of `GET /v1/users`, such as `role` or `state`, and its
+    /// value.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn filter_people(
+        &self,
+        filters: &[(&'static str, &str)],
+        after: Option<&str>,
+        limit: u64,
+    ) -> Result<Page<Person>, ClientError> {
+        let mut query = page_query(None, after, Some(limit));
+        query.extend(filters.iter().map(|(name, value)| (*name, (*value).to_owned())));
+        self.get(vec!["users"], query).await
+    }
+
     /// Changes an account: `{"role": …}`, `{"suspended": …}`, or a guest's end, `{"until": …}`.
     ///
     /// # Errors

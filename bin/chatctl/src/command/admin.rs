@@ -5,6 +5,7 @@ mod claim_links;
 mod email;
 mod file_quota;
 mod invites;
+mod lockout;
 mod password_reset;
 mod second_factor;
 mod settings;

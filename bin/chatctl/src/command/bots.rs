@@ -219,7 +219,17 @@ pub(super) async fn list(app: &App) -> Result<(), ClientError> {
             if unknown.is_empty() { "-".to_owned() } else { unknown },
         ]
     };
-    app.output.table(&bots, ["name", "manager", "trigger", "last result", "unknown methods"], row)
+    app.output.table(
+        &bots,
+        ["name", "manager", "trigger", "last result", "unknown methods"],
+        row,
+    )?;
+    for bot in bots.iter().filter(|_| !app.output.is_json()) {
+        if let Some(problem) = super::problems::describe(&bot.more) {
+            app.output.line(&format!("{} has stopped: {problem}", visible_line(&bot.name)))?;
+        }
+    }
+    Ok(())
 }
 
 /// Escapes `text`, and appends `note` if it applies.

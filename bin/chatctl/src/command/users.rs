@@ -18,6 +18,12 @@ pub(crate) struct UsersArgs {
     /// Find users by the beginning of their username, or of a word of their display name
     #[arg(long, value_name = "TEXT", conflicts_with = "glob")]
     find: Option<String>,
+    /// List only users with this role
+    #[arg(long, value_parser = ["owner", "admin", "member", "guest"])]
+    role: Option<String>,
+    /// List only users in this state (admins)
+    #[arg(long, value_parser = ["active", "suspended", "unclaimed", "password_only", "no_second_factor", "problem"])]
+    state: Option<String>,
     /// Maximum number of users
     #[arg(long, value_name = "N", default_value = "50", value_parser = clap::value_parser!(u64).range(1..))]
     limit: u64,
@@ -27,13 +33,14 @@ pub(crate) struct UsersArgs {
 }
 
 pub(super) async fn list(app: &App, args: UsersArgs) -> Result<(), ClientError> {
-    let UsersArgs { glob, find, limit, after } = args;
+    let UsersArgs { glob, find, role, state, limit, after } = args;
     let pagination = Pagination { limit, after: after.map(|name| name.0) };
     let client = app.client()?;
-    let fetch = async |after: Option<&str>, limit| match &find {
-        Some(text) => client.find_people(text, after, limit).await,
-        None => client.people(glob.as_deref(), after, limit).await,
-    };
+    let filters = [("match", &glob), ("q", &find), ("role", &role), ("state", &state)];
+    let filters: Vec<_> =
+        filters.into_iter().filter_map(|(name, value)| Some((name, value.as_deref()?))).collect();
+    let fetch =
+        async |after: Option<&str>, limit| client.filter_people(&filters, after, limit).await;
     let text = |person: &Person| {
         let Person { user, more } = person;
         let field = |key: &str| more.get(key).and_then(Value::as_str).map(visible_line);
@@ -44,6 +51,7 @@ pub(super) async fn list(app: &App, args: UsersArgs) -> Result<(), ClientError> 
             person.is_suspended().then(|| "suspended".to_owned()),
             field("until").map(|end| format!("until {}", app.output.time(&end))),
             field("display_name"),
+            super::problems::describe(more),
             field("status").filter(|_| field("status_until").as_ref().is_none_or(is_ahead)),
             field("paused_until")
                 .filter(is_ahead)

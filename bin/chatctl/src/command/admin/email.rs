@@ -59,7 +59,13 @@ fn text(app: &App, status: &EmailStatus) -> String {
         ("refused", Some(status.refused.to_string())),
         ("last error", status.error.as_deref().map(visible_line)),
     ];
-    let lines = rows.into_iter().filter_map(|(name, value)| Some(format!("{name:16}{}", value?)));
+    let failed = status.failed.iter().map(|it| {
+        ("not sent", Some(visible_line(&format!("{} ({}): {}", it.email, it.kind, it.reason))))
+    });
+    let lines = rows
+        .into_iter()
+        .chain(failed)
+        .filter_map(|(name, value)| Some(format!("{name:16}{}", value?)));
     lines.collect::<Vec<_>>().join("\n")
 }
 

@@ -12,6 +12,7 @@ use crate::{
     ClientError, Invitation, InviteTerms,
     app::App,
     args::{ChannelName, when, whole_seconds},
+    command::problems,
     output::{columns, visible_line},
 };
 
@@ -114,6 +115,9 @@ fn print_link(app: &App, invite: &Invitation) -> Result<(), ClientError> {
     let people =
         if invite.uses == 1 { "one person".into() } else { format!("{} people", invite.uses) };
     app.output.note(&format!("valid for {people}, until {}", app.output.time(&invite.expires)));
+    if let Some(problem) = problems::describe(&invite.more) {
+        app.output.note(&format!("warning: {problem}"));
+    }
     Ok(())
 }
 
@@ -147,5 +151,12 @@ pub(super) async fn list(app: &App) -> Result<(), ClientError> {
         row.extend(field("email").into_iter().chain(field("delivery")));
         table.add_row(row);
     }
-    app.output.line(&columns(&table))
+    app.output.line(&columns(&table))?;
+    for invite in &invites {
+        let unsent = invite.more.get("delivery_error").and_then(Value::as_str).map(visible_line);
+        for reason in problems::describe(&invite.more).into_iter().chain(unsent) {
+            app.output.line(&format!("invite {}: {reason}", invite.id))?;
+        }
+    }
+    Ok(())
 }

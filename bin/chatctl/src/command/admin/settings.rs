@@ -48,7 +48,7 @@ pub(crate) struct SettingsArgs {
     /// Require two-factor authentication; turning it on logs out everyone who has not set it up
     #[arg(long = "require-2fa", value_name = "SWITCH")]
     require_second_factor: Option<Switch>,
-    /// Allow logins with a password; when off, everyone but owners must use single sign-on
+    /// Allow logins with a password; when off, members and admins must use single sign-on
     #[arg(long, value_name = "SWITCH")]
     password_login: Option<Switch>,
     /// Create an account for anyone who signs in at the single sign-on provider
@@ -57,6 +57,10 @@ pub(crate) struct SettingsArgs {
     /// Limit --sso-signup to this group at the provider; an empty name removes the limit
     #[arg(long, value_name = "NAME")]
     sso_group: Option<String>,
+    /// Do not ask before a change that locks people out
+    #[arg(long)]
+    #[serde(skip)]
+    yes: bool,
 }
 
 fn seconds_or_zero(text: &str) -> Result<u64, String> {
@@ -79,6 +83,7 @@ deleted. Backups and offline nodes keep their copies.";
 pub(super) async fn settings(app: &App, args: &SettingsArgs) -> Result<(), ClientError> {
     let (client, change) = (app.client()?, without_nulls(json!(args)));
     let is_query = change.is_empty();
+    super::lockout::warn(app, &change, args.yes).await?;
     let current = if is_query {
         client.team_settings().await?
     } else {

@@ -15,6 +15,7 @@ Example:
   chatctl admin role bob admin
   chatctl admin role gus guest --until '2027-03-31 18:00'
   chatctl admin role gus guest --until never
+  chatctl admin role bob guest --leave-hidden-channels
 
 Admins can also use --until, for a user who is a guest already.";
 
@@ -46,6 +47,9 @@ pub(crate) struct RoleArgs {
     /// End a guest's access at this time, such as 'tomorrow 18:00' or '2027-03-01 14:30', or never
     #[arg(long, value_name = "TIME", value_parser = guest_end)]
     until: Option<GuestEnd>,
+    /// Remove the guest from all private channels and group DMs that you cannot see
+    #[arg(long)]
+    leave_hidden_channels: bool,
 }
 
 /// The end of a guest's access; `None` means never.
@@ -66,15 +70,35 @@ fn check_end(end: Timestamp) -> Result<String, ClientError> {
 }
 
 pub(super) async fn role(app: &App, args: RoleArgs) -> Result<(), ClientError> {
-    let RoleArgs { user: Name(user), role, until } = args;
-    match (role, until) {
-        (RoleName::Guest, Some(until)) => return set_guest_end(app, &user, until).await,
-        (_, Some(_)) => return Err(ClientError::usage("--until is only for the role guest")),
-        (_, None) => {}
+    let RoleArgs { user: Name(user), role, until, leave_hidden_channels } = args;
+    match (role, until, leave_hidden_channels) {
+        (RoleName::Guest, Some(until), _) => set_guest_end(app, &user, until).await?,
+        (RoleName::Guest, None, _) | (_, None, false) => {
+            let role = role.as_str();
+            let changed = app.client()?.change_user(&user, json!({"role": role})).await?;
+            app.output.done(&changed, &format!("{user} now has the role {role}"))?;
+        }
+        (_, Some(_), _) => return Err(ClientError::usage("--until is only for the role guest")),
+        (_, None, true) => {
+            return Err(ClientError::usage("--leave-hidden-channels is only for the role guest"));
+        }
     }
-    let role = role.as_str();
-    let changed = app.client()?.change_user(&user, json!({"role": role})).await?;
-    app.output.done(&changed, &format!("{user} now has the role {role}"))
+    if leave_hidden_channels {
+        app.client()?.change_user(&user, json!({"leave_hidden_channels": true})).await?;
+        app.output.note(&format!("{user} has left the private channels that you cannot see"));
+    }
+    // The role has changed, so a failure to read this must not fail the command.
+    let person =
+        app.client()?.people(Some(&user), None, 1).await.ok().and_then(|mut it| it.items.pop());
+    let fields = person.map(|it| it.more).unwrap_or_default();
+    if let Some(count) = fields.get("hidden_channels") {
+        app.output.note(&format!("warning: {user} stays in private channels that you cannot see ({count}); to remove them from all, run \
+             `chatctl admin role {user} guest --leave-hidden-channels`"));
+    }
+    if let Some(problem) = crate::command::problems::describe(&fields) {
+        app.output.note(&format!("warning: {problem}"));
+    }
+    Ok(())
 }
 
 /// Makes the user a guest with this end. The role is sent only if it changes, because that needs an owner.

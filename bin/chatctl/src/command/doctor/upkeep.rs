@@ -75,8 +75,13 @@ pub(super) async fn node_findings(nodes: &[(&str, Client)]) -> Vec<CheckResult> 
     for (subject, client) in nodes {
         // Nodes before 0.6.0 do not have this route.
         for found in client.node_findings().await.unwrap_or_default() {
-            let check =
-                ["damage", "address", "memory", "limits"].into_iter().find(|it| *it == found.check);
+            let of_team =
+                ["bots", "email", "sign-in", "invites"].into_iter().find(|it| *it == found.check);
+            let check = ["damage", "address", "memory", "limits"]
+                .into_iter()
+                .find(|it| *it == found.check)
+                .or(of_team);
+            let subject = of_team.map_or(*subject, |_| "cluster");
             let verdict = if found.failed { Verdict::Fail } else { Verdict::Warn };
             if found.failed || lines.iter().all(|line| line.detail != found.detail) {
                 lines.push(
