@@ -3,6 +3,8 @@
 /**
  * @typedef {object} Ephemeral
  * @property {number} number increases with each message that this page receives
+ * @property {string} [id] by which its bot can replace or delete it
+ * @property {import('./view/buttons.js').Button[]} [buttons]
  * @property {string} conversation
  * @property {number} [thread] the seq of the thread's root
  * @property {string} bot
@@ -41,7 +43,12 @@ export class EphemeralMessages {
    */
   receive(frame, me) {
     const { type, conversation } = frame;
-    if (type === 'ephemeral') {
+    const known = this.all.find(({ id }) => id !== undefined && id === frame.id);
+    if (type === 'ephemeral_deleted') {
+      this.dismiss(known);
+    } else if (type === 'ephemeral' && known) {
+      this.all[this.all.indexOf(known)] = { ...frame, thread: known.thread, number: (this.received += 1) };
+    } else if (type === 'ephemeral') {
       this.dismiss(this.in(conversation, frame.thread).at(-EPHEMERAL_PER_PLACE_MAX));
       this.all = [...this.all, { ...frame, number: (this.received += 1) }].slice(-EPHEMERAL_MAX);
     } else if (type === 'renamed') {

@@ -6,7 +6,7 @@ import { wellFormed } from './text.js';
 
 /** @typedef {{name: string, bot: string, description?: string}} Command */
 /** @typedef {{name: string, text: string}} Invocation */
-/** @typedef {{posted: boolean, text?: string, rich?: import('./rich.js').RichNode[], cards?: import('./view/cards.js').Card[]}} Reply */
+/** @typedef {{posted: boolean, id?: string, text?: string, rich?: import('./rich.js').RichNode[], cards?: import('./view/cards.js').Card[]}} Reply */
 
 const INVOCATION = /^\/([\p{L}\p{N}][\p{L}\p{M}\p{N}._-]*)(?:\s+|$|(?=@))/u;
 /** Longer than a node waits for the receiver. */

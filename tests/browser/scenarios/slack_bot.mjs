@@ -24,6 +24,7 @@ export async function play(stage) {
     await approvesByKeyboard(ann, ben, owner);
     await rejectsInThread(ben, owner);
     await runsCommands(ben);
+    await keepsButtonsWithTheirText(ben);
     await survivesBadNetwork(stage, ben, owner);
     await refusesOutsiders(stage, ann, owner);
     const clicks = bot.clicks.map(({ user, action, value }) => `${user} ${action} ${value}`);
@@ -265,4 +266,19 @@ function deferred() {
   let resolve;
   const promise = new Promise((done) => (resolve = done));
   return { promise, resolve };
+}
+
+async function keepsButtonsWithTheirText(ben) {
+  await ben.say("/deploy list");
+  const list = ben.sent("Request for web");
+  const shows = (text) => eventually(text, async () => (await list.getByTestId("message-text").textContent()).replace(/Request for|[\s*]/g, "") === text);
+  await shows("webTakeapiTakedbTake");
+  await ben.say("/deploy stop");
+  await button(ben.page, "Stop").waitFor();
+  await inspect(ben, "bot-blocks");
+  await button(ben.page, "Stop").click();
+  await ben.page.getByText("Stopped v42").waitFor();
+  assert.equal(await ben.page.getByText("Sure?").count(), 0);
+  await button(list, "Take").nth(1).click();
+  await shows("webTakedbTake");
 }

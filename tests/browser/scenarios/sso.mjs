@@ -37,6 +37,7 @@ export async function play(stage) {
     const recoveryCode = await secondFactor(ben);
     await approveChatctl(director, ben, () => approveWithCode(ben, recoveryCode));
     await providerIsDown(ann, ben, provider, director.password);
+    await guestUsesPassword(stage, ann, director.password);
   } finally {
     provider.stop();
   }
@@ -235,4 +236,24 @@ async function providerIsDown(ann, ben, provider, password) {
   await ann.at("sso-link").waitFor();
   await ben.page.reload();
   await ben.isIn("ben");
+}
+
+/** Passwords are off and the provider is down, which does not concern a guest. */
+async function guestUsesPassword(stage, ann, password) {
+  const owner = await stage.account("ann").login();
+  await owner.must("PATCH", "/v1/admin/settings", { registration: "invite", sso_signup: false });
+  await owner.must("POST", "/v1/channels", { name: "customers" });
+  const { token } = await owner.must("POST", "/v1/admin/invites", { guest: true, channels: ["customers"] });
+  const gus = await stage.person(1, { hash: `#invite=${token}` });
+  await gus.at("sign-guest").waitFor();
+  await checkScreen(gus, "guest without single sign-on");
+  await gus.at("sign-name").fill("gus");
+  await gus.at("sign-password").fill(password);
+  await gus.at("sign-up").click();
+  await gus.isIn("gus");
+  await owner.must("PATCH", "/v1/admin/users/gus", { role: "member" });
+  await goTo(ann, "#/team");
+  await ann.at("team-people").click();
+  await ann.page.locator('[data-user="gus"]').getByText("Cannot sign in").waitFor();
+  await checkScreen(ann, "locked out");
 }

@@ -27,7 +27,17 @@ app.event("app_mention", ({ event, say }) => {
   return say({ ...withButtons(`Deploy ${event.text.split(" ").at(-1)}?`, buttons), thread_ts: event.thread_ts });
 });
 
-app.action(/./, async ({ ack, action, body, client, respond }) => {
+app.action("sure", async ({ ack, action, respond }) => {
+  await ack();
+  await respond({ text: `Stopped ${action.value}`, replace_original: true });
+});
+
+app.action("take", async ({ ack, action, body, respond }) => {
+  await ack();
+  await respond({ blocks: body.message.blocks.filter(({ block_id: id }) => id !== action.block_id), replace_original: true });
+});
+
+app.action(/approve|reject|details|undo/, async ({ ack, action, body, client, respond }) => {
   const { user } = await client.users.info({ user: body.user.id });
   process.send({ action: action.action_id, value: action.value, user: user.name });
   await ack();
@@ -38,6 +48,9 @@ app.action(/./, async ({ ack, action, body, client, respond }) => {
 });
 
 app.command("/deploy", async ({ ack, command, respond }) => {
+  const request = (name) => ({ type: "section", text: { type: "mrkdwn", text: `Request for *${name}*` }, accessory: button("take", "Take") });
+  if (command.text === "list") return ack({ response_type: "in_channel", blocks: ["web", "api", "db"].map(request) });
+  if (command.text === "stop") return ack(withButtons("Sure?", [button("sure", "Stop", { style: "danger" })]));
   if (command.text !== "later") return ack(`Queued ${command.text}`);
   await ack();
   await respond("Done at last");

@@ -11,12 +11,13 @@ import { avatar } from './avatar.js';
 import { botTag } from './bot_tag.js';
 import { confirm } from './dialogs.js';
 import { button, field, input, openForm, select, showRows, showSecrets } from './forms.js';
+import { problemLine, showProblem } from './problems.js';
 import { time } from './invite.js';
 import { openTokenForm, showTokens } from './tokens.js';
 
 /** @typedef {{time: string, ok: boolean, status?: number, error?: string}} Result */
 /** @typedef {{on: string, paused: boolean, last_result?: Result, failing_since?: string}} Webhook */
-/** @typedef {{name: string, display_name?: string, manager: string, unmanaged?: boolean, suspended?: boolean, webhook?: Webhook, unknown_methods?: string[]}} Bot */
+/** @typedef {{name: string, display_name?: string, manager: string, unmanaged?: boolean, suspended?: boolean, webhook?: Webhook, unknown_methods?: string[], problem?: import('./problems.js').Problem}} Bot */
 
 const WORD_PREFIX = 'word:';
 const USER_PAGES_MAX = 50;
@@ -33,6 +34,7 @@ export class BotPanel {
     this.reload = reload;
     this.title = h('bdi', { 'data-profile': bot.name });
     this.details = h('small', { class: 'muted' });
+    this.problem = problemLine();
     this.suspend = button('bot-suspend', '', () => this.toggleSuspended());
     this.transfer = button('bot-transfer', t('bot.transfer'), () => this.openTransferForm().catch((error) => app.toast(error)));
     this.remove = button('bot-delete', t('integrations.delete'), () => this.delete());
@@ -55,7 +57,7 @@ export class BotPanel {
       'div',
       { class: 'integration-row' },
       avatar(bot.name, { called: bot.display_name }),
-      h('div', { class: 'card-text' }, h('h3', {}, this.title, botTag(true)), this.details),
+      h('div', { class: 'card-text' }, h('h3', {}, this.title, botTag(true)), this.details, this.problem),
       h('div', { class: 'acts' }, this.suspend, this.transfer, this.remove),
     );
     this.element = h('li', { class: 'bot-panel', 'data-testid': 'bot', 'data-user': bot.name }, head, this.tokens.section, this.webhook.section, this.commands.section, this.methods.section, this.additions);
@@ -77,6 +79,7 @@ export class BotPanel {
     const manager = bot.unmanaged ? t('bot.unmanaged') : t('bot.manager', { name: app.people.called(bot.manager) });
     say(this.title, visible(bot.display_name || bot.name));
     say(this.details, visible([`@${bot.name}`, manager, bot.suspended && t('team.suspended')].filter(Boolean).join(' \u00b7 ')));
+    showProblem(this.problem, bot.problem);
     say(this.suspend, t(bot.suspended ? 'team.readmit' : 'team.suspend'));
     show(this.transfer, isManager || (isOwner && bot.unmanaged === true));
     show(this.remove, isManager || isOwner);

@@ -1,4 +1,4 @@
-// The buttons below a bot's message. A click is sent at most once, because the bot may have acted on it.
+// The buttons of a bot's message. A click is sent at most once, because the bot may have acted on it.
 
 import { ApiError, pause } from '../api.js';
 import { h, set } from '../dom.js';
@@ -7,9 +7,10 @@ import { reason, t } from '../words.js';
 import { choose } from './dialogs.js';
 
 /** @typedef {import('../app.js').App} App */
-/** @typedef {{id: string, label: string, style?: 'primary' | 'danger', confirm?: string}} Button */
-/** @typedef {{id: string, conversation: string, buttons?: Button[]}} Message */
-/** @typedef {{ids: string, element: HTMLElement, message: Message}} Group */
+/** @typedef {{id: string, label: string, style?: 'primary' | 'danger', confirm?: string, position?: number}} Button */
+/** @typedef {{id: string, conversation: string, buttons?: Button[], type?: string}} Message */
+/** @typedef {{ids: string, elements: HTMLElement[], rows: Rows, message: Message}} Group */
+/** By the number of cards above it; the row below the whole message has none. @typedef {Map<number | undefined, HTMLElement>} Rows */
 
 /** Longer than a node waits for the bot. */
 const CLICK_TIMEOUT_MS = 10_000;
@@ -33,13 +34,18 @@ export function messageButtons(app, line, message) {
   const { buttons } = message;
   const ids = buttons.map(({ id }) => id).join();
   const known = groups.get(line);
-  const group = known?.ids === ids ? known : { ids, message, element: h('div', { class: 'bot-buttons' }) };
+  /** @type {Group} */
+  const group = known?.ids === ids ? known : { ids, message, elements: [], rows: new Map() };
   if (group !== known) {
     // A key that is held down would click again and again.
     const onkeydown = (/** @type {KeyboardEvent} */ event) => event.repeat && event.key === 'Enter' && event.preventDefault();
     for (const button of buttons) {
       const onclick = () => click(app, group.message, button);
-      group.element.append(h('button', { type: 'button', class: button.style, 'data-testid': 'bot-button', 'aria-haspopup': button.confirm && 'dialog', onclick, onkeydown }, h('bdi', {}, visible(button.label))));
+      const element = h('button', { type: 'button', class: button.style, 'data-testid': 'bot-button', 'aria-haspopup': button.confirm && 'dialog', onclick, onkeydown }, h('bdi', {}, visible(button.label)));
+      const row = group.rows.get(button.position) ?? h('div', { class: 'bot-buttons' });
+      row.append(element);
+      group.rows.set(button.position, row);
+      group.elements.push(element);
     }
     groups.set(line, group);
   }
@@ -47,8 +53,8 @@ export function messageButtons(app, line, message) {
   // `disabled` would drop the focus, and could not explain itself.
   const isBlocked = clicking.has(message.id) || refusal(app, message) !== null;
   buttons.forEach(({ id }, index) => {
-    set(group.element.children[index], 'aria-disabled', isBlocked && 'true');
-    set(group.element.children[index], 'aria-busy', clicking.get(message.id) === id && 'true');
+    set(group.elements[index], 'aria-disabled', isBlocked && 'true');
+    set(group.elements[index], 'aria-busy', clicking.get(message.id) === id && 'true');
   });
   return group;
 }
@@ -61,7 +67,7 @@ export function messageButtons(app, line, message) {
 function refusal(app, { conversation }) {
   if (app.team.is_guest) return 'not_for_guests';
   if (app.channels.get(conversation)?.archived) return 'channel_archived';
-  return app.store.conversation(conversation).is_member ? null : 'not_a_member';
+  return conversation.startsWith('@') || app.store.conversation(conversation).is_member ? null : 'not_a_member';
 }
 
 /**
@@ -82,7 +88,8 @@ async function click(app, message, { id, label, style, confirm: question }) {
   const busy = pause(BUSY_MIN_MS);
   // A request on a socket that closes is repeated over HTTP.
   const how = { try_ms: CLICK_TIMEOUT_MS, by_socket: false };
-  const response = await api.attempt(nodes.current, 'POST', `/v1/messages/${message.id}/buttons/${encodeURIComponent(id)}`, undefined, ids.next(), how);
+  const [path, body] = message.type === 'ephemeral' ? ['/v1/ephemeral/clicks', { button: id }] : [`/v1/messages/${message.id}/buttons/${encodeURIComponent(id)}`];
+  const response = await api.attempt(nodes.current, 'POST', path, body, ids.next(), how);
   if (response instanceof ApiError && session === api.session) {
     const isUncertain = response.status === 0 || response.status >= 500;
     app.toast(isUncertain ? t('button.uncertain', { why: reason(response) }) : response);

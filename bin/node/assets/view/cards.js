@@ -27,13 +27,18 @@ const COLOR = /^#[0-9a-f]{6}$/i;
  * Renders a message's cards, or its text if it has none.
  * @param {import('./rich.js').Message & {cards?: Card[]}} message
  * @param {Context} given
+ * @param {import('./buttons.js').Rows} [buttons]
  * @returns {HTMLElement}
  */
-export function messageBody(message, given) {
+export function messageBody(message, given, buttons) {
   const context = { ...given, groups: message.groups };
   if (!message.cards?.length) return messageText(message, context);
-  const parts = message.cards.flatMap((card) => [markdown('pretext', card.pretext, card.pretext_rich, context), attachment(card, context)]);
-  return h('div', { class: 'text', 'data-testid': 'message-text', dir: 'auto' }, ...foldIfLong(lines(parts), message));
+  const row = (/** @type {number} */ position) => buttons?.get(position) ?? null;
+  const cards = message.cards.map((card) => [markdown('pretext', card.pretext, card.pretext_rich, context), attachment(card, context)]);
+  const parts = lines(cards.flat());
+  // A fold must not hide a button, or the text that it belongs to.
+  const content = buttons && !buttons.has(undefined) ? [row(0), ...cards.flatMap((card, index) => [...card, row(index + 1)])] : foldIfLong(parts, message);
+  return h('div', { class: 'text', 'data-testid': 'message-text', dir: 'auto' }, ...content);
 }
 
 /**

@@ -84,6 +84,7 @@ export class CommandRunner {
   async execute(to, invocation) {
     const { name } = invocation;
     const { uploads } = this.composer.tray;
+    const thread = this.composer.element.closest('.conversation') ? undefined : this.app.route.thread;
     let isSent = false;
     try {
       if (!this.commands.isSupported || !(await this.commands.exists(name))) {
@@ -93,7 +94,8 @@ export class CommandRunner {
       isSent = true;
       const { received } = this.app.presence.ephemeral;
       const reply = await this.commands.run(to, invocation);
-      if (reply.posted) return { hasRun: true, note: null };
+      if (reply.id) this.app.presence.ephemeral.receive({ ...reply, type: 'ephemeral', conversation: to, thread, bot: this.commands.matching(name).find((it) => it.name === name)?.bot }, undefined);
+      if (reply.posted || reply.id) return { hasRun: true, note: null };
       const context = { app: this.app, me: this.app.store.me?.name ?? '' };
       const body = reply.text ? messageBody({ ...reply, id: this.app.ids.next() }, context) : h('p', {}, t('command.done', { name }));
       const note = this.note(name, body);

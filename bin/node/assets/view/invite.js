@@ -8,6 +8,7 @@ import { guestTag } from './bot_tag.js';
 import { confirm, dialog, tellError } from './dialogs.js';
 import { field } from './forms.js';
 import { endField, endOf } from './guests.js';
+import { problemLine, showProblem } from './problems.js';
 import { Tabs } from './tabs.js';
 
 const DAY_S = 86_400;
@@ -176,6 +177,7 @@ export class Invitations {
     reconcile(this.list, items, (item) => item.id, (item) => this.make(item), (row, item) => {
       say(row.count, item.email ? visible(item.email) : t('invite.used', { used: item.used, n: item.uses }));
       say(row.delivery, item.delivery ? t(`invite.delivery.${item.delivery}`) : '');
+      showProblem(row.problem, item.problem, item.delivery_error);
       set(row, 'data-delivery', item.delivery);
       set(row.delivery, 'class', item.delivery === 'refused' ? 'error' : 'muted');
     });
@@ -184,17 +186,17 @@ export class Invitations {
   }
 
   make(item) {
-    const [count, delivery] = [h('span', {}), h('small', {})];
+    const [count, delivery, problem] = [h('span', {}), h('small', {}), problemLine()];
     const about = [t('invite.by', { name: this.app.people.called(item.by) }), t('link.until', { time: time(item.expires) }), ...item.channels.map((name) => `#${name}`)];
     const until = item.until && h('small', { class: 'muted' }, t('guest.until', { time: time(item.until) }));
     const row = h(
       'li',
       { class: 'card', 'data-testid': 'invitation', 'data-id': item.id },
       icon('person', 18),
-      h('div', { class: 'card-text' }, h('span', {}, count, item.guest === true && guestTag(true)), delivery, until, h('small', { class: 'muted' }, visible(about.join(' \u00b7 ')))),
+      h('div', { class: 'card-text' }, h('span', {}, count, item.guest === true && guestTag(true)), delivery, problem, until, h('small', { class: 'muted' }, visible(about.join(' \u00b7 ')))),
       h('button', { type: 'button', class: 'push', 'data-testid': 'invite-revoke', onclick: () => this.revoke(item) }, t('invite.revoke')),
     );
-    return Object.assign(row, { count, delivery });
+    return Object.assign(row, { count, delivery, problem });
   }
 
   async revoke({ id }) {

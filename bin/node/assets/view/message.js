@@ -175,20 +175,20 @@ export function update(element, row, how) {
     return true;
   }
   const time = new Date(message ? message.time : item.time_ms);
+  const focused = element.contains(document.activeElement) ? document.activeElement : null;
   const parts = [
     !row.is_grouped && head(author, time, row.is_mine, how.people, message ?? {}),
     reply_to && !is_deleted && answered(original, how),
-    note || text(message, item, how, files),
+    note || text(message, item, how, files, buttons),
     files,
     ...gone,
     uploads.length > 0 && uploadProgress(uploads),
-    buttons?.element,
+    buttons?.rows.get(undefined),
     ...previews.map((linked) => messagePreview(how.app, linked)),
     reactions(message, how),
     summary,
     fate(item, how),
   ];
-  const focused = element.contains(document.activeElement) ? document.activeElement : null;
   element.replaceChildren(
     h('div', { class: 'gutter' }, row.is_grouped ? stamp(time, bareTime) : avatar(author, { called: how.people.called(author) })),
     h('div', { class: 'body' }, ...parts),
@@ -209,8 +209,8 @@ function brought(element, { files = [], files_gone = 0 }, { on }) {
 }
 
 /** What is said, and behind it in the same line what became of it: so nothing moves when that comes. */
-function text(message, item, how, files) {
-  const element = markKeywords(messageBody(message ?? item, how), keywordsFor(how.app, message ?? {}));
+function text(message, item, how, files, buttons) {
+  const element = markKeywords(messageBody(message ?? item, how, buttons?.rows), keywordsFor(how.app, message ?? {}));
   const { pinned = false } = message ?? {};
   const marks = [pinned && h('span', { class: 'pinned', role: 'img', 'aria-label': t('message.pinned'), title: t('message.pinned'), 'data-testid': 'pinned' }, icon('pin', 14))].filter(Boolean);
   const note = message?.edited ? t('message.edited') : item?.state === 'pending' && !how.is_held_up && held(item) === null ? t('message.sending') : '';

@@ -40,7 +40,7 @@ export class PasswordForm {
   update() {
     const { auth, store } = this.app;
     const isFirst = auth.security?.has_password === false;
-    const isUnusable = auth.security !== null && auth.setup?.password_login === false && store.me?.role !== 'owner';
+    const isUnusable = auth.security !== null && auth.setup?.password_login === false && store.me?.role !== 'owner' && !auth.security.password_login;
     for (const element of [this.title, this.button]) say(element, t(isFirst ? 'password.first' : 'account.password'));
     say(this.text, [t('account.password.text'), isUnusable && t('password.unusable')].filter(Boolean).join(' '));
     this.username.value = store.me?.name ?? '';

@@ -4,6 +4,7 @@ import { h, show } from '../dom.js';
 import { t } from '../words.js';
 import { confirm, tellError } from './dialogs.js';
 import { field, input, select } from './forms.js';
+import { affectedPeople } from './problems.js';
 import { RelayPanel } from './relay.js';
 
 /** @typedef {'require_second_factor' | 'password_login' | 'push' | 'push_text' | 'email' | 'email_text'} Switch */
@@ -54,7 +55,8 @@ export class Policies {
   addSwitch(key, error) {
     const onchange = async () => {
       const { checked } = box;
-      const isMeant = RISKY[key] !== checked || (await confirm({ title: t(`policy.${key}.ask`), text: t(`policy.${key}.warning`), act: t(`policy.${key}.act`) }));
+      const affected = RISKY[key] === checked ? await affectedPeople(this.app, key === 'password_login' ? 'password_only' : 'no_second_factor') : '';
+      const isMeant = RISKY[key] !== checked || (await confirm({ title: t(`policy.${key}.ask`), text: [t(`policy.${key}.warning`), affected].join(' ').trim(), act: t(`policy.${key}.act`) }));
       if (isMeant) await this.save({ [key]: checked }, error);
       else box.checked = !checked;
     };

@@ -4,6 +4,7 @@ import { h, iconButton, reconcile } from '../dom.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { botTag } from './bot_tag.js';
+import { messageButtons } from './buttons.js';
 import { messageBody } from './cards.js';
 
 /** @typedef {import('../app.js').App} App */
@@ -56,15 +57,22 @@ export class EphemeralList {
     const { app, element } = this;
     const { ephemeral } = app.presence;
     let hasNew = false;
+    const buttonsOf = (/** @type {HTMLElement} */ reply, /** @type {Ephemeral} */ message) => messageButtons(app, reply, { ...message, id: `e${message.id}` });
     const make = (/** @type {Ephemeral} */ message) => {
       hasNew = true;
-      return privateReply(app, message.bot, messageBody({ ...message, id: app.ids.next() }, { app, me: app.store.me?.name ?? '' }), () => {
+      const body = h('div', {});
+      const reply = privateReply(app, message.bot, body, () => {
         ephemeral.dismiss(message);
         this.refocus();
         app.tell();
       });
+      const rows = buttonsOf(reply, message)?.rows;
+      body.append(messageBody({ ...message, id: app.ids.next() }, { app, me: app.store.me?.name ?? '' }, rows), rows?.get(undefined) ?? '');
+      return reply;
     };
-    reconcile(element, ephemeral.in(label, thread), ({ number }) => String(number), make, () => {});
+    const hadFocus = element.contains(document.activeElement);
+    reconcile(element, ephemeral.in(label, thread), ({ number }) => String(number), make, buttonsOf);
+    if (hadFocus && !element.contains(document.activeElement)) this.refocus();
     if (hasNew) element.scrollTop = element.lastElementChild.offsetTop;
   }
 }

@@ -17,15 +17,17 @@ export class RelayPanel {
     this.address = addressInput({ 'aria-label': t('email.address'), placeholder: t('email.address') });
     this.button = h('button', { type: 'submit', 'data-testid': 'relay-test' }, t('relay.test'));
     this.done = h('p', { class: 'done', role: 'status', 'data-testid': 'relay-done' });
+    this.failed = h('ul', { class: 'problem', 'data-testid': 'relay-failed' });
     this.error = h('p', { class: 'error', role: 'alert', 'data-testid': 'relay-error' });
     const onsubmit = (/** @type {Event} */ event) => this.test(event);
-    const content = [h('b', {}, t('relay.title')), this.status, h('div', { class: 'inline-form' }, this.address, this.button), this.done, this.error];
+    const content = [h('b', {}, t('relay.title')), this.status, this.failed, h('div', { class: 'inline-form' }, this.address, this.button), this.done, this.error];
     this.element = h('form', { class: 'panel email-panel', hidden: true, onsubmit }, ...content);
   }
 
   forget() {
     show(this.element, false);
     this.address.value = '';
+    this.failed.replaceChildren();
     this.report('', null);
   }
 
@@ -33,7 +35,9 @@ export class RelayPanel {
     const status = await this.app.get('/v1/admin/email').catch(() => null);
     show(this.element, status?.configured === true);
     if (!status?.configured) return;
-    const { from, waiting, error } = status;
+    const { from, waiting, error, failed = [] } = status;
+    this.failed.replaceChildren(...failed.map((/** @type {object} */ mail) => h('li', {}, visible(t('problem.unsent', mail)))));
+    show(this.failed, failed.length > 0);
     say(this.status, visible([t('relay.from', { from }), waiting > 0 && t('relay.waiting', { n: waiting }), error && t('relay.error', { error })].filter(Boolean).join(' \u00b7 ')));
   }
 

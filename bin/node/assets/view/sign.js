@@ -79,6 +79,8 @@ export class SignView {
     if (this.is_shown && (!was_shown || this.ticket !== app.ticket)) this.begin();
     // Nobody can register with a password if only owners may use one.
     if (this.sso.isRequired && this.mode === 'up') this.mode = 'in';
+    if (this.was_sso_required && !this.sso.isRequired && app.ticket?.kind === 'invite') this.mode = 'up';
+    this.was_sso_required = this.sso.isRequired;
     const { act, testid, password } = MODES[this.mode];
     const is_new = this.mode !== 'in';
     show(this.form, this.is_shown && !this.code.isShown);
@@ -91,8 +93,8 @@ export class SignView {
     show(this.name, !this.has_account_link);
     show(this.claimed, this.mode === 'claim');
     this.input(this.name).required = !this.has_account_link;
-    const { email, password_login, invitation } = app.auth.setup ?? {};
-    const can_mail = email === true && password_login !== false;
+    const { email, invitation } = app.auth.setup ?? {};
+    const can_mail = email === true;
     show(this.forgotten, this.mode === 'in' && !can_mail);
     show(this.request, this.mode === 'in' && can_mail);
     const { guest = false, until } = (!this.form.hidden && app.ticket?.kind === 'invite' && invitation) || {};

@@ -33,9 +33,10 @@ export class SsoChoice {
     return this.app.auth.provider !== undefined && this.app.ticket?.kind !== 'setup';
   }
 
-  /** Whether only owners can use a password. */
+  /** Whether only owners and guests can use a password, and this is no invite for a guest. */
   get isRequired() {
-    return this.isOffered && this.app.auth.setup?.password_login === false;
+    const { auth, ticket } = this.app;
+    return this.isOffered && auth.setup?.password_login === false && !(ticket?.kind === 'invite' && auth.setup.invitation?.guest);
   }
 
   get hidesPassword() {

@@ -12,6 +12,7 @@ import { confirm, dialog } from './dialogs.js';
 import { openGuestEnd } from './guests.js';
 import { Integrations } from './integrations.js';
 import { link, openInvite, time } from './invite.js';
+import { offerToLeaveHidden, problemLine, showProblem } from './problems.js';
 import { Rules } from './rules.js';
 import { removeTwoFactor } from './two_factor.js';
 import { UserGroupsPanel } from './user_groups.js';
@@ -150,6 +151,8 @@ class People {
       name: h('bdi', { 'data-profile': name }),
       note: h('small', { class: 'muted' }),
       until: h('small', { class: 'muted', 'data-testid': 'person-until' }),
+      problem: problemLine(),
+      hidden: h('button', { type: 'button', class: 'link', 'data-testid': 'hidden-channels' }),
       address: h('small', { class: 'muted', role: 'status', 'data-testid': 'person-email' }),
       reveal: h('button', { type: 'button', class: 'link', 'data-testid': 'show-email', onclick: () => this.showAddress(name, parts) }, t('email.show')),
       end: h('button', { type: 'button', 'data-testid': 'set-guest-end' }, t('guest.end')),
@@ -165,7 +168,7 @@ class People {
       'li',
       { class: 'card person', 'data-testid': 'person', 'data-user': name },
       avatar(name, { called: app.people.called(name), has_presence: true }),
-      h('div', { class: 'card-text' }, bot ? h('span', {}, parts.name, botTag(true)) : parts.name, parts.note, parts.until, parts.address, parts.reveal),
+      h('div', { class: 'card-text' }, bot ? h('span', {}, parts.name, botTag(true)) : parts.name, parts.note, parts.until, parts.problem, parts.hidden, parts.address, parts.reveal),
       h('div', { class: 'push acts' }, parts.badge, parts.role, parts.end, parts.claim, parts.reset, parts.totp, parts.suspend),
     );
     row.parts = parts;
@@ -181,6 +184,10 @@ class People {
     say(parts.note, [`@${item.name}`, is_suspended && t('team.suspended'), item.unclaimed && t('claim.unclaimed')].filter(Boolean).join(' \u00b7 '));
     say(parts.badge, t(`role.${item.role}`));
     parts.role.value = item.role;
+    showProblem(parts.problem, item.problem, item.recheck_error);
+    say(parts.hidden, t('hidden.count', { n: item.hidden_channels ?? 0 }));
+    show(parts.hidden, item.hidden_channels > 0);
+    parts.hidden.onclick = () => this.act(() => offerToLeaveHidden(this.app, item));
     show(parts.role.querySelector('[value="guest"]'), hasGuestLevel(this.app));
     const has_ended = Date.parse(item.until) <= this.app.clock.now();
     say(parts.until, item.until ? t(has_ended ? 'guest.over' : 'guest.until', { time: time(item.until) }) : '');
@@ -217,7 +224,7 @@ class People {
 
   async give(name, { value }) {
     const ask = { title: t('team.role.ask', { name, role: t(`role.${value}`) }), text: t(`team.role.${value}`), act: t('team.role.act') };
-    if (await confirm(ask)) await this.act(() => this.app.team.change(name, { role: value }));
+    if (await confirm(ask)) await this.act(async () => offerToLeaveHidden(this.app, await this.app.team.change(name, { role: value })));
     else this.draw();
   }
 
