@@ -9,6 +9,7 @@
 //! - `export`: `slack-export-viewer` renders an export, and a new cluster imports it without loss
 //! - `firefox`: the web client works in Firefox, and receives push notifications there
 //! - `monitoring`: Prometheus scrapes the nodes as the manual says, and its alerts fire
+//! - `month`: with every feature switched on, somebody joins, is away for two weeks, and leaves
 //! - `outgoing`: outgoing webhooks and slash commands work through a failover and a restore, with valid signatures
 //! - `proxies`: the manual's nginx and Caddy configurations work in front of three nodes
 //! - `push`: notifications arrive through a failover and a restore, and `http_ece` decrypts them
@@ -31,6 +32,7 @@ mod email;
 mod export;
 mod firefox;
 mod monitoring;
+mod month;
 mod outgoing;
 mod proxies;
 mod push;
