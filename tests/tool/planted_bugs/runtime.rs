@@ -1,7 +1,7 @@
 //! Mutation tests of the step machines around the consensus core, which the simulator runs as they ship.
 
 use super::mutant::{
-    By::{Library, Seeds},
+    By::{Duties, Library, Seeds},
     Mutant,
 };
 
@@ -88,7 +88,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         trap: None,
         name: "due-by-own-clock",
         removed: "waiting with timed work until it is due by the leader's timestamps",
-        caught: Seeds(1_000),
+        caught: Duties(1_000),
         changes: &[(RUNTIME, "then_some(«cluster_us.min(stamp_us)»)", "cluster_us")],
     },
     Mutant {
