@@ -6,8 +6,9 @@ import { eventually } from "../stage/wait.mjs";
 
 export async function play(stage) {
   const { password, ownerToken } = stage.director;
-  const api = await stage.account("ann").register(ownerToken);
-  const ben = await stage.account("ben").register();
+  // Ann is no owner, because an owner's page also loads the timeline after a failure.
+  const ben = await stage.account("ben").register(ownerToken);
+  const api = await stage.account("ann").register();
   await api.must("POST", "/v1/channels", { name: "talk" });
   await ben.must("POST", "/v1/channels/talk/join");
   await ben.send("@ann", "good morning");
