@@ -120,7 +120,6 @@ impl Systems {
         let mut network =
             (!rtt.is_zero()).then(|| Network::start(rtt, setting.loss)).transpose()?;
         let mut hosts = |program: &Path| {
-            
             let mut hosts = match &mut network {
                 Some(network) => network.hosts(program),
                 None => loopback_hosts(program)?,

@@ -341,7 +341,11 @@ impl Team {
         self.relay.stop();
         self.ok("owner", &["admin", "invite", "--email", &NAMES.map(address).join(", ")]);
         self.ok("owner", &["send", "@carol", "chat goes on"]);
-        let lines = self.doctor("owner");
+        let (mails, lines): (Vec<_>, Vec<_>) = self
+            .doctor("owner")
+            .into_iter()
+            .partition(|it| it.starts_with("WARN email cluster the invite mail"));
+        assert!(mails.iter().any(|it| it.contains(&address("refused"))), "{mails:#?}");
         assert!(
             lines.len() == 3
                 && lines.iter().all(|it| it.starts_with("FAIL") && it.contains("refused")),

@@ -87,14 +87,14 @@ impl Team {
         self.call(user, "GET /v1/me", Value::Null).await["name"] == user
     }
 
+    fn run(&self, line: &str) -> std::process::Output {
+        let mut command = chatctl_of(self.home.path(), &self.cluster, &self.cluster.ids());
+        command.env("HOLDFAST_TOKEN", &self.tokens["owner"]).args(line.split(' ')).output().unwrap()
+    }
+
     /// Runs `chatctl` as the owner, and returns all of its output.
     fn chatctl(&self, line: &str) -> String {
-        let mut command = chatctl_of(self.home.path(), &self.cluster, &self.cluster.ids());
-        let output = command
-            .env("HOLDFAST_TOKEN", &self.tokens["owner"])
-            .args(line.split(' '))
-            .output()
-            .unwrap();
+        let output = self.run(line);
         let text = String::from_utf8([output.stderr, output.stdout].concat()).unwrap();
         assert!(output.status.success(), "{line}: {text}");
         text
@@ -157,6 +157,10 @@ impl Team {
         self.cluster.spawn_all().await;
         self.provider.set_health(Health::Up);
         self.await_rechecks().await;
+        eventually("every node has reached the provider", async || {
+            self.run("doctor").status.success()
+        })
+        .await;
     }
 
     async fn switch_everything_on(&mut self) {
@@ -296,7 +300,7 @@ async fn somebody_joins_is_away_for_two_weeks_and_leaves() {
 
     team.go_to(30).await;
     team.ok("", "POST /v1/reset/request", json!({"email": "gus@example.org"})).await;
-    let reset = json!({"token": team.link("gus", "#reset=").await, "password": "another long phrase", "code": team.code("gus")});
+    let reset = json!({"token": team.link("gus", "#reset=").await, "new_password": "another long phrase", "code": team.code("gus")});
     team.tokens.insert("gus", field(&team.ok("", "POST /v1/reset", reset).await, "token"));
     let history = team.ok("gus", "GET /v1/channels/project/messages", Value::Null).await;
     assert_eq!((history["items"].as_array().unwrap().len(), team.warnings()), (4, String::new()));

@@ -102,7 +102,7 @@ async fn check(private: bool, (request, body, ends_token): (&str, &str, bool)) {
     node.write(ann, &request, serde_json::from_str(body).unwrap_or_default()).await;
     let sent = node.post("/v1/messages", &team.bob, json!({"to": "#ops", "text": "later"})).await;
     if ends_token {
-        let farewell = json!({"type": "disconnect", "reason": "link_disabled"});
+        let farewell = json!({"type": "disconnect", "reason": "link_disabled", "debug_info": {"host": node.address}});
         let mut frames = vec![recv_frame(&mut socket).await];
         frames.extend(recv_until_close(&mut socket).await.0);
         assert_eq!(frames, [farewell], "{request}");

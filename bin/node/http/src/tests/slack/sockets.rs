@@ -73,7 +73,7 @@ async fn a_new_socket_gets_exactly_the_unacknowledged_events() {
     team.node.begin_stop();
     assert_eq!(
         recv_frame(&mut old).await,
-        json!({"type": "disconnect", "reason": "refresh_requested"})
+        json!({"type": "disconnect", "reason": "refresh_requested", "debug_info": {"host": team.node.address}})
     );
 }
 
