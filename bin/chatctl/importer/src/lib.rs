@@ -29,7 +29,10 @@ mod source_key;
 /// Returns the directory with other projects' exports, which are not part of the repository.
 #[cfg(all(test, feature = "exports"))]
 fn public_exports() -> std::path::PathBuf {
-    let dir = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../../shared/fixtures");
-    assert!(dir.is_dir(), "{} is missing. To fix: see docs/internals/testing.md", dir.display());
+    let dir = std::path::PathBuf::from(std::env::var_os("HOLDFAST_EXPORTS").unwrap_or_default());
+    assert!(
+        dir.is_dir(),
+        "HOLDFAST_EXPORTS names no directory. To fix: see docs/internals/testing.md"
+    );
     dir
 }
