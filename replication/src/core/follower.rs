@@ -135,8 +135,8 @@ impl Core {
             || entry.payload.get(STAMP_BYTES..).is_some_and(|body| self.may_use_reserve(body))
     }
 
-    /// Drops the uncommitted entries that belong to another history than an append from the leader. They can have
-    /// the same indexes and terms as the leader's, and log matching would not detect the difference.
+    /// Drops this node's uncommitted entries if they were written in a different epoch than the leader's entries at
+    /// those indexes. Log matching would miss that, because two epochs can reuse the same indexes and terms.
     pub(crate) fn drop_foreign_tail(
         &mut self,
         now: Now,

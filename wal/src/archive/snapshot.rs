@@ -47,7 +47,7 @@ impl Archive {
 }
 
 impl Snapshot {
-    /// The checkpoint that the history was last filtered by. Entries dead at that index may be absent.
+    /// The index of the checkpoint that the last compaction used. Entries that it no longer needed may be absent.
     #[must_use]
     pub fn live_at(&self) -> u64 {
         self.files.live_at

@@ -325,8 +325,8 @@ impl<L: Into<StreamLine>, O: MessageSink> Stream<'_, L, O> {
             }
             (EventKind::Failed, _, error) => {
                 let error = error.unwrap_or_default();
-                // If the id of a new line has expired, the line gets a fresh id. The window holds either new lines or
-                // replayed ones, never both, so the counters show which kind this is.
+                // Only a line that is sent for the first time may get a fresh id: a replayed one could be posted twice.
+                // The window never mixes the two kinds, and `numbered` exceeds `used` only for new lines.
                 let needs_new_id = error.code == "request_id_expired" && self.numbered > self.used;
                 if needs_new_id {
                     self.expired = Some(error.clone());
