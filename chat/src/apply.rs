@@ -73,6 +73,7 @@ impl State {
         if self.level >= SAFEGUARDS_LEVEL && command.may_replace_text() {
             self.erasure.record_deletion(entry.time_us);
         }
+        self.queue_links(command, applied.event);
         self.sweep_next(entry);
         self.end(entry, &applied.outcome);
         applied

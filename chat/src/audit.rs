@@ -219,6 +219,13 @@ pub enum AuditAction {
         /// The account.
         account: AccountId,
     },
+    /// An invite for guests was created.
+    GuestInviteMade {
+        /// The invite.
+        invite: InviteId,
+    },
+    /// The URL for calls was set or removed.
+    CallUrlSet,
 }
 
 /// A change to an import. New variants are appended.
@@ -302,6 +309,8 @@ impl AuditAction {
             | Self::RegistrationSet { .. }
             | Self::Set(_)
             | Self::TeamRenamed
+            | Self::CallUrlSet
+            | Self::GuestInviteMade { .. }
             | Self::SecretsDropped
             | Self::SsoSignupSet { .. }
             | Self::BackupTaken { .. }

@@ -22,6 +22,7 @@ impl State {
             undo,
             identities,
             bot_clients,
+            link_previews,
             // Its links are removed below.
             email: _,
             // Paused below. Their cursors stay, so that delivery can resume.
@@ -63,6 +64,8 @@ impl State {
             notices: _,
             user_groups: _,
             pauses: _,
+            abouts: _,
+            call_url: _,
             guest_ends: _,
             uncertain_times: _,
         } = &mut self;
@@ -74,6 +77,7 @@ impl State {
         claims.revoke(|_| true);
         api_tokens.retain_hooks();
         *bot_clients = Map::new();
+        link_previews.queue = Map::new();
         scheduled.mark_restored();
         undo.mark_restored();
         identities.remove_refresh_tokens(|_| true);

@@ -117,7 +117,12 @@ impl State {
         );
         let invite = Invite { id, by, expires_us, uses, used: 0, channels, guest };
         self.invites.insert(token, invite);
-        self.audit(entry, by, AuditAction::InviteMade { invite: id });
+        let action = if guest.is_some() && self.level >= limits::RESILIENCE_LEVEL {
+            AuditAction::GuestInviteMade { invite: id }
+        } else {
+            AuditAction::InviteMade { invite: id }
+        };
+        self.audit(entry, by, action);
         Ok((CommandResponse::InviteMade { invite: id, expires_us }, None))
     }
 

@@ -397,7 +397,16 @@ pub enum Event {
         /// The account.
         account: AccountId,
     },
-    /// The team was renamed.
+    /// The link previews of a message changed.
+    Previews {
+        /// The entry.
+        index: u64,
+        /// The conversation.
+        conversation: ConversationId,
+        /// The message.
+        seq: u64,
+    },
+    /// The team was renamed, or got another URL for calls.
     TeamRenamed {
         /// The log index.
         index: u64,
@@ -450,6 +459,7 @@ impl Event {
             | Self::Expired { index, .. }
             | Self::Reaction { index, .. }
             | Self::Pins { index, .. }
+            | Self::Previews { index, .. }
             | Self::Scheduled { index, .. }
             | Self::Saved { index, .. }
             | Self::ChannelDeleted { index, .. }
@@ -477,9 +487,9 @@ impl Event {
             | Self::Deleted { conversation, only_for: None, .. }
             | Self::Expired { conversation, .. }
             | Self::Pins { conversation, .. } => Audience::Members(conversation),
-            Self::Edited { conversation, seq, .. } | Self::Reaction { conversation, seq, .. } => {
-                Audience::Readers(conversation, seq)
-            }
+            Self::Edited { conversation, seq, .. }
+            | Self::Reaction { conversation, seq, .. }
+            | Self::Previews { conversation, seq, .. } => Audience::Readers(conversation, seq),
             Self::Member { conversation, account, .. } => {
                 Audience::MembersAnd(conversation, account)
             }
@@ -511,6 +521,7 @@ impl Event {
             | Self::Expired { .. }
             | Self::Reaction { .. }
             | Self::Pins { .. }
+            | Self::Previews { .. }
             | Self::Scheduled { .. }
             | Self::Saved { .. }
             | Self::ChannelDeleted { .. }

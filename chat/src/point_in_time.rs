@@ -40,6 +40,8 @@ impl State {
             profiles,
             images,
             pauses,
+            abouts,
+            link_previews,
             // Queries reach these only through a conversation that the reader can read.
             conversations: _,
             channels: _,
@@ -62,6 +64,7 @@ impl State {
             registration: _,
             sso_signup: _,
             team_names: _,
+            call_url: _,
             bots: _,
             slash_commands: _,
             user_groups: _,
@@ -93,12 +96,16 @@ impl State {
         scheduled.remove_of(reader, |id, it| {
             current.scheduled_item(reader, id).is_none_or(|now| now.revision != it.revision)
         });
+        // Their authors may have removed them since.
+        *link_previews = crate::link_previews::LinkPreviews::default();
         let with_avatar = images.avatars().map(|(account, _)| account);
-        let with_data = profiles.keys().chain(pauses.keys()).copied().chain(with_avatar);
+        let with_data =
+            profiles.keys().chain(pauses.keys()).chain(abouts.keys()).copied().chain(with_avatar);
         let deleted: Vec<_> = with_data.filter(|id| !current.is_undeleted(*id)).collect();
         for account in deleted {
             profiles.remove(&account);
             pauses.remove(&account);
+            abouts.remove(&account);
             images.set_avatar(account, None);
         }
     }

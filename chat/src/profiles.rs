@@ -1,5 +1,7 @@
 //! Profiles: display names and custom statuses.
 
+pub mod about;
+
 use alloc::string::String;
 
 use serde::{Deserialize, Serialize};

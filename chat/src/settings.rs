@@ -12,6 +12,7 @@ use crate::{
     checkpoint::section::{Section, all, item},
     id::AccountId,
     limits::{self, PEOPLE_LEVEL, SAFEGUARDS_LEVEL, SIGN_IN_LEVEL, TEAM_LEVEL},
+    link_previews::PreviewScope,
     outcome::CommandResponse,
     permissions::Permission,
     state::State,
@@ -45,6 +46,8 @@ pub enum Setting {
     Email(bool),
     /// Include message text in e-mail notifications.
     EmailText(bool),
+    /// The conversations whose links get previews.
+    LinkPreviews(PreviewScope),
 }
 
 impl Setting {
@@ -57,6 +60,7 @@ impl Setting {
             }
             Self::UndoWithin { .. } => SAFEGUARDS_LEVEL,
             Self::Email(_) | Self::EmailText(_) => PEOPLE_LEVEL,
+            Self::LinkPreviews(_) => limits::RESILIENCE_LEVEL,
         }
     }
 }
@@ -125,6 +129,10 @@ impl State {
             Setting::EmailText(is_on) => {
                 self.check_permission(by, Permission::SetPush)?;
                 self.settings.email_text = is_on;
+            }
+            Setting::LinkPreviews(scope) => {
+                self.check_permission(by, Permission::SetPush)?;
+                self.set_preview_scope(scope);
             }
             Setting::RequireSecondFactor(is_on) => self.require_second_factor(by, is_on)?,
             Setting::SsoOnly(is_on) => {

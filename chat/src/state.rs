@@ -18,7 +18,7 @@ use crate::{
     audit::{self, AuditEntry},
     avatars,
     bots::{self, outgoing::Webhook, slash_commands::SlashCommand},
-    channels,
+    calls, channels,
     channels::{deletion::Tombstones, quota::Quotas},
     checkpoint::section::Section,
     conversations::Conversation,
@@ -35,6 +35,7 @@ use crate::{
     invites::{self, Invite},
     level,
     limits::{CLOCKS_LEVEL, STAMP_US_MAX},
+    link_previews::{self, LinkPreviews},
     mentions::{self, Mentions},
     moderation,
     name::Name,
@@ -146,6 +147,9 @@ pub struct State {
     pub(crate) user_groups: UserGroups,
     /// The end of each account's last pause of notifications.
     pub(crate) pauses: Map<AccountId, u64>,
+    pub(crate) abouts: Map<AccountId, profiles::about::About>,
+    pub(crate) call_url: String,
+    pub(crate) link_previews: LinkPreviews,
     pub(crate) scheduled: Schedules,
     pub(crate) undo: Undo,
     pub(crate) guest_ends: Map<AccountId, GuestEnd>,
@@ -203,6 +207,9 @@ impl State {
             notices: Notices::default(),
             user_groups: UserGroups::default(),
             pauses: Map::new(),
+            abouts: Map::new(),
+            call_url: String::new(),
+            link_previews: LinkPreviews::default(),
             scheduled: Schedules::default(),
             undo: Undo::default(),
             guest_ends: Map::new(),
@@ -279,7 +286,7 @@ impl State {
             saved default_channels retention audit files images quotas tombstones team_names acme
             delivery_cursors bots api_tokens webhooks slash_commands second_factors enrollments
             identities sso_signup push imports claims renames notices user_groups pauses scheduled
-            undo guest_ends email bot_clients uncertain_times
+            undo guest_ends email bot_clients uncertain_times abouts call_url link_previews
         }
         None
     }
@@ -464,4 +471,9 @@ pub(crate) const SECTIONS: &[Section] = &[
     uncertain_time::UNCERTAIN_TIMES,
     sso::last_check::LAST_CHECKS,
     email::checkpoint::FAILURES,
+    link_previews::checkpoint::SCOPE,
+    link_previews::checkpoint::QUEUE,
+    link_previews::checkpoint::SHOWN,
+    calls::CALL_URL,
+    profiles::about::ABOUTS,
 ];

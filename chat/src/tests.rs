@@ -24,6 +24,7 @@ mod images;
 mod imports;
 mod kit;
 mod limits;
+mod link_previews;
 mod model;
 mod notices;
 mod offboarding;

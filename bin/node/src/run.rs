@@ -12,6 +12,7 @@ mod join;
 mod nofile_limit;
 pub(crate) mod outbound_clients;
 mod port;
+mod preview_client;
 mod push_client;
 mod reload;
 mod signals;

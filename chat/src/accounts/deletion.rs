@@ -43,6 +43,7 @@ impl State {
         self.end_other_sessions(account, None);
         let deleted = self.accounts.delete(account).ok_or(Rejection::SessionEnded)?;
         self.remove_personal_data(account);
+        self.remove_feature_data(account);
         let mut wrote = deleted.wrote;
         for id in deleted.conversations.keys() {
             let member = self.conversation_known_mut(*id).remove_member(account);
@@ -77,11 +78,12 @@ impl State {
             identities,
             profiles,
             pauses,
+            abouts,
             guest_ends,
             bot_clients,
             email,
             scheduled,
-            // Removed by the calls below.
+            // Removed by `remove_feature_data`.
             second_factors: _,
             enrollments: _,
             preferences: _,
@@ -126,6 +128,8 @@ impl State {
             default_channels: _,
             retention: _,
             team_names: _,
+            call_url: _,
+            link_previews: _,
             acme: _,
             sso_signup: _,
             renames: _,
@@ -133,10 +137,15 @@ impl State {
         identities.forget(account);
         profiles.remove(&account);
         pauses.remove(&account);
+        abouts.remove(&account);
         guest_ends.remove(&account);
         bot_clients.remove(&account);
         email.forget(account);
         scheduled.remove_of(account, |_, _| true);
+    }
+
+    /// Removes what other features hold for the account.
+    fn remove_feature_data(&mut self, account: AccountId) {
         self.drop_second_factor(account);
         self.remove_preferences_of(account);
         self.remove_saved_by(account);

@@ -31,6 +31,8 @@ pub struct AccountView {
     pub status: Option<Status>,
     /// The end of its last pause of notifications, which may have passed.
     pub paused_until_us: Option<u64>,
+    /// The job title and the time zone.
+    pub about: crate::profiles::about::About,
     /// The avatar.
     pub avatar: Option<FileId>,
     /// Whether the account is a bot.
@@ -120,6 +122,7 @@ impl State {
             display_name: self.display_name(id),
             status: profile.map(|profile| profile.status.clone()).filter(|it| !it.text.is_empty()),
             paused_until_us: self.paused_until_us(id),
+            about: self.about(id),
             avatar: self.images.avatar(id).map(|image| image.file),
             is_bot: account.is_bot,
             manager: self.bot_manager(id),

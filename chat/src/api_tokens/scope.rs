@@ -117,6 +117,8 @@ const fn team_action_needs_login(action: &TeamAction) -> bool {
         | TeamAction::KeepSession
         | TeamAction::Pause(_)
         | TeamAction::SetKeywords(_)
+        | TeamAction::SetAbout(_)
+        | TeamAction::RemovePreviews(_)
         | TeamAction::SetPreference { .. }
         | TeamAction::CreateTitledChannel { .. }
         | TeamAction::OpenGroup { .. } => false,
@@ -127,6 +129,7 @@ const fn team_action_needs_login(action: &TeamAction) -> bool {
         | TeamAction::MakeGuestInvite { .. }
         | TeamAction::SetGuestEnd { .. }
         | TeamAction::RemoveFromHiddenChannel { .. }
+        | TeamAction::SetCallUrl(_)
         | TeamAction::RevokeInvite { .. }
         | TeamAction::SetChannel(_)
         | TeamAction::SetTitledChannel { .. }

@@ -134,6 +134,7 @@ impl State {
         }
         self.retention.remove(&id);
         self.forget_renames(id);
+        self.forget_previews(id, 0..=u64::MAX, None);
         self.notices.remove_upto(id, u64::MAX);
         self.erasure.record_deletion(self.time_us());
     }

@@ -64,6 +64,8 @@ const fn in_team(action: &TeamAction) -> bool {
         | TeamAction::SetProfile(_)
         | TeamAction::SetPreference { .. }
         | TeamAction::SetKeywords(_)
+        | TeamAction::SetAbout(_)
+        | TeamAction::SetCallUrl(_)
         | TeamAction::SetTeamName { .. } => true,
         TeamAction::SetRole { .. }
         | TeamAction::Suspend { .. }
@@ -72,6 +74,7 @@ const fn in_team(action: &TeamAction) -> bool {
         | TeamAction::MakeGuestInvite { .. }
         | TeamAction::SetGuestEnd { .. }
         | TeamAction::RemoveFromHiddenChannel { .. }
+        | TeamAction::RemovePreviews(_)
         | TeamAction::RevokeInvite { .. }
         | TeamAction::RemoveMember { .. }
         | TeamAction::SetModerator { .. }

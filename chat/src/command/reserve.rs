@@ -94,6 +94,7 @@ const fn deletes(action: &Action) -> bool {
             | Action::SetEraseWithin { .. }
             | Action::Team(
                 TeamAction::RemoveMessage { .. }
+                    | TeamAction::RemovePreviews(_)
                     | TeamAction::DeleteChannel { .. }
                     | TeamAction::Undo { .. }
                     | TeamAction::Discard { .. }

@@ -15,6 +15,7 @@ use crate::{
         BOTS_LEVEL, PEOPLE_LEVEL, RESILIENCE_LEVEL, SAFEGUARDS_LEVEL, SCHEDULE_LEVEL,
         SIGN_IN_LEVEL, SOCKETS_LEVEL, SYSTEM_LEVEL,
     },
+    link_previews::PreviewStep,
     outcome::{Applied, CommandResponse},
     push::{Pushed, VapidKey},
     scheduled::RepeatDue,
@@ -69,6 +70,8 @@ pub enum SystemAction {
     LastCheck(AccountId, Option<String>),
     /// Record the reason why a mail was not sent, or that it no longer applies.
     MailFailure(MailKey, Option<String>),
+    /// Record progress with the links of the text in this entry.
+    Preview(u64, PreviewStep),
 }
 
 impl SystemAction {
@@ -79,9 +82,10 @@ impl SystemAction {
             Self::WebhookAttempts(_) => BOTS_LEVEL,
             Self::PushKey(_) | Self::Pushed(_) => SIGN_IN_LEVEL,
             Self::HoldOverdue => SCHEDULE_LEVEL,
-            Self::UncertainTime(_) | Self::LastCheck(..) | Self::MailFailure(..) => {
-                RESILIENCE_LEVEL
-            }
+            Self::UncertainTime(_)
+            | Self::LastCheck(..)
+            | Self::MailFailure(..)
+            | Self::Preview(..) => RESILIENCE_LEVEL,
             Self::Socket(..) => SOCKETS_LEVEL,
             Self::EndGuest(_) | Self::Mail(_) | Self::Rechecked(_) => PEOPLE_LEVEL,
             Self::ExpireScheduled(_)
@@ -120,6 +124,9 @@ impl State {
             }
             SystemAction::Rechecked(result) => {
                 return Applied::fresh(self.record_recheck(entry, result));
+            }
+            SystemAction::Preview(body, step) => {
+                return Applied::fresh(self.apply_preview_step(entry, *body, step));
             }
             SystemAction::Socket(bot, step) => self.apply_socket_step(entry, *bot, step),
             SystemAction::Mail(step) => self.apply_mail_step(entry, *step),

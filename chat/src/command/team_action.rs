@@ -198,6 +198,12 @@ pub enum TeamAction {
         /// The username.
         user: String,
     },
+    /// Set the URL pattern for calls, or remove it with an empty one.
+    SetCallUrl(String),
+    /// Change the caller's job title or time zone.
+    SetAbout(crate::profiles::about::SetAbout),
+    /// Remove the link previews of one of the caller's messages.
+    RemovePreviews(MessageId),
 }
 
 impl TeamAction {
@@ -221,7 +227,10 @@ impl TeamAction {
             | Self::SetPreference { .. }
             | Self::OpenGroup { .. } => TEAM_LEVEL,
             Self::Set(setting) => setting.level(),
-            Self::RemoveFromHiddenChannel { .. } => RESILIENCE_LEVEL,
+            Self::RemoveFromHiddenChannel { .. }
+            | Self::SetCallUrl(_)
+            | Self::SetAbout(_)
+            | Self::RemovePreviews(_) => RESILIENCE_LEVEL,
             Self::RevokeReset { .. } | Self::DeleteChannel { .. } => ACCESS_LEVEL,
             Self::SetTeamName { .. } | Self::AcceptInvite { .. } => FOLLOW_LEVEL,
             Self::DropSecrets { .. } => RECOVERY_LEVEL,
@@ -264,12 +273,8 @@ impl State {
                 self.make_invite(entry, by, *token_hash, terms)
             }
             TeamAction::MakeGuestInvite { token_hash, uses, lifetime_us, channels, terms } => {
-                let terms = InviteTerms {
-                    uses: *uses,
-                    lifetime_us: *lifetime_us,
-                    channels,
-                    guest: Some(*terms),
-                };
+                let guest = Some(*terms);
+                let terms = InviteTerms { uses: *uses, lifetime_us: *lifetime_us, channels, guest };
                 self.make_invite(entry, by, *token_hash, terms)
             }
             TeamAction::SetGuestEnd { user, until_us } => {
@@ -316,6 +321,9 @@ impl State {
             TeamAction::Discard { id, password_generation } => {
                 self.discard(entry, by, *id, *password_generation)
             }
+            TeamAction::SetCallUrl(pattern) => self.set_call_url(entry, by, pattern),
+            TeamAction::SetAbout(change) => self.set_about(entry, by, change),
+            TeamAction::RemovePreviews(message) => self.remove_previews(entry, by, *message),
             TeamAction::KeepSession => self.renew_session(entry, by, session),
         }
     }

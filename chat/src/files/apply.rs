@@ -96,6 +96,7 @@ impl State {
             Some(Credential::Token(_) | Credential::SlashCommand) => {
                 return Applied::rejected(Rejection::TokenScope);
             }
+            None if self.is_preview_chunk(chunk) => {}
             None => return Applied::rejected(Rejection::SessionEnded),
         }
         let added = match chunk.position {
@@ -280,6 +281,7 @@ impl State {
 
     /// Removes the attachments of a message that is being deleted.
     pub(crate) fn remove_files_of(&mut self, entry: Entry, id: ConversationId, seq: u64) {
+        self.forget_previews(id, seq..=seq, None);
         let files: Vec<FileId> = self.conversation_known(id).annotations.files_of(seq).collect();
         files.into_iter().for_each(|file| self.remove_file(entry, file));
     }
@@ -298,6 +300,9 @@ impl State {
             !is_retained || self.files.get(*file).is_some_and(|file| Some(file.by) == author)
         };
         let files: Vec<FileId> = files.filter(is_dead).collect();
+        if author.is_some() || !is_retained {
+            self.forget_previews(id, 0..=u64::MAX, author.filter(|_| is_retained));
+        }
         files.into_iter().for_each(|file| self.remove_file(entry, file));
     }
 }

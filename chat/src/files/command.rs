@@ -183,6 +183,20 @@ impl ImageFormat {
     pub fn of(kind: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|format| format.kind() == kind)
     }
+
+    /// The format whose signature the bytes begin with.
+    #[must_use]
+    pub fn of_content(bytes: &[u8]) -> Option<Self> {
+        let has =
+            |offset: usize, part: &[u8]| bytes.get(offset..).is_some_and(|it| it.starts_with(part));
+        Self::ALL.into_iter().find(|format| match format {
+            Self::Png => has(0, b"\x89PNG\r\n\x1a\n"),
+            Self::Jpeg => has(0, b"\xff\xd8\xff"),
+            Self::Gif => has(0, b"GIF87a") || has(0, b"GIF89a"),
+            Self::Webp => has(0, b"RIFF") && has(8, b"WEBP"),
+            Self::Avif => has(4, b"ftypavif") || has(4, b"ftypavis"),
+        })
+    }
 }
 
 /// A byte string that serde handles as one value instead of element by element.

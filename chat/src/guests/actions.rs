@@ -55,6 +55,8 @@ impl Action {
                 | Self::Image(ImageAction::SetAvatar { .. })
                 | Self::Team(
                     TeamAction::SetProfile(_)
+                        | TeamAction::SetAbout(_)
+                        | TeamAction::RemovePreviews(_)
                         | TeamAction::KeepSession
                         | TeamAction::SetPreference { .. }
                         | TeamAction::SetKeywords(_)

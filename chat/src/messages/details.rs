@@ -41,6 +41,8 @@ pub struct Details {
     pub files: Vec<FileView>,
     /// The number of attachments that have expired.
     pub expired_files: u64,
+    /// The previews of its links.
+    pub previews: Vec<crate::link_previews::LinkPreview>,
     /// Its author is a bot.
     pub bot: bool,
     /// Its author is a guest.
@@ -100,6 +102,7 @@ impl State {
             sender: String::new(),
             command: None,
             unreadable: false,
+            previews: self.previews_of(at),
             files,
             expired_files,
             reactions,

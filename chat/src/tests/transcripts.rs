@@ -232,6 +232,7 @@ impl Play {
                 format!("{} left", name(*account))
             }
             Event::Channel { .. } => "channel created".into(),
+            Event::Previews { seq, .. } => format!("message {seq} has other previews"),
             Event::Edited { seq, .. } => format!("message {seq} edited"),
             Event::Deleted { seq, .. } => format!("message {seq} deleted"),
             Event::AccountDeleted { account, erased, .. } => {

@@ -19,6 +19,7 @@ mod accounts;
 mod email;
 mod imports;
 mod integrations;
+mod link_previews;
 mod messages;
 mod scheduled;
 mod team;
@@ -169,6 +170,10 @@ impl Draw<'_> {
         {
             self.kinds.push("SystemAction::ExpireScheduled");
             Body::System(SystemAction::ExpireScheduled(author))
+        } else if luck == 3
+            && let Some(body) = self.link_step()
+        {
+            body
         } else {
             self.variant(BODIES)
         }

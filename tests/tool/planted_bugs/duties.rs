@@ -116,4 +116,11 @@ pub(super) const MUTANTS: &[Mutant] = &[
             "successor.or(Some(token.clone()))",
         )],
     },
+    Mutant {
+        trap: None,
+        name: "preview-job-never-ends",
+        removed: "the end of a link preview's job, after which its author's next message is fetched",
+        caught: Duties(50),
+        changes: &[(MACHINE, "self.jobs.remove(&author);", "")],
+    },
 ];

@@ -34,7 +34,7 @@ pub use self::{
     email::Email,
     error::ConfigError,
     limits::{Limits, size},
-    network::{NETWORKS_MAX, Outbound, parse_network},
+    network::{AllowList, NETWORKS_MAX, Outbound, parse_network},
     push::Push,
     sso::Sso,
 };
@@ -56,6 +56,8 @@ pub struct Config {
     pub acme: Acme,
     /// Requests to other servers.
     pub outbound: Outbound,
+    /// `[previews]`
+    pub previews: AllowList,
     /// The single sign-on provider.
     pub sso: Option<Sso>,
     /// The SMTP relay, if there is one.

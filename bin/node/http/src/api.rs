@@ -24,6 +24,7 @@ pub(crate) mod history;
 pub(crate) mod hooks;
 pub(crate) mod import;
 pub(crate) mod invites;
+pub(crate) mod link_previews;
 pub(crate) mod membership;
 pub(crate) mod messages;
 pub(crate) mod notices;
@@ -153,6 +154,7 @@ const TABLES: &[Table] = &[
     user_groups::TABLE,
     password_resets::TABLE,
     pins::TABLE,
+    link_previews::TABLE,
     preferences::TABLE,
     presence::TABLE,
     profiles::TABLE,

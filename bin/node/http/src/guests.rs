@@ -33,6 +33,7 @@ pub(crate) const ROUTES: &[(&str, &str)] = &[
     ("GET", "/v1/messages/{id}/highlights"),
     ("PUT", "/v1/messages/{id}/pin"),
     ("DELETE", "/v1/messages/{id}/pin"),
+    ("DELETE", "/v1/messages/{id}/previews"),
     ("PUT", "/v1/messages/{id}/reactions/{emoji}"),
     ("DELETE", "/v1/messages/{id}/reactions/{emoji}"),
     ("PUT", "/v1/messages/{id}/saved"),

@@ -4,6 +4,7 @@ mod ages;
 pub mod expiry;
 pub mod mail;
 pub mod preferences;
+pub mod previews;
 pub mod push;
 pub mod recheck;
 pub mod scheduled;

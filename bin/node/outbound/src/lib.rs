@@ -40,6 +40,8 @@ pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 pub const RESPONSE_BYTES_MAX: usize = 64 * 1024;
 /// The same for the operator's URLs. A single sign-on provider may list thousands of groups.
 pub const OPERATOR_RESPONSE_BYTES_MAX: usize = 1024 * 1024;
+/// The bytes that are read of a linked page. Some sites have long scripts before their title.
+pub const LINK_BYTES_MAX: usize = 1024 * 1024;
 /// Default limit on concurrent requests. The operator's requests are counted separately, so that slow webhooks
 /// cannot delay a certificate renewal.
 pub const REQUESTS_MAX: usize = 32;
@@ -75,6 +77,8 @@ pub enum Source {
     Operator,
     /// A team admin. The URL needs HTTPS and a public address, unless [`Options`] exempts it.
     Admin,
+    /// A link in a message. It may use plain HTTP, and a response is cut off after [`LINK_BYTES_MAX`].
+    Link,
     /// Any member. The rules for admins apply, and the host must also be listed.
     Member {
         /// Host names and IP addresses. `*.example.org` matches every subdomain of `example.org`.
@@ -213,6 +217,7 @@ impl Client {
             Source::Operator => {
                 (&inner.operator_permits, REQUESTS_MAX, OPERATOR_RESPONSE_BYTES_MAX)
             }
+            Source::Link => (&*self.user_permits, self.user_requests_max, LINK_BYTES_MAX),
             Source::Admin | Source::Member { .. } => {
                 (&*self.user_permits, self.user_requests_max, RESPONSE_BYTES_MAX)
             }
@@ -222,7 +227,9 @@ impl Client {
             return Err(Error::Busy { host, limit });
         };
         let request = pool.request(parts.method, url).headers(parts.headers).body(body);
-        match timeout_at(deadline, exchange(request, bytes_max)).await {
+        match timeout_at(deadline, exchange(request, bytes_max, matches!(source, Source::Link)))
+            .await
+        {
             Ok(Ok(Ok(response))) => Ok(response),
             Ok(Ok(Err(status))) => {
                 Err(Error::ResponseTooLarge { host, status: status.as_u16(), bytes_max })
@@ -237,12 +244,17 @@ impl Client {
 async fn exchange(
     request: reqwest::RequestBuilder,
     bytes_max: usize,
+    may_cut: bool,
 ) -> Result<Result<http::Response<Bytes>, http::StatusCode>, reqwest::Error> {
     let mut incoming = request.send().await?;
     let mut body = BytesMut::new();
     while let Some(chunk) = incoming.chunk().await? {
         if body.len() + chunk.len() > bytes_max {
-            return Ok(Err(incoming.status()));
+            if !may_cut {
+                return Ok(Err(incoming.status()));
+            }
+            body.extend_from_slice(&chunk.slice(..bytes_max - body.len()));
+            break;
         }
         body.extend_from_slice(&chunk);
     }

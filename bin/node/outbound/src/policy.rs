@@ -102,12 +102,16 @@ impl Policy {
             Source::Member { hosts } if !hosts.iter().any(|each| matches_pattern(host, each)) => {
                 return Err(refused(Refusal::HostNotListed));
             }
-            Source::Admin | Source::Member { .. } => {}
+            Source::Link | Source::Admin | Source::Member { .. } => {}
         }
         if self.hosts.iter().any(|allowed| allowed == host) {
             return Ok(Scope::Any);
         }
-        let scope = if url.scheme() == "https" { Scope::Public } else { Scope::Listed };
+        let scope = if url.scheme() == "https" || matches!(source, Source::Link) {
+            Scope::Public
+        } else {
+            Scope::Listed
+        };
         // IP literals never reach the resolver.
         let checked = match url.host() {
             Some(Host::Ipv4(address)) => self.filter(scope, vec![address.into()]).map(drop),

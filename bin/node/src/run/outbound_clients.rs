@@ -12,7 +12,9 @@ use engine::{
 };
 use outbound::Client;
 
-use super::{bot_client::BotClient, push_client::PushServices, sso_client};
+use super::{
+    bot_client::BotClient, preview_client::LinkedSites, push_client::PushServices, sso_client,
+};
 use crate::error::NodeError;
 
 /// Validates `[outbound]` and creates a client, which also trusts the roots in `acme_ca`.
@@ -48,6 +50,10 @@ fn read_credentials(file: &Path) -> io::Result<(String, String)> {
 pub(super) fn install(client: Client, config: &Config, service: &Service) -> Result<(), NodeError> {
     service.set_http_client(Arc::new(BotClient::new(&client)));
     service.set_push_client(Arc::new(PushServices::new(&client, &config.push)));
+    let mut for_links = config.clone();
+    for_links.outbound.allowed_networks.clone_from(&config.previews.networks);
+    for_links.outbound.allowed_hosts.clone_from(&config.previews.hosts);
+    service.set_preview_client(Arc::new(LinkedSites(build(&for_links, None)?)));
     if let Some(email) = &config.email {
         service.configure_email(email.relay.from.address(), Arc::new(relay(config, email)?));
     }

@@ -80,6 +80,7 @@ recipes!(SYSTEM: SystemAction, |d|
     }),
     10 => Mail(d.variant(super::email::STEPS)),
     2 => LastCheck(d.any(d.state.rechecked_accounts()), d.maybe(|d| d.text(REASON_BYTES_MAX))),
+    1 => Preview(d.own_links().map_or(0, |it| it.body), d.preview_result()),
     2 => MailFailure(d.mail_key(), d.maybe(|d| d.text(REASON_BYTES_MAX))),
     4 => Rechecked({
         let account = d.any(d.state.rechecked_accounts());

@@ -8,8 +8,10 @@ use chat::{
         PREFERENCE_BYTES_MAX, PREFERENCE_KEY_BYTES_MAX, STATUS_BYTES_MAX, TEAM_NAME_BYTES_MAX,
         TOPIC_BYTES_MAX,
     },
+    link_previews::PreviewScope,
     mentions::HERE,
     notifications::{KEYWORD_BYTES_MAX, KEYWORDS_MAX},
+    profiles::about::{ABOUT_BYTES_MAX, SetAbout},
     user_groups::{USER_GROUP_MEMBERS_MAX, UserGroupAction},
 };
 
@@ -38,6 +40,12 @@ recipes!(ACTIONS: TeamAction, |d|
     1 => RemoveFromHiddenChannel { user: d.user_where(chat::State::is_guest) },
     1 => SetGuestEnd { user: d.user_where(chat::State::is_guest), until_us: d.maybe(Draw::future_us) },
     1 => RevokeInvite { invite: d.invite() },
+    1 => SetCallUrl(d.one_of(["", "https://meet.test/{room}", "https://meet.test/{room}?a", "{room}"]).into()),
+    1 => SetAbout(SetAbout {
+        job_title: d.maybe(|d| d.text(ABOUT_BYTES_MAX)),
+        time_zone: d.maybe(|d| d.text(ABOUT_BYTES_MAX)),
+    }),
+    1 => RemovePreviews(d.message()),
     1 => SetProfile(SetProfile {
         display_name: d.maybe(|d| d.text(DISPLAY_NAME_BYTES_MAX)),
         status: d.maybe(|d| Status { text: d.text(STATUS_BYTES_MAX), until_us: d.maybe(|d| d.about(d.now_us)) }),
@@ -87,6 +95,7 @@ recipes!(SETTINGS: Setting, |d|
     1 => Push(!d.one_in(4)),
     1 => Email(!d.one_in(4)),
     1 => EmailText(d.one_in(2)),
+    1 => LinkPreviews(d.one_of([PreviewScope::Off, PreviewScope::Public, PreviewScope::All])),
     1 => PushText(d.one_in(2)),
     2 => RequireSecondFactor(d.one_in(8)),
     2 => SsoOnly(d.one_in(8)),

@@ -5,6 +5,7 @@
 
 mod expiry;
 mod mail;
+mod previews;
 pub(super) mod push;
 mod recheck;
 mod runner;
@@ -73,7 +74,7 @@ pub(super) struct Duties {
     rng: Rng,
     /// The requests of this scenario, which the clients' ledger does not track.
     requests: BTreeSet<RequestId>,
-    scripts: [Script; 4],
+    scripts: [Script; 5],
     /// The messages of the scripts, with their conversations and positions.
     pub(super) sent: Vec<(ConversationId, u64, MessageId)>,
     checkers: Checkers,
@@ -85,11 +86,18 @@ struct Checkers {
     relay: mail::Relay,
     receiver: webhooks::Receiver,
     provider: recheck::Provider,
+    site: previews::Site,
 }
 
 impl Checkers {
-    fn all(&mut self) -> [&mut dyn Checker; 4] {
-        [&mut self.deadlines, &mut self.relay, &mut self.receiver, &mut self.provider]
+    fn all(&mut self) -> [&mut dyn Checker; 5] {
+        [
+            &mut self.deadlines,
+            &mut self.relay,
+            &mut self.receiver,
+            &mut self.provider,
+            &mut self.site,
+        ]
     }
 }
 

@@ -43,6 +43,7 @@ pub(super) fn check(source: &Source<'_>, raw: &RawConfig) -> Result<Config, Conf
         },
         acme: acme::check(source, &raw.acme, base_dir)?,
         outbound: network::outbound(source, &raw.outbound, base_dir)?,
+        previews: network::allow_list(source, "previews.allow", raw.previews.allow.as_ref())?,
         sso: raw.sso.as_ref().map(|raw| sso::check(source, raw, base_dir)).transpose()?,
         email: raw.email.as_ref().map(|raw| email::check(source, raw, base_dir)).transpose()?,
         push: push::check(source, &raw.push)?,

@@ -1,4 +1,4 @@
-//! Lists of hosts and networks: `listen.trusted_proxies` and `[outbound]`.
+//! Lists of hosts and networks: `listen.trusted_proxies`, `[outbound]` and `[previews]`.
 
 use std::{
     net::IpAddr,
@@ -13,6 +13,23 @@ use super::{ClientUrl, ConfigError, HostPort, check::path, error::Source, push::
 
 /// Maximum number of entries in a list of hosts, networks or audiences.
 pub const NETWORKS_MAX: usize = 64;
+
+const HOSTS_FORM: &str = "host names, IP addresses or networks, without scheme and port";
+
+/// The hosts and networks that may be called although they are private.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct AllowList {
+    /// The networks.
+    pub networks: Vec<IpNet>,
+    /// The host names, in lowercase.
+    pub hosts: Vec<String>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct RawPreviews {
+    pub(super) allow: Option<Spanned<Vec<String>>>,
+}
 
 /// `[outbound]`
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -67,24 +84,34 @@ pub(super) fn trusted_proxies(
     })
 }
 
+pub(super) fn allow_list(
+    source: &Source<'_>,
+    key: &'static str,
+    raw: Option<&Spanned<Vec<String>>>,
+) -> Result<AllowList, ConfigError> {
+    let mut allowed = AllowList::default();
+    list(source, key, raw, HOSTS_FORM, |text| {
+        if let Some(network) = parse_network(text) {
+            allowed.networks.push(network);
+            return Ok(());
+        }
+        let name = HostPort::parse_or_port(text, 1).filter(|_| !text.contains(':'));
+        allowed.hosts.push(name.ok_or("is not a host name, IP address or network")?.host);
+        Ok(())
+    })?;
+    Ok(allowed)
+}
+
 pub(super) fn outbound(
     source: &Source<'_>,
     raw: &RawOutbound,
     base_dir: &Path,
 ) -> Result<Outbound, ConfigError> {
-    let mut outbound = Outbound::default();
-    let allowed = "host names, IP addresses or networks, without scheme and port";
-    list(source, "outbound.allow", raw.allow.as_ref(), allowed, |text| {
-        if let Some(network) = parse_network(text) {
-            outbound.allowed_networks.push(network);
-            return Ok(());
-        }
-        let name = HostPort::parse_or_port(text, 1).filter(|_| !text.contains(':'));
-        outbound.allowed_hosts.push(name.ok_or("is not a host name, IP address or network")?.host);
-        Ok(())
-    })?;
+    let AllowList { networks, hosts } = allow_list(source, "outbound.allow", raw.allow.as_ref())?;
+    let mut outbound =
+        Outbound { allowed_networks: networks, allowed_hosts: hosts, ..Outbound::default() };
     outbound.no_proxy =
-        list(source, "outbound.no_proxy", raw.no_proxy.as_ref(), allowed, |text| {
+        list(source, "outbound.no_proxy", raw.no_proxy.as_ref(), HOSTS_FORM, |text| {
             let network = parse_network(text).map(|it| it.to_string());
             network.or_else(|| parse_host(text)).ok_or("is not a host name, IP address or network")
         })?;
@@ -188,7 +215,9 @@ key = "node.key"
     #[test]
     fn list_lengths_are_limited() {
         let list = |count| format!("{:?}", vec!["10.0.0.1"; count]);
-        for key in ["listen.trusted_proxies", "outbound.allow", "outbound.no_proxy"] {
+        for key in
+            ["listen.trusted_proxies", "outbound.allow", "outbound.no_proxy", "previews.allow"]
+        {
             parse_key(key, &list(NETWORKS_MAX)).unwrap();
             let message = parse_key(key, &list(NETWORKS_MAX + 1)).unwrap_err();
             assert!(message.contains(key) && message.contains("0 to 64"), "{message}");

@@ -4,8 +4,13 @@ use serde::Deserialize;
 use toml::Spanned;
 
 use super::{
-    acme::RawAcme, backup::RawBackup, email::RawEmail, limits::RawLimits, network::RawOutbound,
-    push::RawPush, sso::RawSso,
+    acme::RawAcme,
+    backup::RawBackup,
+    email::RawEmail,
+    limits::RawLimits,
+    network::{RawOutbound, RawPreviews},
+    push::RawPush,
+    sso::RawSso,
 };
 
 #[derive(Debug, Deserialize)]
@@ -20,6 +25,8 @@ pub(super) struct RawConfig {
     pub(super) acme: RawAcme,
     #[serde(default)]
     pub(super) outbound: RawOutbound,
+    #[serde(default)]
+    pub(super) previews: RawPreviews,
     #[serde(default)]
     pub(super) push: RawPush,
     pub(super) sso: Option<RawSso>,

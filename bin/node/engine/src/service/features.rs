@@ -21,6 +21,7 @@ pub mod hooks;
 pub mod import;
 pub(super) mod invites;
 pub(super) mod link;
+pub mod link_previews;
 pub(super) mod mentions;
 pub(super) mod message;
 mod mrkdwn;

@@ -1,6 +1,6 @@
 //! Commands that a node proposes on its own behalf.
 
-use chat::{Body, Command, Rejection, SystemAction, limits::COMMAND_BYTES_MAX};
+use chat::{Body, Command, Rejection, SystemAction};
 use machine::duty::{PROPOSAL_TIMEOUT, RECORD_PAUSE, retries_record};
 use tokio::time::{Instant, sleep};
 
@@ -33,8 +33,8 @@ impl Service {
     pub(super) async fn submit_own(&self, body: Body) -> Result<u64, SystemError> {
         let request = self.request_id().or(Err(SubmitError::Unavailable))?;
         let command = Command::new(request, body);
-        // No node could decode a larger command.
-        if command.encode().len() > COMMAND_BYTES_MAX {
+        // No node could apply a command above the limit of its kind.
+        if Command::decode(&command.encode()).is_err() {
             return Err(SubmitError::TooLarge.into());
         }
         let submitted = self.submit(&command, Instant::now() + PROPOSAL_TIMEOUT).await?;

@@ -13,6 +13,7 @@ use chat::{AccountId, limits::SECOND_US};
 use machine::duties::{
     expiry::Expiry,
     mail::Mailer,
+    previews::Previewer,
     push::Pusher,
     recheck::{Recheck, Verdict},
     scheduled::Poster,
@@ -42,6 +43,7 @@ impl Service {
         duties.spawn(run(Expiry::default(), self.clone(), stop.clone()));
         duties.spawn(run(Poster::new(repeat::next_us), self.clone(), stop.clone()));
         duties.spawn(run(Webhooks::default(), self.clone(), stop.clone()));
+        duties.spawn(run(Previewer::default(), self.clone(), stop.clone()));
         if let Some(delay) = options.push_delay {
             duties.spawn(run(Pusher::new(delay, self.clone()), self.clone(), stop.clone()));
         }
@@ -74,6 +76,12 @@ impl Sender for Poster {
 impl Sender for Webhooks {
     async fn send(service: &Service, id: &Self::Request) -> Outcome {
         service.call_webhook(*id).await.unwrap_or(Outcome::Postponed)
+    }
+}
+
+impl Sender for Previewer {
+    async fn send(service: &Service, queued: &Self::Request) -> Self::Response {
+        service.fetch_previews(*queued).await.unwrap_or_default()
     }
 }
 

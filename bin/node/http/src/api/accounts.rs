@@ -71,7 +71,7 @@ async fn me(
     BeforeEnrollment(Reader { caller, call }): BeforeEnrollment<Reader>,
     _: Params<ReadQuery>,
 ) -> Result<Json<Me>, ApiError> {
-    Ok(Json(Me::of(call.me(caller)?, call.team_name())))
+    Ok(Json(Me::of(call.me(caller)?, &call)))
 }
 
 async fn delete(
@@ -160,6 +160,9 @@ pub(crate) struct Me {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::TeamName>))]
     pub(crate) team: Option<String>,
+    /// The URL pattern for calls, if the team has one. Replace `{room}` with a random name. A `team` frame follows a change.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    call_url: Option<String>,
     /// The end of a guest's access; absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Time>))]
@@ -169,7 +172,7 @@ pub(crate) struct Me {
 }
 
 impl Me {
-    pub(crate) fn of(account: Account, team: Option<String>) -> Self {
+    pub(crate) fn of(account: Account, call: &RequestContext) -> Self {
         let Account {
             name,
             role,
@@ -180,15 +183,17 @@ impl Me {
             paused_until_us,
             is_bot,
             guest_until_us,
+            about,
         } = account;
-        let profile = Profile::of(display_name, status, picture, paused_until_us);
+        let profile = Profile::of(display_name, status, picture, paused_until_us, *about);
         Self {
             name,
             role: role.as_str(),
             unread,
             bot: is_bot,
             until: guest_until_us.map(rfc3339),
-            team,
+            team: call.team_name(),
+            call_url: call.call_pattern(),
             profile,
         }
     }

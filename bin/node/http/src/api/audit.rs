@@ -71,7 +71,7 @@ pub(crate) struct AuditEntry {
     /// `resume_webhook`, `set_command`, `remove_command`, `remove_second_factor`, `push`, `push_text`,
     /// `require_second_factor`, `password_login`, `sso_signup`, `import_begun`, `import_resumed`, `import_finished`,
     /// `import_abandoned`, `claim_links_issued`, `exported`, `drop_secrets`, `undo_within`, `undo`, `discard`,
-    /// `guest_end`, `sso_refused`, `email` or `email_text`.
+    /// `guest_end`, `sso_refused`, `email`, `email_text`, `link_previews` or `call_url`.
     act: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
@@ -135,6 +135,8 @@ pub(crate) struct AuditEntry {
     /// Whether new accounts through single sign-on are limited to a group.
     #[serde(skip_serializing_if = "Option::is_none")]
     by_group: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    link_previews: Option<super::link_previews::LinkPreviews>,
     /// The end of a guest's access; absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Time>))]
@@ -178,12 +180,12 @@ impl AuditEntry {
             AuditAction::ResetOpened { .. } => Self { act: "reset", ..self },
             AuditAction::ResetRevoked { .. } => Self { act: "revoke_reset", ..self },
             AuditAction::ChannelDeleted { .. } => Self { act: "delete_channel", ..self },
-            AuditAction::InviteMade { invite } => {
-                Self { act: "invite", invite: Some(invite.to_string()), ..self }
+            AuditAction::CallUrlSet => Self { act: "call_url", ..self },
+            AuditAction::GuestInviteMade { invite } => {
+                Self { role: Some("guest"), ..self.with_invite("invite", invite) }
             }
-            AuditAction::InviteRevoked { invite } => {
-                Self { act: "revoke_invite", invite: Some(invite.to_string()), ..self }
-            }
+            AuditAction::InviteMade { invite } => self.with_invite("invite", invite),
+            AuditAction::InviteRevoked { invite } => self.with_invite("revoke_invite", invite),
             AuditAction::RegistrationSet { registration } => {
                 Self { act: "registration", registration: Some(registration.into()), ..self }
             }
@@ -236,6 +238,10 @@ impl AuditEntry {
         }
     }
 
+    fn with_invite(self, act: &'static str, invite: chat::InviteId) -> Self {
+        Self { act, invite: Some(invite.to_string()), ..self }
+    }
+
     fn with_file_retention(self, keep: FileRetention) -> Self {
         let retention = match keep {
             FileRetention::For { within_us } => Some(within_us / chat::limits::SECOND_US),
@@ -263,6 +269,9 @@ impl AuditEntry {
             Setting::UndoWithin { within_us } => {
                 let seconds = within_us / chat::limits::SECOND_US;
                 return Self { act: "undo_within", undo_within: Some(seconds), ..self };
+            }
+            Setting::LinkPreviews(scope) => {
+                return Self { act: "link_previews", link_previews: Some(scope.into()), ..self };
             }
             Setting::Push(is_on) => ("push", is_on),
             Setting::Email(is_on) => ("email", is_on),

@@ -37,7 +37,7 @@ async fn set_avatar(
     key: Key,
     Body(params): Body<SetImage>,
 ) -> Result<Json<Me>, ApiError> {
-    Ok(Json(Me::of(call.set_avatar(caller, key.id, Some(params.file())).await?, call.team_name())))
+    Ok(Json(Me::of(call.set_avatar(caller, key.id, Some(params.file())).await?, &call)))
 }
 
 async fn remove_avatar(
@@ -45,7 +45,7 @@ async fn remove_avatar(
     caller: Caller,
     key: Key,
 ) -> Result<Json<Me>, ApiError> {
-    Ok(Json(Me::of(call.set_avatar(caller, key.id, None).await?, call.team_name())))
+    Ok(Json(Me::of(call.set_avatar(caller, key.id, None).await?, &call)))
 }
 
 /// The image for an avatar or custom emoji: a file that you uploaded and have not attached to a message.

@@ -347,6 +347,9 @@ pub(crate) struct VisibleMessage {
     /// The number of attachments that have expired; absent if zero.
     #[serde(skip_serializing_if = "is_zero")]
     files_gone: u64,
+    /// The previews of its links; absent if there are none. They arrive later, in a `previews` frame.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    previews: Vec<super::link_previews::LinkPreview>,
     /// True if the node cannot read the text, so that `text` is a placeholder; otherwise absent.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     unreadable: bool,
@@ -539,6 +542,7 @@ impl From<MessageView> for Message {
                 pinned: details.pinned,
                 files: details.files.into_iter().map(File::from).collect(),
                 files_gone: details.expired_files,
+                previews: details.previews.into_iter().map(Into::into).collect(),
                 unreadable: details.unreadable,
                 request_id: None,
             }),

@@ -1,7 +1,10 @@
 //! Profiles: display names and status messages.
 
 use axum::Json;
-use chat::FileId;
+use chat::{
+    FileId,
+    profiles::about::{About, SetAbout},
+};
 use engine::{
     clock::utc::rfc3339,
     service::{Caller, RequestContext},
@@ -18,7 +21,7 @@ use crate::{
 };
 
 super::table! {
-    /// Update your display name or status.
+    /// Update your display name, status, job title or time zone.
     patch "/v1/me" => set_profile {
         tag = "account", request_body = SetProfile,
         responses((status = 200, description = "The updated account", body = Me)),
@@ -32,10 +35,9 @@ async fn set_profile(
     Body(mut params): Body<SetProfile>,
 ) -> Result<Json<Me>, ApiError> {
     let status = params.take_status()?;
-    Ok(Json(Me::of(
-        call.set_profile(caller, key.id, params.display_name, status).await?,
-        call.team_name(),
-    )))
+    let profile = chat::SetProfile { display_name: params.display_name, status };
+    let about = SetAbout { job_title: params.job_title, time_zone: params.time_zone };
+    Ok(Json(Me::of(call.set_profile(caller, key.id, profile, about).await?, &call)))
 }
 
 /// The request body of `PATCH /v1/me`. Omitted fields are unchanged.
@@ -50,6 +52,10 @@ pub(crate) struct SetProfile {
     /// The time at which the status expires. By default it stays until it is changed.
     #[cfg_attr(test, schema(value_type = Option<schema::Time>))]
     status_until: Option<String>,
+    /// One line of at most 100 bytes. An empty one removes it.
+    job_title: Option<String>,
+    /// An IANA name such as `Europe/Berlin`, from which others see your local time. An empty one removes it.
+    time_zone: Option<String>,
 }
 
 /// A user's display name, status and avatar. Unset fields are absent.
@@ -75,6 +81,11 @@ pub(crate) struct Profile {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Time>))]
     paused_until: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    job_title: Option<String>,
+    /// An IANA name such as `Europe/Berlin`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    time_zone: Option<String>,
 }
 
 impl SetProfile {
@@ -97,6 +108,7 @@ impl Profile {
         status: Option<chat::Status>,
         picture: Option<FileId>,
         paused_until_us: Option<u64>,
+        about: About,
     ) -> Self {
         let status_until = status.as_ref().and_then(|status| status.until_us).map(rfc3339);
         let (status, picture) =
@@ -107,6 +119,8 @@ impl Profile {
             status_until,
             picture,
             paused_until: paused_until_us.map(rfc3339),
+            job_title: Some(about.job_title).filter(|it| !it.is_empty()),
+            time_zone: Some(about.time_zone).filter(|it| !it.is_empty()),
         }
     }
 }

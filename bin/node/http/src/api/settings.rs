@@ -7,6 +7,7 @@ use engine::{
 };
 use serde::{Deserialize, Serialize};
 
+use super::link_previews::LinkPreviews;
 #[cfg(test)]
 use crate::schema;
 use crate::{
@@ -93,6 +94,12 @@ pub(crate) struct Settings {
     /// Whether e-mail notifications include message text. Absent if this node has no relay.
     #[serde(skip_serializing_if = "Option::is_none")]
     email_text: Option<bool>,
+    /// Absent, like `call_url`, until all nodes are upgraded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    link_previews: Option<LinkPreviews>,
+    /// The URL pattern of the call button; empty if there is none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    call_url: Option<String>,
 }
 
 /// The request body of `PATCH /v1/admin/settings`. Omitted fields are unchanged.
@@ -126,6 +133,10 @@ pub(crate) struct ChangeSettings {
     email: Option<bool>,
     /// Whether e-mail notifications include message text.
     email_text: Option<bool>,
+    /// The leader visits the links that members post there. Only owners can change it.
+    link_previews: Option<LinkPreviews>,
+    /// A URL with `{room}`, which the call button replaces with a random name. An empty one removes the button.
+    call_url: Option<String>,
 }
 
 /// The registration policy: open to everyone, by invite only, or closed.
@@ -169,6 +180,7 @@ impl From<service::Settings> for Settings {
             notice,
             policies,
             has_email,
+            links,
         } = settings;
         Self {
             name,
@@ -185,6 +197,8 @@ impl From<service::Settings> for Settings {
             email: policies.as_ref().filter(|_| has_email).map(|it| it.email),
             email_text: policies.as_ref().filter(|_| has_email).map(|it| it.email_text),
             sso_group: policies.and_then(|it| it.sso_group),
+            link_previews: links.previews.map(Into::into),
+            call_url: links.call_url,
         }
     }
 }
@@ -209,6 +223,10 @@ impl From<ChangeSettings> for service::ChangeSettings {
             registration,
             erase_within_s: erase_within,
             undo_within_s: undo_within,
+            links: service::LinkSettings {
+                previews: params.link_previews.map(Into::into),
+                call_url: params.call_url,
+            },
             keep,
             policies,
         }

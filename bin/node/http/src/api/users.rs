@@ -163,7 +163,13 @@ impl From<AccountView> for UserItem {
             bot: view.is_bot,
             manager: view.manager,
             until: view.guest_until_us.map(rfc3339),
-            profile: Profile::of(view.display_name, view.status, view.avatar, view.paused_until_us),
+            profile: Profile::of(
+                view.display_name,
+                view.status,
+                view.avatar,
+                view.paused_until_us,
+                view.about,
+            ),
         }
     }
 }

@@ -230,7 +230,8 @@ pub(super) fn body_of(schema: &Value) -> Value {
         "disk" => json!(null),
         "erase_messages" | "private" | "thread_only" => json!(false),
         "invite" | "reply_to" | "after_request" => json!(null),
-        "title" | "topic" => json!(""),
+        "title" | "topic" | "job_title" | "time_zone" | "call_url" => json!(""),
+        "link_previews" => json!("off"),
         "registration" => json!("open"),
         "erase_within" | "undo_within" => json!(3600),
         "auto_shrink" => json!(true),
@@ -245,11 +246,11 @@ pub(super) fn body_of(schema: &Value) -> Value {
         "file" => json!("6"),
         "display_name" => json!("Ann"),
         "retention" => json!("forever"),
-        "token" | "value" | "ticket" | "state" => json!("AAAA"),
+        "button" | "token" | "value" | "ticket" | "state" => json!("AAAA"),
         "purpose" => json!("login"),
         "token_hash" | "digest" => json!("0a".repeat(32)),
         "users" => json!(["bob", "ann"]),
-        "suspended" | "archived" | "newcomers" => json!(false),
+        "leave_hidden_channels" | "suspended" | "archived" | "newcomers" => json!(false),
         other => panic!("no sample value for the field {other}"),
     };
     let fields = schema["properties"].as_object().unwrap().keys();

@@ -83,6 +83,7 @@ fn objects() -> Vec<(&'static str, Vec<(&'static str, Value)>)> {
 fn objects_of_a_team() -> Vec<(&'static str, Vec<(&'static str, Value)>)> {
     vec![
         ("NewInvite", vec![("uses", json!(1)), ("expires_in", json!(60)), ("channels", json!([]))]),
+        ("EphemeralClick", vec![("button", json!("AAAA"))]),
         ("NewUserGroup", vec![("name", json!("oncall")), ("users", json!([]))]),
         ("SetUserGroupMembers", vec![("users", json!(["ann"]))]),
         ("SetUserGroupBot", vec![("bot", json!("rota"))]),

@@ -138,6 +138,9 @@ async fn an_admin_removes_a_guest_from_channels_that_she_cannot_see() {
     let (node, ann, gus) = team(None).await;
     node.write(&ann, "PATCH /v1/admin/users/gus", json!({"role": "member"})).await;
     node.write(&gus, "POST /v1/channels", json!({"name": "secret", "private": true})).await;
+    let invite = node.write(&ann, "POST /v1/admin/invites", json!({})).await;
+    register(&node, "bob", &invite["token"]).await;
+    node.write(&gus, "POST /v1/channels/secret/invites", json!({"user": "bob"})).await;
     node.write(&ann, "PATCH /v1/admin/users/gus", json!({"role": "guest"})).await;
     let hidden = async || {
         node.get("/v1/users?match=gus", &ann).await.json["items"][0]["hidden_channels"].clone()

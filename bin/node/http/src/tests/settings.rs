@@ -87,3 +87,50 @@ async fn only_owners_change_the_policies_and_a_rejection_changes_nothing() {
     assert_eq!(newest["items"][0]["by_group"], true);
     assert_eq!(set(&owner, json!({"sso_group": ""})).await.json.get("sso_group"), None);
 }
+
+#[tokio::test]
+async fn the_url_for_calls_and_profile_details_are_validated_and_shown() {
+    let node = Node::at_newest_level();
+    let owner = json!({"name": "ann", "password": PASSWORD, "invite": OWNER_TOKEN});
+    let owner = node.call(Method::POST, "/v1/register", None, Some(owner)).await.json;
+    let (ann, bob) = (owner["token"].as_str().unwrap(), &node.register("bob").await);
+    let patch = async |token: &str, path, body| {
+        node.call(Method::PATCH, path, Some(token), Some(body)).await
+    };
+    let longest = format!("{:x<1$}", "https://meet.test/{room}", chat::calls::CALL_URL_BYTES_MAX);
+    for url in [
+        "https://meet.test/",
+        "javascript:a/{room}",
+        "https://{room}/",
+        "https://a/{room} @all",
+        &format!("{longest}x"),
+    ] {
+        assert_eq!(
+            patch(ann, "/v1/admin/settings", json!({"call_url": url})).await.code(),
+            "malformed",
+            "{url}"
+        );
+    }
+    assert_eq!(
+        patch(bob, "/v1/admin/settings", json!({"call_url": longest})).await.code(),
+        "not_allowed"
+    );
+    patch(ann, "/v1/admin/settings", json!({"call_url": longest})).await;
+    assert_eq!(node.get("/v1/me", bob).await.json["call_url"], longest);
+
+    let title = "x".repeat(chat::profiles::about::ABOUT_BYTES_MAX);
+    for (key, value) in
+        [("job_title", "a\nb"), ("job_title", &format!("{title}x")), ("time_zone", "Mars/Base")]
+    {
+        assert_eq!(
+            patch(bob, "/v1/me", json!({"status": "lost", key: value})).await.code(),
+            "profile_invalid"
+        );
+    }
+    patch(bob, "/v1/me", json!({"job_title": title, "time_zone": "UTC"})).await;
+    let person = &node.get("/v1/users?match=bob", ann).await.json["items"][0];
+    assert_eq!(
+        json!([person["job_title"], person["time_zone"], person["status"]]),
+        json!([title, "UTC", null])
+    );
+}

@@ -199,6 +199,15 @@ pub(super) enum ServerFrame {
         #[cfg_attr(test, schema(value_type = Vec<DecimalId>))]
         pins: Vec<String>,
     },
+    /// The link previews of a message changed. This is no edit.
+    Previews {
+        cursor: String,
+        conversation: String,
+        #[cfg_attr(test, schema(value_type = DecimalId))]
+        id: String,
+        seq: u64,
+        previews: Vec<crate::api::link_previews::LinkPreview>,
+    },
     /// You saved or unsaved a message, for example on another device.
     Saved {
         cursor: String,
@@ -309,6 +318,11 @@ impl ServerFrame {
             ClientEvent::Pins { conversation, pins } => {
                 let pins = pins.iter().map(ToString::to_string).collect();
                 Self::Pins { cursor, conversation, pins }
+            }
+            ClientEvent::Previews { conversation, message, previews } => {
+                let (id, previews) =
+                    (message.id.to_string(), previews.into_iter().map(Into::into).collect());
+                Self::Previews { cursor, conversation, id, seq: message.seq, previews }
             }
             ClientEvent::Saved { id, saved } => Self::Saved { cursor, id: id.to_string(), saved },
             ClientEvent::Emoji { name, file, by } => {

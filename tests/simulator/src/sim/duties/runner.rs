@@ -6,8 +6,8 @@ use chat::Body;
 use election::NodeId;
 use machine::{
     duties::{
-        expiry::Expiry, mail::Mailer, push::Pusher, recheck::Recheck, scheduled::Poster,
-        webhooks::Webhooks,
+        expiry::Expiry, mail::Mailer, previews::Previewer, push::Pusher, recheck::Recheck,
+        scheduled::Poster, webhooks::Webhooks,
     },
     duty::{Duty, Effect, Event, Node, PROPOSAL_TIMEOUT, Proposed, RECORD_PAUSE, retries_record},
 };
@@ -48,6 +48,7 @@ pub(crate) struct Tasks {
     mail: Option<Task<Mailer>>,
     webhooks: Option<Task<Webhooks>>,
     recheck: Option<Task<Recheck>>,
+    previews: Option<Task<Previewer>>,
     /// The scheduled items that it has proposed before their time, in a row.
     pub(super) early_proposals: usize,
 }
@@ -78,6 +79,7 @@ impl World {
         self.run_duty(id, |tasks| &mut tasks.push)?;
         self.run_duty(id, |tasks| &mut tasks.mail)?;
         self.run_duty(id, |tasks| &mut tasks.webhooks)?;
+        self.run_duty(id, |tasks| &mut tasks.previews)?;
         self.run_duty(id, |tasks| &mut tasks.recheck)
     }
 

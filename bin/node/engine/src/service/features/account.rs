@@ -4,7 +4,7 @@ use std::{fmt, net::IpAddr};
 
 use chat::{
     AccountPage, Action, CommandResponse, FileId, FirstFactor, Rejection, RequestId, Role,
-    SessionId, SessionView, SignIn, Status, limits, normalize,
+    SessionId, SessionView, SignIn, Status, limits, normalize, profiles::about::About,
 };
 
 use super::{link::extract_token, password, session::generate_token};
@@ -31,6 +31,8 @@ pub struct Account {
     pub status: Option<Status>,
     /// The end of its pause of notifications.
     pub paused_until_us: Option<u64>,
+    /// The job title and the time zone.
+    pub about: Box<About>,
     /// The avatar.
     pub picture: Option<FileId>,
     /// Whether the account is a bot.
@@ -115,6 +117,7 @@ impl RequestContext {
             picture,
             is_bot: false,
             paused_until_us: None,
+            about: Box::default(),
             guest_until_us: self.read_untracked(|state| state.guest_until_us(account)),
         };
         Ok(self.new_session(account, token, expires_us))
@@ -281,6 +284,7 @@ impl RequestContext {
                 display_name,
                 status,
                 picture: avatar,
+                about: Box::new(view.about),
                 guest_until_us: view.guest_until_us,
                 is_bot,
             })

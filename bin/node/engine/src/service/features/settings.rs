@@ -1,5 +1,6 @@
 //! Team settings: the name, the registration policy, the erasure period for deleted messages, and retention.
 
+mod links;
 mod policies;
 
 use chat::{
@@ -8,7 +9,10 @@ use chat::{
     undo::check_undo_within,
 };
 
-pub use self::policies::{ChangePolicies, Policies};
+pub use self::{
+    links::LinkSettings,
+    policies::{ChangePolicies, Policies},
+};
 use crate::service::{Caller, RequestContext, ServiceError, SubmitError, error::Kind};
 
 /// Warning for open registration on an address that strangers can reach.
@@ -19,6 +23,7 @@ const OPEN_REGISTRATION_WARNING: &str = "anyone who can reach this address can r
 const UNDO_NUMBER: u8 = 15;
 /// The number of the first policy's derived request id, above those of the other settings.
 const FIRST_POLICY_NUMBER: u8 = 16;
+const FIRST_LINK_NUMBER: u8 = 32;
 
 /// The team settings.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -39,6 +44,8 @@ pub struct Settings {
     pub policies: Option<Policies>,
     /// Whether this node has a relay, without which the settings for e-mail do nothing.
     pub has_email: bool,
+    /// Link previews and calls.
+    pub links: LinkSettings,
 }
 
 /// Changes to the settings. `None` leaves a field unchanged.
@@ -56,6 +63,8 @@ pub struct ChangeSettings {
     pub keep: Option<RetentionPolicy>,
     /// The settings for signing in and push. Owners only.
     pub policies: ChangePolicies,
+    /// Link previews and calls.
+    pub links: LinkSettings,
 }
 
 impl RequestContext {
@@ -76,8 +85,17 @@ impl RequestContext {
         &self,
         caller: Caller,
         request: RequestId,
-        ChangeSettings { name, registration, erase_within_s, undo_within_s, keep, policies }: ChangeSettings,
+        change: ChangeSettings,
     ) -> Result<Settings, ServiceError> {
+        let ChangeSettings {
+            name,
+            registration,
+            erase_within_s,
+            undo_within_s,
+            keep,
+            policies,
+            links,
+        } = change;
         self.require_role(caller, Role::Admin).await?;
         let name = name.map(|name| name.trim().to_owned());
         if let Some(name) = &name {
@@ -113,6 +131,8 @@ impl RequestContext {
         }
         let needs_push_key = policies.push == Some(true);
         let policies = (FIRST_POLICY_NUMBER..).zip(self.policy_actions(caller, &policies).await?);
+        let policies =
+            policies.chain((FIRST_LINK_NUMBER..).zip(self.link_actions(caller, links).await?));
         if needs_push_key {
             self.service.ensure_push_key().await?;
         }
@@ -133,12 +153,17 @@ impl RequestContext {
     fn current_settings(&self) -> Settings {
         let is_local = is_loopback(&self.service.address());
         let level = self.service.inner.core.borrow().level;
+        let has_links = level >= limits::RESILIENCE_LEVEL;
         self.read_state(|state| Settings {
             undo_within_s: (level >= limits::SAFEGUARDS_LEVEL)
                 .then(|| state.undo_within_us() / SECOND_US),
             policies: (level >= limits::SIGN_IN_LEVEL).then(|| Policies::of(state)),
             name: state.team_name().unwrap_or(&self.service.inner.cluster_name).to_owned(),
             has_email: self.service.mailer().is_ok(),
+            links: LinkSettings {
+                previews: has_links.then(|| state.preview_scope()),
+                call_url: has_links.then(|| state.call_url().to_owned()),
+            },
             registration: state.registration(),
             erase_within_s: state.erase_within_us() / SECOND_US,
             retention_s: state.settings().retention_us.map(|us| us / SECOND_US),

@@ -31,6 +31,10 @@ pub const REPLAY_PAGE: usize = 128;
 
 /// The form in which an event is delivered to one subscriber.
 #[derive(Clone, Debug)]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "a box would cost an allocation for each delivered event"
+)]
 pub enum Delivery<T> {
     /// The event is not visible to the subscriber.
     Hidden,
@@ -370,6 +374,7 @@ fn is_same_for_all(
         | Event::Thread { .. }
         | Event::ReadAll { .. }
         | Event::TeamRenamed { .. }
+        | Event::Previews { .. }
         | Event::InviteAccepted { .. }
         | Event::ImportEnded { .. }
         | Event::Expired { .. } => false,

@@ -9,7 +9,10 @@ use std::{
     time::Duration,
 };
 
-use chat::{Action, Body, Command, Register, RequestId, TeamAction};
+use chat::{
+    Action, Body, Command, Register, RequestId, SystemAction, TeamAction,
+    link_previews::{LinkPreview, PreviewStep},
+};
 use engine::genesis::token_hash;
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -70,8 +73,11 @@ impl Team {
         let (password_hash, invite) = ("$argon2id$unused".to_owned(), invite.map(token_hash));
         let register =
             Register { name: name.to_owned(), password_hash, invite, token_hash: token_hash(name) };
-        let command =
-            Command::new(RequestId::parse(&fresh_key()).unwrap(), Body::Register(register));
+        self.submit(Body::Register(register)).await;
+    }
+
+    async fn submit(&self, body: Body) {
+        let command = Command::new(RequestId::parse(&fresh_key()).unwrap(), body);
         self.node
             .service
             .submit(&command, tokio::time::Instant::now() + Duration::from_mins(1))
@@ -191,9 +197,22 @@ impl Team {
         self.add_user("secret-new", invite["token"].as_str()).await;
         self.write("hal", "POST /v1/me/invites", json!({"token": invite["token"]})).await;
         for user in ["secret", "eve", "hal"] {
-            self.write(user, "PATCH /v1/me", json!({"status": "secret"})).await;
+            self.write(user, "PATCH /v1/me", json!({"status": "secret", "job_title": "secret"}))
+                .await;
         }
-        self.node.send("hal", "#former", "secret word for @gus").await;
+        self.write(ann, "PATCH /v1/admin/settings", json!({"link_previews": "all"})).await;
+        let id =
+            self.node.send("hal", "#former", "secret word for @gus https://secret.test/").await;
+        let preview = LinkPreview {
+            url: "https://secret.test/".into(),
+            title: "secret".into(),
+            ..LinkPreview::default()
+        };
+        self.submit(Body::System(SystemAction::Preview(
+            id.parse().unwrap(),
+            PreviewStep::Fetched(vec![preview]),
+        )))
+        .await;
         self.write(ann, "PATCH /v1/channels/former", json!({"name": "secret-renamed"})).await;
         self.write(ann, "POST /v1/channels", json!({"name": "secret-deleted"})).await;
         self.write(ann, "DELETE /v1/channels/secret-deleted", Value::Null).await;

@@ -86,6 +86,15 @@ pub enum ClientEvent {
         /// The messages that are now pinned.
         pins: Vec<MessageId>,
     },
+    /// The link previews of a message changed.
+    Previews {
+        /// `#channel` or `@user`.
+        conversation: String,
+        /// The message.
+        message: chat::MessageMeta,
+        /// Its previews now.
+        previews: Vec<chat::link_previews::LinkPreview>,
+    },
     /// The user saved or unsaved a message.
     Saved {
         /// The message.
@@ -138,24 +147,7 @@ pub(super) fn client_event(
         Event::AccountDeleted { account, erased, .. } => {
             Some(ClientEvent::AccountDeleted { user: state.name(account)?, erased })
         }
-        Event::Read { conversation, upto, .. } => {
-            let chat::InboxItem {
-                conversation,
-                unread,
-                mentions,
-                unread_collapsed,
-                mentions_collapsed,
-                ..
-            } = state.inbox_item(reader, conversation)?;
-            Some(ClientEvent::Read {
-                conversation,
-                upto,
-                unread,
-                mentions,
-                unread_collapsed,
-                mentions_collapsed,
-            })
-        }
+        Event::Read { conversation, upto, .. } => read_marker(state, reader, conversation, upto),
         Event::Scheduled { .. } => Some(ClientEvent::Scheduled),
         Event::ReadAll { .. } => Some(ClientEvent::ReadAll),
         Event::ImportEnded { .. } => Some(ClientEvent::ImportEnded),
@@ -197,6 +189,7 @@ pub(super) fn client_event(
         Event::Reaction { conversation, seq, account, .. } => {
             reaction(state, reader, buffered, conversation, seq, account)
         }
+        Event::Previews { conversation, seq, .. } => previews(state, reader, conversation, seq),
         Event::Emoji { .. } => emoji(state, reader, buffered),
         Event::Preference { .. } | Event::Saved { .. } => private_event(buffered),
     }
@@ -297,6 +290,35 @@ fn private_event(buffered: &BufferedEvent) -> Option<ClientEvent> {
     }
     let Action::Message(MessageAction::Save { message, saved }) = action else { return None };
     Some(ClientEvent::Saved { id: *message, saved: *saved })
+}
+
+fn previews(state: &State, reader: AccountId, id: ConversationId, seq: u64) -> Option<ClientEvent> {
+    let (conversation, message) = (state.label(reader, id)?, state.message_at(reader, id, seq)?);
+    Some(ClientEvent::Previews { conversation, message, previews: state.previews_of(&message) })
+}
+
+fn read_marker(
+    state: &State,
+    reader: AccountId,
+    id: ConversationId,
+    upto: u64,
+) -> Option<ClientEvent> {
+    let chat::InboxItem {
+        conversation,
+        unread,
+        mentions,
+        unread_collapsed,
+        mentions_collapsed,
+        ..
+    } = state.inbox_item(reader, id)?;
+    Some(ClientEvent::Read {
+        conversation,
+        upto,
+        unread,
+        mentions,
+        unread_collapsed,
+        mentions_collapsed,
+    })
 }
 
 fn emoji(state: &State, reader: AccountId, buffered: &BufferedEvent) -> Option<ClientEvent> {

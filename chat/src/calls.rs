@@ -1,0 +1,70 @@
+//! The URL pattern of the team's meeting service. A client fills in a random room name, and posts the link.
+
+use alloc::string::String;
+
+use crate::{
+    apply::{Entry, ExecResult},
+    audit::AuditAction,
+    checkpoint::section::{Section, all, item},
+    id::AccountId,
+    outcome::{CommandResponse, Event},
+    permissions::Permission,
+    rejection::Rejection,
+    state::State,
+};
+
+/// The length of the pattern.
+pub const CALL_URL_BYTES_MAX: usize = 512;
+
+/// Whether the pattern is empty, or a web address with `{room}` after its host that a message shows as one link.
+#[must_use]
+pub fn is_call_url(pattern: &str) -> bool {
+    let rest = pattern.strip_prefix("https://").or_else(|| pattern.strip_prefix("http://"));
+    let Some((host, path)) = rest.and_then(|it| it.split_once('/')) else {
+        return pattern.is_empty();
+    };
+    let has_only = |text: &str, signs: &str| {
+        text.chars().all(|it| it.is_ascii_alphanumeric() || signs.contains(it))
+    };
+    pattern.len() <= CALL_URL_BYTES_MAX
+        && !host.is_empty()
+        && has_only(host, "-.:[]")
+        && path.contains("{room}")
+        && path.split("{room}").all(|part| has_only(part, "-._~:/?#@!$&+,;=%"))
+}
+
+impl State {
+    pub(crate) fn set_call_url(
+        &mut self,
+        entry: Entry,
+        by: AccountId,
+        pattern: &str,
+    ) -> ExecResult {
+        self.check_permission(by, Permission::RenameTeam)?;
+        is_call_url(pattern).then_some(()).ok_or(Rejection::Malformed)?;
+        if self.call_url == pattern {
+            return Ok((CommandResponse::SettingChanged, None));
+        }
+        self.call_url = pattern.into();
+        self.audit(entry, by, AuditAction::CallUrlSet);
+        // Clients read the team's details again after this event.
+        Ok((CommandResponse::SettingChanged, Some(Event::TeamRenamed { index: entry.index })))
+    }
+
+    /// The pattern, which is empty if the team has no call button.
+    #[must_use]
+    pub fn call_url(&self) -> &str {
+        &self.call_url
+    }
+}
+
+pub(crate) const CALL_URL: Section = Section {
+    tag: 91,
+    name: "call_url",
+    items: |state| all(Some(state.call_url()).filter(|it| !it.is_empty()).into_iter()),
+    load: |state, bytes| {
+        state.call_url = item::<String>(bytes)?;
+        Some(())
+    },
+    check: |state, policy| policy.require((), "invalid_pattern", is_call_url(&state.call_url)),
+};

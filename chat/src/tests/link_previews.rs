@@ -1,0 +1,186 @@
+//! Link previews, from the queue to their erasure.
+
+use alloc::{format, string::String, vec, vec::Vec};
+
+use super::{
+    access_kit::{assert_round_trip, delete_channel, message_id, must, new_team, raise},
+    kit::{World, create, join},
+};
+use crate::{
+    Action, Body, Bytes, ChunkPosition, FileChunk, FileId, ImageFormat, MessageId, Outcome,
+    Rejection, Role, Setting, SystemAction, TeamAction, limits::NEWEST_LEVEL, link_previews::*,
+};
+
+const URL: &str = "https://a.test/page";
+
+const fn set(scope: PreviewScope) -> Action {
+    Action::Team(TeamAction::Set(Setting::LinkPreviews(scope)))
+}
+
+fn team() -> World {
+    let mut world = new_team();
+    raise(&mut world.state, NEWEST_LEVEL);
+    must(&mut world, "olga", set(PreviewScope::Public));
+    must(&mut world, "olga", create("links"));
+    must(&mut world, "mia", join("links"));
+    world
+}
+
+fn apply(world: &mut World, body: Body) -> Outcome {
+    let request = world.request();
+    world.apply(request, body).outcome
+}
+
+fn fetched(world: &mut World, body: u64, image: Option<FileId>) {
+    let preview =
+        LinkPreview { url: URL.into(), title: "Title".into(), image, ..LinkPreview::default() };
+    apply(world, Body::System(SystemAction::Preview(body, PreviewStep::Fetched(vec![preview]))))
+        .unwrap();
+}
+
+fn begin_image(world: &mut World, id: MessageId, bytes: u32) -> Result<FileId, Rejection> {
+    apply(
+        world,
+        Body::System(SystemAction::Preview(id.0, PreviewStep::BeginImage(ImageFormat::Png, bytes))),
+    )?;
+    Ok(FileId(world.state.applied()))
+}
+
+/// Mia posts a link, and the leader uploads its image.
+fn post(world: &mut World) -> (MessageId, FileId) {
+    let id = message_id(world.send("mia", "#links", URL));
+    let (file, account) = (begin_image(world, id, 1).unwrap(), world.id("mia"));
+    let chunk = FileChunk {
+        account,
+        session: LEADER_SESSION,
+        file,
+        position: ChunkPosition::At(0),
+        bytes: Bytes(vec![1]),
+    };
+    apply(world, Body::FileChunk(chunk)).unwrap();
+    (id, file)
+}
+
+fn shown(world: &World, id: MessageId) -> Vec<LinkPreview> {
+    let (state, olga) = (&world.state, world.id("olga"));
+    let message = state
+        .find(olga, id)
+        .and_then(|(conversation, post)| state.message_at(olga, conversation, post.seq));
+    message.map(|it| state.previews_of(&it)).unwrap_or_default()
+}
+
+#[test]
+fn a_preview_and_its_image_go_with_the_message_or_the_link() {
+    type Way = fn(MessageId) -> (&'static str, Action);
+    let ways: [Way; 6] = [
+        |message| ("mia", Action::Delete { message }),
+        |message| ("mia", Action::Edit { message, text: "no link".into() }),
+        |message| ("mia", Action::Team(TeamAction::RemovePreviews(message))),
+        |message| ("olga", Action::Team(TeamAction::RemoveMessage { message })),
+        |_| ("mia", Action::DeleteAccount { password_generation: 0, erase_messages: true }),
+        |_| ("olga", delete_channel("links")),
+    ];
+    for (way, is_halfway) in ways.into_iter().flat_map(|it| [(it, false), (it, true)]) {
+        let mut world = team();
+        let (id, file) = post(&mut world);
+        if !is_halfway {
+            fetched(&mut world, id.0, Some(file));
+            assert_eq!(shown(&world, id)[0].image, Some(file));
+            world.state.file(world.id("olga"), file).unwrap();
+        }
+        assert_round_trip(&world.state);
+        let (actor, action) = way(id);
+        must(&mut world, actor, action);
+        fetched(&mut world, id.0, Some(file));
+        assert!(!format!("{:?}", world.state.link_previews).contains("a.test"));
+        assert_eq!((world.state.file_usage().files, world.state.queued_links().count()), (0, 0));
+        assert!(world.state.checkpoint_due_us().is_some());
+        assert_round_trip(&world.state);
+    }
+}
+
+#[test]
+fn an_edit_keeps_a_preview_unless_its_author_has_removed_it() {
+    let mut world = team();
+    let (message, file) = post(&mut world);
+    fetched(&mut world, message.0, Some(file));
+    let edit = || Action::Edit { message, text: format!("see {URL}") };
+    must(&mut world, "mia", edit());
+    let body = world.state.applied();
+    fetched(&mut world, body, Some(file));
+    assert_eq!(shown(&world, message)[0].image, Some(file));
+
+    let remove = || Action::Team(TeamAction::RemovePreviews(message));
+    assert_eq!(world.act("olga", remove()).outcome, Err(Rejection::NotAuthor));
+    must(&mut world, "mia", remove());
+    must(&mut world, "mia", edit());
+    assert_eq!((shown(&world, message).len(), world.state.queued_links().count()), (0, 0));
+}
+
+#[test]
+fn only_the_links_of_members_within_the_scope_are_queued() {
+    let mut world = team();
+    let queued_after = |world: &mut World, to| {
+        world.send("mia", to, URL).unwrap();
+        world.state.queued_links().count()
+    };
+    assert_eq!(queued_after(&mut world, "@olga"), 0);
+    assert_eq!(world.act("mia", set(PreviewScope::All)).outcome, Err(Rejection::NotAllowed));
+    must(&mut world, "olga", set(PreviewScope::All));
+    assert_eq!(queued_after(&mut world, "@olga"), 1);
+    assert_eq!(world.state.clone().without_sessions().queued_links().count(), 0);
+    must(&mut world, "olga", set(PreviewScope::Public));
+    must(&mut world, "olga", Action::SetRegistration { registration: crate::Registration::Invite });
+    must(
+        &mut world,
+        "olga",
+        Action::Team(TeamAction::SetRole { user: "mia".into(), role: Role::Guest }),
+    );
+    assert_eq!(queued_after(&mut world, "#links"), 0);
+}
+
+#[test]
+fn an_image_needs_quota_and_must_be_complete_and_its_own() {
+    let mut world = team();
+    let (_, other) = post(&mut world);
+    for is_own in [true, false] {
+        let id = message_id(world.send("mia", "#links", URL));
+        assert_eq!(begin_image(&mut world, id, IMAGE_BYTES_MAX + 1), Err(Rejection::FileInvalid));
+        let own = begin_image(&mut world, id, IMAGE_BYTES_MAX).unwrap();
+        fetched(&mut world, id.0, Some(if is_own { own } else { other }));
+        assert_eq!((shown(&world, id)[0].image, world.state.file_usage().files), (None, 1));
+    }
+    world.state.files.limits.all_bytes = 40;
+    let id = message_id(world.send("mia", "#links", URL));
+    assert_eq!(begin_image(&mut world, id, 10), Err(Rejection::FileQuota));
+}
+
+#[test]
+fn the_queue_is_bounded_for_each_author_and_for_all() {
+    let mut world = team();
+    for number in 1..=QUEUE_MAX / QUEUE_PER_ACCOUNT_MAX + 1 {
+        let name = String::leak(format!("user{number}"));
+        world.register(name);
+        must(&mut world, name, join("links"));
+        for _ in 0..=QUEUE_PER_ACCOUNT_MAX {
+            world.send(name, "#links", URL).unwrap();
+        }
+        assert_eq!(
+            world.state.queued_links().count(),
+            QUEUE_MAX.min(number * QUEUE_PER_ACCOUNT_MAX)
+        );
+    }
+}
+
+#[test]
+fn the_oldest_previews_make_room() {
+    let mut world = team();
+    let (first, file) = post(&mut world);
+    fetched(&mut world, first.0, Some(file));
+    for _ in 0..MESSAGES_MAX {
+        assert_eq!(world.state.file_usage().files, 1);
+        let id = message_id(world.send("mia", "#links", URL));
+        fetched(&mut world, id.0, None);
+    }
+    assert_eq!((shown(&world, first).len(), world.state.file_usage().files), (0, 0));
+}
