@@ -79,6 +79,7 @@ mod import_api;
 mod invalid_input;
 mod keys;
 mod level_hold;
+mod link_previews;
 mod lost_disk;
 mod membership;
 mod metrics;

@@ -20,6 +20,7 @@ mod group_dm;
 mod hooks;
 mod import;
 mod inbox;
+mod link_previews;
 mod login;
 mod mentions;
 mod messages;
@@ -133,6 +134,9 @@ pub(crate) enum Command {
     /// List a conversation's pinned messages
     #[command(after_help = "Example:\n  chatctl pins '#general'")]
     Pins(pins::PinsArgs),
+    /// Show or remove the link previews of a message
+    #[command(after_help = "Example:\n  chatctl previews 42\n  chatctl previews 42 --remove")]
+    Previews(link_previews::PreviewsArgs),
     /// Set a reminder, which is shown in Activity and pushed
     #[command(
         after_help = "Example:\n  chatctl remind 'call Bob' --in 10m\n  chatctl remind --message 4711 --at tomorrow"
@@ -272,6 +276,7 @@ pub(crate) async fn run(app: &mut App, command: Command) -> Result<(), ClientErr
         Command::Usergroup(command) => user_groups::run(app, command).await,
         Command::Usergroups => user_groups::list(app).await,
         Command::Pin(args) => pins::pin(app, args).await,
+        Command::Previews(args) => link_previews::run(app, args).await,
         Command::Pins(args) => pins::list(app, args).await,
         Command::Save(args) => saved::save(app, args).await,
         Command::Saved(args) => saved::list(app, args).await,

@@ -67,6 +67,7 @@ mod guests;
 mod hooks;
 mod import;
 mod invites;
+mod link_previews;
 mod load;
 mod messages;
 mod pagination;
@@ -106,10 +107,11 @@ pub use self::{
     account::*, activity::*, audit::*, avatars::*, backup::*, bots::*, cards::*, channels::*,
     claim_links::*, client::*, cluster::*, conversations::*, digests::*, email::*, emoji::*,
     error::*, events::*, file_quota::*, files::*, group_dms::*, guests::*, hooks::*, import::*,
-    invites::*, load::*, messages::*, pagination::*, passwords::*, pins::*, preferences::*,
-    presence::*, probe::*, push::*, reactions::*, read_markers::*, saved::*, scheduled::*,
-    search::*, second_factor::*, secret::*, sessions::*, settings::*, slash_commands::*, sso::*,
-    stream::*, threads::*, tokens::*, undo::*, usage::*, user_groups::*, users::*,
+    invites::*, link_previews::*, load::*, messages::*, pagination::*, passwords::*, pins::*,
+    preferences::*, presence::*, probe::*, push::*, reactions::*, read_markers::*, saved::*,
+    scheduled::*, search::*, second_factor::*, secret::*, sessions::*, settings::*,
+    slash_commands::*, sso::*, stream::*, threads::*, tokens::*, undo::*, usage::*, user_groups::*,
+    users::*,
 };
 // Former names.
 pub use self::{

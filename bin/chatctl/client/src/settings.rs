@@ -83,6 +83,12 @@ pub struct TeamSettings {
     /// Whether e-mail notifications include the message's text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub email_text: Option<bool>,
+    /// The conversations whose links get previews: `off`, `public` or `all`. Older nodes omit this and the next field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub link_previews: Option<String>,
+    /// The URL pattern for calls; empty if there is none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub call_url: Option<String>,
 }
 
 impl Client {

@@ -26,6 +26,11 @@ pub(crate) enum AccountCommand {
         after_help = "Example:\n  chatctl account status 'back on Monday' --lasts 3d\n  chatctl account status ''"
     )]
     Status(profile::StatusArgs),
+    /// Set your job title or time zone; an empty value removes it
+    #[command(
+        after_help = "Example:\n  chatctl account profile --job-title Designer --time-zone Europe/Berlin"
+    )]
+    Profile(profile::ProfileArgs),
     /// Set or remove your avatar
     #[command(after_help = avatar::HELP)]
     Picture(avatar::AvatarArgs),
@@ -91,6 +96,7 @@ pub(super) async fn run(app: &mut App, command: AccountCommand) -> Result<(), Cl
     match command {
         AccountCommand::Name(args) => profile::name(app, args).await,
         AccountCommand::Status(args) => profile::status(app, args).await,
+        AccountCommand::Profile(args) => profile::details(app, args).await,
         AccountCommand::Picture(args) => avatar::set(app, args).await,
         AccountCommand::Email(args) => email::run(app, args).await,
         AccountCommand::Favourite(args) => preferences::favorite(app, args).await,

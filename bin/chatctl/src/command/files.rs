@@ -78,7 +78,9 @@ pub(super) async fn upload(
         let progress = progress(app, &name, contents.size());
         let id = Client::file_request_id(message, number);
         let report = |sent| progress.set_position(sent);
-        let sent = app.client()?.upload_source(&contents, (&name, media_type(path)), id, report);
+        let kind = chat::ImageFormat::of_content(contents.head())
+            .map_or_else(|| media_type(path), chat::ImageFormat::kind);
+        let sent = app.client()?.upload_source(&contents, (&name, kind), id, report);
         files.push(sent.await.map_err(|error| with_path(path, error))?.id);
         progress.finish_and_clear();
     }

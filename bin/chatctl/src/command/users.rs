@@ -51,6 +51,8 @@ pub(super) async fn list(app: &App, args: UsersArgs) -> Result<(), ClientError> 
             person.is_suspended().then(|| "suspended".to_owned()),
             field("until").map(|end| format!("until {}", app.output.time(&end))),
             field("display_name"),
+            field("job_title"),
+            field("time_zone"),
             super::problems::describe(more),
             field("status").filter(|_| field("status_until").as_ref().is_none_or(is_ahead)),
             field("paused_until")

@@ -1,4 +1,4 @@
-//! `account name` and `account status`.
+//! `account name`, `account profile` and `account status`.
 
 use std::time::Duration;
 
@@ -44,4 +44,20 @@ pub(super) async fn status(app: &App, args: StatusArgs) -> Result<(), ClientErro
     let me = app.client()?.set_profile(status).await?;
     let confirmation = if text.trim().is_empty() { "status cleared" } else { "status updated" };
     app.output.done(&me, confirmation)
+}
+
+#[derive(Args, Debug)]
+#[group(required = true)]
+pub(crate) struct ProfileArgs {
+    /// Your job title
+    #[arg(long, value_name = "TEXT")]
+    job_title: Option<String>,
+    /// The time zone from which others see your local time, such as Europe/Berlin
+    #[arg(long, value_name = "ZONE")]
+    time_zone: Option<String>,
+}
+
+pub(super) async fn details(app: &App, args: ProfileArgs) -> Result<(), ClientError> {
+    let change = json!({"job_title": args.job_title, "time_zone": args.time_zone});
+    app.output.done(&app.client()?.set_profile(change).await?, "profile updated")
 }

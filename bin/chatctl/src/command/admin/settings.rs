@@ -57,6 +57,12 @@ pub(crate) struct SettingsArgs {
     /// Limit --sso-signup to this group at the provider; an empty name removes the limit
     #[arg(long, value_name = "NAME")]
     sso_group: Option<String>,
+    /// Show previews of links in public channels, or in all conversations; the leader visits those links
+    #[arg(long, value_name = "WHERE", value_parser = ["off", "public", "all"])]
+    link_previews: Option<String>,
+    /// The link that the call button posts, with {room} for a random name; an empty URL removes the button
+    #[arg(long, value_name = "URL")]
+    call_url: Option<String>,
     /// Do not ask before a change that locks people out
     #[arg(long)]
     #[serde(skip)]
@@ -75,6 +81,7 @@ Example:
   chatctl admin settings --erase-within 12h
   chatctl admin settings --undo-within 7d --retention 365d
   chatctl admin settings --push on --require-2fa on
+  chatctl admin settings --link-previews public --call-url 'https://meet.example.org/{room}'
   chatctl admin settings --sso-signup on --sso-group staff --password-login off
 
 A shorter --erase-within causes more checkpoints, and so more disk writes, while messages are being
@@ -123,6 +130,8 @@ fn text(settings: &TeamSettings) -> String {
         ("password-login", switch(settings.password_login)),
         ("sso-signup", switch(settings.sso_signup)),
         ("sso-group", settings.sso_group.as_deref().map(visible_line)),
+        ("link-previews", settings.link_previews.as_deref().map(visible_line)),
+        ("call-url", settings.call_url.as_deref().filter(|it| !it.is_empty()).map(visible_line)),
     ];
     let lines = rows.into_iter().filter_map(|(flag, value)| Some(format!("{flag:16}{}", value?)));
     lines.collect::<Vec<_>>().join("\n")
