@@ -1,6 +1,7 @@
 // Help with Markdown in the message box: pasting rich text and links, and continuing lists.
 
-import { linkTo, markdownOf } from '../pasted_html.js';
+import { linkTo } from '../markdown_writer.js';
+import { markdownOf } from '../pasted_html.js';
 import { isInAnyCode, isInCode, lineBefore, put } from './field.js';
 
 /** The indentation and quote signs, the bullet or number, and a task's box. */
