@@ -70,3 +70,24 @@ async fn everyday_workflows_work_in_webkit() {
     require(program("Xvfb", "xvfb"));
     run_scenario(&mut Cluster::start(PROGRAMS, 3).await, "webkit", Value::Null).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pasting_keeps_words_lines_and_columns() {
+    run_scenario(&mut Cluster::start(PROGRAMS, 1).await, "pasting", Value::Null).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn people_find_things_in_a_large_team() {
+    run_scenario(&mut Cluster::start(PROGRAMS, 1).await, "finding", Value::Null).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_long_conversation_is_trimmed_around_the_reader() {
+    run_scenario(&mut Cluster::start(PROGRAMS, 1).await, "trimming", Value::Null).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn links_get_previews_and_people_have_calls_and_profiles() {
+    let mut cluster = Cluster::start_with(PROGRAMS, 1, "[previews]\nallow = ['127.0.0.1']").await;
+    run_scenario(&mut cluster, "sharing", Value::Null).await;
+}

@@ -25,6 +25,15 @@ const RESPONSE_TIMES: [(&str, &str, f64); 5] = [
     ("sent", "Enter to message, ms", 50.0),
 ];
 
+/// The results of the `large_team` scenario. The ratios are of the CPU time of the page's main thread.
+const LARGE_TEAM: [(&str, &str, f64); 5] = [
+    ("catchUp", "catching up on 600 messages, relative to a reload", 1.5),
+    ("liveRows", "rows after 1,500 live messages", 400.0),
+    ("scrolledRows", "rows while scrolling back through 5,000", 400.0),
+    ("aged", "one more message, relative to a fresh page", 1.2),
+    ("channels", "one message with 300 channels, relative to 10", 1.5),
+];
+
 #[tokio::main]
 pub(crate) async fn run(build: &Build) -> Result<()> {
     let (messages, warm_up) = if is_full_run() { (MESSAGES, WARM_UP) } else { (3, 0) };
@@ -56,5 +65,19 @@ pub(crate) async fn run(build: &Build) -> Result<()> {
     let first = found["first"].as_f64().context("the web client was rendered")?;
     let what = format!("first paint with {conversations} conversations, ms");
     report_target(&what, first, Threshold::AtMost(500.0), "the best of five");
+    large_team(build).await
+}
+
+/// The page's CPU time and size in a team of a thousand.
+async fn large_team(build: &Build) -> Result<()> {
+    let mut cluster = Cluster::start(build.programs, 1).await;
+    let divisor = if is_full_run() { 1 } else { 100 };
+    let found =
+        run_scenario(&mut cluster, "large_team", json!({"divisor": divisor, "secondsMax": 600}))
+            .await;
+    for (key, what, target) in LARGE_TEAM {
+        let value = found[key].as_f64().context("every figure was measured")?;
+        report_target(what, value, Threshold::AtMost(target), "");
+    }
     Ok(())
 }

@@ -72,6 +72,7 @@ export class Activity {
    */
   markRead(newestMention) {
     this.app.scheduled.markRead();
+    this.app.pending.markRead();
     this.markAdditionsRead();
     if (newestMention) this.app.kept.set(MENTIONS_READ, newestMention);
   }

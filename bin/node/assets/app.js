@@ -4,17 +4,17 @@
 import { Activity } from './activity.js';
 import { Api, ApiError, pause } from './api.js';
 import { Auth } from './auth.js';
+import { ChannelMembers } from './channel_members.js';
 import { ChannelNames } from './channel_names.js';
 import { ChannelNotices } from './channel_notices.js';
-import { onChannelDeleted } from './deletion.js';
-import { onDigest } from './digests.js';
-import { onChannel, onJoined, onMember, onPerson, onResync } from './directory.js';
+import { onJoined, onMember } from './directory.js';
 import { Drafts } from './drafts.js';
 import { Email } from './email.js';
 import { Entry } from './entry.js';
 import { Fault } from './fault.js';
 import { Files } from './files.js';
 import { Followed } from './followed.js';
+import { FramePacer } from './frame_pacer.js';
 import { Guests, MEMBER_VIEWS } from './guests.js';
 import { Highlights } from './highlights.js';
 import { Histories, address } from './histories.js';
@@ -26,6 +26,7 @@ import { Marks } from './marks.js';
 import { MessagePreviews } from './message_links.js';
 import { Nodes } from './nodes.js';
 import { Outbox } from './outbox.js';
+import { PendingActions } from './pending_actions.js';
 import { Pulse } from './pulse.js';
 import { notesAfter } from './not_notified.js';
 import { Notices } from './notices.js';
@@ -40,6 +41,7 @@ import { Live } from './socket.js';
 import { Store } from './store.js';
 import { Talk } from './talk.js';
 import { Team } from './team.js';
+import { applyTeamFrame } from './team_frames.js';
 import { wellFormed } from './text.js';
 import { Timeline } from './timeline.js';
 import { UserGroups } from './user_groups.js';
@@ -69,6 +71,8 @@ export class App {
   /** @type {Guests} */ guests;
   /** @type {Email} */ email;
   /** @type {Timeline} */ timeline;
+  /** @type {PendingActions} */ pending;
+  /** @type {ChannelMembers} */ members;
   /** @type {import('./not_notified.js').Missed[]} */ not_notified;
 
   /** @param {{own: string, nodes: string[]}} where */
@@ -125,7 +129,7 @@ export class App {
     /** Conversations that take no more messages, each with the reason. @type {Map<string, string>} */
     this.gone = new Map();
     this.drafts = new Drafts();
-    /** @type {{text: string, code: string, id: number}[]} */
+    /** @type {{text: string, code: string, deleted?: string, id: number}[]} */
     this.toasts = [];
     this.members_version = 0;
     this.channels_version = 0;
@@ -141,6 +145,7 @@ export class App {
     this.back_ms = 0;
     /** @type {(() => void)[]} */
     this.watchers = [];
+    this.pacer = new FramePacer(() => this.tell());
     this.is_telling = false;
     /** @type {Set<(frame: any) => void>} */
     this.frame_listeners = new Set();
@@ -167,6 +172,8 @@ export class App {
     this.guests = new Guests(this);
     this.email = new Email(this);
     this.timeline = new Timeline(this);
+    this.pending = new PendingActions(this);
+    this.members = new ChannelMembers(this);
     this.not_notified = [];
   }
 
@@ -250,6 +257,7 @@ export class App {
     this.api.get('/v1/me').then((me) => {
       people.learn(me);
       team.given_name = me.team ?? team.given_name;
+      team.call_url = me.call_url ?? '';
       guests.learnRole(me);
       this.tell();
     }, () => {});
@@ -378,13 +386,7 @@ export class App {
       setTimeout(() => this.outbox.pump(), Math.min(RESEND_MS * Math.max(1, was.tries), RESEND_MAX_MS));
     }
     if (frame.type === 'sent' || was?.state === 'failed') this.outbox.pump();
-    if (frame.type === 'channel') onChannel(this, frame.channel);
-    if (frame.type === 'channel_deleted') onChannelDeleted(this, frame);
-    if (frame.type === 'person') onPerson(this, frame.person);
-    if (frame.settled !== undefined) onDigest(this, frame);
-    if (frame.type === 'team') this.team.given_name = frame.name;
-    if (frame.type === 'resync') onResync(this);
-    if (frame.type === 'preference') this.kept.told(frame);
+    applyTeamFrame(this, frame);
     if (frame.message) {
       this.people.hear([frame.message]);
       this.talk.told(frame.message);
@@ -396,7 +398,7 @@ export class App {
     if (frame.type === 'account' || frame.type === 'resync') this.members_version += 1;
     if (frame.type === 'account' && frame.deleted) this.gone.set(`@${frame.user}`, t('talk.gone'));
     this.settle();
-    this.tell();
+    this.pacer.frame();
   }
 
   dispatch(frame) {
@@ -406,6 +408,7 @@ export class App {
     this.scheduled.receive(frame);
     this.channelNotices.receive(frame);
     this.previews.receive(frame);
+    this.pending.receive(frame);
     this.sections.receive(frame);
     this.not_notified = notesAfter(this.not_notified, frame);
     for (const listener of this.frame_listeners) listener(frame);
@@ -483,6 +486,8 @@ export class App {
     this.notices.look();
     this.followed.reload();
     this.email.wake();
+    // A change of the team's retention has no frame.
+    if (this.team.is_mine) this.pending.load();
     this.live.check();
     this.live.again();
     this.pulse.ask();
@@ -573,21 +578,21 @@ export class App {
     await this.api.post(`/v1/channels/${label.slice(1)}/leave`);
     this.store.setMember(label, false).is_loaded = false;
     this.channels.delete(label);
-    this.go(null);
+    if (this.route.label === label) this.go(null);
     this.tell();
   }
 
   // ---- notices -------------------------------------------------------------------------------
 
-  /** @param {any} what a sentence, or what went wrong */
-  toast(what) {
+  /** @param {any} what a sentence, or what went wrong @param {string} [deleted] a channel that the toast offers to restore */
+  toast(what, deleted) {
     if (what.code === 'left') return;
-    const toast = typeof what === 'string' ? { text: what, code: '', id: Math.random() } : { text: reason(what), code: what.code ?? '', id: Math.random() };
+    const toast = typeof what === 'string' ? { text: what, code: '', deleted, id: Math.random() } : { text: reason(what), code: what.code ?? '', id: Math.random() };
     this.toasts = [...this.toasts.slice(-2), toast];
     setTimeout(() => {
       this.toasts = this.toasts.filter((one) => one !== toast);
       this.tell();
-    }, 6000);
+    }, deleted ? 15_000 : 6000);
     this.tell();
   }
 }

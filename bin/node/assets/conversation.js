@@ -20,7 +20,7 @@
  * @property {number} unread_tick the store's tick when it was last marked as unread; older lists must not undo that
  * @property {boolean} is_member
  * @property {boolean} is_loaded
- * @property {boolean} is_stale an event was missed, so it must be reloaded
+ * @property {boolean | 'behind'} is_stale an event was missed, so it must be reloaded; or only newer messages are missing
  * @property {boolean} more_before
  * @property {boolean} more_after
  * @property {Message[]} messages

@@ -60,7 +60,7 @@ export function onChannelDeleted(app, { conversation: label, id }) {
   if ((cachedId(app, label) ?? id) !== id) return;
   if (app.route.label === label) {
     const is_group = Boolean(app.channels.get(label)?.people);
-    app.toast(t('channel.deleted', { name: visible(is_group ? app.called(label) : label) }));
+    app.toast(t('channel.deleted', { name: visible(is_group ? app.called(label) : label) }), label);
     for (const dialog of document.querySelectorAll('dialog')) dialog.close();
     app.go(null);
     app.follow();

@@ -58,9 +58,13 @@ export function show(element, is_shown) {
 export function reconcile(parent, items, key, make, update) {
   const old = parent.held ?? new Map();
   const held = new Map();
+  const names = items.map(key);
+  // Removing comes first, so that the others need not move: that would end a selection, the focus or a video.
+  const kept = new Set(names);
+  for (const [name, element] of old) if (!kept.has(name)) element.remove();
   let place = parent.firstElementChild;
   items.forEach((item, index) => {
-    const name = key(item);
+    const name = names[index];
     const element = old.get(name) ?? make(item);
     old.delete(name);
     held.set(name, element);
@@ -68,7 +72,6 @@ export function reconcile(parent, items, key, make, update) {
     if (element === place) place = place.nextElementSibling;
     else parent.insertBefore(element, place);
   });
-  for (const element of old.values()) element.remove();
   parent.held = held;
 }
 
@@ -115,6 +118,8 @@ const ICONS = {
   eye: 'M2.500 12c2.200-4.300 5.400-6.500 9.500-6.500s7.300 2.200 9.500 6.500c-2.200 4.300-5.400 6.500-9.500 6.500s-7.300-2.200-9.500-6.500zM12 9.300a2.700 2.700 0 1 0 0 5.400 2.700 2.700 0 0 0 0-5.400z',
   home: 'M4 11l8-7 8 7v9h-5.500v-5.500h-5V20H4z',
   up: 'M12 19V5M6 11l6-6 6 6',
+  call: 'M3.500 7h12v10h-12zM15.500 10.500l5-3v9l-5-3',
+  fold: 'M7 10l5 5 5-5',
   crown: 'M4 18h16l1-10-5 4-4-7-4 7-5-4z',
 };
 

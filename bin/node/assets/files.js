@@ -8,6 +8,7 @@
 import { ApiError, pause } from './api.js';
 import { saveStream, streamUrl } from './downloads.js';
 import { labelOf } from './drafts.js';
+import { withImageType } from './image_type.js';
 import { withoutLocation } from './location.js';
 import { StoredUploads } from './outbox/stored_uploads.js';
 import { look } from './picture.js';
@@ -156,8 +157,9 @@ export class Files {
   async prepare(upload) {
     if (!upload.blob) throw new ApiError(400, 'file_not_stored');
     // This fails at once for a folder. `fetch` would report it as a network error, which is retried for minutes.
-    await upload.blob.slice(0, 1).arrayBuffer();
-    const blob = await withoutLocation(upload.blob);
+    const typed = await withImageType(upload.blob);
+    upload.type = typed.type || upload.type;
+    const blob = await withoutLocation(typed);
     const { width, height, preview = null } = await look(blob);
     Object.assign(upload, { blob, bytes: blob.size, width, height, thumbnail: preview, preview: preview ? URL.createObjectURL(preview) : '' });
   }

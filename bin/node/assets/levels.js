@@ -20,6 +20,8 @@ const REPEAT_LEVEL = 15;
 const GUEST_LEVEL = 15;
 /** Slack's Web API and Socket Mode. */
 const SLACK_LEVEL = 15;
+/** Job titles and time zones. */
+const PROFILE_LEVEL = 16;
 
 /** @param {import('./app.js').App} app */
 export function hasFollowLevel(app) {
@@ -74,4 +76,9 @@ export function hasGuestLevel(app) {
 /** @param {import('./app.js').App} app */
 export function hasSlackLevel(app) {
   return (app.pulse.cluster?.level ?? 0) >= SLACK_LEVEL;
+}
+
+/** @param {import('./app.js').App} app */
+export function hasProfileLevel(app) {
+  return (app.pulse.cluster?.level ?? 0) >= PROFILE_LEVEL;
 }

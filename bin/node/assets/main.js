@@ -7,9 +7,11 @@ import { pollUnjoinedChannel } from './unjoined.js';
 import { closePanelsOnBack } from './view/back.js';
 import { noticeSurvivedFailures } from './view/failure_notice.js';
 import { Page } from './view/page.js';
+import { applyTheme } from './view/theme.js';
 import { followVisualViewport } from './view/viewport.js';
 import { speakAsWanted, t } from './words.js';
 
+applyTheme();
 receiveDrafts();
 const told = document.querySelector('meta[name="holdfast-nodes"]')?.getAttribute('content') ?? '';
 const app = new App({ own: location.origin, nodes: told.split(' ').filter(Boolean) });

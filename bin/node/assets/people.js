@@ -3,16 +3,16 @@
 
 export class People {
   constructor() {
-    /** By the accounts' names. @type {Map<string, {display_name?: string, status?: string, status_until?: string, picture?: string, role?: string, suspended?: boolean, bot?: boolean, manager?: string, until?: string, guest?: boolean}>} */
+    /** By the accounts' names. @type {Map<string, {display_name?: string, status?: string, status_until?: string, picture?: string, role?: string, suspended?: boolean, bot?: boolean, manager?: string, until?: string, job_title?: string, time_zone?: string, guest?: boolean}>} */
     this.known = new Map();
     /** Whether every account is in `known`. */
     this.is_complete = false;
   }
 
   /** An account, as nodes tell of it. */
-  learn({ name, display_name, status, status_until, picture, role, suspended, deleted, bot, manager, paused_until, until }) {
+  learn({ name, display_name, status, status_until, picture, role, suspended, deleted, bot, manager, paused_until, until, job_title, time_zone }) {
     if (deleted) this.known.delete(name);
-    else this.known.set(name, { display_name, status, status_until, picture, role, suspended, ...(paused_until && { paused_until }), ...(until && { until }), ...(bot && { bot, manager }) });
+    else this.known.set(name, { display_name, status, status_until, picture, role, suspended, ...(paused_until && { paused_until }), ...(until && { until }), ...(job_title && { job_title }), ...(time_zone && { time_zone }), ...(bot && { bot, manager }) });
   }
 
   /** Replaces the list of accounts. The others keep their display names, for the messages that they wrote. */

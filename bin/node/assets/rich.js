@@ -39,14 +39,15 @@ export function treeOf({ text, rich }) {
 /**
  * Returns the text that a reader sees.
  * @param {RichNode[]} nodes
- * @param {(name: string) => string} [called] returns the display name for a mention, and sets headings apart
+ * @param {(name: string) => string} [called] returns the display name for a mention, and keeps line breaks
  * @returns {string}
  */
 export function visibleText(nodes, called) {
   const texts = nodes.map(({ type, text = '', value, children = [] }) => {
+    if (type === 'markup' && called && text.includes('\n')) return '\n';
     if (type === 'markup') return /[\n|]/.test(text) ? ' ' : '';
     if (type === 'mention' && called && value && value !== 'all') return `@${called(value)}`;
-    if (type === 'heading' && called) return `${visibleText(children, called)} \u00b7 `;
+    if (type === 'heading' && called) return `${visibleText(children, called)}\n`;
     return type === 'emoji' ? (value ?? text) : text + visibleText(children, called);
   });
   return texts.join('');
@@ -58,7 +59,7 @@ export function visibleText(nodes, called) {
  * @param {(name: string) => string} [called] returns the display name for a mention
  */
 export function inLine(message, called = (name) => name) {
-  const text = visibleText(treeOf(message), called).replace(/\s+/g, ' ').replace(/ \u00b7 $/, '').trim().slice(0, SUMMARY_CHARS_MAX);
+  const text = visibleText(treeOf(message), called).split('\n').map((line) => line.replace(/\s+/g, ' ').trim()).filter(Boolean).join(' \u00b7 ').replaceAll(': \u00b7', ':').slice(0, SUMMARY_CHARS_MAX);
   return text || (message.files ?? []).map(({ name }) => name).join(', ');
 }
 

@@ -66,14 +66,23 @@ export class Sections {
   }
 
   /** @param {Conversation} conversation @param {string} section its id, or empty for the usual place */
-  move({ id }, section) {
-    return this.app.kept.put(MEMBER + id, section);
+  async move({ id }, section) {
+    const { kept, store, listing, pending } = this.app;
+    // A channel that was deleted for good has left its entry behind.
+    const mayPrune = section !== '' && listing.is_loaded && !pending.items.some(({ action }) => action === 'delete_channel');
+    const current = new Set(store.list().map((conversation) => MEMBER + conversation.id));
+    const stale = mayPrune ? [...kept.items.keys()].filter((key) => key.startsWith(MEMBER) && !current.has(key)) : [];
+    for (const key of stale) await kept.put(key, '');
+    return kept.put(MEMBER + id, section);
   }
 
   /** An account has few preferences, so a conversation that the user has left gives up its own. @param {any} frame */
-  receive({ type, user, change, conversation }) {
-    const { store, kept } = this.app;
+  async receive({ type, user, change, conversation }) {
+    const { store, kept, pending } = this.app;
     const left = type === 'member' && user === store.me?.name && change !== 'joined' && store.conversations.get(conversation);
-    if (left && kept.items.has(MEMBER + left.id)) this.move(left, '').catch(() => {});
+    if (!left || !kept.items.has(MEMBER + left.id)) return;
+    // A deleted channel may be restored.
+    await pending.load();
+    if (!pending.find('delete_channel', conversation)) this.move(left, '').catch(() => {});
   }
 }

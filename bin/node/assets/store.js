@@ -156,7 +156,7 @@ export class Store {
         this.is_dirty = true;
       } else {
         one.last = item.last;
-        if (last_seq > one.last_seq && one.is_loaded && !one.more_after) one.is_stale = true;
+        if (last_seq > one.last_seq && one.is_loaded && !one.more_after) one.is_stale ||= 'behind';
         one.last_seq = last_seq;
         // A mark that is on its way counts already.
         const unread = item.unread_collapsed ?? item.unread;
@@ -240,7 +240,7 @@ export class Store {
       one.last_seq = one.loaded_upto;
     }
     // Read before the last one came in, when it may have been empty.
-    if (!one.more_after && one.loaded_upto < one.last_seq) one.is_stale = true;
+    if (!one.more_after && one.loaded_upto < one.last_seq) one.is_stale ||= 'behind';
   }
 
   isLast(one, message) {

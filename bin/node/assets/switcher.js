@@ -28,12 +28,38 @@ export function recentConversations(app, limit) {
 }
 
 /**
- * Returns the loaded channels in whose title a word begins with the query.
+ * Whether each word of the query begins a word of the channel's name or title.
+ * @param {{name: string, title?: string}} channel
+ * @param {string} query
+ */
+export function matchesChannel({ name, title = '' }, query) {
+  const words = query.split(/[\s#._-]+/).filter(Boolean);
+  return words.length > 0 && words.every((word) => matchesPerson({ name, display_name: `${name} ${title}`.replace(/[._]/g, ' ') }, word));
+}
+
+/**
+ * Returns the loaded channels that match, the user's own first.
  * @param {App} app
  * @param {string} query
  * @param {number} limit
  */
-export function channelsByTitle(app, query, limit) {
-  const matches = (/** @type {{title?: string}} */ { title }) => query !== '' && title && matchesPerson({ name: '', display_name: title }, query);
-  return [...app.channels.values()].filter(matches).slice(0, limit);
+export function knownChannels(app, query, limit) {
+  const joined = app.channelNames.joined().map((name) => app.channels.get(`#${name}`) ?? { name, title: app.store.conversation(`#${name}`).title, member: true });
+  return [...new Set([...joined, ...app.channels.values()])].filter((channel) => !channel.people && matchesChannel(channel, query)).slice(0, limit);
+}
+
+/**
+ * Returns the people who match among those with whom the user has a DM.
+ * @param {App} app
+ * @param {string} query
+ */
+export function directPartners({ store, people }, query) {
+  const names = store.list().filter(({ label }) => label.startsWith('@')).map(({ label }) => label.slice(1));
+  return names.filter((name) => people.isListed(name)).map((name) => ({ ...people.known.get(name), name })).filter((person) => matchesPerson(person, query));
+}
+
+/** Returns the views whose names begin with the query, which needs three letters. @param {string} query */
+export function matchingViews(query) {
+  const views = ['unreads', 'threads', 'activity', 'scheduled'].map((view) => ({ view, label: `/${view}`, called: t(`feed.${view}`) }));
+  return views.filter(({ view, called }) => query.length >= 3 && matchesPerson({ name: view, display_name: called }, query));
 }

@@ -35,10 +35,10 @@ export class Talk {
   }
 
   /** Reacts to a message, or takes it back: shown at once, and undone if the nodes refuse. */
-  async react({ id, conversation, seq }, emoji) {
+  async react({ id, conversation, seq, reactions }, emoji) {
     const { app } = this;
     const user = app.store.me?.name ?? '';
-    const known = app.store.find(conversation, seq) ?? this.thread?.held.get(seq);
+    const known = app.store.find(conversation, seq) ?? this.thread?.held.get(seq) ?? { reactions };
     const given = !known?.reactions?.[emoji]?.includes(user);
     const show = (is_given) => (this.alter(conversation, seq, (message) => reacted(message, { user, emoji, given: is_given })), app.tell());
     show(given);
@@ -127,6 +127,7 @@ export class Talk {
   heard(frame) {
     this.faces.heard(frame);
     if (frame.type === 'saved') this.heardSaved(frame.id, frame.saved);
+    if (frame.type === 'previews') this.alter(frame.conversation, frame.seq, (message) => ({ ...message, previews: frame.previews }));
     if (frame.type === 'deleted') this.refreshRoot(frame.message);
     if (['resync', 'account', 'expired'].includes(frame.type)) this.held.clear();
     const is_expired = frame.type === 'expired' && frame.conversation === this.thread?.label;

@@ -23,10 +23,12 @@ export class Team {
     this.asked = new Set();
     /** The name that an owner or admin has set. @type {string | undefined} */
     this.given_name = undefined;
+    /** The URL pattern for calls, or empty. */
+    this.call_url = '';
   }
 
   get name() {
-    return this.given_name ?? this.app.pulse.cluster?.cluster ?? '';
+    return this.given_name || this.app.pulse.cluster?.cluster || '';
   }
 
   /** Can the nodes do it? */
@@ -76,6 +78,7 @@ export class Team {
     app.talk.faces.meet();
     app.followed.start();
     app.activity.start();
+    app.pending.start();
     app.scheduled.refresh();
     if (!this.is_there) return;
     if (!this.is_guest) this.once('users', (one) => app.people.learn(one));
@@ -132,7 +135,7 @@ export class Team {
     return this.app.api.call('DELETE', `/v1/admin/invites/${id}`);
   }
 
-  /** @param {string} name @param {{role?: string, until?: string, suspended?: boolean}} change */
+  /** @param {string} name @param {{role?: string, until?: string, suspended?: boolean, leave_hidden_channels?: boolean}} change */
   change(name, change) {
     return this.app.api.call('PATCH', `/v1/admin/users/${name}`, change);
   }

@@ -1,6 +1,7 @@
 // Texts from people, made fit to be shown: whatever would turn the direction of its surroundings round, or
 // cannot be seen, comes out visible.
 
+import { isNeededJoiner } from './joiners.js';
 import { locale, t } from './words.js';
 
 // The flag of a region, as of Wales, is taken whole; without a flag such tags are words that nobody sees.
@@ -12,7 +13,7 @@ const TURNING = /\u{1f3f4}[\u{e0030}-\u{e0039}\u{e0061}-\u{e007a}]{3,6}\u{e007f}
  * @param {string} text
  */
 export function visible(text) {
-  return text.replace(HIDDEN, code);
+  return text.replace(HIDDEN, (hidden, at) => (isNeededJoiner(text, at) ? hidden : code(hidden)));
 }
 
 /**

@@ -105,6 +105,7 @@ export async function markAllRead(app) {
   for (const conversation of conversations) conversation.is_left = false;
   app.activity.markAdditionsRead();
   app.scheduled.markRead();
+  app.pending.markRead();
   if (hasFollowLevel(app)) await app.api.post('/v1/read-all').catch((error) => app.toast(error));
   else for (const { label } of conversations) markRead(app, label);
 }
@@ -114,7 +115,7 @@ export async function markAllRead(app) {
  * @param {App} app
  */
 export function activityCount(app) {
-  let count = threadCounts(app).mentions + app.activity.unread.length + app.scheduled.unread.length;
+  let count = threadCounts(app).mentions + app.activity.unread.length + app.pending.unread.length + app.scheduled.unread.length;
   for (const { is_member, mentions } of app.store.conversations.values()) count += is_member ? mentions : 0;
   return count;
 }

@@ -98,15 +98,15 @@ export function native(said) {
  * @param {any} error
  */
 export function reason(error) {
-  const said = error.message ? sentence(error.message.replace(/\x60([^\x60]+)\x60/g, '\u201c$1\u201d')) : t('error');
+  const said = error.message ? sentence(error.message) : t('error');
   // Translations can repeat the parts of the node's message that are not words.
   const [limit, term] = [/limit is (.+)$/, /`(.+)`/].map((pattern) => pattern.exec(error.message ?? '')?.[1]);
   const key = `error.${error.code}`;
   return ((limit || term) && maybe(`${key}.detail`, { said, limit, term })) || (maybe(key, { said, status: error.status }) ?? said);
 }
 
-/** With a capital letter and a full stop. */
+/** With a capital letter, a full stop, and quotation marks for backticks. */
 export function sentence(text) {
-  const begun = text.charAt(0).toUpperCase() + text.slice(1);
+  const begun = (text.charAt(0).toUpperCase() + text.slice(1)).replace(/\x60([^\x60]+)\x60/g, '\u201c$1\u201d');
   return /[.!?…]$/.test(begun) ? begun : `${begun}.`;
 }

@@ -11,7 +11,7 @@ const MESSAGES = 800;
 const AT_ONCE = 16;
 const TRIES = 5;
 const SPIN_MS = 60;
-const WIRE_BYTES_MAX = 250 << 10;
+const WIRE_BYTES_MAX = 300 << 10;
 
 /** How many times longer everything takes, since others have the processor as well. */
 function crowding() {

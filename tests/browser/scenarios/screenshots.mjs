@@ -1,4 +1,4 @@
-// The README's pictures: a small team in mid-conversation. Times on the pictures are those of the day
+// The pictures of the README and the manual: a small team in mid-conversation. Times on the pictures are those of the day
 // they were taken on.
 
 import { mkdirSync } from "node:fs";
@@ -72,6 +72,22 @@ export async function play(stage) {
     await seat.open("#operations");
     await seat.at("replies").waitFor();
   });
+  await shoot(stage, 1, {}, join(settings.folder, "main.png"), async (seat) => {
+    await seat.open("#operations");
+    await seat.at("replies").waitFor();
+  });
+  await shoot(stage, 1, {}, join(settings.folder, "search.png"), async (seat) => {
+    await seat.open("#operations");
+    await seat.page.keyboard.press("Control+Shift+F");
+    await seat.page.keyboard.type("node");
+    await seat.page.keyboard.press("Enter");
+    await seat.page.locator(".search-hit").nth(2).waitFor();
+  });
+  await shoot(stage, 1, { name: "mira" }, join(settings.folder, "invite.png"), async (seat) => {
+    await seat.at("open-team").click();
+    await seat.at("open-invite").click();
+    await seat.at("invite-dialog").getByLabel("#operations").check();
+  });
   await shoot(stage, 3, { dark: true }, join(settings.folder, "cluster.png"), async (seat) => {
     await seat.at("open-cluster").click();
     await eventually("all nodes are seen", async () => {
@@ -79,11 +95,21 @@ export async function play(stage) {
       return seen.length === 3 && seen.every((reachable) => reachable === "true");
     });
   });
+  stage.nodesMayDie();
+  const leader = await mira.leader();
+  await shoot(stage, (leader % 3) + 1, {}, join(settings.folder, "failed-node.png"), async (seat) => {
+    await seat.at("open-cluster").click();
+    await seat.at("node-row").first().waitFor();
+    await stage.director.kill(leader);
+    await mira.send("#operations", "The leader is off, and chat goes on.");
+    await seat.page.locator('[data-testid="node-row"][data-reachable="false"]').waitFor();
+    await seat.isConnected();
+  });
 }
 
 async function shoot(stage, node, look, path, arrange) {
   const seat = await stage.person(node, look);
-  await seat.signIn("jonas", stage.director.password);
+  await seat.signIn(look.name ?? "jonas", stage.director.password);
   await arrange(seat);
   const offer = seat.at("notify-offer");
   if (await offer.isVisible()) await offer.getByText("No", { exact: true }).click();

@@ -270,9 +270,10 @@ function deferred() {
 
 async function keepsButtonsWithTheirText(ben) {
   await ben.say("/deploy list");
-  const list = ben.sent("Request for web");
+  const list = ben.sent("Request for");
   const shows = (text) => eventually(text, async () => (await list.getByTestId("message-text").textContent()).replace(/Request for|[\s*]/g, "") === text);
   await shows("webTakeapiTakedbTake");
+  await ben.page.getByText("ran without a reply").waitFor({ state: "detached" });
   await ben.say("/deploy stop");
   await button(ben.page, "Stop").waitFor();
   await inspect(ben, "bot-blocks");

@@ -155,11 +155,12 @@ async function resetPassword(ann, ben, codes) {
 }
 
 async function removeAsAdmin(ann, ben) {
+  // Ben has enrolled since the list was loaded.
+  await ann.at("team-people").click();
   await member(ann, "ben").getByTestId("remove-totp").click();
   await ann.confirm();
   await ben.at("sign-form").waitFor();
-  await member(ann, "ben").getByTestId("remove-totp").click();
-  await ann.page.getByText("ben does not use two-factor authentication.").waitFor();
+  await member(ann, "ben").getByTestId("remove-totp").waitFor({ state: "hidden" });
   await ann.at("team-audit").click();
   const entries = ["removed two-factor authentication for ben", "made two-factor authentication required", "turned on push notifications"];
   for (const entry of entries) await ann.at("audit").getByText(`ann ${entry}`).waitFor();

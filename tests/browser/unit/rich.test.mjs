@@ -12,7 +12,7 @@ const paragraph = (...children) => ({ type: "paragraph", children });
 test("a summary has no markup, or names the attachments", () => {
   const bold = { type: "bold", children: [markup("**"), text("Look:"), markup("**")] };
   const rich = [paragraph(bold), markup("\n"), paragraph(text("a\n\nb "), { type: "emoji", text: ":tada:", value: "🎉" })];
-  assert.equal(inLine({ text: "unused", rich }), "Look: a b 🎉");
+  assert.equal(inLine({ text: "unused", rich }), "Look: a · b 🎉");
   assert.equal(inLine({ text: "w".repeat(16_384) }).length, 200);
   assert.equal(inLine({ text: "", files: [{ name: "a.png" }, { name: "b.pdf" }] }), "a.png, b.pdf");
 });

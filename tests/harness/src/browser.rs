@@ -71,12 +71,14 @@ pub async fn run_scenario(cluster: &mut Cluster, scenario: &str, settings: Value
         None => tools,
     };
     let mut script = Script::start(&tools, cluster, scenario, &log);
+    // A benchmark may ask for more time.
+    let time_max = settings["secondsMax"].as_u64().map_or(SCRIPT_TIME_MAX, Duration::from_secs);
     let script_input = script_input(&tools, cluster, settings);
-    let outcome = timeout(SCRIPT_TIME_MAX, script.run(cluster, &script_input)).await;
+    let outcome = timeout(time_max, script.run(cluster, &script_input)).await;
     let problem = match outcome {
         Ok(Ok(value)) => return value,
         Ok(Err(problem)) => problem,
-        Err(_) => format!("timed out after {SCRIPT_TIME_MAX:?}"),
+        Err(_) => format!("timed out after {time_max:?}"),
     };
     let stderr = fs::read_to_string(&log).unwrap_or_default();
     panic!("{scenario}: {problem}\n{stderr}");

@@ -16,6 +16,7 @@ import { Profile } from './profile.js';
 import { PushPanel } from './push.js';
 import { SecurityPanel } from './security.js';
 import { Tabs } from './tabs.js';
+import { themeChoice } from './theme.js';
 import { TokenPanel } from './tokens.js';
 
 export class AccountView {
@@ -38,7 +39,7 @@ export class AccountView {
     this.security = new SecurityPanel(app, () => this.load());
     this.password = new PasswordForm(app, () => this.load());
     const sections = {
-      profile: [this.profile.element, this.email.address, this.hiding, this.languageChoice()],
+      profile: [this.profile.element, this.email.address, this.hiding, this.languageChoice(), themeChoice()],
       notifications: [this.calling.element, this.controls.element, this.calling.quiet, this.email.notifications, this.push.element],
       security: [this.security.element, this.password.element, this.sessionList()],
       advanced: [this.tokens.element, this.export.element, this.danger()],

@@ -59,6 +59,8 @@ export class AuditLog {
       until: item.until ? time(item.until) : '',
       what: item.action ? t(`undo.kind.${item.action}`) : '',
     };
+    if (item.act === 'invite' && item.role === 'guest') return t('audit.guest_invite', values);
+    if (item.link_previews) return t('audit.link_previews', { ...values, scope: t(`previews.${item.link_previews}`) });
     if (item.act === 'suspend' && !item.by) return t('audit.guest_ended', values);
     if (item.act === 'guest_end' && !item.until) return t('audit.guest_end_removed', values);
     if (item.act === 'backup' && !item.by) return t('audit.scheduled_backup', values);

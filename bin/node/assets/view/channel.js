@@ -3,11 +3,13 @@
 import { deleteChannel, mayDelete, supportsDeletion } from '../deletion.js';
 import { h, iconButton, reconcile, say, show } from '../dom.js';
 import { hasNoticesLevel, hasScheduleLevel } from '../levels.js';
+import { matchesPerson } from '../people_search.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
 import { botTag } from './bot_tag.js';
 import { confirm, dialog, tellError } from './dialogs.js';
+import { button, searchField } from './forms.js';
 import { isMeant, times } from './keeping.js';
 import { addPeople } from './membership.js';
 import { TITLE_CHARS_MAX } from './new_channel.js';
@@ -15,6 +17,10 @@ import { PersonPicker } from './person_picker.js';
 import { presenceText } from './presence.js';
 import { Tabs } from './tabs.js';
 import { consequences } from './undo.js';
+
+const ROWS_STEP = 100;
+/** So few members are all in sight. */
+const UNSEARCHED_MAX = 5;
 
 /**
  * @param {import('../app.js').App} app
@@ -33,6 +39,10 @@ class ChannelDialog {
     /** @type {any[]} */
     this.members = [];
     this.list = h('ul', { class: 'people members' });
+    this.rows_max = ROWS_STEP;
+    this.filter = searchField('members-filter', t('members.filter'), () => this.draw());
+    this.more = button('members-more', t('more'), () => ((this.rows_max += ROWS_STEP), this.draw()));
+    this.filter.hidden = this.more.hidden = true;
     this.name = h('input', {
       'data-testid': 'invite-name', required: true, maxlength: '64', placeholder: t('members.name'), 'aria-label': t('members.name.label'),
       autocapitalize: 'none', spellcheck: 'false',
@@ -40,7 +50,7 @@ class ChannelDialog {
     this.error = h('p', { class: 'error', role: 'alert', 'data-testid': 'members-error' });
     const invite = h('button', { type: 'submit', class: 'primary', 'data-testid': 'invite-submit' }, t('members.invite'));
     const picker = new PersonPicker(app, this.name, (name) => !this.members.some((one) => one.name === name));
-    const members = [!app.team.is_guest && h('form', { class: 'inline-form', onsubmit: (event) => this.invite(event) }, this.name, invite, picker.element), this.list];
+    const members = [!app.team.is_guest && h('form', { class: 'inline-form', onsubmit: (event) => this.invite(event) }, this.name, invite, picker.element), this.filter, this.list, this.more];
     const settings = [
       this.may_run && !is_group && this.settings(),
       this.may_run && this.keeping(),
@@ -62,10 +72,6 @@ class ChannelDialog {
     });
     this.element.addEventListener('close', unwatch);
     this.load();
-  }
-
-  get path() {
-    return `/v1/channels/${encodeURIComponent(this.label.slice(1))}`;
   }
 
   /** Name, topic, and whether newcomers are in it. */
@@ -152,9 +158,7 @@ class ChannelDialog {
 
   load() {
     return this.act(async () => {
-      const { items } = await this.app.get(`${this.path}/members`);
-      for (const item of items) this.app.people.learn(item);
-      this.members = items;
+      this.members = await this.app.members.load(this.label);
       this.draw();
       this.app.tell();
     });
@@ -162,7 +166,11 @@ class ChannelDialog {
 
   draw() {
     say(this.element.querySelector('h2'), visible(this.app.placeName(this.label)));
-    reconcile(this.list, this.members, (item) => item.name, (item) => this.member(item), (row, item) => this.fill(row, item));
+    const query = this.filter.value.trim().replace(/^@/, '');
+    const found = query === '' ? this.members : this.members.filter((one) => matchesPerson(one, query));
+    show(this.filter, this.members.length > UNSEARCHED_MAX || query !== '');
+    show(this.more, found.length > this.rows_max);
+    reconcile(this.list, found.slice(0, this.rows_max), (item) => item.name, (item) => this.member(item), (row, item) => this.fill(row, item));
   }
 
   invite(event) {

@@ -2,7 +2,7 @@
 
 import { h, icon, reconcile, say, show } from '../dom.js';
 import { path } from '../route.js';
-import { channelsByTitle } from '../switcher.js';
+import { knownChannels } from '../switcher.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
@@ -80,7 +80,7 @@ export class ChannelsView {
       const text = this.filter.value.trim().replace(/^#/, '');
       // No name matches a text in another script.
       if (text !== '' && bare === '') Object.assign(page, { items: [], next: null });
-      const titled = channelsByTitle(this.app, text, 50);
+      const titled = knownChannels(this.app, text, 50).filter(({ name }) => this.app.channels.has(`#${name}`));
       page.items = [...(after ? [] : titled), ...page.items.filter(({ name }) => !titled.some((it) => it.name === name))];
       this.items = after ? [...this.items, ...page.items] : page.items;
       this.next = page.next;

@@ -32,9 +32,11 @@ export class CommandRunner {
   /** Shows the state of the composer's current draft. */
   update() {
     const { draft, input, label } = this.composer;
-    // Many bots acknowledge a command without a text, and reply with an ephemeral message.
+    // Many bots acknowledge a command without a text, and reply with a message of their own.
     const after = Number(this.notes.get(draft)?.dataset.after);
-    if (after >= 0 && this.app.presence.ephemeral.in(label).some(({ number }) => number > after)) this.notes.delete(draft);
+    const last = /** @type {any} */ (this.app.store.conversations.get(label ?? '')?.last);
+    const hasPosted = last?.bot && last.seq > Number(this.notes.get(draft)?.dataset.lastSeq);
+    if (after >= 0 && (hasPosted || this.app.presence.ephemeral.in(label).some(({ number }) => number > after))) this.notes.delete(draft);
     const note = this.notes.get(draft) ?? null;
     if (this.element.firstChild !== note) this.element.replaceChildren(...(note ? [note] : []));
     set(input, 'readonly', this.running.has(draft));
@@ -93,6 +95,7 @@ export class CommandRunner {
       }
       isSent = true;
       const { received } = this.app.presence.ephemeral;
+      const { last_seq } = this.app.store.conversation(to);
       const reply = await this.commands.run(to, invocation);
       if (reply.id) this.app.presence.ephemeral.receive({ ...reply, type: 'ephemeral', conversation: to, thread, bot: this.commands.matching(name).find((it) => it.name === name)?.bot }, undefined);
       if (reply.posted || reply.id) return { hasRun: true, note: null };
@@ -100,6 +103,7 @@ export class CommandRunner {
       const body = reply.text ? messageBody({ ...reply, id: this.app.ids.next() }, context) : h('p', {}, t('command.done', { name }));
       const note = this.note(name, body);
       set(note, 'data-after', !reply.text && received);
+      set(note, 'data-last-seq', last_seq);
       return { hasRun: true, note };
     } catch (/** @type {any} */ error) {
       const why = error.code === 'command_usage' ? t(`builtin.${name}`) : reason(error);

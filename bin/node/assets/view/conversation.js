@@ -5,12 +5,14 @@ import { mayDelete } from '../deletion.js';
 import { h, icon, iconButton, reconcile, say, set, show } from '../dom.js';
 import { placeOf } from '../route.js';
 import { visible } from '../text.js';
+import { rowsInUse, trimMessages } from '../trimming.js';
 import { markRead } from '../unread.js';
 import { t } from '../words.js';
 import { acts, rights } from './acts.js';
 import { Actions } from './actions.js';
 import { avatar } from './avatar.js';
 import { botTag, guestTag } from './bot_tag.js';
+import { startCall } from './calls.js';
 import { openMembers } from './channel.js';
 import { Composer } from './composer.js';
 import { openPins } from './found.js';
@@ -18,6 +20,7 @@ import { GuestNote } from './guests.js';
 import { leaveChannel } from './membership.js';
 import { make, rows, update } from './message.js';
 import { NotNotified } from './not_notified.js';
+import { openFileList, openJumpToDate } from './older.js';
 import { Place } from './place.js';
 import { menu } from './popover.js';
 import { presenceText } from './presence.js';
@@ -29,6 +32,7 @@ import { openSectionChoice } from './section_dialogs.js';
 import { Steps } from './steps.js';
 import { ThreadView } from './thread.js';
 import { TopicLine } from './topic.js';
+import { PendingNote } from './undo.js';
 import { copied } from './written.js';
 
 /** Nearer to the end of what is loaded than this, more is. */
@@ -51,6 +55,7 @@ export class ConversationView {
     this.tag = botTag();
     this.guest_tag = guestTag();
     this.guests = new GuestNote(app);
+    this.pending = new PendingNote(app);
     this.missed = new NotNotified(app);
     this.under = h('p', { class: 'topic', dir: 'auto' });
     this.topic = new TopicLine(app, this.under);
@@ -60,9 +65,10 @@ export class ConversationView {
     this.star = iconButton('star', t('talk.favourite'), { 'data-testid': 'favourite', onclick: () => app.kept.setFavourite(own(), !app.kept.isFavourite(own())) });
     this.bell = iconButton('bell', t('talk.notify'), { 'data-testid': 'notify', 'aria-haspopup': 'menu', onclick: () => menu(this.bell, t('talk.notify'), this.notifying(own())) });
     this.pins = iconButton('pin', t('pins.title'), { 'data-testid': 'open-pins', onclick: () => openPins(app, this.label ?? '') });
+    this.call = iconButton('call', t('call.start'), { 'data-testid': 'start-call', onclick: () => startCall(app, (text) => this.send({ text })) });
     this.members = iconButton('people', t('talk.members'), { 'data-testid': 'members', onclick: () => openMembers(app, this.label ?? '') });
     this.leave = iconButton('leave', t('talk.leave'), { 'data-testid': 'leave', onclick: () => this.quit() });
-    // Where there is little room: all that is needed seldom.
+    // All that is needed seldom, or has no room on a narrow screen.
     this.rest = iconButton('more', t('more'), { class: 'icon-button rest', 'data-testid': 'rest', 'aria-haspopup': 'menu', onclick: () => this.openRest(own()) });
     this.top = h('p', { class: 'top muted' });
     this.list = h('ol', { class: 'items', oncopy: (event) => this.copy(event) });
@@ -87,6 +93,7 @@ export class ConversationView {
         this.back.element,
         this.sign,
         h('div', { class: 'titles' }, h('h1', {}, this.title, this.tag, this.guest_tag), this.under),
+        this.call,
         this.star,
         this.bell,
         this.pins,
@@ -95,6 +102,7 @@ export class ConversationView {
         this.rest,
       ),
       this.guests.element,
+      this.pending.element,
       h('div', { class: 'stage' }, this.scroller, this.jump),
       this.ephemeral.element,
       this.missed.element,
@@ -173,9 +181,11 @@ export class ConversationView {
     this.missed.update(label);
     this.scheduled.update(label);
     this.guests.update(label);
+    this.pending.update(label);
     this.back.update(label);
     if (one.is_loaded && app.listing.is_loaded) this.mark(label, one);
     const anchor = this.place.anchor();
+    trimMessages(one, this.center(anchor), () => rowsInUse(this.list));
     this.draw(label, one);
     this.place.settle(anchor);
     this.after();
@@ -183,6 +193,12 @@ export class ConversationView {
     const was_in_thread = this.thread.thread !== null && app.route.thread === undefined;
     if (is_other || was_in_thread) this.composer.focus();
     this.thread.update(app.talk.open(label, app.route.thread));
+  }
+
+  /** The seq of the message that must stay in sight, unless that is the newest. */
+  center(anchor) {
+    if (this.place.held !== null) return (this.place.is_held ? this.marker : this.target) ?? undefined;
+    return anchor?.element.row.message?.seq;
   }
 
   /** Channel settings, or the other person's profile. */
@@ -270,7 +286,7 @@ export class ConversationView {
     for (const button of [this.star, this.bell]) show(button, is_kept);
     set(this.star, 'aria-pressed', String(kept.isFavourite(one)));
     this.bell.classList.toggle('off', kept.isQuiet(one));
-    show(this.rest, is_kept || (is_channel && one.is_member));
+    show(this.rest, !this.app.closed.has(label));
     show(this.pins, this.app.talk.can('pins') && one.is_member);
     show(this.members, is_channel && (one.is_member || mayDelete(this.app, label)));
     show(this.leave, is_channel && one.is_member);
@@ -290,7 +306,9 @@ export class ConversationView {
     const leave = { sign: 'leave', text: t('talk.leave'), testid: 'rest-leave', act: () => this.quit() };
     const section = { sign: 'list', text: t('sections.move'), testid: 'move-to-section', act: () => openSectionChoice(this.app, one) };
     const read = { sign: 'check', text: t('read.one'), testid: 'rest-read', act: () => this.markRead() };
-    menu(this.rest, t('more'), [...(one.unread > 0 ? [read] : []), ...(this.star.hidden ? [] : [...this.notifying(one), favourite, section]), ...(this.pins.hidden ? [] : [pins]), ...(this.leave.hidden ? [] : [leave])]);
+    const files = { sign: 'file', text: t('older.files'), testid: 'rest-files', act: () => openFileList(this.app, one.label) };
+    const date = { sign: 'clock', text: t('older.date'), testid: 'rest-date', act: () => openJumpToDate(this.app, one.label, (seq) => this.lead(seq)) };
+    menu(this.rest, t('more'), [...(one.unread > 0 ? [read] : []), ...(this.star.hidden ? [] : [...this.notifying(one), favourite, section]), ...(this.pins.hidden ? [] : [pins]), files, date, ...(this.leave.hidden ? [] : [leave])]);
   }
 
   /** The line about the other person of a direct conversation: name and status. */
@@ -307,6 +325,7 @@ export class ConversationView {
     const closed = app.closed.get(label) ?? app.gone.get(label) ?? (channel?.archived ? t('talk.archived') : rights(app, label).may_start ? undefined : t('posting.note'));
     const may_join = label.startsWith('#') && app.listing.is_loaded && !one.is_member && channel && !channel.member && !channel.archived;
     show(this.composer.element, !closed && !may_join);
+    show(this.call, !closed && !may_join && app.team.call_url !== '');
     show(this.foot, Boolean(closed || may_join));
     const state = may_join ? 'join' : (closed ?? '');
     if (this.foot.dataset.state === `${label} ${state}`) return;

@@ -23,12 +23,18 @@ const seen = globalThis.IntersectionObserver && new IntersectionObserver((entrie
   }
 }, { rootMargin: '400px' });
 
+/** Loads an image from the cluster when it comes into sight. @param {any} image @param {string} path @param {import('../app.js').App} app */
+export function loadWhenSeen(image, path, app) {
+  image.load = () => app.files.picture(path).then((address) => (image.src = address), () => {});
+  seen?.observe(image);
+}
+
 /** @param {any[]} files @param {import('../app.js').App} app */
 export function shown(files, app) {
   const isShown = ({ type, preview, bytes }) => (preview ? PICTURES.has(type) || APPLE_PICTURES.has(type) : PICTURES.has(type) && bytes <= WHOLE_BYTES_MAX);
   const pictures = files.filter(isShown).map((file) => picture(file, app));
   const grid = pictures.length > 1 ? [h('div', { class: 'photo-grid', 'data-testid': 'photo-grid', 'data-count': pictures.length }, ...pictures)] : pictures;
-  return h('div', { class: 'files' }, ...grid, ...files.filter((file) => !isShown(file)).map((file) => card(file, app)));
+  return h('div', { class: 'files' }, ...grid, ...files.filter((file) => !isShown(file)).map((file) => fileCard(file, app)));
 }
 
 function picture(file, app) {
@@ -38,15 +44,15 @@ function picture(file, app) {
   const image = h('img', { alt: visible(file.name), width: shownWidth, height: shownHeight });
   // The box keeps its shape even if the sender's dimensions are missing, wrong, or ignore an Exif rotation.
   image.style.aspectRatio = `${shownWidth} / ${shownHeight}`;
-  image.load = () => app.files.picture(file.preview ?? `/v1/files/${file.id}`).then((address) => (image.src = address), () => {});
-  seen?.observe(image);
+  loadWhenSeen(image, file.preview ?? `/v1/files/${file.id}`, app);
   const button = h('button', { type: 'button', class: 'photo', 'data-testid': 'picture', 'data-id': file.id, 'aria-label': t('file.open', { name: visible(file.name) }) }, image);
+  image.addEventListener('error', () => button.replaceWith(fileCard({ ...file, type: '' }, app)));
   // The thumbnail of a large GIF is its first frame. The viewer plays it.
   if (file.type === 'image/gif' && file.preview && file.bytes > PREVIEW_BYTES_MAX) button.append(h('span', { class: 'play-mark', 'data-testid': 'play-mark' }, icon('play', 16), 'GIF'));
   return opensViewer(button, file, app);
 }
 
-function card(file, app) {
+export function fileCard(file, app, hasPreview = true) {
   const name = visible(file.name);
   const isImage = PICTURES.has(file.type);
   const button = h(
@@ -58,6 +64,6 @@ function card(file, app) {
   );
   if (isImage) return opensViewer(button, file, app);
   button.addEventListener('click', () => app.files.save(file).catch((error) => app.toast(error)));
-  const preview = filePreview(file, app, (element, load) => seen?.observe(Object.assign(element, { load })));
+  const preview = hasPreview && filePreview(file, app, (element, load) => seen?.observe(Object.assign(element, { load })));
   return preview ? h('div', { class: 'previewed' }, preview, button) : button;
 }

@@ -1,11 +1,12 @@
 // Finds people and channels by the beginning of their names, and messages by their texts, from anywhere (Ctrl or
 // Cmd + K). Names stand first, since they are there at once; nothing moves when the texts come.
 
+import { pause } from '../api.js';
 import { h, icon, reconcile, say, set, show } from '../dom.js';
 import { invalidatedBy } from '../invalidation.js';
 import { findPeople, matchesPerson } from '../people_search.js';
 import { isSearch, searchError, seek } from '../seek.js';
-import { channelsByTitle, recentConversations } from '../switcher.js';
+import { directPartners, knownChannels, matchingViews, recentConversations } from '../switcher.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
@@ -14,6 +15,7 @@ import { dialog } from './dialogs.js';
 import { heading, hit, hitPath } from './hits.js';
 
 const WAIT_MS = 120;
+const NODES_MS = 150;
 const LIMIT = 20;
 /** Names above the texts. */
 const NAMES_ABOVE = 5;
@@ -95,16 +97,33 @@ class Finder {
     // Names are ASCII. Without this check, a query in another script, or of punctuation, would list everyone.
     const is_name = query === '' || (bare !== '' && bare === query.replace(/[\s\p{P}]/gu, (sign) => ('._-'.includes(sign) ? sign : '')));
     const ask = (kind) => !is_name ? { items: [] } : this.app.get(`/v1/${kind}?match=${match}&limit=${LIMIT}`).catch(() => ({ items: [] }));
-    const [users, channels, called] = await Promise.all([
+    const asked = Promise.all([
       text.startsWith('#') ? { items: [] } : ask('users'),
       text.startsWith('@') || this.picked ? { items: [] } : ask('channels'),
       text.startsWith('#') || query === '' ? [] : findPeople(this.app, query, LIMIT),
     ]);
+    // What the page knows is listed without the nodes if they are slow or away.
+    const early = await Promise.race([asked, pause(NODES_MS)]);
     if (turn !== this.turn) return;
-    const has_texts = this.picked === null && !this.onForward && isSearch(text);
+    this.listNames(text, bare, early ?? [{ items: [] }, { items: [] }, []]);
+    const finish = (answers) => {
+      if (turn !== this.turn) return null;
+      if (!early) this.listNames(text, bare, answers, this.items[this.chosen]?.key);
+      return this.hasTexts(text) ? this.seek(turn) : null;
+    };
+    this.seeking = asked.then(finish);
+  }
+
+  hasTexts(text) {
+    return this.picked === null && !this.onForward && isSearch(text);
+  }
+
+  /** @param {string} [chosen] the key of the item that stays chosen */
+  listNames(text, bare, [users, channels, called], chosen) {
+    const [query, has_texts] = [text.replace(/^[@#]/, ''), this.hasTexts(text)];
     this.is_behind = this.input.value.trim().toLowerCase() !== text;
     const me = this.app.store.me?.name;
-    const found = new Map([...users.items, ...called].map((it) => [it.name, it]));
+    const found = new Map([...(text.startsWith('#') ? [] : directPartners(this.app, query)), ...users.items, ...called].map((it) => [it.name, it]));
     const people = [...found.values()].filter((it) => !it.deleted && this.isOffered(it.name, me)).map((it) => ({
       label: `@${it.name}`,
       called: it.name === me ? t('talk.notes') : it.display_name,
@@ -113,22 +132,22 @@ class Finder {
       is_bot: it.bot,
       is_guest: it.role === 'guest',
     }));
-    const titled = text.startsWith('@') || this.picked ? [] : channelsByTitle(this.app, query, LIMIT);
+    const titled = text.startsWith('@') || this.picked ? [] : knownChannels(this.app, query, LIMIT);
     const matching = new Map([...titled, ...channels.items].map((it) => [it.name, it]));
     const rooms = [...matching.values()].filter((it) => !it.people && (it.member || !this.onForward)).map((it) => ({
       label: `#${it.name}`,
       called: it.title,
-      note: [it.private && t('private'), t('members', { n: it.members })].filter(Boolean).join(' \u00b7 '),
+      note: [it.private && t('private'), it.members !== undefined && t('members', { n: it.members })].filter(Boolean).join(' \u00b7 '),
       is_private: it.private,
     }));
     const groups = this.picked || /^[@#]/.test(text) ? [] : this.groups(query);
-    const names = [...people, ...rooms, ...groups].sort((one, other) => rank(one, bare) - rank(other, bare));
+    const views = this.picked || this.onForward ? [] : matchingViews(text);
+    const names = [...people, ...rooms, ...groups, ...views].sort((one, other) => rank(this.app, one, bare) - rank(this.app, other, bare));
     this.names = names.slice(0, has_texts ? NAMES_ABOVE : names.length).map((item) => ({ ...item, key: item.label }));
     this.hits = [];
     this.said = has_texts ? t('find.looking') : t('find.none');
-    this.chosen = 0;
+    this.chosen = Math.max(0, this.names.findIndex(({ key }) => key === chosen));
     this.draw();
-    this.seeking = has_texts ? this.seek(turn) : null;
   }
 
   /** Returns the user's group DMs in which every part of the query matches somebody. */
@@ -221,6 +240,7 @@ class Finder {
     if (item === HEADING) return heading();
     const option = { role: 'option', id: `finder-${item.key}`, onclick: () => this.take(item) };
     if (item.message) return hit(this.app, item.message, option);
+    if (item.view) return h('li', { ...option, 'data-testid': 'finder-view' }, h('span', { class: 'avatar channel' }, icon('list')), item.called);
     if (item === ALL_RESULTS) return h('li', { ...option, class: 'finder-all', 'data-testid': 'finder-all' }, icon('search', 18), t('find.all'));
     return h(
       'li',
@@ -270,9 +290,9 @@ class Finder {
       this.openPanel();
       return;
     }
-    if (item.message) {
+    if (item.message || item.view) {
       this.element.close();
-      location.hash = hitPath(item.message);
+      location.hash = item.view ? `#/${item.view}` : hitPath(item.message);
       return;
     }
     if (this.picked !== null) {
@@ -288,7 +308,7 @@ class Finder {
   }
 }
 
-/** An exact match comes first, and suspended users come last. */
-function rank(item, text) {
-  return item.label.slice(1) === text ? 0 : item.is_suspended ? 2 : 1;
+/** An exact match comes first, then the user's own conversations. Suspended users come last. */
+function rank({ store }, item, text) {
+  return item.label.slice(1) === text ? 0 : item.is_suspended ? 3 : store.conversations.get(item.label)?.is_member ? 1 : 2;
 }

@@ -47,6 +47,17 @@ export function button(testid, label, onclick) {
 }
 
 /**
+ * The field above a list. Enter in it submits no form.
+ * @param {string} testid
+ * @param {string} label
+ * @param {() => unknown} oninput
+ */
+export function searchField(testid, label, oninput) {
+  const onkeydown = (/** @type {KeyboardEvent} */ event) => event.key === 'Enter' && event.preventDefault();
+  return input('', { type: 'search', class: 'list-filter', required: false, placeholder: label, 'aria-label': label, 'data-testid': testid, oninput, onkeydown });
+}
+
+/**
  * Opens a dialog with a form. An error leaves it open. `submit` may return secrets to show next, or a function
  * to call once the dialog has closed.
  * @param {{title: string, action: string}} labels

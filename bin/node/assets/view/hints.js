@@ -58,7 +58,7 @@ export class Hints {
     this.chosen = 0;
     this.items = [];
     const { app } = this;
-    if (kind === '@') this.suggest(() => this.people(begun.toLowerCase()), () => Promise.all([findPeople(app, begun, LIMIT), app.userGroups.refresh()]));
+    if (kind === '@') this.suggest(() => this.people(begun.toLowerCase()), () => Promise.all([findPeople(app, begun, LIMIT), app.userGroups.refresh(), this.label().startsWith('#') && app.members.load(this.label(), true).catch(() => {})]));
     if (kind === ':' && /^[\w.+-]{2,}$/.test(begun)) this.suggest(() => emoji(begun), loadEmoji);
     if (kind === '#' && /^\p{L}/u.test(begun)) this.suggest(() => this.channels(begun.toLowerCase()), () => app.channelNames.loaded);
     if (caret === selectionEnd) this.suggestCommands(value.slice(0, caret));
@@ -103,15 +103,15 @@ export class Hints {
     return this.app.channelNames.matching(begun).slice(0, LIMIT).map((name) => ({ text: `#${name} `, sign: '', name: `#${name}`, note: visible(this.app.channels.get(`#${name}`)?.title ?? '') }));
   }
 
-  /** People to mention, the latest authors of this conversation first. @returns {Hint[]} */
+  /** People to mention: members first, and among them the latest authors. @returns {Hint[]} */
   people(begun) {
-    const { people, store } = this.app;
+    const { people, store, members } = this.app;
     const label = this.label();
     const authors = (store.conversations.get(label)?.messages ?? []).map((it) => it.author);
     const rank = (name) => authors.lastIndexOf(name);
     const found = knownPeople(this.app, begun).map(({ name }) => name).filter((name) => name !== store.me?.name);
-    found.sort((one, other) => Number(people.isSuspended(one)) - Number(people.isSuspended(other)) || rank(other) - rank(one));
-    const note = (name) => (people.isSuspended(name) ? `@${name} \u00b7 ${t('team.suspended')}` : `@${name}`);
+    found.sort((one, other) => Number(people.isSuspended(one)) - Number(people.isSuspended(other)) || Number(members.lacks(label, one)) - Number(members.lacks(label, other)) || rank(other) - rank(one));
+    const note = (name) => [`@${name}`, people.isSuspended(name) ? t('team.suspended') : members.lacks(label, name) && t('write.outsider')].filter(Boolean).join(' \u00b7 ');
     const make = (name) => ({ text: `@${name} `, sign: avatar(name, { called: people.called(name), size: 'tiny' }), name: visible(people.called(name)), note: note(name), tag: personTag(people, name) });
     const all = label.startsWith('#') && begun !== '' ? ALL.filter((word) => word.startsWith(begun)).slice(0, 1) : [];
     const groups = this.app.userGroups.items.filter(({ name }) => name.startsWith(begun)).slice(0, LIMIT);

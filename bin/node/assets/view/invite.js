@@ -2,11 +2,13 @@
 
 import { h, icon, reconcile, say, set, show } from '../dom.js';
 import { hasGuestLevel } from '../levels.js';
+import { loadPages } from '../pagination.js';
+import { matchesChannel } from '../switcher.js';
 import { visible } from '../text.js';
 import { locale, reason, t } from '../words.js';
 import { guestTag } from './bot_tag.js';
 import { confirm, dialog, tellError } from './dialogs.js';
-import { field } from './forms.js';
+import { field, searchField } from './forms.js';
 import { endField, endOf } from './guests.js';
 import { problemLine, showProblem } from './problems.js';
 import { Tabs } from './tabs.js';
@@ -14,6 +16,7 @@ import { Tabs } from './tabs.js';
 const DAY_S = 86_400;
 const DAYS = [1, 7, 30, 365];
 const CHANNELS_MAX = 16;
+const CHANNEL_PAGES_MAX = 50;
 /** No frame reports that a mail was sent, so the open list polls while one is waiting. */
 const DELIVERY_POLL_MS = 2_000;
 
@@ -33,6 +36,7 @@ class InviteDialog {
     this.to = h('textarea', { rows: '3', required: true, autocapitalize: 'none', spellcheck: 'false', 'data-testid': 'invite-to' });
     this.days = h('select', { 'data-testid': 'invite-days' }, ...DAYS.map((n) => h('option', { value: n, selected: n === 7 }, t('invite.days', { n }))));
     this.channels = h('div', { class: 'checks', role: 'group', 'aria-label': t('invite.channels'), onchange: () => this.limitChannels() });
+    this.filter = searchField('invite-filter', t('invite.filter'), () => this.filterChannels());
     /** The default channels, which every new member joins. @type {Set<string>} */
     this.defaults = new Set();
     this.error = h('p', { class: 'error', role: 'alert', 'data-testid': 'invite-error' });
@@ -48,7 +52,7 @@ class InviteDialog {
       ...this.ways.elements,
       h('div', { class: 'two' }, hasGuestLevel(app) && field(t('invite.role'), this.role), field(t('invite.lasts'), this.days)),
       this.for_guests,
-      h('fieldset', { class: 'field' }, h('legend', {}, t('invite.channels')), this.channels),
+      h('fieldset', { class: 'field' }, h('legend', {}, t('invite.channels')), this.filter, this.channels),
       this.error,
       this.button,
     );
@@ -90,11 +94,18 @@ class InviteDialog {
   }
 
   async loadChannels() {
-    const { items } = await this.app.get('/v1/channels?limit=200');
+    const { items } = await loadPages(this.app, '/v1/channels', CHANNEL_PAGES_MAX);
     const open = items.filter((one) => !one.archived && !one.people);
     this.defaults = new Set(open.filter(({ newcomers }) => newcomers).map(({ name }) => name));
-    this.channels.replaceChildren(...open.map(({ name }) => h('label', { class: 'check' }, h('input', { type: 'checkbox', value: name }), h('bdi', {}, `#${visible(name)}`))));
+    this.channels.replaceChildren(...open.map(({ name, title }) => h('label', { class: 'check', title }, h('input', { type: 'checkbox', value: name }), h('bdi', {}, `#${visible(name)}`))));
     this.changeRole();
+    this.filterChannels();
+  }
+
+  /** The chosen ones stay in sight. */
+  filterChannels() {
+    const query = this.filter.value.trim();
+    for (const label of this.channels.children) show(label, query === '' || label.control.checked || matchesChannel({ name: label.control.value, title: label.title }, query));
   }
 
   limitChannels() {

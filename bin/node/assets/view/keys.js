@@ -10,7 +10,7 @@ import { shortcut } from './shortcut.js';
 
 /** Keys as they are named on them, and what they do. */
 const HELP = {
-  around: [['Alt+↓', 'next'], ['Alt+↑', 'previous'], ['Esc', 'read'], ['Shift+Esc', 'read_all'], ['Ctrl+K', 'find'], ['Ctrl+Shift+F', 'search'], ['F6', 'region'], ['?', 'help']],
+  around: [['Alt+↓', 'next'], ['Alt+↑', 'previous'], ['Esc', 'read'], ['Shift+Esc', 'read_all'], ['Ctrl+K', 'find'], ['Ctrl+Shift+F', 'search'], ['Ctrl+Shift+1', 'to_unreads'], ['Ctrl+Shift+2', 'to_threads'], ['Ctrl+Shift+3', 'to_activity'], ['F6', 'region'], ['?', 'help']],
   messages: [['Shift+Tab', 'messages'], ['↑ ↓', 'choose'], ['R', 'reply'], ['+', 'react'], ['E', 'edit'], ['L', 'link'], ['T', 'thread'], ['U', 'unread'], ['P', 'profile'], ['Del', 'delete'], ['Esc', 'write']],
   unreads: [['↑ ↓', 'unreads.choose'], ['R', 'unreads.read'], ['Enter', 'unreads.open']],
   write: [['Enter', 'send'], ['Shift+Enter', 'line'], ['↑', 'mend'], ['Ctrl+B', 'bold'], ['Ctrl+I', 'italic'], ['Ctrl+E', 'code'], ['@', 'names'], [':', 'emoji']],
@@ -28,6 +28,12 @@ export function globalKey(event, app, sidebar, conversation) {
   if (event.key === 'F6' && !document.querySelector('dialog[open]')) {
     event.preventDefault();
     return focusNextRegion(event.shiftKey ? -1 : 1);
+  }
+  // On a Mac, Cmd+Shift+3 takes a screenshot, so these use Control there too.
+  const view = event.ctrlKey && event.shiftKey && !event.altKey && { Digit1: 'unreads', Digit2: 'threads', Digit3: 'activity' }[event.code];
+  if (view && !document.querySelector('dialog[open]')) {
+    event.preventDefault();
+    return void (location.hash = `#/${view}`);
   }
   const is_command = (event.ctrlKey || event.metaKey) && !event.altKey;
   if (is_command && event.shiftKey && event.key.toLowerCase() === 'f') {
@@ -55,7 +61,7 @@ function isTyping({ tagName, type }) {
 export function openHelp() {
   if (document.querySelector('dialog[open]')) return;
   const row = ([keys, name]) => {
-    const named = keys.split(' ').flatMap((one) => [' ', h('kbd', {}, shortcut(one))]);
+    const named = keys.split(' ').flatMap((one) => [' ', h('kbd', {}, name.startsWith('to_') ? shortcut(one).replace('\u2318', '\u2303') : shortcut(one))]);
     return h('div', {}, h('dt', {}, ...named.slice(1)), h('dd', {}, shortcut(t(`keys.${name}`))));
   };
   const parts = Object.entries(HELP).flatMap(([name, list]) => [h('h3', {}, t(`keys.in.${name}`)), h('dl', { class: 'keys' }, ...list.map(row))]);

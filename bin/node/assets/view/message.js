@@ -12,9 +12,10 @@ import { messageButtons } from './buttons.js';
 import { messageBody } from './cards.js';
 import { ownEmoji, teamEmoji } from './faces.js';
 import { importedTag } from './imported_tag.js';
+import { linkPreviews } from './link_preview.js';
 import { keywordsFor, markKeywords } from './marking.js';
 import { uploadProgress } from './media.js';
-import { messagePreview } from './message_preview.js';
+import { hideForwardedLink, messagePreview } from './message_preview.js';
 import { noticeText } from './notice_line.js';
 import { threadSummary } from './thread_summary.js';
 
@@ -135,6 +136,7 @@ export function update(element, row, how) {
   const buttons = messageButtons(how.app, element, message);
   const signature = JSON.stringify([
     buttons?.ids,
+    message?.previews,
     previews.map(({ id, text }) => [id, text]),
     uploads.map(({ sent }) => sent),
     message && keywordsFor(how.app, message),
@@ -185,6 +187,7 @@ export function update(element, row, how) {
     uploads.length > 0 && uploadProgress(uploads),
     buttons?.rows.get(undefined),
     ...previews.map((linked) => messagePreview(how.app, linked)),
+    ...(message ? linkPreviews(how.app, message) : []),
     reactions(message, how),
     summary,
     fate(item, how),
@@ -193,6 +196,7 @@ export function update(element, row, how) {
     h('div', { class: 'gutter' }, row.is_grouped ? stamp(time, bareTime) : avatar(author, { called: how.people.called(author) })),
     h('div', { class: 'body' }, ...parts),
   );
+  if (previews.length > 0) hideForwardedLink(element, message, previews);
   // An element loses the focus when it moves. If it is gone, its line gets the focus.
   if (focused) (element.contains(focused) ? focused : element).focus({ preventScroll: true });
   return true;

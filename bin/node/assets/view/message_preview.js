@@ -9,6 +9,7 @@ import { t } from '../words.js';
 import { authorTag } from './bot_tag.js';
 import { openFinder } from './finder.js';
 import { field, input, openForm } from './forms.js';
+import { GuestNote } from './guests.js';
 import { shortTime } from './thread_summary.js';
 
 /** @typedef {import('../app.js').App} App */
@@ -33,11 +34,26 @@ export function openForward(app, message) {
   openFinder(app, '', (to) => {
     const name = visible(app.placeName(to));
     const isPublic = app.channels.get(message.conversation)?.private === false;
-    const comment = field(t('forward.comment'), input('comment', { required: false, autocapitalize: 'sentences', dir: 'auto' }), isPublic ? undefined : t('forward.private'));
+    const hasGuests = to !== message.conversation && (app.channels.get(to)?.has_guests || app.people.isGuest(to));
+    const note = [!isPublic && t('forward.private'), hasGuests && t('forward.guests')].filter(Boolean).join(' ');
+    const comment = field(t('forward.comment'), input('comment', { required: false, autocapitalize: 'sentences', dir: 'auto' }), note);
     const preview = messagePreview(app, message);
     preview.removeAttribute('href');
-    openForm({ title: t('forward.to', { name }), action: t('message.forward') }, [preview, comment], async (values) => {
+    const guests = new GuestNote(app);
+    guests.update(to);
+    openForm({ title: t('forward.to', { name }), action: t('message.forward') }, [guests.element, preview, comment], async (values) => {
       if (app.outbox.add({ to, text: `${values.comment}\n${messageLink(app, message.id)}`.trim() })) app.go(to);
     });
   });
+}
+
+/**
+ * Hides the link on the last line of a forwarded message, because its preview leads to the same place.
+ * @param {HTMLElement} row
+ * @param {{text: string}} message
+ * @param {{id: string}[]} previews
+ */
+export function hideForwardedLink(row, { text }, previews) {
+  const link = [...row.querySelectorAll('.text a')].at(-1);
+  if (link && link.textContent === text.split('\n').at(-1) && previews.some(({ id }) => link.getAttribute('href') === messagePath(id))) link.classList.add('mark');
 }

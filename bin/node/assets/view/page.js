@@ -91,7 +91,7 @@ export class Page {
     const { conversation, threads, activity, unreads } = this.views;
     for (const view of [threads, activity, unreads, this.arrival]) view.receive(frame);
     if (frame.type === 'ephemeral') announceElsewhere(this.app, frame);
-    for (const { composer } of [conversation, conversation.thread, threads]) {
+    for (const { composer } of [conversation, conversation.thread, threads, unreads.reply]) {
       if (frame.type === 'renamed') composer.rename(frame.conversation, frame.label);
       if (frame.type === 'discarded') composer.discard(frame.conversation);
     }

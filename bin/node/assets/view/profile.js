@@ -5,6 +5,7 @@ import { h, say, show } from '../dom.js';
 import { fieldsOf, localTime } from '../local_time.js';
 import { t } from '../words.js';
 import { tellError } from './dialogs.js';
+import { ProfileDetails } from './profile_details.js';
 
 const NAME_MAX = 64;
 const STATUS_MAX = 128;
@@ -14,6 +15,7 @@ export class Profile {
   constructor(app) {
     this.app = app;
     this.name = h('input', { 'data-testid': 'display-name', maxlength: NAME_MAX, autocomplete: 'name', dir: 'auto' });
+    this.details = new ProfileDetails(app);
     this.status = h('input', { 'data-testid': 'status-text', maxlength: STATUS_MAX, dir: 'auto', placeholder: t('profile.status.hint') });
     this.until = h('input', { type: 'date', 'data-testid': 'status-until' });
     this.time = h('input', { type: 'time', 'data-testid': 'status-time' });
@@ -30,6 +32,7 @@ export class Profile {
       h('h2', {}, t('profile.title')),
       this.picture,
       field('profile.name', this.name),
+      this.details.element,
       field('profile.status', this.status),
       h('div', { class: 'two' }, field('profile.until', this.until), field('profile.time', this.time)),
       this.error,
@@ -43,6 +46,8 @@ export class Profile {
     const { store, people } = this.app;
     const { display_name = '', status = '', status_until } = people.known.get(store.me?.name ?? '') ?? {};
     this.name.value = display_name;
+    this.details.fill();
+    this.is_filled = people.isListed(store.me?.name ?? '');
     const is_over = Date.parse(status_until) <= this.app.clock.now();
     this.status.value = is_over ? '' : status;
     [this.until.value, this.time.value] = status_until && !is_over ? fieldsOf(new Date(status_until)) : ['', ''];
@@ -52,6 +57,9 @@ export class Profile {
 
   update() {
     const { store, people, talk } = this.app;
+    // After a reload, the form is drawn before the profile has arrived. Saving it empty would clear that.
+    if (!this.is_filled && people.isListed(store.me?.name ?? '')) this.fill();
+    this.details.update();
     show(this.picture, talk.faces.can);
     show(this.none, Boolean(people.picture(store.me?.name ?? '')));
   }
@@ -79,7 +87,7 @@ export class Profile {
       const end = status && (this.until.value || this.time.value) && localTime(this.until.value || fieldsOf(new Date())[0], this.time.value || '23:59');
       if (end && end <= this.app.clock.now()) throw new ApiError(400, 'time_invalid');
       const until = end ? { status_until: end.toISOString() } : {};
-      await this.app.team.introduce({ display_name: this.name.value.trim(), status, ...until });
+      await this.app.team.introduce({ display_name: this.name.value.trim(), status, ...until, ...this.details.values });
       say(this.done, t('profile.done'));
     } catch (error) {
       tellError(this.error, error);

@@ -8,6 +8,7 @@ import { botTag } from './bot_tag.js';
 import { closeAll } from './dialogs.js';
 import { popover } from './popover.js';
 import { presenceText } from './presence.js';
+import { localTimeOf } from './profile_details.js';
 
 /** @typedef {import('../app.js').App} App */
 
@@ -43,6 +44,8 @@ export function openProfile(app, anchor, name) {
   const manager = h('p', { class: 'muted', 'data-testid': 'profile-manager' });
   const presence = h('p', { class: 'muted', 'data-testid': 'profile-presence' });
   const status = h('p', { dir: 'auto', 'data-testid': 'profile-status' });
+  const job = h('p', { dir: 'auto', 'data-testid': 'profile-job' });
+  const time = h('p', { class: 'muted', 'data-testid': 'profile-time' });
   const onclick = () => {
     card.hidePopover();
     closeAll();
@@ -60,6 +63,8 @@ export function openProfile(app, anchor, name) {
     show(manager, managedBy !== undefined);
     say(manager, managedBy ? t('bot.manager', { name: visible(app.people.called(managedBy)) }) : '');
     show(action, !app.team.is_guest || app.people.isListed(name));
+    say(job, visible(app.people.known.get(name)?.job_title ?? ''));
+    say(time, localTimeOf(app, name));
     say(presence, presenceText(app, name));
     say(status, visible(app.people.status(name, app.clock.now())));
   };
@@ -68,7 +73,7 @@ export function openProfile(app, anchor, name) {
     anchor,
     { class: 'profile-card', role: 'dialog', 'aria-label': t('person.profile', { name }), 'data-testid': 'profile-card', 'data-user': name },
     avatar(name, { size: 'large', called: app.people.called(name), has_presence: true }),
-    h('div', {}, h('h2', {}, title, tag, ' ', role), h('p', { class: 'muted' }, `@${name}`), manager, presence, status),
+    h('div', {}, h('h2', {}, title, tag, ' ', role), h('p', { class: 'muted' }, `@${name}`), job, manager, presence, time, status),
     action,
   );
   if (!card) return;

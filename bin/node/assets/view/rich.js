@@ -172,7 +172,7 @@ function link({ text = '', value = '', children }, context) {
 }
 
 /** @param {string} text */
-function parseUrl(text) {
+export function parseUrl(text) {
   try {
     const url = new URL(text);
     return PROTOCOLS.includes(url.protocol) ? url : null;

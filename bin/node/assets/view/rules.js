@@ -6,6 +6,7 @@ import { maybe, t } from '../words.js';
 import { within } from './audit.js';
 import { tellError } from './dialogs.js';
 import { isMeant, times } from './keeping.js';
+import { LinkSettings } from './link_settings.js';
 import { Policies } from './policies.js';
 import { Room } from './room.js';
 import { TEAM_NAME_MAX } from './setup.js';
@@ -29,6 +30,7 @@ export class Rules {
     this.notice = h('p', { class: 'notice', 'data-testid': 'rules-notice' });
     this.undo = new UndoSetting(app, (settings) => this.put(settings));
     this.room = new Room(app, () => this.undo.pending.load());
+    this.links = new LinkSettings(app, (settings) => this.put(settings));
     this.policies = new Policies(app);
     this.error = h('p', { class: 'error', role: 'alert' });
     this.element = h(
@@ -38,6 +40,7 @@ export class Rules {
       this.joining,
       this.notice,
       this.policies.element,
+      this.links.element,
       h('label', { class: 'panel choice' }, h('span', {}, h('b', {}, t('rules.erasing')), h('small', { class: 'muted' }, t('rules.erasing.text'))), this.erasing),
       h('label', { class: 'panel choice' }, h('span', {}, h('b', {}, t('rules.keeping')), h('small', { class: 'muted' }, t('rules.keeping.text'))), this.keeping),
       this.undo.element,
@@ -107,6 +110,7 @@ export class Rules {
   draw({ name, registration, erase_within, retention, undo_within, notice, ...policies }) {
     this.undo.draw(undo_within);
     this.policies.draw(policies);
+    this.links.draw(policies);
     if (document.activeElement !== this.name) this.name.value = name || this.app.team.name;
     for (const input of this.joining.querySelectorAll('input')) input.checked = input.value === registration;
     const choices = [...new Set([...ERASING_S, erase_within])].sort((one, other) => one - other);

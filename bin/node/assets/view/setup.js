@@ -1,4 +1,4 @@
-// The set-up of a new team: its name, who can join, a default channel, and the undo period.
+// The set-up of a new team: its name, who can join, a default channel, the undo period, and link previews.
 
 import { h } from '../dom.js';
 import { hasFollowLevel } from '../levels.js';
@@ -27,6 +27,7 @@ export async function openSetup(app) {
   const general = h('input', { type: 'checkbox', checked: true, 'data-testid': 'setup-general' });
   // An owner may have chosen a period already.
   const undo = settings.undo_within === 0 ? h('input', { type: 'checkbox', checked: true, 'data-testid': 'setup-undo' }) : null;
+  const previews = settings.link_previews === 'off' ? h('input', { type: 'checkbox', 'data-testid': 'setup-previews' }) : null;
   const error = h('p', { class: 'error', role: 'alert' });
   const onsubmit = async (/** @type {Event} */ event) => {
     event.preventDefault();
@@ -34,6 +35,7 @@ export async function openSetup(app) {
       const registration = new FormData(form).get('registration');
       await app.team.set(hasFollowLevel(app) ? { name: name.value.trim(), registration } : { registration });
       if (undo?.checked) await app.team.set({ undo_within: UNDO_SUGGESTED_S });
+      if (previews?.checked) await app.team.set({ link_previews: 'public' });
       if (general.checked) await makeDefaultChannel(app);
       await app.kept.set(SET_UP, '1');
       element.close();
@@ -50,6 +52,7 @@ export async function openSetup(app) {
     h('fieldset', { class: 'field ways' }, h('legend', {}, t('account.joining')), ...policies),
     h('label', { class: 'check setup-general' }, general, h('span', {}, t('setup.general'))),
     undo && h('label', { class: 'check setup-general' }, undo, h('span', {}, t('setup.undo'))),
+    previews && h('label', { class: 'check setup-general' }, previews, h('span', {}, t('setup.previews'))),
     error,
     h('button', { type: 'submit', class: 'primary wide', 'data-testid': 'setup-finish' }, t('setup.finish')),
   );

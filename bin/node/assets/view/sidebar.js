@@ -15,11 +15,14 @@ import { botTag, guestTag } from './bot_tag.js';
 import { openFinder } from './finder.js';
 import { openSaved } from './found.js';
 import { time } from './invite.js';
+import { leaveChannel } from './membership.js';
 import { openChannelDialog } from './new_channel.js';
 import { openPause, pauseText } from './notification_controls.js';
+import { openDirectory } from './people_directory.js';
 import { menu } from './popover.js';
 import { presenceText } from './presence.js';
 import { openNewSection, openSectionChoice, openSectionMenu } from './section_dialogs.js';
+import { SidebarScroller, collapsedSections, toggleSection } from './sidebar_navigation.js';
 import { Beginnings } from './start.js';
 
 /** Conversations of a section that are shown at first: the latest. */
@@ -48,7 +51,7 @@ export class Sidebar {
       unread: section('side.unread'),
       favourites: section('side.favourites'),
       channels: section('side.channels', ...this.for_members),
-      people: section('side.people', iconButton('plus', t('side.write'), { onclick: () => openFinder(app, '@') })),
+      people: section('side.people', iconButton('people', t('directory.title'), { 'data-testid': 'open-directory', onclick: () => openDirectory(app) }), iconButton('plus', t('side.write'), { onclick: () => openFinder(app, '@') })),
     };
     /** The sections of which every row was asked for. */
     this.whole = new Set();
@@ -86,6 +89,7 @@ export class Sidebar {
       h('button', { type: 'button', class: 'primary', 'data-testid': 'notify-on', onclick: () => notices.ask() }, t('notice.on')),
       h('button', { type: 'button', onclick: () => notices.decline() }, t('notice.no')),
     );
+    this.scroller = new SidebarScroller(...Object.values(this.feeds).map(({ link }) => link), this.failed, this.empty, ...this.sectionElements(), this.loading);
     this.element = h(
       'nav',
       { class: 'sidebar', 'data-testid': 'sidebar', 'aria-label': t('side.label') },
@@ -97,7 +101,7 @@ export class Sidebar {
         iconButton('search', t('side.find'), { 'data-testid': 'open-finder', onclick: () => openFinder(app) }),
         this.options,
       ),
-      h('div', { class: 'sidebar-body' }, ...Object.values(this.feeds).map(({ link }) => link), this.failed, this.empty, ...this.sectionElements(), this.loading),
+      this.scroller.element,
       this.offer,
       this.until,
       h('footer', { class: 'sidebar-foot' }, this.me, this.pause, this.look, this.cluster),
@@ -125,17 +129,22 @@ export class Sidebar {
     this.ambiguous = ambiguousTitles(items.filter(isChannel).map(({ label }) => [label, app.called(label)]));
     const make = (one) => this.make(one);
     const own = app.sections.all;
-    reconcile(this.own, own, ({ id }) => id, ({ id }) => this.makeSection(id), (element, { name }) => say(element.querySelector('h2'), visible(name)));
+    reconcile(this.own, own, ({ id }) => id, ({ id }) => this.makeSection(id), (element, { name }) => say(element.querySelector('h2 span'), visible(name)));
+    this.scroller.update();
     const places = items.map((one) => this.section(one));
-    for (const [name, { element, list, more }] of [...Object.entries(this.sections), ...own.map(({ id }) => [`:${id}`, this.own.held.get(id).parts])]) {
+    for (const [name, { element, list, more, toggle }] of [...Object.entries(this.sections), ...own.map(({ id }) => [`:${id}`, this.own.held.get(id).parts])]) {
       // The latest come first.
       const all = items.filter((_, at) => places[at] === name);
-      const is_shown = ({ label }, place) => place < ROWS_MAX || label === app.route.label || this.whole.has(name);
-      const held = all.filter(is_shown).sort((one, other) => this.order(one, other));
+      const is_collapsed = collapsedSections(app).includes(name);
+      const rows_max = is_collapsed ? 0 : this.whole.has(name) ? Infinity : ROWS_MAX;
+      const is_shown = (one, place) => place < rows_max || one.label === app.route.label || hasNews(app, one) || (!is_collapsed && app.channels.get(one.label)?.newcomers);
+      const held = this.sorted(all.filter(is_shown));
+      set(toggle, 'aria-expanded', String(!is_collapsed));
+      toggle.onclick = () => toggleSection(app, name);
       reconcile(list, held, (one) => one.label, make, (row, one) => this.fill(row, one));
-      show(more, held.length < all.length);
+      show(more, held.length < all.length && !is_collapsed);
       say(more, t('side.all', { count: all.length }));
-      show(element, held.length > 0 || (name !== 'unread' && name !== 'favourites'));
+      show(element, all.length > 0 || (name !== 'unread' && name !== 'favourites'));
     }
   }
 
@@ -204,9 +213,14 @@ export class Sidebar {
   openRowMenu(event, label) {
     const { app } = this;
     const one = app.store.conversation(label);
+    const { kept } = app;
+    const is_kept = kept.is_there && one.id;
     const items = [
       one.unread > 0 && { sign: 'check', text: t('read.one'), testid: 'mark-read', act: () => markRead(app, label) },
-      app.kept.is_there && one.id && { sign: 'list', text: t('sections.move'), testid: 'move-to-section', act: () => openSectionChoice(app, one) },
+      is_kept && { sign: 'star', text: t('talk.favourite'), testid: 'row-favourite', is_on: kept.isFavourite(one), act: () => kept.setFavourite(one, !kept.isFavourite(one)) },
+      is_kept && { sign: 'mute', text: t(kept.isQuiet(one) ? 'side.unmute' : 'side.mute'), testid: 'row-mute', act: () => kept.setNotifies(one, kept.isQuiet(one) ? '' : 'none') },
+      is_kept && { sign: 'list', text: t('sections.move'), testid: 'move-to-section', act: () => openSectionChoice(app, one) },
+      label.startsWith('#') && { sign: 'leave', text: t('talk.leave'), testid: 'row-leave', act: () => leaveChannel(app, label).catch((error) => app.toast(error)) },
     ].filter(Boolean);
     if (items.length === 0) return;
     event.preventDefault();
@@ -281,8 +295,9 @@ export class Sidebar {
   }
 
   /** Channels first, then people, each by name. */
-  order(one, other) {
-    return Number(isChannel(other)) - Number(isChannel(one)) || this.names.compare(this.app.called(one.label), this.app.called(other.label));
+  sorted(items) {
+    const named = items.map((one) => ({ one, kind: Number(!isChannel(one)), name: this.app.called(one.label) }));
+    return named.sort((one, other) => one.kind - other.kind || this.names.compare(one.name, other.name)).map(({ one }) => one);
   }
 
   make({ label }) {
@@ -312,6 +327,13 @@ export class Sidebar {
     const { people, channels, clock, kept } = this.app;
     const is_private = channels.get(one.label)?.private === true;
     const called = this.app.called(one.label);
+    const has_guests = channels.get(one.label)?.has_guests === true && !this.app.team.is_guest;
+    // A message changes one row of hundreds. A person's row also depends on the clock.
+    const state = `${called} ${is_private} ${has_guests} ${one.unread} ${one.mentions} ${kept.isQuiet(one)} ${this.ambiguous.has(one.label)} ${this.drafted.has(one.label)} ${this.app.route.label === one.label}`;
+    if (isChannel(one) && element.state === state) return;
+    element.state = state;
+    if (has_guests && !element.parts.eye) name.after((element.parts.eye = h('span', { role: 'img', 'aria-label': t('side.guests'), title: t('side.guests'), 'data-testid': 'row-guests' }, icon('eye', 14))));
+    if (element.parts.eye) show(element.parts.eye, has_guests);
     if (sign.dataset.sign !== `${called} ${is_private}`) {
       sign.dataset.sign = `${called} ${is_private}`;
       sign.replaceChildren(avatar(one.label, { is_private, called, size: 'tiny', is_group: one.people.length > 0, has_presence: true }));
@@ -355,7 +377,8 @@ function feed(name, sign) {
 function section(title, ...buttons) {
   const list = h('ul', { class: 'conversations' });
   const more = h('button', { type: 'button', class: 'side-more', 'data-testid': 'all-rows', hidden: true });
-  return { list, more, element: h('section', { class: 'side-section' }, h('header', {}, h('h2', {}, t(title)), ...buttons), list, more) };
+  const toggle = h('button', { type: 'button', class: 'section-toggle', 'data-testid': 'section-toggle' }, icon('fold'), h('span', {}, t(title)));
+  return { list, more, toggle, element: h('section', { class: 'side-section' }, h('header', {}, h('h2', {}, toggle), ...buttons), list, more) };
 }
 
 /** A group is its people's. @param {import('../store.js').Conversation} one */

@@ -1,5 +1,6 @@
 // Sign in, or make an account; by a link that somebody was given, come in or set a new password.
 
+import { ApiError } from '../api.js';
 import { h, say, set, show } from '../dom.js';
 import { visible } from '../text.js';
 import { maybe, t } from '../words.js';
@@ -168,6 +169,7 @@ export class SignView {
     try {
       if (this.has_account_link) await app.auth.resetPassword(password);
       else if (this.mode === 'up') await app.auth.signUp(name.trim(), password, app.ticket?.token ?? invite.trim(), this.input(this.display).value.trim());
+      else if (/\S@\S/.test(name)) throw new ApiError(400, 'name_is_address');
       else await app.auth.signIn(name.trim(), password);
       for (const one of [this.password, this.invite]) this.input(one).value = '';
     } catch (error) {

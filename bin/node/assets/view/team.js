@@ -1,7 +1,7 @@
 // The team, for who looks after it: its people, who may join, who did what, and the cluster's settings.
 
 import { h, icon, reconcile, say, set, show } from '../dom.js';
-import { hasBotsLevel, hasFollowLevel, hasGuestLevel, hasScheduleLevel, hasSignInLevel } from '../levels.js';
+import { hasBotsLevel, hasFollowLevel, hasGuestLevel, hasProfileLevel, hasScheduleLevel, hasSignInLevel } from '../levels.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { AuditLog } from './audit.js';
@@ -18,6 +18,7 @@ import { removeTwoFactor } from './two_factor.js';
 import { UserGroupsPanel } from './user_groups.js';
 
 const WAIT_MS = 150;
+const STATES = ['active', 'suspended', 'unclaimed', 'no_second_factor', 'problem'];
 const ROLES = ['guest', 'member', 'admin', 'owner'];
 
 export class TeamView {
@@ -94,7 +95,9 @@ class People {
     });
     this.list = h('ul', { class: 'cards' });
     this.more = h('button', { type: 'button', onclick: () => this.load(this.next) }, t('more'));
-    this.element = h('div', { class: 'stack' }, this.filter, this.list, this.more);
+    const choice = (name, values, text) => h('select', { name, 'data-testid': `people-${name}`, 'aria-label': t(`filter.${name}`), onchange: () => this.load() }, h('option', { value: '' }, t(`filter.${name}.any`)), ...values.map((value) => h('option', { value }, text(value))));
+    this.choices = [choice('role', ROLES, (role) => t(`role.${role}`)), choice('state', STATES, (state) => t(`filter.${state}`))];
+    this.element = h('div', { class: 'stack team-people' }, h('div', { class: 'people-filters' }, this.filter, ...this.choices), this.list, this.more);
   }
 
   forget() {
@@ -105,7 +108,7 @@ class People {
     this.turn = (this.turn ?? 0) + 1;
     this.version = -1;
     if (!this.filter) return;
-    this.filter.value = '';
+    for (const control of [this.filter, ...this.choices]) control.value = '';
     // The rows may show addresses.
     this.draw();
   }
@@ -119,10 +122,11 @@ class People {
     const typed = this.filter.value.trim().toLowerCase().replace(/^@/, '');
     const bare = typed.replace(/[^a-z0-9._-]/g, '');
     const query = typed && hasFollowLevel(this.app) ? `q=${encodeURIComponent(typed)}` : `match=${encodeURIComponent(bare ? `*${bare}*` : '*')}`;
+    const chosen = this.choices.map(({ name, value }) => value && `&${name}=${value}`).join('');
     const turn = (this.turn += 1);
     this.version = this.app.members_version;
     try {
-      const page = await this.app.get(`/v1/users?${query}&limit=50${after ? `&after=${encodeURIComponent(after)}` : ''}`);
+      const page = await this.app.get(`/v1/users?${query}${chosen}&limit=50${after ? `&after=${encodeURIComponent(after)}` : ''}`);
       if (turn !== this.turn) return;
       this.items = after ? [...this.items, ...page.items] : page.items;
       this.next = page.next;
@@ -135,6 +139,7 @@ class People {
 
   update() {
     if (this.version !== this.app.members_version) this.load();
+    for (const choice of this.choices) show(choice, hasProfileLevel(this.app));
     if (this.has_email !== this.app.email.isAvailable) this.draw();
   }
 
@@ -160,7 +165,7 @@ class People {
       badge: h('small', { class: 'badge' }),
       reset: h('button', { type: 'button', 'data-testid': 'reset-password', onclick: () => this.reset(name) }, t('team.reset')),
       claim: h('button', { type: 'button', 'data-testid': 'claim-link', onclick: () => openClaimLink(app, name) }, t('claim.link')),
-      totp: h('button', { type: 'button', 'data-testid': 'remove-totp', title: t('totp.remove.label'), onclick: () => removeTwoFactor(app, name) }, t('totp.remove')),
+      totp: h('button', { type: 'button', 'data-testid': 'remove-totp', title: t('totp.remove.label'), onclick: () => this.act(async () => removeTwoFactor(app, name)) }, t('totp.remove')),
       suspend: h('button', { type: 'button', 'data-testid': 'suspend' }),
     };
     parts.role.append(...ROLES.map((role) => h('option', { value: role }, t(`role.${role}`))));
@@ -199,7 +204,7 @@ class People {
     const has_sign_in = !is_suspended && !item.bot && !item.unclaimed;
     show(parts.claim, team.mayIssueClaimLink(item));
     show(parts.reset, may_help && has_sign_in);
-    show(parts.totp, may_help && has_sign_in && hasSignInLevel(this.app));
+    show(parts.totp, may_help && has_sign_in && hasSignInLevel(this.app) && (item.second_factor === true || !hasProfileLevel(this.app)));
     show(parts.suspend, may_help);
     say(parts.suspend, t(is_suspended ? 'team.readmit' : 'team.suspend'));
     // A guest whose access has ended can return only with another end date.

@@ -11,6 +11,7 @@ import { messageBody } from './cards.js';
 import { Composer } from './composer.js';
 import { Feed, feedMessage } from './feeds.js';
 import { shown } from './files.js';
+import { GuestNote } from './guests.js';
 
 /** One page of history. The thread itself has the rest. */
 const REPLIES_MAX = 200;
@@ -24,12 +25,15 @@ export class ThreadsView extends Feed {
     this.replyingTo = '';
     const place = () => ({ reply_to: this.items.filter(({ id }) => id === this.replyingTo).map(parentOf)[0], thread_only: true });
     this.composer = new Composer(app, { send: (message) => this.reply(message), last: () => null, up: () => false, place });
+    this.guests = new GuestNote(app);
+    this.composer.element.prepend(this.guests.element);
   }
 
   update() {
     super.update();
     this.draw();
     this.composer.update();
+    this.guests.update(this.composer.label ?? '');
   }
 
   hidden() {
@@ -80,7 +84,7 @@ export class ThreadsView extends Feed {
       this.replyingTo = id;
       this.composer.use(conversation, seq);
       card.append(this.composer.element);
-      this.draw();
+      this.update();
       this.composer.input.focus();
     };
     const card = h(

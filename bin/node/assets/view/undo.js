@@ -1,6 +1,6 @@
 // The undo period: the list of pending actions, its setting, and what confirmations say about it.
 
-import { h, reconcile, set, show } from '../dom.js';
+import { h, icon, reconcile, say, set, show } from '../dom.js';
 import { hasUndoLevel } from '../levels.js';
 import { visible } from '../text.js';
 import { locale, t } from '../words.js';
@@ -22,8 +22,7 @@ import { button, field, input, openForm } from './forms.js';
 
 export const UNDO_SUGGESTED_S = 7 * 86_400;
 const UNDO_CHOICES_S = [0, 86_400, UNDO_SUGGESTED_S, 30 * 86_400];
-/** The list shows one page. `chatctl admin undo` shows all. */
-const PENDING_MAX = 200;
+
 
 /** @param {string | number} time */
 function date(time) {
@@ -40,7 +39,7 @@ export async function consequences(app, permanent, delayed) {
   const periods = hasUndoLevel(app) && (await app.get('/v1/undo?limit=1').catch(() => null));
   if (!periods) return permanent;
   const until = Date.now() + periods.undo_within * 1_000;
-  const text = periods.undo_within > 0 ? `${delayed} ${t('undo.until', { time: date(until) })}` : permanent;
+  const text = periods.undo_within > 0 ? `${delayed} ${t('undo.until', { time: date(until) })} ${t('undo.where')}` : permanent;
   return `${text} ${t('undo.erased', { time: date(until + periods.erase_within * 1_000) })}`;
 }
 
@@ -55,8 +54,8 @@ export class PendingList {
 
   async load() {
     const request = (this.request += 1);
-    const page = hasUndoLevel(this.app) && !this.app.team.is_guest && (await this.app.get(`/v1/undo?limit=${PENDING_MAX}`).catch(() => null));
-    if (page && request === this.request) this.draw(page.items.reverse());
+    await this.app.pending.load();
+    if (request === this.request) this.draw(this.app.pending.items);
   }
 
   forget() {
@@ -72,40 +71,61 @@ export class PendingList {
 
   /** @param {Pending} item */
   card(item) {
-    const { action, by, channel, period, until, erased_by: erasedBy } = item;
-    const values = {
-      by: visible(this.app.people.called(by)),
-      channel: channel ? `#${visible(channel)}` : t('undo.private'),
-      time: period === 0 ? t('undo.off') : kept(period),
-    };
+    const { action, until, erased_by: erasedBy } = item;
     const isDeletion = action === 'delete_channel';
     return h(
       'li',
       { class: 'card scheduled', 'data-testid': 'pending-action' },
-      h('p', {}, h('b', {}, t(`undo.action.${action}`, values))),
+      h('p', {}, h('b', {}, describe(this.app, item))),
       h('p', { class: 'muted' }, t('undo.until', { time: date(until) }), ' ', erasedBy && t('undo.erased', { time: date(erasedBy) })),
-      item.may_undo && h('div', { class: 'acts' }, button('undo', t(isDeletion ? 'undo.restore' : 'undo.act'), () => this.undo(item))),
+      item.may_undo && h('div', { class: 'acts' }, button('undo', t(isDeletion ? 'undo.restore' : 'undo.act'), () => undoAction(this.app, item, () => this.load()))),
     );
   }
+}
 
-  /** @param {Pending} item */
-  async undo({ id }) {
-    const send = async (/** @type {{name?: string}} */ body) => {
-      await this.app.api.call('POST', `/v1/undo/${id}`, body);
-      this.app.toast(t('undo.done'));
-      await this.load();
-    };
-    try {
-      await send({});
-    } catch (error) {
-      if (/** @type {{code?: string}} */ (error).code === 'channel_exists') {
-        const name = field(t('undo.name'), input('name', { 'data-testid': 'undo-name' }), t('undo.name.text'));
-        openForm({ title: t('undo.restore'), action: t('undo.restore') }, [name], send);
-      } else {
-        this.app.toast(error);
-        await this.load();
-      }
+/** @param {App} app @param {Pending} item */
+function describe(app, { action, by, channel, period }) {
+  const time = period === 0 ? t('undo.off') : kept(period);
+  return t(`undo.action.${action}`, { by: visible(app.people.called(by)), channel: channel ? `#${visible(channel)}` : t('undo.private'), time });
+}
+
+/** @param {App} app @param {Pending} item @param {() => Promise<void>} [reload] */
+export async function undoAction(app, { id }, reload = () => app.pending.load()) {
+  const send = async (/** @type {{name?: string}} */ body) => {
+    await app.api.call('POST', `/v1/undo/${id}`, body);
+    app.toast(t('undo.done'));
+    await reload();
+  };
+  try {
+    await send({});
+  } catch (error) {
+    if (/** @type {{code?: string}} */ (error).code === 'channel_exists') {
+      const name = field(t('undo.name'), input('name', { 'data-testid': 'undo-name' }), t('undo.name.text'));
+      openForm({ title: t('undo.restore'), action: t('undo.restore') }, [name], send);
+    } else {
+      app.toast(error);
+      await reload();
     }
+  }
+}
+
+/** The line below a channel's header while its shorter retention can be undone. */
+export class PendingNote {
+  /** @param {App} app */
+  constructor(app) {
+    this.app = app;
+    this.text = h('span');
+    this.undo = h('button', { type: 'button', class: 'link', 'data-testid': 'undo-retention' }, t('undo.act'));
+    this.element = h('p', { class: 'guest-note', 'data-testid': 'pending-retention', hidden: true }, icon('clock', 16), this.text, this.undo);
+  }
+
+  /** @param {string} label */
+  update(label) {
+    const item = this.app.pending.find('channel_retention', label);
+    show(this.element, item !== undefined);
+    say(this.text, item ? `${describe(this.app, item)}. ${t('undo.until', { time: date(item.until) })}` : '');
+    show(this.undo, item?.may_undo === true);
+    this.undo.onclick = () => item && undoAction(this.app, item);
   }
 }
 

@@ -4,15 +4,15 @@ import { h, icon, reconcile, say, show } from '../dom.js';
 import { address } from '../histories.js';
 import { invalidatedBy } from '../invalidation.js';
 import { followedByEvents } from '../known_index.js';
-import { path } from '../route.js';
+import { path, placeOf } from '../route.js';
 import { visible } from '../text.js';
 import { hasNews, markAllRead, urgentIn } from '../unread.js';
 import { reason, t } from '../words.js';
-import { messageBody } from './cards.js';
-import { feedMessage } from './feeds.js';
-import { shown } from './files.js';
+import { Actions } from './actions.js';
+import { acts, rights } from './acts.js';
 import { button } from './forms.js';
-import { keywordsFor, markKeywords } from './marking.js';
+import { make, rows, update } from './message.js';
+import { UnreadReply } from './unread_reply.js';
 
 /** @typedef {import('../conversation.js').Conversation} Conversation */
 /** A conversation's loaded messages. `key` names the unread range that they were requested for. @typedef {{key: string, items: any[], upto: number, hasMore: boolean, isLoading: boolean, error: string}} Group */
@@ -31,6 +31,7 @@ export class UnreadsView {
     /** By label, in the order in which they appeared, so that nothing moves while the user reads. @type {Map<string, Group>} */
     this.groups = new Map();
     this.limit = CONVERSATIONS_STEP;
+    this.reply = new UnreadReply(app);
     this.isShown = false;
     this.list = h('ul', { class: 'cards feed', onkeydown: (/** @type {KeyboardEvent} */ event) => this.onKey(event) });
     this.note = h('p', { class: 'empty muted', role: 'status', tabindex: '-1' });
@@ -39,7 +40,7 @@ export class UnreadsView {
     this.element = h(
       'section',
       { class: 'page-view', 'data-testid': 'unreads-view', 'aria-label': t('feed.unreads') },
-      h('header', { class: 'pane-head' }, back, h('div', { class: 'titles' }, h('h1', {}, t('feed.unreads'))), button('read-all', t('read.all'), () => markAllRead(app))),
+      h('header', { class: 'pane-head' }, back, h('div', { class: 'titles' }, h('h1', {}, t('feed.unreads'))), readButton('read-all', t('read.all'), () => markAllRead(app))),
       h('div', { class: 'scroll' }, h('div', { class: 'narrow' }, this.note, this.list, this.more)),
     );
   }
@@ -53,6 +54,7 @@ export class UnreadsView {
     for (const label of groups.keys()) if (!unread.some((it) => it.label === label)) groups.delete(label);
     for (const conversation of unread) if (groups.has(conversation.label) || groups.size < this.limit) this.refresh(conversation);
     reconcile(this.list, [...groups], ([label]) => label, ([label]) => this.makeCard(label), (card, [label, group]) => this.fill(card, label, group));
+    this.reply.update();
     show(this.more, unread.length > groups.size);
     show(this.note, groups.size === 0);
     say(this.note, t(app.listing.is_loaded ? 'feed.unreads.none' : 'loading'));
@@ -87,7 +89,8 @@ export class UnreadsView {
   /** @param {any} frame */
   receive(frame) {
     const isInvalid = invalidatedBy(frame, this.app.store.me?.name);
-    for (const group of this.groups.values()) {
+    for (const [label, group] of this.groups) {
+      if (['reaction', 'pins', 'previews'].includes(frame.type) && frame.conversation === label) group.key = '';
       if (frame.type === 'resync' || (frame.type === 'ready' && group.error) || (isInvalid && (group.isLoading || group.items.some(isInvalid)))) group.key = '';
       if (isInvalid && frame.type !== 'edited') group.items = group.items.filter((message) => !isInvalid(message));
     }
@@ -95,24 +98,42 @@ export class UnreadsView {
 
   /** @param {string} label */
   makeCard(label) {
-    const header = h('header', { class: 'feed-place' }, h('a', { href: path(label) }), h('span', { class: 'unread' }), button('mark-read', t('read.one'), () => this.markRead(label)));
-    return h('li', { class: 'card unread-group', tabindex: '-1', 'data-testid': 'unread-group', 'data-conversation': label }, header, h('div', { class: 'feed-replies' }), h('p', { class: 'muted' }));
+    const header = h('header', { class: 'feed-place' }, h('a', { href: path(label) }), h('span', { class: 'unread' }), readButton('mark-read', t('read.one'), () => this.markRead(label)));
+    const { app, reply } = this;
+    const list = h('ol', { class: 'unread-messages' });
+    const write = h('button', { type: 'button', class: 'feed-reply', 'data-testid': 'unread-reply', onclick: () => reply.open(card, label) }, t('feed.unreads.reply'));
+    const card = h('li', { class: 'card unread-group', tabindex: '-1', 'data-testid': 'unread-group', 'data-conversation': label }, header, list, h('p', { class: 'muted' }), write);
+    const on = acts(app, reply.composer, (message) => (location.hash = placeOf(message)));
+    const inBox = (/** @type {(message: any) => unknown} */ act) => (/** @type {any} */ message) => (reply.open(card, label), act(message));
+    card.on = { ...on, reply: (/** @type {any} */ message) => reply.open(card, label, message), quote: inBox(on.quote), edit: inBox(on.edit), rewrite: inBox(on.rewrite) };
+    card.actions = new Actions(list, card.on, () => rights(app, label), () => app.people);
+    return card;
   }
 
   /** @param {any} card @param {string} label @param {Group} group */
   fill(card, label, { items, hasMore, error }) {
     const { app } = this;
-    const [header, list, foot] = card.children;
+    const [header, list, foot, write] = card.children;
     const conversation = app.store.conversation(label);
     say(header.children[0], visible(app.placeName(label)));
     say(header.children[1], t('talk.jump', { n: conversation.unread }));
     say(foot, error || (hasMore ? t('feed.unreads.more') : ''));
     show(foot, foot.textContent !== '');
-    const context = { app, me: app.store.me?.name ?? '' };
-    const make = (/** @type {any} */ message) => feedMessage(app, message, h('div', {}, markKeywords(messageBody(message, context), keywordsFor(app, message)), message.files && shown(message.files, app)));
+    const { may_write, may_start } = rights(app, label);
+    const { composer, place } = this.reply;
+    show(write, may_write && may_start && (composer.label !== label || place.thread_only === true));
+    const me = app.store.me?.name ?? '';
+    /** @type {import('./message.js').How} */
+    const how = {
+      app, me, on: card.on, people: app.people, editing: composer.editing?.id ?? null, is_held_up: app.pulse.state !== 'connected',
+      target: (composer.label === label && items.find(({ id }) => id === place.reply_to)?.seq) || null,
+      original: (id) => app.talk.original(label, id), isCall: (message) => app.store.isCall(message),
+    };
     // Sending does not move the read marker, so the range can begin with the user's own messages.
-    const first = items.findIndex((message) => message.author !== context.me);
-    reconcile(list, items.slice(Math.max(0, first)), (message) => JSON.stringify([message.id, message.author, message.text, message.cards]), make, () => {});
+    const first = items.findIndex((message) => message.author !== me);
+    const all = rows({ messages: items.slice(Math.max(0, first)) }, app.store.unsent(label), { me, marker: null, may_group: false });
+    const shown = all.filter((row, index) => index > 0 || row.text !== t('day.today'));
+    reconcile(list, shown, (row) => row.key, make, (element, row) => update(element, row, how) && card.actions.renewed(element));
   }
 
   /** Marks only what is shown as read. @param {string} label */
@@ -125,7 +146,7 @@ export class UnreadsView {
   /** @param {KeyboardEvent} event */
   onKey(event) {
     const { key, target } = event;
-    const card = target instanceof Element ? target.closest('.unread-group') : null;
+    const card = target instanceof Element && !target.closest('.composer, .popover') ? target.closest('.unread-group') : null;
     if (!(card instanceof HTMLElement) || event.ctrlKey || event.metaKey || event.altKey) return;
     const label = card.dataset.conversation ?? '';
     if (key in MOVES) this.focus(Math.max(0, [...this.list.children].indexOf(card) + MOVES[key]));
@@ -148,9 +169,15 @@ export class UnreadsView {
     this.limit = CONVERSATIONS_STEP;
     this.groups.clear();
     reconcile(this.list, [], String, String, () => {});
+    this.reply.update();
   }
 
   forget() {
     this.hidden();
   }
+}
+
+/** On a phone it shrinks to its icon, so that the name beside it stays whole. @param {string} testid @param {string} label @param {() => unknown} onclick */
+function readButton(testid, label, onclick) {
+  return h('button', { type: 'button', class: 'read-button', 'data-testid': testid, 'aria-label': label, onclick }, icon('check', 18), h('span', {}, label));
 }

@@ -35,7 +35,7 @@ class Viewer {
   /** @param {import('../app.js').App} app @param {HTMLElement} button */
   constructor(app, button) {
     this.app = app;
-    this.list = button.closest('[data-testid="message"]')?.closest('.messages, .scroll') ?? document.body;
+    this.list = button.closest('[data-testid="message"]')?.closest('.messages, .scroll') ?? button.closest('dialog') ?? document.body;
     this.file = /** @type {Attachment} */ (attachments.get(button));
     /** The object URL of the original. */
     this.url = '';

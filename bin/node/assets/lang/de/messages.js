@@ -246,4 +246,12 @@ export const MESSAGES = {
   'write.preview': 'Vorschau',
   'write.emphasis': 'Hier ist *ein Stern* kursiv. Schreibe **fett** und ~~durchgestrichen~~ mit zwei Zeichen.',
   'error.file_not_stored': 'Dieser Browser konnte die Datei nicht bis zum Hochladen speichern. Hänge sie erneut an.',
+  'write.outsider': 'nicht in diesem Kanal',
+  'forward.guests': 'Gäste können das Original nur lesen, wenn sie in dessen Kanal sind. Sonst sehen sie nur einen Link.',
+  'call.start': 'Anruf starten',
+  'call.text': 'Das sendet einen Link zu einem neuen Raum. Alle, die den Link haben, können teilnehmen.',
+  'call.post': 'Link senden',
+  'call.join': 'Senden und teilnehmen',
+  'call.message': 'Zum Anruf: {url}',
+  'previews.remove': 'Linkvorschauen entfernen',
 };

@@ -113,4 +113,5 @@ export const SIGN_IN = {
   'audit.push.off': '{by} hat Push-Benachrichtigungen deaktiviert',
   'audit.push_text.on': '{by} hat Nachrichtentext in Push-Benachrichtigungen aktiviert',
   'audit.push_text.off': '{by} hat Nachrichtentext in Push-Benachrichtigungen deaktiviert',
+  'sign.name_is_address': 'Gib deinen Benutzernamen ein, nicht deine E-Mail-Adresse.',
 };

@@ -35,4 +35,5 @@ export const UNDO = {
   'error.channel_abandoned': 'Kein früheres Mitglied dieses Kanals ist noch aktiv.',
   'error.undo_needs_upgrade': 'Eine Person, die diesen Kanal moderiert hat, ist jetzt Gast. Schließe zuerst das Upgrade ab, oder mache sie bis zur Wiederherstellung zum Mitglied.',
   'error.disk_not_full': 'Die Frist kann nur vorzeitig enden, solange der Speicherplatz für Uploads nicht reicht.',
+  'undo.where': 'Öffne dazu „Aktivität“.',
 };

@@ -246,4 +246,12 @@ export const MESSAGES = {
   'write.preview': 'Preview',
   'write.emphasis': 'Here *one star* is italic. Write **bold** and ~~strikethrough~~ with two signs.',
   'error.file_not_stored': 'This browser could not keep the file until it was uploaded. Attach it again.',
+  'write.outsider': 'not in this channel',
+  'forward.guests': 'Guests cannot read the original unless they are in its channel. They see only a link.',
+  'call.start': 'Start a call',
+  'call.text': 'This posts a link to a new room. Anyone who has the link can join.',
+  'call.post': 'Post the link',
+  'call.join': 'Post and join',
+  'call.message': 'Join the call: {url}',
+  'previews.remove': 'Remove link previews',
 };

@@ -113,4 +113,5 @@ export const SIGN_IN = {
   'audit.push.off': '{by} turned off push notifications',
   'audit.push_text.on': '{by} turned on message text in push notifications',
   'audit.push_text.off': '{by} turned off message text in push notifications',
+  'sign.name_is_address': 'Enter your username, not your e-mail address.',
 };

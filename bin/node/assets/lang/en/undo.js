@@ -35,4 +35,5 @@ export const UNDO = {
   'error.channel_abandoned': 'None of this channel’s former members is active.',
   'error.undo_needs_upgrade': 'A former moderator of this channel is now a guest. Finish the upgrade first, or make that guest a member until the channel is restored.',
   'error.disk_not_full': '{said}',
+  'undo.where': 'To undo it, open Activity.',
 };

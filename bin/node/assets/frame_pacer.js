@@ -1,0 +1,35 @@
+// Limits how often frames from the socket redraw the page. A few frames are drawn at once, and a burst in batches.
+//
+// It uses a timer, because a hidden tab gets no animation frames and must still update its title.
+
+/** The frames of a burst that are drawn at once. Sending one message causes about this many. */
+export const IMMEDIATE_MAX = 4;
+export const BATCH_MS = 80;
+
+export class FramePacer {
+  /** @param {() => void} draw */
+  constructor(draw) {
+    this.draw = draw;
+    this.count = 0;
+    this.isWaiting = false;
+    /** Until this time, a frame belongs to the burst whose last batch was just drawn. */
+    this.burstUntil = 0;
+  }
+
+  frame() {
+    if (!this.isWaiting) {
+      this.isWaiting = true;
+      if (performance.now() > this.burstUntil) this.count = 0;
+      setTimeout(() => this.endBatch(), BATCH_MS);
+    }
+    this.count += 1;
+    if (this.count <= IMMEDIATE_MAX) this.draw();
+  }
+
+  endBatch() {
+    this.isWaiting = false;
+    if (this.count <= IMMEDIATE_MAX) return;
+    this.burstUntil = performance.now() + BATCH_MS;
+    this.draw();
+  }
+}

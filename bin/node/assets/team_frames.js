@@ -1,0 +1,20 @@
+// Applies a frame to what the page caches about the team, after the store has taken it.
+
+import { onChannelDeleted } from './deletion.js';
+import { onDigest } from './digests.js';
+import { onChannel, onPerson, onResync } from './directory.js';
+import { trimMessages } from './trimming.js';
+
+/** @param {import('./app.js').App} app @param {any} frame */
+export function applyTeamFrame(app, frame) {
+  if (frame.type === 'channel') onChannel(app, frame.channel);
+  if (frame.type === 'channel_deleted') onChannelDeleted(app, frame);
+  if (frame.type === 'person') onPerson(app, frame.person);
+  if (frame.settled !== undefined) onDigest(app, frame);
+  if (frame.type === 'team') app.team.given_name = frame.name;
+  if (frame.type === 'team') app.learnMe();
+  if (frame.type === 'resync') onResync(app);
+  if (frame.type === 'preference') app.kept.told(frame);
+  // The view trims the open conversation, around what the user looks at.
+  if (frame.type === 'message' && frame.message.conversation !== app.route.label) trimMessages(app.store.conversation(frame.message.conversation));
+}

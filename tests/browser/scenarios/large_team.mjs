@@ -1,0 +1,81 @@
+// For the `browser` benchmark: the page in a team of 1,000 people, with 300 channels and one of 50,000 messages.
+
+import { scrollOn, times } from "../stage/crowd.mjs";
+import { pause } from "../stage/wait.mjs";
+
+/** The time in which a page finishes what a message has caused, such as its read marker. */
+const SETTLE_MS = 600;
+
+export async function play(stage) {
+  const { password, ownerToken, settings } = stage.director;
+  const sized = (count) => Math.ceil(count / settings.divisor);
+  const writer = await stage.account("writer").register(ownerToken);
+  const readers = { many: await stage.account("many").register(), few: await stage.account("few").register() };
+  await times(sized(1_000), (number) => stage.account(`person${number}`).register());
+  await times(sized(300), (number) => writer.must("POST", "/v1/channels", { name: `room-${number}` }));
+  await times(sized(50_000), (number) => writer.send("#room-0", `message ${number} of the **history**`));
+  for (const [name, count] of [["many", 300], ["few", 10]]) {
+    await times(sized(count), (number) => readers[name].must("POST", `/v1/channels/room-${number}/join`));
+    await readers[name].must("POST", "/v1/read-all");
+  }
+  const open = async (name) => {
+    const person = await stage.person(1, { hash: "#/c/room-0" });
+    await person.signIn(name, password);
+    person.session = await person.page.context().newCDPSession(person.page);
+    await person.session.send("Performance.enable", { timeDomain: "threadTicks" });
+    return person;
+  };
+  const medianOf = async (measure) => {
+    const values = [];
+    for (let round = 0; round < sized(5); round += 1) values.push(await measure(round));
+    return values.sort((one, other) => one - other)[values.length >> 1];
+  };
+  /** Both pages get the same messages, so they are measured under the same load. */
+  const costRatio = (one, other) => medianOf(async () => {
+    const [first, second] = await cpuTimes([one, other], async () => {
+      for (let number = 0; number < sized(10); number += 1) await Promise.all([writer.send("#room-0", "one more"), pause(250)]);
+    });
+    return first / second;
+  });
+
+  const [page, small] = [await open("many"), await open("few")];
+  const found = { channels: await costRatio(page, small) };
+  await small.page.context().close();
+
+  await times(sized(1_500), (number) => writer.send("#room-0", `live ${number}`));
+  await page.sees((await writer.send("#room-0", "the last live one")).text);
+  found.liveRows = await page.at("message").count();
+  const fresh = await open("many");
+  found.aged = await costRatio(page, fresh);
+  await fresh.page.context().close();
+
+  found.scrolledRows = 0;
+  for (let pages = 0; pages < sized(100); pages += 1) {
+    await scrollOn(page, "first");
+    found.scrolledRows = Math.max(found.scrolledRows, await page.at("message").count());
+  }
+
+  stage.nodesMayDie();
+  found.catchUp = await medianOf(async (round) => {
+    const [reload] = await cpuTimes([page], () => page.page.reload().then(() => page.isConnected()));
+    await page.page.context().setOffline(true);
+    const [catchUp] = await cpuTimes([page], async () => {
+      await times(sized(600), (number) => writer.send("#room-1", `missed ${number}`));
+      await page.page.context().setOffline(false);
+      await page.page.locator(`[data-conversation="#room-1"][data-unread="${sized(600) * (round + 1)}"]`).waitFor();
+    });
+    return catchUp / reload;
+  });
+  return found;
+}
+
+/** The CPU time that each page's main thread spends on the work. */
+async function cpuTimes(people, work) {
+  const read = async () => {
+    await pause(SETTLE_MS);
+    return Promise.all(people.map(async ({ session }) => (await session.send("Performance.getMetrics")).metrics.find(({ name }) => name === "ThreadTime").value));
+  };
+  const before = await read();
+  await work();
+  return (await read()).map((time, index) => time - before[index]);
+}
