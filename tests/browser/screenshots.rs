@@ -1,4 +1,4 @@
-//! Regenerates the README's screenshots from a real three-node cluster: `cargo screenshots`.
+//! Regenerates the pictures in `docs/images` from a real three-node cluster: `cargo screenshots`.
 
 use serde_json::json;
 use tests::{
@@ -7,7 +7,7 @@ use tests::{
 };
 
 const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_test_tool") };
-const DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/browser/screenshots");
+const DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/images");
 
 #[tokio::main]
 async fn main() {
