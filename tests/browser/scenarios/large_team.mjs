@@ -57,7 +57,9 @@ export async function play(stage) {
 
   stage.nodesMayDie();
   found.catchUp = await medianOf(async (round) => {
-    const [reload] = await cpuTimes([page], () => page.page.reload().then(() => page.isConnected()));
+    await page.page.reload();
+    await page.isConnected();
+    const [reload] = await threadTimes([page]);
     await page.page.context().setOffline(true);
     const [catchUp] = await cpuTimes([page], async () => {
       await times(sized(600), (number) => writer.send("#room-1", `missed ${number}`));
@@ -69,13 +71,15 @@ export async function play(stage) {
   return found;
 }
 
-/** The CPU time that each page's main thread spends on the work. */
+/** The CPU time of each page's main thread since the page was loaded. */
+async function threadTimes(people) {
+  await pause(SETTLE_MS);
+  return Promise.all(people.map(async ({ session }) => (await session.send("Performance.getMetrics")).metrics.find(({ name }) => name === "ThreadTime").value));
+}
+
+/** The part of it that the work causes. */
 async function cpuTimes(people, work) {
-  const read = async () => {
-    await pause(SETTLE_MS);
-    return Promise.all(people.map(async ({ session }) => (await session.send("Performance.getMetrics")).metrics.find(({ name }) => name === "ThreadTime").value));
-  };
-  const before = await read();
+  const before = await threadTimes(people);
   await work();
-  return (await read()).map((time, index) => time - before[index]);
+  return (await threadTimes(people)).map((time, index) => time - before[index]);
 }

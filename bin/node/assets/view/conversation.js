@@ -37,6 +37,8 @@ import { copied } from './written.js';
 
 /** Nearer to the end of what is loaded than this, more is. */
 const NEAR_PX = 500;
+/** No message is lower. */
+const ROW_PX = 22;
 
 export class ConversationView {
   /** @param {import('../app.js').App} app */
@@ -44,6 +46,7 @@ export class ConversationView {
     this.app = app;
     /** @type {string | null} */
     this.label = null;
+    this.height = innerHeight;
     this.composer = new Composer(app, {
       send: (message) => this.send(message),
       last: () => this.lastOwn(),
@@ -185,7 +188,9 @@ export class ConversationView {
     this.back.update(label);
     if (one.is_loaded && app.listing.is_loaded) this.mark(label, one);
     const anchor = this.place.anchor();
-    trimMessages(one, this.center(anchor), () => rowsInUse(this.list));
+    const center = this.center(anchor);
+    // Every new message costs time for each row, so a reader at the end gets little more than a window of them.
+    trimMessages(one, center, () => rowsInUse(this.list), center === undefined ? Math.ceil((this.height + 2 * NEAR_PX) / ROW_PX) : undefined);
     this.draw(label, one);
     this.place.settle(anchor);
     this.after();
@@ -367,6 +372,7 @@ export class ConversationView {
   // ---- scrolling -----------------------------------------------------------------------------
 
   resized() {
+    this.height = this.scroller.clientHeight;
     if (this.label === null) return;
     this.place.settle(null);
     this.after();

@@ -122,7 +122,7 @@ export class Page {
     this.mail_link.update();
     if (!is_main) return;
     this.banner.update();
-    this.sidebar.update();
+    this.sidebar.follow(app.route.label);
     this.tabs.update();
     this.views.conversation.back.remember(app.route.view);
     app.searchPanel.update();
@@ -131,6 +131,8 @@ export class Page {
       if (name === app.route.view) view.update();
       else view.hidden();
     }
+    // The conversation has marked what is in sight as read by now, so its row does not change twice for each message.
+    this.sidebar.update();
     const { unread, urgent } = totals(app);
     showBadge(visible(app.team.name) || PRODUCT, unread, urgent);
   }
