@@ -119,7 +119,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: None,
         name: "preview-job-never-ends",
-        removed: "the end of a link preview's job, after which its author's next message is fetched",
+        removed: "the end of a preview's job, after which the author's next one starts",
         caught: Duties(50),
         changes: &[(MACHINE, "self.jobs.remove(&author);", "")],
     },
