@@ -254,7 +254,7 @@ impl Team {
             self.provider
                 .stand_in()
                 .people
-                .extend(["ann", "bob"].map(|it| (it.to_owned(), claims(it))))
+                .extend(["ann", "bob"].map(|it| (it.to_owned(), claims(it))));
         };
         set(|name| json!({"sub": name}));
         self.await_rechecks().await;

@@ -127,12 +127,16 @@ export class Histories {
   }
 
   reload(label) {
-    return this.once(`reload ${label}`, () => {
+    return this.once(`reload ${label}`, async () => {
       const one = this.app.store.conversation(label);
       const last = one.is_stale === 'behind' && one.messages.at(-1);
       one.is_stale = false;
       // In a burst, the list is often ahead of the frames. The rows that the user reads must stay then.
-      if (last) return this.load(label, `after=${last.seq}`, 'after');
+      if (last) {
+        await this.load(label, `after=${last.seq}`, 'after');
+        if (one.is_stale !== true) return;
+        one.is_stale = false;
+      }
       // What was edited or deleted meanwhile stands in what is loaded afresh.
       if (one.more_after) return this.load(label, `around=${one.messages[one.messages.length >> 1].seq}`, 'fresh');
       return this.load(label, '', 'fresh');

@@ -229,7 +229,8 @@ export class Store {
       const last = one.messages[one.messages.length - 1].seq;
       one.messages = [...one.messages, ...page.items.filter((it) => it.seq > last)];
       one.more_after = page.more_after;
-      one.is_stale = false;
+      // Newer messages do not repair an edit or a deletion that was missed meanwhile.
+      if (one.is_stale === 'behind') one.is_stale = false;
     }
     const newest = one.messages[one.messages.length - 1];
     if (how !== 'before') one.loaded_upto = Math.max(newest?.seq ?? 0, one.more_after ? 0 : (page.last_seq ?? 0));

@@ -7,6 +7,7 @@ import { newConversation } from "../../../bin/node/assets/conversation.js";
 import { BATCH_MS, FramePacer, IMMEDIATE_MAX } from "../../../bin/node/assets/frame_pacer.js";
 import { inLine } from "../../../bin/node/assets/rich.js";
 import { searchError } from "../../../bin/node/assets/seek.js";
+import { Store } from "../../../bin/node/assets/store.js";
 import { visible } from "../../../bin/node/assets/text.js";
 import { IN_USE_DISTANCE_MAX, MESSAGES_HELD_MAX, trimMessages } from "../../../bin/node/assets/trimming.js";
 
@@ -30,6 +31,15 @@ test("trimming keeps what is in sight, and what is in use within a limit", () =>
   assert.deepEqual(range(MESSAGES_HELD_MAX + 1), [true, 52, 251, false]);
   assert.deepEqual(range(3_000, 1, 1 + IN_USE_DISTANCE_MAX), [false, 1, 1 + IN_USE_DISTANCE_MAX, true]);
   assert.deepEqual(range(3_000, 1, 2 + IN_USE_DISTANCE_MAX), [false, 1, 200, true]);
+});
+
+test("a page of newer messages does not end the need to reload after missed events", () => {
+  const store = new Store();
+  const page = (seq) => ({ items: [{ id: String(seq), conversation: "#a", seq, author: "ben", text: "hi" }], more_before: false, more_after: false });
+  store.history("#a", page(1), "fresh");
+  store.missed();
+  store.history("#a", page(2), "after", 1);
+  assert.equal(store.conversation("#a").is_stale, true);
 });
 
 test("a joiner is hidden only where an emoji or a script needs it", () => {

@@ -4,7 +4,7 @@
 import { pause } from '../api.js';
 import { h, icon, reconcile, say, set, show } from '../dom.js';
 import { invalidatedBy } from '../invalidation.js';
-import { findPeople, matchesPerson } from '../people_search.js';
+import { findPeople, knownPeople, matchesPerson } from '../people_search.js';
 import { isSearch, searchError, seek } from '../seek.js';
 import { directPartners, knownChannels, matchingViews, recentConversations } from '../switcher.js';
 import { visible } from '../text.js';
@@ -105,7 +105,7 @@ class Finder {
     // What the page knows is listed without the nodes if they are slow or away.
     const early = await Promise.race([asked, pause(NODES_MS)]);
     if (turn !== this.turn) return;
-    this.listNames(text, bare, early ?? [{ items: [] }, { items: [] }, []]);
+    this.listNames(text, bare, early ?? [{ items: [] }, { items: [] }, text.startsWith('#') ? [] : knownPeople(this.app, query).slice(0, LIMIT)]);
     const finish = (answers) => {
       if (turn !== this.turn) return null;
       if (!early) this.listNames(text, bare, answers, this.items[this.chosen]?.key);
