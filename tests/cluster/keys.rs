@@ -123,7 +123,7 @@ async fn new_node_directories_name_revived_invites_and_missing_sections() {
     .await;
     assert!(
         node(&cluster, "certs issue --dir . --node 3 127.0.0.1")
-            .contains("[sso], [email], [outbound], [push] or [backup]")
+            .contains("[sso], [email], [outbound], [previews], [push] or [backup]")
     );
 }
 

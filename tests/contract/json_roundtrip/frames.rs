@@ -24,6 +24,7 @@ const MESSAGES: usize = 300;
 async fn every_frame_round_trips() {
     let mut cluster = Cluster::init(PROGRAMS, 1);
     cluster.configure(SMALL);
+    cluster.configure("[previews]\nallow = ['127.0.0.1']");
     cluster.serve_plaintext();
     cluster.spawn_all().await;
     let owner = cluster.owner().await;
@@ -53,6 +54,8 @@ async fn every_frame_round_trips() {
     owner.abandon_import().await.unwrap();
     bob.delete_account(PASSWORD, false).await.unwrap();
     subscriber.read_until("account").await;
+    post_link(&owner, &general, &mut subscriber).await;
+    subscriber.read_until("previews").await;
     owner.delete_channel("random").await.unwrap();
     owner.add_emoji("ship", upload_image(&cluster, &owner).await).await.unwrap();
     owner.set_preference("quiet", "22:00-07:00").await.unwrap();
@@ -71,6 +74,20 @@ async fn every_frame_round_trips() {
         |place: &String| Some(place.strip_prefix("gives frame<")?.strip_suffix('>')?.to_owned());
     let described: BTreeSet<String> = facts.keys().filter_map(name).collect();
     assert_eq!(subscriber.received, described);
+}
+
+/// Posts a link to a site that waits until the message's own frame is read. The library's `Message` is a released
+/// struct, which cannot gain `previews`.
+async fn post_link(owner: &Client, to: &Target, subscriber: &mut Subscriber) {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    owner.change_team_settings(json!({"link_previews": "public"})).await.unwrap();
+    owner
+        .send(&outgoing(to, &format!("http://{}/", listener.local_addr().unwrap())))
+        .await
+        .unwrap();
+    subscriber.read_until("message").await;
+    let site = axum::Router::new().fallback(async || axum::response::Html("<title>A page</title>"));
+    tokio::spawn(axum::serve(listener, site).into_future());
 }
 
 /// Uploads a small image and returns its id.
@@ -146,7 +163,7 @@ impl Subscriber {
 }
 
 /// Frames that only the web client uses. The library parses them as `Other` and takes only their cursor.
-const NOT_KNOWN: [&str; 13] = [
+const NOT_KNOWN: [&str; 14] = [
     "alive",
     "channel_deleted",
     "emoji",
@@ -155,6 +172,7 @@ const NOT_KNOWN: [&str; 13] = [
     "person",
     "pins",
     "preference",
+    "previews",
     "read_all",
     "saved",
     "scheduled",
@@ -176,6 +194,7 @@ fn assert_round_trip(name: &str, frame: &Value) {
         "person" => &["type", "person"],
         "pins" => &["type", "conversation", "pins"],
         "preference" => &["type", "key", "value"],
+        "previews" => &["type", "conversation", "id", "seq", "previews"],
         "saved" => &["type", "id", "saved"],
         "member" => &["conversation", "change"],
         "read" => &[
