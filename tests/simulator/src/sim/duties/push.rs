@@ -207,7 +207,8 @@ impl World {
         {
             pushes.owe(state, conversation, seq, self.workload.accounts());
         }
-        pushes.settle(state, WALL_EPOCH_US + self.queue.now().0);
+        // Log time is ahead only if a node has taken a clock jump for downtime. That entry ends the run.
+        pushes.settle(state, state.time_us().max(WALL_EPOCH_US + self.queue.now().0));
         match pushes.owed.keys().next().filter(|(index, _)| *index <= state.push_cursor()) {
             Some((index, device)) => violated(format!(
                 "a notification is lost: the push cursor is {}, but message {index} has not reached {device:?}",
