@@ -68,7 +68,7 @@ export class Sections {
   /** @param {Conversation} conversation @param {string} section its id, or empty for the usual place */
   async move({ id }, section) {
     const { kept, store, listing, pending } = this.app;
-    // A channel that was deleted for good has left its entry behind.
+    // The entry of a permanently deleted channel is still stored.
     const mayPrune = section !== '' && listing.is_loaded && !pending.items.some(({ action }) => action === 'delete_channel');
     const current = new Set(store.list().map((conversation) => MEMBER + conversation.id));
     const stale = mayPrune ? [...kept.items.keys()].filter((key) => key.startsWith(MEMBER) && !current.has(key)) : [];
