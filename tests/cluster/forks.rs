@@ -255,6 +255,16 @@ async fn without_a_lineage_the_state_transfer_finds_the_fork() {
     forked.assert_salvages_the_lost_messages();
 }
 
+/// The leader still has the conflicting entries, so it needs no state transfer.
+#[tokio::test(flavor = "multi_thread")]
+async fn without_a_lineage_the_terms_of_an_append_reveal_the_fork() {
+    let mut forked = fork(LINEAGE_LEVEL - 1, "@bob", false).await;
+    // With a shorter log than it once had, the restored node would stop too.
+    send_all(&forked.owner, "#long", "more").await;
+    forked.assert_returning_stops().await;
+    forked.assert_salvages_the_lost_messages();
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn after_a_lying_fence_both_serve_and_raise_the_alarm_until_one_is_restarted() {
     let cluster = Cluster::init(PROGRAMS, 3);

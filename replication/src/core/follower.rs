@@ -92,7 +92,7 @@ impl Core {
         let contradicts =
             |remote: &EntryId| remote.index <= self.commit && self.log.contradicts(*remote);
         if let Some(conflict) = remote.find(contradicts) {
-            return self.halt(Halt::Diverged { by: from.node, at: conflict.index }, effects);
+            return self.halt_diverged(from, conflict.index, effects);
         }
         if previous.index > self.commit && !self.log.holds(previous) {
             let hint = self.log.last_not_above(previous);

@@ -273,6 +273,13 @@ impl Core {
         }
     }
 
+    /// Halts because the leader's log contradicts the committed entry `at`.
+    pub(super) fn halt_diverged(&mut self, leader: VoterId, at: Index, effects: &mut Effects) {
+        // Without a comparison of lineages the peer has no state yet, and would get no report.
+        self.forks.peer(leader);
+        self.halt(Halt::Diverged { by: leader.node, at }, effects);
+    }
+
     /// Reports to the peer why this node halts, so that the serving side can show the fork.
     pub(super) fn report_halt(&mut self, reason: &Halt, effects: &mut Effects) {
         let Some((by, fork)) = reason.fork() else { return };

@@ -35,7 +35,7 @@ use super::{
     leader::fitting,
     log::{Log, id},
 };
-use crate::{ClusterConfig, DiskSpace, Effect, Effects, FetchId, Halt, Message, Now};
+use crate::{ClusterConfig, DiskSpace, Effect, Effects, FetchId, Message, Now};
 
 /// The empty range, requested when no lost entry has an anchor. The response only reports the end of the peer's
 /// log.
@@ -326,7 +326,7 @@ impl Core {
         } else if end.is_some() && self.log.holds(anchor) {
             // The responder leads the current term, so it has every committed entry.
             if anchor.index <= self.commit {
-                return self.halt(Halt::Diverged { by: from.node, at: anchor.index }, effects);
+                return self.halt_diverged(from, anchor.index, effects);
             }
             self.truncate_after(now, Index(anchor.index.0 - 1), effects);
         }

@@ -338,7 +338,12 @@ fn a_leader_without_a_committed_entry_is_never_followed() {
     let (to, id, ..) = request(&effects).unwrap_or_else(|| next_request(&mut one));
     assert_eq!(to, 2);
     let effects = one.receive(2, repair_response(id, 2, Some(4), None));
-    assert_eq!(effects, [Effect::Halt(Halt::Diverged { by: NodeId(2), at: Index(2) })]);
+    let [Effect::Send { message: Message::Lineage(report), .. }, Effect::Halt(halt)] = &effects[..]
+    else {
+        panic!("{effects:?}")
+    };
+    assert_eq!(report.fork, Some(Index(2)));
+    assert_eq!(*halt, Halt::Diverged { by: NodeId(2), at: Index(2) });
 }
 
 /// A repaired configuration entry takes effect.
