@@ -12,6 +12,8 @@ mod checkpoint;
 #[cfg(feature = "node-parsers")]
 mod import;
 #[cfg(feature = "node-parsers")]
+mod linked_page;
+#[cfg(feature = "node-parsers")]
 mod markdown;
 mod mutate;
 #[cfg(feature = "node-parsers")]
@@ -100,6 +102,8 @@ pub const TARGETS: &[Target] = &[
     one_time_code::TARGET,
     #[cfg(feature = "node-parsers")]
     address_list::TARGET,
+    #[cfg(feature = "node-parsers")]
+    linked_page::TARGET,
     #[cfg(feature = "node-parsers")]
     push::SUBSCRIPTION,
     #[cfg(feature = "node-parsers")]

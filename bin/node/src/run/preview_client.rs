@@ -1,13 +1,11 @@
 //! The HTTP client for link previews.
 
-mod page;
-
 use bytes::Bytes;
 use chat::{
     ImageFormat,
     link_previews::{IMAGE_BYTES_MAX, LinkPreview},
 };
-use engine::service::link_previews::PreviewClient;
+use engine::service::link_previews::{PreviewClient, page};
 use futures_util::future::BoxFuture;
 use http::{Request, Response, header};
 use outbound::{Client, REQUEST_TIMEOUT, Source};

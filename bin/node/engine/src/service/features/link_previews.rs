@@ -1,5 +1,7 @@
 //! Link previews: choosing the links of a message, fetching them for the leader's duty, and removing the result.
 
+pub mod page;
+
 use std::sync::Arc;
 
 use chat::{

@@ -10,7 +10,8 @@ use html5gum::{DefaultEmitter, Token, Tokenizer};
 const TITLE: &str = "<title>";
 
 /// Returns the preview without its URL, and the reference to its image. `kind` is the `Content-Type` header.
-pub(super) fn read(bytes: &[u8], kind: &str) -> Option<(LinkPreview, Option<String>)> {
+#[must_use]
+pub fn read(bytes: &[u8], kind: &str) -> Option<(LinkPreview, Option<String>)> {
     let kind = kind.to_ascii_lowercase();
     matches!(kind.split(';').next()?.trim(), "text/html" | "application/xhtml+xml").then_some(())?;
     let encoding = charset_in(&kind).or_else(|| declared_encoding(bytes)).unwrap_or_else(|| {
