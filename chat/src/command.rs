@@ -351,6 +351,13 @@ impl Command {
         }
     }
 
+    /// The size limit of this command's encoding. No node can apply a longer one.
+    #[must_use]
+    pub fn bytes_max(&self) -> usize {
+        let is_large = matches!(self.body(), Body::FileChunk(_)) || self.blocks().is_some();
+        if is_large { CHUNK_COMMAND_BYTES_MAX } else { COMMAND_BYTES_MAX }
+    }
+
     /// Reads a command back.
     ///
     /// # Errors
@@ -361,10 +368,7 @@ impl Command {
             return Err(too_long);
         }
         let (command, rest) = postcard::take_from_bytes::<Self>(bytes).map_err(reason)?;
-        if bytes.len() > COMMAND_BYTES_MAX
-            && !matches!(command.body(), Body::FileChunk(_))
-            && command.blocks().is_none()
-        {
+        if bytes.len() > command.bytes_max() {
             return Err(too_long);
         }
         if !rest.is_empty() || !command.has_valid_request_ids() {

@@ -33,8 +33,7 @@ impl Service {
     pub(super) async fn submit_own(&self, body: Body) -> Result<u64, SystemError> {
         let request = self.request_id().or(Err(SubmitError::Unavailable))?;
         let command = Command::new(request, body);
-        // No node could apply a command above the limit of its kind.
-        if Command::decode(&command.encode()).is_err() {
+        if command.encode().len() > command.bytes_max() {
             return Err(SubmitError::TooLarge.into());
         }
         let submitted = self.submit(&command, Instant::now() + PROPOSAL_TIMEOUT).await?;
