@@ -47,8 +47,7 @@ impl State {
         }
         self.call_url = pattern.into();
         self.audit(entry, by, AuditAction::CallUrlSet);
-        // Clients read the team's details again after this event.
-        Ok((CommandResponse::SettingChanged, Some(Event::TeamRenamed { index: entry.index })))
+        Ok((CommandResponse::SettingChanged, Some(Event::TeamChanged { index: entry.index })))
     }
 
     /// The pattern, which is empty if the team has no call button.

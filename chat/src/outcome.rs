@@ -407,7 +407,7 @@ pub enum Event {
         seq: u64,
     },
     /// The team was renamed, or got another URL for calls.
-    TeamRenamed {
+    TeamChanged {
         /// The log index.
         index: u64,
     },
@@ -465,7 +465,7 @@ impl Event {
             | Self::ChannelDeleted { index, .. }
             | Self::Thread { index, .. }
             | Self::ReadAll { index, .. }
-            | Self::TeamRenamed { index }
+            | Self::TeamChanged { index }
             | Self::ImportEnded { index }
             | Self::InviteAccepted { index, .. }
             | Self::Emoji { index } => index,
@@ -498,7 +498,7 @@ impl Event {
             Self::ChannelDeleted { private: false, .. }
             | Self::AccountDeleted { .. }
             | Self::AccountChanged { .. }
-            | Self::TeamRenamed { .. }
+            | Self::TeamChanged { .. }
             | Self::InviteAccepted { .. }
             | Self::ImportEnded { .. }
             | Self::Emoji { .. } => Audience::Everyone,
@@ -527,7 +527,7 @@ impl Event {
             | Self::ChannelDeleted { .. }
             | Self::Thread { .. }
             | Self::ReadAll { .. }
-            | Self::TeamRenamed { .. }
+            | Self::TeamChanged { .. }
             | Self::InviteAccepted { .. }
             | Self::ImportEnded { .. }
             | Self::Emoji { .. } => None,

@@ -36,7 +36,7 @@ impl State {
         self.team_names.current = name.into();
         self.team_names.audited.insert(entry.index, name.into());
         self.audit(entry, by, AuditAction::TeamRenamed);
-        Ok((CommandResponse::SettingChanged, Some(Event::TeamRenamed { index: entry.index })))
+        Ok((CommandResponse::SettingChanged, Some(Event::TeamChanged { index: entry.index })))
     }
 
     /// The team's name, if set.

@@ -12,7 +12,7 @@ export function applyTeamFrame(app, frame) {
   if (frame.type === 'person') onPerson(app, frame.person);
   if (frame.settled !== undefined) onDigest(app, frame);
   if (frame.type === 'team') app.team.given_name = frame.name;
-  if (frame.type === 'team') app.learnMe();
+  if (frame.type === 'team') app.team.call_url = frame.call_url ?? '';
   if (frame.type === 'resync') onResync(app);
   if (frame.type === 'preference') app.kept.told(frame);
   // The view trims the open conversation, around what the user looks at.

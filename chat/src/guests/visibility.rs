@@ -134,7 +134,7 @@ impl State {
             // An accepted invite is delivered as membership events, which are checked one by one.
             matches!(
                 event,
-                Event::TeamRenamed { .. } | Event::Emoji { .. } | Event::InviteAccepted { .. }
+                Event::TeamChanged { .. } | Event::Emoji { .. } | Event::InviteAccepted { .. }
             )
         }
     }

@@ -251,7 +251,7 @@ impl Play {
             Event::ChannelDeleted { conversation, .. } => format!("channel {conversation} deleted"),
             Event::Thread { seq, .. } => format!("thread {seq} changed"),
             Event::ReadAll { account, .. } => format!("{} read everything", name(*account)),
-            Event::TeamRenamed { .. } => "team renamed".into(),
+            Event::TeamChanged { .. } => "team renamed".into(),
             Event::InviteAccepted { account, .. } => format!("{} used an invite", name(*account)),
             Event::ImportEnded { .. } => "import ended".into(),
             Event::Emoji { .. } => "custom emoji changed".into(),

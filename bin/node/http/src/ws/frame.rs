@@ -155,8 +155,14 @@ pub(super) enum ServerFrame {
         #[cfg_attr(test, schema(value_type = Seq))]
         last_seq: u64,
     },
-    /// The team was renamed. An empty name means that it was removed.
-    Team { cursor: String, name: String },
+    /// The team's name or its URL for calls has changed. An empty name means that it has none.
+    Team {
+        cursor: String,
+        name: String,
+        /// The URL pattern for calls; absent if there is none.
+        #[serde(skip_serializing_if = "String::is_empty")]
+        call_url: String,
+    },
     /// A user joined or left a channel.
     Member { cursor: String, conversation: String, user: String, change: &'static str },
     /// A channel was created or updated.
@@ -295,7 +301,7 @@ impl ServerFrame {
             ClientEvent::ReadAll => Self::ReadAll { cursor },
             ClientEvent::ImportEnded => Self::ImportEnded { cursor },
             ClientEvent::Thread(status) => Self::thread(cursor, status),
-            ClientEvent::TeamRenamed(name) => Self::Team { cursor, name },
+            ClientEvent::Team { name, call_url } => Self::Team { cursor, name, call_url },
             ClientEvent::Member { conversation, user, change } => {
                 let change = match change {
                     Change::Joined => "joined",

@@ -373,7 +373,7 @@ fn is_same_for_all(
         | Event::Emoji { .. }
         | Event::Thread { .. }
         | Event::ReadAll { .. }
-        | Event::TeamRenamed { .. }
+        | Event::TeamChanged { .. }
         | Event::Previews { .. }
         | Event::InviteAccepted { .. }
         | Event::ImportEnded { .. }

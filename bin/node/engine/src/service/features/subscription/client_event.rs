@@ -43,8 +43,13 @@ pub enum ClientEvent {
     ReadAll,
     /// The user followed, unfollowed or read a thread.
     Thread(ThreadStatus),
-    /// The team has this new name, which is empty if it was removed.
-    TeamRenamed(String),
+    /// The team's details have changed.
+    Team {
+        /// Empty if the team has no name.
+        name: String,
+        /// The URL pattern for calls, which is empty if there is none.
+        call_url: String,
+    },
     /// A user joined or left a channel.
     Member {
         /// `#channel`.
@@ -154,9 +159,10 @@ pub(super) fn client_event(
         Event::Thread { conversation, seq, .. } => {
             state.thread_status(reader, conversation, seq).map(ClientEvent::Thread)
         }
-        Event::TeamRenamed { .. } => {
-            Some(ClientEvent::TeamRenamed(state.team_name().unwrap_or_default().to_owned()))
-        }
+        Event::TeamChanged { .. } => Some(ClientEvent::Team {
+            name: state.team_name().unwrap_or_default().to_owned(),
+            call_url: state.call_url().to_owned(),
+        }),
         // It is delivered as membership events.
         Event::InviteAccepted { .. } => None,
         Event::Member { conversation, account, change, .. } => Some(ClientEvent::Member {
