@@ -4,6 +4,7 @@
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 
+import { inspect } from "../stage/screen.mjs";
 import { eventually } from "../stage/wait.mjs";
 import { violations } from "./access.mjs";
 
@@ -13,6 +14,7 @@ export async function play(stage) {
   const { director } = stage;
   const ann = await setsUpTheTeam(stage);
   const api = await stage.account("ann").login();
+  assert.equal((await api.must("GET", "/v1/admin/settings")).link_previews, "public");
   const { token } = await api.must("POST", "/v1/admin/invites", { uses: 5 });
   const ben = await joins(stage, 2, `#invite=${token}`, "ben", "Борис Петров");
   const cleo = await joins(stage, 3, `#invite=${token}`, "cleo", "李小龙");
@@ -61,7 +63,10 @@ async function setsUpTheTeam(stage) {
   const ann = await joins(stage, 1, `#setup=${stage.director.ownerToken}`, "ann", "Ann Müller");
   await ann.at("setup-name").fill("Acme");
   assert.ok(await ann.at("setup-invite").isChecked(), "the recommended choice is preselected");
-  await isAccessible(ann, "the set-up");
+  const [button, dialog] = await Promise.all(["setup-finish", "setup"].map((id) => ann.at(id).boundingBox()));
+  assert.ok(button.y + button.height <= dialog.y + dialog.height, "the button is visible without scrolling");
+  await ann.at("setup-previews").check();
+  await inspect(ann, "setup");
   await ann.at("setup-finish").click();
   await ann.at("next-steps-done").click();
   await ann.isAt("#general");

@@ -53,8 +53,7 @@ export async function openSetup(app) {
     h('label', { class: 'check setup-general' }, general, h('span', {}, t('setup.general'))),
     undo && h('label', { class: 'check setup-general' }, undo, h('span', {}, t('setup.undo'))),
     previews && h('label', { class: 'check setup-general' }, previews, h('span', {}, t('setup.previews'))),
-    error,
-    h('button', { type: 'submit', class: 'primary wide', 'data-testid': 'setup-finish' }, t('setup.finish')),
+    h('div', { class: 'setup-foot' }, error, h('button', { type: 'submit', class: 'primary wide', 'data-testid': 'setup-finish' }, t('setup.finish'))),
   );
   const element = dialog('setup', t('start.setup'), form);
   name.focus();
