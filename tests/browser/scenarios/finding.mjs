@@ -13,6 +13,7 @@ export async function play(stage) {
   await mentionsAndMembers(stage, ann, api);
   await unreads(stage, ann, api, ben);
   await undoing(ann, api, ben);
+  await problems(ann, api, ben);
   await manyChannels(stage, ann, api, ben);
 }
 
@@ -41,6 +42,30 @@ async function mentionsAndMembers(stage, ann, api) {
   await inspect(ann, "team");
   await ann.at("people-role").selectOption("guest");
   await eventually("only the guest is listed", async () => (await ann.at("person").count()) === 1);
+}
+
+/** An admin sees why an invite or a bot does not work, and whom a setting would lock out. */
+async function problems(ann, api, ben) {
+  await api.must("PATCH", "/v1/admin/users/ben", { role: "admin" });
+  await ben.must("POST", "/v1/bots", { name: "deployer" });
+  await api.must("PATCH", "/v1/admin/users/ben", { role: "member" });
+  await api.must("POST", "/v1/admin/invites", {});
+  await api.must("PATCH", "/v1/admin/settings", { registration: "closed" });
+  await ann.at("open-team").click();
+  await ann.at("open-invite").click();
+  await ann.at("problem").getByText("sign-ups are closed").waitFor();
+  await inspect(ann, "problem-invite");
+  await ann.page.keyboard.press("Escape");
+  await api.must("PATCH", "/v1/admin/settings", { registration: "invite" });
+  await ann.at("team-integrations").click();
+  await ann.at("problem").getByText("must transfer this bot").waitFor();
+  await inspect(ann, "problem-bot");
+  await ann.at("team-rules").click();
+  await ann.at("policy-require_second_factor").click();
+  await ann.page.getByText("This affects @ann, @ben").waitFor();
+  await inspect(ann, "problem-lockout");
+  await ann.page.keyboard.press("Escape");
+  await ann.open("#plans");
 }
 
 async function unreads(stage, ann, api, ben) {

@@ -103,6 +103,10 @@ async function profiles(ann) {
   await ann.at("open-directory").click();
   await ann.at("directory-person").getByText(/Head of tea · \d+:\d\d local time/).waitFor();
   await inspect(ann, "directory");
+  await ann.at("directory-person").first().getByRole("button").click();
+  await ann.at("profile-card").getByText("Head of tea").waitFor();
+  await inspect(ann, "profile-card");
+  await ann.page.keyboard.press("Escape");
   await ann.at("list-filter").fill("be");
   await eventually("one person matches", async () => (await ann.at("directory-person").count()) === 1);
   await ann.at("directory-person").getByRole("button").click();

@@ -35,7 +35,7 @@ export function showProblem(line, problem, cause) {
 export async function affectedPeople(app, state) {
   /** @type {{items: {name: string}[], next?: string}} */
   const { items, next } = await app.get(`/v1/users?state=${state}&limit=${NAMED_MAX}`).catch(() => ({ items: [] }));
-  return items.length > 0 ? t('problem.affected', { names: items.map(({ name }) => `@${name}`).join(', ') + (next ? ', \u2026' : '') }) : '';
+  return items.length > 0 ? t(next ? 'problem.affected_more' : 'problem.affected', { names: items.map(({ name }) => `@${name}`).join(', ') }) : '';
 }
 
 /**

@@ -241,6 +241,7 @@ export const TEAM = {
   'problem.registration_closed': 'Funktioniert nicht, solange die Registrierung geschlossen ist.',
   'problem.no_channels': 'Keinem ihrer Kanäle kann beigetreten werden.',
   'problem.affected': 'Das betrifft {names}.',
+  'problem.affected_more': 'Das betrifft {names} und weitere.',
   'problem.unsent': 'Nicht an {email} gesendet: {reason}',
   'hidden.count': { one: 'In {n} privaten Unterhaltung, die du nicht sehen kannst', other: 'In {n} privaten Unterhaltungen, die du nicht sehen kannst' },
   'hidden.ask': 'Der Gast {name} kann dort weiterhin neue Nachrichten lesen.',

@@ -241,6 +241,7 @@ export const TEAM = {
   'problem.registration_closed': 'Does not work while sign-ups are closed.',
   'problem.no_channels': 'None of its channels can be joined.',
   'problem.affected': 'This affects {names}.',
+  'problem.affected_more': 'This affects {names} and others.',
   'problem.unsent': 'Not sent to {email}: {reason}',
   'hidden.count': { one: 'In {n} private conversation that you cannot see', other: 'In {n} private conversations that you cannot see' },
   'hidden.ask': 'The guest {name} can still read new messages there.',
