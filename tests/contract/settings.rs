@@ -11,12 +11,12 @@ pub(crate) fn facts(example: &str) -> Facts {
         if let Some((key, value)) = commented_out(line) {
             facts.insert(format!("takes node.toml {table}.{key}"), Meaning::of(kind(value)));
             comment.clear();
-        } else if let Some(text) = line.strip_prefix('#') {
-            comment.push_str(text);
-        } else if line.starts_with('[') {
-            table = line.trim_matches(['[', ']']);
+        } else if let Some(name) = table_name(line) {
+            table = name;
             facts.insert(format!("takes node.toml {table}"), Meaning::of("table"));
             comment.clear();
+        } else if let Some(text) = line.strip_prefix('#') {
+            comment.push_str(text);
         } else if let Some((key, value)) = line.split_once(" = ") {
             let mut meaning = Meaning::of(kind(value));
             match comment.split_once("default ") {
@@ -31,6 +31,12 @@ pub(crate) fn facts(example: &str) -> Facts {
         }
     }
     facts
+}
+
+/// Parses a table's header, which is commented out if the whole table is optional.
+fn table_name(line: &str) -> Option<&str> {
+    let header = line.trim_start_matches("# ").strip_prefix('[')?.strip_suffix(']')?;
+    Some(header.trim_matches(['[', ']']))
 }
 
 /// Parses an optional key without a default, which the example shows as `# key = value`.
@@ -68,6 +74,8 @@ heartbeat_ms = 50
 id = 1
 # \"a\" or \"b\"; default \"a\".
 level = \"a\"
+# [sso]
+# label = \"b\"
 ";
     assert_eq!(
         crate::fact::written(&facts(example)),
@@ -75,6 +83,8 @@ level = \"a\"
 takes node.toml log: table
 takes node.toml log.id: number, needed
 takes node.toml log.level: string, default \"a\"
+takes node.toml sso: table
+takes node.toml sso.label: string
 takes node.toml timing: table
 takes node.toml timing.heartbeat_ms: number, least 5, most 5000, default 50
 "
