@@ -76,8 +76,9 @@ export class Live {
 
   /** @returns {boolean} whether it went out */
   send(frame) {
-    if (!this.is_ready) return false;
-    this.socket?.send(JSON.stringify(frame));
+    // A socket that the node has begun to close drops frames, and its `close` event comes later.
+    if (!this.is_ready || this.socket?.readyState !== WebSocket.OPEN) return false;
+    this.socket.send(JSON.stringify(frame));
     return true;
   }
 

@@ -15,6 +15,8 @@ function page(context, forbidden = []) {
   context.mock.timers.enable({ apis: ["setTimeout", "setInterval", "Date"] });
   const seen = { sockets: [], states: [], frames: [], unopened: [], backs: 0 };
   globalThis.WebSocket = class {
+    static OPEN = 1;
+    static CLOSING = 2;
     constructor(url) {
       if (forbidden.some((one) => url.startsWith(one))) throw new Error("SecurityError");
       this.url = url;
@@ -39,11 +41,20 @@ function page(context, forbidden = []) {
   });
   live.start();
   const greet = (socket) => {
+    socket.readyState = WebSocket.OPEN;
     socket.onopen();
     socket.say({ type: "ready", cursor: "1" });
   };
   return { live, seen, greet, tick: (ms) => context.mock.timers.tick(ms) };
 }
+
+test("nothing is sent on a socket that is closing", (context) => {
+  const { live, seen, greet } = page(context);
+  greet(seen.sockets[0]);
+  assert.equal(live.send({ type: "typing" }), true);
+  seen.sockets[0].readyState = WebSocket.CLOSING;
+  assert.equal(live.send({ type: "typing" }), false);
+});
 
 test("a heartbeat passes on its cursor and reports a crowded node", (context) => {
   const { live, seen, greet } = page(context);
