@@ -78,6 +78,13 @@ impl Team {
         assert_eq!(self.undoable().await, 1);
     }
 
+    /// Waits until the first message has expired, and a period of uncertain time has had time to end.
+    async fn await_retention(&self) {
+        eventually("retention resumes", async || !self.has("before").await).await;
+        sleep(2 * RETENTION_RUNS).await;
+        self.await_idle().await;
+    }
+
     async fn await_idle(&self) {
         eventually("the cluster stops writing", async || {
             let applied = async || {
@@ -189,13 +196,29 @@ async fn an_idle_cluster_stops_writing_whatever_its_leaders_clock_shows() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_slow_clock_in_a_bare_majority_expires_nothing_early() {
     let mut team = Team::start("+4d").await;
+    team.await_idle().await;
     team.cluster.kill_all(&[1, 2, 3]);
     team.cluster.set_clock(3, "+5d");
     team.cluster.spawn(3);
     team.restart(2, "+8d").await;
     assert!(days_ahead(&send(&team.owner, "meanwhile").await) <= 5);
-    team.restart(1, "+8d").await;
-    eventually("retention resumes", async || !team.has("before").await).await;
+    status_where(&team.owner, "two voters are left", |status| status.mode == "armed").await;
     team.await_idle().await;
+    send(&team.owner, "in a pair").await;
+    team.restart(1, "+8d").await;
+    team.await_retention().await;
+    assert!(team.has("meanwhile").await && team.has("in a pair").await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sole_voter_that_restarts_with_a_slow_clock_expires_nothing_early() {
+    let mut team = Team::start("+4d").await;
+    team.leave_node_3_alone().await;
+    team.restart(3, "+5d").await;
+    send(&team.owner, "meanwhile").await;
+    for id in [1, 2] {
+        team.restart(id, "+8d").await;
+    }
+    team.await_retention().await;
     assert!(team.has("meanwhile").await);
 }

@@ -9,6 +9,7 @@
 //! - a jump of more than seven days is not trusted until it is confirmed (`clock/gap.rs`);
 //! - neither is an offset from the median that an earlier run has stored (`clock/doubt.rs`).
 
+mod dispute;
 mod doubt;
 mod gap;
 mod uncertainty;
@@ -21,12 +22,12 @@ use std::{
 use election::Micros;
 use replication::{Now, SteadyClock};
 
+use self::{dispute::Dispute, doubt::Doubt, gap::GapDetector, uncertainty::Uncertainty};
 pub use self::{
     doubt::ClockDoubt,
     gap::{ClockBehind, ClockGap},
     uncertainty::UncertainPeriod,
 };
-use self::{doubt::Doubt, gap::GapDetector, uncertainty::Uncertainty};
 
 const SECOND_US: u64 = 1_000_000;
 /// The fewest clocks among which a wrong one can be identified.
@@ -67,6 +68,7 @@ struct ClockState {
     has_peers: bool,
     gap: GapDetector,
     doubt: Option<Doubt>,
+    dispute: Dispute,
     uncertainty: Uncertainty,
 }
 
@@ -118,7 +120,9 @@ impl Clock {
     /// Records the current and target number of voters. One or two remaining clocks cannot correct each other.
     pub fn set_voters(&self, voters: usize, target: usize) {
         let mut inner = self.inner();
-        (inner.voters, inner.is_shrunk) = (voters, voters < CLOCKS_MIN && target >= CLOCKS_MIN);
+        let is_shrunk = voters < CLOCKS_MIN && target >= CLOCKS_MIN;
+        (inner.voters, inner.is_shrunk) = (voters, is_shrunk);
+        inner.dispute.on_voters(self.monotonic(), is_shrunk);
     }
 
     /// Seconds by which the cluster's median is ahead of this host, to store for the next start. A jump of the host
@@ -168,7 +172,12 @@ impl Clock {
         if inner.stamps_in_doubt() {
             // The median may be this node's own time.
             return;
-        } else if !inner.is_shrunk || inner.median.is_none() {
+        }
+        if inner.median.is_none() && inner.doubt.is_none() && !inner.gap.is_open() {
+            let host_us = inner.steady_host_us(&*self.source);
+            inner.dispute.on_first_median(self.monotonic(), median_us, host_us);
+        }
+        if !inner.is_shrunk || inner.median.is_none() {
             inner.set_median(&*self.source, median_us);
         }
         // A leader publishes no median while it has a gap itself.

@@ -61,9 +61,11 @@ impl Uncertainty {
 }
 
 impl Clock {
-    /// Whether this node leads, and its timestamps are not disputed. Only then may it end another node's period.
+    /// Whether this node leads, with enough voters and undisputed timestamps. Only then may it end another
+    /// node's period.
     pub fn is_agreed(&self) -> bool {
-        self.inner().uncertainty.is_agreed
+        let inner = self.inner();
+        inner.uncertainty.is_agreed && inner.dispute.is_settled(self.monotonic())
     }
 
     /// The period that the application should record in its state, so that every later leader knows it.
@@ -71,8 +73,9 @@ impl Clock {
         let mut inner = self.inner();
         inner.read(&*self.source);
         let Uncertainty { open, ended, .. } = &inner.uncertainty;
-        let open = open.as_ref().filter(|open| open.was_used);
-        ended.or_else(|| open.map(|open| UncertainPeriod { since_us: open.since_us, end: None }))
+        let since_us = open.as_ref().filter(|open| open.was_used).map(|open| open.since_us);
+        let since_us = since_us.or_else(|| inner.dispute.since_us());
+        ended.or_else(|| since_us.map(|since_us| UncertainPeriod { since_us, end: None }))
     }
 
     /// Forgets a period that has ended and is recorded. Until then, [`Clock::retention_us`] postpones everything.
