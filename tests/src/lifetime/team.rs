@@ -15,7 +15,7 @@ use tokio::{task::JoinHandle, time::sleep};
 
 use super::{
     model::{Channel, Model, Sent, UNDO_DAYS, file_contents, text},
-    site::Site,
+    site::{Site, patiently},
 };
 use crate::{cluster::PASSWORD, sim::rng::Rng};
 
@@ -140,7 +140,17 @@ async fn change_channel(site: &Site, name: &str, channel: &mut Channel, rng: &mu
             site.api(Method::POST, &format!("undo/{}", id.as_str().unwrap()), json!({})).await;
             channel.deleted_on = None;
         }
-        (0, None, _) => {
+        (0, None, retention) => {
+            if retention.is_some_and(|(_, set_on)| set_on < site.day) {
+                // After an outage, the leader needs a moment to end the undo periods that ran out meanwhile.
+                patiently(async || {
+                    let shown = site.api(Method::GET, &path, Value::Null).await;
+                    shown["retention"]
+                        .as_u64()
+                        .ok_or_else(|| format!("#{name} has no retention yet"))
+                })
+                .await;
+            }
             site.api(Method::DELETE, &path, Value::Null).await;
             channel.deleted_on = Some(site.day);
             // That withdraws a retention which is still pending.
