@@ -41,6 +41,10 @@ impl Team {
         send(&owner, "before").await;
         cli.expect(0, &["send", "#general", "scheduled", "--at", &day(6)]);
         cli.expect(0, &["cluster", "set", "dead_after", "500ms"]);
+        if clock != "+4d" {
+            // The first leader may have known only two clocks, and all three must run to end that period.
+            sleep(3 * RETENTION_RUNS).await;
+        }
         Self { cluster, owner, cli }
     }
 

@@ -178,6 +178,10 @@ impl Clock {
             inner.dispute.on_first_median(self.monotonic(), median_us, host_us);
         }
         if !inner.is_shrunk || inner.median.is_none() {
+            let old_us = inner.median.map_or(median_us, |it| it.us(&*self.source));
+            if let Some(period) = inner.dispute.on_median(self.monotonic(), old_us, median_us) {
+                inner.uncertainty.ended = Some(period);
+            }
             inner.set_median(&*self.source, median_us);
         }
         // A leader publishes no median while it has a gap itself.

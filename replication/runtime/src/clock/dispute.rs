@@ -6,6 +6,8 @@
 use election::Micros;
 use replication::CLOCK_TOLERANCE_US;
 
+use super::UncertainPeriod;
+
 /// The time for a new voter set to become known, and for its voters to report their own clocks again.
 const SETTLING_TIME: Micros = Micros::from_millis(5_000);
 const NEVER: Micros = Micros(u64::MAX);
@@ -15,6 +17,8 @@ pub(super) struct Dispute {
     /// The end of this node's last run, or 0 if there was none.
     pub(super) last_ran_us: u64,
     since_us: Option<u64>,
+    /// The beginning of the timestamps that only one or two voters have decided in this run.
+    unverified_us: Option<u64>,
     /// [`NEVER`] while too few voters remain.
     settles_at: Micros,
 }
@@ -22,6 +26,9 @@ pub(super) struct Dispute {
 impl Dispute {
     /// Compares this host's clock with the first time that a leader has published in this run.
     pub(super) fn on_first_median(&mut self, now: Micros, median_us: u64, host_us: u64) {
+        if self.settles_at == NEVER {
+            self.unverified_us = Some(median_us.saturating_sub(CLOCK_TOLERANCE_US));
+        }
         if host_us.saturating_sub(median_us) >= CLOCK_TOLERANCE_US {
             let last_ran_us = if self.last_ran_us == 0 { u64::MAX } else { self.last_ran_us };
             self.since_us = Some(last_ran_us.min(median_us.saturating_sub(CLOCK_TOLERANCE_US)));
@@ -30,9 +37,23 @@ impl Dispute {
         }
     }
 
+    /// The period that proves too early when the returning voters move the time forward. They may have restarted for a
+    /// state transfer before they could record their dispute.
+    pub(super) fn on_median(
+        &mut self,
+        now: Micros,
+        old_us: u64,
+        new_us: u64,
+    ) -> Option<UncertainPeriod> {
+        let lag_us = new_us.saturating_sub(old_us);
+        let is_correction = lag_us >= CLOCK_TOLERANCE_US && !self.is_settled(now);
+        let since_us = self.unverified_us.take_if(|_| is_correction)?;
+        Some(UncertainPeriod { since_us, end: Some((new_us, lag_us)) })
+    }
+
     pub(super) fn on_voters(&mut self, now: Micros, is_shrunk: bool) {
         if self.is_settled(now) {
-            self.since_us = None;
+            (self.since_us, self.unverified_us) = (None, None);
         }
         self.settles_at =
             if is_shrunk { NEVER } else { self.settles_at.min(now.plus(SETTLING_TIME)) };

@@ -20,7 +20,7 @@ pub struct UncertainPeriod {
 pub(super) struct Uncertainty {
     open: Option<OpenPeriod>,
     /// A period that has ended, until the application has recorded it.
-    ended: Option<UncertainPeriod>,
+    pub(super) ended: Option<UncertainPeriod>,
     pub(super) is_agreed: bool,
 }
 
