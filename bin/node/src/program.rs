@@ -31,7 +31,7 @@ pub fn main() -> ExitCode {
     main_with(&|_config| Ok(Vec::new()))
 }
 
-/// Runs the program with additional client gateways.
+/// Runs the program with additional client gateways. The process must exit afterwards.
 #[must_use]
 pub fn main_with(gateways: Gateways<'_>) -> ExitCode {
     let cli = match args::parse() {
@@ -46,7 +46,10 @@ pub fn main_with(gateways: Gateways<'_>) -> ExitCode {
     match command(cli, gateways) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            drop(writeln!(io::stderr(), "error: {}", chain(&error)));
+            let mut stderr = io::stderr().lock();
+            drop(writeln!(stderr, "error: {}", chain(&error)));
+            // Threads that are still closing connections must not log after the error, which operators look for last.
+            std::mem::forget(stderr);
             ExitCode::from(error.exit_code())
         }
     }
