@@ -36,7 +36,7 @@ impl UncertainTime {
 pub struct Confirmation {
     /// The time that was confirmed.
     pub at_us: u64,
-    /// The most by which a timestamp was too early.
+    /// The most by which a timestamp was too early, or `u64::MAX` if that is unknown.
     pub lag_us: u64,
 }
 
@@ -74,6 +74,8 @@ impl State {
             *open_since_us = Some(since_us.min(open_since_us.unwrap_or(u64::MAX)));
             return;
         };
+        // Undo periods count from the leader's clock, which unlike log time can precede the period.
+        let measured_us = if lag_us == u64::MAX { 0 } else { lag_us };
         // If another node or an earlier run has opened the period, the error of its timestamps is unknown.
         let (since_us, lag_us) = match open_since_us.take() {
             Some(open_us) if open_us != since_us => (since_us.min(open_us), u64::MAX),
@@ -95,7 +97,7 @@ impl State {
             };
             ended[0] = (oldest_us.min(next_us), end);
         }
-        self.undo.postpone(|due_us| due_us.saturating_add(lag_us));
+        self.undo.make_up_for(lag_us.max(measured_us), at_us);
     }
 }
 

@@ -126,8 +126,15 @@ impl Undo {
         self.is_restored &= self.pending.len() > 0;
     }
 
+    /// Makes up for timestamps that were too early until `at_us`. Several nodes may report the same error, but no
+    /// action gets more than a whole period from then.
+    pub(crate) fn make_up_for(&mut self, lag_us: u64, at_us: u64) {
+        let latest_us = at_us.saturating_add(self.within_us);
+        self.postpone(|due_us| due_us.saturating_add(lag_us).min(latest_us).max(due_us));
+    }
+
     /// Moves the end of every period.
-    pub(crate) fn postpone(&mut self, later: impl Fn(u64) -> u64) {
+    fn postpone(&mut self, later: impl Fn(u64) -> u64) {
         for pending in self.pending.values().copied().collect::<Vec<_>>() {
             let due_us = later(pending.due_us).min(STAMP_US_MAX + UNDO_WITHIN_US_MAX);
             self.pending.insert(pending.action.subject(), Pending { due_us, ..pending });
@@ -192,7 +199,10 @@ impl State {
         }
         // A script that sets the same value every day must not postpone it forever.
         if self.undo.pending.get(&subject).is_none_or(|pending| pending.action != action) {
-            let due_us = entry.clock_us + self.undo.within_us;
+            // The postponement of an uncertain period may be only its length, so an earlier clock does not count.
+            let since_us =
+                self.uncertain_since_us().unwrap_or(0).min(entry.time_us).min(STAMP_US_MAX);
+            let due_us = entry.clock_us.max(since_us) + self.undo.within_us;
             self.undo.pending.insert(subject, Pending { id: entry.index, by, due_us, action });
         }
     }

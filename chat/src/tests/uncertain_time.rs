@@ -110,3 +110,35 @@ fn a_period_from_now_covers_messages_whose_log_time_is_frozen_by_a_slow_clock() 
     // The message may have been sent at the end of the period, and is due 35 whole days after its log time.
     assert_eq!(days_due(&world, frozen_us)[2], Some(34));
 }
+
+#[test]
+fn several_reports_of_one_error_give_no_more_than_a_whole_undo_period() {
+    let (mut world, since_us) = uncertain();
+    for node in 0..5 {
+        record(&mut world, since_us + node, Some((3, 3)));
+    }
+    assert_eq!(days_due(&world, since_us)[1], Some(10));
+}
+
+#[test]
+fn an_undo_period_is_whole_if_the_clock_was_behind_log_time() {
+    let slow_us = 3 * DAY_US;
+    for (is_open, lag_us) in [(true, u64::MAX), (false, DAY_US + slow_us)] {
+        let mut world = new_team();
+        raise(&mut world.state, RESILIENCE_LEVEL);
+        let setting = Setting::UndoWithin { within_us: 7 * DAY_US };
+        must(&mut world, "olga", Action::Team(TeamAction::Set(setting)));
+        world.clock_us += 2 * slow_us;
+        must(&mut world, "olga", create("old"));
+        let since_us = world.state.time_us();
+        world.clock_us = since_us - slow_us;
+        if is_open {
+            record(&mut world, since_us, None);
+        }
+        must(&mut world, "olga", delete_channel("old"));
+        let (request, end) = (world.request(), Confirmation { at_us: since_us + DAY_US, lag_us });
+        world.apply(request, period(since_us, Some(end))).outcome.unwrap();
+        assert_eq!(world.state.undo_due(end.at_us + 7 * DAY_US - 1), None);
+        assert!(world.state.undo_due(end.at_us + 7 * DAY_US).is_some());
+    }
+}
