@@ -56,6 +56,15 @@ impl Watermark {
     }
 }
 
+/// A time that only one or two voters have decided, and that more voters have yet to verify.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct UnverifiedTime {
+    /// Later timestamps may be too early, in microseconds since 1970.
+    pub since_us: u64,
+    /// The offset of that time from this host's clock, in seconds.
+    pub ahead_s: i64,
+}
+
 /// The watermarks and hints that a node persists across restarts.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Watermarks {
@@ -67,6 +76,8 @@ pub struct Watermarks {
     pub last_ran_us: u64,
     /// That time minus the host's uptime; 0 if unknown.
     pub booted_us: u64,
+    /// The time that this node has used in a shrunken cluster, until it is verified.
+    pub unverified: Option<UnverifiedTime>,
     disks: BTreeMap<VoterId, Watermark>,
     /// The stores that were found to hold another history, with an index at which it differs.
     forks: BTreeMap<NodeId, (StoreId, Index)>,
@@ -140,6 +151,10 @@ impl Watermarks {
                 bytes,
             )
         });
+        let bytes = bytes.and_then(|bytes| match self.unverified {
+            Some(time) => postcard::to_extend(&(time.since_us, time.ahead_s), bytes),
+            None => Ok(bytes),
+        });
         bytes.expect("plain structs always encode into memory")
     }
 
@@ -156,6 +171,8 @@ impl Watermarks {
         let (clock_ahead_s, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let ((last_ran_us, forks), rest): ((u64, Vec<ForkV1>), _) =
             postcard::take_from_bytes(rest).unwrap_or_default();
+        let (booted_us, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let unverified = |(since_us, ahead_s)| UnverifiedTime { since_us, ahead_s };
         let fork = |(node, store, index)| {
             (NodeId(node), (StoreId(u128::from_be_bytes(store)), Index(index)))
         };
@@ -163,7 +180,8 @@ impl Watermarks {
             committed: EntryId { term: Term(term), index: Index(index) },
             clock_ahead_s,
             last_ran_us,
-            booted_us: postcard::from_bytes(rest).unwrap_or(0),
+            booted_us,
+            unverified: postcard::from_bytes(rest).ok().map(unverified),
             forks: forks.into_iter().take(MEMBERS_MAX).map(fork).collect(),
             disks: disks.into_iter().take(DISKS_MAX).map(disk).collect(),
         })

@@ -7,12 +7,13 @@
 //! - the cluster's time is the median of its clocks once a leader has published it, because this host's clock may be
 //!   wrong;
 //! - a jump of more than seven days is not trusted until it is confirmed (`clock/gap.rs`);
-//! - neither is an offset from the median that an earlier run has stored (`clock/doubt.rs`).
+//! - neither is an offset from the median that an earlier run has stored (`clock/doubt.rs`);
+//! - a time that too few voters have decided is verified when the others return (`clock/unverified.rs`).
 
-mod dispute;
 mod doubt;
 mod gap;
 mod uncertainty;
+mod unverified;
 
 use std::{
     fmt,
@@ -22,11 +23,16 @@ use std::{
 use election::Micros;
 use replication::{Now, SteadyClock};
 
-use self::{dispute::Dispute, doubt::Doubt, gap::GapDetector, uncertainty::Uncertainty};
 pub use self::{
     doubt::ClockDoubt,
     gap::{ClockBehind, ClockGap},
     uncertainty::UncertainPeriod,
+};
+use self::{
+    doubt::Doubt,
+    gap::GapDetector,
+    uncertainty::Uncertainty,
+    unverified::{Medians, Verification},
 };
 
 const SECOND_US: u64 = 1_000_000;
@@ -64,11 +70,12 @@ struct ClockState {
     /// Too few voters remain for a median, so the last one is extrapolated.
     is_shrunk: bool,
     voters: usize,
+    target: usize,
     /// The cluster has other nodes, whether they vote or not.
     has_peers: bool,
     gap: GapDetector,
     doubt: Option<Doubt>,
-    dispute: Dispute,
+    verification: Verification,
     uncertainty: Uncertainty,
 }
 
@@ -120,18 +127,18 @@ impl Clock {
     /// Records the current and target number of voters. One or two remaining clocks cannot correct each other.
     pub fn set_voters(&self, voters: usize, target: usize) {
         let mut inner = self.inner();
-        let is_shrunk = voters < CLOCKS_MIN && target >= CLOCKS_MIN;
-        (inner.voters, inner.is_shrunk) = (voters, is_shrunk);
-        inner.dispute.on_voters(self.monotonic(), is_shrunk);
+        (inner.voters, inner.target) = (voters, target);
+        inner.is_shrunk = inner.are_too_few(voters);
+        if inner.is_shrunk {
+            inner.verification.medians = Medians::Awaited;
+        }
     }
 
     /// Seconds by which the cluster's median is ahead of this host, to store for the next start. A jump of the host
     /// clock counts once it has lasted.
     pub fn median_ahead_s(&self) -> Option<i64> {
-        let (mut inner, source) = (self.inner(), &*self.source);
-        let ahead_us =
-            i128::from(inner.median?.us(source)) - i128::from(inner.steady_host_us(source));
-        i64::try_from(ahead_us / 1_000_000).ok()
+        let mut inner = self.inner();
+        inner.median.and_then(|median| inner.ahead_s(&*self.source, median))
     }
 
     /// The trusted time at which the host booted, to store for the next start.
@@ -153,11 +160,18 @@ impl Clock {
         self.inner().due_us(&*self.source)
     }
 
+    /// Returns the time against which a leader measures the age of entries. Until a median is known, the cluster's time is
+    /// this host's, and if that is fast, new entries would seem outdated.
+    pub fn aging_us(&self) -> u64 {
+        self.due_us().unwrap_or_else(|| self.cluster_time_us())
+    }
+
     /// Returns the time by which data expires, or `None` during a gap or a doubt. It ignores log time.
     pub fn retention_us(&self) -> Option<u64> {
         let mut inner = self.inner();
         let due_us = inner.due_us(&*self.source).filter(|_| inner.doubt.is_none())?;
-        Some(due_us.saturating_sub(inner.uncertainty.unrecorded_lag_us()))
+        let lag_us = inner.verification.lag_us(&*self.source, due_us);
+        Some(due_us.saturating_sub(lag_us.max(inner.uncertainty.unrecorded_lag_us())))
     }
 
     /// Records the state machine's newest time.
@@ -168,20 +182,23 @@ impl Clock {
 
     /// Records the median published by a leader.
     pub fn on_leader_median(&self, median_us: u64) {
+        self.on_median_of(None, median_us);
+    }
+
+    /// Like [`Self::on_leader_median`], with the leader's number of voters. A node that returns gets that earlier than the
+    /// configuration.
+    pub(crate) fn on_median_of(&self, voters: Option<usize>, median_us: u64) {
         let mut inner = self.inner();
         if inner.stamps_in_doubt() {
             // The median may be this node's own time.
             return;
         }
-        if inner.median.is_none() && inner.doubt.is_none() && !inner.gap.is_open() {
-            let host_us = inner.steady_host_us(&*self.source);
-            inner.dispute.on_first_median(self.monotonic(), median_us, host_us);
+        if !inner.lacks_voters(voters) {
+            inner.verify(&*self.source, median_us);
+        } else if inner.median.is_none() && inner.doubt.is_none() && !inner.gap.is_open() {
+            inner.verification.on_first_median(&*self.source, median_us);
         }
         if !inner.is_shrunk || inner.median.is_none() {
-            let old_us = inner.median.map_or(median_us, |it| it.us(&*self.source));
-            if let Some(period) = inner.dispute.on_median(self.monotonic(), old_us, median_us) {
-                inner.uncertainty.ended = Some(period);
-            }
             inner.set_median(&*self.source, median_us);
         }
         // A leader publishes no median while it has a gap itself.
@@ -217,6 +234,15 @@ impl Clock {
 }
 
 impl ClockState {
+    const fn are_too_few(&self, voters: usize) -> bool {
+        voters < CLOCKS_MIN && self.target >= CLOCKS_MIN
+    }
+
+    /// Whether this node or its leader knows of too few voters.
+    fn lacks_voters(&self, at_leader: Option<usize>) -> bool {
+        self.is_shrunk || at_leader.is_some_and(|voters| self.are_too_few(voters))
+    }
+
     /// Whether the time is in doubt, and there are too few voters to outvote this node.
     const fn stamps_in_doubt(&self) -> bool {
         self.doubt.is_some() && self.voters < CLOCKS_MIN
@@ -224,6 +250,12 @@ impl ClockState {
 
     fn steady_host_us(&mut self, source: &dyn TimeSource) -> u64 {
         self.wall.read(source.boot_time(), Micros(source.host_us())).0
+    }
+
+    /// Seconds by which a time is ahead of this host's clock.
+    fn ahead_s(&mut self, source: &dyn TimeSource, time: Running) -> Option<i64> {
+        let ahead_us = i128::from(time.us(source)) - i128::from(self.steady_host_us(source));
+        i64::try_from(ahead_us / 1_000_000).ok()
     }
 
     fn due_us(&mut self, source: &dyn TimeSource) -> Option<u64> {
@@ -283,6 +315,13 @@ mod tests {
         clock.on_leader_median(host_us() - 2 * DAY_US);
         assert!(near(clock.cluster_time_us(), host_us() - 2 * DAY_US));
         assert!(near(clock.now().wall.0, host_us()), "the cores get the host clock");
+    }
+
+    #[test]
+    fn a_leader_with_a_fast_clock_measures_ages_by_its_timestamps() {
+        let clock = Clock::start();
+        clock.on_own_timestamp(Some(host_us() - 2 * DAY_US), false);
+        assert!(near(clock.aging_us(), host_us() - 2 * DAY_US));
     }
 
     #[test]

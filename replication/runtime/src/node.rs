@@ -119,6 +119,8 @@ pub struct Node<H: Host> {
     intervals_since_report: u32,
     /// Whether the leader has sent a message since the last [`Sample`].
     has_leader_contact: bool,
+    /// The clock knows the timestamps that this node issues as the leader.
+    has_timestamp: bool,
     links: links::Measurements,
     /// Nodes that have been connected at least once.
     seen_peers: BTreeSet<NodeId>,
@@ -175,6 +177,7 @@ impl<H: Host> Node<H> {
             commit_notifier: CommitNotifier::default(),
             intervals_since_report: 0,
             has_leader_contact: false,
+            has_timestamp: false,
             links: links::Measurements::default(),
             seen_peers: BTreeSet::new(),
             guest_sources: BTreeSet::new(),
@@ -378,6 +381,10 @@ impl<H: Host> Node<H> {
             for effect in std::mem::take(&mut self.effects) {
                 self.host.observe(&effect);
                 self.execute(now.monotonic, effect);
+            }
+            // A new leader's duties must not start by its own clock.
+            if self.view.role == Role::Leader && !self.has_timestamp {
+                self.publish_timestamp(now);
             }
             for batch in committed {
                 self.host.observe_committed(batch);

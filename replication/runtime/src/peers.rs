@@ -117,6 +117,8 @@ pub struct VolatileStats {
     pub disk: Option<Watermark>,
     /// The sender's clock, even if it has an unconfirmed gap, in microseconds since 1970.
     pub own_clock_us: Option<u64>,
+    /// The beginning and the current reading of the sender's unverified time, in microseconds since 1970.
+    pub unverified: Option<(u64, u64)>,
 }
 
 #[derive(Clone, Copy, Debug, Default, Deserialize, PartialEq, Serialize)]

@@ -68,7 +68,7 @@ impl Node<'_> {
     }
 
     pub(crate) fn now(&self) -> Now {
-        Now { monotonic: self.monotonic, wall_us: self.clock.cluster_time_us() }
+        Now { monotonic: self.monotonic, wall_us: self.clock.aging_us() }
     }
 }
 

@@ -74,7 +74,7 @@ impl Clock {
     /// Continues from what an earlier run has stored. `log_time_us` is the newest timestamp in the log.
     pub fn restore(&self, stored: &Watermarks, log_time_us: u64) {
         self.resume(stored.last_ran_us, log_time_us);
-        self.inner().dispute.last_ran_us = stored.last_ran_us;
+        self.inner().verification.restore(&*self.source, stored.unverified, log_time_us);
         let (source, offset_us) = (&*self.source, stored.clock_ahead_s.saturating_mul(1_000_000));
         // A time service corrects a small error in steps that are not noticed as jumps, so it is not restored.
         if offset_us.unsigned_abs() < CLOCK_TOLERANCE_US {

@@ -186,6 +186,7 @@ impl Clock {
         inner.read(&*self.source);
         if !inner.has_peers {
             // A single node follows its clock, but cannot confirm it.
+            inner.verify(&*self.source, median_us);
             inner.set_median(&*self.source, median_us);
             return true;
         }

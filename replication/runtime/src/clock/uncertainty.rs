@@ -3,9 +3,7 @@
 //! One or two voters stamp entries with an early time during a gap or a doubt. If a later time is then confirmed, those
 //! entries look older than they are, and the application has to postpone their expiry.
 
-use replication::CLOCK_TOLERANCE_US;
-
-use super::{Clock, Running, TimeSource};
+use super::{Clock, Medians, Running, SECOND_US, TimeSource};
 
 /// A period of uncertain timestamps, in microseconds since 1970.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -20,7 +18,7 @@ pub struct UncertainPeriod {
 pub(super) struct Uncertainty {
     open: Option<OpenPeriod>,
     /// A period that has ended, until the application has recorded it.
-    pub(super) ended: Option<UncertainPeriod>,
+    ended: Option<UncertainPeriod>,
     pub(super) is_agreed: bool,
 }
 
@@ -43,11 +41,16 @@ impl Uncertainty {
 
     pub(super) fn on_confirmed(&mut self, source: &dyn TimeSource, now_us: u64) {
         let Some(open) = self.open.take().filter(|open| open.was_used) else { return };
-        let lag_us = Some(now_us.saturating_sub(open.time.us(source)))
-            .filter(|us| *us >= CLOCK_TOLERANCE_US);
+        let lag_us =
+            Some(now_us.saturating_sub(open.time.us(source))).filter(|us| *us >= SECOND_US);
+        self.on_ended(open.since_us, now_us, lag_us.unwrap_or(0));
+    }
+
+    /// Merges a period that has ended with any that the application has yet to record.
+    pub(super) fn on_ended(&mut self, since_us: u64, now_us: u64, lag_us: u64) {
         self.ended = Some(UncertainPeriod {
-            since_us: self.ended.map_or(open.since_us, |earlier| earlier.since_us),
-            end: Some((now_us, lag_us.unwrap_or(0).max(self.unrecorded_lag_us()))),
+            since_us: self.ended.map_or(since_us, |earlier| earlier.since_us.min(since_us)),
+            end: Some((now_us, lag_us.max(self.unrecorded_lag_us()))),
         });
     }
 
@@ -65,16 +68,17 @@ impl Clock {
     /// node's period.
     pub fn is_agreed(&self) -> bool {
         let inner = self.inner();
-        inner.uncertainty.is_agreed && inner.dispute.is_settled(self.monotonic())
+        inner.uncertainty.is_agreed && inner.verification.medians == Medians::Settled
     }
 
     /// The period that the application should record in its state, so that every later leader knows it.
     pub fn uncertain_period(&self) -> Option<UncertainPeriod> {
         let mut inner = self.inner();
         inner.read(&*self.source);
+        let disputed_us = inner.disputed_since_us(&*self.source);
         let Uncertainty { open, ended, .. } = &inner.uncertainty;
         let since_us = open.as_ref().filter(|open| open.was_used).map(|open| open.since_us);
-        let since_us = since_us.or_else(|| inner.dispute.since_us());
+        let since_us = since_us.or(disputed_us);
         ended.or_else(|| since_us.map(|since_us| UncertainPeriod { since_us, end: None }))
     }
 

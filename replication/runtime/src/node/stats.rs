@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use election::{Index, VoterId};
-use replication::{Lane, Status, codec::Packet};
+use replication::{Lane, Now, Status, codec::Packet};
 
 use super::{Host, Node, Sample, corruption};
 use crate::{
@@ -18,8 +18,13 @@ impl<H: Host> Node<H> {
     /// Handles a peer's report.
     pub(super) fn on_report(&mut self, from: VoterId, bytes: &[u8]) {
         let Some(volatile) = self.shared.reports.on_report(from.node, bytes) else { return };
-        let VolatileStats { clock_us, disk, own_clock_us } = volatile;
+        let VolatileStats { clock_us, disk, own_clock_us, unverified } = volatile;
         self.update_fence_timeout(from.node);
+        let is_leader = self.view.leader == Some(from.node);
+        let voters = self.shared.reports.voters_of(from.node);
+        if let Some(unverified) = unverified.filter(|_| is_leader) {
+            self.shared.clock.on_unverified_time(voters, unverified);
+        }
         if let Some(peer_us) = own_clock_us {
             let is_voter = self.view.config.voters.iter().any(|voter| voter.node == from.node);
             if !self.shared.reports.has_clock_doubt(from.node) {
@@ -28,19 +33,25 @@ impl<H: Host> Node<H> {
                 self.shared.clock.on_doubtful_voter_time(peer_us);
             }
         }
-        if let Some(clock_us) = clock_us.filter(|_| self.view.leader == Some(from.node)) {
-            self.shared.clock.on_leader_median(clock_us);
+        if let Some(clock_us) = clock_us.filter(|_| is_leader) {
+            self.shared.clock.on_median_of(voters, clock_us);
         }
         if let Some(disk) = disk {
             self.watermarks.merge(from, disk);
         }
     }
 
+    /// Tells the clock which timestamp an entry would get now.
+    pub(super) fn publish_timestamp(&mut self, now: Now) {
+        let stamp_us = self.replica.timestamp_us(now);
+        self.has_timestamp = stamp_us.is_some();
+        self.shared.clock.on_own_timestamp(stamp_us, self.replica.has_agreed_timestamp(now));
+    }
+
     pub(super) fn report(&mut self) {
         let status = self.replica.status();
         let now = self.shared.clock.now();
-        let is_agreed = self.replica.has_agreed_timestamp(now);
-        self.shared.clock.on_own_timestamp(self.replica.timestamp_us(now), is_agreed);
+        self.publish_timestamp(now);
         let clock_us = self.replica.clock_us(now);
         let clock_us = clock_us.filter(|median_us| self.shared.clock.on_own_median(*median_us));
         self.shared.clock.log_changes();
@@ -95,7 +106,8 @@ impl<H: Host> Node<H> {
     fn send_report(&mut self, report: Report, clock_us: Option<u64>) {
         let disk = Some(self.replica.watermark());
         let own_clock_us = Some(self.shared.clock.unconfirmed_us());
-        let bytes = report.encode(VolatileStats { clock_us, disk, own_clock_us });
+        let unverified = self.shared.clock.unverified_us();
+        let bytes = report.encode(VolatileStats { clock_us, disk, own_clock_us, unverified });
         let connected_peers = self.shared.reports.connected_peers().into_iter();
         for member in connected_peers.filter(|member| self.replica.trusts(*member)) {
             self.host.send(member, Lane::Control, Packet::Report(bytes.clone()));

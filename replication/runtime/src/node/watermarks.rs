@@ -1,7 +1,7 @@
 //! Tracks the peers' watermarks and this node's commit index, and persists them periodically.
 
 use election::{Index, NodeId, VoterId};
-use replication::{Message, Watermark, Watermarks};
+use replication::{Message, UnverifiedTime, Watermark, Watermarks};
 
 /// Minimum report intervals between writes. The file's contents can be this stale.
 const WRITE_EVERY: u32 = 4;
@@ -39,6 +39,20 @@ impl WatermarkStore {
         (self.watermarks.last_ran_us, self.watermarks.booted_us) = (time_us, booted_us);
         if time_us.abs_diff(self.stored_time_us) >= STORE_TIME_EVERY_US {
             (self.stored_time_us, self.has_changed) = (time_us, true);
+        }
+    }
+
+    pub(super) fn record_unverified(&mut self, time: Option<UnverifiedTime>) {
+        let has_changed = match (self.watermarks.unverified, time) {
+            (Some(old), Some(new)) => {
+                old.since_us != new.since_us || old.ahead_s.abs_diff(new.ahead_s) > CLOCKS_DIFFER_S
+            }
+            (old, new) => old != new,
+        };
+        if has_changed {
+            // Entries are being stamped with that time, so the write does not wait.
+            (self.watermarks.unverified, self.has_changed) = (time, true);
+            self.intervals_since_write = WRITE_EVERY;
         }
     }
 

@@ -57,7 +57,8 @@ fn optional(
     // Release 0.5.0 ends here.
     codec.field(&mut extension.check)?;
     codec.field(&mut extension.clock_doubt)?;
-    codec.field(&mut extension.runtime_level)
+    codec.field(&mut extension.runtime_level)?;
+    codec.field(&mut volatile.unverified)
 }
 
 struct Encoder(Vec<u8>);

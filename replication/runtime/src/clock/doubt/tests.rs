@@ -147,3 +147,13 @@ fn an_offset_of_a_few_seconds_is_not_restored() {
         assert_eq!(clock.doubt().is_some(), is_restored, "{ahead_s}");
     }
 }
+
+#[test]
+fn an_error_of_a_few_seconds_is_recorded_too() {
+    let clock = restart(72, 1, 0, true);
+    clock.on_applied(clock.now().wall.0);
+    assert_eq!(clock.uncertain_period().unwrap().end, None);
+    let true_us = hour(1) + 9 * SECOND_US;
+    clock.on_peer_time(true_us, true);
+    assert_eq!(clock.uncertain_period().unwrap().end, Some((true_us, 9 * SECOND_US)));
+}
