@@ -41,10 +41,8 @@ impl Team {
         send(&owner, "before").await;
         cli.expect(0, &["send", "#general", "scheduled", "--at", &day(6)]);
         cli.expect(0, &["cluster", "set", "dead_after", "500ms"]);
-        if clock != "+4d" {
-            // The first leader may have known only two clocks, and all three must run to end that period.
-            sleep(3 * RETENTION_RUNS).await;
-        }
+        // The first leader may have known only two clocks, and all three must run to end that period.
+        status_where(&owner, "the clocks agree", is_certain).await;
         Self { cluster, owner, cli }
     }
 
@@ -82,10 +80,10 @@ impl Team {
         assert_eq!(self.undoable().await, 1);
     }
 
-    /// Waits until the first message has expired, and a period of uncertain time has had time to end.
+    /// Waits until the first message has expired, and a period of uncertain time has ended.
     async fn await_retention(&self) {
         eventually("retention resumes", async || !self.has("before").await).await;
-        sleep(2 * RETENTION_RUNS).await;
+        status_where(&self.owner, "the clocks agree", is_certain).await;
         self.await_idle().await;
     }
 
@@ -104,6 +102,10 @@ impl Team {
 
 fn day(days: u64) -> String {
     format!("{:.0}", jiff::Timestamp::now() + Duration::from_hours(24 * days))
+}
+
+fn is_certain(status: &ClusterStatus) -> bool {
+    !status.more.contains_key("uncertain_since")
 }
 
 fn is_in_doubt(status: &ClusterStatus) -> bool {
@@ -209,6 +211,7 @@ async fn a_slow_clock_in_a_bare_majority_expires_nothing_early() {
     status_where(&team.owner, "two voters are left", |status| status.mode == "armed").await;
     team.await_idle().await;
     send(&team.owner, "in a pair").await;
+    assert!(team.cli.run(&["doctor"]).1.contains("those messages do not expire"));
     team.restart(1, "+8d").await;
     team.await_retention().await;
     assert!(team.has("meanwhile").await && team.has("in a pair").await);
@@ -223,6 +226,30 @@ async fn a_sole_voter_that_restarts_with_a_slow_clock_expires_nothing_early() {
     for id in [1, 2] {
         team.restart(id, "+8d").await;
     }
+    team.await_retention().await;
+    assert!(team.has("meanwhile").await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_slow_sole_voter_expires_nothing_early_if_all_nodes_restart_as_the_others_return() {
+    let mut team = Team::start("+4d").await;
+    team.leave_node_3_alone().await;
+    team.restart(3, "+5d").await;
+    send(&team.owner, "meanwhile").await;
+    team.await_idle().await;
+    team.cluster.kill_all(&[3]);
+    // The last runs of these two nodes are now later than the message.
+    for id in [1, 2] {
+        team.cluster.set_clock(id, "+8d");
+        team.cluster.spawn(id);
+    }
+    sleep(RETENTION_RUNS).await;
+    team.cluster.kill_all(&[1, 2]);
+    team.cluster.set_clock(3, "+121h");
+    team.cluster.spawn_all().await;
+    status_where(&team.owner, "all nodes vote", |status| status.survives.len() == 3).await;
+    team.cluster.kill_all(&[1, 2, 3]);
+    team.cluster.spawn_all().await;
     team.await_retention().await;
     assert!(team.has("meanwhile").await);
 }

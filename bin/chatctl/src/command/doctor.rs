@@ -8,10 +8,10 @@ mod certificates;
 mod email;
 mod failover;
 mod forks;
-mod frozen_timestamps;
 mod links;
 mod seal_keys;
 mod sso;
+mod timestamps;
 mod upkeep;
 mod views;
 
@@ -265,10 +265,8 @@ async fn cluster_checks(report: &mut DoctorReport<'_>) -> Result<(), ClientError
                 return Ok(());
             }
             report.add(&versions(&state.status))?;
-            for line in [disks(&state.status), frozen_timestamps::check(&state.status)]
-                .into_iter()
-                .flatten()
-            {
+            let checks = [disks, timestamps::frozen, timestamps::uncertain];
+            for line in checks.iter().filter_map(|check| check(&state.status)) {
                 report.add(&line)?;
             }
             let (views, unchecked) = views::collect(client, &state.status).await;

@@ -67,6 +67,7 @@ pub(crate) fn cluster_status(
         problems: voters.problems,
         joiners,
         times_stand: None,
+        uncertain_since: None,
         public: None,
         certificate_fault: None,
         public_certificate: None,

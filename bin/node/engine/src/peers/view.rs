@@ -69,6 +69,10 @@ pub struct ClusterView {
     /// time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub times_stand: Option<FrozenTimestamps>,
+    /// Later timestamps may be too early, so those messages do not expire and no undo period ends. Absent once enough
+    /// clocks agree.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub uncertain_since: Option<String>,
     /// The team's public URL, which resolves to all nodes and is the base of links. Absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub public: Option<String>,

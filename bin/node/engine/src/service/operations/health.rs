@@ -3,7 +3,7 @@
 use std::sync::{MutexGuard, PoisonError};
 
 use election::{Index, NodeId};
-use replicated_log::{node::corruption, peers::links::Cause};
+use replicated_log::{node::corruption, peers::links::Cause, threads::system_time::format_time};
 
 use crate::{
     clock::utc::rfc3339_seconds,
@@ -28,6 +28,7 @@ impl Service {
     pub fn cluster(&self) -> ClusterView {
         let core = self.inner.core.borrow().clone();
         let seal_keys: Vec<_> = self.inner.fold.state().seal_keys().iter().map(key_name).collect();
+        let uncertain_us = self.inner.fold.state().uncertain_since_us();
         let overdue_h = self.metrics().jobs.retention_overdue.get() / 3_600;
         let certificates = &self.metrics().certificates;
         let mut view =
@@ -37,6 +38,7 @@ impl Service {
         }
         ClusterView {
             times_stand: self.inner.clock.frozen_timestamps(),
+            uncertain_since: uncertain_us.map(format_time),
             public: self.inner.public.clone(),
             certificate_fault: self.certificate_fault().clone(),
             public_certificate: certificates.public().and_then(|chain| {

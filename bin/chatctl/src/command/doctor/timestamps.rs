@@ -1,10 +1,10 @@
-//! The check for message timestamps that are frozen after a clock correction.
+//! The checks for message timestamps that a wrong clock has frozen or made uncertain.
 
 use super::{CheckResult, Verdict};
 use crate::ClusterStatus;
 
 /// A warning if timestamps are frozen.
-pub(super) fn check(status: &ClusterStatus) -> Option<CheckResult> {
+pub(super) fn frozen(status: &ClusterStatus) -> Option<CheckResult> {
     let frozen = status.more.get("times_stand")?;
     let field = |key| frozen.get(key)?.as_str();
     let (since, until) = (field("since")?, field("until")?);
@@ -16,6 +16,16 @@ pub(super) fn check(status: &ClusterStatus) -> Option<CheckResult> {
     Some(line.fix("no action needed: messages are still delivered in order, and timestamps resume automatically"))
 }
 
+/// A warning while expiry waits for the clocks to agree.
+pub(super) fn uncertain(status: &ClusterStatus) -> Option<CheckResult> {
+    let since = status.more.get("uncertain_since")?.as_str()?;
+    let detail = format!(
+        "timestamps since {since} may be too early: those messages do not expire, and no undo period ends"
+    );
+    let line = CheckResult::new("times", "cluster", Verdict::Warn, detail);
+    Some(line.fix("correct any wrong clock, and start the missing nodes or remove them"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -25,10 +35,10 @@ mod tests {
         let status = |more: &str| -> ClusterStatus {
             serde_json::from_str(&format!(r#"{{"cluster":"x"{more}}}"#)).unwrap()
         };
-        assert!(check(&status("")).is_none());
-        let frozen =
+        assert!(frozen(&status("")).is_none());
+        let more =
             r#","times_stand":{"since":"2026-12-23T09:00:00Z","until":"2026-12-25T09:00:00Z"}"#;
-        let line = check(&status(frozen)).unwrap();
+        let line = frozen(&status(more)).unwrap();
         assert_eq!(line.verdict, Verdict::Warn);
         assert!(line.detail.contains("corrected at 2026-12-23T09:00:00Z"), "{}", line.detail);
         assert!(line.detail.contains("until 2026-12-25T09:00:00Z"), "{}", line.detail);
