@@ -68,6 +68,7 @@ const REQUIRED_COUNTERS: &[&str] = &[
     "a scheduled reminder repeated",
     // The other duties.
     "a message expired",
+    "one of the last voters restarted with a newly slow clock",
     "an undo period ended",
     "a guest's access ended",
     "a mail arrived",

@@ -86,6 +86,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
     },
     Mutant {
         trap: None,
+        name: "slow-restart-trusted",
+        removed: "verifying the time of voters that have restarted in a shrunken cluster",
+        caught: Duties(1_000),
+        changes: &[(RUNTIME, "else if «inner.median.is_none()» &&", "false")],
+    },
+    Mutant {
+        trap: None,
         name: "due-by-own-clock",
         removed: "waiting with timed work until it is due by the leader's timestamps",
         caught: Duties(1_000),

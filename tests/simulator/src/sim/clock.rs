@@ -74,6 +74,8 @@ const JUMP_INTERVAL_US: u64 = 12_000_000;
 /// Duration of that jump. A process that was already running must filter it out.
 const JUMP_DURATION_US: u64 = 3_000_000;
 const JUMP_US: u64 = 172_800_000_000;
+/// The error of a clock that falls behind. What that postpones still expires within the run.
+pub(crate) const SLOW_US: u64 = 20_000_000;
 
 /// Returns the latest time that a correct wall clock can show at the virtual time `at`.
 pub(crate) const fn wall_max_us(at: Micros) -> u64 {
@@ -93,6 +95,8 @@ pub(crate) struct Clocks {
     wall_start_us: u64,
     /// Whether the wall clock is faulty, that is, off by minutes to days.
     is_wrong: bool,
+    /// The wall clock keeps its error, because a sole voter could not tell a correction from downtime.
+    stays_slow: bool,
     has_jumps: bool,
 }
 
@@ -145,6 +149,7 @@ impl Clocks {
         uptime_shift_us: 0,
         wall_start_us: WALL_EPOCH_US,
         is_wrong: false,
+        stays_slow: false,
         has_jumps: false,
     };
 
@@ -156,6 +161,7 @@ impl Clocks {
             uptime_shift_us: 0,
             wall_start_us: WALL_EPOCH_US + rng.below(WALL_SET_US_MAX),
             is_wrong: false,
+            stays_slow: false,
             has_jumps: true,
         }
     }
@@ -171,11 +177,19 @@ impl Clocks {
         self.set_wall(rng);
     }
 
+    /// Sets a correct wall clock back for the rest of the run.
+    pub(crate) const fn fall_behind(&mut self) {
+        (self.is_wrong, self.stays_slow) = (true, true);
+        self.wall_start_us -= SLOW_US;
+    }
+
     /// Steps the wall clock forwards or backwards: a correct one by a few seconds, and a faulty one by up to days.
     /// Sometimes that corrects a faulty one.
     pub(crate) fn jump(&mut self, rng: &mut Rng) {
-        self.is_wrong = self.is_wrong && !rng.chance(250);
-        self.set_wall(rng);
+        if !self.stays_slow {
+            self.is_wrong = self.is_wrong && !rng.chance(250);
+            self.set_wall(rng);
+        }
     }
 
     fn set_wall(&mut self, rng: &mut Rng) {

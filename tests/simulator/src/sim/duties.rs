@@ -28,7 +28,7 @@ pub(super) use self::runner::Tasks;
 use self::{push::Pushes, scheduled::Planner};
 use super::{
     Options, Report,
-    clock::WALL_EPOCH_US,
+    clock::{SLOW_US, WALL_EPOCH_US},
     event_loop::{World, run_world},
     generated::Generated,
     import::Importer,
@@ -134,7 +134,9 @@ impl World {
                 // A client may have begun to register before it had the invite.
                 && !(self.workload.is_registering() && matches!(body.action(), Some((_, Action::SetRegistration { .. }))))
             {
-                script.pending = Some((Command::new(request_id(now, rng), body), now_us));
+                // Real clients take the time from the cluster, so a slow clock does not get their requests refused.
+                let request = RequestId::new((now_us - SLOW_US) / 1_000, rng.next_u128());
+                script.pending = Some((Command::new(request, body), now_us));
             }
             if let Some((command, _)) =
                 script.pending.as_ref().filter(|_| script.send_at_us <= now_us)

@@ -1,6 +1,6 @@
 //! Wrong clocks across restarts, and the checks that they neither move log time ahead nor cause writes.
 
-use chat::limits::SECOND_US;
+use chat::limits::{RESILIENCE_LEVEL, SECOND_US};
 use election::{Micros, NodeId};
 
 use super::{
@@ -38,6 +38,10 @@ impl World {
     pub(super) fn boot_clocks(&mut self, id: NodeId, rng: &mut Rng) {
         let (at, is_shrunk) = (self.queue.now(), self.checkers.newest_config().voters.len() < 3);
         let may_jump = is_shrunk && !self.without.contains(&Fault::JumpClock);
+        if may_jump && self.may_fall_behind(id) {
+            self.node_mut(id).clocks.fall_behind();
+            self.trace.count("one of the last voters restarted with a newly slow clock");
+        }
         let node = self.node_mut(id);
         node.clocks.boot(at, rng);
         if may_jump && node.clocks.is_wrong() && rng.chance(500) {
@@ -54,6 +58,16 @@ impl World {
         if is_shrunk {
             self.trace.count("one of the last voters restarted with a stored clock offset");
         }
+    }
+
+    /// Whether expiry is checked in this run, and the other nodes will outvote this voter's clock when they return.
+    fn may_fall_behind(&self, id: NodeId) -> bool {
+        let config = self.checkers.newest_config();
+        self.duties.is_some()
+            && self.reference.data_level() >= RESILIENCE_LEVEL
+            && config.target_size >= 3
+            && config.voters.iter().any(|voter| voter.node == id)
+            && !self.nodes.values().any(|node| node.clocks.is_wrong())
     }
 
     /// Checks the time that a node with a stored offset would use as the last voter. Few runs go on to make it that.
