@@ -292,6 +292,14 @@ impl Core {
         !may_have_gone_solo && electorate(config).is_ok_and(|voters| !voters.commits(is_lost))
     }
 
+    /// The newest entry of this lost range at which another voter's log ends. That voter lacks the anchor of the whole
+    /// range, but can supply it up to there.
+    pub(super) fn voter_end_within(&self, lost: &FaultyRange) -> Option<EntryId> {
+        let ends = self.recovery.responses.values().map(|response| response.readable);
+        ends.filter(|end| (lost.first..=lost.last).contains(&end.index.0) && self.log.holds(*end))
+            .max()
+    }
+
     /// The index from which unrecoverable entries were discarded.
     pub(crate) const fn discarded_from(&self) -> Option<Index> {
         self.recovery.discarded_from

@@ -177,13 +177,15 @@ impl Core {
         let ranges = self.log.faulty().list();
         let anchored = |range: &FaultyRange| {
             let anchor = (range.last != u64::MAX).then(|| self.log.anchor(range)).flatten()?;
-            Some((range.first, range.last, anchor))
+            let anchor = self.voter_end_within(range).unwrap_or(anchor);
+            Some((range.first, range.last.min(anchor.index.0), anchor))
         };
         let later = ranges.iter().filter(|range| range.first >= from).find_map(anchored);
+        let wanted = later.or_else(|| ranges.iter().find_map(anchored));
         if later.is_none() {
             self.repair.from = 0;
         }
-        later.or_else(|| ranges.iter().find_map(anchored))
+        wanted
     }
 
     /// Serves a peer's repair request.

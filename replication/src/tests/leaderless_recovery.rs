@@ -6,6 +6,7 @@ use wal::{FaultyKind, FaultyRange, Op};
 use super::{
     disk::voter,
     harness::{Harness, append, at, bound_boot, entry, heartbeat, persist, send},
+    repair,
 };
 use crate::{
     Boot, ClusterConfig, Effect, Effects, Input, LinkEvent, LostRange, Member, Message, Role,
@@ -294,6 +295,24 @@ fn trap_13_anchor_that_no_other_log_reaches_is_discarded() {
         assert!(!grants(&mut one, term + 1, at(1, 2)), "this log may lack a committed entry");
         assert!(grants(&mut one, term + 2, end));
     }
+}
+
+/// The peers have the lost entry 2, but not entry 3. While the hole stays, entry 4 blocks every election.
+#[test]
+fn trap_13_hole_that_another_log_reaches_in_part_is_repaired_up_to_there() {
+    let mut one = damaged_node(3, vec![corrupt(2, 3)]);
+    let (id, term, _) = in_new_term(&mut one);
+    one.receive(2, response(&one, id, term, at(1, 2)));
+    one.receive(3, response(&one, id, term, at(1, 2)));
+    let (to, id, wanted, anchor) = repair::next_request(&mut one);
+    assert_eq!((wanted, anchor), ((2, 2), at(1, 2)));
+    one.receive(to, repair::repair_response(id, term, None, Some(vec![entry(1, 2)])));
+    one.sync();
+
+    let (id, term, _) = next_request(&mut one);
+    let effects = one.receive(3, response(&one, id, term, at(1, 2)));
+    assert_eq!(ops(&effects), [&Op::TruncateAfter(2)]);
+    assert!(grants(&mut one, term + 1, at(1, 2)));
 }
 
 /// A hole that another log reaches is not discarded, because it can be repaired from there.

@@ -49,7 +49,7 @@ fn request(effects: &Effects) -> Option<(u64, u64, (u64, u64), EntryId)> {
 }
 
 /// Advances time to the next request.
-fn next_request(one: &mut Harness) -> (u64, u64, (u64, u64), EntryId) {
+pub(super) fn next_request(one: &mut Harness) -> (u64, u64, (u64, u64), EntryId) {
     for _ in 0..9 {
         one.now = one.now.max(one.replica.deadline());
         if let Some(requested) = request(&one.input(Input::Wake)) {
@@ -59,7 +59,12 @@ fn next_request(one: &mut Harness) -> (u64, u64, (u64, u64), EntryId) {
     panic!("no request was sent: {:?}", one.replica.status());
 }
 
-fn repair_response(id: u64, term: u64, end: Option<u64>, entries: Option<Vec<Entry>>) -> Message {
+pub(super) fn repair_response(
+    id: u64,
+    term: u64,
+    end: Option<u64>,
+    entries: Option<Vec<Entry>>,
+) -> Message {
     let (holds, entries) = (entries.is_some(), entries.unwrap_or_default());
     let first = Index(entries.first().map_or(1, |entry| entry.index));
     Message::RepairResponse { id, term: Term(term), end: end.map(Index), holds, first, entries }
