@@ -61,6 +61,8 @@ impl Watermark {
 pub struct UnverifiedTime {
     /// Later timestamps may be too early, in microseconds since 1970.
     pub since_us: u64,
+    /// That time at [`Watermarks::last_ran_us`].
+    pub time_us: u64,
     /// The offset of that time from this host's clock, in seconds.
     pub ahead_s: i64,
 }
@@ -76,6 +78,8 @@ pub struct Watermarks {
     pub last_ran_us: u64,
     /// That time minus the host's uptime; 0 if unknown.
     pub booted_us: u64,
+    /// The latest time, at that moment, that did not rest on one clock alone; 0 if unknown.
+    pub witnessed_us: u64,
     /// The time that this node has used in a shrunken cluster, until it is verified.
     pub unverified: Option<UnverifiedTime>,
     disks: BTreeMap<VoterId, Watermark>,
@@ -151,9 +155,10 @@ impl Watermarks {
                 bytes,
             )
         });
-        let bytes = bytes.and_then(|bytes| match self.unverified {
-            Some(time) => postcard::to_extend(&(time.since_us, time.ahead_s), bytes),
-            None => Ok(bytes),
+        let unverified = self.unverified.map(|it| (it.since_us, it.time_us, it.ahead_s));
+        let bytes = bytes.and_then(|bytes| match (self.witnessed_us, unverified) {
+            (0, None) => Ok(bytes),
+            times => postcard::to_extend(&times, bytes),
         });
         bytes.expect("plain structs always encode into memory")
     }
@@ -172,7 +177,9 @@ impl Watermarks {
         let ((last_ran_us, forks), rest): ((u64, Vec<ForkV1>), _) =
             postcard::take_from_bytes(rest).unwrap_or_default();
         let (booted_us, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let unverified = |(since_us, ahead_s)| UnverifiedTime { since_us, ahead_s };
+        let (witnessed_us, unverified): (u64, Option<_>) =
+            postcard::from_bytes(rest).unwrap_or_default();
+        let time = |(since_us, time_us, ahead_s)| UnverifiedTime { since_us, time_us, ahead_s };
         let fork = |(node, store, index)| {
             (NodeId(node), (StoreId(u128::from_be_bytes(store)), Index(index)))
         };
@@ -181,7 +188,8 @@ impl Watermarks {
             clock_ahead_s,
             last_ran_us,
             booted_us,
-            unverified: postcard::from_bytes(rest).ok().map(unverified),
+            witnessed_us,
+            unverified: unverified.map(time),
             forks: forks.into_iter().take(MEMBERS_MAX).map(fork).collect(),
             disks: disks.into_iter().take(DISKS_MAX).map(disk).collect(),
         })

@@ -8,12 +8,16 @@
 //!   wrong;
 //! - a jump of more than seven days is not trusted until it is confirmed (`clock/gap.rs`);
 //! - neither is an offset from the median that an earlier run has stored (`clock/doubt.rs`);
-//! - a time that too few voters have decided is verified when the others return (`clock/unverified.rs`).
+//! - a time that too few voters have decided is verified when the others return (`clock/unverified.rs`);
+//! - downtime that only one clock shows does not count for expiry (`clock/witnessed.rs`).
 
 mod doubt;
 mod gap;
+#[cfg(test)]
+mod test_host;
 mod uncertainty;
 mod unverified;
+mod witnessed;
 
 use std::{
     fmt,
@@ -21,7 +25,7 @@ use std::{
 };
 
 use election::Micros;
-use replication::{Now, SteadyClock};
+use replication::{CLOCK_TOLERANCE_US, Now, SteadyClock, Watermarks};
 
 pub use self::{
     doubt::ClockDoubt,
@@ -67,8 +71,8 @@ struct ClockState {
     /// The timestamps that this node issues while it leads.
     timestamp: Option<Running>,
     log_time_us: u64,
-    /// Too few voters remain for a median, so the last one is extrapolated.
-    is_shrunk: bool,
+    /// The latest time that does not rest on one clock alone. A new node has none.
+    witnessed: Option<Running>,
     voters: usize,
     target: usize,
     /// The cluster has other nodes, whether they vote or not.
@@ -128,10 +132,8 @@ impl Clock {
     pub fn set_voters(&self, voters: usize, target: usize) {
         let mut inner = self.inner();
         (inner.voters, inner.target) = (voters, target);
-        inner.is_shrunk = inner.are_too_few(voters);
-        if inner.is_shrunk {
-            inner.verification.medians = Medians::Awaited;
-        }
+        let is_shrunk = inner.is_shrunk();
+        inner.verification.on_voters(is_shrunk);
     }
 
     /// Seconds by which the cluster's median is ahead of this host, to store for the next start. A jump of the host
@@ -141,9 +143,12 @@ impl Clock {
         inner.median.and_then(|median| inner.ahead_s(&*self.source, median))
     }
 
-    /// The trusted time at which the host booted, to store for the next start.
-    pub fn booted_us(&self) -> u64 {
-        self.trusted_us().saturating_sub(self.source.boot_time().0)
+    /// Writes the times that [`Self::restore`] continues from. They belong to one moment, so they are stored together.
+    pub(crate) fn save_times(&self, stored: &mut Watermarks) {
+        stored.last_ran_us = self.trusted_us();
+        stored.booted_us = stored.last_ran_us.saturating_sub(self.source.boot_time().0);
+        stored.witnessed_us = self.witnessed_us();
+        stored.unverified = self.unverified_time();
     }
 
     /// Records the timestamp that this node would give an entry now, or `None` if it does not lead, and whether a
@@ -152,6 +157,9 @@ impl Clock {
         let mut inner = self.inner();
         inner.timestamp = stamp_us.map(|us| Running::at(&*self.source, us));
         inner.uncertainty.is_agreed = is_agreed;
+        if stamp_us.is_some() {
+            inner.verification.on_leading();
+        }
     }
 
     /// Returns the time up to which a leader's work is due, or `None` during a gap. It is never ahead of the
@@ -171,7 +179,15 @@ impl Clock {
         let mut inner = self.inner();
         let due_us = inner.due_us(&*self.source).filter(|_| inner.doubt.is_none())?;
         let lag_us = inner.verification.lag_us(&*self.source, due_us);
-        Some(due_us.saturating_sub(lag_us.max(inner.uncertainty.unrecorded_lag_us())))
+        let verified_us = due_us.saturating_sub(lag_us.max(inner.uncertainty.unrecorded_lag_us()));
+        let witnessed = inner.witnessed.filter(|_| inner.has_peers);
+        Some(witnessed.map_or(verified_us, |time| verified_us.min(time.us(&*self.source))))
+    }
+
+    /// While too few clocks have confirmed the time: the amount by which that delays expiry.
+    pub fn expiry_delay_us(&self) -> Option<u64> {
+        let delay_us = self.due_us()?.saturating_sub(self.retention_us()?);
+        (delay_us >= CLOCK_TOLERANCE_US || self.unverified_us().is_some()).then_some(delay_us)
     }
 
     /// Records the state machine's newest time.
@@ -193,12 +209,17 @@ impl Clock {
             // The median may be this node's own time.
             return;
         }
+        inner.verification.on_following();
         if !inner.lacks_voters(voters) {
             inner.verify(&*self.source, median_us);
-        } else if inner.median.is_none() && inner.doubt.is_none() && !inner.gap.is_open() {
-            inner.verification.on_first_median(&*self.source, median_us);
+            if voters.unwrap_or(inner.voters) > 1 && inner.verification.medians == Medians::Settled
+            {
+                inner.witnessed = Some(Running::at(&*self.source, median_us));
+            }
+        } else if inner.doubt.is_none() && !inner.gap.is_open() {
+            inner.on_median_of_few(&*self.source, median_us);
         }
-        if !inner.is_shrunk || inner.median.is_none() {
+        if !inner.is_shrunk() || inner.median.is_none() {
             inner.set_median(&*self.source, median_us);
         }
         // A leader publishes no median while it has a gap itself.
@@ -238,9 +259,14 @@ impl ClockState {
         voters < CLOCKS_MIN && self.target >= CLOCKS_MIN
     }
 
+    /// Whether too few voters remain for a median, so that the last one is extrapolated.
+    const fn is_shrunk(&self) -> bool {
+        self.are_too_few(self.voters)
+    }
+
     /// Whether this node or its leader knows of too few voters.
     fn lacks_voters(&self, at_leader: Option<usize>) -> bool {
-        self.is_shrunk || at_leader.is_some_and(|voters| self.are_too_few(voters))
+        self.is_shrunk() || at_leader.is_some_and(|voters| self.are_too_few(voters))
     }
 
     /// Whether the time is in doubt, and there are too few voters to outvote this node.
@@ -274,9 +300,13 @@ impl ClockState {
         let host_us = self.steady_host_us(source);
         let doubtful = self.doubt.as_ref().map(|doubt| doubt.used);
         let cluster_us = doubtful.or(self.median).map_or(host_us, |time| time.us(source));
-        let stamp_us = if self.is_shrunk || self.stamps_in_doubt() { cluster_us } else { host_us };
+        let stamp_us =
+            if self.is_shrunk() || self.stamps_in_doubt() { cluster_us } else { host_us };
         // No other clock outvotes that of a sole voter.
         let unconfirmed_us = if self.voters == 1 { stamp_us } else { cluster_us };
+        if self.gap.has_lasted(source.monotonic()) {
+            self.witnessed = Some(Running::at(source, unconfirmed_us));
+        }
         let extrapolated_us = self.gap.check(source, source.monotonic(), unconfirmed_us);
         let extrapolated_us = extrapolated_us.filter(|_| self.has_peers);
         if let Some(time) = extrapolated_us.map(|us| Running::at(source, us)).or(doubtful) {
@@ -290,6 +320,7 @@ impl ClockState {
     }
 
     fn set_median(&mut self, source: &dyn TimeSource, median_us: u64) {
+        self.check_for_step(source, median_us);
         self.median = Some(Running::at(source, median_us));
         if self.doubt.take().is_some() {
             tracing::info!(time = source.format(median_us), "the time is confirmed");

@@ -119,6 +119,8 @@ pub struct VolatileStats {
     pub own_clock_us: Option<u64>,
     /// The beginning and the current reading of the sender's unverified time, in microseconds since 1970.
     pub unverified: Option<(u64, u64)>,
+    /// The clock of the sender's host, in microseconds since 1970.
+    pub host_us: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, Default, Deserialize, PartialEq, Serialize)]

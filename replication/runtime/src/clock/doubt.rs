@@ -66,7 +66,8 @@ impl Doubt {
     }
 }
 
-const fn precedes(time_us: u64, other_us: u64) -> bool {
+/// Whether one time is earlier than another by more than correct clocks can differ.
+pub(super) const fn precedes(time_us: u64, other_us: u64) -> bool {
     time_us.saturating_add(CLOCK_TOLERANCE_US) <= other_us
 }
 
@@ -74,12 +75,9 @@ impl Clock {
     /// Continues from what an earlier run has stored. `log_time_us` is the newest timestamp in the log.
     pub fn restore(&self, stored: &Watermarks, log_time_us: u64) {
         self.resume(stored.last_ran_us, log_time_us);
-        self.inner().verification.restore(&*self.source, stored.unverified, log_time_us);
+
         let (source, offset_us) = (&*self.source, stored.clock_ahead_s.saturating_mul(1_000_000));
-        // A time service corrects a small error in steps that are not noticed as jumps, so it is not restored.
-        if offset_us.unsigned_abs() < CLOCK_TOLERANCE_US {
-            return;
-        }
+
         let host_us = source.host_us();
         let with_offset_us = host_us.saturating_add_signed(offset_us);
         let mut readings_us = vec![host_us.min(with_offset_us), host_us.max(with_offset_us)];
@@ -92,6 +90,13 @@ impl Clock {
         // Release 0.2.0 stored no time.
         let last_ran_us = if stored.last_ran_us > 0 { stored.last_ran_us } else { log_time_us };
         let floor_us = by_uptime_us.unwrap_or(last_ran_us);
+        let elapsed_us = floor_us.saturating_sub(last_ran_us);
+        self.restore_witnessed(stored.witnessed_us, last_ran_us, elapsed_us);
+        self.inner().verification.restore(source, stored.unverified, log_time_us, elapsed_us);
+        // A time service corrects a small error in steps that are not noticed as jumps, so it is not restored.
+        if offset_us.unsigned_abs() < CLOCK_TOLERANCE_US {
+            return;
+        }
         readings_us.retain(|us| !precedes(*us, floor_us));
         if by_uptime_us.is_some() && readings_us.len() == 1 {
             return self.inner().set_median(source, floor_us);

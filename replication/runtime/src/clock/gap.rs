@@ -11,7 +11,7 @@ use election::Micros;
 use replication::SteadyClock;
 use serde::{Deserialize, Serialize};
 
-use super::{CLOCKS_MIN, Clock, SECOND_US, TimeSource};
+use super::{CLOCKS_MIN, Clock, Running, SECOND_US, TimeSource, doubt::precedes};
 
 /// The longest forward jump that is trusted at once.
 pub(super) const JUMP_US_MAX: u64 = 7 * 86_400 * SECOND_US;
@@ -47,6 +47,11 @@ impl GapDetector {
         self.open.is_some()
     }
 
+    /// Whether the node has run with a gap for long enough to trust its clock.
+    pub(super) fn has_lasted(&self, now: Micros) -> bool {
+        self.open.as_ref().is_some_and(|(_, found)| now.since(*found) >= TRUSTED_AFTER)
+    }
+
     /// Checks a clock reading. During a gap, returns the time extrapolated from the last trusted one.
     pub(super) fn check(
         &mut self,
@@ -57,11 +62,10 @@ impl GapDetector {
         let extrapolated_us = self.extrapolated_us(now).unwrap_or(clock_us);
         if clock_us.saturating_sub(extrapolated_us) <= JUMP_US_MAX {
             self.close("the clock was corrected");
-        } else if let Some((_, found)) = &self.open {
-            if now.since(*found) < TRUSTED_AFTER {
-                return Some(extrapolated_us);
-            }
+        } else if self.has_lasted(now) {
             self.close("the node has run for 24 hours");
+        } else if self.is_open() {
+            return Some(extrapolated_us);
         } else {
             let gap =
                 ClockGap { from: source.format(extrapolated_us), to: source.format(clock_us) };
@@ -136,7 +140,8 @@ impl Clock {
         self.inner().read(&*self.source).unconfirmed_us
     }
 
-    /// Ends a gap or a doubt, because an owner says that the host's clock is right. Returns whether there was one.
+    /// Accepts the host's clock, because an owner says that it is right. Returns whether that ended a gap or a doubt, or
+    /// confirmed a downtime.
     ///
     /// # Errors
     /// That clock is certainly wrong.
@@ -151,7 +156,11 @@ impl Clock {
             inner.set_median(source, source.host_us());
         }
         let clock_us = inner.read(source).unconfirmed_us;
-        Ok(inner.gap.accept(self.monotonic(), clock_us, "an owner confirmed it") || had_doubt)
+        let before = inner.witnessed.replace(Running::at(source, source.host_us()));
+        let had_downtime =
+            before.is_some_and(|time| precedes(time.us(source), clock_us.min(source.host_us())));
+        let had_gap = inner.gap.accept(self.monotonic(), clock_us, "an owner confirmed it");
+        Ok(had_gap || had_doubt || had_downtime)
     }
 
     /// Compares the clock of a peer that has no doubt with this node's, during a doubt or a gap. If the peer sees no
@@ -188,6 +197,7 @@ impl Clock {
             // A single node follows its clock, but cannot confirm it.
             inner.verify(&*self.source, median_us);
             inner.set_median(&*self.source, median_us);
+            inner.witnessed = inner.median;
             return true;
         }
         let is_usable = !inner.gap.is_open() && inner.doubt.is_none() || inner.voters >= CLOCKS_MIN;

@@ -3,7 +3,11 @@
 //! One or two voters stamp entries with an early time during a gap or a doubt. If a later time is then confirmed, those
 //! entries look older than they are, and the application has to postpone their expiry.
 
-use super::{Clock, Medians, Running, SECOND_US, TimeSource};
+use replication::CLOCK_TOLERANCE_US;
+
+use super::{
+    CLOCKS_MIN, Clock, ClockState, Medians, Running, SECOND_US, TimeSource, gap::JUMP_US_MAX,
+};
 
 /// A period of uncertain timestamps, in microseconds since 1970.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -20,6 +24,8 @@ pub(super) struct Uncertainty {
     /// A period that has ended, until the application has recorded it.
     ended: Option<UncertainPeriod>,
     pub(super) is_agreed: bool,
+    /// The sum of the forward steps in this run, because a clock may be corrected in several.
+    stepped_us: u64,
 }
 
 #[derive(Debug)]
@@ -63,6 +69,23 @@ impl Uncertainty {
     }
 }
 
+impl ClockState {
+    /// If the cluster's time steps forward, the clocks that decide it were slow or have become fast. Either way, all
+    /// entries look older by that step. A step of more than seven days is a clock gap instead.
+    pub(super) fn check_for_step(&mut self, source: &dyn TimeSource, median_us: u64) {
+        let step_us = self.median.map_or(0, |before| median_us.saturating_sub(before.us(source)));
+        // A paused host sees a step too, so larger clusters leave this to the leader. They also record the step that
+        // verifies a time more precisely.
+        let is_responsible = (1..CLOCKS_MIN).contains(&self.target)
+            || self.timestamp.is_some() && self.verification.medians == Medians::Settled;
+        if is_responsible && (CLOCK_TOLERANCE_US..=JUMP_US_MAX).contains(&step_us) {
+            let lag_us = JUMP_US_MAX.min(self.uncertainty.stepped_us + step_us);
+            self.uncertainty.stepped_us = lag_us;
+            self.uncertainty.on_ended(0, median_us, lag_us);
+        }
+    }
+}
+
 impl Clock {
     /// Whether this node leads, with enough voters and undisputed timestamps. Only then may it end another
     /// node's period.
@@ -85,5 +108,35 @@ impl Clock {
     /// Forgets a period that has ended and is recorded. Until then, [`Clock::retention_us`] postpones everything.
     pub fn on_recorded(&self, period: UncertainPeriod) {
         self.inner().uncertainty.ended.take_if(|ended| *ended == period);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use replication::Watermarks;
+
+    use super::*;
+    use crate::clock::test_host::{DAY_US, Host, LOG_US};
+
+    #[test]
+    fn forward_steps_postpone_all_expiry_by_up_to_seven_days() {
+        for (nodes, leads) in [(1, true), (2, false), (3, true), (3, false)] {
+            let clock = Host::new(LOG_US).restore(&Watermarks::default(), LOG_US);
+            clock.set_voters(nodes, nodes);
+            clock.set_has_peers(nodes > 1);
+            for (day, lag_days) in
+                [(0, None), (1, Some(1)), (3, Some(3)), (2, None), (9, Some(7)), (90, None)]
+            {
+                let time_us = LOG_US + day * DAY_US;
+                clock.on_own_timestamp(leads.then_some(time_us), true);
+                clock.on_own_median(time_us);
+                let period = lag_days.filter(|_| nodes < 3 || leads).map(|days| UncertainPeriod {
+                    since_us: 0,
+                    end: Some((time_us, days * DAY_US)),
+                });
+                assert_eq!(clock.uncertain_period(), period, "{nodes} nodes on day {day}");
+                period.into_iter().for_each(|it| clock.on_recorded(it));
+            }
+        }
     }
 }

@@ -4,13 +4,15 @@
 //! time. Each of those nodes remembers that time, also across restarts, and compares it with the medians that follow
 //! once there are enough voters again. Leaders pass it on in their reports, so that their successors know it.
 //!
+//! After a restart it counts on from the last run, because what looks like downtime may be the correction of the clock.
+//!
 //! Invariant: a node forgets an unverified time only after that comparison, and after the application has recorded any
 //! difference. Until then nothing expires by a later time.
 
 use election::Micros;
 use replication::{CLOCK_TOLERANCE_US, UnverifiedTime};
 
-use super::{Clock, ClockState, Running, TimeSource};
+use super::{Clock, ClockState, Running, TimeSource, doubt::precedes};
 
 /// The time for a new voter set to become known, and for its voters to report their own clocks again.
 const SETTLING_TIME: Micros = Micros::from_millis(5_000);
@@ -20,6 +22,10 @@ pub(super) struct Verification {
     /// The newest timestamp in the log when this node started, or 0 if there was none.
     started_at_us: u64,
     unverified: Option<Unverified>,
+    /// The restored time if all of the downtime was real, until this node leads or follows.
+    with_downtime: Option<Running>,
+    /// The unverified time of an earlier run that ended before it could store one, until the voters are known.
+    unstored: Option<(u64, Running)>,
     pub(super) medians: Medians,
 }
 
@@ -48,21 +54,35 @@ impl Verification {
         source: &dyn TimeSource,
         stored: Option<UnverifiedTime>,
         log_time_us: u64,
+        elapsed_us: u64,
     ) {
         self.started_at_us = log_time_us;
-        if let Some(UnverifiedTime { since_us, ahead_s }) = stored {
-            let time_us = source.host_us().saturating_add_signed(ahead_s.saturating_mul(1_000_000));
-            self.remember(since_us, Running::at(source, time_us));
+        let ahead_us = stored.map_or(0, |it| it.ahead_s.saturating_mul(1_000_000));
+        self.with_downtime =
+            Some(Running::at(source, source.host_us().saturating_add_signed(ahead_us)));
+        if let Some(UnverifiedTime { since_us, time_us, .. }) = stored {
+            self.remember(since_us, Running::at(source, time_us.saturating_add(elapsed_us)));
         }
     }
 
-    /// Receives the first time of this run, if too few voters have decided it.
-    pub(super) fn on_first_median(&mut self, source: &dyn TimeSource, median_us: u64) {
-        let since_us = match self.started_at_us {
-            0 => median_us.saturating_sub(CLOCK_TOLERANCE_US),
-            started_at_us => started_at_us,
-        };
-        self.remember(since_us, Running::at(source, median_us));
+    pub(super) fn on_voters(&mut self, are_too_few: bool) {
+        if let Some((since_us, time)) = self.unstored.take().filter(|_| are_too_few) {
+            self.remember(since_us, time);
+        }
+        if are_too_few {
+            self.medians = Medians::Awaited;
+        }
+    }
+
+    pub(super) const fn on_leading(&mut self) {
+        self.with_downtime = None;
+    }
+
+    /// A leader accounts for the cluster's downtime. This node's own may be far longer, and must postpone nothing.
+    pub(super) fn on_following(&mut self) {
+        if let (Some(time), Some(it)) = (self.with_downtime.take(), &mut self.unverified) {
+            it.time = it.time.max(time);
+        }
     }
 
     fn remember(&mut self, since_us: u64, time: Running) {
@@ -83,6 +103,16 @@ impl Verification {
 }
 
 impl ClockState {
+    /// Remembers a median of too few voters if it is the first of this run, or if a restarted voter has set it back.
+    pub(super) fn on_median_of_few(&mut self, source: &dyn TimeSource, median_us: u64) {
+        let since_us = match (self.median, self.verification.started_at_us) {
+            (Some(own), _) if !precedes(median_us, own.us(source)) => return,
+            (None, started_at_us @ 1..) => started_at_us,
+            _ => median_us.max(self.log_time_us).saturating_sub(CLOCK_TOLERANCE_US),
+        };
+        self.verification.remember(since_us, Running::at(source, median_us));
+    }
+
     /// Compares the unverified time with a median of enough voters.
     pub(super) fn verify(&mut self, source: &dyn TimeSource, median_us: u64) {
         let (now, lag_us) = (source.monotonic(), self.verification.lag_us(source, median_us));
@@ -106,11 +136,17 @@ impl ClockState {
     pub(super) fn disputed_since_us(&mut self, source: &dyn TimeSource) -> Option<u64> {
         let since_us = self.verification.unverified.as_ref()?.since_us;
         let ahead_us = self.steady_host_us(source).saturating_sub(self.median?.us(source));
-        (self.is_shrunk && ahead_us >= CLOCK_TOLERANCE_US).then_some(since_us)
+        (self.is_shrunk() && ahead_us >= CLOCK_TOLERANCE_US).then_some(since_us)
     }
 }
 
 impl Clock {
+    /// Reports that the log has entries from a term of which nothing else was stored. Their time is at least `time_us`.
+    pub(crate) fn on_unstored_term(&self, time_us: u64) {
+        let since_us = time_us.saturating_sub(CLOCK_TOLERANCE_US);
+        self.inner().verification.unstored = Some((since_us, Running::at(&*self.source, time_us)));
+    }
+
     /// The beginning and the current reading of the unverified time, for this node's report.
     pub(crate) fn unverified_us(&self) -> Option<(u64, u64)> {
         let inner = self.inner();
@@ -124,16 +160,18 @@ impl Clock {
         (since_us, time_us): (u64, u64),
     ) {
         let mut inner = self.inner();
+        inner.verification.on_following();
         if inner.lacks_voters(voters) || inner.median.is_none() {
             inner.verification.remember(since_us, Running::at(&*self.source, time_us));
         }
     }
 
     /// The unverified time, to store for the next start.
-    pub fn unverified_time(&self) -> Option<UnverifiedTime> {
+    pub(super) fn unverified_time(&self) -> Option<UnverifiedTime> {
         let mut inner = self.inner();
         let &Unverified { since_us, time, .. } = inner.verification.unverified.as_ref()?;
-        Some(UnverifiedTime { since_us, ahead_s: inner.ahead_s(&*self.source, time)? })
+        let ahead_s = inner.ahead_s(&*self.source, time)?;
+        Some(UnverifiedTime { since_us, time_us: time.us(&*self.source), ahead_s })
     }
 }
 

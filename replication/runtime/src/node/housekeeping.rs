@@ -54,8 +54,7 @@ impl<H: Host> Node<H> {
         self.report();
         self.update_broadcast_peers();
         let clock_ahead_s = self.shared.clock.median_ahead_s();
-        self.watermarks.record_time(self.shared.clock.trusted_us(), self.shared.clock.booted_us());
-        self.watermarks.record_unverified(self.shared.clock.unverified_time());
+        self.watermarks.record_times(&self.shared.clock);
         self.watermarks.record_own(self.replica.watermark(), clock_ahead_s);
         self.watermarks.store_if_due(|watermarks| self.host.store_watermarks(watermarks));
         self.load.sample(self.view.commit);

@@ -18,10 +18,13 @@ impl<H: Host> Node<H> {
     /// Handles a peer's report.
     pub(super) fn on_report(&mut self, from: VoterId, bytes: &[u8]) {
         let Some(volatile) = self.shared.reports.on_report(from.node, bytes) else { return };
-        let VolatileStats { clock_us, disk, own_clock_us, unverified } = volatile;
+        let VolatileStats { clock_us, disk, own_clock_us, unverified, host_us } = volatile;
         self.update_fence_timeout(from.node);
         let is_leader = self.view.leader == Some(from.node);
-        let voters = self.shared.reports.voters_of(from.node);
+        let voters = is_leader.then(|| self.shared.reports.voters_of(from.node)).flatten();
+        if let Some(peer_us) = host_us {
+            self.shared.clock.on_peer_host(peer_us);
+        }
         if let Some(unverified) = unverified.filter(|_| is_leader) {
             self.shared.clock.on_unverified_time(voters, unverified);
         }
@@ -107,7 +110,9 @@ impl<H: Host> Node<H> {
         let disk = Some(self.replica.watermark());
         let own_clock_us = Some(self.shared.clock.unconfirmed_us());
         let unverified = self.shared.clock.unverified_us();
-        let bytes = report.encode(VolatileStats { clock_us, disk, own_clock_us, unverified });
+        let host_us = Some(self.shared.clock.host_us());
+        let bytes =
+            report.encode(VolatileStats { clock_us, disk, own_clock_us, unverified, host_us });
         let connected_peers = self.shared.reports.connected_peers().into_iter();
         for member in connected_peers.filter(|member| self.replica.trusts(*member)) {
             self.host.send(member, Lane::Control, Packet::Report(bytes.clone()));

@@ -3,6 +3,8 @@
 use election::{Index, NodeId, VoterId};
 use replication::{Message, UnverifiedTime, Watermark, Watermarks};
 
+use crate::clock::Clock;
+
 /// Minimum report intervals between writes. The file's contents can be this stale.
 const WRITE_EVERY: u32 = 4;
 const CLOCKS_DIFFER_S: u64 = 2;
@@ -18,11 +20,19 @@ pub(super) struct WatermarkStore {
     intervals_since_write: u32,
     /// The value of `watermarks.last_ran_us` that last caused a write.
     stored_time_us: u64,
+    /// The same for `watermarks.unverified`.
+    stored_unverified: Option<UnverifiedTime>,
 }
 
 impl WatermarkStore {
     pub(super) const fn new(watermarks: Watermarks) -> Self {
-        Self { watermarks, has_changed: false, intervals_since_write: 0, stored_time_us: 0 }
+        Self {
+            stored_unverified: watermarks.unverified,
+            watermarks,
+            has_changed: false,
+            intervals_since_write: 0,
+            stored_time_us: 0,
+        }
     }
 
     /// Returns the greeting for a peer: the last known watermark of its store.
@@ -34,16 +44,14 @@ impl WatermarkStore {
         self.has_changed |= self.watermarks.merge(from, watermark);
     }
 
-    /// Records that the node runs at this time. It is stored with the next write.
-    pub(super) fn record_time(&mut self, time_us: u64, booted_us: u64) {
-        (self.watermarks.last_ran_us, self.watermarks.booted_us) = (time_us, booted_us);
+    /// Records the clock's times. They are stored with the next write.
+    pub(super) fn record_times(&mut self, clock: &Clock) {
+        clock.save_times(&mut self.watermarks);
+        let time_us = self.watermarks.last_ran_us;
         if time_us.abs_diff(self.stored_time_us) >= STORE_TIME_EVERY_US {
             (self.stored_time_us, self.has_changed) = (time_us, true);
         }
-    }
-
-    pub(super) fn record_unverified(&mut self, time: Option<UnverifiedTime>) {
-        let has_changed = match (self.watermarks.unverified, time) {
+        let has_changed = match (self.stored_unverified, self.watermarks.unverified) {
             (Some(old), Some(new)) => {
                 old.since_us != new.since_us || old.ahead_s.abs_diff(new.ahead_s) > CLOCKS_DIFFER_S
             }
@@ -51,7 +59,7 @@ impl WatermarkStore {
         };
         if has_changed {
             // Entries are being stamped with that time, so the write does not wait.
-            (self.watermarks.unverified, self.has_changed) = (time, true);
+            (self.stored_unverified, self.has_changed) = (self.watermarks.unverified, true);
             self.intervals_since_write = WRITE_EVERY;
         }
     }

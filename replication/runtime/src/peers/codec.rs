@@ -58,7 +58,8 @@ fn optional(
     codec.field(&mut extension.check)?;
     codec.field(&mut extension.clock_doubt)?;
     codec.field(&mut extension.runtime_level)?;
-    codec.field(&mut volatile.unverified)
+    codec.field(&mut volatile.unverified)?;
+    codec.field(&mut volatile.host_us)
 }
 
 struct Encoder(Vec<u8>);

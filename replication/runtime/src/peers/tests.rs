@@ -46,10 +46,10 @@ fn reports_are_compatible_across_versions() {
         Some((low.clone(), volatile)),
         "unknown trailing fields are ignored"
     );
-    // Release 0.4.0 ends before the three bytes of the storage report, and the five that follow in 0.6.0.
+    // Release 0.4.0 ends before the three bytes of the storage report, and the six that follow in 0.6.0.
     let of_0_4 = |report: &Report| {
         let bytes = report.encode(volatile);
-        bytes.slice(..bytes.len() - 8)
+        bytes.slice(..bytes.len() - 9)
     };
     let before = of_0_4(&low);
     assert_eq!(Report::decode(&before), Some((low.clone(), volatile)), "0.4.0");
@@ -77,7 +77,12 @@ fn reports_are_compatible_across_versions() {
     let newest =
         newest.with_storage(space, HistoryActivity { is_busy: true, copied_bytes: Some(7) });
     assert!(newest.encode(volatile).starts_with(level_13));
-    let timed = VolatileStats { own_clock_us: Some(9), unverified: Some((1, 2)), ..volatile };
+    let timed = VolatileStats {
+        own_clock_us: Some(9),
+        unverified: Some((1, 2)),
+        host_us: Some(8),
+        ..volatile
+    };
     assert!(newest.encode(timed).starts_with(&before[..before.len() - 6]));
     assert_eq!(Report::decode(&newest.encode(timed)), Some((newest, timed)));
     // This is what the first release sends, and how it reads today's report.
@@ -124,6 +129,7 @@ fn a_report_has_its_released_bytes() {
         disk: Some(Watermark { run: 6, ..Watermark::default() }),
         own_clock_us: Some(9),
         unverified: None,
+        host_us: None,
     };
     let expected: [&[u8]; 14] = [
         b"\x02\x07\x01\x01\xac\x02\xab\x02\xac\x02\x05\x050.1.0\x00\x01\x00\x80\x02\x09",
@@ -141,8 +147,8 @@ fn a_report_has_its_released_bytes() {
         &[1, 0, 0, 0, 1, 2, 3],                   // Setup.
         &[0, 1, 1, 7],                            // Storage.
     ];
-    // Release 0.5.0 ends here, before the checkpoint check, the clock doubt, the runtime level and the unverified time.
-    assert_eq!(report.encode(volatile), [expected.concat(), vec![0, 0, 0, 1, 0]].concat());
+    // Release 0.5.0 ends here, before the checkpoint check, the clock doubt, the runtime level and two more times.
+    assert_eq!(report.encode(volatile), [expected.concat(), vec![0, 0, 0, 1, 0, 0]].concat());
     report.extension.runtime_level = 0;
     assert_eq!(Report::decode(&expected.concat()), Some((report, volatile)));
 

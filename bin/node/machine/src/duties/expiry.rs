@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use chat::{
-    Body, ConversationId, State, SystemAction,
+    Body, ConversationId, SystemAction,
     email::MailStep,
     limits::{
         ACCESS_LEVEL, FILES_LEVEL, REQUEST_AHEAD_US_MAX, RESILIENCE_LEVEL, SAFEGUARDS_LEVEL,
@@ -30,7 +30,7 @@ type Search = fn(&mut Expiry, &Node<'_>) -> Option<Body>;
 /// so that one kind of item cannot block the others.
 const SEARCHES: [Search; 5] = [
     Expiry::uncertain_time,
-    |_, node| due_action(node.state, expiry_us(node, SAFEGUARDS_LEVEL)?).map(Body::System),
+    |_, node| due_action(node).map(Body::System),
     Expiry::expired_messages,
     |_, node| {
         let author = node.state.author_of_expired_item(expiry_us(node, SAFEGUARDS_LEVEL)?)?;
@@ -136,10 +136,12 @@ fn expired_files(node: &Node<'_>) -> Option<Body> {
 }
 
 /// The next action whose time has come. Guests are first, because their open pages wait for it.
-fn due_action(state: &State, now_us: u64) -> Option<SystemAction> {
+fn due_action(node: &Node<'_>) -> Option<SystemAction> {
+    let (state, now_us) = (node.state, expiry_us(node, SAFEGUARDS_LEVEL)?);
     let sweep = || state.unneeded_mails(now_us).next().map(|_| SystemAction::Mail(MailStep::Sweep));
+    // What delays deletion must not prolong access.
     state
-        .guest_due(now_us)
+        .guest_due(node.clock.due_us()?)
         .map(SystemAction::EndGuest)
         .or_else(|| state.undo_due(now_us))
         .or_else(sweep)

@@ -1,40 +1,16 @@
 //! Restarts of the last of three voters with fast and slow clocks, corrected and uncorrected.
 
-use std::sync::Arc;
-
-use election::Micros;
-
 use super::*;
-use crate::clock::{ClockBehind, SECOND_US, UncertainPeriod};
+use crate::clock::{
+    ClockBehind, SECOND_US, UncertainPeriod,
+    test_host::{Host, UPTIME_US},
+};
 
 const HOUR_US: i64 = 3_600_000_000;
-const UPTIME_US: u64 = 500 * SECOND_US;
 
 /// The time at so many hours after the node's last run.
 const fn hour(hours: i64) -> u64 {
     (500_000 * HOUR_US + hours * HOUR_US).unsigned_abs()
-}
-
-/// Clocks that stand still, with this wall time.
-#[derive(Debug)]
-struct Stopped(u64);
-
-impl TimeSource for Stopped {
-    fn monotonic(&self) -> Micros {
-        Micros(0)
-    }
-
-    fn boot_time(&self) -> Micros {
-        Micros(UPTIME_US)
-    }
-
-    fn host_us(&self) -> u64 {
-        self.0
-    }
-
-    fn format(&self, time_us: u64) -> String {
-        time_us.to_string()
-    }
 }
 
 /// The clock was off by `before` hours. After `down` hours, it is off by `after`.
@@ -42,10 +18,8 @@ fn restart(before: i64, down: i64, after: i64, is_reboot: bool) -> Clock {
     let mut stored = Watermarks::default();
     (stored.clock_ahead_s, stored.last_ran_us) = (-before * 3_600, hour(0));
     stored.booted_us = if is_reboot { hour(-999) } else { hour(down) - UPTIME_US };
-    let clock = Clock::new(Arc::new(Stopped(hour(down + after))));
-    clock.restore(&stored, hour(0));
+    let clock = Host::new(hour(down + after)).restore(&stored, hour(0));
     clock.set_voters(1, 3);
-    clock.set_has_peers(true);
     clock
 }
 
@@ -89,7 +63,7 @@ fn without_a_reboot_log_time_is_right_and_a_single_reading_is_trusted() {
             (hour(1), is_trusted.then_some(hour(1)))
         );
     }
-    assert_eq!(restart(0, 1, 0, true).retention_us(), Some(hour(1)), "the clock was right");
+    assert_eq!(restart(0, 1, 0, false).retention_us(), Some(hour(1)), "the clock was right");
 }
 
 #[test]
@@ -110,6 +84,7 @@ fn confirming_the_later_reading_postpones_retention_by_the_difference() {
             clock.uncertain_period(),
             Some(UncertainPeriod { since_us: hour(0), end: None })
         );
+        clock.on_peer_host(hour(96));
         confirm(&clock);
         assert_eq!((clock.now().wall.0, clock.retention_us()), (hour(96), Some(hour(24))));
         let period = clock.uncertain_period().unwrap();

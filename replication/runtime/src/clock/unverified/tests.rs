@@ -1,67 +1,71 @@
 //! A sole voter has restarted with a clock that is a day slow, and the other two nodes return.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicU64, Ordering},
-};
-
 use replication::Watermarks;
 
 use super::*;
-use crate::clock::{SECOND_US, UncertainPeriod};
+use crate::clock::{
+    UncertainPeriod,
+    test_host::{DAY_US, Host, LOG_US},
+};
 
-const DAY_US: u64 = 86_400 * SECOND_US;
-const LOG_US: u64 = 20_000 * DAY_US;
 const SLOW_US: u64 = LOG_US + DAY_US;
 const TRUE_US: u64 = SLOW_US + DAY_US;
 const CORRECTION: UncertainPeriod =
     UncertainPeriod { since_us: LOG_US, end: Some((TRUE_US, DAY_US)) };
 
-/// A host on which only the monotonic clock can advance.
-#[derive(Debug)]
-struct Host {
-    wall_us: u64,
-    monotonic_us: AtomicU64,
+/// Returns a sole voter that leads with this clock. A peer's clock rules out any other delay of expiry.
+fn lead(wall_us: u64, earlier_run: Option<&Clock>) -> Clock {
+    let clock = Host::new(wall_us).start(1, earlier_run);
+    clock.on_own_timestamp(Some(wall_us), true);
+    clock.on_peer_host(wall_us);
+    assert!(clock.on_own_median(wall_us));
+    clock
 }
 
-impl TimeSource for Host {
-    fn monotonic(&self) -> Micros {
-        Micros(self.monotonic_us.load(Ordering::Relaxed))
-    }
-
-    fn boot_time(&self) -> Micros {
-        Micros(0)
-    }
-
-    fn host_us(&self) -> u64 {
-        self.wall_us
-    }
-
-    fn format(&self, time_us: u64) -> String {
-        time_us.to_string()
-    }
+fn period_with_three_voters(clock: &Clock) -> Option<UncertainPeriod> {
+    clock.set_voters(3, 3);
+    clock.on_leader_median(TRUE_US);
+    clock.uncertain_period()
 }
 
-impl Host {
-    fn new(wall_us: u64) -> Arc<Self> {
-        Arc::new(Self { wall_us, monotonic_us: AtomicU64::new(0) })
+#[test]
+fn a_correction_between_two_runs_is_not_taken_for_downtime() {
+    let mut clock = lead(SLOW_US, None);
+    for _ in 0..2 {
+        clock = lead(TRUE_US, Some(&clock));
+        assert_eq!((clock.retention_us(), clock.expiry_delay_us()), (Some(SLOW_US), Some(DAY_US)));
     }
+    assert_eq!(period_with_three_voters(&clock), Some(CORRECTION));
+}
 
-    fn start(self: &Arc<Self>, voters: usize, earlier_run: Option<&Clock>) -> Clock {
-        let mut stored = Watermarks::default();
-        stored.unverified = earlier_run.and_then(Clock::unverified_time);
-        stored.clock_ahead_s = earlier_run.and_then(Clock::median_ahead_s).unwrap_or(0);
-        let clock = Clock::new(Arc::<Self>::clone(self));
-        let log_time_us = earlier_run.map_or(LOG_US, |_| SLOW_US);
-        clock.restore(&Watermarks::decode(&stored.encode()).unwrap(), log_time_us);
+#[test]
+fn the_downtime_of_a_follower_postpones_nothing() {
+    let clock = Host::new(TRUE_US).start(2, Some(&lead(SLOW_US, None)));
+    assert_eq!(period_with_three_voters(&clock), None);
+}
+
+#[test]
+fn a_run_of_few_voters_that_stored_nothing_is_unverified() {
+    for (voters, end) in [(1, Some((TRUE_US, 2 * DAY_US))), (3, None)] {
+        let clock = Host::new(TRUE_US).restore(&Watermarks::default(), SLOW_US);
+        clock.on_unstored_term(LOG_US);
         clock.set_voters(voters, 3);
-        clock.set_has_peers(true);
-        clock.on_own_timestamp(None, true);
-        clock
+        clock.on_own_timestamp(Some(TRUE_US), true);
+        assert_eq!(period_with_three_voters(&clock).and_then(|period| period.end), end);
     }
+}
 
-    fn wait(&self) {
-        self.monotonic_us.fetch_add(SETTLING_TIME.0, Ordering::Relaxed);
+#[test]
+fn a_wiped_node_and_the_running_node_of_a_pair_remember_a_slow_median() {
+    let wiped = Host::new(TRUE_US).restore(&Watermarks::default(), 0);
+    let running = Host::new(TRUE_US).start(3, None);
+    running.on_leader_median(TRUE_US);
+    for clock in [wiped, running] {
+        clock.set_voters(2, 3);
+        clock.on_leader_median(SLOW_US);
+        assert_eq!(clock.retention_us(), Some(SLOW_US));
+        let period = UncertainPeriod { since_us: SLOW_US - CLOCK_TOLERANCE_US, ..CORRECTION };
+        assert_eq!(period_with_three_voters(&clock), Some(period));
     }
 }
 
@@ -72,6 +76,7 @@ fn a_correction_is_recorded_whenever_a_node_restarts() {
     {
         let host = Host::new(wall_us);
         let mut clock = host.start(1, None);
+        clock.on_peer_host(TRUE_US);
         clock.on_leader_median(SLOW_US);
         for (step, (voters, median_us)) in
             [(2, SLOW_US), (3, SLOW_US), (3, TRUE_US), (3, TRUE_US)].into_iter().enumerate()
@@ -80,14 +85,14 @@ fn a_correction_is_recorded_whenever_a_node_restarts() {
                 clock = host.start(voters, Some(&clock));
             }
             clock.set_voters(voters, 3);
-            host.wait();
+            host.wait(SETTLING_TIME);
             assert!(clock.retention_us() <= Some(SLOW_US), "{wall_us} {restarts} {step}");
             clock.on_leader_median(median_us);
         }
         assert_eq!(clock.uncertain_period(), Some(CORRECTION), "{wall_us} {restarts}");
         assert_eq!(clock.retention_us(), Some(SLOW_US));
         clock.on_recorded(CORRECTION);
-        host.wait();
+        host.wait(SETTLING_TIME);
         clock.on_leader_median(TRUE_US);
         assert_eq!((clock.uncertain_period(), clock.unverified_time()), (None, None));
         assert_eq!(clock.retention_us(), Some(TRUE_US));
@@ -103,14 +108,14 @@ fn a_later_clock_disputes_the_time_of_too_few_voters() {
         // The node learns of the smaller voter set only after a long state transfer.
         for _ in 0..3 {
             clock.on_median_of(Some(1), SLOW_US);
-            host.wait();
+            host.wait(SETTLING_TIME);
         }
         clock.set_voters(1, 3);
         let period = since_us.map(|since_us| UncertainPeriod { since_us, end: None });
         assert_eq!(clock.uncertain_period(), period);
         clock.set_voters(3, 3);
         for is_agreed in [false, true] {
-            host.wait();
+            host.wait(SETTLING_TIME);
             clock.on_leader_median(SLOW_US);
             assert_eq!(clock.is_agreed(), is_agreed);
         }
@@ -126,7 +131,8 @@ fn correct_clocks_postpone_nothing() {
     for (voters, median_us) in [(1, TRUE_US), (2, TRUE_US), (3, TRUE_US + CLOCK_TOLERANCE_US - 1)] {
         clock = host.start(voters, Some(&clock));
         clock.on_leader_median(median_us);
-        assert_eq!((clock.uncertain_period(), clock.retention_us()), (None, Some(median_us)));
+        clock.on_peer_host(TRUE_US);
+        assert_eq!((clock.uncertain_period(), clock.retention_us()), (None, Some(TRUE_US)));
     }
 }
 
@@ -146,6 +152,7 @@ fn a_node_that_never_used_the_slow_time_learns_of_it_from_the_leader() {
     let leader = Host::new(SLOW_US).start(1, None);
     leader.on_leader_median(SLOW_US);
     let successor = Host::new(TRUE_US).start(2, None);
+    successor.on_peer_host(TRUE_US);
     successor.on_unverified_time(Some(2), leader.unverified_us().unwrap());
     successor.on_leader_median(TRUE_US);
     assert_eq!(successor.retention_us(), Some(SLOW_US));
