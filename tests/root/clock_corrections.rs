@@ -83,8 +83,15 @@ impl Team {
     /// Waits until the first message has expired, and a period of uncertain time has ended.
     async fn await_retention(&self) {
         eventually("retention resumes", async || !self.has("before").await).await;
-        status_where(&self.owner, "the clocks agree", is_certain).await;
+        self.await_verified_time().await;
         self.await_idle().await;
+    }
+
+    async fn await_verified_time(&self) {
+        for id in 1..=3 {
+            let client = self.cluster.client_with(&[id], self.owner.token());
+            status_where(&client, "the clocks agree", is_certain).await;
+        }
     }
 
     async fn await_idle(&self) {
@@ -105,7 +112,7 @@ fn day(days: u64) -> String {
 }
 
 fn is_certain(status: &ClusterStatus) -> bool {
-    !status.more.contains_key("uncertain_since")
+    !status.more.contains_key("uncertain_since") && !status.more.contains_key("expiry_delay_s")
 }
 
 fn is_in_doubt(status: &ClusterStatus) -> bool {
@@ -167,6 +174,7 @@ async fn confirming_the_later_reading_postpones_what_was_stamped_meanwhile() {
     // Another leader knows of the postponement, and it lasts for the message's two days.
     team.restart(1, "+8d").await;
     status_where(&team.owner, "all nodes vote", |status| status.survives.len() == 3).await;
+    team.await_verified_time().await;
     for (clock, is_kept) in [("+230h", true), ("+250h", false)] {
         team.cluster.kill_all(&[1, 2, 3]);
         team.cluster.set_clocks(clock);
@@ -252,4 +260,61 @@ async fn a_slow_sole_voter_expires_nothing_early_if_all_nodes_restart_as_the_oth
     team.cluster.spawn_all().await;
     team.await_retention().await;
     assert!(team.has("meanwhile").await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn correcting_the_clock_of_a_stopped_sole_voter_expires_nothing_early() {
+    for is_killed in [false, true] {
+        let mut team = Team::start("+4d").await;
+        team.leave_node_3_alone().await;
+        team.restart(3, "+5d").await;
+        send(&team.owner, "meanwhile").await;
+        if is_killed {
+            team.cluster.kill_all(&[3]);
+        }
+        team.restart(3, "+8d").await;
+        team.await_idle().await;
+        assert!(team.has("meanwhile").await);
+        for id in [1, 2] {
+            team.restart(id, "+8d").await;
+        }
+        team.await_retention().await;
+        assert!(team.has("meanwhile").await, "killed: {is_killed}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sole_voter_that_restarts_with_a_fast_clock_deletes_nothing() {
+    let mut team = Team::start("+4d").await;
+    team.leave_node_3_alone().await;
+    team.restart(3, "+7d").await;
+    team.await_idle().await;
+    assert!(team.cli.run(&["doctor"]).1.contains("run 72 h 0 min late"));
+    team.restart(3, "+7d").await;
+    team.restart(2, "+4d").await;
+    eventually("node 2 leads", async || team.cli.run(&["cluster", "transfer", "2"]).0 == Some(0))
+        .await;
+    team.await_idle().await;
+    team.restart(1, "+4d").await;
+    team.await_verified_time().await;
+    team.await_idle().await;
+    assert_eq!((team.has("before").await, team.undoable().await), (true, 1));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn correcting_the_slow_clock_of_two_nodes_expires_nothing_early() {
+    let mut cluster = Cluster::init(PROGRAMS, 2);
+    cluster.set_clocks("+4d");
+    cluster.set_clock(2, "+1d");
+    cluster.spawn_all().await;
+    let owner = cluster.client_with(&[1], set_up_channel(&cluster).await.token());
+    let mut team = Team { cli: Cli::logged_in(&cluster, "owner"), cluster, owner };
+    team.cli.expect(0, &["admin", "settings", "--retention", "2d"]);
+    assert_eq!(days_ahead(&send(&team.owner, "before").await), 1);
+    team.await_idle().await;
+    team.restart(2, "+4d").await;
+    status_where(&team.owner, "both nodes vote", |status| status.mode != "solo").await;
+    team.await_idle().await;
+    assert_eq!(days_ahead(&send(&team.owner, "after").await), 4);
+    assert!(team.has("before").await);
 }

@@ -68,6 +68,7 @@ pub(crate) fn cluster_status(
         joiners,
         times_stand: None,
         uncertain_since: None,
+        expiry_delay_s: None,
         public: None,
         certificate_fault: None,
         public_certificate: None,

@@ -3,6 +3,8 @@
 use super::{CheckResult, Verdict};
 use crate::ClusterStatus;
 
+const MORE_CLOCKS: &str = "correct any wrong clock, and start the missing nodes or remove them";
+
 /// A warning if timestamps are frozen.
 pub(super) fn frozen(status: &ClusterStatus) -> Option<CheckResult> {
     let frozen = status.more.get("times_stand")?;
@@ -23,7 +25,19 @@ pub(super) fn uncertain(status: &ClusterStatus) -> Option<CheckResult> {
         "timestamps since {since} may be too early: those messages do not expire, and no undo period ends"
     );
     let line = CheckResult::new("times", "cluster", Verdict::Warn, detail);
-    Some(line.fix("correct any wrong clock, and start the missing nodes or remove them"))
+    Some(line.fix(MORE_CLOCKS))
+}
+
+/// A warning while expiry is late by a minute or more.
+pub(super) fn delayed(status: &ClusterStatus) -> Option<CheckResult> {
+    let minutes =
+        status.more.get("expiry_delay_s")?.as_u64().filter(|seconds| *seconds >= 60)? / 60;
+    let detail = format!(
+        "retention and undo periods run {} h {} min late: too few clocks have confirmed the time since a restart",
+        minutes / 60,
+        minutes % 60
+    );
+    Some(CheckResult::new("times", "cluster", Verdict::Warn, detail).fix(MORE_CLOCKS))
 }
 
 #[cfg(test)]

@@ -73,6 +73,9 @@ pub struct ClusterView {
     /// clocks agree.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub uncertain_since: Option<String>,
+    /// Present while too few clocks have confirmed this node's time: the seconds by which that delays expiry.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub expiry_delay_s: Option<u64>,
     /// The team's public URL, which resolves to all nodes and is the base of links. Absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub public: Option<String>,

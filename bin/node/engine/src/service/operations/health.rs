@@ -39,6 +39,7 @@ impl Service {
         ClusterView {
             times_stand: self.inner.clock.frozen_timestamps(),
             uncertain_since: uncertain_us.map(format_time),
+            expiry_delay_s: self.inner.clock.expiry_delay_us().map(|us| us / 1_000_000),
             public: self.inner.public.clone(),
             certificate_fault: self.certificate_fault().clone(),
             public_certificate: certificates.public().and_then(|chain| {
