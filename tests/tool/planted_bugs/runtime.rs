@@ -89,7 +89,14 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "slow-restart-trusted",
         removed: "verifying the time of voters that have restarted in a shrunken cluster",
         caught: Duties(1_000),
-        changes: &[(RUNTIME, "else if «inner.median.is_none()» &&", "false")],
+        changes: &[(RUNTIME, "else if «inner.doubt.is_none()» &&", "false")],
+    },
+    Mutant {
+        trap: None,
+        name: "downtime-trusted",
+        removed: "expiring nothing by a downtime that only one clock shows",
+        caught: Duties(1_000),
+        changes: &[(RUNTIME, "inner.witnessed.filter(|_| «inner.has_peers»)", "false")],
     },
     Mutant {
         trap: None,

@@ -93,10 +93,9 @@ pub(crate) struct Clocks {
     /// Added to the uptime. It changes when the machine reboots, and not when only the process restarts.
     uptime_shift_us: u64,
     wall_start_us: u64,
-    /// Whether the wall clock is faulty, that is, off by minutes to days.
+    /// Whether the wall clock is faulty, that is, off by 20 seconds to days.
     is_wrong: bool,
-    /// The wall clock keeps its error, because a sole voter could not tell a correction from downtime.
-    stays_slow: bool,
+
     has_jumps: bool,
 }
 
@@ -149,7 +148,6 @@ impl Clocks {
         uptime_shift_us: 0,
         wall_start_us: WALL_EPOCH_US,
         is_wrong: false,
-        stays_slow: false,
         has_jumps: false,
     };
 
@@ -161,12 +159,15 @@ impl Clocks {
             uptime_shift_us: 0,
             wall_start_us: WALL_EPOCH_US + rng.below(WALL_SET_US_MAX),
             is_wrong: false,
-            stays_slow: false,
             has_jumps: true,
         }
     }
 
-    /// Whether the wall clock is far off.
+    /// Whether the wall clock is off by more than one that has fallen behind.
+    pub(crate) const fn is_far_off(&self) -> bool {
+        self.wall_start_us.abs_diff(WALL_EPOCH_US) > SLOW_US
+    }
+
     pub(crate) const fn is_wrong(&self) -> bool {
         self.is_wrong
     }
@@ -177,19 +178,22 @@ impl Clocks {
         self.set_wall(rng);
     }
 
-    /// Sets a correct wall clock back for the rest of the run.
+    /// Sets a correct wall clock back.
     pub(crate) const fn fall_behind(&mut self) {
-        (self.is_wrong, self.stays_slow) = (true, true);
+        self.is_wrong = true;
         self.wall_start_us -= SLOW_US;
     }
 
     /// Steps the wall clock forwards or backwards: a correct one by a few seconds, and a faulty one by up to days.
-    /// Sometimes that corrects a faulty one.
+    /// Sometimes that corrects a faulty one, and always one that has only fallen behind.
     pub(crate) fn jump(&mut self, rng: &mut Rng) {
-        if !self.stays_slow {
-            self.is_wrong = self.is_wrong && !rng.chance(250);
-            self.set_wall(rng);
-        }
+        self.is_wrong = self.is_far_off() && !rng.chance(250);
+        self.set_wall(rng);
+    }
+
+    pub(crate) fn correct(&mut self, rng: &mut Rng) {
+        self.is_wrong = false;
+        self.set_wall(rng);
     }
 
     fn set_wall(&mut self, rng: &mut Rng) {

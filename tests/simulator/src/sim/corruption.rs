@@ -162,7 +162,7 @@ impl World {
         let is_bad = |id: &NodeId| {
             let Node { clocks, .. } = &self.nodes[id];
             let needs_repair = self.nodes[id].may_need_repair();
-            lost.contains(id) || *id == node || needs_repair || clocks.is_wrong()
+            lost.contains(id) || *id == node || needs_repair || clocks.is_far_off()
         };
         let bad = config.voters.iter().filter(|member| is_bad(&member.node)).count();
         config.voters.len() >= 3 && bad <= (config.voters.len() - 1) / 2 && self.may_lose(node)

@@ -38,17 +38,15 @@ impl World {
     pub(super) fn boot_clocks(&mut self, id: NodeId, rng: &mut Rng) {
         let (at, is_shrunk) = (self.queue.now(), self.checkers.newest_config().voters.len() < 3);
         let may_jump = is_shrunk && !self.without.contains(&Fault::JumpClock);
-        if may_jump && self.may_fall_behind(id) {
-            self.node_mut(id).clocks.fall_behind();
-            self.trace.count("one of the last voters restarted with a newly slow clock");
+        self.node_mut(id).clocks.boot(at, rng);
+        if may_jump {
+            self.change_clock(id, rng);
         }
-        let node = self.node_mut(id);
-        node.clocks.boot(at, rng);
-        if may_jump && node.clocks.is_wrong() && rng.chance(500) {
-            node.clocks.jump(rng);
-        }
+        let node = &self.nodes[&id];
         let (host_us, stored) = (node.clocks.wall_us(at), &node.watermarks);
         if stored.clock_ahead_s.unsigned_abs() < TOLERANCE_S {
+            self.time_checks.has_undetectable_jump |=
+                is_shrunk && self.duties.is_some() && host_us > wall_max_us(at);
             return;
         }
         let with_offset_us = host_us.saturating_add_signed(stored.clock_ahead_s * 1_000_000);
@@ -60,8 +58,25 @@ impl World {
         }
     }
 
+    fn change_clock(&mut self, id: NodeId, rng: &mut Rng) {
+        let (may_go_wrong, checks_expiry) = (self.may_go_wrong(id), self.duties.is_some());
+        let clocks = &mut self.node_mut(id).clocks;
+        if may_go_wrong && rng.chance(50) {
+            clocks.set_wrong(rng);
+            self.trace.count("one of the last voters restarted with a newly wrong clock");
+        } else if may_go_wrong {
+            clocks.fall_behind();
+            self.trace.count("one of the last voters restarted with a newly slow clock");
+        } else if clocks.is_wrong() && checks_expiry && rng.chance(500) {
+            clocks.correct(rng);
+            self.trace.count("a node of a shrunken cluster restarted with a corrected clock");
+        } else if clocks.is_wrong() && rng.chance(500) {
+            clocks.jump(rng);
+        }
+    }
+
     /// Whether expiry is checked in this run, and the other nodes will outvote this voter's clock when they return.
-    fn may_fall_behind(&self, id: NodeId) -> bool {
+    fn may_go_wrong(&self, id: NodeId) -> bool {
         let config = self.checkers.newest_config();
         self.duties.is_some()
             && self.reference.data_level() >= RESILIENCE_LEVEL
