@@ -87,11 +87,13 @@ impl ClockState {
 }
 
 impl Clock {
-    /// Whether this node leads, with enough voters and undisputed timestamps. Only then may it end another
-    /// node's period.
-    pub fn is_agreed(&self) -> bool {
-        let inner = self.inner();
-        inner.uncertainty.is_agreed && inner.verification.medians == Medians::Settled
+    /// The time, if this node leads with enough voters and undisputed timestamps. Only then may it end another node's
+    /// period. A delay of expiry does not apply to it, or the period would end before its last entries.
+    pub fn agreed_us(&self) -> Option<u64> {
+        let mut inner = self.inner();
+        let is_agreed =
+            inner.uncertainty.is_agreed && inner.verification.medians == Medians::Settled;
+        inner.due_us(&*self.source).filter(|_| is_agreed && inner.doubt.is_none())
     }
 
     /// The period that the application should record in its state, so that every later leader knows it.
@@ -117,6 +119,15 @@ mod tests {
 
     use super::*;
     use crate::clock::test_host::{DAY_US, Host, LOG_US};
+
+    #[test]
+    fn a_period_ends_now_even_if_expiry_is_delayed() {
+        let clock = Host::new(LOG_US + DAY_US).start(3, None);
+        assert_eq!(
+            (clock.retention_us(), clock.agreed_us()),
+            (Some(LOG_US), Some(LOG_US + DAY_US))
+        );
+    }
 
     #[test]
     fn forward_steps_postpone_all_expiry_by_up_to_seven_days() {

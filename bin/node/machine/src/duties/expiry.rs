@@ -98,13 +98,11 @@ impl Expiry {
         }
         let logged_us = node.state.uncertain_since_us();
         self.period = node.clock.uncertain_period();
-        let (since_us, end) = match (self.period, logged_us, node.clock.retention_us()) {
+        let (since_us, end) = match (self.period, logged_us, node.clock.agreed_us()) {
             (Some(own), ..) if own.end.is_some() || logged_us.is_none() => (own.since_us, own.end),
             // A dispute began the period, or a node that has stopped, so the error of its timestamps is unknown.
             (None, Some(since_us), Some(now_us))
-                if node.leads()
-                    && node.clock.is_agreed()
-                    && node.reports.are_clocks_confirmed() =>
+                if node.leads() && node.reports.are_clocks_confirmed() =>
             {
                 (since_us, Some((now_us, u64::MAX)))
             }

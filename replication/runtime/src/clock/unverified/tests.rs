@@ -117,7 +117,7 @@ fn a_later_clock_disputes_the_time_of_too_few_voters() {
         for is_agreed in [false, true] {
             host.wait(SETTLING_TIME);
             clock.on_leader_median(SLOW_US);
-            assert_eq!(clock.is_agreed(), is_agreed);
+            assert_eq!(clock.agreed_us().is_some(), is_agreed);
         }
         clock.set_voters(1, 3);
         assert_eq!(clock.uncertain_period(), None, "three voters have outvoted this clock");
