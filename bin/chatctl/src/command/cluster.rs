@@ -76,7 +76,7 @@ Example:
         after_help = "Example:\n  chatctl cluster fence 3 --yes\n  chatctl cluster fence 3 --from 1 --yes\n\nExit code 0 when the node was switched off, 1 when the command failed. Start the node again afterwards."
     )]
     Fence(failover::FenceArgs),
-    /// Confirm a node's clock after a gap of more than 7 days, so that retention resumes (owners only)
+    /// Confirm a node's clock after a clock gap or a restart alone, so that retention resumes (owners only)
     #[command(
         after_help = "Example:\n  chatctl cluster confirm-time\n\nCheck the time in `chatctl cluster status` first: messages that have expired by it are deleted permanently."
     )]

@@ -103,7 +103,7 @@ super::table! {
         responses((status = 202, description = "The fence command was started", body = DrillStarted)),
     }
 
-    /// Confirm the receiving node's clock after a gap of more than seven days.
+    /// Confirm the receiving node's clock after a clock gap or a restart alone.
     ///
     /// Retention then resumes using that clock. Owners only.
     post "/v1/admin/cluster/confirm-time" => confirm_time {
@@ -436,7 +436,7 @@ pub(crate) struct DrillStarted {
 pub(crate) struct TimeConfirmed {
     /// The node that received the request.
     pub(crate) node: u64,
-    /// False if its clock had no unconfirmed gap.
+    /// False if its time needed no confirmation.
     pub(crate) confirmed: bool,
     /// The node's current time.
     #[cfg_attr(test, schema(value_type = schema::Time))]

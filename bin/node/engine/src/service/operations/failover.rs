@@ -101,7 +101,7 @@ impl RequestContext {
         Ok((me, drill))
     }
 
-    /// Confirms this node's clock. Returns this node's id, whether the clock had a gap or a doubt, and the time.
+    /// Confirms this node's clock. Returns this node's id, whether its time needed that, and the time.
     /// Owners only, because retention may then delete messages.
     ///
     /// # Errors
