@@ -289,7 +289,7 @@ async fn a_sole_voter_that_restarts_with_a_fast_clock_deletes_nothing() {
     team.leave_node_3_alone().await;
     team.restart(3, "+7d").await;
     team.await_idle().await;
-    assert!(team.cli.run(&["doctor"]).1.contains("run 72 h 0 min late"));
+    assert!(team.cli.run(&["doctor"]).1.contains("that 72 h 0 min have passed"));
     team.restart(3, "+7d").await;
     team.restart(2, "+4d").await;
     eventually("node 2 leads", async || team.cli.run(&["cluster", "transfer", "2"]).0 == Some(0))

@@ -42,6 +42,8 @@ use self::{
 const SECOND_US: u64 = 1_000_000;
 /// The fewest clocks among which a wrong one can be identified.
 const CLOCKS_MIN: usize = 3;
+/// The delay of expiry from which nothing is deleted.
+const PAUSING_DELAY_US: u64 = 60 * SECOND_US;
 
 /// A host's clocks. This is the only way in which the time reaches the step machines.
 pub trait TimeSource: fmt::Debug + Send + Sync {
@@ -182,6 +184,12 @@ impl Clock {
         let verified_us = due_us.saturating_sub(lag_us.max(inner.uncertainty.unrecorded_lag_us()));
         let witnessed = inner.witnessed.filter(|_| inner.has_peers);
         Some(witnessed.map_or(verified_us, |time| verified_us.min(time.us(&*self.source))))
+    }
+
+    /// Like [`Self::retention_us`], but `None` while that is far behind the timestamps. A state machine that selects the
+    /// expired data by a command's timestamp would then delete too much.
+    pub fn deletion_us(&self) -> Option<u64> {
+        self.retention_us().filter(|_| self.expiry_delay_us() < Some(PAUSING_DELAY_US))
     }
 
     /// While too few clocks have confirmed the time: the amount by which that delays expiry.

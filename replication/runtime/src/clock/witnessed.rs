@@ -38,7 +38,7 @@ impl Clock {
 #[cfg(test)]
 mod tests {
     use crate::clock::{
-        Clock,
+        Clock, PAUSING_DELAY_US,
         test_host::{DAY_US, Host, LOG_US, stored},
     };
 
@@ -61,6 +61,13 @@ mod tests {
             host.run_for(2 * DAY_US);
             let second = lead_alone(&host, target, Some(&first));
             assert_eq!(second.retention_us(), Some(LOG_US + 2 * DAY_US));
+        }
+    }
+
+    #[test]
+    fn an_unconfirmed_downtime_of_a_minute_pauses_deletion() {
+        for (down_us, time_us) in [(PAUSING_DELAY_US - 1, Some(LOG_US)), (PAUSING_DELAY_US, None)] {
+            assert_eq!(lead_alone(&Host::new(LOG_US + down_us), 3, None).deletion_us(), time_us);
         }
     }
 

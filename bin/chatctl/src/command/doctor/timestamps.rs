@@ -28,12 +28,12 @@ pub(super) fn uncertain(status: &ClusterStatus) -> Option<CheckResult> {
     Some(line.fix(MORE_CLOCKS))
 }
 
-/// A warning while expiry is late by a minute or more.
+/// A warning while a delay of a minute or more pauses expiry.
 pub(super) fn delayed(status: &ClusterStatus) -> Option<CheckResult> {
     let minutes =
         status.more.get("expiry_delay_s")?.as_u64().filter(|seconds| *seconds >= 60)? / 60;
     let detail = format!(
-        "retention and undo periods run {} h {} min late: too few clocks have confirmed the time since a restart",
+        "retention is paused, and no undo period ends: too few clocks have confirmed that {} h {} min have passed",
         minutes / 60,
         minutes % 60
     );

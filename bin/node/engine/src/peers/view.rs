@@ -73,7 +73,7 @@ pub struct ClusterView {
     /// clocks agree.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub uncertain_since: Option<String>,
-    /// Present while too few clocks have confirmed this node's time: the seconds by which that delays expiry.
+    /// Present while too few clocks have confirmed the time: the seconds that this delays expiry. From 60, it is paused.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expiry_delay_s: Option<u64>,
     /// The team's public URL, which resolves to all nodes and is the base of links. Absent if there is none.

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use chat::{
-    Body, ConversationId, SystemAction,
+    Body, ConversationId, State, SystemAction,
     email::MailStep,
     limits::{
         ACCESS_LEVEL, FILES_LEVEL, REQUEST_AHEAD_US_MAX, RESILIENCE_LEVEL, SAFEGUARDS_LEVEL,
@@ -28,9 +28,11 @@ type Search = fn(&mut Expiry, &Node<'_>) -> Option<Body>;
 
 /// The searches of a round. It begins again after each success, and continues with the next search after a failure,
 /// so that one kind of item cannot block the others.
-const SEARCHES: [Search; 5] = [
+const SEARCHES: [Search; 6] = [
     Expiry::uncertain_time,
-    |_, node| due_action(node).map(Body::System),
+    // Guests are first, because their open pages wait for it.
+    |_, node| ended_guest(node).map(Body::System),
+    |_, node| due_action(node.state, expiry_us(node, SAFEGUARDS_LEVEL)?).map(Body::System),
     Expiry::expired_messages,
     |_, node| {
         let author = node.state.author_of_expired_item(expiry_us(node, SAFEGUARDS_LEVEL)?)?;
@@ -122,7 +124,7 @@ impl Expiry {
 
 /// The time by which items of this feature level expire, if the node may delete them.
 fn expiry_us(node: &Node<'_>, level: u16) -> Option<u64> {
-    node.clock.retention_us().filter(|_| node.leads() && node.status.level >= level)
+    node.clock.deletion_us().filter(|_| node.leads() && node.status.level >= level)
 }
 
 fn expired_files(node: &Node<'_>) -> Option<Body> {
@@ -133,14 +135,14 @@ fn expired_files(node: &Node<'_>) -> Option<Body> {
     node.state.files_due(expiry_us(node, level)?).map(Body::FileTick)
 }
 
-/// The next action whose time has come. Guests are first, because their open pages wait for it.
-fn due_action(node: &Node<'_>) -> Option<SystemAction> {
-    let (state, now_us) = (node.state, expiry_us(node, SAFEGUARDS_LEVEL)?);
+/// A gap or a doubt pauses this too, but a delay of expiry must not prolong access.
+fn ended_guest(node: &Node<'_>) -> Option<SystemAction> {
+    node.clock.retention_us().filter(|_| node.leads() && node.status.level >= SAFEGUARDS_LEVEL)?;
+    node.state.guest_due(node.clock.due_us()?).map(SystemAction::EndGuest)
+}
+
+/// The next action whose time has come.
+fn due_action(state: &State, now_us: u64) -> Option<SystemAction> {
     let sweep = || state.unneeded_mails(now_us).next().map(|_| SystemAction::Mail(MailStep::Sweep));
-    // What delays deletion must not prolong access.
-    state
-        .guest_due(node.clock.due_us()?)
-        .map(SystemAction::EndGuest)
-        .or_else(|| state.undo_due(now_us))
-        .or_else(sweep)
+    state.undo_due(now_us).or_else(sweep)
 }
