@@ -275,6 +275,10 @@ async fn correcting_the_clock_of_a_stopped_sole_voter_expires_nothing_early() {
         team.restart(3, "+8d").await;
         team.await_idle().await;
         assert!(team.has("meanwhile").await);
+        if !is_killed {
+            team.cli.expect(0, &["cluster", "confirm-time"]);
+            eventually("retention resumes", async || !team.has("before").await).await;
+        }
         for id in [1, 2] {
             team.restart(id, "+8d").await;
         }

@@ -159,8 +159,9 @@ impl Clock {
         let before = inner.witnessed.replace(Running::at(source, source.host_us()));
         let had_downtime =
             before.is_some_and(|time| precedes(time.us(source), clock_us.min(source.host_us())));
+        let had_lag = inner.confirm_unverified(source, clock_us);
         let had_gap = inner.gap.accept(self.monotonic(), clock_us, "an owner confirmed it");
-        Ok(had_gap || had_doubt || had_downtime)
+        Ok(had_gap || had_doubt || had_downtime || had_lag)
     }
 
     /// Compares the clock of a peer that has no doubt with this node's, during a doubt or a gap. If the peer sees no

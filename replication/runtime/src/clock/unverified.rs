@@ -131,6 +131,19 @@ impl ClockState {
         }
     }
 
+    /// Compares the unverified time with the host's clock, which an owner has confirmed. Returns whether it was behind.
+    pub(super) fn confirm_unverified(&mut self, source: &dyn TimeSource, stamp_us: u64) -> bool {
+        let host_us = source.host_us();
+        let lag_us = self.verification.lag_us(source, host_us);
+        // While the timestamps are behind too, the period goes on.
+        let has_ended = lag_us > 0 && !precedes(stamp_us, host_us);
+        if has_ended && let Some(it) = &mut self.verification.unverified {
+            it.time = Running::at(source, host_us);
+            self.uncertainty.on_ended(it.since_us, host_us, lag_us);
+        }
+        has_ended
+    }
+
     /// The beginning of the timestamps that this host's later clock disputes, while no third voter can decide. The
     /// application records that at once, in case this node is gone by then.
     pub(super) fn disputed_since_us(&mut self, source: &dyn TimeSource) -> Option<u64> {

@@ -39,6 +39,19 @@ fn a_correction_between_two_runs_is_not_taken_for_downtime() {
 }
 
 #[test]
+fn an_owner_can_confirm_a_correction_once_the_timestamps_follow_it() {
+    let clock = lead(TRUE_US, Some(&lead(SLOW_US, None)));
+    assert_eq!((clock.confirm(), clock.uncertain_period()), (Ok(true), Some(CORRECTION)));
+    clock.on_recorded(CORRECTION);
+    assert_eq!(clock.deletion_us(), Some(TRUE_US));
+
+    let still_slow = Host::new(TRUE_US).start(2, None);
+    still_slow.on_leader_median(SLOW_US);
+    still_slow.confirm().unwrap();
+    assert_eq!(still_slow.uncertain_period().unwrap().end, None);
+}
+
+#[test]
 fn the_downtime_of_a_follower_postpones_nothing() {
     let clock = Host::new(TRUE_US).start(2, Some(&lead(SLOW_US, None)));
     assert_eq!(period_with_three_voters(&clock), None);
