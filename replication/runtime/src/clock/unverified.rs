@@ -6,8 +6,8 @@
 //!
 //! After a restart it counts on from the last run, because what looks like downtime may be the correction of the clock.
 //!
-//! Invariant: a node forgets an unverified time only after that comparison, and after the application has recorded any
-//! difference. Until then nothing expires by a later time.
+//! Invariant: a node forgets an unverified time only if two hosts' clocks show that it is not too early, or after that
+//! comparison, once the application has recorded any difference. Until then nothing expires by a later time.
 
 use election::Micros;
 use replication::{CLOCK_TOLERANCE_US, UnverifiedTime};
@@ -82,6 +82,13 @@ impl Verification {
     pub(super) fn on_following(&mut self) {
         if let (Some(time), Some(it)) = (self.with_downtime.take(), &mut self.unverified) {
             it.time = it.time.max(time);
+        }
+    }
+
+    /// Forgets an unverified time that cannot be too early, so that a later downtime postpones nothing.
+    pub(super) fn on_upper_bound(&mut self, source: &dyn TimeSource, latest_us: u64) {
+        if self.lag_us(source, latest_us) == 0 {
+            self.unverified = None;
         }
     }
 

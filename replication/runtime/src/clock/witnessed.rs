@@ -22,11 +22,13 @@ impl Clock {
         self.inner().steady_host_us(&*self.source)
     }
 
-    /// Receives another host's clock. The earlier of two clocks is not ahead, unless both are wrong.
+    /// Receives another host's clock. Unless both are wrong, the true time lies between it and this host's.
     pub(crate) fn on_peer_host(&self, peer_us: u64) {
-        let both = Running::at(&*self.source, self.host_us().min(peer_us));
+        let own_us = self.host_us();
+        let both = Running::at(&*self.source, own_us.min(peer_us));
         let mut inner = self.inner();
         inner.witnessed = inner.witnessed.max(Some(both));
+        inner.verification.on_upper_bound(&*self.source, own_us.max(peer_us));
     }
 
     /// The witnessed time, to store for the next start, or 0 if there is none yet.

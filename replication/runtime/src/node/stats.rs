@@ -22,9 +22,7 @@ impl<H: Host> Node<H> {
         self.update_fence_timeout(from.node);
         let is_leader = self.view.leader == Some(from.node);
         let voters = is_leader.then(|| self.shared.reports.voters_of(from.node)).flatten();
-        if let Some(peer_us) = host_us {
-            self.shared.clock.on_peer_host(peer_us);
-        }
+
         if let Some(unverified) = unverified.filter(|_| is_leader) {
             self.shared.clock.on_unverified_time(voters, unverified);
         }
@@ -38,6 +36,9 @@ impl<H: Host> Node<H> {
         }
         if let Some(clock_us) = clock_us.filter(|_| is_leader) {
             self.shared.clock.on_median_of(voters, clock_us);
+        }
+        if let Some(peer_us) = host_us {
+            self.shared.clock.on_peer_host(peer_us);
         }
         if let Some(disk) = disk {
             self.watermarks.merge(from, disk);

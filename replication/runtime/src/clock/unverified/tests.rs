@@ -52,6 +52,17 @@ fn an_owner_can_confirm_a_correction_once_the_timestamps_follow_it() {
 }
 
 #[test]
+fn a_downtime_postpones_nothing_once_a_second_clock_has_agreed() {
+    for (ahead_us, period) in
+        [(CLOCK_TOLERANCE_US - 1, None), (CLOCK_TOLERANCE_US, Some(CORRECTION))]
+    {
+        let before = lead(SLOW_US, None);
+        before.on_peer_host(SLOW_US + ahead_us);
+        assert_eq!(period_with_three_voters(&lead(TRUE_US, Some(&before))), period);
+    }
+}
+
+#[test]
 fn the_downtime_of_a_follower_postpones_nothing() {
     let clock = Host::new(TRUE_US).start(2, Some(&lead(SLOW_US, None)));
     assert_eq!(period_with_three_voters(&clock), None);
@@ -145,7 +156,7 @@ fn correct_clocks_postpone_nothing() {
         clock = host.start(voters, Some(&clock));
         clock.on_leader_median(median_us);
         clock.on_peer_host(TRUE_US);
-        assert_eq!((clock.uncertain_period(), clock.retention_us()), (None, Some(TRUE_US)));
+        assert_eq!((clock.uncertain_period(), clock.retention_us()), (None, Some(median_us)));
     }
 }
 
