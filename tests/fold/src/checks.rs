@@ -116,12 +116,10 @@ pub(crate) fn expiry(mut state: State, entries: u64) {
         assert!(state.applied() <= index_max, "ticks make no progress");
         state.apply(state.applied() + 1, now_us, &Command::new(RequestId::new(0, 0), body));
     };
-    if let Some(action) = confirmation(&state) {
-        apply(&mut state, Body::System(action));
-    }
-    // After a restore, the first round only restarts the periods.
+    // After a restore, the first round only restarts the periods. They may count from log time, so no entry before
+    // that round may have a later timestamp.
     for at_us in [now_us - 2 * UNDO_WITHIN_US_MAX, now_us] {
-        while let Some(action) = state.undo_due(at_us) {
+        while let Some(action) = confirmation(&state).or_else(|| state.undo_due(at_us)) {
             assert!(state.applied() <= index_max, "a period never ends");
             let command = Command::new(RequestId::new(0, 0), Body::System(action));
             state.apply(state.applied() + 1, at_us, &command);

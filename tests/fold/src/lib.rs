@@ -41,6 +41,11 @@ mod tests {
     }
 
     #[test]
+    fn undo_periods_end_after_a_restore_during_an_uncertain_period() {
+        run(1_798_858_624_114, 20_000, &mut Coverage::default());
+    }
+
+    #[test]
     fn bursts_change_permissions_before_an_undo_and_none_breaks_the_state() {
         let mut coverage = Coverage::default();
         (0..40).for_each(|seed| run_bursts(seed, 2_000, &mut coverage));
