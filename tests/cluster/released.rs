@@ -5,8 +5,15 @@ mod v2;
 mod v3;
 mod v4;
 mod v5;
+mod v6;
 
-use std::{collections::BTreeSet, fs, path::PathBuf, process::Command, sync::Arc};
+use std::{
+    collections::BTreeSet,
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+    sync::Arc,
+};
 
 use chat::{Action, Body, SystemAction, TeamAction};
 use serde_json::Value;
@@ -173,6 +180,8 @@ fn assert_clean_log(cluster: &Cluster) {
     let is_expected = |line: &str| {
         line.contains("WARN engine::monitor: the clock is more than")
             || line.contains("WARN replicated_log::threads::fsync_check")
+            // The learner in the data of 0.6.0 never runs.
+            || line.contains("cannot connect; trying on peer=4")
     };
     let mut lines = log.lines().filter(|line| !is_expected(line));
     assert!(!lines.any(|line| line.contains("WARN") || line.contains("ERROR")), "{log}");
@@ -193,6 +202,39 @@ async fn await_level(api: &Api, level: u16) {
         api.get("ann", "/v1/cluster").await["level"] == level
     })
     .await;
+}
+
+fn restore(original: &Cluster, backup: &Path) -> Cluster {
+    Cluster::restore_sealed(PROGRAMS, 1, backup, &original.node_dir(1).join("seal.key"))
+}
+
+/// Starts the cluster at the level of its release, and checks the recorded responses.
+async fn start_held(cluster: &mut Cluster, release: Release, level: u16) -> Api {
+    fs::write(cluster.node_dir(1).join("data/HOLD_LEVEL"), "").unwrap();
+    cluster.spawn_all().await;
+    let api = Api::log_in(cluster).await;
+    await_level(&api, level).await;
+    api.assert_all_data(release).await;
+    api
+}
+
+async fn assert_hash(api: &Api, release: Release, line: usize) {
+    let state = release.json_lines("state.json").remove(line);
+    let hash = api.get("ann", &format!("/v1/cluster/hash?index={}", state["index"])).await;
+    assert_eq!(hash["hash"], state["hash"], "the same entries produce the same state");
+}
+
+async fn texts(api: &Api, channel: &str) -> Vec<Value> {
+    let page = api.get("ann", &format!("/v1/channels/{channel}/messages?after=0")).await;
+    page["items"].as_array().unwrap().iter().map(|it| it["text"].clone()).collect()
+}
+
+/// Returns the full backup of a release, and the restore point in its unpacked cluster.
+fn backups(original: &Cluster, release: Release) -> [PathBuf; 2] {
+    let mut files =
+        fs::read_dir(original.dir().join("backups")).unwrap().map(|it| it.unwrap().path());
+    let point = files.find(|path| path.extension().is_some_and(|it| it == "point")).unwrap();
+    [release.file("team.backup"), point]
 }
 
 /// Expands groups with space-separated variants to the names that [`read_log`] returns.
@@ -243,6 +285,7 @@ fn name_of(command: &chat::Command) -> String {
         }
         Body::System(SystemAction::Mail(step)) => (format!("Mail {step:?}"), 2),
         Body::System(SystemAction::Socket(_, step)) => (format!("Socket {step:?}"), 2),
+        Body::System(SystemAction::Preview(_, step)) => (format!("Preview {step:?}"), 2),
         Body::System(action) => (format!("System {action:?}"), 2),
         body @ (Body::Register(_)
         | Body::Login(_)

@@ -27,6 +27,13 @@ async fn start_on_that_day(release: Release) -> (Cluster, Value) {
     (cluster, state)
 }
 
+fn resume_sessions(cluster: &Cluster, state: &Value) -> Api {
+    let mut api = Api::new(cluster);
+    api.tokens =
+        ["ann", "bob"].map(|user| (user, text(&state["sessions"][user]).to_owned())).into();
+    api
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn sessions_links_and_uploads_of_0_2_survive_the_upgrade() {
     let release = Release(2);
@@ -62,9 +69,7 @@ async fn sessions_push_devices_and_claim_links_of_0_3_survive_the_upgrade() {
     let release = Release(3);
     let _lock = release.lock_address().await;
     let (cluster, state) = start_on_that_day(release).await;
-    let mut api = Api::new(&cluster);
-    api.tokens =
-        ["ann", "bob"].map(|user| (user, text(&state["sessions"][user]).to_owned())).into();
+    let api = resume_sessions(&cluster, &state);
     api.assert_responses(release, "expiring.jsonl").await;
     for round in release.json_lines("credentials.jsonl") {
         api.post("", "/v1/reset", json!({"token": round["claim"], "new_password": PASSWORD})).await;
@@ -77,9 +82,7 @@ async fn guests_reminders_and_mailed_links_of_0_5_survive_the_upgrade() {
     let release = Release(5);
     let _lock = release.lock_address().await;
     let (cluster, state) = start_on_that_day(release).await;
-    let mut api = Api::new(&cluster);
-    api.tokens =
-        ["ann", "bob"].map(|user| (user, text(&state["sessions"][user]).to_owned())).into();
+    let mut api = resume_sessions(&cluster, &state);
     api.assert_responses(release, "expiring.jsonl").await;
     for (number, round) in release.json_lines("credentials.jsonl").iter().enumerate() {
         let password = "a new password";
@@ -93,4 +96,12 @@ async fn guests_reminders_and_mailed_links_of_0_5_survive_the_upgrade() {
         api.tokens.insert("guest", text(&session["token"]).to_owned());
         assert_eq!(api.get("guest", "/v1/me").await["role"], "guest");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn undo_periods_and_mail_failures_of_0_6_survive_the_upgrade() {
+    let release = Release(6);
+    let _lock = release.lock_address().await;
+    let (cluster, state) = start_on_that_day(release).await;
+    resume_sessions(&cluster, &state).assert_responses(release, "expiring.jsonl").await;
 }

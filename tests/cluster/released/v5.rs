@@ -1,8 +1,6 @@
 //! Golden data of release 0.5.0 (`tests/golden/v5-node`): its data directories, backups and configuration files open
 //! without loss, including those that this release could not load itself.
 
-use std::{fs, path::Path};
-
 use chat::limits::{NEWEST_LEVEL, SAFEGUARDS_LEVEL};
 use engine::config::Config;
 use reqwest::Method;
@@ -13,7 +11,10 @@ use tests::{
     operator_cli::Cli,
 };
 
-use super::{assert_clean_log, await_level, command_names, read_log};
+use super::{
+    assert_clean_log, assert_hash, await_level, backups, command_names, read_log, restore,
+    start_held, texts,
+};
 use crate::PROGRAMS;
 
 const RELEASE: Release = Release(5);
@@ -31,31 +32,6 @@ const COMMANDS: [(&str, &str); 10] = [
     ("Team::Set", "UndoWithin Email EmailText"),
     ("VerifiedSignIn", "RecheckedSso"),
 ];
-
-fn restore(original: &Cluster, backup: &Path) -> Cluster {
-    Cluster::restore_sealed(PROGRAMS, 1, backup, &original.node_dir(1).join("seal.key"))
-}
-
-/// Starts the cluster at the level of its release, and checks the recorded responses.
-async fn start_held(cluster: &mut Cluster) -> Api {
-    fs::write(cluster.node_dir(1).join("data/HOLD_LEVEL"), "").unwrap();
-    cluster.spawn_all().await;
-    let api = Api::log_in(cluster).await;
-    await_level(&api, SAFEGUARDS_LEVEL).await;
-    api.assert_all_data(RELEASE).await;
-    api
-}
-
-async fn assert_hash(api: &Api, line: usize) {
-    let state = RELEASE.json_lines("state.json").remove(line);
-    let hash = api.get("ann", &format!("/v1/cluster/hash?index={}", state["index"])).await;
-    assert_eq!(hash["hash"], state["hash"], "the same entries produce the same state");
-}
-
-async fn texts(api: &Api, channel: &str) -> Vec<Value> {
-    let page = api.get("ann", &format!("/v1/channels/{channel}/messages?after=0")).await;
-    page["items"].as_array().unwrap().iter().map(|it| it["text"].clone()).collect()
-}
 
 /// Raises the level, reads everything back after a restart, and undoes every pending action.
 ///
@@ -83,8 +59,8 @@ async fn the_data_directory_opens_intact_stays_held_and_continues() {
     for file in ["example.toml", "node-1/full.toml"] {
         Config::read(&cluster.dir().join(file)).unwrap();
     }
-    let api = start_held(&mut cluster).await;
-    assert_hash(&api, 0).await;
+    let api = start_held(&mut cluster, RELEASE, SAFEGUARDS_LEVEL).await;
+    assert_hash(&api, RELEASE, 0).await;
     let mut api = continue_and_restart(&mut cluster, &api).await;
     for round in RELEASE.json_lines("credentials.jsonl") {
         api.tokens.insert("bot", text(&round["api_token"]).to_owned());
@@ -98,12 +74,9 @@ async fn the_data_directory_opens_intact_stays_held_and_continues() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_backup_and_the_restore_point_restore_completely_and_continue() {
     let original = RELEASE.unpack(PROGRAMS);
-    let mut files =
-        fs::read_dir(original.dir().join("backups")).unwrap().map(|it| it.unwrap().path());
-    let point = files.find(|path| path.extension().is_some_and(|it| it == "point")).unwrap();
-    for backup in [RELEASE.file("team.backup"), point] {
+    for backup in backups(&original, RELEASE) {
         let mut cluster = restore(&original, &backup);
-        let api = start_held(&mut cluster).await;
+        let api = start_held(&mut cluster, RELEASE, SAFEGUARDS_LEVEL).await;
         continue_and_restart(&mut cluster, &api).await;
     }
 }
@@ -125,8 +98,8 @@ async fn assert_corrected_by_the_next_level(cluster: &mut Cluster, api: &Api) {
 async fn the_unloadable_data_directory_starts() {
     let _lock = RELEASE.lock_address().await;
     let mut cluster = RELEASE.unpack_file(PROGRAMS, "unloadable.tar.gz");
-    let api = start_held(&mut cluster).await;
-    assert_hash(&api, 1).await;
+    let api = start_held(&mut cluster, RELEASE, SAFEGUARDS_LEVEL).await;
+    assert_hash(&api, RELEASE, 1).await;
     let cli = Cli::logged_in(&cluster, "ann");
     let warns = || {
         cli.run(&["doctor"]).1.contains("0.5.0 could not start from this state: the guest @carl")
@@ -141,13 +114,13 @@ async fn the_unloadable_data_directory_starts() {
 async fn the_unloadable_data_directory_is_recovered() {
     let _lock = RELEASE.lock_address().await;
     let (mut cluster, _) = RELEASE.unpack_file(PROGRAMS, "unloadable.tar.gz").recover();
-    let api = start_held(&mut cluster).await;
+    let api = start_held(&mut cluster, RELEASE, SAFEGUARDS_LEVEL).await;
     assert_corrected_by_the_next_level(&mut cluster, &api).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_unloadable_backup_restores() {
     let mut cluster = restore(&RELEASE.unpack(PROGRAMS), &RELEASE.file("unloadable.backup"));
-    let api = start_held(&mut cluster).await;
+    let api = start_held(&mut cluster, RELEASE, SAFEGUARDS_LEVEL).await;
     assert_corrected_by_the_next_level(&mut cluster, &api).await;
 }
