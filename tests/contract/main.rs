@@ -12,6 +12,7 @@
 //! - `settings`: the keys of `node.toml`
 //! - `output`: JSON, exit codes and metrics of a real node, using all keys of `chatctl.toml`
 //! - `library`: the public API of `wal` and the client library
+//! - `manual`: the commands that the manual prints
 
 #![expect(clippy::unwrap_used, reason = "a test fails loudly")]
 
@@ -20,27 +21,22 @@ mod cli;
 mod fact;
 mod json_roundtrip;
 mod library;
+mod manual;
 mod output;
 mod settings;
 
-use std::{
-    env, fs,
-    path::{Path, PathBuf},
-};
+use std::{env, fs};
 
 use tests::{
     authenticator::totp_code,
     cluster::{Cluster, Programs},
 };
+use tidy::root;
 
 use self::fact::Facts;
 
 /// The binaries, built together with these tests.
 const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_test_tool") };
-
-fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
-}
 
 /// Asserts that no fact in the contract file `name` was removed or changed.
 #[track_caller]

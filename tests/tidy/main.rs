@@ -7,10 +7,10 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
-    path::{Path, PathBuf},
 };
 
-mod commands;
+use tidy::{files, manual, paths, root};
+
 mod layers;
 mod links;
 mod stray_files;
@@ -68,44 +68,9 @@ const TRANSPORT_ONLY: [&str; 9] = [
 const NOT_IN_CORES: [&str; 7] =
     ["std::time", "Instant::now", "SystemTime", "HashMap", "HashSet", "std::thread", "getrandom"];
 
-fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_path_buf()
-}
-
 /// Returns the path and text of every Rust source under `directory`.
 fn sources(directory: &str) -> Vec<(String, String)> {
     files(directory, &["rs"])
-}
-
-/// Returns the path and text of every file under `directory` with one of these extensions.
-fn files(directory: &str, kinds: &[&str]) -> Vec<(String, String)> {
-    let is_wanted =
-        |path: &PathBuf| path.extension().is_some_and(|kind| kinds.iter().any(|it| kind == *it));
-    let read = |path: PathBuf| {
-        let name = path.strip_prefix(root()).unwrap().display().to_string();
-        (name, fs::read_to_string(path).unwrap())
-    };
-    paths(directory).into_iter().filter(is_wanted).map(read).collect()
-}
-
-/// Returns every file under `directory`, except build output and other projects' files.
-fn paths(directory: &str) -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    let mut directories = vec![root().join(directory)];
-    while let Some(directory) = directories.pop() {
-        for entry in fs::read_dir(&directory).unwrap() {
-            let path = entry.unwrap().path();
-            if path.is_dir() {
-                if !["target", "fixtures", "node_modules"].iter().any(|name| path.ends_with(name)) {
-                    directories.push(path);
-                }
-            } else {
-                found.push(path);
-            }
-        }
-    }
-    found.sort();
-    found
 }
 
 fn all_sources() -> Vec<(String, String)> {
@@ -116,23 +81,6 @@ fn all_sources() -> Vec<(String, String)> {
 fn scripts() -> Vec<(String, String)> {
     let found = files("bin/node/assets", &["js"]).into_iter();
     found.chain(files("tests/browser", &["mjs"])).collect()
-}
-
-/// Returns the path and text of the manual's pages.
-fn manual() -> Vec<(String, String)> {
-    let top = [
-        "README.md",
-        "ARCHITECTURE.md",
-        "CONTRIBUTING.md",
-        "CHANGELOG.md",
-        "wal/FORMAT.md",
-        "tests/README.md",
-        "wal/README.md",
-        "replication/runtime/README.md",
-        "SECURITY.md",
-    ];
-    let top = top.map(|name| (name.to_owned(), fs::read_to_string(root().join(name)).unwrap()));
-    top.into_iter().chain(files("docs", &["md"])).collect()
 }
 
 /// Maps each table header of a manifest to its lines.

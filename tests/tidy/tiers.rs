@@ -111,6 +111,6 @@ fn a_plain_build_has_no_test_features() {
 
 #[test]
 fn the_benchmarks_and_crash_tests_do_not_build_the_server() {
-    let crates = cargo("tree -p benches -p bench-cluster -p crash-recovery");
+    let crates = cargo("tree -p benches -p bench-cluster -p crash-recovery -p tidy");
     assert!(crates.contains("wal v") && !crates.contains("engine v"), "{crates}");
 }

@@ -1,8 +1,7 @@
 //! Every command in the manual is accepted by its program's argument parser.
 
 use clap::error::{ContextKind, ErrorKind};
-
-use super::manual;
+use tidy::manual;
 
 /// The commands of a shell line, from the program's name to the next operator.
 fn commands(line: &str) -> Vec<Vec<String>> {
