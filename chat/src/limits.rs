@@ -174,8 +174,10 @@ pub const SOCKETS_LEVEL: u16 = 15;
 /// timestamps postpone expiry. Group DMs have their own limit, and suspended accounts do not fill a channel.
 /// Unlinked guests keep their passwords, an address has one invited role, and bots' blocks are stored.
 pub const RESILIENCE_LEVEL: u16 = 16;
+/// The level of release 0.7.0. Periods count the cluster's uptime, and a list of changes applies whole or not at all.
+pub const LEVEL_17: u16 = 17;
 /// The newest feature level, and so the one that a node of this build understands.
-pub const NEWEST_LEVEL: u16 = RESILIENCE_LEVEL;
+pub const NEWEST_LEVEL: u16 = LEVEL_17;
 
 /// Minimum retention period.
 pub const RETENTION_US_MIN: u64 = 5 * SECOND_US;
