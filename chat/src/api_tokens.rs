@@ -112,9 +112,12 @@ impl ApiTokens {
         }
     }
 
-    /// Removes all tokens except incoming webhooks.
-    pub(crate) fn retain_hooks(&mut self) {
-        let others = self.by_id.iter().filter(|(_, token)| !token.scope.is_hook());
+    pub(crate) fn all(&self) -> impl Iterator<Item = &ApiToken> {
+        self.by_id.values()
+    }
+
+    pub(crate) fn retain(&mut self, keep: impl Fn(&ApiToken) -> bool) {
+        let others = self.by_id.iter().filter(|(_, token)| !keep(token));
         for id in others.map(|(id, _)| *id).collect::<Vec<_>>() {
             self.remove(id);
         }

@@ -68,6 +68,7 @@ impl State {
             call_url: _,
             guest_ends: _,
             uncertain_times: _,
+            uptime: _,
         } = &mut self;
         *tokens = Map::new();
         accounts.end_sessions();
@@ -75,7 +76,7 @@ impl State {
         *enrollments = Map::new();
         *resets = Map::new();
         claims.revoke(|_| true);
-        api_tokens.retain_hooks();
+        api_tokens.retain(|token| token.scope.is_hook());
         *bot_clients = Map::new();
         link_previews.queue = Map::new();
         scheduled.mark_restored();

@@ -30,7 +30,6 @@ use crate::{
     id::{AccountId, ConversationId, FileId},
     limits::{CHUNK_BYTES_MAX, DAY_US, shrinkable},
     persistent_map::Map,
-    uncertain_time::UncertainTimes,
 };
 
 /// Files per team, including uploads.
@@ -93,6 +92,12 @@ impl Default for FileLimits {
     }
 }
 
+impl FileRetention {
+    pub(crate) const fn period_us(self) -> Option<u64> {
+        if let Self::For { within_us } = self { Some(within_us) } else { None }
+    }
+}
+
 /// A file.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct File {
@@ -138,14 +143,6 @@ impl File {
         self.chunks.iter().chain(self.preview.map(|preview| preview.index))
     }
 
-    /// Whether the file has expired or its upload was abandoned.
-    pub(crate) fn is_old(&self, limits: &FileLimits, times: &UncertainTimes, time_us: u64) -> bool {
-        let is_over = |within_us| Some(self.begun_us) <= times.aged_upto_us(within_us, time_us);
-        let is_abandoned = self.attached_to.is_none() && is_over(UPLOAD_LIFETIME_US);
-        is_abandoned
-            || matches!(limits.keep, FileRetention::For { within_us } if is_over(within_us))
-    }
-
     /// The number of chunks in a file of this size.
     pub(crate) fn chunks_of(bytes: u64) -> usize {
         usize::try_from(bytes.div_ceil(CHUNK_BYTES_MAX as u64)).unwrap_or(usize::MAX)
@@ -186,14 +183,23 @@ impl Files {
         own.take_while(move |((by, _), ())| *by == account).map(|((_, id), ())| *id)
     }
 
-    /// The expired files with ids up to `upto`.
+    pub(crate) const fn has_uploads(&self) -> bool {
+        self.uploads.len() > 0
+    }
+
+    /// The expired files and abandoned uploads with ids up to `upto`. `aged_upto_us` returns the log time up to which
+    /// everything has outlived a period.
     pub(crate) fn old(
         &self,
-        times: &UncertainTimes,
-        time_us: u64,
+        aged_upto_us: impl Fn(u64) -> Option<u64>,
         upto: FileId,
     ) -> impl Iterator<Item = FileId> {
-        let is_old = move |(_, file): &(FileId, &File)| file.is_old(&self.limits, times, time_us);
+        let expired_us = self.limits.keep.period_us().and_then(&aged_upto_us);
+        let abandoned_us = expired_us.max(aged_upto_us(UPLOAD_LIFETIME_US));
+        let is_old = move |(_, file): &(FileId, &File)| {
+            Some(file.begun_us)
+                <= if file.attached_to.is_some() { expired_us } else { abandoned_us }
+        };
         let uploads = self.uploads.keys().filter_map(|(_, id)| Some((*id, self.get(*id)?)));
         let uploads = uploads.filter(is_old);
         let sent = self.iter().take_while(is_old).filter(|(_, file)| file.attached_to.is_some());

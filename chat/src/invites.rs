@@ -42,6 +42,9 @@ pub(crate) struct Invite {
     /// Set if it creates guests. Stored in its own checkpoint section.
     #[serde(skip)]
     pub(crate) guest: Option<GuestTerms>,
+    /// The log time of its creation, from level 17. Stored in its own checkpoint section.
+    #[serde(skip)]
+    pub(crate) created_us: Option<u64>,
 }
 
 impl Invite {
@@ -115,7 +118,8 @@ impl State {
             InviteId(entry.index),
             (entry.time_us + lifetime_us).min(until_us.unwrap_or(u64::MAX)),
         );
-        let invite = Invite { id, by, expires_us, uses, used: 0, channels, guest };
+        let created_us = self.uptime().map(|_| entry.time_us);
+        let invite = Invite { id, by, expires_us, uses, used: 0, channels, guest, created_us };
         self.invites.insert(token, invite);
         let action = if guest.is_some() && self.level >= limits::RESILIENCE_LEVEL {
             AuditAction::GuestInviteMade { invite: id }
@@ -340,4 +344,18 @@ pub(crate) const INVITES: Section = Section {
             require("too_many_channels", invite.channels.len() <= INVITE_CHANNELS_MAX);
         }
     },
+};
+
+pub(crate) const INVITE_TIMES: Section = Section {
+    tag: 96,
+    name: "invite_times",
+    items: |state| {
+        all(state.invites.iter().filter_map(|(token, it)| Some((token, it.created_us?))))
+    },
+    load: |state, bytes| {
+        let (token, created_us) = item::<(TokenHash, u64)>(bytes)?;
+        state.invites.get_mut(&token)?.created_us = Some(created_us);
+        Some(())
+    },
+    check: |_, _| {},
 };

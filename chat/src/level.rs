@@ -11,8 +11,8 @@ use crate::{
     checkpoint::section::{Section, all, item},
     id::AccountId,
     limits::{
-        ACCESS_LEVEL, CLOCKS_LEVEL, EMOJI_LEVEL, FILES_LEVEL, RECOVERY_LEVEL, RESILIENCE_LEVEL,
-        SAFEGUARDS_LEVEL, SWEEP_EVERY, THREADS_LEVEL,
+        ACCESS_LEVEL, CLOCKS_LEVEL, EMOJI_LEVEL, FILES_LEVEL, LEVEL_17, RECOVERY_LEVEL,
+        RESILIENCE_LEVEL, SAFEGUARDS_LEVEL, SWEEP_EVERY, THREADS_LEVEL,
     },
     request::{RequestId, newest_old},
     state::{SECTIONS, State},
@@ -59,6 +59,9 @@ impl State {
         if level >= RESILIENCE_LEVEL {
             self.remove_guest_moderators();
             self.revoke_spare_invites();
+        }
+        if level >= LEVEL_17 {
+            self.undo.begin_counting_uptime(self.time_us());
         }
         // Outcomes forgotten before this level raised no floor, so the floor is raised now. In the log's first
         // entries nothing was forgotten yet.

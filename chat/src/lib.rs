@@ -92,6 +92,7 @@ pub mod team;
 pub mod threads;
 pub mod uncertain_time;
 pub mod undo;
+pub mod uptime;
 pub mod user_groups;
 
 // Queries across features.

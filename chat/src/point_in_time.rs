@@ -70,6 +70,7 @@ impl State {
             user_groups: _,
             guest_ends: _,
             uncertain_times: _,
+            uptime: _,
             // No point-in-time read returns these.
             bot_clients: _,
             position: _,

@@ -1,7 +1,7 @@
 //! Message retention: each channel's policy, and the deletion of expired messages.
 //!
-//! The leader finds expired messages and proposes a [`Tick`]. The fold checks it against the entry's time, so that
-//! no single clock can delete anything early.
+//! The leader finds expired messages and proposes a [`Tick`]. The fold checks it against the [uptime](crate::uptime), or
+//! below level 17 against the entry's time.
 
 use alloc::vec::Vec;
 use core::ops::Bound;
@@ -20,6 +20,7 @@ use crate::{
     rejection::Rejection,
     state::State,
     undo::{Delayed, is_shorter},
+    uptime::{ExpiryTime, normal_delay_us},
 };
 
 /// Expired messages that one entry deletes.
@@ -55,7 +56,7 @@ impl RetentionPolicy {
     }
 }
 
-/// Deletes expired messages and notices. The leader proposes it, and the fold checks it against the entry's time.
+/// Deletes expired messages and notices. The leader proposes it, and the fold checks it.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Tick {
     /// The conversation.
@@ -83,23 +84,23 @@ impl State {
         keep.period_us(is_capped, self.settings.retention_us)
     }
 
-    /// Scans up to `count` conversations after `after` for messages that have expired at `now_us`. Returns a tick
+    /// Scans up to `count` conversations after `after` for messages that have expired at `time`. Returns a tick
     /// for the first match, if any, and the cursor for the next scan, which wraps around at the end.
     #[must_use]
-    pub fn due(
+    pub fn due<'a>(
         &self,
         after: ConversationId,
         count: usize,
-        now_us: u64,
+        time: impl Into<ExpiryTime<'a>>,
     ) -> (Option<Tick>, ConversationId) {
-        let mut last = ConversationId::default();
+        let (time, mut last) = (time.into(), ConversationId::default());
         let all = self.conversations.after(Bound::Excluded(&after));
         for (scanned, &id) in all.map(|(id, _)| id).enumerate() {
             if scanned == count {
                 return (None, last);
             }
             last = id;
-            let expired = self.expired_messages(id, now_us, u64::MAX);
+            let expired = self.expired_messages(id, time, u64::MAX);
             // A full batch of deleted messages needs a tick too, or the ones behind it would never be reached.
             if (expired.len() == TICK_MESSAGES_MAX
                 || expired.iter().any(|post| post.text.is_some()))
@@ -107,7 +108,7 @@ impl State {
             {
                 return (Some(Tick { conversation: id, upto: newest.seq }), last);
             }
-            let expired_upto_us = self.expired_upto_us(id, now_us);
+            let expired_upto_us = self.expired_upto_us(id, time);
             if expired_upto_us
                 .is_some_and(|upto| self.notices.oldest_us(id).is_some_and(|oldest| oldest <= upto))
             {
@@ -117,28 +118,37 @@ impl State {
         (None, ConversationId::default())
     }
 
-    /// The longest time for which a message has outlived its retention period. This visits every conversation.
+    /// The longest time for which a message or an attachment has outlived its retention period by the date. It is 0 while
+    /// that is within the normal delay. This visits every conversation.
     #[must_use]
-    pub fn retention_overdue_us(&self, now_us: u64) -> u64 {
-        let overdue = self.conversations.iter().filter_map(|(id, conversation)| {
-            let expired_upto_us = self.expired_upto_us(*id, now_us)?;
+    pub fn retention_overdue_us(&self, date_us: u64) -> u64 {
+        let messages = self.conversations.iter().filter_map(|(id, conversation)| {
+            let period_us = self.retention_us(*id)?;
             let posts = conversation.posts.after(self.channel_retention(*id).deleted_upto);
-            let mut expired = posts.take_while(|post| post.time_us <= expired_upto_us);
-            Some(expired_upto_us - expired.find(|post| post.text.is_some())?.time_us)
+            let mut expired =
+                posts.take_while(|it| it.time_us <= date_us.saturating_sub(period_us));
+            Some((expired.find(|post| post.text.is_some())?.time_us, period_us))
+        });
+        let oldest_file = self.files.iter().next().map(|(_, file)| file.begun_us);
+        let oldest = messages.chain(oldest_file.zip(self.files.limits.keep.period_us()));
+        let overdue = oldest.filter_map(|(since_us, period_us)| {
+            let overdue_us = date_us.saturating_sub(period_us).saturating_sub(since_us);
+            (overdue_us > normal_delay_us(period_us)).then_some(overdue_us)
         });
         overdue.max().unwrap_or(0)
     }
 
-    /// The numbers of messages and of attachments that their retention periods would delete at `now_us`.
+    /// The numbers of messages and of attachments that confirming this date would delete.
     #[must_use]
-    pub fn expired_at(&self, now_us: u64) -> (usize, usize) {
+    pub fn expired_at(&self, date_us: u64) -> (usize, usize) {
+        let aged_upto_us = |period_us| self.uncertain_times.aged_upto_us(period_us, date_us);
         let messages = self.conversations.iter().filter_map(|(id, conversation)| {
-            let upto_us = self.expired_upto_us(*id, now_us)?;
+            let upto_us = aged_upto_us(self.retention_us(*id)?)?;
             let posts = conversation.posts.after(self.channel_retention(*id).deleted_upto);
             let expired = posts.take_while(|post| post.time_us <= upto_us);
             Some(expired.filter(|post| post.text.is_some()).count())
         });
-        let files = self.files.old(&self.uncertain_times, now_us, FileId(u64::MAX));
+        let files = self.files.old(aged_upto_us, FileId(u64::MAX));
         let sent = files.filter_map(|id| self.files.get(id)?.attached_to);
         (messages.sum(), sent.count())
     }
@@ -146,9 +156,7 @@ impl State {
     /// Whether the team, a channel or the files have a retention period.
     #[must_use]
     pub fn has_retention(&self) -> bool {
-        self.settings.retention_us.is_some()
-            || self.files.limits.keep != FileRetention::AsMessages
-            || self.retention.keys().any(|id| self.retention_us(*id).is_some())
+        self.retention_periods_us().next().is_some()
     }
 
     /// Removes every retention period, including the pending ones, so that nothing expires after a restore.
@@ -165,31 +173,32 @@ impl State {
     }
 
     /// The log time up to which a conversation has expired.
-    fn expired_upto_us(&self, id: ConversationId, now_us: u64) -> Option<u64> {
-        self.uncertain_times.aged_upto_us(self.retention_us(id)?, now_us)
+    fn expired_upto_us(&self, id: ConversationId, time: ExpiryTime<'_>) -> Option<u64> {
+        self.aged_upto_us(self.retention_us(id)?, time)
     }
 
     /// The oldest expired messages up to `upto` that no earlier tick has processed.
-    fn expired_messages(&self, id: ConversationId, time_us: u64, upto: u64) -> Vec<Post> {
-        let Some(upto_us) = self.expired_upto_us(id, time_us) else { return Vec::new() };
+    fn expired_messages(&self, id: ConversationId, time: ExpiryTime<'_>, upto: u64) -> Vec<Post> {
+        let Some(period_us) = self.retention_us(id) else { return Vec::new() };
+        let Some(upto_us) = self.aged_upto_us(period_us, time) else { return Vec::new() };
         let Some(conversation) = self.conversations.get(&id) else { return Vec::new() };
         let deleted_upto = self.retention.get(&id).map_or(0, |retention| retention.deleted_upto);
         let posts = conversation.posts.after(deleted_upto).take(TICK_MESSAGES_MAX);
-        let is_expired = |post: &Post| post.seq <= upto && post.time_us <= upto_us;
-        posts.take_while(is_expired).collect()
-    }
-
-    /// The time against which a tick checks expiry. From [`ACCESS_LEVEL`] on it is the leader's timestamp, because
-    /// log time stays ahead of the clocks once they were wrong.
-    pub(crate) const fn expiry_time_us(&self, entry: Entry) -> u64 {
-        if self.level >= ACCESS_LEVEL { entry.clock_us } else { entry.time_us }
+        // An imported message has its original time, which says nothing about when it was logged.
+        let is_recent_import = |post: &Post| {
+            post.seq <= conversation.annotations.imported.upto
+                && post.time_us > time.date_us.saturating_sub(period_us)
+        };
+        posts
+            .take_while(|it| it.seq <= upto && it.time_us <= upto_us && !is_recent_import(it))
+            .collect()
     }
 
     /// Deletes each expired message as its author would, which keeps unread counts correct.
     pub(crate) fn tick(&mut self, entry: Entry, tick: &Tick) -> Applied {
         let Tick { conversation: id, upto } = *tick;
-        let expired = self.expired_messages(id, self.expiry_time_us(entry), upto);
-        if let Some(upto_us) = self.expired_upto_us(id, self.expiry_time_us(entry)) {
+        let expired = self.expired_messages(id, self.expiry_time(entry), upto);
+        if let Some(upto_us) = self.expired_upto_us(id, self.expiry_time(entry)) {
             self.notices.remove_upto(id, upto_us);
         }
         let mut is_changed = false;

@@ -163,6 +163,14 @@ impl State {
         session.tokens.contains(token).then(|| session.access_expires_us(now_us))
     }
 
+    pub(crate) fn remove_access_token(&mut self, token: &TokenHash) {
+        if let Some((account, id)) = self.tokens.remove(token)
+            && let Some(session) = self.account_known_mut(account).sessions.get_mut(&id)
+        {
+            session.access.retain(|(known, _)| known != token);
+        }
+    }
+
     /// Whether the session or API token is active. `now_us` is as for [`session`](Self::session).
     #[must_use]
     pub fn is_session(&self, account: AccountId, session: SessionId, now_us: u64) -> bool {

@@ -336,7 +336,10 @@ impl State {
         let person = self.bots.get(&account).copied().unwrap_or(account);
         let is_stale = self.identities.accepted_us(person).map_or_else(
             || self.check_password_login(person).is_err(),
-            |accepted_us| time_us >= accepted_us + SSO_LIFETIME_US,
+            |accepted_us| {
+                time_us >= accepted_us + SSO_LIFETIME_US
+                    || self.has_run_for(SSO_LIFETIME_US, accepted_us)
+            },
         );
         (is_stale || self.identities.is_refused(person))
             && self.account_known(person).role != Role::Owner

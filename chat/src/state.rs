@@ -60,6 +60,7 @@ use crate::{
     threads::{self, Threads},
     uncertain_time::{self, UncertainTimes},
     undo::{self, Undo},
+    uptime::{self, UptimeTable},
     user_groups::{self, UserGroups},
 };
 
@@ -154,6 +155,7 @@ pub struct State {
     pub(crate) undo: Undo,
     pub(crate) guest_ends: Map<AccountId, GuestEnd>,
     pub(crate) uncertain_times: UncertainTimes,
+    pub(crate) uptime: UptimeTable,
     pub(crate) email: Email,
     pub(crate) bot_clients: Map<AccountId, bots::sockets::BotClient>,
 }
@@ -214,6 +216,7 @@ impl State {
             undo: Undo::default(),
             guest_ends: Map::new(),
             uncertain_times: UncertainTimes::default(),
+            uptime: UptimeTable::default(),
             email: Email::default(),
             bot_clients: Map::new(),
         }
@@ -286,7 +289,7 @@ impl State {
             saved default_channels retention audit files images quotas tombstones team_names acme
             delivery_cursors bots api_tokens webhooks slash_commands second_factors enrollments
             identities sso_signup push imports claims renames notices user_groups pauses scheduled
-            undo guest_ends email bot_clients uncertain_times abouts call_url link_previews
+            undo guest_ends email bot_clients uncertain_times abouts call_url link_previews uptime
         }
         None
     }
@@ -476,4 +479,8 @@ pub(crate) const SECTIONS: &[Section] = &[
     link_previews::checkpoint::SHOWN,
     calls::CALL_URL,
     profiles::about::ABOUTS,
+    uptime::ROWS,
+    uptime::CONFIRMED_DATE,
+    undo::checkpoint::PENDING_PERIODS,
+    invites::INVITE_TIMES,
 ];

@@ -54,5 +54,6 @@ mod threads;
 mod transcripts;
 mod uncertain_time;
 mod undo;
+mod uptime;
 mod user_groups;
 mod webhooks;

@@ -1,8 +1,8 @@
 //! Periods in which entries may have got timestamps that are too early, because the leader could not be sure of the
-//! time.
+//! time. Only release 0.6.0 opens them.
 //!
-//! Invariant: nothing that was stamped in such a period expires while it is open, nor afterwards before its timestamp
-//! plus the error that was found.
+//! Invariant: nothing that was stamped in such a period expires by its date while the period is open, nor afterwards
+//! before its timestamp plus the error that was found.
 
 use alloc::vec::Vec;
 
@@ -63,6 +63,13 @@ impl State {
     #[must_use]
     pub const fn uncertain_since_us(&self) -> Option<u64> {
         self.uncertain_times.open_since_us
+    }
+
+    /// The end of the open period, if there is one, at a confirmed date. The error of its timestamps is unknown.
+    #[must_use]
+    pub fn end_of_uncertain_time(&self, at_us: u64) -> Option<UncertainTime> {
+        let end = Some(Confirmation { at_us, lag_us: u64::MAX });
+        Some(UncertainTime { since_us: self.uncertain_since_us()?, end })
     }
 
     pub(crate) fn record_uncertain_time(&mut self, time_us: u64, period: UncertainTime) {

@@ -29,6 +29,7 @@ use crate::{
     retention::RetentionPolicy,
     state::State,
     threads::follows::Follow,
+    uptime::{ExpiryTime, Period},
 };
 
 /// The longest undo period.
@@ -93,9 +94,12 @@ struct Pending {
     /// The index of the entry that requested it.
     id: u64,
     by: AccountId,
-    /// The leader timestamp at which its period ends.
+    /// The leader timestamp at which its period ends. From level 17 it is only displayed.
     due_us: u64,
     action: Delayed,
+    /// Its period, from level 17. Stored in its own checkpoint section.
+    #[serde(skip)]
+    period: Option<Period>,
 }
 
 /// The undo period, the pending actions, and what deleted channels need for their return.
@@ -133,12 +137,30 @@ impl Undo {
         self.postpone(|due_us| due_us.saturating_add(lag_us).min(latest_us).max(due_us));
     }
 
-    /// Moves the end of every period.
+    /// Moves the date on which every period ends.
     fn postpone(&mut self, later: impl Fn(u64) -> u64) {
-        for pending in self.pending.values().copied().collect::<Vec<_>>() {
-            let due_us = later(pending.due_us).min(STAMP_US_MAX + UNDO_WITHIN_US_MAX);
-            self.pending.insert(pending.action.subject(), Pending { due_us, ..pending });
+        self.change_all(|it| it.due_us = later(it.due_us).min(STAMP_US_MAX + UNDO_WITHIN_US_MAX));
+    }
+
+    /// Begins the periods from below level 17 again, because their uptime is unknown.
+    pub(crate) fn begin_counting_uptime(&mut self, since_us: u64) {
+        let within_us = self.within_us;
+        self.change_all(|it| {
+            // The period may have been longer when the action was requested.
+            let rest_us = it.due_us.saturating_sub(since_us).min(UNDO_WITHIN_US_MAX);
+            it.period.get_or_insert_with(|| Period { since_us, length_us: within_us.max(rest_us) });
+        });
+    }
+
+    fn change_all(&mut self, change: impl Fn(&mut Pending)) {
+        for mut pending in self.pending.values().copied().collect::<Vec<_>>() {
+            change(&mut pending);
+            self.pending.insert(pending.action.subject(), pending);
         }
+    }
+
+    pub(crate) fn periods(&self) -> impl Iterator<Item = Period> {
+        self.pending.values().filter_map(|it| it.period)
     }
 
     /// The team retention that is pending, if any.
@@ -203,7 +225,12 @@ impl State {
             let since_us =
                 self.uncertain_since_us().unwrap_or(0).min(entry.time_us).min(STAMP_US_MAX);
             let due_us = entry.clock_us.max(since_us) + self.undo.within_us;
-            self.undo.pending.insert(subject, Pending { id: entry.index, by, due_us, action });
+            let period = self
+                .uptime()
+                .map(|_| Period { since_us: entry.time_us, length_us: self.undo.within_us });
+            self.undo
+                .pending
+                .insert(subject, Pending { id: entry.index, by, due_us, action, period });
         }
     }
 
@@ -264,10 +291,21 @@ impl State {
         Ok((CommandResponse::SettingChanged, self.channel_event(entry, action)))
     }
 
+    /// Whether an action's period has ended. A confirmed date ends none.
+    fn is_undo_over(&self, pending: &Pending, time: ExpiryTime<'_>) -> bool {
+        if let Some(period) = pending.period {
+            return self.uptime.has_ended(period, time.unlogged_us);
+        }
+        let aged = time.local.map(|table| table.aged(self.undo.within_us));
+        pending.due_us <= time.date_us
+            && self.uncertain_since_us().is_none()
+            && aged.is_none_or(|row| row.is_some_and(|row| pending.id <= row.index))
+    }
+
     /// Performs an action whose period has ended.
     pub(crate) fn end_undo_period(&mut self, entry: Entry, id: u64) -> ExecResult {
-        let Pending { due_us, action, .. } = self.undo.find(id)?;
-        if entry.clock_us < due_us || self.undo.is_restored || self.uncertain_since_us().is_some() {
+        let pending @ Pending { action, .. } = self.undo.find(id)?;
+        if self.undo.is_restored || !self.is_undo_over(&pending, entry.clock_us.into()) {
             return Err(Rejection::TimeInvalid);
         }
         self.perform(action);
@@ -279,6 +317,9 @@ impl State {
         self.undo.is_restored.then_some(()).ok_or(Rejection::NoSuchPendingAction)?;
         let earliest_us = entry.clock_us + self.undo.within_us;
         self.undo.postpone(|due_us| due_us.max(earliest_us));
+        self.undo.change_all(|it| {
+            it.period = it.period.map(|old| Period { since_us: entry.time_us, ..old })
+        });
         self.undo.is_restored = false;
         Ok(())
     }

@@ -118,6 +118,7 @@ impl State {
             level: _,
             reached_level: _,
             uncertain_times: _,
+            uptime: _,
             floor: _,
             owner_token: _,
             registration: _,

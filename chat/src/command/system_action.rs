@@ -12,7 +12,7 @@ use crate::{
     email::{MailKey, MailStep},
     id::AccountId,
     limits::{
-        BOTS_LEVEL, PEOPLE_LEVEL, RESILIENCE_LEVEL, SAFEGUARDS_LEVEL, SCHEDULE_LEVEL,
+        BOTS_LEVEL, LEVEL_17, PEOPLE_LEVEL, RESILIENCE_LEVEL, SAFEGUARDS_LEVEL, SCHEDULE_LEVEL,
         SIGN_IN_LEVEL, SOCKETS_LEVEL, SYSTEM_LEVEL,
     },
     link_previews::PreviewStep,
@@ -22,6 +22,7 @@ use crate::{
     sso::Rechecked,
     state::State,
     uncertain_time::UncertainTime,
+    uptime::Uptime,
 };
 
 /// An action of a node. Each may be applied twice without harm, because its request id is not remembered.
@@ -72,6 +73,8 @@ pub enum SystemAction {
     MailFailure(MailKey, Option<String>),
     /// Record progress with the links of the text in this entry.
     Preview(u64, PreviewStep),
+    /// Add to the cluster's uptime, and possibly confirm the date.
+    Uptime(Uptime),
 }
 
 impl SystemAction {
@@ -86,6 +89,7 @@ impl SystemAction {
             | Self::LastCheck(..)
             | Self::MailFailure(..)
             | Self::Preview(..) => RESILIENCE_LEVEL,
+            Self::Uptime(_) => LEVEL_17,
             Self::Socket(..) => SOCKETS_LEVEL,
             Self::EndGuest(_) | Self::Mail(_) | Self::Rechecked(_) => PEOPLE_LEVEL,
             Self::ExpireScheduled(_)
@@ -135,6 +139,7 @@ impl State {
                 self.record_uncertain_time(entry.time_us, *period);
                 Ok(())
             }
+            SystemAction::Uptime(uptime) => self.add_uptime(entry, *uptime),
             SystemAction::LastCheck(account, failure) => {
                 self.record_last_check(entry, *account, failure.as_deref())
             }

@@ -15,6 +15,7 @@ use crate::{
     rejection::Rejection,
     request::RequestId,
     state::State,
+    uptime::ExpiryTime,
 };
 
 /// A file, as its readers see it.
@@ -219,11 +220,14 @@ impl State {
         Ok(largest.into_sorted_vec().into_iter().filter_map(view).collect())
     }
 
-    /// A tick for the files that have expired at `now_us`, if there are any.
+    /// A tick for the files that have expired, if there are any.
     #[must_use]
-    pub fn files_due(&self, now_us: u64) -> Option<FileTick> {
-        let old =
-            self.files.old(&self.uncertain_times, now_us, FileId(u64::MAX)).take(TICK_FILES_MAX);
+    pub fn files_due<'a>(&self, time: impl Into<ExpiryTime<'a>>) -> Option<FileTick> {
+        let time = time.into();
+        let old = self
+            .files
+            .old(|period_us| self.aged_upto_us(period_us, time), FileId(u64::MAX))
+            .take(TICK_FILES_MAX);
         old.max().map(|upto| FileTick { upto })
     }
 

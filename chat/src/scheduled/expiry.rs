@@ -7,20 +7,25 @@ use super::{Destination, Scheduled};
 use crate::{
     AccountId, CommandResponse, Event, Rejection, State,
     apply::{Entry, ExecResult},
+    uptime::ExpiryTime,
 };
 
 impl State {
-    /// An account that has an expired item at `now_us`. Visits every item.
+    /// An account that has an expired item. Visits every item.
     #[must_use]
-    pub fn author_of_expired_item(&self, now_us: u64) -> Option<AccountId> {
-        let mut items = self.scheduled.items.iter();
-        items.find(|(_, item)| self.has_expired(item, now_us)).map(|((account, _), _)| *account)
+    pub fn author_of_expired_item<'a>(&self, time: impl Into<ExpiryTime<'a>>) -> Option<AccountId> {
+        let (time, mut items) = (time.into(), self.scheduled.items.iter());
+        items.find(|(_, item)| self.has_expired(item, time)).map(|((account, _), _)| *account)
+    }
+
+    pub(crate) fn has_ended_scheduled(&self) -> bool {
+        self.scheduled.items.values().any(|item| item.ended.is_some())
     }
 
     pub(crate) fn expire_scheduled(&mut self, entry: Entry, account: AccountId) -> ExecResult {
-        let now_us = self.expiry_time_us(entry);
+        let time = self.expiry_time(entry);
         let mut remaining = self.scheduled.clone();
-        if !remaining.remove_of(account, |_, item| self.has_expired(item, now_us)) {
+        if !remaining.remove_of(account, |_, item| self.has_expired(item, time)) {
             return Err(Rejection::NoSuchScheduled);
         }
         self.scheduled = remaining;
@@ -31,13 +36,12 @@ impl State {
         ))
     }
 
-    fn has_expired(&self, item: &Scheduled, now_us: u64) -> bool {
+    fn has_expired(&self, item: &Scheduled, time: ExpiryTime<'_>) -> bool {
         let Some((_, ended_us, _)) = item.ended else { return false };
         let within_us = match item.to {
             Some(Destination::Conversation(id)) => self.retention_us(id),
             Some(Destination::User(_)) | None => self.settings.retention_us,
         };
-        Some(ended_us)
-            <= within_us.and_then(|within_us| self.uncertain_times.aged_upto_us(within_us, now_us))
+        Some(ended_us) <= within_us.and_then(|within_us| self.aged_upto_us(within_us, time))
     }
 }

@@ -60,7 +60,10 @@ impl State {
         has_failed: bool,
         now_us: u64,
     ) -> bool {
-        let is_old = self.identities.accepted_us(account).is_some_and(|it| it + DAY_US <= now_us);
+        let is_old = self
+            .identities
+            .accepted_us(account)
+            .is_some_and(|it| it + DAY_US <= now_us || self.has_run_for(DAY_US, it));
         self.level >= RESILIENCE_LEVEL
             && (has_failed != self.recheck_failure(account).is_some() || (is_old && !has_failed))
     }

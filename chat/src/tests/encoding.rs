@@ -278,6 +278,7 @@ fn bodies_since_level_9() -> impl Iterator<Item = (&'static str, Body)> {
         .chain(super::undo::samples())
         .chain(super::scheduled::samples())
         .chain(super::uncertain_time::samples())
+        .chain(super::uptime::samples())
 }
 
 fn bodies_of_level_14() -> [(&'static str, Body); 4] {

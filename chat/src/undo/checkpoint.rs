@@ -9,6 +9,7 @@ use crate::{
     limits,
     retention::RetentionPolicy,
     threads::follows::Follow,
+    uptime::Period,
 };
 
 /// Has at most one item: the period, and whether the state is from a backup.
@@ -113,6 +114,26 @@ pub(crate) const FOLLOWS: Section = Section {
             let mut require = policy.about((id, account));
             require("not_a_member", state.undo.members.contains_key(&(id, account)));
             require("invalid_thread", state.is_valid_follow((id, root), follow));
+        }
+    },
+};
+
+pub(crate) const PENDING_PERIODS: Section = Section {
+    tag: 95,
+    name: "pending_periods",
+    items: |state| all(state.undo.pending.iter().filter_map(|(key, it)| Some((key, it.period?)))),
+    load: |state, bytes| {
+        let (subject, period) = item::<(Subject, Period)>(bytes)?;
+        state.undo.pending.get_mut(&subject)?.period = Some(period);
+        Some(())
+    },
+    check: |state, policy| {
+        for it in state.undo.pending.values() {
+            policy.require(
+                it.id,
+                "invalid_period",
+                it.period.is_some() == state.uptime().is_some(),
+            );
         }
     },
 };

@@ -11,6 +11,7 @@ use crate::{
     permissions::{ChannelPermission, Permission},
     rejection::Rejection,
     state::State,
+    uptime::ExpiryTime,
 };
 
 /// A pending action, as one reader sees it.
@@ -22,7 +23,7 @@ pub struct PendingView {
     pub subject: Subject,
     /// The name of the user who requested it.
     pub by: String,
-    /// The end of its period, in microseconds since 1970.
+    /// The end of its period if the cluster keeps running, in microseconds since 1970.
     pub due_us: u64,
     /// The channel's name, without `#`. Only former members see that of a deleted private channel.
     pub channel: Option<String>,
@@ -50,15 +51,15 @@ impl State {
         Ok(found.into_iter().take(limit).map(|it| self.pending_view(reader, *it)).collect())
     }
 
-    /// The action that the leader must propose next, if a period has ended at `now_us` or a backup was restored.
+    /// The action that the leader must propose next, if a period has ended or a backup was restored.
     #[must_use]
-    pub fn undo_due(&self, now_us: u64) -> Option<SystemAction> {
+    pub fn undo_due<'a>(&self, time: impl Into<ExpiryTime<'a>>) -> Option<SystemAction> {
         if self.undo.is_restored {
             return Some(SystemAction::RestartUndoPeriods);
         }
-        let first = self.undo.pending.values().min_by_key(|it| it.due_us)?;
-        (first.due_us <= now_us && self.uncertain_since_us().is_none())
-            .then_some(SystemAction::EndUndoPeriod(first.id))
+        let time = time.into();
+        let ended = self.undo.pending.values().filter(|it| self.is_undo_over(it, time));
+        ended.min_by_key(|it| it.due_us).map(|it| SystemAction::EndUndoPeriod(it.id))
     }
 
     pub(super) fn visible_pending(&self, reader: AccountId, id: u64) -> Result<Pending, Rejection> {
@@ -104,7 +105,7 @@ impl State {
     fn pending_view(
         &self,
         reader: AccountId,
-        Pending { id, by, due_us, action }: Pending,
+        Pending { id, by, due_us, action, .. }: Pending,
     ) -> PendingView {
         let (channel, within_us) = match action {
             Delayed::DeleteChannel { channel, private, .. } => {

@@ -12,6 +12,7 @@ use chat::{
     policy::VIOLATIONS_MAX,
     uncertain_time::{Confirmation, UncertainTime},
     undo::UNDO_WITHIN_US_MAX,
+    uptime::Uptime,
 };
 use fastrand::Rng;
 
@@ -107,6 +108,20 @@ fn confirmation(state: &State) -> Option<SystemAction> {
     Some(SystemAction::UncertainTime(UncertainTime { since_us: state.uncertain_since_us()?, end }))
 }
 
+/// From level 17, logs the uptime that outlasts every period which has begun.
+fn outlast_periods(state: &mut State, stamp_us: u64) {
+    for elapsed_us in [0, 400 * DAY_US] {
+        let Some(table) = state.uptime() else { return };
+        let uptime =
+            SystemAction::Uptime(Uptime { after: table.index(), elapsed_us, confirms: None });
+        state.apply(
+            state.applied() + 1,
+            stamp_us,
+            &Command::new(RequestId::new(0, 0), Body::System(uptime)),
+        );
+    }
+}
+
 /// Checks that the leader's ticks and checkpoints remove everything that has expired.
 pub(crate) fn expiry(mut state: State, entries: u64) {
     let (index_max, now_us) = (state.applied() + entries, state.time_us() + 400 * DAY_US);
@@ -119,6 +134,7 @@ pub(crate) fn expiry(mut state: State, entries: u64) {
     // After a restore, the first round only restarts the periods. They may count from log time, so no entry before
     // that round may have a later timestamp.
     for at_us in [now_us - 2 * UNDO_WITHIN_US_MAX, now_us] {
+        outlast_periods(&mut state, at_us);
         while let Some(action) = confirmation(&state).or_else(|| state.undo_due(at_us)) {
             assert!(state.applied() <= index_max, "a period never ends");
             let command = Command::new(RequestId::new(0, 0), Body::System(action));

@@ -29,6 +29,7 @@ use chat::{
     SystemAction, TeamAction, Tick,
     limits::{DEVICE_BYTES_MAX, PEOPLE_LEVEL, SAFEGUARDS_LEVEL, TEXT_BYTES_MAX, TOPIC_BYTES_MAX},
     permissions::Permission,
+    uptime::UptimeTable,
 };
 
 use crate::draw::Draw;
@@ -205,6 +206,15 @@ impl Draw<'_> {
                 "SystemAction::EndUndoPeriod"
             });
             return Some(Body::System(action));
+        }
+        let is_waiting = |table: &UptimeTable| {
+            state
+                .shortest_period_us(self.now_us)
+                .is_some_and(|us| table.time_us() + us <= self.now_us)
+        };
+        if state.uptime().is_some_and(is_waiting) && self.one_in(4) {
+            self.kinds.push("SystemAction::Uptime");
+            return Some(Body::System(SystemAction::Uptime(self.uptime())));
         }
         let is_owner = state.check_permission(actor, Permission::SetUndoPeriod).is_ok();
         (is_owner && state.data_level() >= SAFEGUARDS_LEVEL && self.one_in(2)).then_some(())?;

@@ -15,17 +15,18 @@ use crate::{
         ImportStep, NewMessage, STEP_ACCOUNTS_MAX, Step,
     },
     limits::{
-        DAY_US, FILES_PER_MESSAGE_MAX, MENTIONS_MAX, PINS_MAX, REACTION_KINDS_MAX, REACTIONS_MAX,
-        TEXT_BYTES_MAX,
+        DAY_US, FILES_PER_MESSAGE_MAX, LEVEL_17, MENTIONS_MAX, PINS_MAX, REACTION_KINDS_MAX,
+        REACTIONS_MAX, TEXT_BYTES_MAX,
     },
     push::due::IndexRange,
     tests::{
-        access_kit::{add_member, delete_account, leave, message_id, must},
+        access_kit::{add_member, delete_account, leave, message_id, must, raise},
         api_tokens::{issue, with_token},
         bots::{alert, create_bot, create_hook},
         files::{attach, begin, check_files, upload_file},
         kit::{World, join, send, target},
         second_factor::set,
+        uptime,
         webhooks::{due, set_command, set_webhook},
     },
 };
@@ -372,6 +373,21 @@ fn retention_counts_from_the_original_time_even_during_the_import() {
     world.import_message(NewMessage { time_us: time_us + 1, reply_to: Some(1), ..new });
     world.step(Step::Finish).unwrap();
     assert_eq!(world.state.unread(world.id("mia")), 0);
+}
+
+#[test]
+fn an_imported_message_needs_both_the_uptime_and_the_date() {
+    let (mut world, ops) = ops();
+    raise(&mut world.state, LEVEL_17);
+    must(&mut world, "olga", set(Setting::KeepFor { within_us: 10 * DAY_US }));
+    let time_us = world.clock_us - DAY_US;
+    let new = NewMessage { time_us, ..world.next_message(ops, world.id("max")) };
+    world.import_message(new);
+    for (days, expected) in [(0, [false, false]), (10, [false, true])] {
+        uptime::log(&mut world, days, None);
+        let tick = |age| world.state.due(ConversationId(0), 9, time_us + age * DAY_US).0;
+        assert_eq!([9, 10].map(|age| tick(age).is_some_and(|it| it.upto > 0)), expected);
+    }
 }
 
 #[test]

@@ -21,6 +21,7 @@ use chat::{
     push::{PUBLIC_KEY_BYTES, Pushed, SEALED_BYTES_MAX, VapidKey},
     sso::{REFRESH_TOKEN_BYTES_MAX, Rechecked},
     uncertain_time::{Confirmation, UncertainTime},
+    uptime::{Uptime, UptimeTable},
 };
 
 use crate::draw::Draw;
@@ -78,6 +79,7 @@ recipes!(SYSTEM: SystemAction, |d|
         let end = Confirmation { at_us: since_us + 60 * SECOND_US, lag_us: d.one_of([0, SECOND_US, u64::MAX]) };
         UncertainTime { since_us, end: (!d.one_in(4)).then_some(end) }
     }),
+    4 => Uptime(d.uptime()),
     10 => Mail(d.variant(super::email::STEPS)),
     2 => LastCheck(d.any(d.state.rechecked_accounts()), d.maybe(|d| d.text(REASON_BYTES_MAX))),
     1 => Preview(d.own_links().map_or(0, |it| it.body), d.preview_result()),
@@ -242,5 +244,19 @@ fn bot_post(d: &mut Draw<'_>) -> BotPost {
         cards: d.list(CARDS_MAX, Draw::card),
         mentions: d.list(MENTIONS_MAX, Draw::account),
         everyone: d.one_in(8),
+    }
+}
+
+impl Draw<'_> {
+    /// Usually the time since the last `Uptime`, as on a cluster that never stops.
+    pub(super) fn uptime(&mut self) -> Uptime {
+        let table = self.state.uptime();
+        let since_us = table.map(UptimeTable::time_us).filter(|us| *us > 0);
+        let passed_us = self.now_us.saturating_sub(since_us.unwrap_or(u64::MAX));
+        Uptime {
+            after: self.about(table.map_or(0, UptimeTable::index)),
+            elapsed_us: self.one_of([passed_us, passed_us, passed_us, 0, 600 * SECOND_US]),
+            confirms: self.maybe(|d| d.one_of([0, d.now_us, u64::MAX])),
+        }
     }
 }
