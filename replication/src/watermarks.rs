@@ -78,9 +78,9 @@ pub struct Watermarks {
     pub last_ran_us: u64,
     /// That time minus the host's uptime; 0 if unknown.
     pub booted_us: u64,
-    /// The latest time, at that moment, that did not rest on one clock alone; 0 if unknown.
+    /// The latest time, at that moment, that did not rest on one clock alone; 0 if unknown. Only 0.6.0 sets it.
     pub witnessed_us: u64,
-    /// The time that this node has used in a shrunken cluster, until it is verified.
+    /// The time that this node has used in a shrunken cluster, until it is verified. Only 0.6.0 sets it.
     pub unverified: Option<UnverifiedTime>,
     disks: BTreeMap<VoterId, Watermark>,
     /// The stores that were found to hold another history, with an index at which it differs.

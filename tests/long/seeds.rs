@@ -28,7 +28,6 @@ const REQUIRED_COUNTERS: &[&str] = &[
     // The node's steps.
     "a node handled several inputs at once",
     "a request waited for the previous round",
-    "a disputed timestamp was marked",
     "the log's queue overflowed",
     // Clients.
     "a request took effect",
@@ -66,6 +65,10 @@ const REQUIRED_COUNTERS: &[&str] = &[
     // Scheduled messages.
     "a scheduled message was on time",
     "a scheduled reminder repeated",
+    // Wrong clocks.
+    "every clock was set wrong",
+    "the uptime ended something under wrong clocks",
+    "a date ended something under wrong clocks",
     // The other duties.
     "a message expired",
     "one of the last voters restarted with a newly slow clock",

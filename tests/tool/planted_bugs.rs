@@ -161,7 +161,8 @@ fn run(chosen: &[&Mutant]) -> Result<usize, String> {
         let start = Instant::now();
         let verdict = match mutant.caught {
             By::Seeds(seeds) => simulator.run_mutant(mutant.name, seeds)?,
-            By::Duties(seeds) => simulator.only_duties().run_mutant(mutant.name, seeds)?,
+            By::Duties(seeds) => simulator.only("--duties").run_mutant(mutant.name, seeds)?,
+            By::Clocks(seeds) => simulator.only("--clocks").run_mutant(mutant.name, seeds)?,
             By::Crashes(tests) => crashes.run(mutant.name, tests),
             By::Bursts(seeds) => generator.as_ref().ok_or(NOT_BUILT)?.run(mutant.name, seeds)?,
             By::Scenario(test) => scenarios.as_ref().ok_or(NOT_BUILT)?.run(mutant.name, test)?,

@@ -21,6 +21,7 @@ Run the deterministic simulator: 1 to 5 real nodes on a virtual clock, network a
   --storm-ms N       stop injecting faults after N virtual milliseconds
   --forks            run only the fork scenario: restored disks and false fence results
   --duties           run only the scenario of the leader's duties, which otherwise one seed in 16 has
+  --clocks           run only the scenario in which every clock is wrong, which otherwise one seed in 4 has
   --wan              run only the scenario of slow links, which checks liveness
   --jobs N           number of threads (default: one per CPU)
   --until-violation  stop at the first failing seed
@@ -100,6 +101,7 @@ fn parse(mut arguments: impl Iterator<Item = String>) -> Result<Option<Task>, St
             "--without" => batch.options.without = faults(arguments.next())?,
             "--storm-ms" => batch.options.storm_ms = Some(number(&word, arguments.next())?),
             "--duties" => batch.options.only_duties = true,
+            "--clocks" => batch.options.only_clocks = true,
             "--wan" => batch.options.only_wan = true,
             "--forks" => batch.options.only_forks = true,
             "--until-violation" => batch.stops_early = true,

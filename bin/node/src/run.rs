@@ -217,7 +217,11 @@ impl Node {
         }
         gateways.spawn(service.clone().pace_fan_out(close_out.clone()).map(Ok));
         let mail_delay = config.email.as_ref().map(|email| email.delay);
-        let duties = DutyOptions { push_delay: Some(config.push.delay), mail_delay };
+        let duties = DutyOptions {
+            push_delay: Some(config.push.delay),
+            mail_delay,
+            trusted_downtime: config.timing.trusted_downtime,
+        };
         gateways.spawn(service.clone().run_duties(duties, close_out.clone()).map(Ok));
         let backups =
             service.clone().take_scheduled_backups(config.clone(), store, close_out.clone());
@@ -230,6 +234,7 @@ impl Node {
 
     /// Transfers leadership, finishes in-flight requests and closes the log.
     async fn stop(mut self) -> Result<(), NodeError> {
+        self.service.log_uptime().await;
         self.draining.send_replace(true);
         drop(self.index);
         self.log.hand_over(self.drain).await;

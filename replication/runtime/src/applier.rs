@@ -208,7 +208,6 @@ impl<S: StateMachine> Applier<S> {
         tuning: &Tuning,
     ) -> Self {
         let (state, index, times) = (start.state.clone(), start.at.index.0, start.state.times());
-        clock.on_applied(times.log_time_us);
         let progress = Progress {
             commit: index,
             applied: index,
@@ -440,7 +439,6 @@ impl<S: StateMachine> Applier<S> {
         }
         let times = current.state.times();
         urgency.due_us = times.checkpoint_due_us;
-        self.clock.on_applied(times.log_time_us);
         let took = self.clock.monotonic().since(started);
         drop(current);
         if took > APPLY_TIME_MAX {

@@ -155,11 +155,6 @@ impl<S: StateMachine> Loaded<S> {
         let log_time_us =
             newest_stamp_us(&reader).unwrap_or(0).max(self.start.state.times().log_time_us);
         clock.restore(watermarks, log_time_us);
-        let (_, last) = reader.bounds();
-        let time_us = watermarks.last_ran_us.min(log_time_us);
-        if time_us > 0 && reader.term_of(last).unwrap_or(0) > watermarks.committed.term.0 {
-            clock.on_unstored_term(time_us);
-        }
     }
 
     /// Returns the state from which the replica starts. `committed` is the commit index that was stored last.

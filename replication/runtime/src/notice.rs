@@ -10,7 +10,7 @@ use crate::{addresses::Difference, clock::ClockGap, datadir::free_space::FreeSpa
 pub enum Notice<'a> {
     /// No node that responds can read these entries. A sole voter cannot lead until its log is repaired.
     EntriesLost { lost: &'a LostRange, is_sole_voter: bool },
-    /// The clock is more than seven days ahead of the time when this node last ran.
+    /// The clock has jumped by more than seven days, or was wrong in this node's last run.
     ClockGap(&'a ClockGap),
     /// The cluster is down for this reason, or is no longer down.
     Outage(Option<&'a str>),
@@ -32,7 +32,7 @@ impl Notice<'_> {
             Self::ClockGap(ClockGap { from, to }) => tracing::warn!(
                 from,
                 to,
-                "the clock is more than 7 days ahead of the time when this node last ran: it is trusted once a peer \
+                "the clock has jumped by more than 7 days, or was wrong in the last run: it is trusted once a peer \
                  agrees, or after 24 hours"
             ),
             Self::Outage(Some(reason)) => tracing::warn!("{reason}"),

@@ -37,16 +37,13 @@ pub use self::{
 };
 use self::{
     divergence::compare_hashes,
-    failover::FailoverReport,
+    failover::{ClockDoubt, FailoverReport},
     health::{ClusterHealth, VoterView},
     links::{Cause, LinksReport},
     setup::LastKnown,
     storage::{CheckReport, StorageReport},
 };
-use crate::{
-    clock::{Clock, ClockDoubt},
-    datadir::level_hold::HoldFile,
-};
+use crate::{clock::Clock, datadir::level_hold::HoldFile};
 
 /// Number of recent state hashes that a node keeps for comparison with its peers.
 pub const HASH_SAMPLES_MAX: usize = 32;
@@ -117,9 +114,9 @@ pub struct VolatileStats {
     pub disk: Option<Watermark>,
     /// The sender's clock, even if it has an unconfirmed gap, in microseconds since 1970.
     pub own_clock_us: Option<u64>,
-    /// The beginning and the current reading of the sender's unverified time, in microseconds since 1970.
+    /// Only release 0.6.0 sets and reads this.
     pub unverified: Option<(u64, u64)>,
-    /// The clock of the sender's host, in microseconds since 1970.
+    /// The clock of the sender's host, in microseconds since 1970. Only release 0.6.0 reads it.
     pub host_us: Option<u64>,
 }
 

@@ -52,6 +52,7 @@ use std::{
     fmt,
 };
 
+use duties::wrong_clocks;
 pub use fault_mix::Fault;
 pub use fencing::Survival;
 pub use invariants::Violation;
@@ -77,6 +78,8 @@ pub struct Options {
     pub only_wan: bool,
     /// Run only the scenario of duties, for every seed.
     pub only_duties: bool,
+    /// Run only the scenario of wrong clocks, for every seed.
+    pub only_clocks: bool,
     /// Print every event.
     pub print_events: bool,
 }
@@ -106,8 +109,8 @@ pub struct Report {
     pub flags: String,
 }
 
-/// Runs one seed: first the main scenario, then those of forks and slow links, and for some seeds the scenario of duties.
-/// All but the first are skipped if an option overrides any of the seed's parameters.
+/// Runs one seed: first the main scenario, then those of forks and slow links, and for some seeds those of duties
+/// and of wrong clocks. All but the first are skipped if an option overrides any of the seed's parameters.
 #[must_use]
 pub fn run_seed(seed: u64, options: &Options) -> Report {
     if options.only_forks {
@@ -118,6 +121,9 @@ pub fn run_seed(seed: u64, options: &Options) -> Report {
     }
     if options.only_duties {
         return duties::run(seed, options);
+    }
+    if options.only_clocks {
+        return wrong_clocks::run(seed, options);
     }
     let mut report = event_loop::run(seed, options);
     if report.violation.is_some() || !report.flags.is_empty() {
@@ -131,8 +137,10 @@ pub fn run_seed(seed: u64, options: &Options) -> Report {
         report.hash = report.hash.rotate_left(1) ^ other.hash;
         report.counters.extend(other.counters);
     }
-    if seed.is_multiple_of(duties::EVERY) {
-        let mut other = duties::run(seed, options);
+    let rarer =
+        [duties::run, wrong_clocks::run].into_iter().zip([duties::EVERY, wrong_clocks::EVERY]);
+    for (scenario, _) in rarer.filter(|(_, every)| seed.is_multiple_of(*every)) {
+        let mut other = scenario(seed, options);
         if other.violation.is_some() {
             return other;
         }

@@ -1,6 +1,9 @@
 //! Mutation tests of the leader's duties.
 
-use super::mutant::{By::Duties, Mutant};
+use super::mutant::{
+    By::{Clocks, Duties},
+    Mutant,
+};
 
 const MACHINE: &str = "bin/node/machine";
 
@@ -46,10 +49,57 @@ pub(super) const MUTANTS: &[Mutant] = &[
     },
     Mutant {
         trap: None,
+        name: "expiry-needs-the-date",
+        removed: "expiry by uptime alone, after a fast clock",
+        caught: Clocks(200),
+        changes: &[(
+            "chat",
+            "(Some(logged), _) => «by_uptime(logged)»",
+            "by_uptime(logged).min(by_date())",
+        )],
+    },
+    Mutant {
+        trap: None,
+        name: "downtime-is-uptime",
+        removed: "keeping confirmed downtime out of the uptime",
+        caught: Clocks(200),
+        changes: &[(
+            "chat",
+            "entry.time_us, «uptime.elapsed_us»)",
+            "uptime.confirms.unwrap_or(0).min(entry.clock_us).saturating_sub(self.uptime.time_us()).max(uptime.elapsed_us)",
+        )],
+    },
+    Mutant {
+        trap: None,
+        name: "interval-counts-twice",
+        removed: "the rejection of an interval that began before the latest row",
+        caught: Clocks(200),
+        changes: &[("chat", "table.index() != uptime.after", "false")],
+    },
+    Mutant {
+        trap: None,
+        name: "uptime-is-interpolated",
+        removed: "expiring nothing between two rows of uptime",
+        caught: Clocks(200),
+        changes: &[(
+            "chat",
+            "self.rows.get(count.checked_sub(1)?).copied()",
+            "self.rows.get(count.checked_sub(1)?).map(|row| self.rows.get(count).map_or(*row, |next| Row { time_us: row.time_us + (next.time_us - row.time_us) / (next.total_us - row.total_us) * (total_us - row.total_us), ..*row }))",
+        )],
+    },
+    Mutant {
+        trap: None,
+        name: "log-time-is-confirmed",
+        removed: "confirming the clock instead of log time",
+        caught: Clocks(200),
+        changes: &[("chat", "|us| «us.min(entry.clock_us)»", "entry.time_us")],
+    },
+    Mutant {
+        trap: None,
         name: "undo-period-never-ends",
         removed: "the search for undo periods that have ended",
         caught: Duties(50),
-        changes: &[(MACHINE, "state.undo_due(now_us)", "None")],
+        changes: &[(MACHINE, "node.state.undo_due(time).map(Body::System)", "None")],
     },
     Mutant {
         trap: None,

@@ -29,13 +29,18 @@ impl Mutant {
     pub(super) fn crashes(&self) -> Option<&'static str> {
         match self.caught {
             By::Crashes(tests) => Some(tests),
-            By::Seeds(_) | By::Duties(_) | By::Bursts(_) | By::Scenario(_) | By::Library(_) => None,
+            By::Seeds(_)
+            | By::Duties(_)
+            | By::Clocks(_)
+            | By::Bursts(_)
+            | By::Scenario(_)
+            | By::Library(_) => None,
         }
     }
 }
 
 /// The mutants that `--gate` runs: one of each kind, each caught quickly.
-pub(super) const GATE_MUTANTS: [&str; 18] = [
+pub(super) const GATE_MUTANTS: [&str; 19] = [
     // Votes, durability, the log, membership and corruption.
     "vote-before-fsync",
     "acknowledge-before-fsync",
@@ -51,6 +56,7 @@ pub(super) const GATE_MUTANTS: [&str; 18] = [
     "guest-returns-as-moderator",
     // The leader's duties.
     "message-expires-early",
+    "downtime-is-uptime",
     // The sole voter.
     "paused-counts-as-fenced",
     // Forks.
@@ -71,6 +77,8 @@ pub(super) enum By {
     Seeds(u64),
     /// The same for `cargo sim --duties`.
     Duties(u64),
+    /// The same for `cargo sim --clocks`.
+    Clocks(u64),
     /// At least one of the first N seeds of `cargo fold --bursts` must fail.
     Bursts(u64),
     /// This `replication` test fails. Used for conditions too rare for the seeds to reach.

@@ -40,8 +40,8 @@ enum SeedsOutcome {
 }
 
 impl Simulator {
-    pub(super) fn only_duties(&self) -> Self {
-        Self { program: self.program.clone(), scenario: Some("--duties") }
+    pub(super) fn only(&self, scenario: &'static str) -> Self {
+        Self { program: self.program.clone(), scenario: Some(scenario) }
     }
 
     /// Checks that the seeds pass without a mutant.

@@ -86,24 +86,10 @@ pub(super) const MUTANTS: &[Mutant] = &[
     },
     Mutant {
         trap: None,
-        name: "slow-restart-trusted",
-        removed: "verifying the time of voters that have restarted in a shrunken cluster",
-        caught: Duties(1_000),
-        changes: &[(RUNTIME, "else if «inner.doubt.is_none()» &&", "false")],
-    },
-    Mutant {
-        trap: None,
-        name: "downtime-trusted",
-        removed: "expiring nothing by a downtime that only one clock shows",
-        caught: Duties(1_000),
-        changes: &[(RUNTIME, "inner.witnessed.filter(|_| «inner.has_peers»)", "false")],
-    },
-    Mutant {
-        trap: None,
         name: "due-by-own-clock",
         removed: "waiting with timed work until it is due by the leader's timestamps",
         caught: Duties(1_000),
-        changes: &[(RUNTIME, "then_some(«cluster_us.min(stamp_us)»)", "cluster_us")],
+        changes: &[(RUNTIME, "|time| «cluster_us.min(time.us(&*self.source))»", "cluster_us")],
     },
     Mutant {
         trap: None,

@@ -216,6 +216,12 @@ impl Client {
         self.request_id()
     }
 
+    /// Returns the cluster's current time in RFC 3339, or `None` before the first response.
+    #[must_use]
+    pub fn cluster_time(&self) -> Option<String> {
+        self.inner.ids.node_time().map(|time| time.to_string())
+    }
+
     /// Learns the offset of the cluster's clock, if it is not known yet.
     pub(crate) async fn sync_clock(&self) {
         if !self.inner.ids.has_clock_offset() {

@@ -204,6 +204,20 @@ struct Changed {
     index: u64,
 }
 
+/// The date that a node would confirm.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct TimeToConfirm {
+    /// The responding node.
+    pub node: u64,
+    /// The date, in RFC 3339.
+    pub time: String,
+    /// The number of messages that have expired by that date.
+    pub messages: u64,
+    /// The number of attachments whose own retention period has passed by that date.
+    pub attachments: u64,
+}
+
 impl Client {
     /// Returns the cluster status as the responding node sees it.
     ///
@@ -298,7 +312,15 @@ impl Client {
         Ok((started.by, started.drill))
     }
 
-    /// Confirms that the responding node's clock is right after a gap, so that retention resumes. Returns the
+    /// Returns the date that [`Client::confirm_time`] would confirm, and what that would delete.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn time_to_confirm(&self) -> Result<TimeToConfirm, ClientError> {
+        self.get(vec!["admin", "cluster", "confirm-time"], Vec::new()).await
+    }
+
+    /// Confirms that the responding node's clock is right, so that retention deletes by its date. Returns the
     /// response of `POST /v1/admin/cluster/confirm-time`.
     ///
     /// # Errors

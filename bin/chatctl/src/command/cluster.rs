@@ -7,6 +7,7 @@ pub(super) mod links;
 mod membership;
 pub(super) mod secrets;
 pub(super) mod status;
+pub(super) mod time;
 mod verify;
 
 use clap::Subcommand;
@@ -76,11 +77,11 @@ Example:
         after_help = "Example:\n  chatctl cluster fence 3 --yes\n  chatctl cluster fence 3 --from 1 --yes\n\nExit code 0 when the node was switched off, 1 when the command failed. Start the node again afterwards."
     )]
     Fence(failover::FenceArgs),
-    /// Confirm a node's clock after a clock gap or a restart alone, so that retention resumes (owners only)
+    /// Confirm the date, so that retention catches up after a downtime and a clock gap ends (owners only)
     #[command(
-        after_help = "Example:\n  chatctl cluster confirm-time\n\nCheck the time in `chatctl cluster status` first: messages that have expired by it are deleted permanently."
+        after_help = "Example:\n  chatctl cluster confirm-time\n\nMessages and files that have expired by that date are deleted permanently. On a terminal, the date and their numbers are shown first."
     )]
-    ConfirmTime,
+    ConfirmTime(time::ConfirmTimeArgs),
     /// Keep the feature level from rising, so that an upgrade can be undone
     #[command(after_help = "Example:\n  chatctl cluster hold-level")]
     HoldLevel,
@@ -109,7 +110,7 @@ pub(super) async fn run(app: &App, command: ClusterCommand) -> Result<(), Client
         ClusterCommand::Set(args) => failover::set(app, args).await,
         ClusterCommand::Settings => failover::settings(app).await,
         ClusterCommand::Fence(args) => failover::fence(app, args).await,
-        ClusterCommand::ConfirmTime => failover::confirm_time(app).await,
+        ClusterCommand::ConfirmTime(args) => time::confirm(app, args).await,
         ClusterCommand::HoldLevel => level::hold(app, true).await,
         ClusterCommand::ReleaseLevel => level::hold(app, false).await,
         ClusterCommand::DropSecrets { yes } => secrets::drop_unreadable(app, yes).await,

@@ -265,7 +265,7 @@ async fn cluster_checks(report: &mut DoctorReport<'_>) -> Result<(), ClientError
                 return Ok(());
             }
             report.add(&versions(&state.status))?;
-            let checks = [disks, timestamps::frozen, timestamps::uncertain, timestamps::delayed];
+            let checks = [disks, timestamps::frozen];
             for line in checks.iter().filter_map(|check| check(&state.status)) {
                 report.add(&line)?;
             }

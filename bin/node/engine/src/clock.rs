@@ -14,8 +14,7 @@ use std::{
 use chat::limits::{REQUEST_AHEAD_US_MAX, SECOND_US};
 use replicated_log::{clock::Clock as LogClock, threads::system_time::format_time};
 pub use replicated_log::{
-    clock::{ClockDoubt, ClockGap},
-    threads::system_time::host_us,
+    clock::ClockGap, peers::failover::ClockDoubt, threads::system_time::host_us,
 };
 use serde::Serialize;
 
@@ -47,17 +46,6 @@ pub struct FrozenTimestamps {
     pub until: String,
 }
 
-/// The time by which sessions, tokens and links are checked, in microseconds since 1970.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct AccessTime {
-    /// The time that clients get.
-    pub(crate) now_us: u64,
-    /// The later reading while the time is in doubt, and otherwise the same.
-    pub(crate) latest_us: u64,
-    /// The log time at which the doubt began.
-    pub(crate) doubted_since_us: Option<u64>,
-}
-
 impl Clock {
     /// A clock that starts now.
     #[must_use]
@@ -87,12 +75,6 @@ impl Clock {
         } else {
             cluster_time_us.max(inner.log_time_us)
         }
-    }
-
-    pub(crate) fn access_time(&self) -> AccessTime {
-        let (now_us, (doubted_since_us, latest_us)) =
-            (self.client_us(), self.access_doubt().unzip());
-        AccessTime { now_us, latest_us: now_us.max(latest_us.unwrap_or(0)), doubted_since_us }
     }
 
     /// Returns the period for which message timestamps are frozen, if they are.

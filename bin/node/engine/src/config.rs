@@ -180,6 +180,8 @@ pub struct Timing {
     pub body_ms: u64,
     /// Timeout for a WebSocket's first frame.
     pub hello_ms: u64,
+    /// The longest downtime that counts for retention without an owner's confirmation.
+    pub trusted_downtime: std::time::Duration,
 }
 
 /// `[storage]`

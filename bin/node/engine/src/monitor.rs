@@ -94,7 +94,7 @@ impl Monitor for NodeMonitor {
             Notice::ClockGap(ClockGap { from, to }) => tracing::warn!(
                 from,
                 to,
-                "the clock is more than 7 days ahead of the time when this node last ran: retention is paused \
+                "the clock has jumped by more than 7 days, or was wrong in the last run: it is not trusted \
                  until a peer agrees, an owner runs `chatctl cluster confirm-time`, or 24 hours have passed"
             ),
             Notice::Outage(None) => tracing::info!("chat is available again, or will be shortly"),

@@ -42,6 +42,7 @@ use std::{
 };
 
 use election::NodeId;
+use machine::duties::expiry::UptimeCounter;
 pub use replicated_log::peers::{
     ForkView,
     failover::{FenceDrill, FenceFailure, FenceStatus},
@@ -221,6 +222,7 @@ struct Shared {
     mailer: OnceLock<email::Mailer>,
     acme_status: Mutex<Option<AcmeStatus>>,
     backup_status: Mutex<Option<BackupStatus>>,
+    uptime: UptimeCounter,
 }
 
 impl Service {
@@ -264,6 +266,7 @@ impl Service {
             mailer: OnceLock::new(),
             acme_status: Mutex::default(),
             backup_status: Mutex::default(),
+            uptime: UptimeCounter::default(),
         };
         Self { inner: Arc::new(parts), shared: Arc::new(shared) }
     }

@@ -7,11 +7,7 @@
 use std::time::Duration;
 
 use chat::{Body, State, SystemAction};
-use replicated_log::{
-    NodeId,
-    clock::Clock,
-    peers::{CoreStatus, Reports},
-};
+use replicated_log::{NodeId, clock::Clock, peers::CoreStatus};
 
 /// The time after which a proposal counts as [`Proposed::Failed`].
 pub const PROPOSAL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -54,9 +50,7 @@ pub struct Node<'a> {
     pub state: &'a State,
     /// Its clock.
     pub clock: &'a Clock,
-    /// The reports of its peers.
-    pub reports: &'a Reports,
-    /// The time since any fixed moment.
+    /// The time since any fixed moment, read after the state.
     pub monotonic: Duration,
     /// Whether it is about to stop.
     pub is_stopping: bool,

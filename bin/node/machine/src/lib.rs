@@ -8,10 +8,7 @@ pub mod duty;
 
 use std::{ops::Deref, sync::OnceLock};
 
-use chat::{
-    AffectedAccounts, Body, Command, RequestId, State, SystemAction, limits::RESILIENCE_LEVEL,
-    uncertain_time::UncertainTime,
-};
+use chat::{AffectedAccounts, Body, Command, State};
 use replicated_log::{
     Applied, CheckpointError, Chunks, IndexSet, LogError, Marker, Sink, StateMachine, Times,
     Unsupported,
@@ -153,12 +150,6 @@ impl StateMachine for Chat {
 
     fn describe(bytes: &[u8]) -> String {
         Command::decode(bytes).map_or_else(|_| "Command".to_owned(), |command| command.kind())
-    }
-
-    fn dispute_marker(level: u16) -> Option<Vec<u8>> {
-        let body = Body::System(SystemAction::UncertainTime(UncertainTime::FROM_NOW));
-        // The fold ignores the request ids of system actions.
-        (level >= RESILIENCE_LEVEL).then(|| Command::new(RequestId::new(0, 0), body).encode())
     }
 
     fn may_use_reserve(bytes: &[u8]) -> bool {

@@ -158,8 +158,9 @@ pub(crate) fn retention_notice(state: &State, is_removed: bool) -> String {
         u64::try_from(UNIX_EPOCH.elapsed().unwrap_or_default().as_micros()).unwrap_or(u64::MAX);
     let (messages, files) = state.expired_at(now_us.max(state.time_us()));
     format!(
-        "Warning: retention will permanently delete expired content soon after the new cluster starts (messages \
-         that have expired by now: {messages}; attachments: {files}). To keep it, do not start that cluster, and run \
+        "Warning: retention resumes in the new cluster, and permanently deletes expired content. The time since this \
+         data was saved counts only after `chatctl cluster confirm-time`, or within `timing.trusted_downtime` (messages \
+         that have expired by now: {messages}; attachments: {files}). To keep it all, do not start that cluster, and run \
          this command with --no-retention.\n\n"
     )
 }

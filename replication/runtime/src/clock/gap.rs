@@ -1,8 +1,8 @@
 //! Detection of clock gaps: forward jumps of more than seven days, at startup or while the node runs.
 //!
-//! A node cannot tell a long downtime from a wrong clock. Log time never goes back and retention cannot be undone,
-//! so during a gap retention is paused. In a cluster with other nodes, time is also extrapolated from the last
-//! trusted time. A single node follows its clock, because no peer could ever confirm it.
+//! A node cannot tell a long downtime from a wrong clock. Log time never goes back, so in a cluster with other
+//! nodes, time is extrapolated from the last trusted time during a gap. A single node follows its clock, because no peer
+//! could ever confirm it.
 //!
 //! A gap ends when a peer's clock agrees, an owner confirms it, the node has run for 24 hours, or the clock returns
 //! to the extrapolated time. Only trusted or extrapolated times are stored, so a restart finds the gap again.
@@ -11,16 +11,16 @@ use election::Micros;
 use replication::SteadyClock;
 use serde::{Deserialize, Serialize};
 
-use super::{CLOCKS_MIN, Clock, Running, SECOND_US, TimeSource, doubt::precedes};
+use super::{CLOCKS_MIN, Clock, ClockState, SECOND_US, TimeSource};
 
 /// The longest forward jump that is trusted at once.
 pub(super) const JUMP_US_MAX: u64 = 7 * 86_400 * SECOND_US;
 /// A node trusts its clock after running with it for this long.
-const TRUSTED_AFTER: Micros = Micros(86_400 * SECOND_US);
+pub(super) const TRUSTED_AFTER: Micros = Micros(86_400 * SECOND_US);
 /// Two clocks agree if they differ by at most this much.
 const AGREEMENT_US: u64 = 3_600 * SECOND_US;
 
-/// An unconfirmed jump of a node's clock by more than seven days. Retention is paused while the leader has one.
+/// An unconfirmed jump of a node's clock by more than seven days, or its restart with a clock that was wrong.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ClockGap {
@@ -48,7 +48,7 @@ impl GapDetector {
     }
 
     /// Whether the node has run with a gap for long enough to trust its clock.
-    pub(super) fn has_lasted(&self, now: Micros) -> bool {
+    fn has_lasted(&self, now: Micros) -> bool {
         self.open.as_ref().is_some_and(|(_, found)| now.since(*found) >= TRUSTED_AFTER)
     }
 
@@ -88,18 +88,23 @@ impl GapDetector {
         Some(time_us.saturating_add(now.since(read).0))
     }
 
-    /// Trusts the clock from now on. Returns whether there was a gap.
-    fn accept(&mut self, now: Micros, clock_us: u64, reason: &str) -> bool {
+    /// Trusts the clock from now on.
+    fn accept(&mut self, now: Micros, clock_us: u64, reason: &str) {
         self.trusted = Some((clock_us, now));
-        self.close(reason)
+        self.close(reason);
     }
 
-    fn close(&mut self, reason: &str) -> bool {
-        let was_open = self.open.take().is_some();
-        if was_open {
+    fn close(&mut self, reason: &str) {
+        if self.open.take().is_some() {
             tracing::info!(reason, "the clock is trusted again");
         }
-        was_open
+    }
+}
+
+impl ClockState {
+    /// Whether no other clock vouches for this node's time.
+    const fn depends_on_host(&self) -> bool {
+        self.has_gap() || !self.has_peers
     }
 }
 
@@ -117,21 +122,22 @@ impl Clock {
         let mut inner = self.inner();
         inner.has_peers = has_peers;
         // A single node follows its clock.
-        inner.doubt.take_if(|_| !has_peers);
+        inner.restart_gap.take_if(|_| !has_peers);
     }
 
     /// The open gap, if there is one.
     pub fn gap(&self) -> Option<ClockGap> {
         let mut inner = self.inner();
         inner.read(&*self.source);
-        inner.gap.open.as_ref().map(|(gap, _)| gap.clone())
+        let jump = inner.gap.open.as_ref().map(|(gap, _)| gap);
+        inner.restart_gap.as_ref().map(|gap| &gap.report).or(jump).cloned()
     }
 
     /// The time to store for the next start.
     pub fn trusted_us(&self) -> u64 {
         let mut inner = self.inner();
         let clock_us = inner.read(&*self.source).unconfirmed_us;
-        let floor_us = inner.doubt.as_ref().map(|doubt| doubt.floor.us(&*self.source));
+        let floor_us = inner.restart_gap.as_ref().map(|gap| gap.floor.us(&*self.source));
         floor_us.or_else(|| inner.gap.extrapolated_us(self.monotonic())).unwrap_or(clock_us)
     }
 
@@ -140,48 +146,48 @@ impl Clock {
         self.inner().read(&*self.source).unconfirmed_us
     }
 
-    /// Accepts the host's clock, because an owner says that it is right. Returns whether that ended a gap or a doubt, or
-    /// confirmed a downtime.
+    /// Returns the date that [`Self::confirm`] would confirm: the host's unfiltered clock, which an owner may have
+    /// corrected a moment ago. It is no later than a time that other clocks have decided.
     ///
     /// # Errors
     /// That clock is certainly wrong.
-    pub fn confirm(&self) -> Result<bool, ClockBehind> {
+    pub fn confirmable_us(&self) -> Result<u64, ClockBehind> {
         let (mut inner, source) = (self.inner(), &*self.source);
-        let had_doubt = inner.doubt.is_some();
-        if inner.doubt.as_ref().is_some_and(|doubt| doubt.rules_out(source, source.host_us())) {
+        let (cluster_us, host_us) = (inner.cluster_time_us(source), source.host_us());
+        if inner.restart_gap.as_ref().is_some_and(|gap| gap.rules_out(source, host_us)) {
             return Err(ClockBehind);
-        } else if had_doubt {
-            // The owner may have corrected the clock a moment ago.
-            inner.wall = SteadyClock::default();
-            inner.set_median(source, source.host_us());
         }
-        let clock_us = inner.read(source).unconfirmed_us;
-        let before = inner.witnessed.replace(Running::at(source, source.host_us()));
-        let had_downtime =
-            before.is_some_and(|time| precedes(time.us(source), clock_us.min(source.host_us())));
-        let had_lag = inner.confirm_unverified(source, clock_us);
-        let had_gap = inner.gap.accept(self.monotonic(), clock_us, "an owner confirmed it");
-        Ok(had_gap || had_doubt || had_downtime || had_lag)
+        Ok(if inner.depends_on_host() { host_us } else { host_us.min(cluster_us) })
     }
 
-    /// Compares the clock of a peer that has no doubt with this node's, during a doubt or a gap. If the peer sees no
-    /// gap, its time is adopted.
-    pub fn on_peer_time(&self, peer_us: u64, is_voter: bool) {
+    /// Ends any gap, because an owner says that the host's clock is right. Returns the confirmed date.
+    ///
+    /// # Errors
+    /// That clock is certainly wrong.
+    pub fn confirm(&self) -> Result<u64, ClockBehind> {
+        let date_us = self.confirmable_us()?;
         let mut inner = self.inner();
-        // With three voters or more, their median decides.
-        let is_only_other_voter = is_voter && inner.voters < CLOCKS_MIN;
-        if inner
-            .doubt
-            .as_ref()
-            .is_some_and(|doubt| doubt.is_ended_by(&*self.source, peer_us, is_only_other_voter))
-        {
-            inner.set_median(&*self.source, peer_us);
+        if inner.depends_on_host() {
+            inner.wall = SteadyClock::default();
+            inner.set_median(&*self.source, date_us);
+            inner.gap.accept(self.monotonic(), date_us, "an owner confirmed it");
+        }
+        Ok(date_us)
+    }
+
+    /// Compares a peer's clock with this node's during a gap. If the peer has no gap, its time may be adopted.
+    pub fn on_peer_time(&self, peer_us: u64, has_gap: bool) {
+        let mut inner = self.inner();
+        if !has_gap {
+            inner.end_restart_gap(&*self.source, peer_us);
         }
         let readings = inner.read(&*self.source);
         let Some(extrapolated_us) = readings.extrapolated_us else { return };
         let plausible = extrapolated_us.saturating_sub(AGREEMENT_US)
             ..=extrapolated_us.saturating_add(JUMP_US_MAX);
-        if readings.unconfirmed_us.abs_diff(peer_us) > AGREEMENT_US && plausible.contains(&peer_us)
+        if !has_gap
+            && readings.unconfirmed_us.abs_diff(peer_us) > AGREEMENT_US
+            && plausible.contains(&peer_us)
         {
             inner.set_median(&*self.source, peer_us);
         } else {
@@ -190,18 +196,16 @@ impl Clock {
     }
 
     /// Records the median that this node computed as the leader, and returns whether it may be published. During a
-    /// gap or a doubt, the median of one or two voters is only an extrapolation and must not be.
+    /// gap, the median of one or two voters is only an extrapolation and must not be.
     pub fn on_own_median(&self, median_us: u64) -> bool {
         let mut inner = self.inner();
         inner.read(&*self.source);
         if !inner.has_peers {
             // A single node follows its clock, but cannot confirm it.
-            inner.verify(&*self.source, median_us);
             inner.set_median(&*self.source, median_us);
-            inner.witnessed = inner.median;
             return true;
         }
-        let is_usable = !inner.gap.is_open() && inner.doubt.is_none() || inner.voters >= CLOCKS_MIN;
+        let is_usable = !inner.has_gap() || inner.voters >= CLOCKS_MIN;
         drop(inner);
         if is_usable {
             self.on_leader_median(median_us);
@@ -213,9 +217,10 @@ impl Clock {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::threads::system_time::{SystemTime, host_us};
-
-    const DAY_US: u64 = 86_400 * SECOND_US;
+    use crate::{
+        clock::test_host::{DAY_US, Host, LOG_US},
+        threads::system_time::{SystemTime, host_us},
+    };
 
     fn near(one_us: u64, other_us: u64) -> bool {
         one_us.abs_diff(other_us) < 60 * SECOND_US
@@ -271,9 +276,9 @@ mod tests {
         for time_us in [clock.now().wall.0, clock.cluster_time_us(), clock.trusted_us()] {
             assert!(near(time_us, last_ran_us));
         }
-        assert_eq!((clock.retention_us(), clock.median_ahead_s()), (None, None));
-        assert_eq!([clock.confirm(), clock.confirm()], [Ok(true), Ok(false)]);
-        for time_us in [clock.now().wall.0, clock.trusted_us(), clock.retention_us().unwrap()] {
+        assert_eq!((clock.due_us(), clock.median_ahead_s()), (None, None));
+        assert!(near(clock.confirm().unwrap(), host_us()));
+        for time_us in [clock.now().wall.0, clock.trusted_us(), clock.due_us().unwrap()] {
             assert!(near(time_us, host_us()));
         }
     }
@@ -286,7 +291,7 @@ mod tests {
         assert!(near(clock.now().wall.0, host_us()) && near(clock.trusted_us(), last_ran_us));
         let again = Clock::start();
         again.resume(clock.trusted_us(), host_us());
-        assert_eq!(again.retention_us(), None);
+        assert_eq!(again.due_us(), None);
     }
 
     #[test]
@@ -296,11 +301,11 @@ mod tests {
         clock.on_peer_time(last_ran_us - 30 * DAY_US, false);
         assert!(clock.gap().is_some(), "these agree with neither time");
         clock.on_peer_time(host_us(), false);
-        assert!(near(clock.retention_us().unwrap(), host_us()));
+        assert!(near(clock.due_us().unwrap(), host_us()));
 
         let (clock, last_ran_us) = restarted(3);
         clock.on_peer_time(last_ran_us + DAY_US, false);
-        assert!(near(clock.retention_us().unwrap(), last_ran_us + DAY_US));
+        assert!(near(clock.due_us().unwrap(), last_ran_us + DAY_US));
         assert!(near(clock.now().wall.0, last_ran_us + DAY_US));
     }
 
@@ -316,9 +321,25 @@ mod tests {
     }
 
     #[test]
-    fn retention_ignores_a_log_time_that_is_ahead() {
-        let clock = Clock::start();
-        clock.inner().log_time_us = host_us() + 90 * DAY_US;
-        assert!(near(clock.retention_us().unwrap(), host_us()));
+    fn a_clock_that_was_just_corrected_is_the_one_that_is_confirmed() {
+        for nodes in [1, 3] {
+            let host = Host::new(LOG_US + 300 * DAY_US);
+            let clock = host.restore(&Default::default(), LOG_US);
+            clock.set_voters(1, nodes);
+            clock.set_has_peers(nodes > 1);
+            clock.on_own_median(clock.now().wall.0);
+            host.set(LOG_US + DAY_US);
+            assert_eq!(clock.confirm(), Ok(LOG_US + DAY_US));
+            assert_eq!((clock.now().wall.0, clock.gap()), (LOG_US + DAY_US, None));
+        }
+    }
+
+    #[test]
+    fn a_fast_clock_that_was_outvoted_is_not_confirmed() {
+        let clock = Host::new(LOG_US + 3 * DAY_US).restore(&Default::default(), LOG_US);
+        clock.set_voters(3, 3);
+        clock.on_leader_median(LOG_US);
+        clock.set_voters(1, 3);
+        assert_eq!((clock.confirm(), clock.now().wall.0), (Ok(LOG_US), LOG_US));
     }
 }

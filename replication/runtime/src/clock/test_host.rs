@@ -17,14 +17,13 @@ pub(super) const UPTIME_US: u64 = 500 * SECOND_US;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Host {
-    wall_us: u64,
-    monotonic_us: Arc<AtomicU64>,
+    wall_us: Arc<AtomicU64>,
     elapsed_us: Arc<AtomicU64>,
 }
 
 impl TimeSource for Host {
     fn monotonic(&self) -> Micros {
-        Micros(self.monotonic_us.load(Relaxed))
+        Micros(self.elapsed_us.load(Relaxed))
     }
 
     fn boot_time(&self) -> Micros {
@@ -32,7 +31,7 @@ impl TimeSource for Host {
     }
 
     fn host_us(&self) -> u64 {
-        self.wall_us + self.elapsed_us.load(Relaxed)
+        self.wall_us.load(Relaxed)
     }
 
     fn format(&self, time_us: u64) -> String {
@@ -42,7 +41,7 @@ impl TimeSource for Host {
 
 impl Host {
     pub(super) fn new(wall_us: u64) -> Self {
-        Self { wall_us, ..Self::default() }
+        Self { wall_us: Arc::new(wall_us.into()), ..Self::default() }
     }
 
     /// Starts a node that has peers, and does not know the voters yet.
@@ -53,30 +52,12 @@ impl Host {
         clock
     }
 
-    /// Starts one of three nodes.
-    pub(super) fn start(&self, voters: usize, earlier_run: Option<&Clock>) -> Clock {
-        let stored = earlier_run.map(stored).unwrap_or_default();
-        let clock = self.restore(&stored, LOG_US.max(stored.last_ran_us));
-        clock.set_voters(voters, 3);
-        clock.on_own_timestamp(None, true);
-        clock
-    }
-
-    /// Lets timers run out, while the other clocks stand still.
-    pub(super) fn wait(&self, time: Micros) {
-        self.monotonic_us.fetch_add(time.0, Relaxed);
+    pub(super) fn set(&self, wall_us: u64) {
+        self.wall_us.store(wall_us, Relaxed);
     }
 
     pub(super) fn run_for(&self, us: u64) {
-        self.wait(Micros(us));
+        self.wall_us.fetch_add(us, Relaxed);
         self.elapsed_us.fetch_add(us, Relaxed);
     }
-}
-
-/// What the node's next start would read from its disk.
-pub(super) fn stored(clock: &Clock) -> Watermarks {
-    let mut stored = Watermarks::default();
-    stored.clock_ahead_s = clock.median_ahead_s().unwrap_or(0);
-    clock.save_times(&mut stored);
-    Watermarks::decode(&stored.encode()).unwrap()
 }

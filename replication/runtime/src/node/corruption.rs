@@ -9,12 +9,7 @@ use replication::{Input, LostRange, Status};
 use wal::{FaultyKind, FaultyRange};
 
 use super::{Host, Node};
-use crate::{
-    clock::{ClockDoubt, ClockGap},
-    error::CoreError,
-    notice::Notice,
-    peers::HashComparison,
-};
+use crate::{clock::ClockGap, error::CoreError, notice::Notice, peers::HashComparison};
 
 /// Time that nodes may disagree without a majority for any state before they all stop.
 const SPLIT_MAX: Micros = Micros::from_millis(5_000);
@@ -30,7 +25,6 @@ pub(super) struct LoggedProblems {
     /// Start of the period without a majority for any state.
     split: Option<Micros>,
     has_clock_gap: bool,
-    has_clock_doubt: bool,
 }
 
 impl LoggedProblems {
@@ -41,7 +35,6 @@ impl LoggedProblems {
             abandoned_from: None,
             split: None,
             has_clock_gap: false,
-            has_clock_doubt: false,
         }
     }
 }
@@ -111,21 +104,6 @@ impl<H: Host> Node<H> {
             self.host.notice(Notice::ClockGap(gap));
         }
         gap
-    }
-
-    /// Returns the clock's doubt, and logs it once.
-    pub(super) fn check_clock_doubt(&mut self) -> Option<ClockDoubt> {
-        let doubt = self.shared.clock.doubt()?;
-        if !std::mem::replace(&mut self.logged.has_clock_doubt, true) {
-            let ClockDoubt { host, with_offset, used } = &doubt;
-            tracing::warn!(
-                host,
-                with_offset,
-                used,
-                "this host's clock was wrong in the last run: the node uses an early time until the time is confirmed"
-            );
-        }
-        Some(doubt)
     }
 
     /// Checks this node's state hashes against those of its peers.

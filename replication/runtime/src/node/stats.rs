@@ -18,27 +18,17 @@ impl<H: Host> Node<H> {
     /// Handles a peer's report.
     pub(super) fn on_report(&mut self, from: VoterId, bytes: &[u8]) {
         let Some(volatile) = self.shared.reports.on_report(from.node, bytes) else { return };
-        let VolatileStats { clock_us, disk, own_clock_us, unverified, host_us } = volatile;
+        let VolatileStats { clock_us, disk, own_clock_us, .. } = volatile;
         self.update_fence_timeout(from.node);
-        let is_leader = self.view.leader == Some(from.node);
-        let voters = is_leader.then(|| self.shared.reports.voters_of(from.node)).flatten();
-
-        if let Some(unverified) = unverified.filter(|_| is_leader) {
-            self.shared.clock.on_unverified_time(voters, unverified);
-        }
         if let Some(peer_us) = own_clock_us {
-            let is_voter = self.view.config.voters.iter().any(|voter| voter.node == from.node);
-            if !self.shared.reports.has_clock_doubt(from.node) {
-                self.shared.clock.on_peer_time(peer_us, is_voter);
-            } else if is_voter {
-                self.shared.clock.on_doubtful_voter_time(peer_us);
+            let has_gap = self.shared.reports.has_clock_gap(from.node);
+            self.shared.clock.on_peer_time(peer_us, has_gap);
+            if has_gap && self.view.config.voters.iter().any(|voter| voter.node == from.node) {
+                self.shared.clock.on_unconfirmed_voter_time(peer_us);
             }
         }
-        if let Some(clock_us) = clock_us.filter(|_| is_leader) {
-            self.shared.clock.on_median_of(voters, clock_us);
-        }
-        if let Some(peer_us) = host_us {
-            self.shared.clock.on_peer_host(peer_us);
+        if let Some(clock_us) = clock_us.filter(|_| self.view.leader == Some(from.node)) {
+            self.shared.clock.on_leader_median(clock_us);
         }
         if let Some(disk) = disk {
             self.watermarks.merge(from, disk);
@@ -49,7 +39,7 @@ impl<H: Host> Node<H> {
     pub(super) fn publish_timestamp(&mut self, now: Now) {
         let stamp_us = self.replica.timestamp_us(now);
         self.has_timestamp = stamp_us.is_some();
-        self.shared.clock.on_own_timestamp(stamp_us, self.replica.has_agreed_timestamp(now));
+        self.shared.clock.on_own_timestamp(stamp_us);
     }
 
     pub(super) fn report(&mut self) {
@@ -72,7 +62,7 @@ impl<H: Host> Node<H> {
             heartbeat_ms: self.shared.setup.timing.heartbeat.0 / 1_000,
             ..self.host.failover()
         };
-        let (clock_gap, clock_doubt) = (self.check_clock_gap(), self.check_clock_doubt());
+        let clock_gap = self.check_clock_gap();
         let report = self
             .shared
             .reports
@@ -85,7 +75,6 @@ impl<H: Host> Node<H> {
             .with_links(links)
             .with_setup(&self.shared.reports)
             .with_votes(votes, unreachable)
-            .with_clock_doubt(clock_doubt)
             .with_failover(failover, clock_gap);
         self.intervals_since_report += 1;
         if self.intervals_since_report >= KEEPALIVE_INTERVALS
@@ -110,10 +99,14 @@ impl<H: Host> Node<H> {
     fn send_report(&mut self, report: Report, clock_us: Option<u64>) {
         let disk = Some(self.replica.watermark());
         let own_clock_us = Some(self.shared.clock.unconfirmed_us());
-        let unverified = self.shared.clock.unverified_us();
         let host_us = Some(self.shared.clock.host_us());
-        let bytes =
-            report.encode(VolatileStats { clock_us, disk, own_clock_us, unverified, host_us });
+        let bytes = report.encode(VolatileStats {
+            clock_us,
+            disk,
+            own_clock_us,
+            unverified: None,
+            host_us,
+        });
         let connected_peers = self.shared.reports.connected_peers().into_iter();
         for member in connected_peers.filter(|member| self.replica.trusts(*member)) {
             self.host.send(member, Lane::Control, Packet::Report(bytes.clone()));

@@ -1,7 +1,7 @@
 //! Tracks the peers' watermarks and this node's commit index, and persists them periodically.
 
 use election::{Index, NodeId, VoterId};
-use replication::{Message, UnverifiedTime, Watermark, Watermarks};
+use replication::{Message, Watermark, Watermarks};
 
 use crate::clock::Clock;
 
@@ -20,19 +20,11 @@ pub(super) struct WatermarkStore {
     intervals_since_write: u32,
     /// The value of `watermarks.last_ran_us` that last caused a write.
     stored_time_us: u64,
-    /// The same for `watermarks.unverified`.
-    stored_unverified: Option<UnverifiedTime>,
 }
 
 impl WatermarkStore {
     pub(super) const fn new(watermarks: Watermarks) -> Self {
-        Self {
-            stored_unverified: watermarks.unverified,
-            watermarks,
-            has_changed: false,
-            intervals_since_write: 0,
-            stored_time_us: 0,
-        }
+        Self { watermarks, has_changed: false, intervals_since_write: 0, stored_time_us: 0 }
     }
 
     /// Returns the greeting for a peer: the last known watermark of its store.
@@ -50,17 +42,6 @@ impl WatermarkStore {
         let time_us = self.watermarks.last_ran_us;
         if time_us.abs_diff(self.stored_time_us) >= STORE_TIME_EVERY_US {
             (self.stored_time_us, self.has_changed) = (time_us, true);
-        }
-        let has_changed = match (self.stored_unverified, self.watermarks.unverified) {
-            (Some(old), Some(new)) => {
-                old.since_us != new.since_us || old.ahead_s.abs_diff(new.ahead_s) > CLOCKS_DIFFER_S
-            }
-            (old, new) => old != new,
-        };
-        if has_changed {
-            // Entries are being stamped with that time, so the write does not wait.
-            (self.stored_unverified, self.has_changed) = (self.watermarks.unverified, true);
-            self.intervals_since_write = WRITE_EVERY;
         }
     }
 

@@ -9,7 +9,7 @@ use replication::ClusterConfig;
 use serde::{Deserialize, Serialize};
 
 use super::{PeerRecord, Report, Reports};
-use crate::clock::{ClockDoubt, ClockGap};
+use crate::clock::ClockGap;
 
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 pub struct FailoverReport {
@@ -18,6 +18,18 @@ pub struct FailoverReport {
     /// The peers on the same host. Their locks replace the fence command.
     pub locks: Vec<u64>,
     pub clock_gap: Option<ClockGap>,
+}
+
+/// A node of release 0.6.0 has restarted with a clock that was wrong. Later releases report a clock gap instead.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct ClockDoubt {
+    /// The time that the host's clock showed at the restart.
+    pub host: String,
+    /// The time that it was then, if that clock was still as wrong as before.
+    pub with_offset: String,
+    /// The time from which the node has continued.
+    pub used: String,
 }
 
 /// The state of a node's fence command since the node started.
@@ -67,11 +79,6 @@ pub struct FailedFence {
 }
 
 impl Report {
-    pub fn with_clock_doubt(mut self, doubt: Option<ClockDoubt>) -> Self {
-        self.extension.clock_doubt = doubt;
-        self
-    }
-
     pub fn with_failover(mut self, failover: FailoverReport, clock_gap: Option<ClockGap>) -> Self {
         self.extension.failover = Some(FailoverReport { clock_gap, ..failover });
         self
@@ -85,18 +92,12 @@ impl PeerRecord {
 }
 
 impl Reports {
-    pub(crate) fn has_clock_doubt(&self, node: NodeId) -> bool {
-        super::reported(&self.nodes(), |report| report.extension.clock_doubt.is_some())
-            .contains(&node.0)
-    }
-
-    /// Whether no connected node reports a clock gap or a doubt.
-    pub fn are_clocks_confirmed(&self) -> bool {
+    pub(crate) fn has_clock_gap(&self, node: NodeId) -> bool {
         let is_unconfirmed = |Report { extension, .. }: &Report| {
             extension.clock_doubt.is_some()
                 || extension.failover.as_ref().is_some_and(|it| it.clock_gap.is_some())
         };
-        super::reported(&self.nodes(), is_unconfirmed).is_empty()
+        super::reported(&self.nodes(), is_unconfirmed).contains(&node.0)
     }
 
     /// The fence timeout in a peer's last report.

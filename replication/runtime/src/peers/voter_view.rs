@@ -42,13 +42,6 @@ struct LeaderInfo {
 }
 
 impl Reports {
-    /// The number of voters in a peer's last report.
-    pub(crate) fn voters_of(&self, node: NodeId) -> Option<usize> {
-        let nodes = self.nodes();
-        let (report, ..) = nodes.get(&node)?.report.as_ref()?;
-        Some(report.extension.votes.as_ref()?.voting.voters.len())
-    }
-
     /// Builds this node's voter information. The terms are those of the configuration entry and of the newest
     /// committed entry.
     pub fn votes(&self, status: &Status, config_term: u64, commit_term: u64, now: Micros) -> Votes {

@@ -74,7 +74,7 @@ const JUMP_INTERVAL_US: u64 = 12_000_000;
 /// Duration of that jump. A process that was already running must filter it out.
 const JUMP_DURATION_US: u64 = 3_000_000;
 const JUMP_US: u64 = 172_800_000_000;
-/// The error of a clock that falls behind. What that postpones still expires within the run.
+/// The error of a clock that falls behind.
 pub(crate) const SLOW_US: u64 = 20_000_000;
 
 /// Returns the latest time that a correct wall clock can show at the virtual time `at`.
@@ -176,6 +176,11 @@ impl Clocks {
     pub(crate) fn set_wrong(&mut self, rng: &mut Rng) {
         self.is_wrong = true;
         self.set_wall(rng);
+    }
+
+    /// Sets the wall clock to what one that began at this time would show. It then jumps only on request.
+    pub(crate) const fn set_start(&mut self, wall_start_us: u64) {
+        (self.wall_start_us, self.has_jumps) = (wall_start_us, false);
     }
 
     /// Sets a correct wall clock back.

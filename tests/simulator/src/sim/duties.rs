@@ -11,6 +11,7 @@ mod recheck;
 mod runner;
 pub(super) mod scheduled;
 mod webhooks;
+pub(super) mod wrong_clocks;
 
 use std::collections::BTreeSet;
 
@@ -80,6 +81,13 @@ pub(super) struct Duties {
     checkers: Checkers,
 }
 
+impl Duties {
+    fn new(seed: u64) -> Self {
+        let (requests, scripts, sent, checkers) = Default::default();
+        Self { rng: Rng::new(seed.rotate_left(40)), requests, scripts, sent, checkers }
+    }
+}
+
 #[derive(Debug, Default)]
 struct Checkers {
     deadlines: expiry::Deadlines,
@@ -112,6 +120,9 @@ impl World {
             return Ok(());
         }
         self.run_duties(id)?;
+        if self.wrong_clocks.is_some() {
+            return self.act_under_wrong_clocks(id);
+        }
         self.subscribe_clients(id)?;
         self.plan_messages(id)?;
         self.script_commands().iter().try_for_each(|command| self.propose_unawaited(id, command))
@@ -151,6 +162,14 @@ impl World {
 
     /// Checks a command that the reference state has just applied.
     pub(super) fn check_duties(&mut self, command: &Command, outcome: Outcome) -> Checked {
+        if let Some(it) = &mut self.wrong_clocks {
+            return it.check(
+                &self.reference,
+                (command.body(), outcome),
+                self.queue.now().0,
+                &mut self.trace,
+            );
+        }
         let is_own = self.is_duty_request(command.request());
         let Some(Duties { scripts, checkers, sent, .. }) = &mut self.duties else { return Ok(()) };
         if outcome.is_ok() && expiry::deletes(command.body()) {
@@ -250,9 +269,7 @@ pub(super) fn run(seed: u64, options: &Options) -> Report {
 
 pub(super) fn world(seed: u64, options: &Options) -> World {
     let mut world = World::new(seed, options, NEWEST_LEVEL);
-    let (requests, scripts, sent, checkers) = Default::default();
-    world.duties =
-        Some(Duties { rng: Rng::new(seed.rotate_left(40)), requests, scripts, sent, checkers });
+    world.duties = Some(Duties::new(seed));
     world.generated = Some(Generated::new(seed));
     world.pushes = Some(Pushes::new(seed));
     world.planner = Some(Planner::new(seed));

@@ -12,7 +12,7 @@ use election::{Micros, NodeId};
 use super::{
     Options, Report,
     clock::Queue,
-    duties::{Duties, push::Pushes, scheduled::Planner},
+    duties::{Duties, push::Pushes, scheduled::Planner, wrong_clocks::WrongClocks},
     fault_mix::{Fault, Mix},
     feature_levels::{Levels, oldest_build},
     fencing::{FenceEvent, Survival},
@@ -115,6 +115,8 @@ pub(crate) struct World {
     pub(super) importer: Option<Importer>,
     pub(super) generated: Option<Generated>,
     pub(super) planner: Option<Planner>,
+    /// Only in the scenario of wrong clocks, which has `duties` but no clients.
+    pub(super) wrong_clocks: Option<WrongClocks>,
     pub(super) survival: Survival,
     /// The founders, while an operator is to replace them all.
     pub(super) retiring: Vec<NodeId>,
@@ -178,6 +180,7 @@ impl World {
             importer: None,
             generated: None,
             planner: None,
+            wrong_clocks: None,
             survival,
             retiring: Vec::new(),
             commands_until: Micros(0),
@@ -209,7 +212,9 @@ impl World {
             self.queue.after(first_start_us, Event::Restart { node });
         }
         self.network.dial_all(&mut self.queue);
-        self.workload.begin(&mut self.queue);
+        if self.wrong_clocks.is_none() {
+            self.workload.begin(&mut self.queue);
+        }
         self.queue.after(1_000_000, Event::NextMix);
         self.plan_founder_replacement();
         self.queue.after(self.storm_us.unwrap_or(STORM_US_MIN), Event::CheckProgress);
@@ -407,7 +412,10 @@ impl World {
             self.queue.after(500_000, Event::CheckProgress);
             return Ok(());
         }
-        if self.time_checks.awaits_idleness() {
+        if self.has_outlived_wrong_clocks()? {
+            self.end_early();
+            return Ok(());
+        } else if self.time_checks.awaits_idleness() {
             self.is_over = self.is_idle()?;
             return Ok(());
         } else if matches!(self.liveness, LivenessCheck::InProgress { .. }) {
@@ -452,7 +460,7 @@ impl World {
         Ok(())
     }
 
-    /// Ends a run that cannot go on. What has happened so far is still checked.
+    /// Ends a run without waiting for its clients. What has happened so far is still checked.
     pub(super) const fn end_early(&mut self) {
         (self.is_over, self.is_reduced) = (true, true);
     }

@@ -299,7 +299,9 @@ impl World {
     fn jump_clock(&mut self) -> bool {
         let node = self.draw_node();
         let mut rng = self.rng.fork();
-        self.node_mut(node).clocks.jump(&mut rng);
+        if !self.set_any_clocks(node, 1_000) {
+            self.node_mut(node).clocks.jump(&mut rng);
+        }
         true
     }
 }

@@ -3,10 +3,7 @@
 //!
 //! A write gets its response only after its own entry has been folded on this node.
 
-use chat::{
-    Accepted, AccountId, Body, Command, CommandResponse, RequestId, SystemAction, Target, Window,
-    uncertain_time::UncertainTime,
-};
+use chat::{Accepted, AccountId, Command, CommandResponse, RequestId, Target, Window};
 use election::NodeId;
 use replicated_log::{Pace, ProposeFailure, Submitted, node::Request, start::level_of};
 use replication::{ProposeError, Role, split_stamp};
@@ -197,11 +194,6 @@ impl World {
         self.check_scheduled(entry, &command, outcome)?;
         self.check_import_step(&command, outcome)?;
         self.record_generated(&command, outcome);
-        if *command.body() == Body::System(SystemAction::UncertainTime(UncertainTime::FROM_NOW)) {
-            // The leader appends this itself, so no client knows its request id.
-            self.trace.count("a disputed timestamp was marked");
-            return Ok(());
-        }
         let request = command.request();
         if self.is_duty_request(request)
             || self.is_import_request(request)

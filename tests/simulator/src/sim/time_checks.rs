@@ -8,7 +8,6 @@ use super::{
     clock::wall_max_us,
     event_loop::{Event, World},
     invariants::{Checked, Violation, violated},
-    node::Node,
     rng::Rng,
 };
 
@@ -39,7 +38,9 @@ impl World {
         let (at, is_shrunk) = (self.queue.now(), self.checkers.newest_config().voters.len() < 3);
         let may_jump = is_shrunk && !self.without.contains(&Fault::JumpClock);
         self.node_mut(id).clocks.boot(at, rng);
-        if may_jump {
+        if self.set_any_clocks(id, 250) {
+            self.time_checks.has_undetectable_jump = true;
+        } else if may_jump {
             self.change_clock(id, rng);
         }
         let node = &self.nodes[&id];
@@ -100,15 +101,10 @@ impl World {
 
     /// Checks that log time is not ahead of the true time.
     pub(super) fn check_log_time(&mut self, index: u64, time_us: u64) -> Checked {
-        if time_us <= wall_max_us(self.queue.now()) {
+        if time_us <= wall_max_us(self.queue.now()) || self.wrong_clocks.is_some() {
             return Ok(());
         }
-        let clock_of =
-            |node: &Node| node.process.as_ref().map(|it| it.runtime.shared.clock.retention_us());
-        let mut leaders = self.nodes.values().filter(|node| node.leads().is_some());
-        let would_delete =
-            leaders.any(|node| clock_of(node).flatten() > Some(wall_max_us(self.queue.now())));
-        if would_delete || !self.time_checks.has_undetectable_jump {
+        if !self.time_checks.has_undetectable_jump {
             return violated(format!(
                 "log time {time_us} us is ahead of every correct clock at {index}"
             ));

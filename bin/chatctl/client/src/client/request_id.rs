@@ -46,6 +46,12 @@ impl RequestIds {
         self.lock().offset_us.is_some()
     }
 
+    /// The node's time, if the clock offset is known.
+    pub(crate) fn node_time(&self) -> Option<Timestamp> {
+        let now_us = Timestamp::now().as_microsecond().saturating_add(self.lock().offset_us?);
+        Timestamp::from_microsecond(now_us).ok()
+    }
+
     /// Returns an id greater than all earlier ones.
     pub(crate) fn next(&self) -> Uuid {
         let state = self.lock();

@@ -1,4 +1,4 @@
-//! Failover settings and drills: `cluster set`, `cluster settings`, `cluster fence` and `cluster confirm-time`.
+//! Failover settings and drills: `cluster set`, `cluster settings` and `cluster fence`.
 
 use std::{
     io::{self, IsTerminal},
@@ -13,17 +13,11 @@ use tokio::time::{Instant, sleep};
 use super::membership;
 use crate::{
     Client, ClientError, ClusterStatus, Endpoint, Finding, NodeStatus, app::App, args::duration,
-    output::visible_line,
 };
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// A node kills its fence command after this time if `fence_timeout_ms` is not set.
 const DEFAULT_FENCE_TIMEOUT_MS: u64 = 60_000;
-
-const CLOCK_GAP_FIX: &str = "if that time is wrong, correct the clock; if it is right, \
-    start another node, run `chatctl cluster confirm-time` as an owner, or wait 24 hours";
-const CLOCK_DOUBT_FIX: &str = "start another node, or make sure that the host's clock is right and \
-    then run `chatctl cluster confirm-time` as an owner";
 
 /// The `fence` object of a node in the cluster status.
 #[derive(Debug, Deserialize)]
@@ -50,24 +44,6 @@ impl Fence {
     pub(in crate::command) fn of(node: &NodeStatus) -> Option<Self> {
         Self::deserialize(node.more.get("fence")?).ok()
     }
-}
-
-/// Describes a node's clock gap or doubt, if it has one, and returns the fix with that.
-pub(in crate::command) fn unconfirmed_time(node: &NodeStatus) -> Option<(String, &'static str)> {
-    let time = |object, key| node.more.get(object)?.get(key)?.as_str().map(visible_line);
-    let id = node.id;
-    if let Some(host) = time("clock_doubt", "host") {
-        let other = time("clock_doubt", "with_offset")?;
-        let text = format!(
-            "the clock of node {id} was wrong, so it restarted at either {host} or {other}: retention is paused"
-        );
-        return Some((text, CLOCK_DOUBT_FIX));
-    }
-    let (from, to) = (time("clock_gap", "from")?, time("clock_gap", "to")?);
-    Some((
-        format!("the clock of node {id} jumped from {from} to {to}: retention is paused"),
-        CLOCK_GAP_FIX,
-    ))
 }
 
 /// A setting of the cluster.
@@ -129,28 +105,6 @@ pub(super) async fn settings(app: &App) -> Result<(), ClientError> {
         number("min_copies"),
     );
     app.output.item(&settings, &text)
-}
-
-pub(super) async fn confirm_time(app: &App) -> Result<(), ClientError> {
-    let client = app.client()?;
-    let status = client.cluster().await?;
-    let unconfirmed = status.nodes.iter().filter(|node| unconfirmed_time(node).is_some());
-    let mut clients: Vec<Client> = unconfirmed.map(|node| connect(client, &status, node)).collect();
-    if clients.is_empty() {
-        clients.push(client.clone());
-    }
-    for client in clients {
-        let result = client.confirm_time().await?;
-        let node = result.get("node").and_then(Value::as_u64).unwrap_or_default();
-        let time = visible_line(result.get("time").and_then(Value::as_str).unwrap_or_default());
-        let text = if result.get("confirmed") == Some(&Value::Bool(true)) {
-            format!("node {node} now trusts its clock ({time}): retention resumes")
-        } else {
-            format!("node {node} has no clock gap to confirm")
-        };
-        app.output.done(&result, &text)?;
-    }
-    Ok(())
 }
 
 #[derive(Args, Debug)]

@@ -7,10 +7,10 @@ use comfy_table::{Table, presets};
 use serde_json::{Map, Value};
 
 use super::{
-    failover,
     health::{self, FullDisks, nodes_are, number_word},
     level, links,
     membership::member_kind,
+    time,
 };
 use crate::{
     ClientError, ClusterStatus, NodeStatus,
@@ -40,7 +40,10 @@ pub(super) async fn status(app: &App, args: StatusArgs) -> Result<(), ClientErro
         let text = if is_reduced && client.me().await.is_ok_and(|me| me.role == "guest") {
             "chat is up; guests cannot see the cluster's details".to_owned()
         } else {
-            text(&state.status)
+            let date = client
+                .cluster_time()
+                .map(|it| format!("\ndate: {}", app.output.time_with_offset(&it)));
+            text(&state.status) + &date.unwrap_or_default()
         };
         app.output.item(&state.status, &text)?;
         return state.check_available();
@@ -168,7 +171,7 @@ fn remarks(status: &ClusterStatus) -> Vec<String> {
     let joiners = joiners.into_iter().flatten().filter_map(Value::as_u64);
     remarks.extend(joiners.map(|id| joiner_remark(status, id)));
     remarks.extend(status.nodes.iter().filter_map(|node| {
-        failover::unconfirmed_time(node).map(|(text, fix)| format!("{text}; {fix}"))
+        time::clock_gap(node).map(|text| format!("{text}; {}", time::CLOCK_GAP_FIX))
     }));
     remarks.extend(status.nodes.iter().filter_map(checkpoint_failure));
     remarks

@@ -3,7 +3,10 @@
 use serde_json::Value;
 
 use super::{
-    super::cluster::failover::{Fence, FenceFailure, unconfirmed_time},
+    super::cluster::{
+        failover::{Fence, FenceFailure},
+        time::{CLOCK_GAP_FIX, clock_gap},
+    },
     CheckResult, Verdict,
 };
 use crate::ClusterStatus;
@@ -13,8 +16,8 @@ pub(super) fn check_nodes(status: &ClusterStatus) -> Vec<CheckResult> {
     let mut lines = Vec::new();
     for node in &status.nodes {
         let subject = format!("node {}", node.id);
-        if let Some((text, fix)) = unconfirmed_time(node) {
-            lines.push(CheckResult::new("clock", &subject, Verdict::Warn, text).fix(fix));
+        if let Some(text) = clock_gap(node) {
+            lines.push(CheckResult::new("clock", &subject, Verdict::Warn, text).fix(CLOCK_GAP_FIX));
         }
         let Some(fence) = Fence::of(node) else { continue };
         let line = |verdict, detail| CheckResult::new("fence", &subject, verdict, detail);

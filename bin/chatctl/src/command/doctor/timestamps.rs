@@ -1,9 +1,7 @@
-//! The checks for message timestamps that a wrong clock has frozen or made uncertain.
+//! The check for message timestamps that a wrong clock has frozen.
 
 use super::{CheckResult, Verdict};
 use crate::ClusterStatus;
-
-const MORE_CLOCKS: &str = "correct any wrong clock, and start the missing nodes or remove them";
 
 /// A warning if timestamps are frozen.
 pub(super) fn frozen(status: &ClusterStatus) -> Option<CheckResult> {
@@ -15,29 +13,7 @@ pub(super) fn frozen(status: &ClusterStatus) -> Option<CheckResult> {
          timestamp until {until}"
     );
     let line = CheckResult::new("times", "cluster", Verdict::Warn, detail);
-    Some(line.fix("no action needed: messages are still delivered in order, and timestamps resume automatically"))
-}
-
-/// A warning while expiry waits for the clocks to agree.
-pub(super) fn uncertain(status: &ClusterStatus) -> Option<CheckResult> {
-    let since = status.more.get("uncertain_since")?.as_str()?;
-    let detail = format!(
-        "timestamps since {since} may be too early: those messages do not expire, and no undo period ends"
-    );
-    let line = CheckResult::new("times", "cluster", Verdict::Warn, detail);
-    Some(line.fix(MORE_CLOCKS))
-}
-
-/// A warning while a delay of a minute or more pauses expiry.
-pub(super) fn delayed(status: &ClusterStatus) -> Option<CheckResult> {
-    let minutes =
-        status.more.get("expiry_delay_s")?.as_u64().filter(|seconds| *seconds >= 60)? / 60;
-    let detail = format!(
-        "retention is paused, and no undo period ends: too few clocks have confirmed that {} h {} min have passed",
-        minutes / 60,
-        minutes % 60
-    );
-    Some(CheckResult::new("times", "cluster", Verdict::Warn, detail).fix(MORE_CLOCKS))
+    Some(line.fix("no action needed: messages are still delivered in order and expire by uptime, and timestamps resume automatically"))
 }
 
 #[cfg(test)]

@@ -35,7 +35,7 @@ pub(super) fn check(status: &ClusterStatus) -> Vec<CheckResult> {
     }));
     if let Some(hours) = status.more.get("retention_overdue_h").and_then(Value::as_u64) {
         let line = warn("expiry", format!("retention is overdue by {hours} h"));
-        lines.push(line.fix("unless it was just shortened, check the clocks and the leader's log"));
+        lines.push(line.fix("downtime does not count: to catch up, check the date and run `chatctl cluster confirm-time` as an owner"));
     }
     for section in ["sso", "outbound", "push", "email"] {
         let mut groups = BTreeMap::<&str, Vec<u64>>::new();
@@ -75,8 +75,9 @@ pub(super) async fn node_findings(nodes: &[(&str, Client)]) -> Vec<CheckResult> 
     for (subject, client) in nodes {
         // Nodes before 0.6.0 do not have this route.
         for found in client.node_findings().await.unwrap_or_default() {
-            let of_team =
-                ["bots", "email", "sign-in", "invites"].into_iter().find(|it| *it == found.check);
+            let of_team = ["bots", "email", "sign-in", "invites", "expiry"]
+                .into_iter()
+                .find(|it| *it == found.check);
             let check = ["damage", "address", "memory", "limits"]
                 .into_iter()
                 .find(|it| *it == found.check)

@@ -98,9 +98,14 @@ fn is_inside(dir: &Path, parent: &Path) -> bool {
 }
 
 fn parse_interval(text: &str) -> Option<Duration> {
+    parse_days(text).filter(|every| EVERY.contains(every))
+}
+
+/// Parses a duration that may include days.
+pub(super) fn parse_days(text: &str) -> Option<Duration> {
     let span: Span = text.parse().ok()?;
     let signed = span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?;
-    Duration::try_from(signed).ok().filter(|every| EVERY.contains(every))
+    Duration::try_from(signed).ok()
 }
 
 #[cfg(test)]

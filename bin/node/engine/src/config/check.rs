@@ -3,6 +3,7 @@
 use std::{
     net::SocketAddr,
     path::{Path, PathBuf},
+    time::Duration,
 };
 
 use election::NodeId;
@@ -324,6 +325,7 @@ fn timing(source: &Source<'_>, raw: &RawTiming) -> Result<Timing, ConfigError> {
         head_ms: number(source, "timing.head_ms", raw.head_ms.as_ref())?,
         body_ms: number(source, "timing.body_ms", raw.body_ms.as_ref())?,
         hello_ms: number(source, "timing.hello_ms", raw.hello_ms.as_ref())?,
+        trusted_downtime: trusted_downtime(source, raw)?,
     };
     let minimum = timing.heartbeat_ms * 2;
     if timing.election_ms < minimum {
@@ -339,6 +341,17 @@ fn timing(source: &Source<'_>, raw: &RawTiming) -> Result<Timing, ConfigError> {
         return Err(source.error_at(raw_value.map(Spanned::span), key, problem, allowed));
     }
     Ok(timing)
+}
+
+fn trusted_downtime(source: &Source<'_>, raw: &RawTiming) -> Result<Duration, ConfigError> {
+    const MAX: Duration = Duration::from_hours(3_650 * 24);
+    let Some(text) = raw.trusted_downtime.as_ref().filter(|it| it.get_ref() != "0") else {
+        return Ok(Duration::ZERO);
+    };
+    backup::parse_days(text.get_ref()).filter(|it| *it <= MAX).ok_or_else(|| {
+        let problem = format!("{:?} is not a valid downtime", text.get_ref());
+        source.at(text, "timing.trusted_downtime", problem, "\"0s\" to \"3650d\", such as \"4d\"")
+    })
 }
 
 fn storage(source: &Source<'_>, raw: &RawStorage) -> Result<Storage, ConfigError> {

@@ -118,6 +118,7 @@ pub(super) struct RawTiming {
     pub(super) head_ms: Option<Spanned<u64>>,
     pub(super) body_ms: Option<Spanned<u64>>,
     pub(super) hello_ms: Option<Spanned<u64>>,
+    pub(super) trusted_downtime: Option<Spanned<String>>,
 }
 
 #[derive(Debug, Default, Deserialize)]

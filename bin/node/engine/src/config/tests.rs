@@ -20,6 +20,17 @@ key = "node.key"
 const EXAMPLE: &str = include_str!("../../../node.example.toml");
 
 #[test]
+fn the_trusted_downtime_is_a_duration_of_up_to_ten_years() {
+    let config = |value| format!("{MINIMAL}[timing]\ntrusted_downtime = \"{value}\"\n");
+    for (value, hours) in [("0", 0), ("4d", 96), ("36h", 36), ("3650d", 87_600)] {
+        assert_eq!(parse(&config(value)).unwrap().timing.trusted_downtime.as_secs(), hours * 3_600);
+    }
+    for value in ["3651d", "-4d", "4", ""] {
+        assert!(message(&config(value)).contains("timing.trusted_downtime"), "{value}");
+    }
+}
+
+#[test]
 fn the_example_shows_the_defaults() {
     let example = parse(EXAMPLE).unwrap();
     let minimal = parse(MINIMAL).unwrap();
@@ -95,7 +106,7 @@ fn unknown_keys_are_named_with_their_line() {
         message(&text),
         "node.toml:15: timing.heartbeet_ms: unknown key `heartbeet_ms`; allowed: `heartbeat_ms`, \
          `election_ms`, `request_ms`, `drain_ms`, `handshake_ms`, `head_ms`, `body_ms`, \
-         `hello_ms`"
+         `hello_ms`, `trusted_downtime`"
     );
     let text = format!("{MINIMAL}[timings]\n");
     assert!(message(&text).starts_with("node.toml:14: timings: unknown key `timings`; allowed: "));
@@ -426,6 +437,17 @@ fn the_acme_directory_and_contact_are_validated() {
 
 const SSO: &str =
     "[sso]\nissuer = 'https://id.test/a'\nclient_id = 'chat'\nclient_secret_file = 'sso.secret'\n";
+
+#[test]
+fn the_trusted_downtime_is_a_duration_of_up_to_ten_years() {
+    let config = |value| format!("{MINIMAL}[timing]\ntrusted_downtime = \"{value}\"\n");
+    for (value, hours) in [("0", 0), ("4d", 96), ("36h", 36), ("3650d", 87_600)] {
+        assert_eq!(parse(&config(value)).unwrap().timing.trusted_downtime.as_secs(), hours * 3_600);
+    }
+    for value in ["3651d", "-4d", "4", ""] {
+        assert!(message(&config(value)).contains("timing.trusted_downtime"), "{value}");
+    }
+}
 
 #[test]
 fn the_example_shows_the_sso_defaults() {

@@ -69,11 +69,11 @@ pub struct ClusterView {
     /// time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub times_stand: Option<FrozenTimestamps>,
-    /// Later timestamps may be too early, so those messages do not expire and no undo period ends. Absent once enough
-    /// clocks agree.
+    /// Later timestamps may be too early, so those messages do not expire and no undo period ends. Only release 0.6.0
+    /// begins that. It ends at feature level 17, or when an owner confirms the time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub uncertain_since: Option<String>,
-    /// Present while too few clocks have confirmed the time: the seconds that this delays expiry. From 60, it is paused.
+    /// The seconds by which retention is overdue by the date, usually after a downtime. Absent while it is on time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expiry_delay_s: Option<u64>,
     /// The team's public URL, which resolves to all nodes and is the base of links. Absent if there is none.
@@ -205,7 +205,7 @@ pub struct NodeView {
     /// An unconfirmed jump of its clock. Absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clock_gap: Option<ClockGap>,
-    /// Present from its restart with a clock that was wrong, until the time is confirmed.
+    /// Only in release 0.6.0: present from its restart with a clock that was wrong, until the time is confirmed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clock_doubt: Option<ClockDoubt>,
     /// The id of its seal key. Absent if it has none or is unreachable.

@@ -6,4 +6,5 @@ pub(super) mod failover;
 pub(super) mod health;
 mod level_hold;
 pub(super) mod membership;
+mod time;
 pub mod verify;

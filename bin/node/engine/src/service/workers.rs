@@ -27,20 +27,23 @@ use tokio::{
 use self::runner::{Sender, joined, run};
 use crate::{clock::repeat, service::Service};
 
-/// The settings of the duties that a node may run without.
+/// The settings of the duties. A duty whose delay is `None` does not run.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct DutyOptions {
     /// `[push] delay`.
     pub push_delay: Option<Duration>,
     /// `[email] delay`.
     pub mail_delay: Option<Duration>,
+    /// `[timing] trusted_downtime`.
+    pub trusted_downtime: Duration,
 }
 
 impl Service {
     /// Runs all duties, until `stop` is true and the mails and rechecks in flight are recorded.
     pub async fn run_duties(self, options: DutyOptions, stop: watch::Receiver<bool>) {
         let mut duties = JoinSet::new();
-        duties.spawn(run(Expiry::default(), self.clone(), stop.clone()));
+        let expiry = Expiry::new(self.shared.uptime.clone(), options.trusted_downtime);
+        duties.spawn(run(expiry, self.clone(), stop.clone()));
         duties.spawn(run(Poster::new(repeat::next_us), self.clone(), stop.clone()));
         duties.spawn(run(Webhooks::default(), self.clone(), stop.clone()));
         duties.spawn(run(Previewer::default(), self.clone(), stop.clone()));

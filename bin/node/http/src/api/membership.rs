@@ -103,9 +103,18 @@ super::table! {
         responses((status = 202, description = "The fence command was started", body = DrillStarted)),
     }
 
-    /// Confirm the receiving node's clock after a clock gap or a restart alone.
+    /// Show the date that the receiving node would confirm, and what that would delete.
     ///
-    /// Retention then resumes using that clock. Owners only.
+    /// Owners only.
+    get "/v1/admin/cluster/confirm-time" => time_to_confirm {
+        tag = "admin",
+        responses((status = 200, description = "The date and its effect", body = TimeToConfirm)),
+    }
+
+    /// Confirm the date on the receiving node's clock.
+    ///
+    /// That ends its clock gap, and retention permanently deletes what has expired by that date. Below feature level
+    /// 17, the leader must receive it. Owners only.
     post "/v1/admin/cluster/confirm-time" => confirm_time {
         tag = "admin",
         responses((status = 200, description = "The node trusts its clock", body = TimeConfirmed)),
@@ -229,6 +238,14 @@ async fn fence(
 ) -> Result<(StatusCode, Json<DrillStarted>), ApiError> {
     let (by, drill) = call.start_fence_drill(caller, parse_node_id(&node)?, key.id).await?;
     Ok((StatusCode::ACCEPTED, Json(DrillStarted { by: by.0, drill })))
+}
+
+async fn time_to_confirm(
+    call: RequestContext,
+    caller: Caller,
+) -> Result<Json<TimeToConfirm>, ApiError> {
+    let (node, time_us, (messages, attachments)) = call.time_to_confirm(caller).await?;
+    Ok(Json(TimeToConfirm { node: node.0, time: rfc3339(time_us), messages, attachments }))
 }
 
 async fn confirm_time(
@@ -430,13 +447,28 @@ pub(crate) struct DrillStarted {
     pub(crate) drill: u64,
 }
 
+/// The date that a node would confirm.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct TimeToConfirm {
+    /// The node that received the request.
+    pub(crate) node: u64,
+    /// The date.
+    #[cfg_attr(test, schema(value_type = schema::Time))]
+    pub(crate) time: String,
+    /// The number of messages that have expired by that date.
+    pub(crate) messages: usize,
+    /// The number of attachments whose own retention period has passed by that date.
+    pub(crate) attachments: usize,
+}
+
 /// The result of confirming a node's clock.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct TimeConfirmed {
     /// The node that received the request.
     pub(crate) node: u64,
-    /// False if its time needed no confirmation.
+    /// False if that had no effect: below feature level 17, the node has no clock gap and does not lead.
     pub(crate) confirmed: bool,
     /// The node's current time.
     #[cfg_attr(test, schema(value_type = schema::Time))]

@@ -57,7 +57,7 @@ impl Team {
         let outbox = connect_outbox(&node);
         let options = engine::service::DutyOptions {
             mail_delay: Some(Duration::from_millis(100)),
-            push_delay: None,
+            ..Default::default()
         };
         tokio::spawn(node.service.clone().run_duties(options, stopped));
         let owner = json!({"name": "ann", "password": PASSWORD, "invite": OWNER_TOKEN});

@@ -1,53 +1,68 @@
 //! Expiry: the leader finds expired messages, files and scheduled items, and proposes their deletion. It
 //! also ends the undo periods and the access of guests, and removes old mails.
 //!
-//! Expiry is measured by the cluster's clock, never by a log time that is ahead of it. Nothing is deleted while the
-//! time is unconfirmed. Entries may get timestamps that are too early meanwhile, so those periods are logged here.
+//! Periods are measured by the cluster's [uptime](chat::uptime), which this duty counts and logs.
+
+mod counter;
 
 use std::time::Duration;
 
 use chat::{
-    Body, ConversationId, State, SystemAction,
+    Body, ConversationId, SystemAction,
     email::MailStep,
     limits::{
-        ACCESS_LEVEL, FILES_LEVEL, REQUEST_AHEAD_US_MAX, RESILIENCE_LEVEL, SAFEGUARDS_LEVEL,
+        ACCESS_LEVEL, FILES_LEVEL, LEVEL_17, REQUEST_AHEAD_US_MAX, SAFEGUARDS_LEVEL, SECOND_US,
         TEAM_LEVEL,
     },
-    uncertain_time::{Confirmation, UncertainTime},
+    uptime::{ExpiryTime, Uptime},
 };
-use replicated_log::clock::UncertainPeriod;
 
+pub use self::counter::UptimeCounter;
 use crate::duty::{Duty, Effect, Event, Node, Proposed};
 
 /// Interval between measurements of overdue retention.
 const OVERDUE_INTERVAL: Duration = Duration::from_secs(10);
 /// Maximum conversations examined in one step.
 const CONVERSATIONS_MAX: usize = 1_000;
+/// The least uptime that is logged for the sake of an item, so that there is at most one such entry per poll.
+const UNLOGGED_US_MIN: u64 = SECOND_US / 2;
 
-type Search = fn(&mut Expiry, &Node<'_>) -> Option<Body>;
+type Search = fn(&mut Expiry, &Node<'_>, ExpiryTime<'_>) -> Option<Body>;
 
-/// The searches of a round. It begins again after each success, and continues with the next search after a failure,
-/// so that one kind of item cannot block the others.
-const SEARCHES: [Search; 6] = [
-    Expiry::uncertain_time,
+/// The searches of a round, each with its feature level. It begins again after each success, and continues with the
+/// next search after a failure, so that one kind of item cannot block the others.
+const SEARCHES: [(u16, Search); 8] = [
     // Guests are first, because their open pages wait for it.
-    |_, node| ended_guest(node).map(Body::System),
-    |_, node| due_action(node.state, expiry_us(node, SAFEGUARDS_LEVEL)?).map(Body::System),
-    Expiry::expired_messages,
-    |_, node| {
-        let author = node.state.author_of_expired_item(expiry_us(node, SAFEGUARDS_LEVEL)?)?;
-        Some(Body::System(SystemAction::ExpireScheduled(author)))
-    },
-    |_, node| expired_files(node),
+    (SAFEGUARDS_LEVEL, |_, node, _| {
+        node.state.guest_due(node.clock.due_us()?).map(SystemAction::EndGuest).map(Body::System)
+    }),
+    (LEVEL_17, |duty, node, _| {
+        duty.counter.due(node.state, node.now().wall_us, duty.trusted_downtime).map(body_of)
+    }),
+    (SAFEGUARDS_LEVEL, |_, node, time| node.state.undo_due(time).map(Body::System)),
+    (SAFEGUARDS_LEVEL, |_, node, _| {
+        node.state.unneeded_mails(node.clock.due_us()?).next()?;
+        Some(Body::System(SystemAction::Mail(MailStep::Sweep)))
+    }),
+    (TEAM_LEVEL, Expiry::expired_messages),
+    (SAFEGUARDS_LEVEL, |_, node, time| {
+        node.state.author_of_expired_item(time).map(SystemAction::ExpireScheduled).map(Body::System)
+    }),
+    (FILES_LEVEL, |_, node, time| expired_files(node, time)),
+    (LEVEL_17, Expiry::expiring_uptime),
 ];
 
 /// The duty that deletes. It has one proposal in flight at a time.
 #[derive(Debug, Default)]
 pub struct Expiry {
+    counter: UptimeCounter,
+    trusted_downtime: Duration,
+    /// The cluster has no uptime and no content yet. Its first `Uptime` confirms the date only if it comes first.
+    is_new: bool,
     /// The search whose proposal is in flight.
     in_flight: Option<usize>,
-    /// This node's own period of uncertain time, as last proposed.
-    period: Option<UncertainPeriod>,
+    /// The cursors of the last search for messages, and of the next.
+    searched_after: ConversationId,
     after: ConversationId,
     measure_at: Duration,
 }
@@ -65,23 +80,30 @@ impl Duty for Expiry {
         Duration::from_secs(1)
     }
 
+    fn follows_log(&self) -> bool {
+        self.is_new
+    }
+
     fn step(&mut self, node: &Node<'_>, event: Event<Self>) -> Vec<Effect<Self>> {
+        let (state, leads) = (node.state, node.leads());
+        self.counter.poll(state, node.monotonic, leads.then_some(node.status.term.0));
+        self.is_new = state.uptime().is_none_or(|it| it.index() == 0) && !state.has_content();
         let first = match (event, self.in_flight) {
             (Event::Sent(..), _) => {
                 self.measure_at = node.monotonic + OVERDUE_INTERVAL;
                 return Vec::new();
             }
             (Event::Poll, Some(_)) => return Vec::new(),
-            (Event::Proposed(_, Proposed::Accepted), Some(0)) => {
-                self.period.into_iter().for_each(|period| node.clock.on_recorded(period));
-                1
-            }
             (Event::Proposed(_, Proposed::Accepted), _) | (_, None) => 0,
             (Event::Proposed(..), Some(failed)) => failed + 1,
         };
-        let mut searches = SEARCHES.iter().enumerate().skip(first);
-        let (found, body) =
-            searches.find_map(|(at, search)| Some((at, search(self, node)?))).unzip();
+        let local = self.counter.local();
+        let time = ExpiryTime { local: Some(&local), ..date_us(node).into() };
+        let searches = SEARCHES.iter().enumerate().skip(first);
+        let (found, body) = searches
+            .filter(|(_, (level, _))| leads && node.status.level >= *level)
+            .find_map(|(at, (_, search))| Some((at, search(self, node, time)?)))
+            .unzip();
         self.in_flight = found;
         let mut effects = Vec::from_iter(body.map(Effect::Propose));
         if node.monotonic >= self.measure_at {
@@ -93,56 +115,52 @@ impl Duty for Expiry {
 }
 
 impl Expiry {
-    /// The beginning or the end of a period of uncertain timestamps. Any node logs its own.
-    fn uncertain_time(&mut self, node: &Node<'_>) -> Option<Body> {
-        if node.status.level < RESILIENCE_LEVEL {
-            return None;
-        }
-        let logged_us = node.state.uncertain_since_us();
-        self.period = node.clock.uncertain_period();
-        let (since_us, end) = match (self.period, logged_us, node.clock.agreed_us()) {
-            (Some(own), ..) if own.end.is_some() || logged_us.is_none() => (own.since_us, own.end),
-            // A dispute began the period, or a node that has stopped, so the error of its timestamps is unknown.
-            (None, Some(since_us), Some(now_us))
-                if node.leads() && node.reports.are_clocks_confirmed() =>
-            {
-                (since_us, Some((now_us, u64::MAX)))
-            }
-            _ => return None,
-        };
-        let end = end.map(|(at_us, lag_us)| Confirmation { at_us, lag_us });
-        Some(Body::System(SystemAction::UncertainTime(UncertainTime { since_us, end })))
+    /// Creates the duty. It confirms the date by itself after a downtime of up to `trusted_downtime`.
+    #[must_use]
+    pub fn new(counter: UptimeCounter, trusted_downtime: Duration) -> Self {
+        Self { counter, trusted_downtime, ..Self::default() }
     }
 
-    fn expired_messages(&mut self, node: &Node<'_>) -> Option<Body> {
-        let (tick, next) =
-            node.state.due(self.after, CONVERSATIONS_MAX, expiry_us(node, TEAM_LEVEL)?);
-        self.after = next;
+    fn expired_messages(&mut self, node: &Node<'_>, time: ExpiryTime<'_>) -> Option<Body> {
+        let (tick, next) = node.state.due(self.after, CONVERSATIONS_MAX, time);
+        (self.searched_after, self.after) = (self.after, next);
         tick.map(Body::Tick)
     }
+
+    /// The counted uptime, if logging it makes something expire.
+    fn expiring_uptime(&mut self, node: &Node<'_>, time: ExpiryTime<'_>) -> Option<Body> {
+        let state = node.state;
+        let uptime =
+            self.counter.command(state, None).filter(|it| it.elapsed_us >= UNLOGGED_US_MIN)?;
+        let time = ExpiryTime { unlogged_us: uptime.elapsed_us, ..time };
+        let has_messages = state.due(self.searched_after, CONVERSATIONS_MAX, time).0.is_some();
+        if has_messages {
+            self.after = self.searched_after;
+        }
+        let expires = has_messages
+            || state.undo_due(time).is_some()
+            || state.files_due(time).is_some()
+            || state.author_of_expired_item(time).is_some()
+            || state.has_outlived_access(time);
+        expires.then(|| body_of(uptime))
+    }
 }
 
-/// The time by which items of this feature level expire, if the node may delete them.
-fn expiry_us(node: &Node<'_>, level: u16) -> Option<u64> {
-    node.clock.deletion_us().filter(|_| node.leads() && node.status.level >= level)
+const fn body_of(uptime: Uptime) -> Body {
+    Body::System(SystemAction::Uptime(uptime))
 }
 
-fn expired_files(node: &Node<'_>) -> Option<Body> {
+/// The date that imported messages need besides the uptime. Below level 17 the fold selects more by its own date, so
+/// there a clock gap pauses deletion.
+fn date_us(node: &Node<'_>) -> u64 {
+    let trusted = || node.state.uptime().map(|_| node.clock.trusted_us().min(node.now().wall_us));
+    node.clock.due_us().or_else(trusted).unwrap_or(0)
+}
+
+fn expired_files(node: &Node<'_>, time: ExpiryTime<'_>) -> Option<Body> {
     let is_log_ahead =
         node.state.time_us() > node.now().wall_us.saturating_add(REQUEST_AHEAD_US_MAX);
     // Below `ACCESS_LEVEL` the fold selects the expired files by log time.
-    let level = if is_log_ahead { ACCESS_LEVEL } else { FILES_LEVEL };
-    node.state.files_due(expiry_us(node, level)?).map(Body::FileTick)
-}
-
-/// A gap or a doubt pauses this too, but a delay of expiry must not prolong access.
-fn ended_guest(node: &Node<'_>) -> Option<SystemAction> {
-    node.clock.retention_us().filter(|_| node.leads() && node.status.level >= SAFEGUARDS_LEVEL)?;
-    node.state.guest_due(node.clock.due_us()?).map(SystemAction::EndGuest)
-}
-
-/// The next action whose time has come.
-fn due_action(state: &State, now_us: u64) -> Option<SystemAction> {
-    let sweep = || state.unneeded_mails(now_us).next().map(|_| SystemAction::Mail(MailStep::Sweep));
-    state.undo_due(now_us).or_else(sweep)
+    let is_safe = !is_log_ahead || node.status.level >= ACCESS_LEVEL;
+    node.state.files_due(time).filter(|_| is_safe).map(Body::FileTick)
 }

@@ -1,19 +1,21 @@
 //! The owner lets messages, a deleted channel and a guest's access run out.
 //!
 //! Invariants:
-//! - nothing ends early by the true time, beyond the error of correct clocks;
+//! - nothing ends early by the true time, except a guest's access by the error of correct clocks;
 //! - everything that is due ends after the faults have healed.
+
+use std::time::Duration;
 
 use chat::{
     AccountId, Action, Body, CommandResponse, ConversationId, Registration, RetentionPolicy,
-    SetChannel, Setting, State, SystemAction, TeamAction, TokenHash,
+    SessionId, SetChannel, Setting, State, SystemAction, TeamAction, TokenHash,
     guests::GuestTerms,
     limits::{DAY_US, INVITE_USES_MAX, SECOND_US},
 };
 use election::NodeId;
 use machine::duties::expiry::Expiry;
 
-use super::{Checker, Session, act, create_channel, register, runner::Simulated, send};
+use super::{Checker, Session, Tasks, act, create_channel, register, runner::Simulated, send};
 use crate::sim::{
     clock::WALL_SPREAD_US_MAX,
     event_loop::World,
@@ -31,10 +33,26 @@ const MEMBERS_INVITE: TokenHash = [0xed; 32];
 const GUEST_INVITE: TokenHash = [0xee; 32];
 
 #[derive(Clone, Copy, Debug)]
-enum Item {
+pub(super) enum Item {
     Message(ConversationId, u64),
     UndoPeriod(u64),
     Guest(AccountId),
+    Token(u64),
+}
+
+impl Item {
+    pub(super) fn has_ended(self, state: &State, owner: AccountId) -> bool {
+        match self {
+            Self::Message(id, seq) => {
+                state.message_at(owner, id, seq).is_none_or(|it| it.body.is_none())
+            }
+            Self::UndoPeriod(id) => !state
+                .pending_actions(owner, id - 1, 1)
+                .is_ok_and(|it| it.iter().any(|it| it.id == id)),
+            Self::Guest(id) => state.account(id).is_none_or(|it| it.suspended),
+            Self::Token(id) => !state.is_session(owner, SessionId(id), 0),
+        }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -49,8 +67,8 @@ pub(super) struct Deadlines {
 }
 
 impl Simulated for Expiry {
-    fn new() -> Self {
-        Self::default()
+    fn new(tasks: &Tasks) -> Self {
+        Self::new(tasks.uptime.clone(), Duration::ZERO)
     }
 
     fn serve(_: &mut World, _: NodeId, _: &Self::Request) -> Result<(), Violation> {
@@ -128,19 +146,12 @@ impl Checker for Deadlines {
 
     fn check(&mut self, state: &State, now_us: u64, trace: &mut Trace) -> Checked {
         let Some(owner) = self.owner else { return Ok(()) };
-        let has_ended = |item: Item| match item {
-            Item::Message(id, seq) => {
-                state.message_at(owner, id, seq).is_none_or(|it| it.body.is_none())
-            }
-            Item::UndoPeriod(id) => !state
-                .pending_actions(owner, id - 1, 1)
-                .is_ok_and(|it| it.iter().any(|it| it.id == id)),
-            Item::Guest(id) => state.account(id).is_none_or(|it| it.suspended),
-        };
-        for (item, since_us, period_us) in self.items.extract_if(.., |(item, ..)| has_ended(*item))
+        for (item, since_us, period_us) in
+            self.items.extract_if(.., |(item, ..)| item.has_ended(state, owner))
         {
             let lasted_us = now_us - since_us;
-            if lasted_us + WALL_SPREAD_US_MAX < period_us {
+            let tolerance_us = if matches!(item, Item::Guest(_)) { WALL_SPREAD_US_MAX } else { 0 };
+            if lasted_us + tolerance_us < period_us {
                 return violated(format!(
                     "expiry: {item:?} ended after {lasted_us} of {period_us} us"
                 ));
@@ -149,6 +160,7 @@ impl Checker for Deadlines {
                 Item::Message(..) => "a message expired",
                 Item::UndoPeriod(_) => "an undo period ended",
                 Item::Guest(_) => "a guest's access ended",
+                Item::Token(_) => "a token ended",
             });
         }
         Ok(())

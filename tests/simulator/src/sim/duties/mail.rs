@@ -18,7 +18,7 @@ use chat::{
 use election::NodeId;
 use machine::duties::mail::{Mailer, Outcome, Request, Response};
 
-use super::{Checker, Duties, Session, act, runner::Simulated, sealed};
+use super::{Checker, Duties, Session, Tasks, act, runner::Simulated, sealed};
 use crate::sim::{
     event_loop::World,
     invariants::{Checked, Violation, violated},
@@ -42,7 +42,7 @@ pub(super) struct Relay {
 }
 
 impl Simulated for Mailer {
-    fn new() -> Self {
+    fn new(_: &Tasks) -> Self {
         Self::new(Duration::from_secs(2))
     }
 

@@ -12,7 +12,7 @@ use chat::{
 use election::NodeId;
 use machine::duties::previews::{Fetched, Previewer};
 
-use super::{Checker, Session, act, create_channel, runner::Simulated};
+use super::{Checker, Session, Tasks, act, create_channel, runner::Simulated};
 use crate::sim::{
     event_loop::World,
     invariants::{Checked, Violation, violated},
@@ -35,7 +35,7 @@ pub(super) struct Site {
 }
 
 impl Simulated for Previewer {
-    fn new() -> Self {
+    fn new(_: &Tasks) -> Self {
         Self::default()
     }
 

@@ -21,7 +21,7 @@ use chat::{
 use election::NodeId;
 use machine::duties::push::{DeviceId, EXPIRY, Outcome, Outside, Push, Pusher, Request, Subject};
 
-use super::{runner::Simulated, sealed};
+use super::{Tasks, runner::Simulated, sealed};
 use crate::sim::{
     clock::WALL_EPOCH_US,
     event_loop::World,
@@ -167,7 +167,7 @@ impl Outside for NobodyOnline {
 }
 
 impl Simulated for Pusher<NobodyOnline> {
-    fn new() -> Self {
+    fn new(_: &Tasks) -> Self {
         Self::new(Duration::from_micros(DELAY_US), NobodyOnline)
     }
 

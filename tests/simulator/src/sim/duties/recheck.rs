@@ -13,7 +13,7 @@ use chat::{AccountAction, AccountId, Action, Body, CommandResponse, State, seale
 use election::NodeId;
 use machine::duties::recheck::{Recheck, Verdict};
 
-use super::{Checker, Duties, Session, act, register, runner::Simulated, sealed};
+use super::{Checker, Duties, Session, Tasks, act, register, runner::Simulated, sealed};
 use crate::sim::{
     event_loop::World,
     invariants::{Checked, Violation, violated},
@@ -42,7 +42,7 @@ struct Person {
 }
 
 impl Simulated for Recheck {
-    fn new() -> Self {
+    fn new(_: &Tasks) -> Self {
         Self::new(Duration::from_secs(4))
     }
 

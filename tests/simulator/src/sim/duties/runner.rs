@@ -6,8 +6,13 @@ use chat::Body;
 use election::NodeId;
 use machine::{
     duties::{
-        expiry::Expiry, mail::Mailer, previews::Previewer, push::Pusher, recheck::Recheck,
-        scheduled::Poster, webhooks::Webhooks,
+        expiry::{Expiry, UptimeCounter},
+        mail::Mailer,
+        previews::Previewer,
+        push::Pusher,
+        recheck::Recheck,
+        scheduled::Poster,
+        webhooks::Webhooks,
     },
     duty::{Duty, Effect, Event, Node, PROPOSAL_TIMEOUT, Proposed, RECORD_PAUSE, retries_record},
 };
@@ -25,7 +30,7 @@ pub(super) trait Simulated: Duty {
     /// The longest time until the service receives a request.
     const LATENCY_US_MAX: u64 = 400_000;
 
-    fn new() -> Self;
+    fn new(tasks: &Tasks) -> Self;
 
     fn serve(
         world: &mut World,
@@ -49,6 +54,7 @@ pub(crate) struct Tasks {
     webhooks: Option<Task<Webhooks>>,
     recheck: Option<Task<Recheck>>,
     previews: Option<Task<Previewer>>,
+    pub(super) uptime: UptimeCounter,
     /// The scheduled items that it has proposed before their time, in a row.
     pub(super) early_proposals: usize,
 }
@@ -75,6 +81,9 @@ struct Proposal {
 impl World {
     pub(super) fn run_duties(&mut self, id: NodeId) -> Checked {
         self.run_duty(id, |tasks| &mut tasks.expiry)?;
+        if self.wrong_clocks.is_some() {
+            return Ok(());
+        }
         self.run_duty(id, |tasks| &mut tasks.scheduled)?;
         self.run_duty(id, |tasks| &mut tasks.push)?;
         self.run_duty(id, |tasks| &mut tasks.mail)?;
@@ -92,9 +101,12 @@ impl World {
         let (now, incarnation) =
             (Duration::from_micros(self.queue.now().0), self.nodes[&id].incarnation);
         let Some(process) = &mut self.node_mut(id).process else { return Ok(()) };
-        let new =
-            || Task { duty: D::new(), poll_at: now, proposals: Vec::new(), requests: Vec::new() };
-        let mut task = slot(&mut process.duties).take().unwrap_or_else(new);
+        let mut task = slot(&mut process.duties).take().unwrap_or_else(|| Task {
+            duty: D::new(&process.duties),
+            poll_at: now,
+            proposals: Vec::new(),
+            requests: Vec::new(),
+        });
         if task.duty.follows_log() {
             task.poll_at = now;
         }
@@ -103,13 +115,11 @@ impl World {
         {
             let (runtime, shared) = (&process.runtime, &process.runtime.shared);
             let (status, state) = (runtime.node.status(), runtime.state());
-            let (clock, reports) = (&shared.clock, &shared.reports);
             let node = Node {
                 me: id,
                 status,
                 state: &state,
-                clock,
-                reports,
+                clock: &shared.clock,
                 monotonic: now,
                 is_stopping: false,
             };

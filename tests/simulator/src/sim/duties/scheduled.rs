@@ -17,7 +17,7 @@ use chat::{
 use election::{NodeId, Term};
 use machine::duties::scheduled::{POLL_INTERVAL, Poster};
 
-use super::{register, runner::Simulated};
+use super::{Tasks, register, runner::Simulated};
 use crate::sim::{
     clock::{WALL_SPREAD_US_MAX, wall_max_us},
     event_loop::World,
@@ -175,7 +175,7 @@ fn check_not_futile(
 impl Simulated for Poster {
     const LATENCY_US_MAX: u64 = 0;
 
-    fn new() -> Self {
+    fn new(_: &Tasks) -> Self {
         Self::new(next_time)
     }
 

@@ -14,7 +14,9 @@ use chat::{
 use election::NodeId;
 use machine::duties::webhooks::{DeliveryId, Outcome, Webhooks};
 
-use super::{Checker, Duties, Session, act, create_channel, runner::Simulated, sealed, send};
+use super::{
+    Checker, Duties, Session, Tasks, act, create_channel, runner::Simulated, sealed, send,
+};
 use crate::sim::{
     event_loop::World,
     invariants::{Checked, Violation, violated},
@@ -37,7 +39,7 @@ pub(super) struct Receiver {
 }
 
 impl Simulated for Webhooks {
-    fn new() -> Self {
+    fn new(_: &Tasks) -> Self {
         Self::default()
     }
 

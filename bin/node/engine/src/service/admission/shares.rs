@@ -106,8 +106,8 @@ impl Service {
         from: IpAddr,
         bytes: usize,
     ) -> Result<InFlight, ServiceError> {
-        let time = self.access_time();
-        let caller = token.and_then(|token| Caller::find(&self.inner.fold.state(), &token, time));
+        let now_us = self.clock_us();
+        let caller = token.and_then(|token| Caller::find(&self.inner.fold.state(), &token, now_us));
         if let Some(Caller { account, .. }) = caller {
             return self.charge_account(account, bytes);
         }

@@ -89,8 +89,6 @@ impl RequestContext {
         }
         let credentials =
             self.read_untracked(|state| Some(state.password_hash(&name)?.phc.to_owned()));
-        // If the account exists, this is a retry.
-        self.check_link_time(invite.filter(|_| credentials.is_none()))?;
         let password_hash = shared.passwords.hash(password, request.salt(), credentials).await?;
         let (token, token_hash) = generate_token()?;
         let body = chat::Register { name: name.clone(), password_hash, invite, token_hash };

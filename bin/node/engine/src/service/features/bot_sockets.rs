@@ -143,8 +143,8 @@ impl BotSocket {
     /// The token has ended.
     pub fn progress(&self) -> Result<Option<Progress>, ServiceError> {
         let Handle { service, caller, id } = &self.handle;
-        let (time, state) = (service.access_time(), service.inner.fold.state());
-        caller.check_current(&state, time)?;
+        let (now_us, state) = (service.clock_us(), service.inner.fold.state());
+        caller.check_current(&state, now_us)?;
         Ok(state
             .bot_socket(caller.account)
             .filter(|(active, _)| active == id)

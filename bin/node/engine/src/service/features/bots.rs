@@ -84,7 +84,7 @@ impl RequestContext {
     /// The reason why a listed bot has stopped.
     #[must_use]
     pub fn bot_problem(&self, bot: &BotView) -> Option<chat::problems::Problem> {
-        let now_us = self.service.access_time().latest_us;
+        let now_us = self.service.clock_us();
         self.read_untracked(|state| state.bot_problem(bot.id, now_us))
     }
 

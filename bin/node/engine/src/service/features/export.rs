@@ -162,9 +162,7 @@ impl Export {
     }
 
     fn check_access(&self, state: &State) -> Result<(), ExportFailed> {
-        self.caller
-            .check_current(state, self.service.access_time())
-            .map_err(ExportFailed::Access)?;
+        self.caller.check_current(state, self.service.clock_us()).map_err(ExportFailed::Access)?;
         if self.filter.scope == ExportScope::Personal {
             return Ok(());
         }

@@ -355,9 +355,9 @@ impl Download {
 
     /// Checks access again, because a slow download can outlast the session or the permission.
     fn check_access(&self) -> Result<(), Rejection> {
-        let time = self.context.service.access_time();
+        let now_us = self.context.service.clock_us();
         self.context.read_untracked(|state| {
-            self.caller.check_current(state, time)?;
+            self.caller.check_current(state, now_us)?;
             state.file(self.caller.account, self.file).map(drop)
         })
     }

@@ -189,7 +189,7 @@ impl RequestContext {
     }
 
     fn find_hook(&self, token: TokenHash) -> Option<(Caller, ConversationId)> {
-        let now_us = self.service.access_time().latest_us;
+        let now_us = self.service.clock_us();
         let (account, session, scope) =
             self.read_untracked(|state| state.api_token(&token, now_us))?;
         let TokenScope::Post(channel) = scope else { return None };

@@ -64,7 +64,7 @@ impl RequestContext {
         let attempt = shared.login_throttle.registration(from)?;
         let link = token_hash(extract_token(link));
         self.barrier().await?;
-        let now_us = self.service.access_time().latest_us;
+        let now_us = self.service.clock_us();
         let credentials = self.read_untracked(|state| {
             let account = state.reset_link(&link, now_us)?;
             let phc = state.password_hash(&state.name(account)?)?.phc.to_owned();

@@ -250,8 +250,8 @@ fn read_in_session<T>(
     caller: Caller,
     read: impl FnOnce(&State) -> T,
 ) -> Result<T, ServiceError> {
-    let (time, state) = (service.access_time(), service.inner.fold.state());
-    caller.check_current(&state, time)?;
+    let (now_us, state) = (service.clock_us(), service.inner.fold.state());
+    caller.check_current(&state, now_us)?;
     Ok(read(&state))
 }
 

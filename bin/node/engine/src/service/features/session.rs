@@ -13,7 +13,6 @@ use chat::{
 use futures_util::FutureExt as _;
 
 use crate::{
-    clock::AccessTime,
     genesis::token_hash,
     service::{RequestContext, Service, ServiceError, context::command_of},
 };
@@ -37,32 +36,19 @@ pub struct Caller {
 
 impl Caller {
     /// Looks up a bearer token. The secret of an incoming webhook is not one, because it must read nothing.
-    pub(crate) fn find(state: &State, token: &TokenHash, time: AccessTime) -> Option<Self> {
-        if let Some((account, session, _)) = state.session(token, time.now_us) {
-            let caller = Self { account, session, scope: None, is_guest: state.is_guest(account) };
-            return (time.doubted_since_us.is_none() || caller.has_access(state, time))
-                .then_some(caller);
+    pub(crate) fn find(state: &State, token: &TokenHash, now_us: u64) -> Option<Self> {
+        if let Some((account, session, _)) = state.session(token, now_us) {
+            return Some(Self { account, session, scope: None, is_guest: state.is_guest(account) });
         }
-        let (account, session, scope) = state.api_token(token, time.latest_us)?;
+        let (account, session, scope) = state.api_token(token, now_us)?;
         let is_bearer = matches!(scope, TokenScope::Read | TokenScope::Write);
         is_bearer.then_some(Self { account, session, scope: Some(scope), is_guest: false })
     }
 
-    /// Access ends by the later of two times. A session that began during the doubt counts from the earlier one, though,
-    /// and must not end at once: an owner has to sign in to confirm the time.
-    fn has_access(self, state: &State, time: AccessTime) -> bool {
-        let Self { account, session, .. } = self;
-        let is_new = time.doubted_since_us.is_some_and(|since_us| {
-            state.session_used_us(account, session) > Some(since_us)
-                && state.guest_until_us(account).is_none_or(|until_us| until_us > time.latest_us)
-        });
-        state.is_session(account, session, if is_new { time.now_us } else { time.latest_us })
-    }
-
     /// Checks that the session or token is still valid, and that the account has not become a guest or stopped being
     /// one. Anything that outlasts its request calls this before each step.
-    pub(crate) fn check_current(self, state: &State, time: AccessTime) -> Result<(), Rejection> {
-        if !self.has_access(state, time) {
+    pub(crate) fn check_current(self, state: &State, now_us: u64) -> Result<(), Rejection> {
+        if !state.is_session(self.account, self.session, now_us) {
             Err(Rejection::SessionEnded)
         } else if state.is_guest(self.account) == self.is_guest {
             Ok(())
@@ -75,10 +61,10 @@ impl Caller {
     pub(crate) fn check_role(
         self,
         state: &State,
-        time: AccessTime,
+        now_us: u64,
         role: Role,
     ) -> Result<(), Rejection> {
-        self.check_current(state, time)?;
+        self.check_current(state, now_us)?;
         let actual = state.account(self.account).ok_or(Rejection::SessionEnded)?.role;
         if actual >= role { Ok(()) } else { Err(Rejection::NotAllowed) }
     }
@@ -99,10 +85,6 @@ impl Caller {
 }
 
 impl Service {
-    pub(crate) fn access_time(&self) -> AccessTime {
-        self.inner.clock.access_time()
-    }
-
     /// Generates a request id for a write that has none, using the node's clock, which is never behind log time.
     ///
     /// # Errors
@@ -160,7 +142,11 @@ impl RequestContext {
         let due_us = self.read_untracked(|state| match caller.scope {
             None if state.must_enroll(caller.account) => None,
             None if !state.is_renewable(caller.account, caller.session) => None,
-            None => Some(state.session_used_us(caller.account, caller.session)? + DAY_US),
+            None => {
+                // While timestamps are frozen, only the uptime shows that a day has passed.
+                let used_us = state.session_used_us(caller.account, caller.session)?;
+                Some(if state.has_run_for(DAY_US, used_us) { 0 } else { used_us + DAY_US })
+            }
             Some(_) => Some(
                 state
                     .token_used_us(caller.session)
@@ -206,26 +192,13 @@ impl RequestContext {
     ) -> Result<(), ServiceError> {
         caller.require_session()?;
         self.barrier().await?;
-        Ok(self
-            .read_untracked(|state| caller.check_role(state, self.service.access_time(), role))?)
-    }
-
-    /// Refuses an invite or a reset link that has expired by the later of two times. The fold knows only the earlier.
-    pub(super) fn check_link_time(&self, link: Option<TokenHash>) -> Result<(), Rejection> {
-        let AccessTime { now_us, latest_us, .. } = self.service.access_time();
-        let Some(link) = link.filter(|_| now_us < latest_us) else { return Ok(()) };
-        self.read_untracked(|state| {
-            let works = |at_us| {
-                state.inviter(&link, at_us).is_some() || state.reset_link(&link, at_us).is_some()
-            };
-            if works(now_us) && !works(latest_us) { Err(Rejection::InviteUnknown) } else { Ok(()) }
-        })
+        Ok(self.read_untracked(|state| caller.check_role(state, self.service.clock_us(), role))?)
     }
 
     fn find_session(&self, token: TokenHash) -> Result<Caller, Rejection> {
-        let time = self.service.access_time();
+        let now_us = self.service.clock_us();
         self.read_untracked(|state| {
-            let caller = Caller::find(state, &token, time).ok_or(Rejection::SessionEnded)?;
+            let caller = Caller::find(state, &token, now_us).ok_or(Rejection::SessionEnded)?;
             let is_gated = caller.scope.is_none() && !self.is_open_before_enrollment;
             if is_gated && state.must_enroll(caller.account) {
                 return Err(Rejection::EnrollmentRequired);

@@ -114,7 +114,7 @@ impl RequestContext {
             return Err(cursor_ahead(cursor, now));
         }
         let may_coalesce = self.read_untracked(|state| {
-            caller.check_current(state, self.service.access_time())?;
+            caller.check_current(state, self.service.clock_us())?;
             // Only a large team has digests, so a guest gets them only if a channel shows the same.
             Ok::<_, ServiceError>(
                 !caller.is_guest || state.largest_channel_of(caller.account) > SMALL_AUDIENCE_MAX,
@@ -283,9 +283,9 @@ impl Subscription {
 
     /// Reads the state, unless the session has ended.
     fn read_state<T>(&self, read: impl FnOnce(&State) -> T) -> Result<T, ServiceError> {
-        let time = self.context.service.access_time();
+        let now_us = self.context.service.clock_us();
         self.context.read_untracked(|state| {
-            self.caller.check_current(state, time)?;
+            self.caller.check_current(state, now_us)?;
             Ok(read(state))
         })
     }

@@ -62,7 +62,7 @@ impl RequestContext {
     /// Describes an invite that can still be used.
     #[must_use]
     pub fn invitation(&self, token: &str) -> Option<Invitation> {
-        let (hash, now_us) = (token_hash(token), self.service.access_time().latest_us);
+        let (hash, now_us) = (token_hash(token), self.service.clock_us());
         self.read_state(|state| {
             let (by, guest) = state.inviter(&hash, now_us)?;
             let inviter = state.display_name(by).or_else(|| state.name(by))?;

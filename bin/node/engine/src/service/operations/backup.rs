@@ -48,8 +48,8 @@ struct Download {
 impl Download {
     /// Checks access again, because a slow download can outlast the session or the role.
     fn check_access(&self) -> Result<(), Rejection> {
-        let time = self.service.access_time();
-        self.caller.check_role(&self.service.inner.fold.state(), time, Role::Owner)
+        let now_us = self.service.clock_us();
+        self.caller.check_role(&self.service.inner.fold.state(), now_us, Role::Owner)
     }
 }
 

@@ -29,7 +29,7 @@ const MEMORY_BYTES_MIN: u64 = 64 << 20;
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
 pub struct NodeFinding {
-    /// `damage`, `address`, `memory` or `limits`; for the whole team `bots`, `email`, `sign-in` or `invites`.
+    /// `damage`, `address`, `memory` or `limits`; for the whole team `bots`, `email`, `sign-in`, `invites` or `expiry`.
     pub check: &'static str,
     /// Whether something is broken. Otherwise this is a warning.
     pub failed: bool,
@@ -68,7 +68,26 @@ impl Service {
             .chain(memory)
             .chain(state.fixed_limits().into_iter().filter_map(limit))
             .chain(self.team_findings(&state, admin))
+            .chain(self.expiry_finding(&state))
             .collect()
+    }
+
+    fn expiry_finding(&self, state: &State) -> Option<NodeFinding> {
+        let is_logged = state.uptime().is_some();
+        let detail = if !is_logged && state.uncertain_since_us().is_some() {
+            "release 0.6.0 has left the time uncertain: newer messages do not expire, and no undo period ends"
+        } else if !self.awaits_confirmation(state) {
+            return None;
+        } else if is_logged {
+            "no date is confirmed: existing messages and files expire only after a whole period of uptime"
+        } else {
+            "below feature level 17, retention waits for a whole period after each restart of the leader"
+        };
+        Some(warning(
+            "expiry",
+            detail.to_owned(),
+            "check the date, and run `chatctl cluster confirm-time` as an owner",
+        ))
     }
 }
 

@@ -1,4 +1,4 @@
-//! Operator actions around failover: reading the cluster settings, fence drills, and confirming a clock.
+//! Operator actions around failover: reading the cluster settings, and fence drills.
 
 use std::sync::Arc;
 
@@ -99,26 +99,5 @@ impl RequestContext {
             "a fence drill was requested"
         );
         Ok((me, drill))
-    }
-
-    /// Confirms this node's clock. Returns this node's id, whether its time needed that, and the time.
-    /// Owners only, because retention may then delete messages.
-    ///
-    /// # Errors
-    /// The caller is not an owner, or there is no quorum.
-    pub async fn confirm_time(&self, caller: Caller) -> Result<(NodeId, bool, u64), ServiceError> {
-        self.require_role(caller, Role::Owner).await?;
-        let clock = &self.service.inner.clock;
-        let had_gap = clock.confirm().map_err(|_behind| {
-            let message = "this node's clock shows a time before its last run";
-            ServiceError::new(
-                Kind::Conflict,
-                "clock_behind",
-                message,
-                "correct the host's clock first",
-            )
-        })?;
-        tracing::info!(account = caller.account.0, had_gap, "an owner confirmed the clock");
-        Ok((self.service.inner.me, had_gap, clock.cluster_time_us()))
     }
 }

@@ -28,8 +28,12 @@ impl Service {
     pub fn cluster(&self) -> ClusterView {
         let core = self.inner.core.borrow().clone();
         let seal_keys: Vec<_> = self.inner.fold.state().seal_keys().iter().map(key_name).collect();
-        let uncertain_us = self.inner.fold.state().uncertain_since_us();
-        let overdue_h = self.metrics().jobs.retention_overdue.get() / 3_600;
+        let uncertain_us = {
+            let state = self.inner.fold.state();
+            state.uncertain_since_us().filter(|_| state.uptime().is_none())
+        };
+        let overdue_s = self.metrics().jobs.retention_overdue.get();
+        let overdue_h = overdue_s / 3_600;
         let certificates = &self.metrics().certificates;
         let mut view =
             cluster_status(&self.inner.cluster_name, self.inner.me.0, &self.inner.reports, &core);
@@ -39,7 +43,7 @@ impl Service {
         ClusterView {
             times_stand: self.inner.clock.frozen_timestamps(),
             uncertain_since: uncertain_us.map(format_time),
-            expiry_delay_s: self.inner.clock.expiry_delay_us().map(|us| us / 1_000_000),
+            expiry_delay_s: (overdue_s > 0).then_some(overdue_s),
             public: self.inner.public.clone(),
             certificate_fault: self.certificate_fault().clone(),
             public_certificate: certificates.public().and_then(|chain| {

@@ -60,12 +60,12 @@ pub(super) async fn run<D: Sender>(mut duty: D, service: Service, mut stop: watc
         };
         applied = service.applied_index();
         let is_slow = D::HAS_SLOW_POLLS && matches!(event, Event::Poll) && service.is_leader();
-        let (monotonic, status) = (started.elapsed(), service.inner.core.borrow().clone());
+        let status = service.inner.core.borrow().clone();
         let is_stopping = !is_running || *service.inner.draining.borrow();
         let step = move |service: &Service, state: &State| {
-            let (me, clock, reports) =
-                (service.inner.me, &service.inner.clock, &service.inner.reports);
-            let node = Node { me, status: &status, state, clock, reports, monotonic, is_stopping };
+            let (me, clock, monotonic) =
+                (service.inner.me, &service.inner.clock, started.elapsed());
+            let node = Node { me, status: &status, state, clock, monotonic, is_stopping };
             (duty.step(&node, event), duty)
         };
         let stepped = if is_slow {

@@ -172,7 +172,6 @@ impl RequestContext {
         let refresh_token = self.service.seal_refresh_token(person.refresh_token.as_ref());
         let (account, session, action) = match goal {
             Goal::Login { link } => {
-                self.check_link_time(link)?;
                 let login = SsoLogin {
                     identity,
                     name: names::username(person),

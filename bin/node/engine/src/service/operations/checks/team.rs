@@ -14,7 +14,7 @@ const NAMED_MAX: usize = 50;
 
 impl Service {
     pub(super) fn team_findings(&self, state: &State, admin: AccountId) -> Vec<NodeFinding> {
-        let now_us = self.access_time().latest_us;
+        let now_us = self.clock_us();
         let bots = state.bots(admin).unwrap_or_default().into_iter().filter_map(|bot| {
             let stopped = state
                 .bot_problem(bot.id, now_us)

@@ -1,0 +1,115 @@
+//! Confirming the date, and logging the uptime before a stop.
+
+use std::time::Duration;
+
+use chat::{
+    Body, Command, Rejection, Role, State, SystemAction,
+    limits::{LEVEL_17, RESILIENCE_LEVEL},
+    uptime::ExpiryTime,
+};
+use election::NodeId;
+use replicated_log::clock::ClockBehind;
+use tokio::{task::spawn_blocking, time::timeout};
+
+use crate::service::{Caller, Kind, ReadError, RequestContext, Service, ServiceError};
+
+/// A leader without a quorum delays its stop by this much.
+const STOP_TIMEOUT: Duration = Duration::from_secs(1);
+
+impl From<ClockBehind> for ServiceError {
+    fn from(ClockBehind: ClockBehind) -> Self {
+        let message = "this node's clock shows a time before its last run";
+        Self::new(Kind::Conflict, "clock_behind", message, "correct the host's clock first")
+    }
+}
+
+impl Service {
+    /// Logs the uptime that this node has counted, if it leads. A stop of all nodes would lose that.
+    pub async fn log_uptime(&self) {
+        let date_us = self.inner.clock.aging_us();
+        let uptime = self.shared.uptime.at_stop(&self.inner.fold.state(), date_us);
+        if let Some(uptime) = uptime.filter(|_| self.is_leader() && self.may_log_uptime()) {
+            let result =
+                timeout(STOP_TIMEOUT, self.submit_system(SystemAction::Uptime(uptime))).await;
+            tracing::debug!(?result, "proposed the uptime before stopping");
+        }
+    }
+
+    /// Whether retention waits for more uptime or a confirmed date. Below level 17 only the leader knows that.
+    pub(crate) fn awaits_confirmation(&self, state: &State) -> bool {
+        let local = self.shared.uptime.local();
+        let time = ExpiryTime { local: Some(&local), ..self.inner.clock.aging_us().into() };
+        (state.uptime().is_some() || self.is_leader()) && state.awaits_confirmation(time)
+    }
+
+    fn may_log_uptime(&self) -> bool {
+        self.inner.core.borrow().level >= LEVEL_17
+    }
+}
+
+impl RequestContext {
+    /// Returns this node's id, the date that it would confirm, and the numbers of messages and attachments that have
+    /// expired by that date.
+    ///
+    /// # Errors
+    /// As for [`Self::confirm_time`].
+    pub async fn time_to_confirm(
+        &self,
+        caller: Caller,
+    ) -> Result<(NodeId, u64, (usize, usize)), ServiceError> {
+        self.require_role(caller, Role::Owner).await?;
+        let date_us = self.service.inner.clock.confirmable_us()?;
+        let state = self.read_untracked(State::clone);
+        let expired = spawn_blocking(move || state.expired_at(date_us)).await;
+        Ok((
+            self.service.inner.me,
+            date_us,
+            expired.map_err(|error| ReadError::Log(error.to_string()))?,
+        ))
+    }
+
+    /// Confirms the date on this node's clock. Returns this node's id, whether that had an effect, and the date.
+    /// Owners only, because retention then deletes by that date.
+    ///
+    /// # Errors
+    /// The caller is not an owner, the clock is certainly wrong, or there is no quorum.
+    pub async fn confirm_time(&self, caller: Caller) -> Result<(NodeId, bool, u64), ServiceError> {
+        self.require_role(caller, Role::Owner).await?;
+        let clock = &self.service.inner.clock;
+        let had_gap = clock.gap().is_some();
+        let date_us = clock.confirm()?;
+        let is_confirmed = self.confirm_date(date_us).await?;
+        tracing::info!(account = caller.account.0, had_gap, "an owner confirmed the clock");
+        Ok((self.service.inner.me, had_gap || is_confirmed, date_us))
+    }
+
+    /// Lets retention use this date. Returns false below level 17, unless this node leads.
+    async fn confirm_date(&self, date_us: u64) -> Result<bool, ServiceError> {
+        let (service, counter) = (&self.service, &self.service.shared.uptime);
+        let submit = async |action| {
+            self.submit(&Command::new(service.request_id()?, Body::System(action))).await
+        };
+        while service.may_log_uptime()
+            && let Some(uptime) = self.read_untracked(|state| counter.command(state, Some(date_us)))
+        {
+            match submit(SystemAction::Uptime(uptime)).await {
+                // The leader's own entry came first. The request's deadline limits the attempts.
+                Err(error) if error.code == Rejection::TimeInvalid.code() => {}
+                result => return result.map(|_| true),
+            }
+        }
+        if !service.is_leader() || self.read_untracked(|state| state.uptime().is_some()) {
+            return Ok(false);
+        }
+        let (term, level) = {
+            let core = service.inner.core.borrow();
+            (core.term.0, core.level)
+        };
+        let end = self.read_untracked(|state| state.end_of_uncertain_time(date_us));
+        if let Some(end) = end.filter(|_| level >= RESILIENCE_LEVEL) {
+            submit(SystemAction::UncertainTime(end)).await?;
+        }
+        counter.confirm_locally(date_us, term);
+        Ok(true)
+    }
+}
