@@ -14,7 +14,10 @@ mod procedures;
 mod site;
 mod team;
 
-use std::{path::PathBuf, time::Instant};
+use std::{
+    path::PathBuf,
+    time::{Duration, Instant},
+};
 
 use self::{procedures::Procedure, site::Site, team::Team};
 use crate::{cluster::Programs, sim::rng::Rng};
@@ -77,6 +80,7 @@ pub async fn run(options: Options, clock: PathBuf) {
                 format!("{days} days pass{}", if has_power { "" } else { " without power" }),
             );
             site.pass_time(days, has_power).await;
+            team.await_undo_periods(&site, Duration::ZERO).await;
             team.check(&site).await;
         }
         report(&site, &team, format!("the checks of year {year}"));

@@ -2,9 +2,11 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    error::Error,
     fmt,
     path::PathBuf,
     process::Command,
+    time::{Duration, Instant},
 };
 
 use holdfast_client::{Client, Message};
@@ -12,8 +14,8 @@ use holdfast_client::{Client, Message};
 use super::site::patiently;
 use crate::delivery::full_history;
 
-/// Shorter than any period that passes at once.
-pub(super) const UNDO_DAYS: u64 = 7;
+/// It ends by uptime alone, so it is in real time. It outlasts most procedures, and the month without power.
+pub(super) const UNDO_PERIOD: Duration = Duration::from_secs(45);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Model {
@@ -26,9 +28,35 @@ pub(super) struct Model {
 pub(super) struct Channel {
     /// By number, which is the order of sending.
     pub(super) messages: BTreeMap<u64, Sent>,
-    /// The retention in days, and the day on which it was set.
-    pub(super) retention: Option<(u64, u64)>,
-    pub(super) deleted_on: Option<u64>,
+    /// The retention in force, in days.
+    pub(super) retention: Option<u64>,
+    /// An action whose undo period was not yet seen to end, and the time of its request.
+    pub(super) pending: Option<(Pending, Instant)>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Pending {
+    Deletion,
+    Retention(u64),
+}
+
+impl Channel {
+    pub(super) const fn is_open(&self) -> bool {
+        !matches!(self.pending, Some((Pending::Deletion, _)))
+    }
+
+    /// The first day whose messages outlast the pending action.
+    pub(super) const fn first_safe_day(&self, today: u64) -> u64 {
+        match self.pending {
+            Some((Pending::Retention(days), _)) => (today + 1).saturating_sub(days),
+            Some((Pending::Deletion, _)) | None => 0,
+        }
+    }
+
+    fn may_have_expired(&self, sent: &Sent, today: u64) -> bool {
+        sent.day < self.first_safe_day(today)
+            && self.pending.is_some_and(|(_, requested)| requested.elapsed() >= UNDO_PERIOD)
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -56,25 +84,29 @@ impl Model {
         self.gone.insert(number);
     }
 
-    /// Applies the retention and the undo periods that have run out.
+    /// Applies a channel's pending action.
+    pub(super) fn end_undo_period(&mut self, name: &str) {
+        let channel = self.channels.get_mut(name).unwrap();
+        match channel.pending.take().unwrap().0 {
+            Pending::Retention(days) => channel.retention = Some(days),
+            Pending::Deletion => {
+                self.gone.extend(self.channels.remove(name).unwrap().messages.into_keys())
+            }
+        }
+    }
+
     fn expire(&mut self, today: u64) {
-        let has_ended = |began: u64| today > began + UNDO_DAYS;
-        self.channels.retain(|_, channel| {
-            let is_deleted = channel.deleted_on.is_some_and(has_ended);
-            let kept = channel.retention.filter(|(_, set_on)| has_ended(*set_on));
-            let is_over =
-                |sent: &Sent| is_deleted || kept.is_some_and(|(days, _)| today >= sent.day + days);
-            self.gone.extend(
-                channel.messages.extract_if(.., |_, sent| is_over(sent)).map(|(number, _)| number),
-            );
-            !is_deleted
-        });
+        for Channel { messages, retention, .. } in self.channels.values_mut() {
+            let is_over = |sent: &Sent| retention.is_some_and(|days| today >= sent.day + days);
+            self.gone
+                .extend(messages.extract_if(.., |_, sent| is_over(sent)).map(|(number, _)| number));
+        }
     }
 
     /// Compares every channel with what `owner` reads, once the cluster has deleted what is due.
     pub(super) async fn compare(&mut self, owner: &Client, today: u64) {
         self.expire(today);
-        for (name, channel) in self.channels.iter_mut().filter(|(_, it)| it.deleted_on.is_none()) {
+        for (name, channel) in self.channels.iter_mut().filter(|(_, it)| it.is_open()) {
             let mut stored = patiently(async || {
                 let stored = read(owner, name).await;
                 let extra =
@@ -88,7 +120,9 @@ impl Model {
             for (number, sent) in channel.messages.clone() {
                 let Some(found) = stored.remove(&number) else {
                     assert!(
-                        sent.acknowledged.is_none() || sent.may_be_deleted,
+                        sent.acknowledged.is_none()
+                            || sent.may_be_deleted
+                            || channel.may_have_expired(&sent, today),
                         "#{name} has lost {number}: {sent:?}"
                     );
                     continue;
@@ -106,15 +140,13 @@ impl Model {
                 }
                 assert_eq!(found.files.len(), usize::from(sent.has_file), "{found:?}");
                 for file in &found.files {
-                    let (mut download, mut bytes) =
-                        (owner.file(file.id, 0).await.unwrap(), Vec::new());
-                    while let Some(chunk) = download.next().await.unwrap() {
-                        bytes.extend_from_slice(chunk.as_ref());
+                    match download(owner, file.id).await {
+                        Ok(bytes) => assert!(
+                            bytes == file_contents(number).as_bytes(),
+                            "the file of {found:?} has changed"
+                        ),
+                        Err(error) => assert!(channel.may_have_expired(&sent, today), "{error}"),
                     }
-                    assert!(
-                        bytes == file_contents(number).as_bytes(),
-                        "the file of {found:?} has changed"
-                    );
                 }
             }
         }
@@ -148,6 +180,14 @@ impl Model {
         })
         .await;
     }
+}
+
+async fn download(client: &Client, file: u64) -> Result<Vec<u8>, Box<dyn Error>> {
+    let (mut download, mut bytes) = (client.file(file, 0).await?, Vec::new());
+    while let Some(chunk) = download.next().await? {
+        bytes.extend_from_slice(chunk.as_ref());
+    }
+    Ok(bytes)
 }
 
 fn number_in(text: &str) -> u64 {

@@ -3,8 +3,10 @@
 
 use std::fs;
 
+use chat::limits::NEWEST_LEVEL;
+
 use super::site::{Site, patiently};
-use crate::{cluster::Cluster, sim::rng::Rng};
+use crate::{cluster::Cluster, operator_cli::status_where, sim::rng::Rng};
 
 /// The validity of a node's certificate and of the CA, less the month in which `doctor` warns.
 const CERTIFICATE_DAYS: u64 = 365 - 31;
@@ -89,6 +91,9 @@ impl Site {
                 for id in self.members.clone() {
                     self.restart(id).await;
                 }
+                let owner = self.client(self.token.clone());
+                status_where(&owner, "the level rises", |it| it.level == Some(NEWEST_LEVEL)).await;
+                self.chatctl(&["cluster", "confirm-time"]).await;
             }
             Procedure::Restore => {
                 let (restored, owner) = self.restore_backup(3).await;

@@ -20,6 +20,8 @@ use crate::{
 
 /// Small segments, so that the disks can be searched after every step.
 const STORAGE: &str = "[storage]\nsegment_bytes = 1048576";
+/// Months pass at once, which to a node is downtime.
+const TIMING: &str = "[timing]\ntrusted_downtime = '365d'";
 /// Longer than the 30 seconds after which a running node accepts a new time.
 const PATIENCE: Duration = Duration::from_secs(90);
 const KILL_PER_MILLE: u64 = 500;
@@ -58,8 +60,10 @@ pub(super) async fn patiently<T>(mut attempt: impl AsyncFnMut() -> Result<T, Str
 
 impl Site {
     pub(super) async fn found(options: Options, clock: PathBuf, rng: Rng) -> Self {
+        // An older node does not know that key. It gets it with its upgrade.
+        let sections = format!("{STORAGE}\n{}", if options.old.is_some() { "" } else { TIMING });
         let cluster =
-            Cluster::start_with(options.old.unwrap_or(options.programs), 3, STORAGE).await;
+            Cluster::start_with(options.old.unwrap_or(options.programs), 3, &sections).await;
         let (members, token) = (cluster.ids(), cluster.owner().await.token());
         Self {
             options,
@@ -155,12 +159,14 @@ impl Site {
         assert_eq!(self.cluster.terminate(id).await, Some(0), "the exit code of node {id}");
     }
 
-    /// Starts a node, with the operator's own section in its configuration.
+    /// Starts a node, with the operator's own sections in its configuration.
     pub(super) fn start(&mut self, id: u64) {
         let file = self.cluster.node_dir(id).join("node.toml");
-        let text = fs::read_to_string(&file).unwrap();
-        if !text.contains("segment_bytes") {
-            fs::write(file, format!("{text}\n{STORAGE}\n")).unwrap();
+        for (key, section) in [("segment_bytes", STORAGE), ("trusted_downtime", TIMING)] {
+            let text = fs::read_to_string(&file).unwrap();
+            if !text.contains(key) {
+                fs::write(&file, format!("{text}\n{section}\n")).unwrap();
+            }
         }
         self.cluster.spawn(id);
     }
@@ -210,6 +216,7 @@ impl Site {
         let key = self.cluster.node_dir(self.members[0]).join("seal.key");
         let mut restored = Cluster::restore_sealed(self.options.programs, nodes, &backup, &key);
         restored.configure(STORAGE);
+        restored.configure(TIMING);
         restored.spawn(1);
         sleep(Duration::from_millis(self.rng.below(400))).await;
         restored.kill(1);

@@ -5,7 +5,7 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use holdfast_client::{Client, ClientError, FileContents, Outgoing, Upload};
@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use tokio::{task::JoinHandle, time::sleep};
 
 use super::{
-    model::{Channel, Model, Sent, UNDO_DAYS, file_contents, text},
+    model::{Channel, Model, Pending, Sent, UNDO_PERIOD, file_contents, text},
     site::{Site, patiently},
 };
 use crate::{cluster::PASSWORD, sim::rng::Rng};
@@ -25,6 +25,8 @@ const BOT: &str = "robot";
 const ARCHIVE: &str = "archive";
 const CHANNELS: usize = 4;
 const SEND_PAUSE: Duration = Duration::from_millis(100);
+/// The owner does not race with an undo period that has less than this left.
+const UNDO_MARGIN: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
 pub(super) struct Team {
@@ -41,8 +43,7 @@ pub(super) struct Traffic(Arc<AtomicBool>, JoinHandle<(Model, u64)>);
 
 impl Team {
     pub(super) async fn set_up(site: &Site, rng: Rng) -> Self {
-        let settings =
-            json!({"registration": "open", "erase_within": 5, "undo_within": UNDO_DAYS * 86_400});
+        let settings = json!({"registration": "open", "erase_within": 5, "undo_within": UNDO_PERIOD.as_secs()});
         site.api(Method::PATCH, "admin/settings", settings).await;
         site.api(Method::POST, "bots", json!({"name": BOT})).await;
         for name in PEOPLE {
@@ -67,6 +68,7 @@ impl Team {
 
     /// Changes a role and the channels, and lets those whose session has ended sign in again.
     pub(super) async fn administer(&mut self, site: &Site) {
+        self.await_undo_periods(site, UNDO_PERIOD - UNDO_MARGIN).await;
         let role = self.rng.pick(&["guest", "member", "admin"]);
         site.api(Method::PATCH, "admin/users/bob", json!({"role": role})).await;
         while self.model.channels.len() < CHANNELS {
@@ -88,6 +90,25 @@ impl Team {
                 site.sign_in(name).await.token()
             };
         }
+    }
+
+    /// Waits until the actions of at least this age have taken effect. None may do so before its period is over.
+    pub(super) async fn await_undo_periods(&mut self, site: &Site, age: Duration) {
+        patiently(async || {
+            let mut result = Ok(());
+            for (name, channel) in self.model.channels.clone() {
+                let Some((action, requested)) = channel.pending else { continue };
+                if undo_id(site, &name).await.is_none() {
+                    assert!(requested.elapsed() >= UNDO_PERIOD, "{action:?} of #{name} was early");
+                    self.model.end_undo_period(&name);
+                    self.model.compare(&site.client(site.token.clone()), site.day).await;
+                } else if requested.elapsed() >= age {
+                    result = Err(format!("{action:?} of #{name} is still pending"));
+                }
+            }
+            result
+        })
+        .await;
     }
 
     pub(super) fn start_traffic(&mut self, site: &Site) -> Traffic {
@@ -130,41 +151,37 @@ impl Traffic {
     }
 }
 
+/// Returns the id of a channel's pending action.
+async fn undo_id(site: &Site, channel: &str) -> Option<String> {
+    let pending = site.api(Method::GET, "undo", Value::Null).await;
+    let action = pending["items"].as_array().unwrap().iter().find(|it| it["channel"] == channel)?;
+    action["id"].as_str().map(str::to_owned)
+}
+
 async fn change_channel(site: &Site, name: &str, channel: &mut Channel, rng: &mut Rng) {
-    let path = format!("channels/{name}");
-    match (rng.below(10), channel.deleted_on, channel.retention) {
-        (0..7, Some(_), _) => {
-            let pending = site.api(Method::GET, "undo", Value::Null).await;
-            let is_own = |it: &&Value| it["channel"].as_str().is_some_and(|it| it.ends_with(name));
-            let id = &pending["items"].as_array().unwrap().iter().find(is_own).unwrap()["id"];
-            site.api(Method::POST, &format!("undo/{}", id.as_str().unwrap()), json!({})).await;
-            channel.deleted_on = None;
+    let (path, now) = (format!("channels/{name}"), Instant::now());
+    let has_retention =
+        channel.retention.is_some() || matches!(channel.pending, Some((Pending::Retention(_), _)));
+    match (rng.below(10), channel.is_open(), has_retention) {
+        (0..7, false, _) => {
+            let id = undo_id(site, name).await.unwrap();
+            site.api(Method::POST, &format!("undo/{id}"), json!({})).await;
+            channel.pending = None;
         }
-        (0, None, retention) => {
-            if retention.is_some_and(|(_, set_on)| set_on < site.day) {
-                // After an outage, the leader needs a moment to end the undo periods that ran out meanwhile.
-                patiently(async || {
-                    let shown = site.api(Method::GET, &path, Value::Null).await;
-                    shown["retention"]
-                        .as_u64()
-                        .ok_or_else(|| format!("#{name} has no retention yet"))
-                })
-                .await;
-            }
+        (0, true, _) => {
             site.api(Method::DELETE, &path, Value::Null).await;
-            channel.deleted_on = Some(site.day);
             // That withdraws a retention which is still pending.
-            channel.retention.take_if(|(_, set_on)| *set_on == site.day);
+            channel.pending = Some((Pending::Deletion, now));
         }
-        (1..4, None, None) => {
+        (1..4, true, false) => {
             // No sum of the periods that pass is near one of these.
             let days = *rng.pick(&[20, 100, 300]);
             site.api(Method::PATCH, &path, json!({"retention": days * 86_400})).await;
-            channel.retention = Some((days, site.day));
+            channel.pending = Some((Pending::Retention(days), now));
         }
-        (1, None, Some(_)) => {
+        (1, true, true) => {
             site.api(Method::PATCH, &path, json!({"retention": "forever"})).await;
-            channel.retention = None;
+            (channel.retention, channel.pending) = (None, None);
         }
         _ => {}
     }
@@ -177,14 +194,13 @@ async fn act(
     (number, day): (u64, u64),
     rng: &mut Rng,
 ) -> Result<(), ClientError> {
-    let mut open: Vec<_> =
-        model.channels.iter_mut().filter(|(_, it)| it.deleted_on.is_none()).collect();
+    let mut open: Vec<_> = model.channels.iter_mut().filter(|(_, it)| it.is_open()).collect();
     let (name, channel) = open.swap_remove(rng.slot(open.len()));
-    let name = name.clone();
+    let (name, first_safe_day) = (name.clone(), channel.first_safe_day(day));
     let mut own = channel
         .messages
         .range_mut(rng.below(number)..)
-        .filter(|(_, it)| it.author == author && !it.may_be_deleted);
+        .filter(|(_, it)| it.author == author && !it.may_be_deleted && it.day >= first_safe_day);
     if rng.chance(150)
         && let Some((&old, sent)) = own.next()
         && let Some((id, _)) = sent.acknowledged
