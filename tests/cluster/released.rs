@@ -178,7 +178,7 @@ async fn a_released_data_directory_opens_intact_and_continues() {
 fn assert_clean_log(cluster: &Cluster) {
     let log = cluster.log(1);
     let is_expected = |line: &str| {
-        line.contains("WARN engine::monitor: the clock is more than")
+        line.contains("WARN engine::monitor: the clock has jumped by more than")
             || line.contains("WARN replicated_log::threads::fsync_check")
             // The learner in the data of 0.6.0 never runs.
             || line.contains("cannot connect; trying on peer=4")

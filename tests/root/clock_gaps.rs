@@ -1,9 +1,6 @@
 //! A sole voter restarts with its clock 90 days ahead, under a retention of 30 days.
 
-use std::time::Duration;
-
-use chatctl::{Client, ClusterStatus, Message};
-use jiff::Timestamp;
+use chatctl::Client;
 use tests::{
     cluster::{Cluster, PASSWORD, eventually},
     delivery::full_history,
@@ -12,11 +9,12 @@ use tests::{
 };
 use tokio::time::sleep;
 
-use crate::PROGRAMS;
+use crate::{
+    PROGRAMS,
+    clock_team::{RETENTION_RUNS, days_ahead, has_gap},
+};
 
 const OLD_TEXT: &str = "sent before the jump";
-/// Retention looks for expired messages every second.
-pub(crate) const RETENTION_RUNS: Duration = Duration::from_secs(3);
 
 /// Leaves node 1 as the sole voter, with one message, and restarts it 90 days ahead.
 async fn jumped(nodes: usize) -> (Cluster, Client, Cli) {
@@ -44,16 +42,6 @@ async fn restart(cluster: &mut Cluster, clock: &str) {
     cluster.ready(1).await;
 }
 
-fn has_gap(status: &ClusterStatus) -> bool {
-    status.nodes.iter().any(|node| node.more.contains_key("clock_gap"))
-}
-
-pub(crate) fn days_ahead(message: &Message) -> i64 {
-    let seconds =
-        message.time.parse::<Timestamp>().unwrap().as_second() - Timestamp::now().as_second();
-    (seconds + 43_200).div_euclid(86_400)
-}
-
 async fn has_old_message(client: &Client) -> bool {
     full_history(client, &general())
         .await
@@ -70,8 +58,12 @@ async fn assert_kept(client: &Client) {
 }
 
 async fn assert_expires(client: &Client) {
-    client.login("owner", PASSWORD).await.unwrap();
+    await_scheduled_message(client).await;
     eventually("the old message expires", async || !has_old_message(client).await).await;
+}
+
+async fn await_scheduled_message(client: &Client) {
+    client.login("owner", PASSWORD).await.unwrap();
     eventually("the scheduled message is posted", async || {
         client.scheduled().await.unwrap().is_empty()
     })
@@ -82,7 +74,7 @@ async fn assert_expires(client: &Client) {
 async fn a_survivor_with_a_wrong_clock_keeps_messages_sessions_and_log_time() {
     let (mut cluster, owner, cli) = jumped(3).await;
     assert_eq!(days_ahead(&send(&owner, "in the old session").await), 0);
-    assert!(cli.expect(0, &["cluster", "status"]).contains("retention is paused"));
+    assert!(cli.expect(0, &["cluster", "status"]).contains("is not trusted yet"));
     let (_, doctor) = cli.run(&["doctor"]);
     assert!(
         doctor.lines().any(|line| line.starts_with("WARN") && line.contains("confirm-time")),
@@ -102,18 +94,22 @@ async fn a_survivor_with_a_wrong_clock_keeps_messages_sessions_and_log_time() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn retention_resumes_when_a_peer_agrees() {
+async fn a_peer_that_agrees_ends_the_gap_but_deletes_nothing() {
     let (mut cluster, owner, _) = jumped(3).await;
     assert_kept(&owner).await;
     cluster.set_clock(2, "+90d");
     cluster.spawn(2);
     eventually("the gap ends", async || cluster.log(1).contains("a peer's clock agrees")).await;
+    await_scheduled_message(&owner).await;
+    sleep(RETENTION_RUNS).await;
+    assert!(has_old_message(&owner).await);
+    owner.confirm_time().await.unwrap();
     assert_expires(&owner).await;
     assert_eq!(days_ahead(&send(&owner, "90 days later").await), 90);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn retention_resumes_when_an_owner_confirms() {
+async fn retention_catches_up_when_an_owner_confirms() {
     let (mut cluster, owner, cli) = jumped(2).await;
     let admin = cluster.client(&[1]);
     admin.register("bob", PASSWORD, None).await.unwrap();
@@ -123,7 +119,7 @@ async fn retention_resumes_when_an_owner_confirms() {
 
     assert!(cli.expect(0, &["cluster", "confirm-time"]).contains("now trusts its clock"));
     assert_expires(&owner).await;
-    assert_eq!(owner.confirm_time().await.unwrap()["confirmed"], false);
+    assert_eq!(owner.confirm_time().await.unwrap()["confirmed"], true, "it needs no gap");
     cluster.terminate(1).await;
     cluster.spawn(1);
     cluster.ready(1).await;

@@ -7,6 +7,7 @@
 //! - `clock_corrections`: a restart with a wrong or a corrected clock deletes and posts nothing early
 //! - `clock_gaps`: a clock that jumps by months deletes nothing until it is confirmed
 //! - `clocks`: clock jumps and a wrong first start lose no message
+//! - `confirmed_time`: downtime counts for retention only if an owner confirms or trusts it
 //! - `failed_disk`: a failed write or fsync stops the node with a clear error and loses no message
 //! - `full_disk`: a full disk rejects only writes, and recovery is automatic
 //! - `namespaces`: five hosts in network namespaces, partitioned and healed
@@ -14,6 +15,7 @@
 //! - `restore`: a restore fits on the disk of the original, also if it is killed
 //! - `stalled_disk`: `doctor` and the leader's log name a follower's disk that hangs
 //! - `startup`: an old clock, files of another user, and a start that takes long
+//! - `uptime`: no wrong clock shortens a period, and no downtime pauses one
 //! - `wal_corruption`: corruption hidden by the page cache is found
 //! - `wal_full_disk`: a full disk is reported in time, and the log recovers
 //! - `wal_kill9`: `kill -9` on a full disk loses nothing acknowledged
@@ -29,7 +31,9 @@ mod backup_sync_order;
 mod backups;
 mod clock_corrections;
 mod clock_gaps;
+mod clock_team;
 mod clocks;
+mod confirmed_time;
 mod disk_pressure;
 mod failed_disk;
 mod full_disk;
@@ -38,6 +42,7 @@ mod released;
 mod restore;
 mod stalled_disk;
 mod startup;
+mod uptime;
 mod wal_corruption;
 mod wal_full_disk;
 mod wal_kill9;

@@ -1,14 +1,21 @@
-//! The parts of earlier releases' golden data that expire: sessions, links and unsent uploads.
+//! The parts of earlier releases' golden data that expire: sessions, links, unsent uploads, messages and undo periods.
 
-use std::{collections::BTreeSet, fs, process::Command};
+use std::{
+    collections::BTreeSet,
+    fs,
+    process::Command,
+    time::{Duration, Instant},
+};
 
 use serde_json::{Value, json};
 use tests::{
-    cluster::{Cluster, PASSWORD},
+    cluster::{Cluster, PASSWORD, eventually},
     golden::{Api, Release, text},
+    operator_cli::Cli,
 };
+use tokio::time::sleep;
 
-use crate::PROGRAMS;
+use crate::{PROGRAMS, clock_team::RETENTION_RUNS};
 
 /// Starts the node with its clock set back to the day on which the data was written. Returns it with `state.json`.
 async fn start_on_that_day(release: Release) -> (Cluster, Value) {
@@ -104,4 +111,58 @@ async fn undo_periods_and_mail_failures_of_0_6_survive_the_upgrade() {
     let _lock = release.lock_address().await;
     let (cluster, state) = start_on_that_day(release).await;
     resume_sessions(&cluster, &state).assert_responses(release, "expiring.jsonl").await;
+}
+
+async fn count_messages(api: &Api, channel: &str) -> usize {
+    let page = api.get("ann", &format!("/v1/channels/{channel}/messages?after=0")).await;
+    page["items"].as_array().unwrap().iter().filter(|it| it["text"].is_string()).count()
+}
+
+async fn count_undoable(api: &Api) -> usize {
+    api.get("ann", "/v1/undo").await["items"].as_array().unwrap().len()
+}
+
+/// Confirms the date. `#daily` loses its two overdue messages, and keeps the one from the uncertain period.
+async fn confirm_time_of_0_6(cli: &Cli, api: &Api) {
+    assert_eq!(count_messages(api, "daily").await, 3);
+    cli.expect(0, &["cluster", "confirm-time"]);
+    eventually("retention catches up", async || count_messages(api, "daily").await <= 1).await;
+    sleep(RETENTION_RUNS).await;
+    assert_eq!(count_messages(api, "daily").await, 1);
+}
+
+/// Starts the data of 0.6.0, whose learner keeps it at level 16.
+async fn start_0_6() -> (Cluster, Cli, Api) {
+    let (cluster, state) = start_on_that_day(Release(6)).await;
+    let (cli, api) = (Cli::logged_in(&cluster, "ann"), resume_sessions(&cluster, &state));
+    (cluster, cli, api)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn overdue_content_of_0_6_waits_for_a_period_or_a_confirmation_and_undo_begins_again() {
+    /// The retention of `#brief`.
+    const PERIOD: Duration = Duration::from_secs(15);
+    let _lock = Release(6).lock_address().await;
+    let (_cluster, cli, api) = start_0_6().await;
+    let upgraded = Instant::now();
+    cli.expect(0, &["cluster", "remove", "4", "--yes"]);
+    eventually("#brief expires", async || count_messages(&api, "brief").await < 2).await;
+    assert!(upgraded.elapsed() >= PERIOD);
+    let doctor = cli.run(&["doctor"]).1;
+    assert!(doctor.contains("no date is confirmed"), "{doctor}");
+    confirm_time_of_0_6(&cli, &api).await;
+    // The length of the overdue undo period was not stored, so it begins again with the current 90 days.
+    assert_eq!(count_undoable(&api).await, 3);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_confirmation_at_level_16_closes_the_uncertain_period_of_0_6() {
+    let _lock = Release(6).lock_address().await;
+    let (_cluster, cli, api) = start_0_6().await;
+    sleep(RETENTION_RUNS).await;
+    assert_eq!((count_messages(&api, "brief").await, count_undoable(&api).await), (2, 3));
+    confirm_time_of_0_6(&cli, &api).await;
+    eventually("#brief expires", async || count_messages(&api, "brief").await == 0).await;
+    assert_eq!(count_undoable(&api).await, 3);
+    assert_eq!(api.get("ann", "/v1/cluster").await["level"], 16);
 }

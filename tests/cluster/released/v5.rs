@@ -35,7 +35,7 @@ const COMMANDS: [(&str, &str); 10] = [
 
 /// Raises the level, reads everything back after a restart, and undoes every pending action.
 ///
-/// The actions are pending on any date: their period is longer than a clock gap, during which none ends.
+/// The actions are pending on any date, because only uptime ends them.
 async fn continue_and_restart(cluster: &mut Cluster, api: &Api) -> Api {
     api.request("ann", Method::POST, "/v1/admin/cluster/release-level", Value::Null).await;
     await_level(api, NEWEST_LEVEL).await;

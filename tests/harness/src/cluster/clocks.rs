@@ -7,6 +7,8 @@ use crate::prerequisites::{Missing, require};
 
 /// The file in a node's directory that holds its clock offset.
 const FILE: &str = "clock";
+/// The file in the cluster's directory that makes the offsets apply to monotonic clocks too.
+const MONOTONIC_FILE: &str = "fake-monotonic";
 /// The library's paths on Debian.
 const LIBRARIES: [&str; 2] = [
     "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1",
@@ -45,17 +47,27 @@ impl Cluster {
         fs::rename(new, file).expect("a clock can be set");
     }
 
+    /// Lets the offsets move the monotonic clocks too, from each node's next start. The offset of a running node must
+    /// then never decrease.
+    ///
+    /// # Panics
+    /// When the cluster's directory cannot be written.
+    pub fn fake_monotonic_clocks(&self) {
+        fs::write(self.dir().join(MONOTONIC_FILE), "").expect("a clock can be set");
+    }
+
     /// Returns the environment that fakes a node's clock, if one was set.
     pub(super) fn clock(&self, id: u64) -> Vec<(&'static str, PathBuf)> {
         let file = self.node_dir(id).join(FILE);
         if !file.exists() {
             return Vec::new();
         }
+        let is_monotonic_real = !self.dir().join(MONOTONIC_FILE).exists();
         vec![
             ("LD_PRELOAD", require(Self::clock_library())),
             ("FAKETIME_TIMESTAMP_FILE", file),
             ("FAKETIME_NO_CACHE", "1".into()),
-            ("FAKETIME_DONT_FAKE_MONOTONIC", "1".into()),
+            ("FAKETIME_DONT_FAKE_MONOTONIC", if is_monotonic_real { "1" } else { "0" }.into()),
         ]
     }
 }

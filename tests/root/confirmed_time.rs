@@ -1,0 +1,132 @@
+//! Downtime counts for retention only after `confirm-time`, or within `timing.trusted_downtime`.
+
+use std::{
+    io::{Read as _, Write as _},
+    time::{Duration, Instant},
+};
+
+use chat::limits::{NEWEST_LEVEL, RESILIENCE_LEVEL};
+use tests::{
+    cluster::{Cluster, eventually},
+    operator_cli::{send, status_where},
+};
+
+use crate::{
+    PROGRAMS,
+    clock_team::{Team, nodes},
+};
+
+/// Starts a team that is held at level 16. Its nodes are upgraded when they restart.
+async fn held_team(count: usize, undo: &str) -> Team {
+    let mut cluster = nodes(count, "+0");
+    cluster.ids().into_iter().for_each(|id| cluster.set_feature_level(id, RESILIENCE_LEVEL));
+    let mut team = Team::start(cluster, "2d", undo).await;
+    team.cli.expect(0, &["cluster", "hold-level"]);
+    team.cluster.ids().into_iter().for_each(|id| team.cluster.set_feature_level(id, NEWEST_LEVEL));
+    team
+}
+
+/// Runs `confirm-time` on a terminal and types the answer. Returns its success and its output.
+fn confirm_on_terminal(team: &Team, flags: &[&str], answer: &str) -> (bool, String) {
+    let plain = team.cli.command(&["cluster", "confirm-time"]);
+    let (mut terminal, device) = pty_process::blocking::open().unwrap();
+    writeln!(terminal, "{answer}").unwrap();
+    let mut child = pty_process::blocking::Command::new(plain.get_program())
+        .args(plain.get_args())
+        .args(flags)
+        .env_clear()
+        .envs(plain.get_envs().filter_map(|(name, value)| Some((name, value?))))
+        .spawn(device)
+        .unwrap();
+    let mut printed = String::new();
+    // Linux ends the output of a closed terminal with an error.
+    drop(terminal.read_to_string(&mut printed));
+    (child.wait().unwrap().success(), printed)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_part_time_host_counts_only_the_downtime_that_it_trusts() {
+    let cluster = nodes(1, "+0");
+    cluster.configure("[timing]\ntrusted_downtime = '4d'");
+    let mut team = Team::start(cluster, "4d", "2d").await;
+    team.restart(1, "+3d").await;
+    send(&team.owner, "day 3").await;
+    team.assert_keeps(&["before"], 1).await;
+    team.restart(1, "+6d").await;
+    team.await_expiry("before").await;
+    team.restart(1, "+11d").await;
+    team.assert_keeps(&["day 3"], 1).await;
+
+    team.confirm_time();
+    team.await_expiry("day 3").await;
+    send(&team.owner, "day 11").await;
+    for clock in ["+14d", "+17d"] {
+        team.restart(1, clock).await;
+        team.assert_keeps(&[], 1).await;
+        assert_eq!(team.has("day 11").await, clock == "+14d");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_overdue_messages_of_a_restored_backup_wait_for_an_owner() {
+    let old = Team::start(nodes(1, "+0"), "2d", "2d").await;
+    let backup = old.cluster.dir().join("backup");
+    old.cli.expect(0, &["backup", backup.to_str().unwrap()]);
+    let mut cluster = Cluster::restore(PROGRAMS, 1, &backup);
+    cluster.set_clocks("+5d");
+    cluster.spawn_all().await;
+    let team = Team::of(cluster).await;
+    send(&team.owner, "after").await;
+    let is_overdue = |status: &chatctl::ClusterStatus| status.more.contains_key("expiry_delay_s");
+    let status = status_where(&team.owner, "the delay is reported", is_overdue).await;
+    let hours = status.more["expiry_delay_s"].as_u64().unwrap() / 3_600;
+    assert!((68..=72).contains(&hours), "three days, less the normal delay: {hours} h");
+    assert!(team.cli.run(&["doctor"]).1.contains("confirm-time"));
+
+    let (has_confirmed, printed) = confirm_on_terminal(&team, &[], "no");
+    assert!(!has_confirmed && printed.contains("messages: 1;"), "{printed}");
+    team.assert_keeps(&["before"], 1).await;
+    assert!(confirm_on_terminal(&team, &[], "yes").0);
+    team.await_expiry("before").await;
+    assert!(confirm_on_terminal(&team, &["--yes"], "no").0);
+    team.assert_keeps(&["after"], 1).await;
+    status_where(&team.owner, "retention has caught up", |status| !is_overdue(status)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_that_is_held_at_level_16_deletes_by_uptime_or_after_each_confirmation() {
+    let mut team = held_team(3, "2d").await;
+    team.restart_all("+3d").await;
+    team.await_day(3).await;
+    // The confirmation must reach the leader, which is not the first endpoint.
+    eventually("node 2 leads", async || team.cli.run(&["cluster", "transfer", "2"]).0 == Some(0))
+        .await;
+    send(&team.owner, "day 3").await;
+    team.assert_keeps(&["before"], 1).await;
+    let doctor = team.cli.run(&["doctor"]).1;
+    assert!(doctor.contains("below feature level 17"), "{doctor}");
+    team.confirm_time();
+    team.await_expiry("before").await;
+
+    team.restart_all("+6d").await;
+    team.await_day(6).await;
+    team.assert_keeps(&["day 3"], 1).await;
+    assert_eq!(team.owner.cluster().await.unwrap().level, Some(RESILIENCE_LEVEL));
+    team.cli.expect(0, &["cluster", "release-level"]);
+    status_where(&team.owner, "the level rises", |it| it.level == Some(NEWEST_LEVEL)).await;
+    team.assert_keeps(&["day 3"], 1).await;
+    team.confirm_time();
+    team.await_expiry("day 3").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_undo_period_begins_again_when_the_level_rises_and_then_ends() {
+    let mut team = held_team(1, "20s").await;
+    team.restart_all("+1d").await;
+    team.assert_retention_runs().await;
+    let released = Instant::now();
+    team.cli.expect(0, &["cluster", "release-level"]);
+    team.confirm_time();
+    eventually("the undo period ends", async || team.undoable().await == 0).await;
+    assert!(released.elapsed() >= Duration::from_secs(20), "{:?}", released.elapsed());
+}
