@@ -7,7 +7,10 @@
 
 use crate::{
     api_tokens::scope::Credential,
-    command::{Action, Body, Command, MessageAction},
+    command::{
+        Action, Body, Command, MessageAction,
+        class::{ERASES, GUEST, SECRET, UNENROLLED},
+    },
     id::{AccountId, SessionId},
     import::Origin,
     limits::{BOTS_LEVEL, SAFEGUARDS_LEVEL},
@@ -70,7 +73,7 @@ impl State {
             // Rejected or a duplicate: this entry's content will never be read, so it must be erased.
             self.erasure.record_deletion(entry.time_us);
         }
-        if self.level >= SAFEGUARDS_LEVEL && command.may_replace_text() {
+        if self.level >= SAFEGUARDS_LEVEL && command.body().class().has(ERASES) {
             self.erasure.record_deletion(entry.time_us);
         }
         self.queue_links(command, applied.event);
@@ -88,6 +91,7 @@ impl State {
         action: &Action,
     ) -> Applied {
         let Caller { account, session } = caller;
+        let class = action.class();
         // The hash excludes the session: a client that had to log in again retries with the same id.
         let body_hash = action.hash();
         let Some(actor) = self.accounts.get(account) else {
@@ -98,7 +102,7 @@ impl State {
         if let Some(Err(rejection)) = credential.map(|credential| credential.check(action)) {
             return Applied::rejected(rejection);
         }
-        if credential.is_none() && self.level >= BOTS_LEVEL && action.creates_secret() {
+        if credential.is_none() && self.level >= BOTS_LEVEL && class.has(SECRET) {
             return Applied::rejected(Rejection::SessionEnded);
         }
         let is_remembered = !matches!(action, Action::Message(MessageAction::MarkAsOf { .. }));
@@ -119,14 +123,12 @@ impl State {
             // Not remembered, so that the request can be retried in a new session.
             None => return Applied::rejected(Rejection::SessionEnded),
             Some(Credential::Token(_)) => self.api_tokens.record_use(session, entry.time_us),
-            Some(Credential::Login)
-                if self.must_enroll(account) && !action.is_allowed_before_enrollment() =>
-            {
+            Some(Credential::Login) if self.must_enroll(account) && !class.has(UNENROLLED) => {
                 return Applied::rejected(Rejection::EnrollmentRequired);
             }
             Some(Credential::Login | Credential::SlashCommand) => {}
         }
-        let executed = if self.is_guest(account) && !action.is_open_to_guests() {
+        let executed = if self.is_guest(account) && !class.has(GUEST) {
             Err(Rejection::NotForGuests)
         } else {
             self.apply_action(entry, account, session, action)

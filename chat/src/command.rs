@@ -14,10 +14,9 @@
 mod account_action;
 mod action;
 mod bot_action;
+pub(crate) mod class;
 mod image_action;
 mod message_action;
-mod replaced_text;
-mod reserve;
 mod system_action;
 mod team_action;
 
@@ -27,6 +26,7 @@ use core::fmt;
 use postcard::ser_flavors::Flavor;
 use serde::{Deserialize, Serialize};
 
+use self::class::{Class, ERASES, NONE, RESERVE};
 pub use self::{
     account_action::AccountAction, action::Action, bot_action::BotAction,
     image_action::ImageAction, message_action::MessageAction, system_action::SystemAction,
@@ -42,7 +42,10 @@ use crate::{
     files::command::{FileAction, FileChunk, FileTick},
     id::{AccountId, SessionId},
     import::{ImportStep, NewMessage, Origin, Step},
-    limits::{self, CHUNK_COMMAND_BYTES_MAX, COMMAND_BYTES_MAX, NAME_BYTES_MAX},
+    limits::{
+        self, CHUNK_COMMAND_BYTES_MAX, COMMAND_BYTES_MAX, FILES_LEVEL, FOLLOW_LEVEL, IMPORT_LEVEL,
+        NAME_BYTES_MAX, PEOPLE_LEVEL, SCHEDULE_LEVEL, SIGN_IN_LEVEL, SOURCES_LEVEL, TEAM_LEVEL,
+    },
     password_resets::Reset,
     rejection::Rejection,
     request::RequestId,
@@ -114,6 +117,35 @@ pub enum Body {
 }
 
 impl Body {
+    pub(crate) const fn class(&self) -> Class {
+        match self {
+            Self::Register(_) => Class(1, NONE),
+            Self::Login(_) => Class(1, RESERVE),
+            Self::Act { action, .. } => action.class(),
+            // A reset replaces the password hash.
+            Self::Reset(_) => Class(TEAM_LEVEL, RESERVE | ERASES),
+            Self::Tick(_) => Class(TEAM_LEVEL, RESERVE),
+            Self::FileChunk(_) => Class(FILES_LEVEL, NONE),
+            Self::FileTick(_) => Class(FILES_LEVEL, RESERVE),
+            Self::DeviceSignIn(it) => match it.sign_in {
+                SignIn::Register(_) => Class(FOLLOW_LEVEL, NONE),
+                SignIn::Login(_) => Class(FOLLOW_LEVEL, RESERVE),
+                SignIn::Reset(_) => Class(FOLLOW_LEVEL, RESERVE | ERASES),
+            },
+            Self::System(action) => Class(action.level(), RESERVE),
+            Self::VerifiedSignIn(it) => match it.first {
+                FirstFactor::Login(_) | FirstFactor::Sso(_) => Class(SIGN_IN_LEVEL, RESERVE),
+                FirstFactor::Reset(_) => Class(SIGN_IN_LEVEL, RESERVE | ERASES),
+                FirstFactor::RecheckedSso(..) => Class(PEOPLE_LEVEL, RESERVE),
+            },
+            Self::Import(_) => Class(IMPORT_LEVEL, NONE),
+            Self::SourcedImport(..) => Class(SOURCES_LEVEL, NONE),
+            // Firing a reminder writes no text.
+            Self::Due(due) if due.to.is_none() => Class(SCHEDULE_LEVEL, RESERVE),
+            Self::Due(_) => Class(SCHEDULE_LEVEL, NONE),
+        }
+    }
+
     /// The account and its action, if this is a session action.
     #[must_use]
     pub const fn action(&self) -> Option<(AccountId, &Action)> {
@@ -222,21 +254,13 @@ impl Command {
     /// The feature level that a cluster must have reached before this command is proposed.
     #[must_use]
     pub const fn level(&self) -> u16 {
-        match self.body() {
-            Body::Register(_) | Body::Login(_) => 1,
-            Body::Reset(_) | Body::Tick(_) => limits::TEAM_LEVEL,
-            Body::FileChunk(_) | Body::FileTick(_) => limits::FILES_LEVEL,
-            Body::DeviceSignIn(_) => limits::FOLLOW_LEVEL,
-            Body::VerifiedSignIn(it) if matches!(it.first, FirstFactor::RecheckedSso(..)) => {
-                limits::PEOPLE_LEVEL
-            }
-            Body::VerifiedSignIn(_) => limits::SIGN_IN_LEVEL,
-            Body::Import(_) => limits::IMPORT_LEVEL,
-            Body::SourcedImport(..) => limits::SOURCES_LEVEL,
-            Body::Due(_) => limits::SCHEDULE_LEVEL,
-            Body::System(action) => action.level(),
-            Body::Act { action, .. } => action.level(),
-        }
+        self.body().class().level()
+    }
+
+    /// Whether the command is accepted while new content is refused for lack of disk space.
+    #[must_use]
+    pub const fn may_use_reserve(&self) -> bool {
+        self.body().class().has(RESERVE)
     }
 
     /// The names of its outermost variants, such as `Team::OpenGroup`. They contain no user's text.

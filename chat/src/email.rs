@@ -27,11 +27,12 @@ pub use self::{
 use crate::{
     apply::{Entry, ExecResult},
     audit::AuditAction,
+    command::class::{Class, ERASES, GUEST, RESERVE},
     guests::GuestTerms,
     id::{AccountId, TokenHash},
     import::CLAIM_LIFETIME_US,
     invites::InviteTerms,
-    limits::DAY_US,
+    limits::{DAY_US, PEOPLE_LEVEL},
     outcome::CommandResponse,
     permissions::Permission,
     persistent_map::Map,
@@ -125,6 +126,18 @@ impl Address {
 }
 
 impl EmailAction {
+    pub(crate) const fn class(&self) -> Class {
+        match self {
+            Self::Invite { .. } => Class(PEOPLE_LEVEL, ERASES),
+            Self::Claim { .. } => Class(PEOPLE_LEVEL, ERASES),
+            Self::Set { .. } => Class(PEOPLE_LEVEL, GUEST | ERASES),
+            Self::Confirm { .. } => Class(PEOPLE_LEVEL, GUEST | ERASES),
+            Self::Remove { .. } => Class(PEOPLE_LEVEL, GUEST | RESERVE | ERASES),
+            Self::SetNotifications(false) => Class(PEOPLE_LEVEL, GUEST | RESERVE | ERASES),
+            Self::SetNotifications(true) => Class(PEOPLE_LEVEL, GUEST | ERASES),
+        }
+    }
+
     /// The action without the fields that change between attempts, for comparison with a retry.
     pub(crate) fn as_retried(&self) -> Self {
         let mut action = self.clone();

@@ -1,7 +1,7 @@
 //! Guests: accounts that see only their own conversations and the people in them.
 //!
-//! `actions` lists what a guest may do, and `visibility` what a guest may see. This file has the guests' invites and
-//! end dates, and the rule that keeps a guest from becoming a member.
+//! An action's class decides whether a guest may perform it, and `visibility` what a guest may see. This file has the
+//! guests' invites and end dates, and the rule that keeps a guest from becoming a member.
 //!
 //! Invariants:
 //! - While there is an active guest or a usable guest invite, nobody gets a member's account without an invite or the
@@ -9,7 +9,6 @@
 //! - A guest has no API token, manages no bot and moderates no channel. At feature level 15, an undo can break the
 //!   last of these; the rise to 16 corrects that.
 
-mod actions;
 mod visibility;
 
 use alloc::vec::Vec;

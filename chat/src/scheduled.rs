@@ -24,6 +24,7 @@ use crate::{
     SessionId, State, Target,
     api_tokens::scope::Credential,
     apply::{Caller, Entry, ExecResult},
+    command::class::{Class, GUEST, RESERVE, TOKEN},
     limits::{self, DAY_US, SAFEGUARDS_LEVEL, SCHEDULE_LEVEL, shrinkable},
     messages::Draft,
 };
@@ -148,13 +149,14 @@ impl ScheduleAction {
         }
     }
 
-    /// The feature level that introduced it.
-    pub(crate) const fn level(&self) -> u16 {
+    pub(crate) const fn class(&self) -> Class {
         match self {
-            Self::Create { .. } | Self::Update { .. } | Self::Cancel(_) => SCHEDULE_LEVEL,
-            Self::CreateRepeating { .. } | Self::UpdateRepeating { .. } | Self::SendNow(_) => {
-                SAFEGUARDS_LEVEL
-            }
+            Self::Create { .. } => Class(SCHEDULE_LEVEL, TOKEN | GUEST),
+            Self::Update { .. } => Class(SCHEDULE_LEVEL, TOKEN | GUEST),
+            Self::Cancel(_) => Class(SCHEDULE_LEVEL, TOKEN | GUEST | RESERVE),
+            Self::CreateRepeating { .. } => Class(SAFEGUARDS_LEVEL, TOKEN | GUEST),
+            Self::UpdateRepeating { .. } => Class(SAFEGUARDS_LEVEL, TOKEN | GUEST),
+            Self::SendNow(_) => Class(SAFEGUARDS_LEVEL, TOKEN | GUEST),
         }
     }
 }

@@ -13,7 +13,8 @@ use crate::{
     api_tokens::scope::Credential,
     apply::{Caller, Entry, ExecResult},
     checkpoint::section::{Section, all, item},
-    limits::{self, shrinkable},
+    command::class::{Class, ERASES, NONE, RESERVE, TOKEN},
+    limits::{self, SCHEDULE_LEVEL, shrinkable},
     permissions::Permission,
     persistent_map::Map,
 };
@@ -34,6 +35,18 @@ pub enum UserGroupAction {
     SetBot(Option<String>),
     /// Delete it. Its earlier mentions stay.
     Delete,
+}
+
+impl UserGroupAction {
+    pub(crate) const fn class(&self) -> Class {
+        match self {
+            Self::Create(_) => Class(SCHEDULE_LEVEL, NONE),
+            // The fold accepts a token only from the group's bot.
+            Self::SetMembers(_) => Class(SCHEDULE_LEVEL, TOKEN),
+            Self::SetBot(_) => Class(SCHEDULE_LEVEL, NONE),
+            Self::Delete => Class(SCHEDULE_LEVEL, RESERVE | ERASES),
+        }
+    }
 }
 
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]

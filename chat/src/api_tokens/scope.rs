@@ -1,18 +1,13 @@
 //! The actions that each kind of credential may perform.
-//!
-//! Managing credentials and administering the team need a login session, whatever the account's role. A leaked token
-//! can therefore neither outlive its revocation nor use an admin's powers.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
     apply::Caller,
-    command::{Action, BotAction, ImageAction, TeamAction},
-    files::command::FileAction,
+    command::{Action, TeamAction, class::TOKEN},
     id::ConversationId,
     rejection::Rejection,
     state::State,
-    user_groups::UserGroupAction,
 };
 
 /// The scope of an API token. New variants are appended.
@@ -46,7 +41,7 @@ impl Credential {
         let posts_to = action.bot_post().map(|post| post.conversation);
         let is_allowed = match self {
             Self::Login => true,
-            Self::Token(_) if needs_login(action) => return Err(Rejection::SessionRequired),
+            Self::Token(_) if !action.class().has(TOKEN) => return Err(Rejection::SessionRequired),
             Self::Token(TokenScope::Write) => true,
             // This action records the token's use.
             Self::Token(TokenScope::Read) => *action == Action::Team(TeamAction::KeepSession),
@@ -67,83 +62,5 @@ impl State {
         }
         let token = self.token_scope(account, session, time_us).map(Credential::Token);
         token.or_else(|| self.is_slash_command(caller).then_some(Credential::SlashCommand))
-    }
-}
-
-/// The matches are exhaustive, so that each new action has to be classified.
-const fn needs_login(action: &Action) -> bool {
-    match action {
-        Action::Logout { .. }
-        | Action::SetRegistration { .. }
-        | Action::SetPassword { .. }
-        | Action::DeleteAccount { .. }
-        | Action::OpenToken { .. }
-        | Action::SetEraseWithin { .. }
-        | Action::Account(_)
-        | Action::Email(_)
-        | Action::Import(_)
-        | Action::File(FileAction::SetLimits(_))
-        | Action::Image(ImageAction::RemoveEmoji { .. }) => true,
-        Action::CreateChannel { .. }
-        | Action::Join { .. }
-        | Action::Leave { .. }
-        | Action::Invite { .. }
-        | Action::Send { .. }
-        | Action::Mark { .. }
-        | Action::Edit { .. }
-        | Action::Delete { .. }
-        | Action::Message(_)
-        | Action::Schedule(_)
-        | Action::File(
-            FileAction::Begin(_)
-            | FileAction::BeginWithMetadata { .. }
-            | FileAction::Drop { .. }
-            | FileAction::Post { .. }
-            | FileAction::SetMetadata { .. },
-        )
-        | Action::Image(ImageAction::SetAvatar { .. } | ImageAction::SetEmoji { .. }) => false,
-        Action::Bot(action) => {
-            !matches!(action, BotAction::Post(_) | BotAction::PostWithByline(..))
-        }
-        // The fold accepts a token only from the group's bot.
-        Action::UserGroup(_, action) => !matches!(action, UserGroupAction::SetMembers(_)),
-        Action::Team(action) => team_action_needs_login(action),
-    }
-}
-
-const fn team_action_needs_login(action: &TeamAction) -> bool {
-    match action {
-        TeamAction::SetProfile(_)
-        | TeamAction::KeepSession
-        | TeamAction::Pause(_)
-        | TeamAction::SetKeywords(_)
-        | TeamAction::SetAbout(_)
-        | TeamAction::RemovePreviews(_)
-        | TeamAction::SetPreference { .. }
-        | TeamAction::CreateTitledChannel { .. }
-        | TeamAction::OpenGroup { .. } => false,
-        TeamAction::SetRole { .. }
-        | TeamAction::Suspend { .. }
-        | TeamAction::OpenReset { .. }
-        | TeamAction::MakeInvite { .. }
-        | TeamAction::MakeGuestInvite { .. }
-        | TeamAction::SetGuestEnd { .. }
-        | TeamAction::RemoveFromHiddenChannel { .. }
-        | TeamAction::SetCallUrl(_)
-        | TeamAction::RevokeInvite { .. }
-        | TeamAction::SetChannel(_)
-        | TeamAction::SetTitledChannel { .. }
-        | TeamAction::RemoveMember { .. }
-        | TeamAction::SetModerator { .. }
-        | TeamAction::RemoveMessage { .. }
-        | TeamAction::Set(_)
-        | TeamAction::SetAnnouncement { .. }
-        | TeamAction::RevokeReset { .. }
-        | TeamAction::DeleteChannel { .. }
-        | TeamAction::Undo { .. }
-        | TeamAction::Discard { .. }
-        | TeamAction::SetTeamName { .. }
-        | TeamAction::DropSecrets { .. }
-        | TeamAction::AcceptInvite { .. } => true,
     }
 }

@@ -1,4 +1,4 @@
-//! The actions on second factors, single sign-on and push subscriptions: their encoding and dispatch.
+//! The actions on second factors, single sign-on and push subscriptions: their encoding, classes and dispatch.
 
 use alloc::{string::String, vec::Vec};
 
@@ -6,8 +6,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     apply::{Caller, Entry, ExecResult},
+    command::class::{Class, ERASES, GUEST, RESERVE, UNENROLLED},
     hash,
     id::TokenHash,
+    limits::{PEOPLE_LEVEL, SIGN_IN_LEVEL},
     push::{PushTarget, SubscriptionId},
     sealed::Sealed,
     second_factor::CodeCheck,
@@ -95,6 +97,25 @@ pub enum AccountAction {
 }
 
 impl AccountAction {
+    pub(crate) const fn class(&self) -> Class {
+        match self {
+            Self::BeginEnrollment { .. } => Class(SIGN_IN_LEVEL, GUEST | RESERVE | UNENROLLED),
+            Self::ConfirmEnrollment { .. } => Class(SIGN_IN_LEVEL, GUEST | RESERVE | UNENROLLED),
+            Self::ReplaceRecoveryCodes { .. } => Class(SIGN_IN_LEVEL, GUEST | RESERVE),
+            Self::DisableSecondFactor { .. } => Class(SIGN_IN_LEVEL, GUEST),
+            Self::RemoveSecondFactor { .. } => Class(SIGN_IN_LEVEL, RESERVE),
+            Self::LinkIdentity { .. } => Class(SIGN_IN_LEVEL, GUEST),
+            Self::UnlinkIdentity { .. } => Class(SIGN_IN_LEVEL, GUEST | RESERVE),
+            Self::ConfirmIdentity { .. } => Class(SIGN_IN_LEVEL, GUEST | RESERVE | UNENROLLED),
+            Self::ApproveSession(_) => Class(SIGN_IN_LEVEL, GUEST | RESERVE),
+            // The rule names a group.
+            Self::SetSsoSignup(_) => Class(SIGN_IN_LEVEL, RESERVE | ERASES),
+            Self::Subscribe(_) => Class(SIGN_IN_LEVEL, GUEST),
+            Self::Unsubscribe(_) => Class(SIGN_IN_LEVEL, GUEST | RESERVE),
+            Self::LinkRecheckedIdentity { .. } => Class(PEOPLE_LEVEL, GUEST),
+        }
+    }
+
     /// Hashes the action for comparison with a retry. Sealed values and password generations change between attempts.
     /// A code is left out because a conflict would reveal whether it is right, without counting as a guess.
     pub(crate) fn hash(&self) -> u64 {

@@ -1,6 +1,6 @@
-//! The actions of a session: their encoding, feature levels, dispatch, and the hash that recognizes a retry.
+//! The actions of a session: their encoding, classes, dispatch, and the hash that recognizes a retry.
 //!
-//! A new command is a variant of [`Action`], or of one of the groups that it contains. The enum, its levels and its
+//! A new command is a variant of [`Action`], or of one of the groups that it contains. The enum, its classes and its
 //! dispatch are in one file, and the effect is in the feature's module.
 
 use alloc::{string::String, vec::Vec};
@@ -12,16 +12,16 @@ use crate::{
     apply::{Caller, Entry, ExecResult},
     bots::{cards::BotPost, layout::Layout},
     channels::NewChannel,
-    command::{AccountAction, BotAction, ImageAction, MessageAction, Target, TeamAction},
+    command::{
+        AccountAction, BotAction, ImageAction, MessageAction, Target, TeamAction,
+        class::{Class, ERASES, GUEST, RESERVE, TOKEN, UNENROLLED},
+    },
     email::EmailAction,
     files::command::FileAction,
     hash,
     id::{AccountId, MessageId, SessionId, TokenHash},
     import::ImportAction,
-    limits::{
-        BOTS_LEVEL, IMPORT_LEVEL, PEOPLE_LEVEL, SCHEDULE_LEVEL, SIGN_IN_LEVEL, SOURCES_LEVEL,
-        THREADS_LEVEL,
-    },
+    limits::THREADS_LEVEL,
     mentions::Recipients,
     messages::{Draft, Posting},
     outcome::CommandResponse,
@@ -152,36 +152,33 @@ pub enum Action {
 }
 
 impl Action {
-    /// The feature level that introduced it.
-    pub(crate) const fn level(&self) -> u16 {
+    pub(crate) const fn class(&self) -> Class {
         match self {
-            Self::Logout { .. }
-            | Self::CreateChannel { .. }
-            | Self::Join { .. }
-            | Self::Leave { .. }
-            | Self::Invite { .. }
-            | Self::Send { .. }
-            | Self::Mark { .. }
-            | Self::SetRegistration { .. }
-            | Self::Edit { .. }
-            | Self::Delete { .. }
-            | Self::SetPassword { .. }
-            | Self::DeleteAccount { .. }
-            | Self::OpenToken { .. }
-            | Self::SetEraseWithin { .. } => 1,
-            Self::Team(action) => action.level(),
-            Self::Message(action) => action.level(),
-            Self::File(action) => action.level(),
-            Self::Image(action) => action.level(),
-            Self::Bot(BotAction::PostWithByline(..)) => SOURCES_LEVEL,
-            Self::Bot(_) => BOTS_LEVEL,
-            Self::Account(AccountAction::LinkRecheckedIdentity { .. }) | Self::Email(_) => {
-                PEOPLE_LEVEL
-            }
-            Self::Account(_) => SIGN_IN_LEVEL,
-            Self::Import(_) => IMPORT_LEVEL,
-            Self::UserGroup(..) => SCHEDULE_LEVEL,
-            Self::Schedule(action) => action.level(),
+            Self::Logout { .. } => Class(1, GUEST | RESERVE | UNENROLLED),
+            Self::CreateChannel { .. } => Class(1, TOKEN),
+            Self::Join { .. } => Class(1, TOKEN),
+            Self::Leave { .. } => Class(1, TOKEN | GUEST | RESERVE),
+            Self::Invite { .. } => Class(1, TOKEN),
+            Self::Send { .. } => Class(1, TOKEN | GUEST),
+            Self::Mark { .. } => Class(1, TOKEN | GUEST),
+            Self::SetRegistration { .. } => Class(1, RESERVE),
+            Self::Edit { .. } => Class(1, TOKEN | GUEST),
+            Self::Delete { .. } => Class(1, TOKEN | GUEST | RESERVE),
+            Self::SetPassword { .. } => Class(1, GUEST | RESERVE | ERASES),
+            Self::DeleteAccount { .. } => Class(1, GUEST | RESERVE),
+            // The web client resumes a session only through a short-lived token, which has the same restrictions.
+            Self::OpenToken { .. } => Class(1, GUEST | RESERVE | UNENROLLED),
+            Self::SetEraseWithin { .. } => Class(1, RESERVE),
+            Self::Team(action) => action.class(),
+            Self::Message(action) => action.class(),
+            Self::File(action) => action.class(),
+            Self::Image(action) => action.class(),
+            Self::Bot(action) => action.class(),
+            Self::Account(action) => action.class(),
+            Self::Import(action) => action.class(),
+            Self::UserGroup(_, action) => action.class(),
+            Self::Schedule(action) => action.class(),
+            Self::Email(action) => action.class(),
         }
     }
 
@@ -246,34 +243,6 @@ impl Action {
     #[must_use]
     pub fn target(&self) -> Option<&Target> {
         if let Self::Send { to, .. } = self { Some(to) } else { self.posting().map(|it| &it.to) }
-    }
-
-    /// Whether a retry of the action makes a new token or link valid.
-    pub(crate) const fn creates_secret(&self) -> bool {
-        matches!(
-            self,
-            Self::Bot(BotAction::CreateToken(_) | BotAction::CreateHook(_))
-                | Self::Team(
-                    TeamAction::MakeInvite { .. }
-                        | TeamAction::MakeGuestInvite { .. }
-                        | TeamAction::OpenReset { .. }
-                )
-        )
-    }
-
-    /// Whether a session may perform the action before its account has the required second factor.
-    pub(crate) const fn is_allowed_before_enrollment(&self) -> bool {
-        matches!(
-            self,
-            Self::Logout { .. }
-                // The web client resumes a session only through a short-lived token, which has the same restriction.
-                | Self::OpenToken { .. }
-                | Self::Account(
-                    AccountAction::BeginEnrollment { .. }
-                        | AccountAction::ConfirmEnrollment { .. }
-                        | AccountAction::ConfirmIdentity { .. }
-                )
-        )
     }
 
     /// Hashes the action for comparison with a retry, excluding fields that change on every attempt.

@@ -1,4 +1,4 @@
-//! The actions on bots, API tokens, webhooks and slash commands: their encoding and dispatch.
+//! The actions on bots, API tokens, webhooks and slash commands: their encoding, classes and dispatch.
 
 use alloc::{boxed::Box, string::String, vec::Vec};
 
@@ -13,8 +13,10 @@ use crate::{
         outgoing::Trigger,
         slash_commands::SetSlashCommand,
     },
+    command::class::{Class, ERASES, NONE, RESERVE, SECRET, TOKEN},
     id::{AccountId, SessionId},
     limits,
+    limits::{BOTS_LEVEL, SOURCES_LEVEL},
     outcome::CommandResponse,
     rejection::Rejection,
     sealed::Sealed,
@@ -92,6 +94,25 @@ pub enum BotAction {
 }
 
 impl BotAction {
+    pub(crate) const fn class(&self) -> Class {
+        match self {
+            Self::Create { .. } => Class(BOTS_LEVEL, NONE),
+            Self::Delete { .. } => Class(BOTS_LEVEL, RESERVE | ERASES),
+            Self::Transfer { .. } => Class(BOTS_LEVEL, RESERVE | ERASES),
+            Self::CreateToken(_) => Class(BOTS_LEVEL, SECRET),
+            Self::RevokeToken { .. } => Class(BOTS_LEVEL, RESERVE | ERASES),
+            Self::CreateHook(_) => Class(BOTS_LEVEL, SECRET),
+            Self::RevokeHook { .. } => Class(BOTS_LEVEL, RESERVE | ERASES),
+            Self::Post(_) => Class(BOTS_LEVEL, TOKEN),
+            Self::SetWebhook { .. } => Class(BOTS_LEVEL, ERASES),
+            Self::RemoveWebhook { .. } => Class(BOTS_LEVEL, RESERVE | ERASES),
+            Self::PauseWebhook { .. } => Class(BOTS_LEVEL, RESERVE),
+            Self::SetCommand(_) => Class(BOTS_LEVEL, ERASES),
+            Self::RemoveCommand { .. } => Class(BOTS_LEVEL, RESERVE | ERASES),
+            Self::PostWithByline(..) => Class(SOURCES_LEVEL, TOKEN),
+        }
+    }
+
     /// The action without the fields that may differ in a retry.
     pub(crate) fn as_retried(&self) -> Self {
         let mut action = self.clone();

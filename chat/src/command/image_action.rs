@@ -1,4 +1,4 @@
-//! The actions on avatars and custom emoji: their encoding, feature levels and dispatch.
+//! The actions on avatars and custom emoji: their encoding, classes and dispatch.
 
 use alloc::string::String;
 
@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     apply::{Entry, ExecResult},
+    command::class::{Class, GUEST, RESERVE, TOKEN},
     id::{AccountId, FileId},
     limits::FILES_LEVEL,
     state::State,
@@ -34,12 +35,12 @@ pub enum ImageAction {
 }
 
 impl ImageAction {
-    /// The feature level that introduced it.
-    pub(crate) const fn level(&self) -> u16 {
+    pub(crate) const fn class(&self) -> Class {
         match self {
-            Self::SetAvatar { .. } | Self::SetEmoji { .. } | Self::RemoveEmoji { .. } => {
-                FILES_LEVEL
-            }
+            Self::SetAvatar { file: None } => Class(FILES_LEVEL, TOKEN | GUEST | RESERVE),
+            Self::SetAvatar { .. } => Class(FILES_LEVEL, TOKEN | GUEST),
+            Self::SetEmoji { .. } => Class(FILES_LEVEL, TOKEN),
+            Self::RemoveEmoji { .. } => Class(FILES_LEVEL, RESERVE),
         }
     }
 }

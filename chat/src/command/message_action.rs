@@ -1,4 +1,4 @@
-//! The actions on a message: their encoding, feature levels and dispatch.
+//! The actions on a message: their encoding, classes and dispatch.
 
 use alloc::{boxed::Box, string::String, vec::Vec};
 
@@ -7,7 +7,10 @@ use serde::{Deserialize, Serialize};
 use crate::{
     apply::{Entry, ExecResult},
     bots::{blocks::Blocks, layout::Layout},
-    command::{Action, Target},
+    command::{
+        Action, Target,
+        class::{Class, GUEST, TOKEN},
+    },
     id::{AccountId, FileId, MessageId},
     limits::{FOLLOW_LEVEL, RESILIENCE_LEVEL, SCALE_LEVEL, SOCKETS_LEVEL, THREADS_LEVEL},
     messages::Posting,
@@ -124,21 +127,22 @@ pub enum MessageAction {
 }
 
 impl MessageAction {
-    /// The feature level that introduced it.
-    pub(crate) const fn level(&self) -> u16 {
+    pub(crate) const fn class(&self) -> Class {
         match self {
-            Self::React { .. }
-            | Self::Post(_)
-            | Self::Unread { .. }
-            | Self::Pin { .. }
-            | Self::Save { .. } => THREADS_LEVEL,
-            Self::PostInThread { .. }
-            | Self::Follow { .. }
-            | Self::MarkThread { .. }
-            | Self::MarkAll => FOLLOW_LEVEL,
-            Self::MarkAsOf { .. } => SCALE_LEVEL,
-            Self::PostWithLayout { .. } | Self::EditWithLayout { .. } => SOCKETS_LEVEL,
-            Self::PostWithBlocks { .. } | Self::EditWithBlocks { .. } => RESILIENCE_LEVEL,
+            Self::React { .. } => Class(THREADS_LEVEL, TOKEN | GUEST),
+            Self::Post(_) => Class(THREADS_LEVEL, TOKEN | GUEST),
+            Self::Unread { .. } => Class(THREADS_LEVEL, TOKEN | GUEST),
+            Self::Pin { .. } => Class(THREADS_LEVEL, TOKEN | GUEST),
+            Self::Save { .. } => Class(THREADS_LEVEL, TOKEN | GUEST),
+            Self::PostInThread { .. } => Class(FOLLOW_LEVEL, TOKEN | GUEST),
+            Self::Follow { .. } => Class(FOLLOW_LEVEL, TOKEN | GUEST),
+            Self::MarkThread { .. } => Class(FOLLOW_LEVEL, TOKEN | GUEST),
+            Self::MarkAll => Class(FOLLOW_LEVEL, TOKEN | GUEST),
+            Self::MarkAsOf { .. } => Class(SCALE_LEVEL, TOKEN | GUEST),
+            Self::PostWithLayout { .. } => Class(SOCKETS_LEVEL, TOKEN),
+            Self::EditWithLayout { .. } => Class(SOCKETS_LEVEL, TOKEN),
+            Self::PostWithBlocks { .. } => Class(RESILIENCE_LEVEL, TOKEN),
+            Self::EditWithBlocks { .. } => Class(RESILIENCE_LEVEL, TOKEN),
         }
     }
 

@@ -1,4 +1,4 @@
-//! The actions on the team, a channel or a profile: their encoding, feature levels and dispatch.
+//! The actions on the team, a channel or a profile: their encoding, classes and dispatch.
 
 use alloc::{string::String, vec::Vec};
 
@@ -8,6 +8,7 @@ use crate::{
     accounts::Role,
     apply::{Caller, Entry, ExecResult},
     channels::{NewChannel, settings::SetChannel},
+    command::class::{Class, ERASES, GUEST, RESERVE, SECRET, TOKEN},
     guests::GuestTerms,
     id::{AccountId, InviteId, MessageId, SessionId, TokenHash},
     invites::InviteTerms,
@@ -207,36 +208,45 @@ pub enum TeamAction {
 }
 
 impl TeamAction {
-    /// The feature level that introduced it.
-    pub(crate) const fn level(&self) -> u16 {
+    pub(crate) const fn class(&self) -> Class {
         match self {
-            Self::SetRole { role: Role::Guest, .. }
-            | Self::MakeGuestInvite { .. }
-            | Self::SetGuestEnd { .. } => PEOPLE_LEVEL,
-            Self::SetRole { .. }
-            | Self::Suspend { .. }
-            | Self::OpenReset { .. }
-            | Self::MakeInvite { .. }
-            | Self::RevokeInvite { .. }
-            | Self::SetProfile(_)
-            | Self::SetChannel(_)
-            | Self::RemoveMember { .. }
-            | Self::SetModerator { .. }
-            | Self::RemoveMessage { .. }
-            | Self::KeepSession
-            | Self::SetPreference { .. }
-            | Self::OpenGroup { .. } => TEAM_LEVEL,
-            Self::Set(setting) => setting.level(),
-            Self::RemoveFromHiddenChannel { .. }
-            | Self::SetCallUrl(_)
-            | Self::SetAbout(_)
-            | Self::RemovePreviews(_) => RESILIENCE_LEVEL,
-            Self::RevokeReset { .. } | Self::DeleteChannel { .. } => ACCESS_LEVEL,
-            Self::SetTeamName { .. } | Self::AcceptInvite { .. } => FOLLOW_LEVEL,
-            Self::DropSecrets { .. } => RECOVERY_LEVEL,
-            Self::CreateTitledChannel { .. } | Self::SetTitledChannel { .. } => NOTICES_LEVEL,
-            Self::SetAnnouncement { .. } | Self::Pause(_) | Self::SetKeywords(_) => SCHEDULE_LEVEL,
-            Self::Undo { .. } | Self::Discard { .. } => SAFEGUARDS_LEVEL,
+            Self::SetRole { role: Role::Guest, .. } => Class(PEOPLE_LEVEL, RESERVE),
+            Self::SetRole { .. } => Class(TEAM_LEVEL, RESERVE),
+            Self::Suspend { .. } => Class(TEAM_LEVEL, RESERVE),
+            Self::OpenReset { .. } => Class(TEAM_LEVEL, RESERVE | SECRET),
+            Self::MakeInvite { .. } => Class(TEAM_LEVEL, SECRET),
+            Self::RevokeInvite { .. } => Class(TEAM_LEVEL, RESERVE),
+            Self::SetProfile(_) => Class(TEAM_LEVEL, TOKEN | GUEST | ERASES),
+            Self::SetChannel(SetChannel { name: None, topic: None, .. }) => {
+                Class(TEAM_LEVEL, RESERVE)
+            }
+            Self::SetChannel(_) => Class(TEAM_LEVEL, ERASES),
+            Self::RemoveMember { .. } => Class(TEAM_LEVEL, RESERVE),
+            Self::SetModerator { .. } => Class(TEAM_LEVEL, RESERVE),
+            Self::RemoveMessage { .. } => Class(TEAM_LEVEL, RESERVE),
+            Self::KeepSession => Class(TEAM_LEVEL, TOKEN | GUEST | RESERVE),
+            Self::SetPreference { .. } => Class(TEAM_LEVEL, TOKEN | GUEST | ERASES),
+            Self::OpenGroup { .. } => Class(TEAM_LEVEL, TOKEN),
+            Self::Set(setting) => Class(setting.level(), RESERVE),
+            Self::RevokeReset { .. } => Class(ACCESS_LEVEL, RESERVE),
+            Self::DeleteChannel { .. } => Class(ACCESS_LEVEL, RESERVE),
+            Self::SetTeamName { .. } => Class(FOLLOW_LEVEL, ERASES),
+            Self::AcceptInvite { .. } => Class(FOLLOW_LEVEL, GUEST),
+            Self::DropSecrets { .. } => Class(RECOVERY_LEVEL, RESERVE),
+            Self::CreateTitledChannel { .. } => Class(NOTICES_LEVEL, TOKEN),
+            Self::SetTitledChannel { .. } => Class(NOTICES_LEVEL, ERASES),
+            Self::SetAnnouncement { .. } => Class(SCHEDULE_LEVEL, RESERVE),
+            Self::Pause(_) => Class(SCHEDULE_LEVEL, TOKEN | GUEST),
+            Self::SetKeywords(_) => Class(SCHEDULE_LEVEL, TOKEN | GUEST | ERASES),
+            // An undo cannot wait for disk space.
+            Self::Undo { .. } => Class(SAFEGUARDS_LEVEL, RESERVE),
+            Self::Discard { .. } => Class(SAFEGUARDS_LEVEL, RESERVE),
+            Self::MakeGuestInvite { .. } => Class(PEOPLE_LEVEL, SECRET),
+            Self::SetGuestEnd { .. } => Class(PEOPLE_LEVEL, RESERVE),
+            Self::RemoveFromHiddenChannel { .. } => Class(RESILIENCE_LEVEL, RESERVE),
+            Self::SetCallUrl(_) => Class(RESILIENCE_LEVEL, ERASES),
+            Self::SetAbout(_) => Class(RESILIENCE_LEVEL, TOKEN | GUEST | ERASES),
+            Self::RemovePreviews(_) => Class(RESILIENCE_LEVEL, TOKEN | GUEST | RESERVE),
         }
     }
 

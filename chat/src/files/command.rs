@@ -10,6 +10,7 @@ use serde::{
 
 use crate::{
     apply::{Entry, ExecResult},
+    command::class::{Class, ERASES, GUEST, RESERVE, TOKEN},
     id::{AccountId, FileId, SessionId},
     limits::{self, ACCESS_LEVEL, FILES_LEVEL, IMPORT_LEVEL},
     messages::Posting,
@@ -138,14 +139,14 @@ pub struct FileTick {
 }
 
 impl FileAction {
-    /// The feature level that introduced it.
-    pub(crate) const fn level(&self) -> u16 {
+    pub(crate) const fn class(&self) -> Class {
         match self {
-            Self::Begin(_) | Self::Drop { .. } | Self::Post { .. } | Self::SetLimits(_) => {
-                FILES_LEVEL
-            }
-            Self::SetMetadata { .. } => ACCESS_LEVEL,
-            Self::BeginWithMetadata { .. } => IMPORT_LEVEL,
+            Self::Begin(_) => Class(FILES_LEVEL, TOKEN | GUEST),
+            Self::Drop { .. } => Class(FILES_LEVEL, TOKEN | GUEST | RESERVE),
+            Self::Post { .. } => Class(FILES_LEVEL, TOKEN | GUEST),
+            Self::SetLimits(_) => Class(FILES_LEVEL, RESERVE),
+            Self::SetMetadata { .. } => Class(ACCESS_LEVEL, TOKEN | GUEST | ERASES),
+            Self::BeginWithMetadata { .. } => Class(IMPORT_LEVEL, TOKEN | GUEST),
         }
     }
 

@@ -6,8 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     bots::cards::Card,
+    command::class::{Class, NONE, RESERVE},
     id::{AccountId, ConversationId, FileId, SessionId, TokenHash},
-    limits::{COMMAND_BYTES_MAX, REACTIONS_MAX, TOPIC_BYTES_MAX},
+    limits::{COMMAND_BYTES_MAX, IMPORT_LEVEL, REACTIONS_MAX, TOPIC_BYTES_MAX},
 };
 
 /// Accounts that one step adds as members, or as the people behind a reaction.
@@ -47,6 +48,18 @@ pub enum ImportAction {
         /// Whether it includes other people's private conversations.
         private: bool,
     },
+}
+
+impl ImportAction {
+    pub(crate) const fn class(&self) -> Class {
+        match self {
+            Self::Begin { .. } => Class(IMPORT_LEVEL, NONE),
+            Self::Abandon => Class(IMPORT_LEVEL, RESERVE),
+            Self::IssueClaimLinks { .. } => Class(IMPORT_LEVEL, NONE),
+            // People save content before they delete it.
+            Self::RecordExport { .. } => Class(IMPORT_LEVEL, RESERVE),
+        }
+    }
 }
 
 /// A step with its position and its caller.
