@@ -29,6 +29,8 @@ pub(crate) struct Entry {
     /// The time that request ids are checked against: the leader's timestamp, which is never above log time. At
     /// feature level 1 it is log time.
     pub(crate) clock_us: u64,
+    /// Whether it is a batch, which can have several audit records.
+    pub(crate) is_batch: bool,
 }
 
 /// The account and session that perform an action.

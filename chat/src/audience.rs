@@ -1,13 +1,14 @@
 //! The accounts that may receive an event. Visibility is checked against the current state.
 
 use crate::{
+    batch::Part,
     command::{Action, Body, BotAction, Command, TeamAction},
     conversations::Kind,
     id::{AccountId, ConversationId},
     outcome::{AffectedAccounts, Audience, Event},
     password_resets::Reset,
     sessions::{DeviceSignIn, FirstFactor, Login, SignIn},
-    settings::Setting,
+    settings::{Setting, SettingChange},
     state::State,
 };
 
@@ -112,14 +113,9 @@ impl State {
                     ..
                 }),
             ) if self.bots_of(*account).next().is_some() => AffectedAccounts::Everyone,
-            // This signs out every account that has no second factor.
-            (
-                None,
-                Body::Act {
-                    action: Action::Team(TeamAction::Set(Setting::RequireSecondFactor(true))),
-                    ..
-                },
-            ) => AffectedAccounts::Everyone,
+            (None, Body::Act { action, .. }) if requires_second_factor(action) => {
+                AffectedAccounts::Everyone
+            }
             (None, Body::VerifiedSignIn(sign_in)) => match &sign_in.first {
                 FirstFactor::Login(login) => AffectedAccounts::Only([login.account; 2]),
                 FirstFactor::Sso(login) | FirstFactor::RecheckedSso(login, _)
@@ -156,5 +152,15 @@ impl State {
                 | Body::Reset(Reset { account, .. }),
             ) => AffectedAccounts::Only([*account; 2]),
         }
+    }
+}
+
+/// Whether the action signs out every account that has no second factor.
+fn requires_second_factor(action: &Action) -> bool {
+    let setting = Setting::RequireSecondFactor(true);
+    if let Action::Batch(parts) = action {
+        parts.contains(&Part::Setting(SettingChange::Set(setting)))
+    } else {
+        *action == Action::Team(TeamAction::Set(setting))
     }
 }

@@ -1,17 +1,22 @@
 //! The audit log: the newest administrative actions, for admins and owners to read.
+//!
+//! A record's id is the index of its entry, or the next free number: a batch has a record for each part, so ids can be
+//! ahead of the log for a while.
 
 use alloc::{collections::BTreeMap, string::String, vec::Vec};
+use core::ops::Bound;
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
     accounts::{Role, registration::Registration},
     apply::Entry,
+    batch::PARTS_MAX,
     checkpoint::section::{Section, all, item},
     conversations::Kind,
     files::FileLimits,
     id::{AccountId, ConversationId, InviteId, MessageId, SessionId},
-    limits::{self, ACCESS_LEVEL, shrinkable},
+    limits::{self, ACCESS_LEVEL, LEVEL_17, shrinkable},
     permissions::Permission,
     rejection::Rejection,
     retention::RetentionPolicy,
@@ -326,7 +331,7 @@ impl AuditAction {
 /// An audit log entry.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct AuditView {
-    /// The index of its entry.
+    /// Its id, which is at least the index of its entry.
     pub index: u64,
     /// Its log time.
     pub time_us: u64,
@@ -401,9 +406,25 @@ impl State {
         }
     }
 
+    /// The id of the entry's next record. Any command but a batch keeps only its last record.
+    pub(crate) fn next_audit_id(&self, entry: Entry) -> u64 {
+        let Some((&id, last)) = self.audit.last() else { return entry.index };
+        let is_kept = entry.is_batch || last.time_us != entry.time_us;
+        entry.index.max(id.saturating_add(is_kept.into()))
+    }
+
+    /// Whether an undo has restored this deleted channel at `index` or later.
+    #[must_use]
+    pub fn was_restored_since(&self, channel: ConversationId, index: u64) -> bool {
+        let restored =
+            AuditAction::UndoPeriodEnded { subject: Subject::Channel(channel), discarded: false };
+        self.audit.after(Bound::Included(&index)).any(|(_, it)| it.action == restored)
+    }
+
     /// Appends to the audit log, and evicts the oldest entry if it is full.
     fn append_audit(&mut self, entry: Entry, by: AccountId, action: AuditAction) {
-        self.audit.insert(entry.index, AuditEntry { by, time_us: entry.time_us, action });
+        self.audit
+            .insert(self.next_audit_id(entry), AuditEntry { by, time_us: entry.time_us, action });
         if self.audit.len() <= AUDIT_MAX {
             return;
         }
@@ -495,8 +516,9 @@ pub(crate) const AUDIT: Section = Section {
     },
     check: |state, policy| {
         policy.limit(state.audit.len(), AUDIT_MAX);
-        for &index in state.audit.keys() {
-            policy.require(index, "future_index", index <= state.applied());
+        let per_entry = if state.reached_level >= Some(LEVEL_17) { PARTS_MAX as u64 } else { 1 };
+        for &id in state.audit.keys() {
+            policy.require(id, "future_index", id <= state.applied().saturating_mul(per_entry));
         }
     },
 };

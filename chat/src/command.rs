@@ -117,7 +117,7 @@ pub enum Body {
 }
 
 impl Body {
-    pub(crate) const fn class(&self) -> Class {
+    pub(crate) fn class(&self) -> Class {
         match self {
             Self::Register(_) => Class(1, NONE),
             Self::Login(_) => Class(1, RESERVE),
@@ -253,13 +253,13 @@ impl Command {
 
     /// The feature level that a cluster must have reached before this command is proposed.
     #[must_use]
-    pub const fn level(&self) -> u16 {
+    pub fn level(&self) -> u16 {
         self.body().class().level()
     }
 
     /// Whether the command is accepted while new content is refused for lack of disk space.
     #[must_use]
-    pub const fn may_use_reserve(&self) -> bool {
+    pub fn may_use_reserve(&self) -> bool {
         self.body().class().has(RESERVE)
     }
 

@@ -31,6 +31,7 @@ extern crate std;
 // The frame that all features share.
 mod apply;
 mod audience;
+pub mod batch;
 mod checkpoint;
 mod command;
 mod level;
@@ -141,7 +142,7 @@ pub use rejection::{Kind, Rejection};
 pub use request::RequestId;
 pub use retention::{RetentionPolicy, Tick};
 pub use sessions::{DeviceSignIn, FirstFactor, Login, SessionView, SignIn, VerifiedSignIn};
-pub use settings::{Setting, Settings};
+pub use settings::{Setting, SettingChange, Settings};
 pub use state::{Genesis, State};
 pub use stats::{StateStats, Usage};
 pub use threads::{FollowedThread, ThreadFilter, ThreadPage, ThreadStatus};

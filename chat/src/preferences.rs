@@ -1,6 +1,6 @@
 //! Preferences: keys and values that sync across an account's devices. Clients define their meaning.
 
-use alloc::{string::String, vec::Vec};
+use alloc::{collections::BTreeSet, string::String, vec::Vec};
 use core::ops::Bound;
 
 use crate::{
@@ -27,6 +27,25 @@ impl State {
     ) -> ExecResult {
         limits::preference(key, value)?;
         self.store_preference(entry, account, key, value)
+    }
+
+    /// Checks that all of these keys and values can be set in order.
+    pub(crate) fn check_preferences(
+        &self,
+        account: AccountId,
+        changes: &[(&str, &str)],
+    ) -> Result<(), Rejection> {
+        let mut keys: BTreeSet<_> =
+            self.preferences(account).map(|(key, _)| key.as_str()).collect();
+        for &(key, value) in changes {
+            limits::preference(key, value)?;
+            if value.is_empty() {
+                keys.remove(key);
+            } else if keys.insert(key) && keys.len() > PREFERENCES_MAX {
+                return Err(Rejection::TooManyPreferences);
+            }
+        }
+        Ok(())
     }
 
     pub(crate) fn store_preference(

@@ -10,7 +10,7 @@ use crate::{
     audit::AuditAction,
     email::Purpose,
     id::AccountId,
-    limits::{ACCESS_LEVEL, RECOVERY_LEVEL},
+    limits::{ACCESS_LEVEL, LEVEL_17, RECOVERY_LEVEL},
     password_resets::{RESET_LIFETIME_US, ResetLink},
     state::State,
 };
@@ -50,6 +50,10 @@ impl State {
 
     /// Applies the rules above to links from before [`ACCESS_LEVEL`], using the audit log as their history.
     pub(crate) fn revoke_stale_links(&mut self) {
+        // Such data has no old links, and its audit ids cannot be compared with indexes.
+        if self.reached_level >= Some(LEVEL_17) {
+            return;
+        }
         // The last index at which each account lost the permission to invite.
         let mut lost_at = BTreeMap::new();
         for (index, audited) in self.audit.iter() {

@@ -3,8 +3,11 @@
 //! The registration policy and the erasure deadline date from the first release, so each has its own command and
 //! audit action, and is stored in the checkpoint header. Every later setting is a [`Setting`].
 
+mod change;
+
 use serde::{Deserialize, Serialize};
 
+pub use self::change::SettingChange;
 use crate::{
     accounts::registration::Registration,
     apply::{Entry, ExecResult},

@@ -120,7 +120,7 @@ pub struct State {
     pub(crate) default_channels: Map<ConversationId, ()>,
     /// Conversations that have their own retention, or in which retention has deleted messages.
     pub(crate) retention: Map<ConversationId, ChannelRetention>,
-    /// The audit log, by entry index.
+    /// The audit log, by record id.
     pub(crate) audit: Map<u64, AuditEntry>,
     pub(crate) files: Files,
     pub(crate) images: Images,
@@ -300,7 +300,7 @@ impl State {
         let stamp_us = stamp_us.min(STAMP_US_MAX);
         self.position.time_us = stamp_us.max(self.position.time_us + 1);
         let clock_us = if self.level < CLOCKS_LEVEL { self.position.time_us } else { stamp_us };
-        Entry { index, time_us: self.position.time_us, clock_us }
+        Entry { index, time_us: self.position.time_us, clock_us, is_batch: false }
     }
 
     /// Finishes applying a command: updates the running hash.
@@ -483,4 +483,5 @@ pub(crate) const SECTIONS: &[Section] = &[
     uptime::CONFIRMED_DATE,
     undo::checkpoint::PENDING_PERIODS,
     invites::INVITE_TIMES,
+    undo::checkpoint::AHEAD_ID,
 ];

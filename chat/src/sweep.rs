@@ -12,7 +12,7 @@ use crate::{
 
 impl State {
     /// On every [`SWEEP_EVERY`]th entry, sweeps the next account or continues with an unfinished one.
-    pub(crate) fn sweep_next(&mut self, Entry { index, time_us, clock_us }: Entry) {
+    pub(crate) fn sweep_next(&mut self, Entry { index, time_us, clock_us, .. }: Entry) {
         if !index.is_multiple_of(SWEEP_EVERY) {
             return;
         }

@@ -22,7 +22,7 @@ pub const TEAM_NAME_BYTES_MAX: usize = 64;
 pub(crate) struct TeamNames {
     /// Empty if the team has no name.
     current: String,
-    /// The name that each renaming in the audit log set, by entry index. It is dropped with that entry.
+    /// The name that each renaming in the audit log set, by the id of its record. It is dropped with that record.
     pub(crate) audited: Map<u64, String>,
 }
 
@@ -34,7 +34,7 @@ impl State {
             return Ok((CommandResponse::SettingChanged, None));
         }
         self.team_names.current = name.into();
-        self.team_names.audited.insert(entry.index, name.into());
+        self.team_names.audited.insert(self.next_audit_id(entry), name.into());
         self.audit(entry, by, AuditAction::TeamRenamed);
         Ok((CommandResponse::SettingChanged, Some(Event::TeamChanged { index: entry.index })))
     }

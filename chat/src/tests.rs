@@ -5,6 +5,7 @@ mod access_kit;
 mod access_properties;
 mod annotations;
 mod api_tokens;
+mod batches;
 mod bodies;
 mod bot_sockets;
 mod bots;

@@ -91,7 +91,7 @@ impl Delayed {
 
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 struct Pending {
-    /// The index of the entry that requested it.
+    /// The index of the entry that requested it, or the next free number.
     id: u64,
     by: AccountId,
     /// The leader timestamp at which its period ends. From level 17 it is only displayed.
@@ -106,6 +106,8 @@ struct Pending {
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Undo {
     within_us: u64,
+    /// The last id that was above the index of its entry, or 0.
+    ahead_id: u64,
     pending: Map<Subject, Pending>,
     members: Map<(ConversationId, AccountId), channel::FormerMember>,
     /// The threads that those members followed, by the `seq` of the root.
@@ -169,6 +171,15 @@ impl Undo {
         if let Delayed::TeamRetention { within_us } = action { Some(within_us) } else { None }
     }
 
+    /// Returns an id that no action has had. A batch can need several, which later entries must then skip.
+    fn take_id(&mut self, entry: Entry) -> u64 {
+        if self.ahead_id < entry.index && !(entry.is_batch && self.find(entry.index).is_ok()) {
+            return entry.index;
+        }
+        self.ahead_id = self.ahead_id.max(entry.index).saturating_add(1);
+        self.ahead_id
+    }
+
     fn find(&self, id: u64) -> Result<Pending, Rejection> {
         self.pending.values().find(|it| it.id == id).copied().ok_or(Rejection::NoSuchPendingAction)
     }
@@ -225,12 +236,11 @@ impl State {
             let since_us =
                 self.uncertain_since_us().unwrap_or(0).min(entry.time_us).min(STAMP_US_MAX);
             let due_us = entry.clock_us.max(since_us) + self.undo.within_us;
+            let id = self.undo.take_id(entry);
             let period = self
                 .uptime()
                 .map(|_| Period { since_us: entry.time_us, length_us: self.undo.within_us });
-            self.undo
-                .pending
-                .insert(subject, Pending { id: entry.index, by, due_us, action, period });
+            self.undo.pending.insert(subject, Pending { id, by, due_us, action, period });
         }
     }
 

@@ -54,6 +54,7 @@
 #![expect(clippy::unwrap_used, reason = "a test fails loudly")]
 
 mod access_tokens;
+mod all_or_nothing;
 mod asset_headers;
 mod backup;
 mod bots;

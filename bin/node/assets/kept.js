@@ -1,6 +1,8 @@
 // What somebody sets for themselves: favourites, and what conversations may call them for. The cluster keeps
 // it, so it is the same on every device, and does not go with a node.
 
+import { hasBatchLevel } from './levels.js';
+
 const FAVOURITE = 'favourite';
 const NOTIFY = 'notify';
 /** In the order of `Date.getDay`. */
@@ -91,6 +93,17 @@ export class Kept {
   async put(key, value) {
     await this.send(key, value);
     this.told({ key, value });
+    this.app.tell();
+  }
+
+  /** Like `put`, for up to 32 keys: all or none, once every node supports that. @param {string[][]} items keys with their values */
+  async putAll(items) {
+    if (items.length < 2 || !hasBatchLevel(this.app)) {
+      for (const [key, value] of items) await this.put(key, value);
+      return;
+    }
+    await this.app.api.call('PATCH', '/v1/me/preferences', { items: Object.fromEntries(items) });
+    for (const [key, value] of items) this.told({ key, value });
     this.app.tell();
   }
 

@@ -22,6 +22,8 @@ const GUEST_LEVEL = 15;
 const SLACK_LEVEL = 15;
 /** Job titles and time zones. */
 const PROFILE_LEVEL = 16;
+/** Changing several preferences, or a whole user group, with one request. */
+const BATCH_LEVEL = 17;
 
 /** @param {import('./app.js').App} app */
 export function hasFollowLevel(app) {
@@ -81,4 +83,9 @@ export function hasSlackLevel(app) {
 /** @param {import('./app.js').App} app */
 export function hasProfileLevel(app) {
   return (app.pulse.cluster?.level ?? 0) >= PROFILE_LEVEL;
+}
+
+/** @param {import('./app.js').App} app */
+export function hasBatchLevel(app) {
+  return (app.pulse.cluster?.level ?? 0) >= BATCH_LEVEL;
 }

@@ -14,6 +14,11 @@ const MEMBER = 'in-section:';
 /** @typedef {{id: string, position: number, name: string}} Section */
 /** @typedef {import('./conversation.js').Conversation} Conversation */
 
+/** The key and the value that store a section. @param {Section} section */
+function preferenceOf({ id, position, name }) {
+  return [SECTION + id, `${position} ${wellFormed(name)}`];
+}
+
 export class Sections {
   /** @param {import('./app.js').App} app */
   constructor(app) {
@@ -36,18 +41,17 @@ export class Sections {
     return section !== undefined && items.has(SECTION + section) ? section : undefined;
   }
 
-  /** Returns the new section's id. @param {string} name */
-  async create(name) {
+  /** @param {string} name @param {Conversation} [first] a conversation to move into it */
+  async create(name, first) {
     const { all } = this;
     if (all.length >= SECTIONS_MAX) throw new ApiError(400, 'too_many_sections');
-    const id = this.app.ids.next().slice(-8);
-    await this.save({ id, position: (all.at(-1)?.position ?? 0) + 1, name });
-    return id;
+    const section = { id: this.app.ids.next().slice(-8), position: (all.at(-1)?.position ?? 0) + 1, name };
+    await (first ? this.move(first, section.id, [preferenceOf(section)]) : this.save(section));
   }
 
   /** @param {Section} section */
-  save({ id, position, name }) {
-    return this.app.kept.put(SECTION + id, `${position} ${wellFormed(name)}`);
+  save(section) {
+    return this.app.kept.putAll([preferenceOf(section)]);
   }
 
   /** @param {string} id @param {-1 | 1} step */
@@ -56,7 +60,7 @@ export class Sections {
     const from = all.findIndex((section) => section.id === id);
     if (!all[from + step]) return;
     all.splice(from + step, 0, ...all.splice(from, 1));
-    for (const [position, section] of all.entries()) if (section.position !== position) await this.save({ ...section, position });
+    await this.app.kept.putAll(all.flatMap((section, position) => (section.position === position ? [] : [preferenceOf({ ...section, position })])));
   }
 
   /** Its conversations return to their usual places. @param {string} id */
@@ -65,15 +69,19 @@ export class Sections {
     for (const key of [SECTION + id, ...members.map(([key]) => key)]) await this.app.kept.put(key, '');
   }
 
-  /** @param {Conversation} conversation @param {string} section its id, or empty for the usual place */
-  async move({ id }, section) {
+  /**
+   * @param {Conversation} conversation
+   * @param {string} section its id, or empty for the usual place
+   * @param {string[][]} others preferences to store together with the move
+   */
+  async move({ id }, section, others = []) {
     const { kept, store, listing, pending } = this.app;
     // The entry of a permanently deleted channel is still stored.
     const mayPrune = section !== '' && listing.is_loaded && !pending.items.some(({ action }) => action === 'delete_channel');
     const current = new Set(store.list().map((conversation) => MEMBER + conversation.id));
     const stale = mayPrune ? [...kept.items.keys()].filter((key) => key.startsWith(MEMBER) && !current.has(key)) : [];
     for (const key of stale) await kept.put(key, '');
-    return kept.put(MEMBER + id, section);
+    return kept.putAll([...others, [MEMBER + id, section]]);
   }
 
   /** An account has few preferences, so a conversation that the user has left gives up its own. @param {any} frame */

@@ -17,17 +17,24 @@ impl State {
         channel: &str,
         enabled: bool,
     ) -> ExecResult {
-        let id = self.visible_channel(by, channel)?;
-        self.check_channel_permission(by, ChannelPermission::Change, id)?;
-        self.channel_known_mut(id)
-            .filter(|it| !it.is_group)
-            .ok_or(Rejection::NotAllowed)?
-            .is_announcement = enabled;
+        let id = self.check_may_restrict_posting(by, channel)?;
+        self.channel_known_mut(id).ok_or(Rejection::NotAllowed)?.is_announcement = enabled;
         self.audit_in(entry, by, id, AuditAction::ChannelSet { conversation: id });
         Ok((
             CommandResponse::SettingChanged,
             Some(Event::Channel { index: entry.index, conversation: id }),
         ))
+    }
+
+    /// Checks that `by` may set who posts in a channel, and returns its id.
+    pub(crate) fn check_may_restrict_posting(
+        &self,
+        by: AccountId,
+        channel: &str,
+    ) -> Result<ConversationId, Rejection> {
+        let id = self.visible_channel(by, channel)?;
+        self.check_channel_permission(by, ChannelPermission::Change, id)?;
+        self.channel_at(id).filter(|it| !it.is_group).map(|_| id).ok_or(Rejection::NotAllowed)
     }
 
     fn is_announcement(&self, id: ConversationId) -> bool {

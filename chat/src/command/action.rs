@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     accounts::registration::Registration,
     apply::{Caller, Entry, ExecResult},
+    batch::{self, Part},
     bots::{cards::BotPost, layout::Layout},
     channels::NewChannel,
     command::{
@@ -149,10 +150,12 @@ pub enum Action {
     Schedule(ScheduleAction),
     /// Mail an invite or a claim link, or change the caller's e-mail address.
     Email(EmailAction),
+    /// Make several changes of one object, all or none.
+    Batch(Vec<Part>),
 }
 
 impl Action {
-    pub(crate) const fn class(&self) -> Class {
+    pub(crate) fn class(&self) -> Class {
         match self {
             Self::Logout { .. } => Class(1, GUEST | RESERVE | UNENROLLED),
             Self::CreateChannel { .. } => Class(1, TOKEN),
@@ -179,6 +182,7 @@ impl Action {
             Self::UserGroup(_, action) => action.class(),
             Self::Schedule(action) => action.class(),
             Self::Email(action) => action.class(),
+            Self::Batch(parts) => batch::class(parts),
         }
     }
 
@@ -308,6 +312,7 @@ impl Action {
             | Self::Import(_)
             | Self::UserGroup(..)
             | Self::Schedule(_)
+            | Self::Batch(_)
             | Self::Image(_) => hash_of(self),
         }
     }
@@ -378,6 +383,7 @@ impl State {
             Action::Schedule(action) => self.apply_schedule_action(entry, caller, action),
             Action::Email(action) => self.apply_email_action(entry, account, action),
             Action::Import(action) => self.apply_import_action(entry, account, action),
+            Action::Batch(parts) => self.apply_batch(entry, caller, parts),
             Action::Account(action) => self.apply_account_action(entry, caller, action),
         }
     }

@@ -383,7 +383,7 @@ mod tests {
     fn block_summaries_follow_edits_and_deletions_and_survive_loading() {
         let (mut posts, total) = (Posts::default(), 2 * BLOCK_MESSAGES + 40);
         for index in 1..=total {
-            posts.push(Entry { index, time_us: index, clock_us: index }, 0, None);
+            posts.push(Entry { index, time_us: index, clock_us: index, is_batch: false }, 0, None);
         }
         let texts = |posts: &Posts| Vec::from_iter(posts.parts(5, total).map(|part| part.2));
         let second = Some(BLOCK_MESSAGES + 1..=2 * BLOCK_MESSAGES);
@@ -416,7 +416,7 @@ mod tests {
             for index in 1..=count {
                 let time_us = index << shift;
                 let author = u32::try_from(index * 997).unwrap();
-                posts.push(Entry { index: time_us, time_us, clock_us: time_us }, author, (index % 3 == 0).then_some(1));
+                posts.push(Entry { index: time_us, time_us, clock_us: time_us, is_batch: false }, author, (index % 3 == 0).then_some(1));
                 if index % 4 == 1 {
                     posts.edit(posts.get(index).unwrap(), u64::MAX);
                 }

@@ -89,7 +89,12 @@ fn samples() -> Vec<(&'static str, Command)> {
     samples.extend(actions.chain(acts_of_level_7()).map(|(name, action)| {
         (name, Body::Act { account: AccountId(5), session: SessionId(200), action })
     }));
-    samples.into_iter().chain(bodies_since_level_9()).map(with_request).collect()
+    samples.into_iter().chain(bodies_since_level_9()).chain([batch()]).map(with_request).collect()
+}
+
+fn batch() -> (&'static str, Body) {
+    let action = super::batches::sample();
+    ("batch", Body::Act { account: AccountId(5), session: SessionId(200), action })
 }
 
 fn later_actions() -> Vec<(&'static str, Action)> {

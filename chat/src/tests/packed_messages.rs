@@ -18,7 +18,8 @@ use crate::{
 fn posts(count: u64) -> Posts {
     let mut posts = Posts::default();
     for seq in 1..=count {
-        let entry = Entry { index: 3 * seq, time_us: 10 * seq, clock_us: 10 * seq };
+        let entry =
+            Entry { index: 3 * seq, time_us: 10 * seq, clock_us: 10 * seq, is_batch: false };
         let parent = (seq > 1).then(|| seq - 1);
         assert_eq!(posts.push(entry, author_of(seq), parent), seq);
     }
@@ -58,7 +59,7 @@ fn messages_are_found_across_chunks() {
 fn a_copy_is_not_changed_by_what_comes_after() {
     let mut posts = posts(600);
     let kept = posts.clone();
-    let entry = Entry { index: 1_801, time_us: 6_001, clock_us: 6_001 };
+    let entry = Entry { index: 1_801, time_us: 6_001, clock_us: 6_001, is_batch: false };
     posts.push(entry, 0, None);
     posts.edit(posts.get(5).unwrap(), 1_802);
     assert!(posts.delete(posts.get(6).unwrap()));
@@ -179,7 +180,7 @@ proptest! {
             let last = u64::try_from(authors.len()).unwrap();
             if step < 20 {
                 let author = u32::try_from(step % 2).unwrap();
-                let entry = Entry { index: last + 2, time_us: last + 2, clock_us: last + 2 };
+                let entry = Entry { index: last + 2, time_us: last + 2, clock_us: last + 2, is_batch: false };
                 conversation.post(entry, if author == 0 { reader } else { other }, author, None);
                 authors.push(author);
             } else {

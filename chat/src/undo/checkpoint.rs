@@ -74,9 +74,21 @@ pub(crate) const PENDING: Section = Section {
             };
             let mut require = policy.about(id);
             require("invalid_action", is_valid);
-            require("future_index", id <= state.applied());
+            require("future_index", id <= state.applied().max(state.undo.ahead_id));
         }
     },
+};
+
+/// Has at most one item.
+pub(crate) const AHEAD_ID: Section = Section {
+    tag: 97,
+    name: "pending_ahead_id",
+    items: |state| all(Some(state.undo.ahead_id).filter(|id| *id > 0).into_iter()),
+    load: |state, bytes| {
+        state.undo.ahead_id = item(bytes)?;
+        Some(())
+    },
+    check: |_, _| {},
 };
 
 pub(crate) const MEMBERS: Section = Section {

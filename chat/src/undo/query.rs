@@ -17,7 +17,7 @@ use crate::{
 /// A pending action, as one reader sees it.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct PendingView {
-    /// The index of the entry that requested it.
+    /// Its id. Later actions have higher ones.
     pub id: u64,
     /// The thing that it changes.
     pub subject: Subject,

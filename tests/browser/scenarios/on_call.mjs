@@ -36,7 +36,8 @@ async function createsAGroup(ann) {
   await submit(ann, { name: "ben", users: "ben, cloe" }, "no user named cloe");
   await submit(ann, { users: "ben, @cleo dan" }, "is taken");
   await inspect(ann, "group-form");
-  await submit(ann, { name: "oncall" });
+  await submit(ann, { name: "oncall", bot: "nobody" }, "Bot not found");
+  await submit(ann, { bot: "" });
   await ann.at("group-row").getByText("3 members").waitFor();
   await inspect(ann, "groups");
   await ann.open("#ops");

@@ -1,5 +1,6 @@
 //! The properties of every reachable state.
 
+mod batches;
 mod queries;
 mod readers;
 
@@ -16,7 +17,7 @@ use chat::{
 };
 use fastrand::Rng;
 
-pub(crate) use self::{queries::queries, readers::Readers};
+pub(crate) use self::{batches::batch, queries::queries, readers::Readers};
 
 /// Checks that no policy rule is broken.
 pub(crate) fn policy(state: &State, level: u16) {

@@ -16,6 +16,7 @@ macro_rules! recipes {
 }
 
 mod accounts;
+mod batches;
 mod email;
 mod imports;
 mod integrations;
@@ -96,6 +97,7 @@ recipes!(ACTIONS: Action, |d|
     10 => UserGroup(d.user_group(), d.variant(team::USER_GROUPS)),
     16 => Email(d.variant(email::ACTIONS)),
     16 => Schedule(d.variant(scheduled::ACTIONS)),
+    20 => Batch(d.batch()),
 );
 
 /// The kinds of each enum, with the variant that contains the enum.

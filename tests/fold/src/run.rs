@@ -315,6 +315,11 @@ impl<'a> Run<'a> {
             } = command.body()
             {
                 self.apply_undo(&command, *account, *id)
+            } else if let Some((_, Action::Batch(_))) = command.body().action() {
+                let before = self.state.clone();
+                let applied = self.state.apply(index, self.now_us, &command);
+                checks::batch(&before, &self.state, &command, self.now_us, applied.outcome);
+                applied
             } else {
                 self.state.apply(index, self.now_us, &command)
             };

@@ -21,4 +21,11 @@ pub(super) const MUTANTS: &[Mutant] = &[
             "rest.get(..count).filter(|_| count <= PART_BYTES_MAX)",
         )],
     },
+    Mutant {
+        trap: None,
+        name: "batch-applied-in-part",
+        removed: "restoring the state when a later part of a batch is rejected",
+        caught: Bursts(2_000),
+        changes: &[("chat", "before.filter(|_| «result.is_err()»)", "false")],
+    },
 ];

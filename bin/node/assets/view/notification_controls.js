@@ -75,7 +75,7 @@ function dayName(day) {
 }
 
 /** @param {App} app */
-function openDays({ kept, api }) {
+function openDays({ kept }) {
   const options = [...Object.entries(DAY_MODES), ['custom', 'custom']].map(([value, name]) => [value, t(`controls.day.${name}`)]);
   const rows = WEEK.map((day) => {
     const value = kept.items.get(`quiet:${DAYS[day]}`) ?? '';
@@ -90,10 +90,8 @@ function openDays({ kept, api }) {
   });
   openForm({ title: t('controls.days'), action: t('channel.save') }, [h('p', { class: 'muted' }, t('controls.days.note')), ...rows], async (values) => {
     if (DAYS.some((day) => values[day] === 'custom' && values[`${day}-from`] === values[`${day}-to`])) throw new ApiError(400, 'quiet_hours_empty');
-    for (const day of DAYS) {
-      const value = values[day] === 'custom' ? `${values[`${day}-from`]}-${values[`${day}-to`]}` : values[day];
-      if (value !== (kept.items.get(`quiet:${day}`) ?? '')) await api.call('PUT', `/v1/me/preferences/quiet:${day}`, { value });
-    }
+    const days = DAYS.map((day) => [`quiet:${day}`, values[day] === 'custom' ? `${values[`${day}-from`]}-${values[`${day}-to`]}` : values[day]]);
+    await kept.putAll(days.filter(([key, value]) => value !== (kept.items.get(key) ?? '')));
   });
 }
 

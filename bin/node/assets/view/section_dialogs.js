@@ -17,7 +17,7 @@ function nameInput(value) {
 
 /** @param {App} app */
 export function openNewSection(app) {
-  openForm({ title: t('sections.new'), action: t('sections.create') }, [field(t('sections.name'), nameInput(), t('sections.note'))], async ({ name }) => void (await app.sections.create(name)));
+  openForm({ title: t('sections.new'), action: t('sections.create') }, [field(t('sections.name'), nameInput(), t('sections.note'))], ({ name }) => app.sections.create(name));
 }
 
 /** @param {App} app @param {import('../conversation.js').Conversation} conversation */
@@ -31,7 +31,7 @@ export function openSectionChoice(app, conversation) {
   choice.addEventListener('change', update);
   update();
   openForm({ title: t('sections.move'), action: t('channel.save') }, [field(t('sections.section'), choice), nameField], async (values) => {
-    await sections.move(conversation, values.section === NEW ? await sections.create(values.name) : values.section);
+    await (values.section === NEW ? sections.create(values.name, conversation) : sections.move(conversation, values.section));
   });
 }
 

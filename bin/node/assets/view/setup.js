@@ -33,9 +33,12 @@ export async function openSetup(app) {
     event.preventDefault();
     try {
       const registration = new FormData(form).get('registration');
-      await app.team.set(hasFollowLevel(app) ? { name: name.value.trim(), registration } : { registration });
-      if (undo?.checked) await app.team.set({ undo_within: UNDO_SUGGESTED_S });
-      if (previews?.checked) await app.team.set({ link_previews: 'public' });
+      await app.team.set({
+        registration,
+        ...(hasFollowLevel(app) && { name: name.value.trim() }),
+        ...(undo?.checked && { undo_within: UNDO_SUGGESTED_S }),
+        ...(previews?.checked && { link_previews: 'public' }),
+      });
       if (general.checked) await makeDefaultChannel(app);
       await app.kept.set(SET_UP, '1');
       element.close();

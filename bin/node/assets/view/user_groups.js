@@ -1,6 +1,7 @@
 // The team page's list of user groups.
 
 import { h } from '../dom.js';
+import { hasBatchLevel } from '../levels.js';
 import { t } from '../words.js';
 import { confirm } from './dialogs.js';
 import { button, field, input, openForm, showRows } from './forms.js';
@@ -46,7 +47,14 @@ export class UserGroupsPanel {
     ];
     openForm({ title: group ? `@${name}` : t('groups.create'), action: t('channel.save') }, fields, async (values) => {
       const users = values.users.split(/[\s,]+/).filter(Boolean);
-      // After an unknown bot, the next attempt finds the group created.
+      if (hasBatchLevel(this.app)) {
+        const change = { ...(users.join() !== group?.users.join() && { users }), ...(values.bot !== (group?.bot ?? '') && { bot: values.bot }) };
+        if (!group) await api.post('/v1/usergroups', { name: values.name, ...change });
+        else if (Object.keys(change).length > 0) await api.call('PATCH', `/v1/usergroups/${group.name}`, change);
+        await this.load();
+        return;
+      }
+      // Older nodes need two requests. After an unknown bot, the next attempt finds the group created.
       if (!group) group = await api.post('/v1/usergroups', { name: values.name, users });
       else if (users.join() !== group.users.join()) group = await api.call('PUT', `/v1/usergroups/${group.name}/members`, { users });
       nameInput.readOnly = true;

@@ -23,6 +23,7 @@
 //! - resource limits are enforced here, once for all gateways.
 
 mod admission;
+mod batch;
 mod context;
 mod error;
 mod features;
@@ -73,7 +74,7 @@ pub use self::{
         search::{Search, SearchHit},
         second_factor,
         session::Caller,
-        settings::{ChangePolicies, ChangeSettings, LinkSettings, Policies, Settings},
+        settings::{Policies, Settings},
         slack, slash_commands, sso, subscription,
         subscription::{ClientEvent, Delivery, Subscription},
         team, threads, undo,

@@ -85,6 +85,7 @@ pub(crate) const ROUTES: &[(&str, &str)] = &[
     ("PUT", "/v1/me/picture"),
     ("DELETE", "/v1/me/picture"),
     ("GET", "/v1/me/preferences"),
+    ("PATCH", "/v1/me/preferences"),
     ("PUT", "/v1/me/preferences/{key}"),
     ("GET", "/v1/me/push"),
     ("POST", "/v1/me/push"),

@@ -92,6 +92,8 @@ pub const PARSERS: &[Parser] = &[
     body::<api::profiles::SetProfile>("SetProfile"),
     body::<api::user_groups::NewUserGroup>("NewUserGroup"),
     body::<api::user_groups::SetUserGroupMembers>("SetUserGroupMembers"),
+    body::<api::user_groups::ChangeUserGroup>("ChangeUserGroup"),
+    body::<api::preferences::SetPreferences>("SetPreferences"),
     body::<api::user_groups::SetUserGroupBot>("SetUserGroupBot"),
     body::<api::notifications::PauseNotifications>("PauseNotifications"),
     body::<api::notifications::SetKeywords>("SetKeywords"),

@@ -2,6 +2,7 @@
 
 mod account;
 mod admin;
+mod all_or_nothing;
 mod avatars_and_custom_emoji;
 mod channel_deletion;
 mod coalescing;

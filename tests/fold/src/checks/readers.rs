@@ -8,15 +8,17 @@ use chat::{
     Role, SignIn, State, SystemAction, Target, TeamAction, TokenHash,
     email::{EmailAction, MailId, MailStep},
     import::{ConversationKind, ImportStep, NewConversation, Origin, SourceId, Step},
+    limits::PAGE_MAX,
     scheduled::Destination,
     sso::SsoSignup,
+    undo::Subject,
 };
 
 #[derive(Debug, Default)]
 pub(crate) struct Readers {
     public: BTreeSet<ConversationId>,
     members: BTreeSet<(AccountId, ConversationId)>,
-    /// The deleted channels, by the index of the deletion. Their readers stay above, for a restore.
+    /// The deleted channels, by the id of the deletion. Their readers stay above, for a restore.
     deleted: BTreeMap<u64, ConversationId>,
     guests: BTreeSet<AccountId>,
     invites: BTreeMap<TokenHash, Invite>,
@@ -45,9 +47,9 @@ impl Readers {
             || self.members.contains(&(account, id))
     }
 
-    /// Whether this entry deleted a channel that has not returned.
-    pub(crate) fn is_deletion(&self, index: u64) -> bool {
-        self.deleted.contains_key(&index)
+    /// Whether this pending action deleted a channel that has not returned.
+    pub(crate) fn is_deletion(&self, id: u64) -> bool {
+        self.deleted.contains_key(&id)
     }
 
     pub(crate) fn is_guest(&self, account: AccountId) -> bool {
@@ -57,6 +59,11 @@ impl Readers {
     /// Follows the command that `state` has just accepted.
     pub(crate) fn apply(&mut self, state: &State, body: &Body, response: CommandResponse) {
         match body {
+            Body::Act { account, action: Action::Batch(parts), .. } => {
+                for action in parts.iter().filter_map(|part| part.action(state).ok()) {
+                    self.act(state, *account, &action, response);
+                }
+            }
             Body::Act { account, action, .. } => self.act(state, *account, action, response),
             Body::Register(register)
             | Body::DeviceSignIn(DeviceSignIn { sign_in: SignIn::Register(register), .. }) => {
@@ -194,7 +201,11 @@ impl Readers {
                 self.members.remove(&(id_of(user), conversation));
             }
             (_, CommandResponse::ChannelDeleted { conversation }) => {
-                self.deleted.insert(state.applied(), conversation);
+                let newest =
+                    state.pending_actions(by, state.applied() - 1, PAGE_MAX).unwrap_or_default();
+                let pending = newest.iter().find(|it| it.subject == Subject::Channel(conversation));
+                self.deleted
+                    .insert(pending.map_or_else(|| state.applied(), |it| it.id), conversation);
             }
             (Action::Team(TeamAction::Undo { id, .. }), _) => {
                 self.deleted.remove(id);

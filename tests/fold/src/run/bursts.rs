@@ -24,7 +24,8 @@ const BURSTS_PER_CHECK: u64 = 20;
 const BURSTS_PER_TEAM: u64 = 40;
 
 /// The commands that change permissions. A team uses three quarters of them.
-const PERMISSIONS: [Kind; 12] = [
+const PERMISSIONS: [Kind; 13] = [
+    "Action::Batch",
     "Action::Invite",
     "Action::Join",
     "Action::Leave",

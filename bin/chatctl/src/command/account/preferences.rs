@@ -81,17 +81,19 @@ pub(super) async fn quiet(app: &App, args: QuietArgs) -> Result<(), ClientError>
             return Err(ClientError::usage_hint(format!("{hours:?} is not a time range"), hint));
         }
     };
+    if args.day.is_empty() {
+        app.client()?.set_preference("quiet", hours).await?;
+    } else {
+        let days = args.day.iter().map(|day| (format!("quiet:{day}"), hours.to_owned()));
+        app.client()?.set_preferences(&days.collect()).await?;
+    }
     if !matches!(hours, "" | "off") {
         store_time_zone(app).await;
     }
     if !args.day.is_empty() {
-        for day in &args.day {
-            app.client()?.set_preference(&format!("quiet:{day}"), hours).await?;
-        }
         let text = format!("quiet hours on {}: {}", args.day.join(", "), args.hours);
         return app.output.done(&json!({"quiet": hours, "days": args.day}), &text);
     }
-    app.client()?.set_preference("quiet", hours).await?;
     let text = if hours.is_empty() {
         "quiet hours are off".into()
     } else {

@@ -2,7 +2,7 @@
 
 use clap::{Args, ValueEnum};
 use jiff::Timestamp;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::{
     ClientError, Person,
@@ -60,7 +60,7 @@ fn guest_end(text: &str) -> Result<GuestEnd, String> {
     (text != "never").then(|| when::at(text, &when::now())).transpose().map(GuestEnd)
 }
 
-/// Checks the end before anything is sent, because a node changes the role before it checks the end.
+/// Checks the end before anything is sent, because nodes up to release 0.6.0 change the role before they check it.
 fn check_end(end: Timestamp) -> Result<String, ClientError> {
     let ahead_us = u64::try_from(end.as_microsecond() - Timestamp::now().as_microsecond());
     if !ahead_us.is_ok_and(|it| (1..=chat::scheduled::AHEAD_US_MAX).contains(&it)) {
@@ -71,11 +71,16 @@ fn check_end(end: Timestamp) -> Result<String, ClientError> {
 
 pub(super) async fn role(app: &App, args: RoleArgs) -> Result<(), ClientError> {
     let RoleArgs { user: Name(user), role, until, leave_hidden_channels } = args;
+    let mut change = json!({});
+    if leave_hidden_channels {
+        change["leave_hidden_channels"] = true.into();
+    }
     match (role, until, leave_hidden_channels) {
-        (RoleName::Guest, Some(until), _) => set_guest_end(app, &user, until).await?,
+        (RoleName::Guest, Some(until), _) => set_guest_end(app, &user, until, change).await?,
         (RoleName::Guest, None, _) | (_, None, false) => {
             let role = role.as_str();
-            let changed = app.client()?.change_user(&user, json!({"role": role})).await?;
+            change["role"] = role.into();
+            let changed = app.client()?.change_user(&user, change).await?;
             app.output.done(&changed, &format!("{user} now has the role {role}"))?;
         }
         (_, Some(_), _) => return Err(ClientError::usage("--until is only for the role guest")),
@@ -84,7 +89,6 @@ pub(super) async fn role(app: &App, args: RoleArgs) -> Result<(), ClientError> {
         }
     }
     if leave_hidden_channels {
-        app.client()?.change_user(&user, json!({"leave_hidden_channels": true})).await?;
         app.output.note(&format!("{user} has left the private channels that you cannot see"));
     }
     // The role has changed, so a failure to read this must not fail the command.
@@ -101,13 +105,18 @@ pub(super) async fn role(app: &App, args: RoleArgs) -> Result<(), ClientError> {
     Ok(())
 }
 
-/// Makes the user a guest with this end. The role is sent only if it changes, because that needs an owner.
-async fn set_guest_end(app: &App, user: &str, GuestEnd(end): GuestEnd) -> Result<(), ClientError> {
+/// Sends `change` with the role guest and this end. The role is sent only if it changes, because that needs an owner.
+async fn set_guest_end(
+    app: &App,
+    user: &str,
+    GuestEnd(end): GuestEnd,
+    mut change: Value,
+) -> Result<(), ClientError> {
     let until = end.map(check_end).transpose()?;
     let until = until.as_deref().unwrap_or("never");
     let client = app.client()?;
     let before = client.people(Some(user), None, 1).await?.items.pop();
-    let mut change = json!({"until": until});
+    change["until"] = until.into();
     if !before.as_ref().is_some_and(Person::is_guest) {
         change["role"] = "guest".into();
     }

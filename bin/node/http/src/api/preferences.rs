@@ -24,6 +24,12 @@ super::table! {
         responses((status = 200, description = "All your preferences", body = Preferences)),
     }
 
+    /// Set several preferences, all or none.
+    patch "/v1/me/preferences" => set_preferences {
+        tag = "account", request_body = SetPreferences,
+        responses((status = 204, description = "The preferences were saved")),
+    }
+
     /// Set a preference.
     ///
     /// Keys in use: `notify:ID` (`all`, `mentions` or `none`) and `favourite:ID` (`1`), where `ID` is a conversation
@@ -37,6 +43,16 @@ super::table! {
 
 async fn preferences(Reader { caller, call }: Reader, _: Params<ReadQuery>) -> Json<Preferences> {
     Json(Preferences { items: call.preferences(caller) })
+}
+
+async fn set_preferences(
+    call: RequestContext,
+    caller: Caller,
+    key: Key,
+    Body(params): Body<SetPreferences>,
+) -> Result<StatusCode, ApiError> {
+    call.set_preferences(caller, key.id, params.items).await?;
+    Ok(StatusCode::NO_CONTENT)
 }
 
 async fn set_preference(
@@ -66,4 +82,13 @@ pub(crate) struct SetPreference {
     /// A single line of at most 256 UTF-8 bytes. An empty value removes the preference.
     #[cfg_attr(test, schema(value_type = schema::PreferenceValue))]
     pub(crate) value: String,
+}
+
+/// The request body of `PATCH /v1/me/preferences`.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub(crate) struct SetPreferences {
+    /// 1 to 32 keys with their values. An empty value removes a preference, and omitted keys are unchanged.
+    items: BTreeMap<String, String>,
 }

@@ -1,6 +1,7 @@
 //! Team settings: the name, registration, erasure, retention, signing in, and push notifications.
 
 use axum::Json;
+use chat::{RetentionPolicy, Setting, SettingChange, limits::SECOND_US};
 use engine::{
     service,
     service::{Caller, RequestContext},
@@ -47,7 +48,7 @@ async fn change(
     key: Key,
     Body(params): Body<ChangeSettings>,
 ) -> Result<Json<Settings>, ApiError> {
-    Ok(Json(call.change_settings(caller, key.id, params.into()).await?.into()))
+    Ok(Json(call.change_settings(caller, key.id, params.changes()).await?.into()))
 }
 
 /// The team settings. Those for signing in and push are absent below feature level 12.
@@ -180,7 +181,8 @@ impl From<service::Settings> for Settings {
             notice,
             policies,
             has_email,
-            links,
+            link_previews,
+            call_url,
         } = settings;
         Self {
             name,
@@ -197,46 +199,51 @@ impl From<service::Settings> for Settings {
             email: policies.as_ref().filter(|_| has_email).map(|it| it.email),
             email_text: policies.as_ref().filter(|_| has_email).map(|it| it.email_text),
             sso_group: policies.and_then(|it| it.sso_group),
-            link_previews: links.previews.map(Into::into),
-            call_url: links.call_url,
+            link_previews: link_previews.map(Into::into),
+            call_url,
         }
     }
 }
 
-impl From<ChangeSettings> for service::ChangeSettings {
-    fn from(params: ChangeSettings) -> Self {
-        let policies = service::ChangePolicies {
-            push: params.push,
-            push_text: params.push_text,
-            require_second_factor: params.require_second_factor,
-            password_login: params.password_login,
-            sso_signup: params.sso_signup,
-            sso_group: params.sso_group,
-            email: params.email,
-            email_text: params.email_text,
-        };
-        let ChangeSettings { name, registration, erase_within, undo_within, retention, .. } =
-            params;
-        let (registration, keep) = (registration.map(Into::into), retention.map(|keep| keep.0));
-        Self {
-            name,
-            registration,
-            erase_within_s: erase_within,
-            undo_within_s: undo_within,
-            links: service::LinkSettings {
-                previews: params.link_previews.map(Into::into),
-                call_url: params.call_url,
-            },
-            keep,
-            policies,
-        }
+impl ChangeSettings {
+    fn changes(self) -> Vec<SettingChange> {
+        let micros = |seconds: u64| seconds.saturating_mul(SECOND_US);
+        let settings = [
+            self.retention.map(|keep| match keep.0 {
+                RetentionPolicy::For { within_us } => Setting::KeepFor { within_us },
+                RetentionPolicy::Forever | RetentionPolicy::TeamDefault => Setting::KeepForever,
+            }),
+            self.undo_within.map(|it| Setting::UndoWithin { within_us: micros(it) }),
+            self.push.map(Setting::Push),
+            self.push_text.map(Setting::PushText),
+            self.require_second_factor.map(Setting::RequireSecondFactor),
+            self.password_login.map(|is_allowed| Setting::SsoOnly(!is_allowed)),
+            self.email.map(Setting::Email),
+            self.email_text.map(Setting::EmailText),
+            self.link_previews.map(|it| Setting::LinkPreviews(it.into())),
+        ];
+        let (enabled, group) = (self.sso_signup, self.sso_group);
+        let others = [
+            self.name.map(SettingChange::Name),
+            self.registration.map(|it| SettingChange::Registration(it.into())),
+            self.erase_within.map(|it| SettingChange::EraseWithin { within_us: micros(it) }),
+            (enabled.is_some() || group.is_some())
+                .then_some(SettingChange::SsoSignup { enabled, group }),
+            self.call_url.map(SettingChange::CallUrl),
+        ];
+        settings
+            .into_iter()
+            .flatten()
+            .map(SettingChange::Set)
+            .chain(others.into_iter().flatten())
+            .collect()
     }
 }
 
 /// A retention period: a number of seconds, `forever`, or `default` for the team's setting.
 #[derive(Clone, Copy, Deserialize)]
 #[serde(try_from = "RawRetention")]
-pub(crate) struct RetentionParam(pub(crate) chat::RetentionPolicy);
+pub(crate) struct RetentionParam(pub(crate) RetentionPolicy);
 
 #[derive(Deserialize)]
 #[serde(untagged)]
@@ -252,14 +259,14 @@ impl TryFrom<RawRetention> for RetentionParam {
         let seconds = match &text {
             RawRetention::Number(seconds) => Some(*seconds),
             RawRetention::Text(text) => match &**text {
-                "forever" => return Ok(Self(chat::RetentionPolicy::Forever)),
-                "default" => return Ok(Self(chat::RetentionPolicy::TeamDefault)),
+                "forever" => return Ok(Self(RetentionPolicy::Forever)),
+                "default" => return Ok(Self(RetentionPolicy::TeamDefault)),
                 text => parse_id(text),
             },
         };
         let seconds =
             seconds.ok_or("retention must be a number of seconds, `forever` or `default`")?;
-        let within_us = seconds.saturating_mul(chat::limits::SECOND_US);
-        Ok(Self(chat::RetentionPolicy::For { within_us }))
+        let within_us = seconds.saturating_mul(SECOND_US);
+        Ok(Self(RetentionPolicy::For { within_us }))
     }
 }

@@ -28,6 +28,13 @@ super::table! {
         responses((status = 201, description = "The group", body = UserGroup)),
     }
 
+    /// Change a group's members and its bot together. Each needs the permission of its own route.
+    patch "/v1/usergroups/{name}" => change_user_group {
+        tag = "admin", request_body = ChangeUserGroup,
+        params(("name" = schema::Name, Path)),
+        responses((status = 200, description = "The group", body = UserGroup)),
+    }
+
     /// Replace a group's members. Owners, admins and the group's bot only.
     put "/v1/usergroups/{name}/members" => set_user_group_members {
         tag = "admin", request_body = SetUserGroupMembers,
@@ -64,8 +71,21 @@ async fn create_user_group(
     key: Key,
     Body(params): Body<NewUserGroup>,
 ) -> Result<(StatusCode, Json<UserGroup>), ApiError> {
-    let group = call.create_user_group(caller, key.id, &params.name, &params.users).await?;
+    let group = call
+        .create_user_group(caller, key.id, &params.name, &params.users, params.bot.as_deref())
+        .await?;
     Ok((StatusCode::CREATED, Json(group.into())))
+}
+
+async fn change_user_group(
+    call: RequestContext,
+    caller: Caller,
+    key: Key,
+    Segment(name): Segment,
+    Body(params): Body<ChangeUserGroup>,
+) -> Result<Json<UserGroup>, ApiError> {
+    let (users, bot) = (params.users.as_deref(), params.bot.as_deref());
+    Ok(Json(call.update_user_group(caller, key.id, &name, users, bot).await?.into()))
 }
 
 async fn set_user_group_members(
@@ -75,7 +95,7 @@ async fn set_user_group_members(
     Segment(name): Segment,
     Body(params): Body<SetUserGroupMembers>,
 ) -> Result<Json<UserGroup>, ApiError> {
-    Ok(Json(call.set_user_group_members(caller, key.id, &name, &params.users).await?.into()))
+    Ok(Json(call.update_user_group(caller, key.id, &name, Some(&params.users), None).await?.into()))
 }
 
 async fn set_user_group_bot(
@@ -108,6 +128,20 @@ pub(crate) struct NewUserGroup {
     #[serde(default)]
     #[cfg_attr(test, schema(value_type = schema::UserGroupMembers))]
     users: Vec<String>,
+    /// The bot that may replace the members.
+    #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
+    bot: Option<String>,
+}
+
+/// Changes to a user group. Omitted fields are unchanged.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ChangeUserGroup {
+    #[cfg_attr(test, schema(value_type = Option<schema::UserGroupMembers>))]
+    users: Option<Vec<String>>,
+    /// The bot that may replace the members; empty for none.
+    bot: Option<String>,
 }
 
 /// All members of a user group.

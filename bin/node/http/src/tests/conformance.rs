@@ -222,6 +222,7 @@ pub(super) fn body_of(schema: &Value) -> Value {
         "text" => json!("hi"),
         "at" => json!("2020-01-01T00:00:00Z"),
         "until" | "message" | "posting" | "every" | "zone" => json!(null),
+        "items" => json!({"quiet": "off"}),
         "keywords" => json!(["outage"]),
         "upto" => json!(1),
         "node" => json!(2),
@@ -341,7 +342,7 @@ async fn bodies_are_parsed_strictly() {
         let mut bodies = vec![];
         for field in good.as_object().unwrap().keys() {
             let mut body = good.clone();
-            body[field] = json!({"of": "another type"});
+            body[field] = json!({"of": ["another type"]});
             bodies.push(body);
         }
         for field in schema["required"].as_array().into_iter().flatten() {

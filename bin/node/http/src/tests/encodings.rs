@@ -86,6 +86,8 @@ fn objects_of_a_team() -> Vec<(&'static str, Vec<(&'static str, Value)>)> {
         ("EphemeralClick", vec![("button", json!("AAAA"))]),
         ("NewUserGroup", vec![("name", json!("oncall")), ("users", json!([]))]),
         ("SetUserGroupMembers", vec![("users", json!(["ann"]))]),
+        ("ChangeUserGroup", vec![("bot", json!("rota"))]),
+        ("SetPreferences", vec![("items", json!({"quiet": ""}))]),
         ("SetUserGroupBot", vec![("bot", json!("rota"))]),
         ("PauseNotifications", vec![("until", json!(null))]),
         ("SetKeywords", vec![("keywords", json!(["outage"]))]),

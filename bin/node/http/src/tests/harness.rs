@@ -250,11 +250,11 @@ impl TestResponse {
     }
 }
 
-fn key() -> RequestId {
+pub(super) fn key() -> RequestId {
     RequestId::parse(&super::fresh_key()).unwrap()
 }
 
-fn soon() -> Instant {
+pub(super) fn soon() -> Instant {
     Instant::now() + Duration::from_secs(60)
 }
 

@@ -38,6 +38,7 @@ const FIELDS: &[(&str, &str, &str)] = &[
     ("patch /v1/channels/{name}", "retention", "{}"),
     ("patch /v1/channels/{name}", "topic", "{}"),
     ("post /v1/usergroups", "users", r#"{"name":"oncall"}"#),
+    ("patch /v1/usergroups/{name}", "users", "{}"),
     ("put /v1/usergroups/{name}/members", "users", "{}"),
     ("put /v1/me/keywords", "keywords", "{}"),
     ("post /v1/groups", "users", "{}"),

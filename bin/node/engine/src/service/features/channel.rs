@@ -2,12 +2,14 @@
 
 use chat::{
     Action, ChannelPage, ChannelView, CommandResponse, MemberPage, Rejection, RequestId,
-    RetentionPolicy, SetChannel, TeamAction, channels::titles::check_title, limits, normalize,
+    RetentionPolicy, SetChannel, TeamAction, batch::Part, channels::titles::check_title, limits,
+    normalize,
 };
 
-use super::{account::validate_new_name, settings::derived_request_id, users::lookup_username};
+use super::{account::validate_new_name, users::lookup_username};
 use crate::service::{
     Caller, RequestContext, ServiceError,
+    batch::legacy_request_id,
     context::{page_size, unexpected_result},
 };
 
@@ -91,13 +93,15 @@ impl RequestContext {
             Some(title) => TeamAction::SetTitledChannel { change, title: validate_title(&title)? },
             None => TeamAction::SetChannel(change),
         };
+        let mut steps = Vec::new();
         if has_other || is_announcement.is_none() {
-            self.execute_team_action(caller, request, action).await?;
+            steps.push((request, Part::Team(action)));
         }
         if let Some(enabled) = is_announcement {
             let action = TeamAction::SetAnnouncement { channel: current_name.clone(), enabled };
-            self.execute_team_action(caller, derived_request_id(request, 1)?, action).await?;
+            steps.push((legacy_request_id(request, 1), Part::Team(action)));
         }
+        self.execute_all(caller, request, &steps).await?;
         self.channel(caller, &current_name)
     }
 

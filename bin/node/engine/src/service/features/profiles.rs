@@ -2,18 +2,17 @@
 
 use chat::{
     Rejection, RequestId, SetProfile, Status, TeamAction,
-    limits::RESILIENCE_LEVEL,
+    batch::Part,
     profiles::about::{ABOUT_BYTES_MAX, SetAbout},
 };
 
-use super::settings::derived_request_id;
 use crate::{
     clock::repeat::is_known_zone,
-    service::{Account, Caller, RequestContext, ServiceError},
+    service::{Account, Caller, RequestContext, ServiceError, batch::legacy_request_id},
 };
 
 impl RequestContext {
-    /// Sets the caller's display name and status. `None` leaves a value unchanged.
+    /// Changes all given fields of the caller's profile, or none. `None` leaves a value unchanged.
     ///
     /// # Errors
     /// A value is too long or has more than one line.
@@ -26,23 +25,15 @@ impl RequestContext {
     ) -> Result<Account, ServiceError> {
         let SetProfile { display_name, status } = profile;
         let about = SetAbout { job_title: about.job_title.map(|it| it.trim().to_owned()), ..about };
-        let has_about = about != SetAbout::default();
-        if has_about {
-            check_about(&about)?;
-            self.service.await_level(RESILIENCE_LEVEL, self.deadline).await?;
-        }
+        check_about(&about)?;
         let display_name = display_name.map(|name| name.trim().to_owned());
         let status = status.map(|status| Status { text: status.text.trim().to_owned(), ..status });
         let profile = SetProfile { display_name, status };
-        self.execute_team_action(caller, request, TeamAction::SetProfile(profile)).await?;
-        if has_about {
-            self.execute_team_action(
-                caller,
-                derived_request_id(request, 1)?,
-                TeamAction::SetAbout(about),
-            )
-            .await?;
+        let mut steps = vec![(request, Part::Team(TeamAction::SetProfile(profile)))];
+        if about != SetAbout::default() {
+            steps.push((legacy_request_id(request, 1), Part::Team(TeamAction::SetAbout(about))));
         }
+        self.execute_all(caller, request, &steps).await?;
         self.me(caller)
     }
 }

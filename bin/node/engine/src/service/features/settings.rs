@@ -1,29 +1,26 @@
 //! Team settings: the name, the registration policy, the erasure period for deleted messages, and retention.
 
-mod links;
 mod policies;
 
 use chat::{
-    Action, Registration, RequestId, RetentionPolicy, Role, Setting, TeamAction,
+    Registration, Rejection, RequestId, Role, Setting, SettingChange,
+    batch::Part,
+    calls::{CALL_URL_BYTES_MAX, is_call_url},
     limits::{self, SECOND_US},
-    undo::check_undo_within,
+    link_previews::PreviewScope,
+    permissions::Permission,
+    sso::SsoSignup,
 };
 
-pub use self::{
-    links::LinkSettings,
-    policies::{ChangePolicies, Policies},
+pub use self::policies::Policies;
+use crate::service::{
+    Caller, RequestContext, ServiceError,
+    batch::{Step, legacy_request_id},
 };
-use crate::service::{Caller, RequestContext, ServiceError, SubmitError, error::Kind};
 
 /// Warning for open registration on an address that strangers can reach.
 const OPEN_REGISTRATION_WARNING: &str = "anyone who can reach this address can register and read all public channels: use `registration invite` to \
  require an invite";
-
-/// The number of the undo period's derived request id.
-const UNDO_NUMBER: u8 = 15;
-/// The number of the first policy's derived request id, above those of the other settings.
-const FIRST_POLICY_NUMBER: u8 = 16;
-const FIRST_LINK_NUMBER: u8 = 32;
 
 /// The team settings.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -44,27 +41,10 @@ pub struct Settings {
     pub policies: Option<Policies>,
     /// Whether this node has a relay, without which the settings for e-mail do nothing.
     pub has_email: bool,
-    /// Link previews and calls.
-    pub links: LinkSettings,
-}
-
-/// Changes to the settings. `None` leaves a field unchanged.
-#[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct ChangeSettings {
-    /// The team's name, or an empty text to remove it. Owners and admins only.
-    pub name: Option<String>,
-    /// The registration policy. Owners and admins only.
-    pub registration: Option<Registration>,
-    /// The erasure period in seconds. Owners only.
-    pub erase_within_s: Option<u64>,
-    /// The undo period in seconds. Owners only.
-    pub undo_within_s: Option<u64>,
-    /// The retention policy. Owners only.
-    pub keep: Option<RetentionPolicy>,
-    /// The settings for signing in and push. Owners only.
-    pub policies: ChangePolicies,
-    /// Link previews and calls.
-    pub links: LinkSettings,
+    /// The conversations whose links get previews. `None` until every node supports them.
+    pub link_previews: Option<PreviewScope>,
+    /// The URL pattern for calls, which may be empty. `None` until every node supports it.
+    pub call_url: Option<String>,
 }
 
 impl RequestContext {
@@ -77,7 +57,13 @@ impl RequestContext {
         Ok(self.current_settings())
     }
 
-    /// Changes settings and returns the result.
+    /// The URL pattern for calls, if there is one.
+    #[must_use]
+    pub fn call_pattern(&self) -> Option<String> {
+        self.read_state(|state| Some(state.call_url().to_owned()).filter(|it| !it.is_empty()))
+    }
+
+    /// Makes all of these changes or none, and returns the result. Each setting may be listed once, in any order.
     ///
     /// # Errors
     /// The caller lacks the permission, or a value is out of range.
@@ -85,69 +71,57 @@ impl RequestContext {
         &self,
         caller: Caller,
         request: RequestId,
-        change: ChangeSettings,
+        mut changes: Vec<SettingChange>,
     ) -> Result<Settings, ServiceError> {
-        let ChangeSettings {
-            name,
-            registration,
-            erase_within_s,
-            undo_within_s,
-            keep,
-            policies,
-            links,
-        } = change;
         self.require_role(caller, Role::Admin).await?;
-        let name = name.map(|name| name.trim().to_owned());
-        if let Some(name) = &name {
-            limits::team_name(name)?;
-            self.service.await_level(limits::FOLLOW_LEVEL, self.deadline).await?;
+        changes.iter_mut().try_for_each(normalize)?;
+        let is_retry = self.read_untracked(|state| state.remembers(caller.account, request));
+        let enables_push = changes.contains(&SettingChange::Set(Setting::Push(true)));
+        if changes.iter().any(SettingChange::is_policy) {
+            self.check_policies(caller, &changes, is_retry).await?;
         }
-        let rename = name.map(|name| Action::Team(TeamAction::SetTeamName { name }));
-        // Apply the changes that may be rejected first, so that a rejection changes nothing.
-        let erase = erase_within_s.map(|seconds| {
-            let within_us = seconds.saturating_mul(SECOND_US);
-            Action::SetEraseWithin { within_us }
-        });
-        let register = registration.map(|registration| Action::SetRegistration { registration });
-        let retain = keep.map(|keep| match keep {
-            RetentionPolicy::For { within_us } => Setting::KeepFor { within_us },
-            RetentionPolicy::Forever | RetentionPolicy::TeamDefault => Setting::KeepForever,
-        });
-        let retention = retain.into_iter().map(|setting| Action::Team(TeamAction::Set(setting)));
-        let actions = erase.into_iter().chain(retention).chain(register).chain(rename);
-        // This comes first, so that it protects against the retention in the same request.
-        let undo = undo_within_s.map(|seconds| {
-            let setting = Setting::UndoWithin { within_us: seconds.saturating_mul(SECOND_US) };
-            (UNDO_NUMBER, Action::Team(TeamAction::Set(setting)))
-        });
-        if let Some(seconds) = undo_within_s {
-            check_undo_within(seconds.saturating_mul(SECOND_US))?;
-            erase_within_s
-                .map(|seconds| limits::erase_within(seconds.saturating_mul(SECOND_US)))
-                .transpose()?;
-            if let Some(RetentionPolicy::For { within_us }) = keep {
-                limits::retention(within_us)?;
-            }
-        }
-        let needs_push_key = policies.push == Some(true);
-        let policies = (FIRST_POLICY_NUMBER..).zip(self.policy_actions(caller, &policies).await?);
-        let policies =
-            policies.chain((FIRST_LINK_NUMBER..).zip(self.link_actions(caller, links).await?));
-        if needs_push_key {
+        let steps = steps(request, changes);
+        if enables_push && self.read_untracked(|state| state.push_key().is_none()) {
+            // A rejected request must not leave a key behind.
+            self.try_parts(
+                caller,
+                &steps.iter().map(|(_, part)| part.clone()).collect::<Vec<_>>(),
+            )?;
             self.service.ensure_push_key().await?;
         }
-        let policies = policies.filter_map(|(number, action)| Some((number, action?)));
-        for (done, (number, action)) in
-            undo.into_iter().chain((0..).zip(actions)).chain(policies).enumerate()
-        {
-            let result = self.execute(caller, derived_request_id(request, number)?, action).await;
-            result.map_err(|error| {
-                // `Unavailable` would wrongly claim that nothing was done.
-                let is_partial = done > 0 && error.kind == Kind::Unavailable;
-                if is_partial { SubmitError::OutcomeUnknown.into() } else { error }
-            })?;
-        }
+        self.execute_all(caller, request, &steps).await?;
         Ok(self.current_settings())
+    }
+
+    /// Checks the rules that the fold does not know or cannot explain. Below feature level 17, it does not even see a
+    /// policy that keeps its value.
+    async fn check_policies(
+        &self,
+        caller: Caller,
+        changes: &[SettingChange],
+        is_retry: bool,
+    ) -> Result<(), ServiceError> {
+        let current = self.read_untracked(|state| {
+            state
+                .check_permission(caller.account, Permission::SetSignInPolicy)
+                .map(|()| Policies::of(state))
+        })?;
+        self.service.await_level(limits::SIGN_IN_LEVEL, self.deadline).await?;
+        if is_retry {
+            return Ok(());
+        }
+        if current.password_login && changes.contains(&SettingChange::Set(Setting::SsoOnly(true))) {
+            self.service.sso()?;
+        }
+        for change in changes {
+            self.read_untracked(|state| Part::Setting(change.clone()).action(state)).map_err(
+                |rejection| {
+                    let detail = "a group applies only while sign-up through single sign-on is on";
+                    ServiceError::from(rejection).with_detail(Some(detail.to_owned()))
+                },
+            )?;
+        }
+        Ok(())
     }
 
     fn current_settings(&self) -> Settings {
@@ -160,10 +134,8 @@ impl RequestContext {
             policies: (level >= limits::SIGN_IN_LEVEL).then(|| Policies::of(state)),
             name: state.team_name().unwrap_or(&self.service.inner.cluster_name).to_owned(),
             has_email: self.service.mailer().is_ok(),
-            links: LinkSettings {
-                previews: has_links.then(|| state.preview_scope()),
-                call_url: has_links.then(|| state.call_url().to_owned()),
-            },
+            link_previews: has_links.then(|| state.preview_scope()),
+            call_url: has_links.then(|| state.call_url().to_owned()),
             registration: state.registration(),
             erase_within_s: state.erase_within_us() / SECOND_US,
             retention_s: state.settings().retention_us.map(|us| us / SECOND_US),
@@ -179,12 +151,59 @@ pub(crate) fn is_loopback(address: &str) -> bool {
     ["localhost", "127.", "[::1]"].iter().any(|prefix| rest.starts_with(prefix))
 }
 
-/// Derives the id of the nth command of a request that needs several. Number 0 is the request's own id.
-pub(crate) fn derived_request_id(
-    request: RequestId,
-    number: u8,
-) -> Result<RequestId, ServiceError> {
-    let mut bytes = request.bytes();
-    bytes[15] ^= number;
-    Ok(RequestId::from_bytes(bytes)?)
+/// Trims and validates a text. The fold cannot reject one that is too long for a command.
+fn normalize(change: &mut SettingChange) -> Result<(), ServiceError> {
+    if let SettingChange::Name(name) = change {
+        *name = name.trim().to_owned();
+        limits::team_name(name)?;
+    } else if let SettingChange::SsoSignup { group: Some(group), .. } = change {
+        *group = group.trim().to_owned();
+        if !group.is_empty() && !SsoSignup::Group(group.clone()).is_valid() {
+            return Err(Rejection::SsoGroupInvalid.into());
+        }
+    } else if matches!(change, SettingChange::CallUrl(url) if !is_call_url(url)) {
+        let example = "https://meet.example.org/{room}";
+        return Err(ServiceError::malformed(format!(
+            "the URL for calls must look like {example}, with at most {CALL_URL_BYTES_MAX} characters"
+        )));
+    }
+    Ok(())
+}
+
+/// The position of the undo period. It is applied first, so that it protects against a retention in the same request.
+const UNDO_POSITION: u8 = 15;
+
+/// A setting's position in a request, which is frozen because retries depend on it.
+const fn position(change: &SettingChange) -> u8 {
+    match change {
+        SettingChange::EraseWithin { .. } => 0,
+        SettingChange::Set(Setting::KeepForever | Setting::KeepFor { .. }) => 1,
+        SettingChange::Registration(_) => 2,
+        SettingChange::Name(_) => 3,
+        SettingChange::Set(Setting::UndoWithin { .. }) => UNDO_POSITION,
+        SettingChange::Set(Setting::Push(_)) => 16,
+        SettingChange::Set(Setting::PushText(_)) => 17,
+        SettingChange::Set(Setting::RequireSecondFactor(_)) => 18,
+        SettingChange::Set(Setting::SsoOnly(_)) => 19,
+        SettingChange::SsoSignup { .. } => 20,
+        SettingChange::Set(Setting::Email(_)) => 21,
+        SettingChange::Set(Setting::EmailText(_)) => 22,
+        SettingChange::Set(Setting::LinkPreviews(_)) => 32,
+        SettingChange::CallUrl(_) => 33,
+    }
+}
+
+fn steps(request: RequestId, mut changes: Vec<SettingChange>) -> Vec<Step> {
+    changes.sort_by_key(position);
+    // The ids of the first four settings are numbered without gaps.
+    let number = |count, change: &SettingChange| {
+        Some(position(change)).filter(|it| *it >= UNDO_POSITION).unwrap_or(count)
+    };
+    let mut numbered: Vec<_> =
+        (0..=u8::MAX).zip(changes).map(|(count, it)| (number(count, &it), it)).collect();
+    numbered.sort_by_key(|(number, _)| *number != UNDO_POSITION);
+    numbered
+        .into_iter()
+        .map(|(number, it)| (legacy_request_id(request, number), Part::Setting(it)))
+        .collect()
 }

@@ -16,7 +16,7 @@ use chat::{AccountId, Event, MessageMeta, MessageView, State};
 use machine::SMALL_AUDIENCE_MAX;
 use tokio::sync::watch;
 
-use self::client_event::{client_event, member_events};
+use self::client_event::{client_event, implied_events};
 pub use self::{
     client_event::ClientEvent,
     digest::{DigestDelivery, DigestVersion, DigestView, Reactors},
@@ -233,10 +233,13 @@ impl Subscription {
             };
             if matches!(
                 buffered.event,
-                Event::Channel { .. } | Event::ChannelDeleted { .. } | Event::InviteAccepted { .. }
+                Event::Channel { .. }
+                    | Event::ChannelDeleted { .. }
+                    | Event::InviteAccepted { .. }
+                    | Event::Preference { .. }
             ) {
                 let implied =
-                    self.context.read_untracked(|state| member_events(state, reader, buffered));
+                    self.context.read_untracked(|state| implied_events(state, reader, buffered));
                 deliveries.extend(implied.into_iter().map(|what| {
                     (buffered.index, Delivery::ClientEvent { event: what, is_for_all: false })
                 }));

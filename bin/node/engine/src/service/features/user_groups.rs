@@ -1,12 +1,14 @@
 //! User groups.
 
 use chat::{
-    AccountId, Action, Rejection, RequestId, normalize,
+    AccountId, Rejection, RequestId,
+    batch::Part,
+    normalize,
     user_groups::{USER_GROUP_MEMBERS_MAX, UserGroupAction, UserGroupView},
 };
 
 use super::{account::validate_new_name, bots::lookup_bot_name, users::lookup_username};
-use crate::service::{Caller, RequestContext, ServiceError, context::page_size};
+use crate::service::{Caller, RequestContext, ServiceError, batch::steps_of, context::page_size};
 
 /// A page ends once its groups have this many members.
 const PAGE_MEMBERS: usize = 5 * USER_GROUP_MEMBERS_MAX;
@@ -35,7 +37,7 @@ impl RequestContext {
         Ok((page, next))
     }
 
-    /// Creates a group.
+    /// Creates a group, perhaps with the bot that may replace its members.
     ///
     /// # Errors
     /// The caller is no admin, the name is taken, a user is unknown, or a limit is reached.
@@ -45,25 +47,39 @@ impl RequestContext {
         request: RequestId,
         name: &str,
         users: &[String],
+        bot: Option<&str>,
     ) -> Result<UserGroupView, ServiceError> {
         let name = validate_new_name(normalize::name(name, '@'))?;
         let action = UserGroupAction::Create(self.account_ids(users).await?);
-        self.change_user_group(caller, request, &name, action).await
+        let bot = bot.map(|it| set_bot(Some(it))).transpose()?;
+        self.change_user_group(caller, request, &name, [action].into_iter().chain(bot).collect())
+            .await
     }
 
-    /// Replaces a group's members.
+    /// Changes a group's members and its bot, both or neither. `None` leaves one unchanged, and an empty name removes
+    /// the bot.
     ///
     /// # Errors
-    /// The caller is neither an admin nor the group's bot, or a user is unknown.
-    pub async fn set_user_group_members(
+    /// The caller lacks the permission, or a user or the bot is unknown.
+    pub async fn update_user_group(
         &self,
         caller: Caller,
         request: RequestId,
         name: &str,
-        users: &[String],
+        users: Option<&[String]>,
+        bot: Option<&str>,
     ) -> Result<UserGroupView, ServiceError> {
-        let action = UserGroupAction::SetMembers(self.account_ids(users).await?);
-        self.change_user_group(caller, request, name, action).await
+        let mut actions = Vec::new();
+        if let Some(users) = users {
+            actions.push(UserGroupAction::SetMembers(self.account_ids(users).await?));
+        }
+        if let Some(bot) = bot {
+            actions.push(set_bot(Some(bot).filter(|it| !it.is_empty()))?);
+        }
+        if actions.is_empty() {
+            return Err(ServiceError::malformed("specify the members or the bot"));
+        }
+        self.change_user_group(caller, request, name, actions).await
     }
 
     /// Names the bot that may replace a group's members.
@@ -77,8 +93,7 @@ impl RequestContext {
         name: &str,
         bot: Option<&str>,
     ) -> Result<UserGroupView, ServiceError> {
-        let action = UserGroupAction::SetBot(bot.map(lookup_bot_name).transpose()?);
-        self.change_user_group(caller, request, name, action).await
+        self.change_user_group(caller, request, name, vec![set_bot(bot)?]).await
     }
 
     /// Deletes a group.
@@ -91,7 +106,7 @@ impl RequestContext {
         request: RequestId,
         name: &str,
     ) -> Result<(), ServiceError> {
-        self.change_user_group(caller, request, name, UserGroupAction::Delete).await.map(drop)
+        self.change_user_group(caller, request, name, vec![UserGroupAction::Delete]).await.map(drop)
     }
 
     async fn change_user_group(
@@ -99,10 +114,11 @@ impl RequestContext {
         caller: Caller,
         request: RequestId,
         name: &str,
-        action: UserGroupAction,
+        actions: Vec<UserGroupAction>,
     ) -> Result<UserGroupView, ServiceError> {
         let name = lookup_username(name).or(Err(Rejection::NoSuchUserGroup))?;
-        self.execute(caller, request, Action::UserGroup(name.clone(), action)).await?;
+        let parts = actions.into_iter().map(|action| Part::UserGroup(name.clone(), action));
+        self.execute_all(caller, request, &steps_of(request, parts)).await?;
         // The change succeeded even if the group has been deleted since.
         Ok(self.read_state(|state| state.user_group(&name)).unwrap_or(UserGroupView {
             name,
@@ -126,4 +142,8 @@ impl RequestContext {
         };
         users.iter().map(id).collect()
     }
+}
+
+fn set_bot(bot: Option<&str>) -> Result<UserGroupAction, ServiceError> {
+    Ok(UserGroupAction::SetBot(bot.map(lookup_bot_name).transpose()?))
 }

@@ -4,15 +4,18 @@ mod name_query;
 pub(crate) mod status;
 
 use chat::{
-    AccountPage, AccountView, Rejection, RequestId, Role, TeamAction, guests::GuestTerms, limits,
-    normalize,
+    AccountPage, AccountView, Rejection, RequestId, Role, TeamAction, batch::Part,
+    guests::GuestTerms, limits, normalize,
 };
 
 use self::{name_query::NameQuery, status::AccountFilter};
-use super::settings::derived_request_id;
 use crate::{
     search::query::QUERY_BYTES_MAX,
-    service::{Caller, RequestContext, ServiceError, context::page_size},
+    service::{
+        Caller, RequestContext, ServiceError,
+        batch::{Step, legacy_request_id},
+        context::page_size,
+    },
 };
 
 /// Changes to an account. `None` leaves a field unchanged.
@@ -57,7 +60,8 @@ impl RequestContext {
         })?)
     }
 
-    /// Changes an account's role, then the end of its access as a guest, then its suspension.
+    /// Changes an account's role, then the end of its access as a guest, then its suspension: all or none.
+    /// A guest then leaves the hidden channels one by one.
     ///
     /// # Errors
     /// The caller may not change this account, or it does not exist.
@@ -82,20 +86,43 @@ impl RequestContext {
                 "specify a role, an end, or whether the account is suspended",
             ));
         }
-        for (number, action) in actions.into_iter().flatten() {
-            self.execute_team_action(caller, derived_request_id(request, number)?, action).await?;
+        let step = |(number, action)| (legacy_request_id(request, number), Part::Team(action));
+        let steps: Vec<_> = actions.into_iter().flatten().map(step).collect();
+        let removal = TeamAction::RemoveFromHiddenChannel { user: user.clone() };
+        if change.leaves_hidden_channels {
+            self.try_removal(caller, request, &steps, &removal).await?;
         }
+        self.execute_all(caller, request, &steps).await?;
         if change.leaves_hidden_channels {
             let count = self.read_untracked(|state| {
                 Some(state.hidden_channels(caller.account, state.undeleted_account(&user)?).count())
             });
             // The action is harmless to repeat. It is sent at least once, so that the fold checks the permission.
-            for _ in 0..count.unwrap_or(0).max(1) {
-                let action = TeamAction::RemoveFromHiddenChannel { user: user.clone() };
-                self.execute_team_action(caller, self.service.request_id()?, action).await?;
+            for done in 0..count.unwrap_or(0).max(1) {
+                let result = self
+                    .execute_team_action(caller, self.service.request_id()?, removal.clone())
+                    .await;
+                result.map_err(|error| error.after_changes(steps.len() + done > 0))?;
             }
         }
         Ok(self.read_state(|state| state.account_named(&user)).ok_or(Rejection::NoSuchUser)?)
+    }
+
+    /// Checks that the removal from hidden channels would be accepted after the other changes.
+    async fn try_removal(
+        &self,
+        caller: Caller,
+        request: RequestId,
+        steps: &[Step],
+        removal: &TeamAction,
+    ) -> Result<(), ServiceError> {
+        self.service.await_level(limits::RESILIENCE_LEVEL, self.deadline).await?;
+        self.barrier().await?;
+        if self.read_untracked(|state| state.remembers(caller.account, request)) {
+            return Ok(());
+        }
+        let parts = steps.iter().map(|(_, part)| part.clone()).chain([Part::Team(removal.clone())]);
+        Ok(self.try_parts(caller, &parts.collect::<Vec<_>>())?)
     }
 }
 

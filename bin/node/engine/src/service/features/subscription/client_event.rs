@@ -3,7 +3,7 @@
 use chat::{
     AccountId, AccountView, Action, Body, Change, ChannelView, ConversationId, Event, FileId,
     ImageAction, MessageAction, MessageId, MessageView, State, TeamAction, ThreadStatus,
-    notifications::KEYWORDS_PREFERENCE,
+    batch::Part, notifications::KEYWORDS_PREFERENCE,
 };
 
 use crate::{fold::BufferedEvent, service::display_emoji};
@@ -236,14 +236,23 @@ fn channel_label_from_command(buffered: &BufferedEvent) -> Option<String> {
     Some(format!("#{channel}"))
 }
 
-/// The membership events that a channel's deletion or return, or an accepted invite, implies.
-pub(super) fn member_events(
+/// The membership events that a channel's deletion or return, or an accepted invite, implies, and the preferences of a
+/// batch.
+pub(super) fn implied_events(
     state: &State,
     reader: AccountId,
     buffered: &BufferedEvent,
 ) -> Vec<ClientEvent> {
     if let Event::Channel { conversation, .. } = buffered.event {
         return member_returned_event(state, reader, conversation, buffered).into_iter().collect();
+    }
+    if let Event::Preference { account, .. } = buffered.event {
+        let command = buffered.command();
+        let Some((_, Action::Batch(parts))) = command.body().action() else { return Vec::new() };
+        let own = parts.iter().filter_map(Part::preference).filter(|_| account == reader);
+        return own
+            .map(|(key, value)| ClientEvent::Preference { key: key.into(), value: value.into() })
+            .collect();
     }
     let Event::InviteAccepted { index, account } = buffered.event else {
         return member_left_event(state, reader, buffered).into_iter().collect();
@@ -272,11 +281,12 @@ fn member_returned_event(
     buffered: &BufferedEvent,
 ) -> Option<ClientEvent> {
     let command = buffered.command();
-    let (_, Action::Team(TeamAction::Undo { id, .. })) = command.body().action()? else {
+    let (_, Action::Team(TeamAction::Undo { .. })) = command.body().action()? else {
         return None;
     };
-    // The id is the index of the deletion, unless a retention was withdrawn.
-    (state.is_member(reader, channel) && state.was_member_at_deletion(reader, *id)).then_some(())?;
+    // The undo may have withdrawn a retention instead.
+    (state.is_member(reader, channel) && state.was_restored_since(channel, buffered.index))
+        .then_some(())?;
     let (conversation, user) = (state.label(reader, channel)?, state.name(reader)?);
     Some(ClientEvent::Member { conversation, user, change: Change::Joined })
 }
