@@ -110,7 +110,10 @@ impl Service {
         pace: Pace,
     ) -> impl Future<Output = Result<Submitted, SubmitError>> + Send + use<> {
         let (body, level) = (Bytes::from(command.encode()), command.level());
-        let first = if Instant::now() >= deadline {
+        let first = if body.len() > command.bytes_max() {
+            // The log would commit it, and every node would then stop at that entry.
+            Err(SubmitError::TooLarge)
+        } else if Instant::now() >= deadline {
             // The deadline passed before the first attempt, perhaps during password hashing.
             Err(SubmitError::Unavailable)
         } else if level > self.inner.core.borrow().level {

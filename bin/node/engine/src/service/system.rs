@@ -33,9 +33,6 @@ impl Service {
     pub(super) async fn submit_own(&self, body: Body) -> Result<u64, SystemError> {
         let request = self.request_id().or(Err(SubmitError::Unavailable))?;
         let command = Command::new(request, body);
-        if command.encode().len() > command.bytes_max() {
-            return Err(SubmitError::TooLarge.into());
-        }
         let submitted = self.submit(&command, Instant::now() + PROPOSAL_TIMEOUT).await?;
         submitted.outcome.map(|_| submitted.index).map_err(SystemError::Rejected)
     }

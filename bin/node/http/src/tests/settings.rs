@@ -134,3 +134,12 @@ async fn the_url_for_calls_and_profile_details_are_validated_and_shown() {
         json!([title, "UTC", null])
     );
 }
+
+#[tokio::test]
+async fn a_command_that_no_node_could_decode_is_not_proposed() {
+    let node = Node::at_newest_level();
+    let (bob, status) = (node.register("bob").await, "x".repeat(chat::limits::COMMAND_BYTES_MAX));
+    let response = node.call(Method::PATCH, "/v1/me", Some(&bob), Some(json!({"status": status})));
+    assert_eq!(response.await.code(), "too_large");
+    node.write(&bob, "PATCH /v1/me", json!({"status": "here"})).await;
+}
