@@ -132,7 +132,7 @@ impl Body {
                 SignIn::Login(_) => Class(FOLLOW_LEVEL, RESERVE),
                 SignIn::Reset(_) => Class(FOLLOW_LEVEL, RESERVE | ERASES),
             },
-            Self::System(action) => Class(action.level(), RESERVE),
+            Self::System(action) => action.class(),
             Self::VerifiedSignIn(it) => match it.first {
                 FirstFactor::Login(_) | FirstFactor::Sso(_) => Class(SIGN_IN_LEVEL, RESERVE),
                 FirstFactor::Reset(_) => Class(SIGN_IN_LEVEL, RESERVE | ERASES),

@@ -8,6 +8,7 @@ use crate::{
     acme::AcmeRecord,
     apply::Entry,
     bots::{outgoing::Attempt, sockets::SocketStep},
+    command::class::{Class, RESERVE},
     delivery::{Delivered, StreamId},
     email::{MailKey, MailStep},
     id::AccountId,
@@ -78,24 +79,28 @@ pub enum SystemAction {
 }
 
 impl SystemAction {
-    /// The feature level that introduced it.
-    pub(crate) const fn level(&self) -> u16 {
+    pub(crate) const fn class(&self) -> Class {
         match self {
-            Self::Acme(_) | Self::Delivered(_) | Self::BackupTaken { .. } => SYSTEM_LEVEL,
-            Self::WebhookAttempts(_) => BOTS_LEVEL,
-            Self::PushKey(_) | Self::Pushed(_) => SIGN_IN_LEVEL,
-            Self::HoldOverdue => SCHEDULE_LEVEL,
-            Self::UncertainTime(_)
-            | Self::LastCheck(..)
-            | Self::MailFailure(..)
-            | Self::Preview(..) => RESILIENCE_LEVEL,
-            Self::Uptime(_) => LEVEL_17,
-            Self::Socket(..) => SOCKETS_LEVEL,
-            Self::EndGuest(_) | Self::Mail(_) | Self::Rechecked(_) => PEOPLE_LEVEL,
-            Self::ExpireScheduled(_)
-            | Self::EndUndoPeriod(_)
-            | Self::RestartUndoPeriods
-            | Self::Repeat(_) => SAFEGUARDS_LEVEL,
+            Self::Acme(_) => Class(SYSTEM_LEVEL, RESERVE),
+            Self::Delivered(_) => Class(SYSTEM_LEVEL, RESERVE),
+            Self::BackupTaken { .. } => Class(SYSTEM_LEVEL, RESERVE),
+            Self::WebhookAttempts(_) => Class(BOTS_LEVEL, RESERVE),
+            Self::PushKey(_) => Class(SIGN_IN_LEVEL, RESERVE),
+            Self::Pushed(_) => Class(SIGN_IN_LEVEL, RESERVE),
+            Self::HoldOverdue => Class(SCHEDULE_LEVEL, RESERVE),
+            Self::ExpireScheduled(_) => Class(SAFEGUARDS_LEVEL, RESERVE),
+            Self::EndUndoPeriod(_) => Class(SAFEGUARDS_LEVEL, RESERVE),
+            Self::RestartUndoPeriods => Class(SAFEGUARDS_LEVEL, RESERVE),
+            Self::Repeat(_) => Class(SAFEGUARDS_LEVEL, RESERVE),
+            Self::EndGuest(_) => Class(PEOPLE_LEVEL, RESERVE),
+            Self::Mail(_) => Class(PEOPLE_LEVEL, RESERVE),
+            Self::Rechecked(_) => Class(PEOPLE_LEVEL, RESERVE),
+            Self::Socket(..) => Class(SOCKETS_LEVEL, RESERVE),
+            Self::UncertainTime(_) => Class(RESILIENCE_LEVEL, RESERVE),
+            Self::LastCheck(..) => Class(RESILIENCE_LEVEL, RESERVE),
+            Self::MailFailure(..) => Class(RESILIENCE_LEVEL, RESERVE),
+            Self::Preview(..) => Class(RESILIENCE_LEVEL, RESERVE),
+            Self::Uptime(_) => Class(LEVEL_17, RESERVE),
         }
     }
 }
