@@ -325,6 +325,12 @@ impl Transfer {
             .map_or(Ok(()), |mut staged_transfer| staged_transfer.staging.settle())
     }
 
+    /// The checkpoint that is being received.
+    #[must_use]
+    pub fn checkpoint_id(&self) -> Option<CheckpointId> {
+        self.staged_transfer.as_ref().map(|staged_transfer| staged_transfer.id)
+    }
+
     /// Reads the staged checkpoint from an offset. Returns nothing until it is complete.
     ///
     /// # Errors

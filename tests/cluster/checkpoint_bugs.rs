@@ -1,12 +1,12 @@
 //! A release whose checkpoints do not load, or load to another state, as docs/operations/checkpoints.md describes.
 
-use std::fs;
+use std::{fs, process::Command};
 
 use chat::limits::TEXT_BYTES_MAX;
 use chatctl::{Client, ClusterStatus};
 use tests::{
     backups::{await_backups, await_error, await_status, backups, incremental_schedule, schedule},
-    cluster::{Cluster, FATAL_NAME, eventually},
+    cluster::{Cluster, FATAL_NAME, eventually, load_fault::LOAD_FAULT_VAR},
     delivery::full_history,
     operator_cli::{Cli, send, status_where},
     workload::{general, set_up_channel},
@@ -15,6 +15,7 @@ use tests::{
 use crate::{PROGRAMS, metrics::gauge, recover::signed_in, undo::is_on_disk};
 
 const SETTINGS: &str = "[storage]\nsegment_bytes = 1048576\ncheckpoint_bytes = 65536\n";
+const LOSSY: &str = "does not encode to the stored bytes";
 const SECRET: &str = "the password of the safe";
 
 async fn start(nodes: usize, fault: &str, settings: &str) -> (Cluster, Client, Cli) {
@@ -101,6 +102,74 @@ async fn unloadable_checkpoints_lose_nothing_and_a_fixed_release_compacts() {
 #[tokio::test(flavor = "multi_thread")]
 async fn checkpoints_that_omit_a_field_lose_nothing_and_a_fixed_release_compacts() {
     survives("omit", "the loaded state differs in the field `").await;
+}
+
+/// Starts a team with an invite that only its checkpoints have.
+async fn start_with_invite(nodes: usize) -> (Cluster, Client, Cli) {
+    let (cluster, owner, cli) = start(nodes, "", "").await;
+    name_team(&cli, FATAL_NAME);
+    cli.expect(0, &["admin", "invite"]);
+    let secret = send(&owner, SECRET).await;
+    cli.expect(0, &["delete", &secret.id.to_string()]);
+    cluster.converged(&owner).await;
+    eventually("the logs are purged", async || !is_on_disk(&cluster, SECRET)).await;
+    (cluster, owner, cli)
+}
+
+/// Restarts one node after the other with this fault, and returns the number of invites on each.
+async fn upgrade(cluster: &mut Cluster, owner: &Client, fault: &str) -> Vec<usize> {
+    cluster.set_load_fault(fault);
+    let mut invites = Vec::new();
+    for id in cluster.ids() {
+        status_where(owner, "all nodes vote", |status| status.survives.len() == 3).await;
+        assert_eq!(cluster.terminate(id).await, Some(0));
+        cluster.spawn(id);
+        cluster.ready(id).await;
+        invites.push(cluster.client_with(&[id], owner.token()).invites().await.unwrap().len());
+    }
+    invites
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rolling_upgrade_to_a_lossy_loader_loses_nothing() {
+    let (mut cluster, owner, cli) = start_with_invite(3).await;
+    assert_eq!(upgrade(&mut cluster, &owner, "invites").await, [0; 3]);
+    let secret = send(&owner, SECRET).await;
+    cli.expect(0, &["delete", &secret.id.to_string()]);
+    pass_checkpoints(&owner, 10).await;
+    status_where(&owner, "every node reports it", |status| failures(status) == 3).await;
+    assert!(cli.expect(1, &["doctor"]).contains(LOSSY) && cluster.log(1).contains(LOSSY));
+    let backup = cluster.dir().join("backup");
+    assert!(cli.expect(4, &["backup", backup.to_str().unwrap()]).contains(LOSSY));
+    fs::remove_file(backup.with_extension("unverified")).unwrap();
+    let history = full_history(&owner, &general()).await;
+
+    assert_eq!(upgrade(&mut cluster, &owner, "").await, [1; 3]);
+    eventually("the fixed release erases", async || !is_on_disk(&cluster, SECRET)).await;
+    assert_eq!(failures(&cluster.converged(&owner).await), 0);
+    assert!(full_history(&owner, &general()).await == history);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restore_and_recover_need_a_flag_after_a_lossy_load() {
+    let (mut cluster, owner, cli) = start_with_invite(1).await;
+    cli.expect(0, &["backup", cluster.dir().join("backup").to_str().unwrap()]);
+    assert_eq!(cluster.terminate(1).await, Some(0));
+    for (dir, line) in [
+        ("restored", "restore backup --nodes 127.0.0.1 --seal-key node-1/seal.key"),
+        ("recovered", "recover --config node-1/node.toml --force --yes"),
+    ] {
+        let mut command = Command::new(PROGRAMS.node);
+        command.current_dir(cluster.dir()).env(LOAD_FAULT_VAR, "invites");
+        let refused = command.args(line.split(' ')).args(["--dir", dir]).output().unwrap();
+        assert!(String::from_utf8_lossy(&refused.stderr).contains(LOSSY), "{refused:?}");
+        assert!(!refused.status.success() && !cluster.dir().join(dir).exists());
+        let accepted = command.arg("--accept-lossy-load").output().unwrap();
+        let has_warning = String::from_utf8_lossy(&accepted.stdout).contains("has dropped data");
+        assert!(accepted.status.success() && has_warning, "{accepted:?}");
+    }
+    cluster.spawn_all().await;
+    assert_eq!(owner.invites().await.unwrap().len(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,6 +1,7 @@
 //! Golden data of the first release (`tests/golden/v1-node`): a data directory, a backup and both configuration
 //! files. Every later build must open them, read everything and continue.
 
+mod encodings;
 mod v2;
 mod v3;
 mod v4;

@@ -56,6 +56,7 @@ fn load_with_fault(state: State) -> Option<State> {
         Some("refuse") => None,
         // This changes neither the hash nor the live entries.
         Some("omit") => Some(state.without_sessions()),
+        Some("invites") => Some(state.without_invites()),
         Some("panic") => panic!("a test's fault"),
         Some("abort") => std::process::abort(),
         Some(_) | None => Some(state),

@@ -66,6 +66,10 @@ impl StateMachine for Store {
         postcard::from_bytes(&chunks.concat()?).map_err(CheckpointError::malformed)
     }
 
+    fn is_canonical(&self, _level: u16) -> bool {
+        true
+    }
+
     fn difference(&self, loaded: &Self) -> Option<String> {
         (self != loaded).then(|| "the store".to_owned())
     }

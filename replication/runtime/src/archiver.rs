@@ -13,6 +13,7 @@
 //!
 //! Invariants:
 //! - nothing is purged, erased or evicted for a checkpoint that this process has not loaded (`archiver/checkpoint.rs`);
+//! - no checkpoint is written, and no compaction starts, once the node's state is known to be wrong;
 //! - the log is purged only up to the older of two checkpoints, and only once its live entries are in the history;
 //! - compaction runs at most half of the time;
 //! - a compaction that lacks disk space never delays the next checkpoint, which may be the one that frees space.

@@ -223,7 +223,7 @@ impl<S: StateMachine> Loaded<S> {
             observer,
             &setup.tuning,
         );
-        history.queue_checkpoint(start);
+        history.queue_start(start, &archive);
         let store = Store { archive, reader: log.reader() };
         (
             Shared {

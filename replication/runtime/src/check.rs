@@ -4,11 +4,16 @@
 //! the same entries. A node therefore loads each new checkpoint before it gives up anything on its account. An
 //! application can check its backups in the same way.
 //!
+//! That covers one version. Across versions, a loaded state is compared with its stored bytes (`check/encoding.rs`),
+//! and a node's checkpoints with those of the voters (`check/findings.rs`).
+//!
 //! Invariants:
 //! - at most one loaded copy of the state exists at a time;
 //! - a panic or a lack of memory fails the check, and not the node;
 //! - a load that ends the process is retried once, and after that only with a long backoff.
 
+mod encoding;
+mod findings;
 mod marker;
 mod memory;
 
@@ -22,7 +27,11 @@ use serde::{Deserialize, Serialize};
 use wal::Io;
 
 use self::marker::Marker;
-pub use self::memory::{Memory, MemoryWatch};
+pub(crate) use self::{encoding::Digest, findings::Findings};
+pub use self::{
+    encoding::{Encoding, compare_encoding},
+    memory::{Memory, MemoryWatch},
+};
 use crate::{StateMachine, clock::Clock, setup::Tuning};
 
 /// An ordinary crash can fall into a load, so only this many in a row are blamed on it.
@@ -68,6 +77,16 @@ pub enum CheckError {
         "the loaded state differs in {0}; report this bug, and upgrade to a version that fixes it"
     )]
     Differs(String),
+    #[error(
+        "the loaded state does not encode to the stored bytes, so this version may drop data when it loads; report \
+         this bug, and go back to the previous version or upgrade to one that fixes it"
+    )]
+    Lossy,
+    #[error(
+        "the state differs from that of most voters, so this node may serve wrong data; report this bug, keep a copy \
+         of its data directory, and replace it like a lost disk, with the version that the others run"
+    )]
+    Outvoted,
     #[error(
         "writing or loading the state panicked; report this bug, and upgrade to a version that fixes it"
     )]

@@ -11,14 +11,14 @@ use std::{
 use bytes::Bytes;
 use election::{EntryId, Micros, NodeId, VoterId};
 use replication::{Committed, Fork, TransferRequest, TransferResponse};
-use wal::{CheckpointWriter, Entry, IndexSet, RottenPart, Store};
+use wal::{CheckpointId, CheckpointWriter, Entry, IndexSet, RottenPart, Store};
 
 use crate::{
-    Sink, StateMachine, Times,
-    check::{CheckError, difference},
+    CheckpointFailure, Sink, StateMachine, Times,
+    check::{CheckError, Encoding, Findings, difference},
     error::StateError,
-    peers::storage::{CheckReport, HistoryActivity},
-    start::{Levels, Start, read_state},
+    peers::storage::{CheckReport, ComparisonReport, HistoryActivity},
+    start::{Levels, Start},
 };
 
 /// Maximum states queued for checkpointing. Erasing a dead entry needs two of them, however long the disk stays full.
@@ -41,6 +41,9 @@ pub(crate) struct JobQueue {
     /// The size of the newest checkpoint.
     pub(crate) checkpoint_bytes: u64,
     pub(crate) check: CheckReport,
+    /// The state that the node has started from and its checkpoint, until the two have been compared.
+    unchecked_start: Option<(Arc<dyn PendingCheckpoint>, CheckpointId)>,
+    pub(crate) findings: Findings,
     /// The time at which to compact again without a new checkpoint.
     pub(crate) compact_at: Option<Micros>,
     pub(crate) is_compacting: bool,
@@ -70,7 +73,10 @@ pub(crate) trait PendingCheckpoint: Send + Sync {
     fn at(&self) -> EntryId;
     fn write(&self, writer: &mut CheckpointWriter) -> Result<(), wal::Error>;
     /// Loads a checkpoint as a restart would, and compares it with this state.
-    fn compare(&self, read: ReadCheckpoint<'_>) -> Result<(), CheckError>;
+    fn compare(&self, id: CheckpointId, read: ReadCheckpoint<'_>) -> Result<Encoding, CheckError>;
+    /// Compares this state with the checkpoint that it was loaded from.
+    fn compare_encoding(&self, stored: CheckpointId) -> Result<Encoding, CheckError>;
+    fn is_canonical(&self) -> bool;
     fn live(&self) -> IndexSet;
     fn times(&self) -> Times;
 }
@@ -85,8 +91,9 @@ impl<S: StateMachine> PendingCheckpoint for Start<S> {
         Sink::fill(&self.state, &mut |bytes| writer.write(bytes))
     }
 
-    fn compare(&self, read: ReadCheckpoint<'_>) -> Result<(), CheckError> {
-        let (head, loaded) = match read_state::<S>(
+    fn compare(&self, id: CheckpointId, read: ReadCheckpoint<'_>) -> Result<Encoding, CheckError> {
+        let loaded = match Self::load(
+            id,
             Levels { restored: self.restored_level, supported: u16::MAX },
             read,
         ) {
@@ -96,10 +103,18 @@ impl<S: StateMachine> PendingCheckpoint for Start<S> {
             loaded => loaded.map_err(|error| error.to_string()),
         }
         .map_err(CheckError::Unloadable)?;
-        let difference = (head != self.head)
+        let difference = (loaded.head != self.head)
             .then(|| "its header".to_owned())
-            .or_else(|| difference(&self.state, &loaded));
-        difference.map_or(Ok(()), |part| Err(CheckError::Differs(part)))
+            .or_else(|| difference(&self.state, &loaded.state));
+        difference.map_or_else(|| loaded.compare_with(id), |part| Err(CheckError::Differs(part)))
+    }
+
+    fn compare_encoding(&self, stored: CheckpointId) -> Result<Encoding, CheckError> {
+        self.compare_with(stored)
+    }
+
+    fn is_canonical(&self) -> bool {
+        self.state.is_canonical(self.level())
     }
 
     fn live(&self) -> IndexSet {
@@ -126,6 +141,44 @@ pub struct LiveEntries {
 }
 
 impl History {
+    /// Queues the state that the node starts from. Startup does not wait for its comparison with its checkpoint.
+    pub(crate) fn queue_start<S: StateMachine>(&self, start: Start<S>, archive: &wal::Archive) {
+        let source = start.source(archive);
+        self.queue_checkpoint(start);
+        let mut queue = self.queue();
+        queue.unchecked_start = queue.states.front().cloned().zip(source);
+    }
+
+    /// Fails if this node's state is known to be wrong. Until the state that it has started from is compared with its
+    /// checkpoint, each caller does that itself, and blocks.
+    pub(crate) fn check_own_state(&self) -> Result<(), CheckError> {
+        let unchecked = self.queue().unchecked_start.clone();
+        if let Some((start, id)) = unchecked {
+            let (compared, is_canonical) = (start.compare_encoding(id), start.is_canonical());
+            let mut queue = self.queue();
+            if queue.unchecked_start.take().is_some() {
+                queue.findings.on_checkpoint(id, is_canonical);
+                match compared {
+                    Ok(encoding) => queue.findings.on_load(id.index, encoding),
+                    Err(_) => queue.findings.on_lossy_start(id.index),
+                }
+            }
+        }
+        self.queue().findings.fault().map_or(Ok(()), |(_, error)| Err(error))
+    }
+
+    /// Returns an empty response if the request is for a checkpoint that the voters have outvoted.
+    pub(crate) fn refusal(&self, request: TransferRequest) -> Option<TransferResponse> {
+        let outvoted = self.queue().findings.outvoted?;
+        match request {
+            TransferRequest::Checkpoint => Some(TransferResponse::Checkpoint(None)),
+            TransferRequest::Chunk { id, offset } if id.index >= outvoted => {
+                Some(TransferResponse::Chunk { id, offset, bytes: Bytes::new() })
+            }
+            TransferRequest::Chunk { .. } | TransferRequest::History { .. } => None,
+        }
+    }
+
     /// Queues a state for checkpointing. It must be newer than all earlier ones.
     pub(crate) fn queue_checkpoint<S: StateMachine>(&self, state: Start<S>) {
         // Freeing a large state is slow, so it happens outside the lock, which the consensus thread takes too.
@@ -161,7 +214,19 @@ impl History {
     /// The outcome of the checkpoint check, for this node's report.
     #[must_use]
     pub fn check_report(&self) -> CheckReport {
-        self.queue().check.clone()
+        let queue = self.queue();
+        let Some((index, error)) = queue.findings.fault() else { return queue.check.clone() };
+        // No further checkpoint could pass, so none is requested.
+        CheckReport {
+            failure: Some(CheckpointFailure::new(index, &error)),
+            wants_checkpoint_after: None,
+        }
+    }
+
+    /// The checksums of the newest checkpoints and any warning about them, for this node's report.
+    #[must_use]
+    pub fn comparison_report(&self) -> ComparisonReport {
+        self.queue().findings.report()
     }
 
     /// Starts a state transfer, preferably from `from`, unless one is in progress.

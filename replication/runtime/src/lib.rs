@@ -70,8 +70,8 @@ pub use wal::IndexSet;
 pub use self::replicated_log::{
     BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, BackupInfo, COMMAND_BYTES_MAX, ChangeError, Command,
     Consistency, Error, ErrorKind, LEVEL_MIN, MemberStatus, Metrics, Options, Proposal, ReadError,
-    ReplicatedLog, Status, Stopped, Subscription, backup_directory, create_cluster, create_node,
-    member, renew_node, restore_cluster,
+    ReplicatedLog, Status, Stopped, Subscription, backup_directory, backup_directory_lossy,
+    create_cluster, create_node, member, renew_node, restore_cluster, restore_cluster_lossy,
 };
 #[doc(hidden)]
 #[cfg(feature = "tokio")]

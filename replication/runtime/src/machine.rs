@@ -54,6 +54,16 @@ pub trait StateMachine: Clone + Send + Sync + 'static {
         None
     }
 
+    /// Declares that the checkpoint of this state is canonical: every node and every version of the application encodes
+    /// it to the same bytes, also after loading it. `level` is the cluster's feature level at that checkpoint.
+    ///
+    /// A node encodes each loaded state again, and compares its checkpoints with those of the voters. If this returns
+    /// true, a mismatch is a [`CheckpointFailure`](crate::CheckpointFailure), so a version whose loader drops a field
+    /// destroys nothing. Otherwise it is only a warning.
+    fn is_canonical(&self, _level: u16) -> bool {
+        false
+    }
+
     /// Receives an entry that is not a command.
     fn pass(&mut self, _index: u64, _marker: Marker) {}
 

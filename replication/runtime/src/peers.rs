@@ -41,7 +41,7 @@ use self::{
     health::{ClusterHealth, VoterView},
     links::{Cause, LinksReport},
     setup::LastKnown,
-    storage::{CheckReport, StorageReport},
+    storage::{CheckReport, ComparisonReport, StorageReport},
 };
 use crate::{clock::Clock, datadir::level_hold::HoldFile};
 
@@ -95,6 +95,7 @@ pub struct ReportExtension {
     pub check: CheckReport,
     pub clock_doubt: Option<ClockDoubt>,
     pub runtime_level: u16,
+    pub comparison: ComparisonReport,
 }
 
 /// The node's free disk space level.

@@ -31,7 +31,7 @@ use tokio::{
 };
 
 pub use self::{
-    backup::{BackupInfo, backup_directory},
+    backup::{BackupInfo, backup_directory, backup_directory_lossy},
     error::{Error, ErrorKind, ReadError},
     identity::{create_cluster, create_node, member, renew_node},
     internals::Internals,
@@ -41,7 +41,7 @@ pub use self::{
     options::{LEVEL_MIN, Options},
     propose::{BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, COMMAND_BYTES_MAX, Proposal},
     read::Consistency,
-    restore::restore_cluster,
+    restore::{restore_cluster, restore_cluster_lossy},
     status::{MemberStatus, Status},
     subscription::{Command, Subscription},
     supervisor::Stopped,

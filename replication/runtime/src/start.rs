@@ -7,7 +7,11 @@ use election::{EntryId, Index, Term};
 use replication::{CheckpointHeader, ClusterConfig, read_chunks};
 use wal::{Archive, CheckpointId, Entry};
 
-use crate::{CheckpointError, Chunks, StateMachine, error::StateError};
+use crate::{
+    CheckpointError, Chunks, StateMachine,
+    check::{CheckError, Encoding, compare_encoding},
+    error::StateError,
+};
 
 /// A starting point for applying: a state and the log metadata up to it.
 #[derive(Debug)]
@@ -84,6 +88,23 @@ impl<S: StateMachine> Start<S> {
         self.head.configs.last().map_or(0, level_of).max(self.restored_level)
     }
 
+    /// The checkpoint that this state was loaded from, or `None` for the initial state.
+    pub(crate) fn source(&self, archive: &Archive) -> Option<CheckpointId> {
+        archive.checkpoints().into_iter().find(|id| id.index == self.at.index.0)
+    }
+
+    /// Compares a state that has just been loaded with its checkpoint.
+    ///
+    /// # Errors
+    /// [`CheckError::Lossy`].
+    pub fn check_load(&self, archive: &Archive) -> Result<Encoding, CheckError> {
+        self.source(archive).map_or(Ok(Encoding::Same), |id| self.compare_with(id))
+    }
+
+    pub(crate) fn compare_with(&self, stored: CheckpointId) -> Result<Encoding, CheckError> {
+        compare_encoding(&self.head, &self.state, self.level(), stored)
+    }
+
     /// Loads the given checkpoint.
     ///
     /// # Errors
@@ -93,10 +114,19 @@ impl<S: StateMachine> Start<S> {
         id: CheckpointId,
         levels: Levels,
     ) -> Result<Self, StateError> {
-        let (head, state) = read_state(levels, |offset, bytes_max| {
+        Self::load(id, levels, |offset, bytes_max| {
             let read = archive.read_checkpoint(&id, offset, bytes_max);
             read.map(Option::unwrap_or_default)
-        })?;
+        })
+    }
+
+    /// Loads a checkpoint through `read`, as [`read_state`] does.
+    pub(crate) fn load(
+        id: CheckpointId,
+        levels: Levels,
+        read: impl Fn(u64, usize) -> Result<Bytes, wal::Error> + Copy,
+    ) -> Result<Self, StateError> {
+        let (head, state) = read_state(levels, read)?;
         Ok(Self {
             at: EntryId { term: Term(id.term), index: Index(id.index) },
             state,
@@ -110,7 +140,7 @@ impl<S: StateMachine> Start<S> {
 ///
 /// # Errors
 /// `read` fails, or the bytes are not a checkpoint that this version supports.
-pub(crate) fn read_state<S: StateMachine>(
+fn read_state<S: StateMachine>(
     levels: Levels,
     read: impl Fn(u64, usize) -> Result<Bytes, wal::Error> + Copy,
 ) -> Result<(CheckpointHeader, S), StateError> {

@@ -123,6 +123,7 @@ fn node_view(member: &Member, report: Option<&Report>, term: Term, commit: u64) 
             ReportedDiskSpace::None => "none",
         }),
         checkpoint_failure: report.and_then(|report| report.extension.check.failure.clone()),
+        checkpoint_warning: report.and_then(|report| report.extension.comparison.warning.clone()),
         lag: commit.saturating_sub(applied),
         copied_bytes: report.and_then(|report| report.extension.storage.activity.copied_bytes),
         version: report.map_or_else(String::new, |report| report.version.clone()),

@@ -120,6 +120,10 @@ impl StateMachine for Chat {
         }
     }
 
+    fn is_canonical(&self, _level: u16) -> bool {
+        true
+    }
+
     fn difference(&self, loaded: &Self) -> Option<String> {
         self.0.first_difference(&loaded.0).map(|field| format!("the field `{field}`"))
     }

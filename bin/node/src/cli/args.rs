@@ -325,6 +325,9 @@ pub(crate) struct RestoreArgs {
     /// webhooks and slash commands are deleted, and the cluster orders a new ACME certificate.
     #[arg(long, conflicts_with = "seal_key")]
     pub(crate) forget_sealed: bool,
+    /// Go on although this version drops data when it loads the state. The new cluster lacks that data.
+    #[arg(long)]
+    pub(crate) accept_lossy_load: bool,
     /// Revoke all invites, because some may have been revoked or used up since the backup.
     #[arg(long)]
     pub(crate) drop_invites: bool,
@@ -354,6 +357,9 @@ pub(crate) struct RecoverArgs {
     /// The output directory. It must be empty or not exist (default: `recovered`, next to the data directory).
     #[arg(long, value_name = "DIR")]
     pub(crate) dir: Option<PathBuf>,
+    /// Go on although this version drops data when it loads the state. The new cluster lacks that data.
+    #[arg(long)]
+    pub(crate) accept_lossy_load: bool,
     /// Go on without this log entry, at which a bug stops the nodes. May be repeated.
     #[arg(long, value_name = "N")]
     pub(crate) skip_entry: Vec<u64>,

@@ -58,13 +58,21 @@ pub(crate) fn command(args: &RecoverArgs) -> Result<(), NodeError> {
     let layout =
         Layout::new(&args.dir.clone().unwrap_or_else(|| default_output_dir(&config.node.data_dir)));
     print(&text::summary(&survey.findings, &config, layout.dir()))?;
+    let loss_notice =
+        |is_lossy| restore::loss_notice(&config.node.data_dir, is_lossy, args.accept_lossy_load);
+    print(&loss_notice(survey.is_lossy)?)?;
     print(&restore::retention_notice(&survey.state, args.no_retention))?;
     if args.no_retention {
         survey.state = survey.state.without_retention();
     }
     confirm(args, &config.cluster.name, io::stdin().is_terminal().then(|| io::stdin().lock()))?;
     init::ensure_empty_dir(layout.dir())?;
-    let contents = create_cluster(&survey, &config, &layout).inspect_err(|_error| {
+    let created = create_cluster(&survey, &config, &layout).and_then(|contents| {
+        // Data from after the checkpoint has now been loaded for the first time.
+        print(&loss_notice(contents.is_lossy && !survey.is_lossy)?)?;
+        Ok(contents)
+    });
+    let contents = created.inspect_err(|_error| {
         // The directory was empty before, and a partial cluster would block the next attempt.
         drop(fs::remove_dir_all(layout.dir()));
     })?;

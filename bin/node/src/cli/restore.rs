@@ -25,14 +25,15 @@ use std::{
 use chat::State;
 use engine::{
     backup::{
-        Source,
-        contents::{Contents, read_state},
+        Head, Source,
+        contents::{Contents, is_lossy, read_state},
         parts::PartsWriter,
     },
     config::{CLUSTER_NAME_ALLOWED, is_cluster_name},
     feature_level,
+    file_error::FileError,
 };
-use replicated_log::{backup::Progress, datadir::level_hold};
+use replicated_log::{backup::Progress, check::CheckError, datadir::level_hold};
 use replication::{Settings, Timing};
 
 use self::work_dir::WorkDir;
@@ -59,7 +60,9 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
     }
     let mut source = open(&args.file)?;
     let head = source.head().clone();
-    let (state, _) = read_state(&mut source)?;
+    let (state, id) = read_state(&mut source)?;
+    source.is_lossy = is_lossy(&state, id);
+    let loss = loss_notice(&source.path, source.is_lossy, args.accept_lossy_load)?;
     let seal_keys = state.seal_keys();
     let name = args.name.as_ref().unwrap_or(&head.cluster_name).clone();
     if !is_cluster_name(&name) {
@@ -90,10 +93,10 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
     let start = args.containers.write(&layout, &plan)?;
     work.finish()?;
     let (level, access) = (level_notice(contents.level, false), restored_access::notice(&contents));
-    let (dir, entries) = (args.dir.display(), head.entries);
+    let (dir, entries) = (args.dir.display(), contents.head.entries);
     Ok(format!(
         "Created cluster \"{}\" of {} node{} in {dir}, with the old cluster's data up to entry {} ({entries} \
-         messages and attachment chunks).\n\n{retention}{level}{notices}{factors}{access}{SHARED_SECTIONS_NOTICE}{}\
+         messages and attachment chunks).\n\n{loss}{retention}{level}{notices}{factors}{access}{SHARED_SECTIONS_NOTICE}{}\
          Sign in as before:              chatctl --config {dir}/chatctl.toml login NAME\n\n{}",
         plan.name,
         plan.nodes.len(),
@@ -102,6 +105,24 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
         start.unwrap_or_else(|| init::start_instructions(&args.dir, &plan)),
         init::ca_warning(&args.dir),
     ))
+}
+
+/// Refuses a lossy load of the data at `path`, or returns a warning if the operator has accepted it.
+pub(crate) fn loss_notice(
+    path: &Path,
+    is_lossy: bool,
+    is_accepted: bool,
+) -> Result<String, FileError> {
+    if !is_lossy {
+        return Ok(String::new());
+    }
+    if !is_accepted {
+        let problem =
+            format!("{}. To go on without that data, add --accept-lossy-load", CheckError::Lossy);
+        return Err(FileError::Other { path: path.to_owned(), problem });
+    }
+    Ok("Warning: this version has dropped data while it loaded the state. Keep the source, so that a corrected version \
+        can read all of it.\n\n".to_owned())
 }
 
 /// Opens a backup, or standard input for `-`.
@@ -130,9 +151,10 @@ fn write_pieces(
     dir: &Path,
     mut warning: &str,
 ) -> Result<Contents, NodeError> {
-    let (head, settings) = (source.head().clone(), source.settings());
+    let (live, settings) = (machine::live_set(&state), source.settings());
+    let head = Head { entries: live.count(0, state.applied()), ..source.head().clone() };
     let (mut writer, mut progress) = (PartsWriter::new(dir)?, Progress::new(head.entries));
-    source.read_entries(&machine::live_set(&state), |entry| {
+    source.read_entries(&live, |entry| {
         if let Some(percent) = progress.advance(1) {
             let warning = std::mem::take(&mut warning);
             // A closed standard error must not end the restore.

@@ -66,10 +66,14 @@ impl Worker {
             self.store.archive.checkpoints().first().map_or(0, |checkpoint| checkpoint.index);
         // If the node could not start from its newest checkpoint, this replaces it.
         let is_needed = index >= newest && index > self.checkpoints.loaded;
-        if is_needed && self.context.now() >= self.checkpoints.retry_at {
+        let is_sound = self.context.history.check_own_state().is_ok();
+        if !is_sound {
+            // The next process makes up for the checkpoints that this one leaves out.
+            self.context.check.iter().for_each(|check| check.set_behind(true));
+        } else if is_needed && self.context.now() >= self.checkpoints.retry_at {
             self.write_checkpoint(state).await?;
         }
-        if index >= newest && index == self.checkpoints.loaded {
+        if is_sound && index >= newest && index == self.checkpoints.loaded {
             self.plan_compaction(state).await?;
         }
         let Checkpoints { handled, request_at, owed, retry_at, .. } = &mut self.checkpoints;
@@ -93,6 +97,11 @@ impl Worker {
             Ok(file) => {
                 let checkpoint = file.install()?;
                 self.context.history.queue().checkpoint_bytes = checkpoint.bytes;
+                self.context
+                    .history
+                    .queue()
+                    .findings
+                    .on_checkpoint(checkpoint, state.is_canonical());
                 let took = Duration::from_micros(self.context.now().since(started).0);
                 tracing::info!(
                     index,
@@ -149,7 +158,7 @@ impl Worker {
         // The application's loader may turn an error of the disk into one of its own, so the real one is kept here.
         let disk_error = Cell::new(None);
         let checked = check.run(file.id().bytes, |watch| {
-            state.compare(&|offset, bytes_max| {
+            let encoding = state.compare(file.id(), &|offset, bytes_max| {
                 let chunk =
                     file.read(offset, bytes_max).map_err(|error| disk_error.set(Some(error)));
                 chunk.ok().filter(|chunk| watch.admits(chunk.len())).ok_or_else(|| wal::Error::Io {
@@ -157,7 +166,9 @@ impl Worker {
                     path: PathBuf::from("the new checkpoint"),
                     source: ErrorKind::Other.into(),
                 })
-            })
+            })?;
+            self.context.history.queue().findings.on_load(file.id().index, encoding);
+            Ok(())
         });
         disk_error.take().map_or(Ok(checked), Err)
     }

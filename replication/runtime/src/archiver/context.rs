@@ -7,14 +7,14 @@ use replication::Transfer;
 
 use super::{ArchiverHost, Step};
 use crate::{
-    StateMachine,
+    CheckpointFailure, StateMachine,
     check::StateCheck,
     clock::Clock,
     error::StateError,
     history::History,
     peers::Reports,
     setup::{Setup, Tuning},
-    start::{Levels, read_state},
+    start::{Levels, Start},
 };
 
 /// The values that pass between a paused job and the caller of [`Archiver::step`](super::Archiver::step).
@@ -33,7 +33,7 @@ pub(super) struct Context {
     pub(super) check: Option<Arc<StateCheck>>,
     clock: Arc<Clock>,
     levels: Levels,
-    scan: fn(&mut Transfer, Levels) -> Result<(), StateError>,
+    scan: fn(&mut Transfer, Levels) -> Result<Option<CheckpointFailure>, StateError>,
 }
 
 impl Context {
@@ -45,11 +45,15 @@ impl Context {
         host: Box<dyn ArchiverHost>,
     ) -> Self {
         let scan = |transfer: &mut Transfer, levels| {
-            let (head, state) = read_state::<S>(levels, |offset, bytes_max| {
+            let Some(id) = transfer.checkpoint_id() else { return Ok(None) };
+            let received = Start::<S>::load(id, levels, |offset, bytes_max| {
                 transfer.checkpoint(offset, bytes_max)
             })?;
-            transfer.scanned(&head, state.live());
-            Ok(())
+            if let Err(error) = received.compare_with(id) {
+                return Ok(Some(CheckpointFailure::new(id.index, &error)));
+            }
+            transfer.scanned(&received.head, received.state.live());
+            Ok(None)
         };
         Self {
             mailbox: Rc::default(),
@@ -72,8 +76,12 @@ impl Context {
         self.history.queue().is_stopping
     }
 
-    /// Passes the live entries of the downloaded checkpoint to the transfer.
-    pub(super) fn scan_live_entries(&self, transfer: &mut Transfer) -> Result<(), StateError> {
+    /// Passes the live entries of the downloaded checkpoint to the transfer, unless it fails its check: a state
+    /// that has lost something may name too few of them.
+    pub(super) fn scan_live_entries(
+        &self,
+        transfer: &mut Transfer,
+    ) -> Result<Option<CheckpointFailure>, StateError> {
         let mut scan = || (self.scan)(transfer, self.levels);
         if let Some(check) = &self.check { check.exclusively(scan) } else { scan() }
     }

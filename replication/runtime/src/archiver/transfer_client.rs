@@ -27,8 +27,8 @@ fn payload_bytes(response: &TransferResponse) -> usize {
 }
 
 impl Context {
-    /// Downloads a newer checkpoint. Returns false if stopped or if no connected node provides one. The core
-    /// repeats its request while one is needed.
+    /// Downloads a newer checkpoint. Returns false if stopped or if no connected node provides one that passes its
+    /// check. The core repeats its request while one is needed.
     pub(super) async fn download_checkpoint(
         &self,
         store: &Store,
@@ -48,7 +48,18 @@ impl Context {
                     tracing::info!(index, ?took, "state transfer complete");
                     return Ok(true);
                 }
-                TransferStep::ScanState => self.scan_live_entries(&mut transfer)?,
+                TransferStep::ScanState => {
+                    if let Some(failure) = self.scan_live_entries(&mut transfer)? {
+                        tracing::error!(
+                            index = failure.index,
+                            "a received checkpoint is refused: {}",
+                            failure.reason
+                        );
+                        self.history.queue().check.failure = Some(failure);
+                        self.sleep(self.tuning.check_backoff.0).await;
+                        break;
+                    }
+                }
                 TransferStep::Forked(fork) => {
                     self.history.queue().fork = Some((peer, fork));
                     break;

@@ -13,8 +13,9 @@ use std::{
 use super::CHUNK_BYTES;
 use crate::{
     Chunks, Sink, StateMachine,
-    check::{CheckError, StateCheck, difference},
+    check::{CheckError, Digest, StateCheck, difference},
     file_error::chain,
+    history::History,
 };
 
 /// The chunks between the thread that encodes and the one that loads.
@@ -31,16 +32,20 @@ pub enum Verdict {
     Failed(CheckError),
 }
 
-/// Checks a state that encodes to about `bytes` bytes. This blocks.
+/// Checks a copy of the state of the node with this history. This blocks.
 pub fn check_state(
+    history: &History,
     check: Option<&StateCheck>,
     state: &impl StateMachine,
     level: u16,
-    bytes: u64,
 ) -> Verdict {
+    if let Err(error) = history.check_own_state() {
+        return Verdict::Failed(error);
+    }
     let Some(check) = check else { return Verdict::Unchecked };
-    let checked =
-        check.run(bytes, |watch| compare_reloaded(state, level, |bytes| watch.admits(bytes)));
+    let checked = check.run(history.checkpoint_bytes(), |watch| {
+        compare_reloaded(state, level, |bytes| watch.admits(bytes))
+    });
     checked.map_or_else(Verdict::Failed, |()| Verdict::Loads)
 }
 
@@ -50,14 +55,17 @@ pub(crate) fn compare_reloaded<S: StateMachine>(
     level: u16,
     admits: impl Fn(usize) -> bool,
 ) -> Result<(), CheckError> {
+    let mut written = Digest::default();
     let loaded = with_chunks(state, |chunks| {
-        Chunks::load(
-            &mut chunks.take_while(|chunk| admits(chunk.len())).map(|chunk| Ok(chunk.into())),
-            level,
-        )
+        let chunks = chunks.take_while(|chunk| admits(chunk.len()));
+        let mut chunks =
+            chunks.inspect(|chunk| written.update(chunk)).map(|chunk| Ok(chunk.into()));
+        // The chunks that a loader leaves unread count too.
+        Chunks::load(&mut chunks, level).inspect(|_| chunks.for_each(drop))
     })?;
     let loaded = loaded.map_err(|error| CheckError::Unloadable(error.to_string()))?;
-    difference(state, &loaded).map_or(Ok(()), |part| Err(CheckError::Differs(part)))
+    difference(state, &loaded).map_or(Ok(()), |part| Err(CheckError::Differs(part)))?;
+    Digest::default().compare(&loaded, level, written.finish()).map(drop)
 }
 
 /// Encodes the state on another thread, while `consume` takes its chunks. It may stop early.

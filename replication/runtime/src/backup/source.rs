@@ -23,6 +23,8 @@ const NAMED_PIECES_MAX: usize = 10;
 #[derive(Debug)]
 pub struct Source {
     pub path: PathBuf,
+    /// The operator accepts that the loaded state lacks something, so the entries that it does not name are skipped.
+    pub is_lossy: bool,
     pub(crate) reader: Reader<BufReader<File>>,
     /// The number of pieces that have been read.
     pieces_read: usize,
@@ -48,6 +50,7 @@ impl Source {
         let reader = reader.map_err(|error| error.in_file(path))?;
         Ok(Self {
             path: path.to_path_buf(),
+            is_lossy: false,
             reader,
             pieces_read: 0,
             entries: Vec::new().into_iter(),

@@ -7,7 +7,7 @@ use replication::{CheckpointHeader, TERM_MAX};
 use wal::{CheckpointId, IndexSet};
 
 use super::{Head, Source};
-use crate::file_error::FileError;
+use crate::{check::Digest, file_error::FileError};
 
 impl Source {
     /// Passes the state's chunks to `load`. Returns its result with the id of the checkpoint that has the same bytes.
@@ -20,18 +20,15 @@ impl Source {
         if term > TERM_MAX.0 {
             return Err(self.damaged("invalid term"));
         }
-        let start = CheckpointHeader::default().encode();
-        let (mut bytes, mut checksum, mut failure) =
-            (start.len() as u64, crc32fast::Hasher::new(), None);
-        checksum.update(&start);
+        let (mut digest, mut failure) = (Digest::default(), None);
+        digest.update(&CheckpointHeader::default().encode());
         let mut chunks = iter::from_fn(|| {
             if failure.is_some() {
                 return None;
             }
             Some(match self.state().transpose()? {
                 Ok(chunk) => {
-                    bytes += chunk.len() as u64;
-                    checksum.update(&chunk);
+                    digest.update(&chunk);
                     Ok(chunk)
                 }
                 Err(error) => {
@@ -42,7 +39,8 @@ impl Source {
         });
         let loaded = load(&mut chunks);
         chunks.for_each(drop);
-        let id = CheckpointId { index, term, bytes, checksum: checksum.finalize() };
+        let (bytes, checksum) = digest.finish();
+        let id = CheckpointId { index, term, bytes, checksum };
         failure.map_or(Ok((loaded, id)), Err)
     }
 
@@ -65,6 +63,9 @@ impl Source {
         self.check_pieces_exist()?;
         let mut expected = live.range(0, self.head().index);
         while let Some(entry) = self.entry()? {
+            if self.is_lossy && !live.contains(entry.index) {
+                continue;
+            }
             if expected.next() != Some(entry.index) {
                 return Err(self.damaged("the entries do not match the state"));
             }

@@ -106,9 +106,12 @@ impl<H: Host> Node<H> {
         gap
     }
 
-    /// Checks this node's state hashes against those of its peers.
+    /// Checks this node's checkpoints and state hashes against those of its peers.
     pub(super) fn compare_hashes(&mut self) -> Result<(), CoreError> {
         let voters: Vec<_> = self.view.config.voters.iter().map(|member| member.node).collect();
+        if let Some(comparison) = self.shared.reports.compare_checkpoints(&voters) {
+            self.shared.history.queue().findings.on_comparison(comparison);
+        }
         match self.shared.reports.compare_hashes(&self.shared.applier.hash_samples(), &voters) {
             HashComparison::Agrees => self.logged.split = None,
             HashComparison::Diverged { index } => return Err(CoreError::DivergedState { index }),

@@ -70,7 +70,7 @@ impl<H: Host> Node<H> {
             .with_faulty(corruption::count(&status.faulty))
             .with_key_id(self.shared.reports.key_id(status.me.node))
             .with_storage(self.space, self.shared.history.activity())
-            .with_check(self.shared.history.check_report())
+            .with_check(self.shared.history.check_report(), self.shared.history.comparison_report())
             .with_forks(self.watermarks.forks())
             .with_links(links)
             .with_setup(&self.shared.reports)

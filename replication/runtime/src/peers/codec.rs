@@ -59,7 +59,9 @@ fn optional(
     codec.field(&mut extension.clock_doubt)?;
     codec.field(&mut extension.runtime_level)?;
     codec.field(&mut volatile.unverified)?;
-    codec.field(&mut volatile.host_us)
+    codec.field(&mut volatile.host_us)?;
+    // Release 0.6.0 ends here.
+    codec.field(&mut extension.comparison)
 }
 
 struct Encoder(Vec<u8>);

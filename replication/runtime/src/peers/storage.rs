@@ -6,7 +6,7 @@ use election::NodeId;
 use replication::{ClusterConfig, Member};
 use serde::{Deserialize, Serialize};
 
-use super::{CoreStatus, Report, ReportedDiskSpace, Reports};
+use super::{CoreStatus, HashComparison, Report, ReportedDiskSpace, Reports, compare_hashes};
 use crate::{CheckpointFailure, datadir::free_space::FreeSpace};
 
 /// Granularity of reported free space, so that it rarely triggers a report.
@@ -38,6 +38,15 @@ pub struct CheckReport {
     pub wants_checkpoint_after: Option<u64>,
 }
 
+/// The checkpoints that a node offers for comparison.
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+pub struct ComparisonReport {
+    /// The index and the checksum of each, newest first.
+    pub checksums: Vec<(u64, u32)>,
+    /// A mismatch that does not fail the check, in English.
+    pub warning: Option<String>,
+}
+
 /// The disk space of the voters that have reported recently.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct ClusterStorage {
@@ -61,8 +70,8 @@ impl Report {
         self
     }
 
-    pub fn with_check(mut self, check: CheckReport) -> Self {
-        self.extension.check = check;
+    pub fn with_check(mut self, check: CheckReport, comparison: ComparisonReport) -> Self {
+        (self.extension.check, self.extension.comparison) = (check, comparison);
         self
     }
 
@@ -109,6 +118,21 @@ impl Reports {
             let CheckReport { failure, wants_checkpoint_after } = &report.extension.check;
             *wants_checkpoint_after == Some(index)
                 && (failure.is_none() || !report.is_below_reserve())
+        })
+    }
+
+    /// Compares this node's newest checkpoint that another voter reports too, if there is one.
+    pub(crate) fn compare_checkpoints(&self, voters: &[NodeId]) -> Option<HashComparison> {
+        let nodes = self.nodes();
+        let checksums = |node: &NodeId| {
+            Some(&nodes.get(node)?.report.as_ref()?.0.extension.comparison.checksums)
+        };
+        checksums(&self.me)?.iter().find_map(|&(index, own)| {
+            let at_index = |node| checksums(node)?.iter().find(|it| it.0 == index);
+            let reported =
+                Vec::from_iter(voters.iter().filter_map(at_index).map(|it| u64::from(it.1)));
+            let has_peer = reported.len() > usize::from(voters.contains(&self.me));
+            has_peer.then(|| compare_hashes(index, own.into(), &reported, voters.len()))
         })
     }
 

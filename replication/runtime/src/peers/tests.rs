@@ -6,6 +6,9 @@ use super::{
 };
 use crate::{datadir::free_space::FreeSpace, testkit};
 
+/// The empty fields that follow those of release 0.6.0.
+const SINCE_0_6: [u8; 2] = [0; 2];
+
 fn report() -> Report {
     Report {
         role: ReportedRole::Leader,
@@ -46,10 +49,10 @@ fn reports_are_compatible_across_versions() {
         Some((low.clone(), volatile)),
         "unknown trailing fields are ignored"
     );
-    // Release 0.4.0 ends before the three bytes of the storage report, and the six that follow in 0.6.0.
+    // Release 0.4.0 ends before the three bytes of the storage report, the six of 0.6.0, and those of 0.7.0.
     let of_0_4 = |report: &Report| {
         let bytes = report.encode(volatile);
-        bytes.slice(..bytes.len() - 9)
+        bytes.slice(..bytes.len() - 9 - SINCE_0_6.len())
     };
     let before = of_0_4(&low);
     assert_eq!(Report::decode(&before), Some((low.clone(), volatile)), "0.4.0");
@@ -148,7 +151,9 @@ fn a_report_has_its_released_bytes() {
         &[0, 1, 1, 7],                            // Storage.
     ];
     // Release 0.5.0 ends here, before the checkpoint check, the clock doubt, the runtime level and two more times.
-    assert_eq!(report.encode(volatile), [expected.concat(), vec![0, 0, 0, 1, 0, 0]].concat());
+    let of_0_6 = [expected.concat(), vec![0, 0, 0, 1, 0, 0]].concat();
+    assert_eq!(report.encode(volatile), [&of_0_6[..], &SINCE_0_6].concat());
+    assert_eq!(Report::decode(&of_0_6), Some((report.clone(), volatile)));
     report.extension.runtime_level = 0;
     assert_eq!(Report::decode(&expected.concat()), Some((report, volatile)));
 
@@ -185,6 +190,31 @@ fn node_without_space_for_a_file_is_found_while_reachable() {
     assert_eq!(reports.lacks_space_for(SPARE_BYTES, &config), Some(NodeId(2)));
     reports.lost(NodeId(2));
     assert_eq!(reports.lacks_space_for(SPARE_BYTES, &config), None);
+}
+
+#[test]
+fn checkpoints_are_compared_at_a_common_index_and_release_0_6_casts_no_vote() {
+    let (reports, voters) = (testkit::reports(), [1, 2, 3].map(NodeId));
+    let with = |checksums: &[(u64, u32)]| {
+        let comparison = ComparisonReport { checksums: checksums.to_vec(), warning: None };
+        report().with_check(CheckReport::default(), comparison)
+    };
+    reports.set_own(with(&[(20, 1), (10, 1)]));
+    let old = report().encode(VolatileStats::default());
+    for node in &voters[1..] {
+        reports.on_report(*node, &old[..old.len() - SINCE_0_6.len()]).unwrap();
+    }
+    assert_eq!(reports.compare_checkpoints(&voters), None);
+    for (node, checksum, expected) in [
+        (2, (30, 2), None),
+        (4, (10, 2), None),
+        (2, (10, 2), Some(HashComparison::Split { index: 10 })),
+        (3, (10, 2), Some(HashComparison::Diverged { index: 10 })),
+        (3, (20, 1), Some(HashComparison::Agrees)),
+    ] {
+        reports.on_report(NodeId(node), &with(&[checksum]).encode(VolatileStats::default()));
+        assert_eq!(reports.compare_checkpoints(&voters), expected);
+    }
 }
 
 impl Report {

@@ -15,7 +15,7 @@ use crate::{
         CHUNK_BYTES, Head, LiveError, LiveReader, StateSink, StoppedLog, Verdict, Writer,
         check_state, compare_reloaded, with_chunks,
     },
-    check::CheckError,
+    check::{CheckError, Encoding},
     datadir::peer_watermarks,
     error::StateError,
     file_error::{FileError, chain},
@@ -100,8 +100,7 @@ fn backup_running<S: StateMachine>(
     };
     let ((state, level), mut live) =
         LiveReader::pin(&node.store, 0, take, |it| it.0.live()).map_err(unreadable)?;
-    if let Verdict::Failed(error) =
-        check_state(node.check.as_deref(), &state, level, node.history.checkpoint_bytes())
+    if let Verdict::Failed(error) = check_state(&node.history, node.check.as_deref(), &state, level)
     {
         return Err(unreliable(error));
     }
@@ -123,22 +122,49 @@ fn backup_running<S: StateMachine>(
 /// notice another one. Use a version of the application that could open the node.
 ///
 /// # Errors
-/// The node is running, it has no readable state, or `writer` has failed.
+/// The node is running, it has no readable state, the state fails the checkpoint check, or `writer` has failed.
 pub fn backup_directory<S: StateMachine>(
     directory: impl AsRef<Path>,
     initial: S,
     writer: impl Write,
 ) -> Result<BackupInfo, Error> {
-    let directory = directory.as_ref();
+    backup_stopped(directory.as_ref(), initial, writer, false)
+}
+
+/// Like [`backup_directory`], but goes on if `S` drops data when it loads a state. The backup may lack that data, so
+/// keep the directory.
+///
+/// # Errors
+/// As `backup_directory`.
+pub fn backup_directory_lossy<S: StateMachine>(
+    directory: impl AsRef<Path>,
+    initial: S,
+    writer: impl Write,
+) -> Result<BackupInfo, Error> {
+    backup_stopped(directory.as_ref(), initial, writer, true)
+}
+
+fn backup_stopped<S: StateMachine>(
+    directory: &Path,
+    initial: S,
+    writer: impl Write,
+    accepts_loss: bool,
+) -> Result<BackupInfo, Error> {
+    let require = |checked| match checked {
+        Err(CheckError::Lossy | CheckError::Differs(_)) if accepts_loss => Ok(()),
+        Err(CheckError::Lossy) => Err(lossy("backup_directory_lossy")),
+        checked => checked.map_err(unreliable),
+    };
     let levels = Levels { restored: identity::restored_level(directory), supported: u16::MAX };
     let disk = RealIo::read_only(directory)
         .map_err(FileError::io("open", directory))
         .map_err(Error::of)?;
     let log = Overlay::over(Arc::new(disk)).and_then(StoppedLog::open).map_err(Error::of)?;
     let mut end = log.start(initial, levels).map_err(Error::of)?;
+    require(end.check_load(&log.store.archive).map(warn_of_encoding))?;
     let committed = peer_watermarks::read_stopped(directory).committed.index.max(end.at.index);
     let damaged_from = apply_rest(&log, &mut end).map_err(Error::of)?;
-    compare_reloaded(&end.state, end.level(), |_| true).map_err(unreliable)?;
+    require(compare_reloaded(&end.state, end.level(), |_| true))?;
     let (live, mut lost) = (end.state.live(), Vec::new());
     let mut indexes = live.range(0, end.at.index.0);
     let entries = || {
@@ -210,6 +236,18 @@ fn write(
     })?;
     writer.flush().map_err(failed)?;
     Ok(BackupInfo { index, term, level, bytes, committed: index, ..BackupInfo::default() })
+}
+
+/// The error for a lossy load, which names the function that accepts one.
+pub(super) fn lossy(function: &str) -> Error {
+    let text = format!("{}. To go on without that data, call `{function}`", CheckError::Lossy);
+    Error::new(ErrorKind::StateMachine, text)
+}
+
+fn warn_of_encoding(encoding: Encoding) {
+    if encoding == Encoding::Differs {
+        tracing::warn!("the loaded state does not encode to the stored bytes: keep the directory");
+    }
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]

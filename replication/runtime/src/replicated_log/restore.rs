@@ -5,19 +5,23 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use replication::CheckpointHeader;
 use wal::Archive;
 
 use super::{
     Error,
+    backup::lossy,
     identity::{self, Identity, Origin},
 };
 use crate::{
     Chunks, StateMachine,
     backup::{
-        self, Seed, Source, StateSink,
+        self, Head, Seed, Source, StateSink,
         parts::{self, PartsWriter},
+        with_chunks,
     },
     boot::Disk,
+    check::compare_encoding,
     error::StartError,
     file_error::FileError,
 };
@@ -30,17 +34,39 @@ use crate::{
 /// quorum, both clusters accept commands.
 ///
 /// # Errors
-/// The backup is damaged or incomplete, `S` cannot load it, or as `create_cluster`. Nothing is left behind.
+/// The backup is damaged or incomplete, `S` cannot load all of it, or as `create_cluster`. Nothing is left behind.
 pub fn restore_cluster<S: StateMachine>(
     backup: impl AsRef<Path>,
     directory: impl AsRef<Path>,
     nodes: &[(u64, &str)],
 ) -> Result<Vec<PathBuf>, Error> {
-    let directory = directory.as_ref();
+    create_from::<S>(backup.as_ref(), directory.as_ref(), nodes, false)
+}
+
+/// Like [`restore_cluster`], but goes on if the loaded state does not encode to the backup's bytes, although they are
+/// [canonical](StateMachine::is_canonical). The new cluster permanently lacks what `S` has dropped, so keep the backup.
+///
+/// # Errors
+/// As `restore_cluster`.
+pub fn restore_cluster_lossy<S: StateMachine>(
+    backup: impl AsRef<Path>,
+    directory: impl AsRef<Path>,
+    nodes: &[(u64, &str)],
+) -> Result<Vec<PathBuf>, Error> {
+    create_from::<S>(backup.as_ref(), directory.as_ref(), nodes, true)
+}
+
+fn create_from<S: StateMachine>(
+    backup: &Path,
+    directory: &Path,
+    nodes: &[(u64, &str)],
+    accepts_loss: bool,
+) -> Result<Vec<PathBuf>, Error> {
     identity::check_founders(nodes)?;
     identity::create_directory(directory)?;
     let restore = || {
-        let origin = copy::<S>(backup.as_ref(), directory).map_err(Error::of)?;
+        let origin = copy::<S>(backup, directory, accepts_loss).map_err(Error::of)?;
+        let origin = origin.ok_or_else(|| lossy("restore_cluster_lossy"))?;
         let founders = identity::write_cluster(directory, nodes, Some(origin))?;
         founders
             .iter()
@@ -52,8 +78,13 @@ pub fn restore_cluster<S: StateMachine>(
     restore().inspect_err(|_error| drop(fs::remove_dir_all(directory)))
 }
 
-/// Copies the backup into pieces. The state keeps its bytes, so that every version which could read them still can.
-fn copy<S: StateMachine>(backup: &Path, directory: &Path) -> Result<Origin, FileError> {
+/// Copies the backup into pieces. Unless its load is lossy, the state keeps its bytes, so that every version which could
+/// read them still can. Returns `None` for a loss that is not accepted.
+fn copy<S: StateMachine>(
+    backup: &Path,
+    directory: &Path,
+    accepts_loss: bool,
+) -> Result<Option<Origin>, FileError> {
     let wrong =
         |problem: &str| FileError::Other { path: backup.to_owned(), problem: problem.to_owned() };
     if !fs::metadata(backup).map_err(FileError::io("open", backup))?.is_file() {
@@ -62,24 +93,36 @@ fn copy<S: StateMachine>(backup: &Path, directory: &Path) -> Result<Origin, File
     let (mut source, mut again) = (Source::open(backup)?, Source::open(backup)?);
     let level =
         source.reader.level().ok_or_else(|| wrong("this is a backup of the Holdfast server"))?;
-    let (seed, mut writer) = (read_seed::<S>(&mut source, level)?, PartsWriter::new(directory)?);
+    let (state, seed) = read_seed::<S>(&mut source, level)?;
+    source.is_lossy =
+        compare_encoding(&CheckpointHeader::default(), &state, level, seed.id).is_err();
+    if source.is_lossy && !accepts_loss {
+        return Ok(None);
+    }
+    let mut writer = PartsWriter::new(directory)?;
     source.read_entries(&seed.live, |entry| writer.add(entry))?;
-    let point = writer.finish(source.head(), None, |out: StateSink<'_, FileError>| {
+    let head = Head { entries: seed.live.count(0, seed.id.index), ..source.head().clone() };
+    let point = writer.finish(&head, None, |out: StateSink<'_, FileError>| {
+        if source.is_lossy {
+            let written = with_chunks(&state, |mut chunks| chunks.try_for_each(|it| out(&it)));
+            return written.map_err(|error| wrong(&error.to_string()))?;
+        }
         while let Some(chunk) = again.state()? {
             out(&chunk)?;
         }
         Ok(())
     })?;
-    Ok(Origin { digest: hex::encode(Source::open(&point)?.finish()?), level })
+    Ok(Some(Origin { digest: hex::encode(Source::open(&point)?.finish()?), level }))
 }
 
-fn read_seed<S: StateMachine>(source: &mut Source, level: u16) -> Result<Seed, FileError> {
+fn read_seed<S: StateMachine>(source: &mut Source, level: u16) -> Result<(S, Seed), FileError> {
     let (state, id) = source.read_state(|chunks| Chunks::load::<S>(chunks, level))?;
     let state = state.map_err(|error| FileError::Other {
         path: source.path.clone(),
         problem: format!("its state does not load ({error}): use the application that wrote it, at feature level {level} or above"),
     })?;
-    Ok(Seed { id, live: state.live(), level })
+    let live = state.live();
+    Ok((state, Seed { id, live, level }))
 }
 
 /// Imports the backup in the directory of a restored founder, unless that is done.
@@ -94,7 +137,7 @@ pub(super) fn import<S: StateMachine>(
     };
     backup::import(directory, disk, archive, "restore_cluster", |path| {
         let mut source = Source::open(path)?;
-        let seed = read_seed::<S>(&mut source, origin.level)?;
+        let (_, seed) = read_seed::<S>(&mut source, origin.level)?;
         source.check_listing(&seed.live)?;
         Ok((hex::encode(source.finish()?) == origin.digest).then_some(seed))
     })

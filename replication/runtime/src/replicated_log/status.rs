@@ -47,6 +47,9 @@ pub struct Status {
     pub moved: Vec<NodeId>,
     /// Set while this node's checkpoints fail their check, so that it does not compact its log.
     pub checkpoint_failure: Option<CheckpointFailure>,
+    /// A mismatch of checkpoints that fails no check, in English: they are not [canonical](StateMachine::is_canonical),
+    /// or the nodes differ and none has a majority.
+    pub checkpoint_warning: Option<String>,
     /// Whether this node is the leader, and has caught up since it was opened. Work that only one node should do can
     /// follow this. It is no lock: a leader that is cut off notices that only after a timeout.
     pub leads: bool,
@@ -132,6 +135,7 @@ impl<S: StateMachine> ReplicatedLog<S> {
                 .map(|it| it.node)
                 .collect(),
             checkpoint_failure: self.inner.history.check_report().failure,
+            checkpoint_warning: self.inner.history.comparison_report().warning,
             leads: core.leads(self.inner.me, applied),
             members: members.collect(),
             free_bytes: directory.map_or(0, |it| it.counters.free_bytes.load(Ordering::Relaxed)),

@@ -10,6 +10,7 @@ mod key_value;
 mod linearizability;
 mod membership;
 mod test_kit;
+mod versions;
 
 use std::{
     net::{TcpListener, UdpSocket},

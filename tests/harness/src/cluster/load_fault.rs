@@ -4,7 +4,7 @@ use std::fs;
 
 use super::Cluster;
 
-/// Selects the bug: `refuse`, `omit`, `panic` or `abort`. It affects the states of a team that is named
+/// Selects the bug: `refuse`, `omit`, `invites`, `panic` or `abort`. It affects the states of a team that is named
 /// [`FATAL_NAME`](super::FATAL_NAME).
 pub const LOAD_FAULT_VAR: &str = "HOLDFAST_TESTS_LOAD_FAULT";
 /// The file in the cluster's directory that holds the selection.

@@ -39,6 +39,17 @@ impl World {
         }
     }
 
+    /// No fault, damage included, may make a node take its state for wrong.
+    pub(super) fn check_no_mismatch(&mut self, id: NodeId) -> Checked {
+        let history = &self.running(id).runtime.shared.history;
+        let failure = history.check_report().failure.map(|failure| failure.reason);
+        let failure = failure.filter(|reason| !reason.contains("verify_checkpoints"));
+        match failure.or_else(|| history.comparison_report().warning) {
+            Some(alarm) => violated(format!("node {id} raises a false alarm: {alarm}")),
+            None => Ok(()),
+        }
+    }
+
     fn check_checkpoint(&mut self, id: NodeId, checkpoint: CheckpointId) -> Checked {
         self.trace.count("a checkpoint was written");
         self.trace_event("checkpoint", id, checkpoint.index, u64::from(checkpoint.checksum));

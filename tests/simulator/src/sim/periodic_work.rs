@@ -27,6 +27,7 @@ impl World {
             return Ok(());
         }
         self.queue.after(self.mix.tick_us, Event::Tick { node: id, incarnation });
+        self.check_no_mismatch(id)?;
         self.scrub(id)?;
         self.report_disk_space(id)?;
         // A short run would otherwise have few checkpoints.

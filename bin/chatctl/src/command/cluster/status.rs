@@ -174,6 +174,7 @@ fn remarks(status: &ClusterStatus) -> Vec<String> {
         time::clock_gap(node).map(|text| format!("{text}; {}", time::CLOCK_GAP_FIX))
     }));
     remarks.extend(status.nodes.iter().filter_map(checkpoint_failure));
+    remarks.extend(status.nodes.iter().filter_map(checkpoint_warning));
     remarks
 }
 
@@ -184,6 +185,12 @@ pub(in crate::command) fn checkpoint_failure(node: &NodeStatus) -> Option<String
         "checkpoints fail their check on node {}, so its log grows and erasure waits: {reason}",
         node.id
     ))
+}
+
+/// Describes a difference between checkpoints that no majority has decided.
+pub(in crate::command) fn checkpoint_warning(node: &NodeStatus) -> Option<String> {
+    let warning = visible_line(node.more.get("checkpoint_warning")?.as_str()?);
+    Some(format!("node {} reports that {warning}", node.id))
 }
 
 /// The next step for a node that waits to be admitted. Admission needs a leader.

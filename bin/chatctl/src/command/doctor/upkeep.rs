@@ -10,7 +10,7 @@ use crate::{
     Client, ClusterStatus,
     command::cluster::{
         level,
-        status::{checkpoint_failure, join_ids},
+        status::{checkpoint_failure, checkpoint_warning, join_ids},
     },
 };
 
@@ -32,6 +32,9 @@ pub(super) fn check(status: &ClusterStatus) -> Vec<CheckResult> {
                 "nothing is lost; until then, keep disk space free and keep your older backups",
             ),
         )
+    }));
+    lines.extend(status.nodes.iter().filter_map(checkpoint_warning).map(|warning| {
+        warn("state", warning).fix("start all nodes, so that a majority decides; keep your older backups, and report this bug")
     }));
     if let Some(hours) = status.more.get("retention_overdue_h").and_then(Value::as_u64) {
         let line = warn("expiry", format!("retention is overdue by {hours} h"));

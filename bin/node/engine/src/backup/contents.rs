@@ -3,7 +3,8 @@
 use std::path::Path;
 
 use chat::{CheckpointError, bots::incoming::HookView, limits::IMPORT_LEVEL, sealed::SealKeyId};
-use replication::Settings;
+use replicated_log::check::compare_encoding;
+use replication::{CheckpointHeader, Settings};
 use wal::{CheckpointId, IndexSet};
 
 use super::{BackupError, Head, Source};
@@ -22,6 +23,8 @@ pub struct Contents {
     pub level: u16,
     /// The checkpoint that every node of a new cluster begins with.
     pub id: CheckpointId,
+    /// Whether this version drops data when it loads the state.
+    pub is_lossy: bool,
     /// The entries that belong to the checkpoint.
     pub live: IndexSet,
     /// The backup's SHA-256, which identifies it in a genesis.
@@ -69,6 +72,7 @@ impl Contents {
             // Only the settings tell a backup of release 0.3.0 from an older one.
             level: state.data_level().max(settings.map_or(0, |_| IMPORT_LEVEL)),
             id,
+            is_lossy: is_lossy(&state, id),
             live,
             digest,
             seal_keys: state.seal_keys(),
@@ -98,6 +102,12 @@ pub fn read_state(source: &mut Source) -> Result<(chat::State, CheckpointId), Fi
         return Err(source.damaged("the state's index differs from the header"));
     }
     Ok((state, id))
+}
+
+/// Whether the result of [`read_state`] encodes to other bytes than the backup has.
+#[must_use]
+pub fn is_lossy(state: &chat::State, id: CheckpointId) -> bool {
+    compare_encoding(&CheckpointHeader::default(), &machine::Chat(state.clone()), 0, id).is_err()
 }
 
 /// Reads back a backup that was just written for these live entries, and returns its index. It checks all that

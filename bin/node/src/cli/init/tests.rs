@@ -250,6 +250,7 @@ fn a_sealed_backup_needs_its_key_or_consent() {
             containers: crate::cli::manifests::PlatformArgs::default(),
             seal_key: seal_key.map(Path::to_path_buf),
             forget_sealed,
+            accept_lossy_load: false,
             drop_invites: false,
             hold_scheduled: false,
             no_retention: false,

@@ -60,6 +60,8 @@ pub(super) struct Findings {
 pub(super) struct Survey {
     pub(super) findings: Findings,
     pub(super) state: chat::State,
+    /// Whether the load of the checkpoint has dropped data.
+    pub(super) is_lossy: bool,
     live: IndexSet,
     log: StoppedLog,
 }
@@ -75,6 +77,7 @@ impl Survey {
         let log = StoppedLog::open(overlay).map_err(|error| log_error(dir, error))?;
         let (recovery, levels) = (&log.recovery, Levels::up_to(engine::feature_level::supported()));
         let start = log.start(machine::Chat::new(genesis.chat()), levels)?;
+        let is_lossy = start.check_load(&log.store.archive).is_err();
         let members = members(&genesis, &start, recovery)?;
         let mut skipper = Skipper::new(skipped, start.at.index.0, recovery.last.0)?;
         let (state, lost) = fold(&log, start.state.0, &mut skipper)?;
@@ -94,7 +97,7 @@ impl Survey {
             lost_bodies: IndexSet::default(),
             newest_body_us: None,
         };
-        let mut survey = Self { findings, state, live, log };
+        let mut survey = Self { findings, state, is_lossy, live, log };
         survey.scan_bodies()?;
         Ok(survey)
     }

@@ -10,6 +10,7 @@ fn args(force: bool, yes: bool) -> RecoverArgs {
     RecoverArgs {
         config: PathBuf::from("node.toml"),
         dir: None,
+        accept_lossy_load: false,
         skip_entry: Vec::new(),
         no_retention: false,
         force,

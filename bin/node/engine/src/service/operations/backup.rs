@@ -114,12 +114,12 @@ impl Service {
     /// Returns a function that checks whether the backup's state loads. It blocks for about as long as a restart.
     pub fn backup_check(&self, backup: &Backup) -> impl FnOnce() -> Verdict + Send + use<> {
         let (check, state) = (self.inner.check.clone(), backup.data.state.clone());
-        let bytes = self.inner.history.checkpoint_bytes();
+        let history = self.inner.history.clone();
         // Otherwise downloads that are broken off would pile up checks.
         let permit = backup.download.as_ref().map(|download| Arc::clone(&download.permit));
         move || {
             let _permit = permit;
-            check_state(check.as_deref(), &Chat(state.at_level(0)), 0, bytes)
+            check_state(&history, check.as_deref(), &Chat(state.at_level(0)), 0)
         }
     }
 
