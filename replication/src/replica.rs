@@ -178,6 +178,18 @@ impl Replica {
         self.core.committed()
     }
 
+    /// The voters before the active configuration, until that is known to be committed.
+    #[must_use]
+    pub fn previous_voters(&self) -> Option<Vec<NodeId>> {
+        self.core.previous_voters()
+    }
+
+    /// Whether this node leads a pair, and is about to append a configuration that both voters must commit.
+    #[must_use]
+    pub fn plans_pair_change(&self, now: Now) -> bool {
+        self.core.plans_pair_change(now)
+    }
+
     /// The committed feature level. A command that needs a higher one must not be proposed at any node.
     #[must_use]
     pub fn level(&self) -> u16 {

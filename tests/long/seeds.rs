@@ -11,6 +11,7 @@ const REQUIRED_COUNTERS: &[&str] = &[
     "an isolated leader was replaced",
     "a leader with a stalled disk was replaced",
     "a leader partitioned from a follower continued",
+    "a failure that the status named was tolerated",
     // Elections.
     "a new leader",
     "a leader without a quorum stepped down",

@@ -401,6 +401,7 @@ impl<H: Host> Node<H> {
             self.shared.applier.commit(readable_commit.0, self.committed.drain(..), oldest)?;
         }
         self.view.level = self.replica.level();
+        self.view.previous_voters = self.replica.previous_voters();
         self.view.is_joining = self.view.role == Role::Learner && !self.replica.is_named();
         self.host.publish(&self.view);
         match self.halted.take() {

@@ -33,7 +33,7 @@ pub use self::{
     forks::{ForkView, ReportedFork},
     overview::{MemberOverview, Overview},
     setup::SetupReport,
-    voter_view::Votes,
+    voter_view::{ChangeReport, Votes},
 };
 use self::{
     divergence::compare_hashes,
@@ -96,6 +96,7 @@ pub struct ReportExtension {
     pub clock_doubt: Option<ClockDoubt>,
     pub runtime_level: u16,
     pub comparison: ComparisonReport,
+    pub change: ChangeReport,
 }
 
 /// The node's free disk space level.

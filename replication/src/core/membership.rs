@@ -155,6 +155,13 @@ impl Core {
         self.log.config_index() <= self.commit && self.has_committed_own()
     }
 
+    pub(crate) fn previous_voters(&self) -> Option<Vec<NodeId>> {
+        (self.log.config_index() > self.commit).then(|| {
+            let (_, previous) = self.log.config_at(self.log.config().predecessor);
+            previous.voters.iter().map(|member| member.node).collect()
+        })
+    }
+
     /// Whether a configuration may be appended now. It would delay a leadership transfer, and a leader that is not
     /// a voter leaves changes to its successor.
     pub(super) fn may_append_config(&self) -> bool {

@@ -350,6 +350,17 @@ impl Core {
         }
     }
 
+    /// Whether the leader of a pair waits to promote a learner or to choose another mode. If the other voter failed now,
+    /// the leader might append that change before it noticed, and could then neither commit it nor continue alone.
+    pub(crate) fn plans_pair_change(&self, now: Now) -> bool {
+        let (Some(lead), Some(other)) = (&self.lead, self.other_voter()) else { return false };
+        let config = self.log.config();
+        let mut learners = config.learners.iter().filter_map(|member| lead.peers.get(&member.node));
+        learners.any(|peer| peer.catching_up.steady_since.is_some())
+            || !config.settings.auto_shrink
+            || self.best_pair_mode(now, other).is_some_and(|best| best != config.mode)
+    }
+
     fn is_about_to_change(&self, now: Now) -> bool {
         let config = self.log.config();
         let is_wanted = config.voters.len() < usize::from(config.target_size);

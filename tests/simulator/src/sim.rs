@@ -43,6 +43,7 @@ pub mod rng;
 mod runtime;
 mod shadow_log;
 mod time_checks;
+mod tolerance;
 mod trace;
 mod wan;
 mod workload;

@@ -12,7 +12,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use election::Term;
 use replicated_log::peers::{
     CoreStatus, ForkView, MemberOverview, Overview, Report, ReportedDiskSpace, ReportedRole,
-    Reports, SetupReport, health::ClusterHealth, links::LinksReport,
+    Reports, SetupReport,
+    health::{ClusterHealth, VoterView},
+    links::LinksReport,
 };
 use replication::{ClusterConfig, Member};
 
@@ -41,7 +43,7 @@ pub(crate) fn cluster_status(
     let summary = with_warning(health_summary::summary(&health, &voters), &forks);
     let ClusterHealth { serves, copies, survives, ready_in_s, needs, needs_recovery, .. } = health;
     let nodes = members.iter().map(|MemberOverview { member, report, level, .. }| NodeView {
-        part: membership(&view.config, &voters.voting.voters, member),
+        part: membership(&view.config, &voters, member),
         too_old: level.is_some_and(|level| level < view.level),
         ..node_view(member, report.as_ref(), view.term, commit)
     });
@@ -144,10 +146,10 @@ fn node_view(member: &Member, report: Option<&Report>, term: Term, commit: u64) 
 }
 
 /// Returns the member's kind of membership, given the voters of the newest configuration.
-fn membership(config: &ClusterConfig, voters: &[u64], member: &Member) -> &'static str {
-    if voters.contains(&member.node.0) {
+fn membership(config: &ClusterConfig, voters: &VoterView, member: &Member) -> &'static str {
+    if voters.voting.voters.contains(&member.node.0) && !voters.is_being_promoted(member.node.0) {
         "voter"
-    } else if config.learners.contains(member) {
+    } else if config.learners.contains(member) || voters.is_being_promoted(member.node.0) {
         "learner"
     } else {
         "known"

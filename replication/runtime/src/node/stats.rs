@@ -72,6 +72,7 @@ impl<H: Host> Node<H> {
             .with_storage(self.space, self.shared.history.activity())
             .with_check(self.shared.history.check_report(), self.shared.history.comparison_report())
             .with_forks(self.watermarks.forks())
+            .with_change(&self.replica, now)
             .with_links(links)
             .with_setup(&self.shared.reports)
             .with_votes(votes, unreachable)

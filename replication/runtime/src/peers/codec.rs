@@ -61,7 +61,8 @@ fn optional(
     codec.field(&mut volatile.unverified)?;
     codec.field(&mut volatile.host_us)?;
     // Release 0.6.0 ends here.
-    codec.field(&mut extension.comparison)
+    codec.field(&mut extension.comparison)?;
+    codec.field(&mut extension.change)
 }
 
 struct Encoder(Vec<u8>);

@@ -15,6 +15,8 @@ pub struct CoreStatus {
     pub leader: Option<NodeId>,
     pub commit: Index,
     pub config: Arc<ClusterConfig>,
+    /// The voters before that configuration, until it is known to be committed.
+    pub previous_voters: Option<Vec<NodeId>>,
     /// The node is joining a running cluster and has not been admitted yet.
     pub is_joining: bool,
     /// The cluster's feature level: commands that need a higher one must not be proposed.
@@ -42,6 +44,7 @@ impl CoreStatus {
             leader: status.leader,
             commit: status.commit,
             config: Arc::new(status.config),
+            previous_voters: replica.previous_voters(),
             is_joining: status.role == Role::Learner && !replica.is_named(),
             level: status.level,
             ready_index: None,

@@ -51,13 +51,18 @@ pub struct VoterView {
     pub leader: Option<u64>,
     /// The leader's configuration is committed, so it can propose another.
     pub is_settled: bool,
+    /// The voters before that configuration, while it is not committed. Nodes that lack it still use their quorum.
+    pub previous_voters: Option<Vec<u64>>,
+    /// The quorum may be changing in a way that the leader's report does not describe.
+    pub has_unknown_change: bool,
     /// Duration of each voter's silence. Unlisted voters are responsive.
     pub silent_ms: BTreeMap<u64, u64>,
     /// The voters of a fenced pair that may continue as sole voter with proof that the other is down.
     pub may_go_solo: Vec<u64>,
     /// The voters that make nothing durable because their disks are full.
     pub full: Vec<u64>,
-    /// The voters that cannot become sole voter, because their log is corrupt or they are draining.
+    /// The voters that cannot become sole voter, because their log is corrupt, they are draining, or they are about to
+    /// change the configuration.
     pub cannot_go_solo: Vec<u64>,
     /// The voters that cannot read all of their logs.
     pub corrupt: Vec<u64>,
@@ -175,6 +180,12 @@ impl VoterView {
         health
     }
 
+    /// Whether this node votes only in a configuration that is not committed yet.
+    pub fn is_being_promoted(&self, node: u64) -> bool {
+        self.voting.voters.contains(&node)
+            && self.previous_voters.as_ref().is_some_and(|voters| !voters.contains(&node))
+    }
+
     fn silence(&self, node: u64) -> u64 {
         self.silent_ms.get(&node).copied().unwrap_or(0)
     }
@@ -197,7 +208,10 @@ impl VoterView {
     fn is_writable(&self, node: u64) -> bool {
         let is_stalled =
             |problem: &NodeProblem| problem.node == node && problem.cause == Cause::Disk;
-        !self.full.contains(&node) && !self.problems.iter().any(is_stalled)
+        // A node with a damaged log does not campaign, and may refuse its vote.
+        !self.corrupt.contains(&node)
+            && !self.full.contains(&node)
+            && !self.problems.iter().any(is_stalled)
     }
 
     /// The reason why this node cannot be reached, if it may be running.
@@ -227,10 +241,14 @@ impl VoterView {
     }
 
     fn tolerated_failures(&self) -> Vec<Vec<u64>> {
-        let Some(leader) = self.leader else { return Vec::new() };
-        let responsive = self.responsive_within(SILENT_MS);
+        let Some(leader) = self.leader.filter(|_| !self.has_unknown_change) else {
+            return Vec::new();
+        };
+        let mut responsive = self.responsive_within(SILENT_MS);
+        responsive.retain(|node| !self.is_being_promoted(*node));
         if self.voting.mode == VotingMode::Majority {
-            let quorum = self.voting.copies();
+            let previous = self.previous_voters.as_ref().map_or(0, |voters| voters.len() / 2 + 1);
+            let quorum = self.voting.copies().max(previous);
             return largest(&responsive, |remaining| {
                 remaining.iter().any(|one| self.count_reachable(*one, remaining) >= quorum)
             });

@@ -7,7 +7,7 @@ use super::{
 use crate::{datadir::free_space::FreeSpace, testkit};
 
 /// The empty fields that follow those of release 0.6.0.
-const SINCE_0_6: [u8; 2] = [0; 2];
+const SINCE_0_6: [u8; 4] = [0; 4];
 
 fn report() -> Report {
     Report {

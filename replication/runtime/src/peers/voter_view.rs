@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use election::{Micros, NodeId};
-use replication::{Role, Status};
+use replication::{Now, Replica, Role, Status};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    CoreStatus, PeerRecord, ReportedDiskSpace, Reports,
+    CoreStatus, PeerRecord, Report, ReportedDiskSpace, Reports,
     failover::failed_fences,
-    health::{DOWN_MS, SILENT_MS, VoterView, Voting},
+    health::{DOWN_MS, SILENT_MS, VoterView, Voting, VotingMode},
     is_other_store,
     problems::{self, NodeProblem},
     reported,
@@ -39,6 +39,46 @@ struct LeaderInfo {
     is_settled: bool,
     /// Unresponsive voters and the duration of their silence.
     silent_ms: Vec<(u64, u64)>,
+}
+
+/// The configuration change that a node has begun or plans. Sent as postcard, which is positional.
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+pub struct ChangeReport {
+    previous_voters: Option<Vec<u64>>,
+    plans_pair_change: bool,
+}
+
+impl Report {
+    pub(crate) fn with_change(mut self, replica: &Replica, now: Now) -> Self {
+        let ids = |voters: Vec<NodeId>| voters.into_iter().map(|node| node.0).collect();
+        self.extension.change = ChangeReport {
+            previous_voters: replica.previous_voters().map(ids),
+            plans_pair_change: replica.plans_pair_change(now),
+        };
+        self
+    }
+
+    const fn cannot_go_solo(&self) -> bool {
+        self.faulty > 0 || self.draining || self.extension.change.plans_pair_change
+    }
+}
+
+impl VoterView {
+    /// Adds the configuration change that is in progress, according to the leader's report and this node's log.
+    fn with_change(mut self, nodes: &BTreeMap<NodeId, PeerRecord>, view: &CoreStatus) -> Self {
+        let report = self.leader.and_then(|leader| nodes.get(&NodeId(leader))?.report.as_ref());
+        let Some((report, _)) = report else { return self };
+        self.previous_voters.clone_from(&report.extension.change.previous_voters);
+        // Releases up to 0.6.0 do not report the previous voters.
+        let is_unreported = report.commit < self.voting.at.1 && self.previous_voters.is_none();
+        // A report is older than the log, even on the leader. Only a majority is unaffected by a change that keeps
+        // its voters.
+        let own = Voting::new(&view.config, self.voting.at);
+        let is_replaced = view.config.predecessor.0 >= self.voting.at.1
+            && (own.mode != VotingMode::Majority || own.voters != self.voting.voters);
+        self.has_unknown_change = is_unreported || is_replaced;
+        self
+    }
 }
 
 impl Reports {
@@ -112,7 +152,8 @@ impl Reports {
     ) -> VoterView {
         let own = || Voting::new(&view.config, (0, 0));
         let votes_of = |node: &NodeId| nodes.get(node).and_then(PeerRecord::votes);
-        let newest = nodes.values().filter_map(PeerRecord::votes).max_by_key(|it| it.0.voting.at);
+        let all_votes = || nodes.values().filter_map(PeerRecord::votes);
+        let newest = all_votes().max_by_key(|it| it.0.voting.at);
         let newest = newest.map_or_else(own, |it| it.0.voting.clone());
         let lost_disks = self.lost_disks(nodes, view, &newest);
         let is_lost = lost_disks.iter().any(|(node, _)| *node == self.me.0);
@@ -124,16 +165,14 @@ impl Reports {
             voting: newest,
             leader: None,
             is_settled: false,
+            previous_voters: None,
+            has_unknown_change: false,
             silent_ms: BTreeMap::new(),
-            may_go_solo: nodes
-                .values()
-                .filter_map(PeerRecord::votes)
-                .flat_map(|it| it.0.may_go_solo.clone())
-                .collect(),
+            may_go_solo: all_votes().flat_map(|it| it.0.may_go_solo.clone()).collect(),
             full: reported(nodes, |report| {
                 matches!(report.extension.disk_space, Some(ReportedDiskSpace::None))
             }),
-            cannot_go_solo: reported(nodes, |report| report.faulty > 0 || report.draining),
+            cannot_go_solo: reported(nodes, Report::cannot_go_solo),
             corrupt: reported(nodes, |report| report.faulty > 0),
             unreachable: unreachable_pairs(nodes),
             down: Vec::new(),
@@ -178,7 +217,7 @@ impl Reports {
         voter_view.best_copy = best_copy(nodes, &voter_view.lost_disks);
         voter_view.down = self.down(nodes, view, &voter_view);
         voter_view.is_informed = !view.is_joining || voter_view.leader.is_some() || is_lost;
-        voter_view
+        voter_view.with_change(nodes, view)
     }
 
     /// Returns the voters that run on a different store than the configuration names, each with the minimum time

@@ -30,7 +30,7 @@ pub struct Status {
     pub applied: u64,
     /// The feature level that every member supports.
     pub level: u16,
-    /// The members that vote.
+    /// The members that vote. A promoted learner is listed once its promotion is committed.
     pub voters: Vec<NodeId>,
     /// The members that are catching up, and will vote when they have.
     pub learners: Vec<NodeId>,
@@ -110,7 +110,10 @@ impl<S: StateMachine> ReplicatedLog<S> {
             });
         let health = self.inner.reports.health(&core);
         let ids = |members: &[Member]| Vec::from_iter(members.iter().map(|member| member.node));
-        let mut voters = ids(&core.config.voters);
+        let (mut voters, mut learners) = (ids(&core.config.voters), ids(&core.config.learners));
+        if let Some(previous) = &core.previous_voters {
+            learners.extend(voters.extract_if(.., |node| !previous.contains(node)));
+        }
         // Until a new disk has caught up, its log names the lost one.
         voters.retain(|node| *node != self.inner.me || core.role != Role::Learner);
         let sets = |sets: Vec<Vec<u64>>| {
@@ -125,7 +128,7 @@ impl<S: StateMachine> ReplicatedLog<S> {
             applied,
             level: core.level.max(self.restored_level()),
             voters,
-            learners: ids(&core.config.learners),
+            learners,
             is_available: health.serves && !is_stopped,
             survives: if is_stopped { Vec::new() } else { sets(health.survives) },
             needs: sets(health.needs),

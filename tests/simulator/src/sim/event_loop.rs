@@ -26,6 +26,7 @@ use super::{
     rng::Rng,
     runtime::Timer,
     time_checks::TimeChecks,
+    tolerance::ToleranceCheck,
     trace::{self, Trace},
     workload::{ClientEvent, Workload, initial_state},
 };
@@ -130,6 +131,7 @@ pub(crate) struct World {
     /// Active partitions, with the directions that each blocks.
     pub(super) partitions: BTreeMap<u64, Vec<(NodeId, NodeId)>>,
     pub(super) is_healed: bool,
+    pub(super) tolerance: ToleranceCheck,
     pub(super) liveness: LivenessCheck,
     pub(super) time_checks: TimeChecks,
     pub(super) healed_at: Micros,
@@ -190,6 +192,7 @@ impl World {
             faults: 0,
             partitions: BTreeMap::new(),
             is_healed: false,
+            tolerance: ToleranceCheck::NotStarted,
             liveness: LivenessCheck::NotStarted,
             time_checks: TimeChecks::default(),
             healed_at: Micros(0),
@@ -418,6 +421,9 @@ impl World {
         } else if self.time_checks.awaits_idleness() {
             self.is_over = self.is_idle()?;
             return Ok(());
+        } else if self.continue_tolerance_check()? {
+            self.calm_since = now;
+            return Ok(());
         } else if matches!(self.liveness, LivenessCheck::InProgress { .. }) {
             self.end_liveness_check()?;
             self.calm_since = now;
@@ -434,7 +440,7 @@ impl World {
             && self.is_all_posted()
             && self.has_done_its_duties()?
         {
-            if self.begin_liveness_check()? || !self.is_erased()? {
+            if self.begin_tolerance_check()? || self.begin_liveness_check()? || !self.is_erased()? {
                 return Ok(());
             }
             self.is_over = self.is_idle()?;

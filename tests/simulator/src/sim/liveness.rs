@@ -251,7 +251,7 @@ impl World {
     }
 
     /// Returns the leader, if all voters of the newest configuration follow it and none is draining.
-    fn stable_leader(&self) -> Option<(Term, NodeId)> {
+    pub(super) fn stable_leader(&self) -> Option<(Term, NodeId)> {
         let leader = self.leader()?;
         let term = self.nodes[&leader].leads()?;
         let config = self.checkers.newest_config();

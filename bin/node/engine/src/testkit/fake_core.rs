@@ -217,6 +217,7 @@ fn leader_status() -> CoreStatus {
         leader: Some(NodeId(1)),
         commit: Index(1),
         config: Arc::new(config),
+        previous_voters: None,
         is_joining: false,
         level: crate::feature_level::FEATURE_LEVEL,
         ready_index: Some(Index(0)),

@@ -24,6 +24,8 @@ fn majority(voters: u64, silent_ms: &[(u64, u64)]) -> VoterView {
             min_copies: 1,
         },
         is_settled: true,
+        previous_voters: None,
+        has_unknown_change: false,
         silent_ms,
         may_go_solo: Vec::new(),
         full: Vec::new(),
@@ -261,4 +263,22 @@ fn a_failed_fence_command_does_not_count_where_a_lock_replaces_it() {
     };
     assert_eq!(survives(false), [[2]]);
     assert_eq!(survives(true), [[2], [3]]);
+}
+
+#[test]
+fn an_uncommitted_change_tolerates_only_what_both_configurations_do() {
+    for (before, after, tolerated) in [(2, 3, 0), (3, 3, 1), (4, 3, 0), (4, 5, 1), (5, 4, 1)] {
+        let view =
+            VoterView { previous_voters: Some((1..=before).collect()), ..majority(after, &[]) };
+        let largest = view.health().survives.iter().map(Vec::len).max().unwrap_or(0);
+        assert_eq!(largest, tolerated, "{before} to {after}");
+    }
+    assert!(
+        VoterView { has_unknown_change: true, ..majority(5, &[]) }.health().survives.is_empty()
+    );
+}
+
+#[test]
+fn a_voter_with_a_damaged_log_is_not_relied_on() {
+    assert_eq!(VoterView { corrupt: vec![3], ..majority(3, &[]) }.health().survives, [[3]]);
 }
