@@ -20,6 +20,7 @@ mod run_generator;
 mod run_scenarios;
 mod run_seeds;
 mod runtime;
+mod states;
 mod survival;
 mod wan;
 
@@ -100,6 +101,7 @@ fn all() -> impl Iterator<Item = &'static Mutant> {
         .chain(forks::MUTANTS)
         .chain(wan::MUTANTS)
         .chain(runtime::MUTANTS)
+        .chain(states::MUTANTS)
         .chain(duties::MUTANTS)
         .chain(regressions::MUTANTS)
         .chain(fold::MUTANTS)

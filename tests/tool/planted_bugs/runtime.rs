@@ -5,7 +5,7 @@ use super::mutant::{
     Mutant,
 };
 
-const RUNTIME: &str = "replication/runtime";
+pub(super) const RUNTIME: &str = "replication/runtime";
 
 pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
