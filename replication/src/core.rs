@@ -393,8 +393,9 @@ impl Core {
                 matched: progress.map(|progress| progress.matched),
                 last_response: progress.and_then(|progress| progress.last_response),
                 caught_up_since: progress.and_then(|progress| progress.catching_up.steady_since),
-                has_solo_right: progress
-                    .is_some_and(|progress| progress.fence_state.has_solo_right),
+                has_solo_right: progress.is_some_and(|progress| {
+                    progress.fence_state.has_solo_right(self.log.config_index())
+                }),
             }
         };
         let members = config.voters.iter().chain(&config.learners);

@@ -50,10 +50,17 @@ pub(crate) struct RejoinHistory(BTreeMap<NodeId, (u32, Micros)>);
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FenceState {
     can_fence_leader: bool,
-    pub(crate) has_solo_right: bool,
+    has_solo_right: bool,
     shutting_down: bool,
     /// The configuration index, and the number of consecutive reports under it without a sole-voter right.
     without_right: (Index, u32),
+}
+
+impl FenceState {
+    /// The right ends with its configuration, before the peer can report that.
+    pub(crate) fn has_solo_right(&self, config_index: Index) -> bool {
+        self.has_solo_right && self.without_right.0 == config_index
+    }
 }
 
 impl Core {

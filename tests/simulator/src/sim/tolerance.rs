@@ -12,6 +12,8 @@ use super::{
     node::Node,
 };
 
+/// The share of the seeds that run this check. A change that it leaves unfinished keeps the liveness check from running.
+const SEEDS_PER_MILLE: u64 = 500;
 /// The interval at which the status is read. It is shorter than the commit of a configuration.
 const WATCH_US: u64 = 500;
 /// The time after which the nodes are killed even if nothing changes.
@@ -56,6 +58,9 @@ impl World {
         let is_calm =
             self.duties.is_none() && self.network.is_calm(now) && self.stable_leader().is_some();
         let Some(last) = self.promise().filter(|_| is_calm) else { return Ok(false) };
+        if !self.rng.chance(SEEDS_PER_MILLE) {
+            return Ok(false);
+        }
         self.change_members()?;
         let until = now.plus(Micros(WATCH_US_MAX));
         self.tolerance = ToleranceCheck::Watching { before: last.0, last, until };
