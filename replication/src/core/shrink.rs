@@ -357,13 +357,14 @@ impl Core {
         }
     }
 
-    /// Whether the leader of a pair waits to promote a learner or to choose another mode. If the other voter failed now,
+    /// Whether the leader of a pair waits to admit or promote a learner, or to choose another mode. If the other voter failed now,
     /// the leader might append that change before it noticed, and could then neither commit it nor continue alone.
     pub(crate) fn plans_pair_change(&self, now: Now) -> bool {
-        let (Some(lead), Some(other)) = (&self.lead, self.other_voter()) else { return false };
+        let Some(other) = self.other_voter().filter(|_| self.lead.is_some()) else { return false };
         let config = self.log.config();
-        let mut learners = config.learners.iter().filter_map(|member| lead.peers.get(&member.node));
-        learners.any(|peer| peer.catching_up.steady_since.is_some())
+        // With slow timeouts, even a learner that is away can be promoted before a failure is noticed.
+        let is_soon = self.timing.promote_after < self.timing.quorum_timeout.times(2);
+        config.learners.iter().any(|it| is_soon || it.store.is_none() || self.is_connected(it.node))
             || !config.settings.auto_shrink
             || self.best_pair_mode(now, other).is_some_and(|best| best != config.mode)
     }
@@ -424,4 +425,19 @@ impl Core {
 
 const fn is_armed(config: &ClusterConfig) -> bool {
     matches!(config.mode, Mode::Armed { .. })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reported_solo_right_ends_with_its_configuration() {
+        let state = FenceState {
+            has_solo_right: true,
+            without_right: (Index(4), 0),
+            ..FenceState::default()
+        };
+        assert!(state.has_solo_right(Index(4)) && !state.has_solo_right(Index(5)));
+    }
 }

@@ -36,7 +36,7 @@ fn check(path: &Path, counts: &mut (usize, usize)) {
 fn released_checkpoints_and_backups_load_without_a_mismatch() {
     let releases = (1..).map(|number| Release(number).file("")).take_while(|dir| dir.exists());
     let releases = Vec::from_iter(releases);
-    assert!(releases.len() >= 5);
+    assert!(releases.len() >= 6);
     for dir in releases {
         let mut counts = (0, 0);
         check(&dir, &mut counts);

@@ -87,14 +87,14 @@ pub(super) const MUTANTS: &[Mutant] = &[
         trap: None,
         name: "voter-before-commit",
         removed: "listing a voter only once its promotion is committed",
-        caught: Library("the_status_shows_a_promotion_only_once_it_is_committed"),
+        caught: Seeds(200),
         changes: &[(RUNTIME, "|node| «!previous.contains(node)»", "false")],
     },
     Mutant {
         trap: None,
         name: "tolerance-before-commit",
         removed: "counting a voter for fault tolerance only once its promotion is committed",
-        caught: Seeds(500),
+        caught: Seeds(200),
         changes: &[(RUNTIME, "«!self.is_being_promoted(*node)»", "true")],
     },
     Mutant {

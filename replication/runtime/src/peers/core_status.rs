@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use election::{Index, NodeId, Term};
-use replication::{ClusterConfig, DiskSpace, Replica, Role};
+use replication::{ClusterConfig, DiskSpace, Member, Replica, Role};
 
 use super::storage::ClusterStorage;
 
@@ -54,6 +54,16 @@ impl CoreStatus {
             may_shut_down: false,
             down: None,
         }
+    }
+
+    /// A promoted node is among the learners until its promotion is committed.
+    pub fn voters_and_learners(&self) -> (Vec<NodeId>, Vec<NodeId>) {
+        let ids = |members: &[Member]| Vec::from_iter(members.iter().map(|member| member.node));
+        let (mut voters, mut learners) = (ids(&self.config.voters), ids(&self.config.learners));
+        if let Some(previous) = &self.previous_voters {
+            learners.extend(voters.extract_if(.., |node| !previous.contains(node)));
+        }
+        (voters, learners)
     }
 
     /// Whether this node is the leader and has caught up. A leader that loses its quorum steps down.

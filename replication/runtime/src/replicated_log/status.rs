@@ -6,7 +6,7 @@ use std::{
 };
 
 use election::{NodeId, StoreId};
-use replication::{Member, Role};
+use replication::Role;
 use tokio::time::timeout;
 
 use super::{RETRY_PAUSE, ReadError, ReplicatedLog};
@@ -109,11 +109,7 @@ impl<S: StateMachine> ReplicatedLog<S> {
                     .map(|report| core.commit.0.saturating_sub(report.applied)),
             });
         let health = self.inner.reports.health(&core);
-        let ids = |members: &[Member]| Vec::from_iter(members.iter().map(|member| member.node));
-        let (mut voters, mut learners) = (ids(&core.config.voters), ids(&core.config.learners));
-        if let Some(previous) = &core.previous_voters {
-            learners.extend(voters.extract_if(.., |node| !previous.contains(node)));
-        }
+        let (mut voters, learners) = core.voters_and_learners();
         // Until a new disk has caught up, its log names the lost one.
         voters.retain(|node| *node != self.inner.me || core.role != Role::Learner);
         let sets = |sets: Vec<Vec<u64>>| {

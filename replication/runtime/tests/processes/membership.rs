@@ -1,6 +1,6 @@
 //! Nodes that join or lose their data after the members have changed. None of them has seeds.
 
-use std::{collections::BTreeMap, fs, path::PathBuf, time::Instant};
+use std::{collections::BTreeMap, fs, path::PathBuf};
 
 use replicated_log::{
     Change, Consistency, LEVEL_MIN, NodeId, Pace, Role, Stopped, create_node, member,
@@ -98,25 +98,16 @@ impl Cluster {
 }
 
 #[tokio::test]
-async fn the_status_shows_a_promotion_only_once_it_is_committed() {
+async fn the_leader_may_stop_as_soon_as_its_status_shows_a_third_voter() {
     let mut cluster = Cluster::create(2);
     cluster.open(1..=2).await;
     let status = cluster.logs[&1].wait_for(|it| it.level == LEVEL_MIN && it.leader.is_some()).await;
     let leader = status.unwrap().leader.unwrap().0;
     cluster.open_new(3).await;
     cluster.change(leader, Change::Add(member(3, &cluster.addresses[&3]))).await;
-    // A commit takes less time than the pause of `wait_for`.
-    let (deadline, mut before) = (Instant::now() + PATIENCE, 0);
-    let status = loop {
-        let status = cluster.logs[&leader].status();
-        if status.voters.len() == 3 {
-            break status;
-        }
-        assert!(Instant::now() < deadline, "{status:?}");
-        before = status.commit;
-        tokio::task::yield_now().await;
-    };
-    assert!(status.commit > before, "{status:?}");
+    let promoted =
+        cluster.logs[&leader].wait_for(|it| it.voters.len() == 3 || !it.survives.is_empty());
+    tokio::time::timeout(PATIENCE, promoted).await.unwrap().unwrap();
     cluster.close([leader]).await;
     commit(&cluster.logs[&3], b"+").await;
     cluster.close([3 - leader, 3]).await;

@@ -8,14 +8,14 @@ use replicated_log::node::Request;
 
 use super::{
     event_loop::{Event, World},
-    invariants::{Violation, violated},
+    invariants::{Checked, Violation, violated},
     node::Node,
 };
 
 /// The share of the seeds that run this check. A change that it leaves unfinished keeps the liveness check from running.
 const SEEDS_PER_MILLE: u64 = 500;
-/// The interval at which the status is read. It is shorter than the commit of a configuration.
-const WATCH_US: u64 = 500;
+/// The interval at which the status is read. The commit of a configuration usually takes longer.
+const WATCH_US: u64 = 1_000;
 /// The time after which the nodes are killed even if nothing changes.
 const WATCH_US_MAX: u64 = 2_500_000;
 /// The probability that they are killed when the configuration or the tolerated failures have just changed.
@@ -71,7 +71,10 @@ impl World {
     /// Takes the next step of the check. Returns false if it is not in progress.
     pub(super) fn continue_tolerance_check(&mut self) -> Result<bool, Violation> {
         match std::mem::replace(&mut self.tolerance, ToleranceCheck::Over) {
-            ToleranceCheck::Watching { before, last, until } => self.watch(before, last, until),
+            ToleranceCheck::Watching { before, last, until } => {
+                self.check_listed_voters()?;
+                self.watch(before, last, until);
+            }
             ToleranceCheck::Killed { nodes, last, .. } if self.checkers.newest() > last => {
                 self.trace.count("a failure that the status named was tolerated");
                 nodes.into_iter().try_for_each(|node| self.start(node))?;
@@ -119,6 +122,20 @@ impl World {
         } else if !is_late {
             self.tolerance =
                 ToleranceCheck::Watching { before, last: promise.unwrap_or(last), until };
+        }
+    }
+
+    /// The leader's status names no voter whose promotion is not committed.
+    fn check_listed_voters(&mut self) -> Checked {
+        let Some(leader) = self.leader() else { return Ok(()) };
+        let (mut listed, _) = self.running(leader).runtime.node.status().voters_and_learners();
+        listed.extend(self.promise().into_iter().flat_map(|it| it.1.concat()).map(NodeId));
+        let committed = &self.checkers.newest_config().voters;
+        match listed.iter().find(|node| committed.iter().all(|voter| voter.node != **node)) {
+            Some(node) => {
+                violated(format!("the status counts node {node}, which is no committed voter"))
+            }
+            None => Ok(()),
         }
     }
 

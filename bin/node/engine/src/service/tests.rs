@@ -33,6 +33,7 @@ fn service_at_level(level: u16) -> (Service, mpsc::Receiver<Request>, TempDir) {
     let disk_space = DiskSpace::Enough;
     let (may_shut_down, down) = (false, None);
     let status = CoreStatus {
+        previous_voters: None,
         role,
         term,
         leader,
