@@ -29,7 +29,7 @@ use crate::{
     retention::RetentionPolicy,
     state::State,
     threads::follows::Follow,
-    uptime::{ExpiryTime, Period},
+    uptime::{ExpiryTime, Period, UptimeTable, normal_delay_us},
 };
 
 /// The longest undo period.
@@ -151,6 +151,17 @@ impl Undo {
             // The period may have been longer when the action was requested.
             let rest_us = it.due_us.saturating_sub(since_us).min(UNDO_WITHIN_US_MAX);
             it.period.get_or_insert_with(|| Period { since_us, length_us: within_us.max(rest_us) });
+        });
+    }
+
+    /// Corrects the displayed dates after a downtime, an upgrade or a wrong clock.
+    pub(crate) fn correct_dates(&mut self, uptime: &UptimeTable, date_us: u64) {
+        self.change_all(|it| {
+            let Some(period) = it.period else { return };
+            let due_us = date_us + uptime.rest_us(period).min(UNDO_WITHIN_US_MAX);
+            if due_us.abs_diff(it.due_us) > normal_delay_us(period.length_us) {
+                it.due_us = due_us;
+            }
         });
     }
 

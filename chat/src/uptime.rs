@@ -141,6 +141,7 @@ impl State {
                 self.record_uncertain_time(entry.time_us, end);
             }
         }
+        self.undo.correct_dates(&self.uptime, entry.clock_us);
         self.end_outlived_access(entry.time_us);
         Ok(())
     }

@@ -106,6 +106,8 @@ fn an_upgrade_begins_every_period_again_and_shows_the_delay() {
     raise(&mut world.state, LEVEL_17);
     log(&mut world, 0, None);
     assert_eq!(days_left(&world), [1, 7, 30]);
+    let pending = world.state.pending_actions(world.id("olga"), 0, 9).unwrap();
+    assert_eq!(pending[0].due_us, world.state.time_us() + 7 * DAY_US);
     assert!(world.state.awaits_confirmation(world.clock_us.into()));
     assert_eq!(world.state.retention_overdue_us(world.clock_us + 1_000) / DAY_US, 10);
     assert_eq!(world.state.expired_at(world.clock_us), (1, 0));

@@ -90,6 +90,14 @@ impl UptimeTable {
         row.is_some_and(|row| period.since_us <= row.time_us)
     }
 
+    /// The uptime that is still to be logged until a period ends.
+    pub(crate) fn rest_us(&self, period: Period) -> u64 {
+        let first = self.rows.get(self.rows.partition_point(|row| row.time_us < period.since_us));
+        period
+            .length_us
+            .saturating_sub(first.map_or(0, |row| self.newest().total_us - row.total_us))
+    }
+
     fn newest(&self) -> Row {
         self.rows.last().copied().unwrap_or_default()
     }
