@@ -208,12 +208,6 @@ impl Replica {
         self.core.lead.as_ref().and_then(|_| self.core.timestamp(now)).map(|it| it.us)
     }
 
-    /// Whether this node leads, and the clocks that it does not know could not change its timestamp much.
-    #[must_use]
-    pub fn has_agreed_timestamp(&self, now: Now) -> bool {
-        self.core.lead.is_some() && self.core.timestamp(now).is_some_and(|it| !it.is_disputed)
-    }
-
     /// Sets the source of a short command that the leader appends before each batch whose timestamp may be too early:
     /// the clocks that it knows disagree, and the unknown ones would decide. The argument is the feature level.
     pub const fn set_dispute_marker(&mut self, marker: fn(u16) -> Option<Vec<u8>>) {

@@ -56,17 +56,6 @@ impl Watermark {
     }
 }
 
-/// A time that only one or two voters have decided, and that more voters have yet to verify.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct UnverifiedTime {
-    /// Later timestamps may be too early, in microseconds since 1970.
-    pub since_us: u64,
-    /// That time at [`Watermarks::last_ran_us`].
-    pub time_us: u64,
-    /// The offset of that time from this host's clock, in seconds.
-    pub ahead_s: i64,
-}
-
 /// The watermarks and hints that a node persists across restarts.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Watermarks {
@@ -78,10 +67,6 @@ pub struct Watermarks {
     pub last_ran_us: u64,
     /// That time minus the host's uptime; 0 if unknown.
     pub booted_us: u64,
-    /// The latest time, at that moment, that did not rest on one clock alone; 0 if unknown. Only 0.6.0 sets it.
-    pub witnessed_us: u64,
-    /// The time that this node has used in a shrunken cluster, until it is verified. Only 0.6.0 sets it.
-    pub unverified: Option<UnverifiedTime>,
     disks: BTreeMap<VoterId, Watermark>,
     /// The stores that were found to hold another history, with an index at which it differs.
     forks: BTreeMap<NodeId, (StoreId, Index)>,
@@ -155,11 +140,7 @@ impl Watermarks {
                 bytes,
             )
         });
-        let unverified = self.unverified.map(|it| (it.since_us, it.time_us, it.ahead_s));
-        let bytes = bytes.and_then(|bytes| match (self.witnessed_us, unverified) {
-            (0, None) => Ok(bytes),
-            times => postcard::to_extend(&times, bytes),
-        });
+        // Release 0.6.0 may have written a `u64` and an `Option<(u64, u64, i64)>` next. A new field must follow those.
         bytes.expect("plain structs always encode into memory")
     }
 
@@ -176,10 +157,7 @@ impl Watermarks {
         let (clock_ahead_s, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let ((last_ran_us, forks), rest): ((u64, Vec<ForkV1>), _) =
             postcard::take_from_bytes(rest).unwrap_or_default();
-        let (booted_us, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let (witnessed_us, unverified): (u64, Option<_>) =
-            postcard::from_bytes(rest).unwrap_or_default();
-        let time = |(since_us, time_us, ahead_s)| UnverifiedTime { since_us, time_us, ahead_s };
+        let (booted_us, _) = postcard::take_from_bytes(rest).unwrap_or_default();
         let fork = |(node, store, index)| {
             (NodeId(node), (StoreId(u128::from_be_bytes(store)), Index(index)))
         };
@@ -188,8 +166,6 @@ impl Watermarks {
             clock_ahead_s,
             last_ran_us,
             booted_us,
-            witnessed_us,
-            unverified: unverified.map(time),
             forks: forks.into_iter().take(MEMBERS_MAX).map(fork).collect(),
             disks: disks.into_iter().take(DISKS_MAX).map(disk).collect(),
         })

@@ -67,7 +67,7 @@ struct ClockState {
 }
 
 /// A time that advances with [`TimeSource::boot_time`], whatever happens to the wall clock.
-#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+#[derive(Clone, Copy, Debug)]
 struct Running(i128);
 
 impl Running {
@@ -130,8 +130,6 @@ impl Clock {
     pub(crate) fn save_times(&self, stored: &mut Watermarks) {
         stored.last_ran_us = self.trusted_us();
         stored.booted_us = stored.last_ran_us.saturating_sub(self.source.boot_time().0);
-        // Release 0.6.0 would take these for current after a downgrade.
-        (stored.witnessed_us, stored.unverified) = (0, None);
     }
 
     /// Records the timestamp that this node would give an entry now, or `None` if it does not lead.

@@ -80,7 +80,6 @@ fn a_disputed_timestamp_is_marked_before_each_batch_and_is_not_published() {
         let bodies = entries.iter().flat_map(|entry| split_stamp(&entry.payload).unwrap().1);
         assert!(bodies.eq(expected.bytes()), "{entries:?}");
         let is_agreed = node == 4;
-        assert_eq!(one.replica.has_agreed_timestamp(now), is_agreed);
         assert_eq!(one.replica.clock_us(now), is_agreed.then_some(EPOCH.0));
     }
 }
