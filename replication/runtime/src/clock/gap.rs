@@ -195,22 +195,22 @@ impl Clock {
         }
     }
 
-    /// Records the median that this node computed as the leader, and returns whether it may be published. During a
-    /// gap, the median of one or two voters is only an extrapolation and must not be.
-    pub fn on_own_median(&self, median_us: u64) -> bool {
+    /// Records the median that this node computed as the leader, and returns the one to publish. That of one or two
+    /// remaining voters may be a wrong clock, so the last good one takes its place. During a gap there is none.
+    pub fn on_own_median(&self, median_us: u64) -> Option<u64> {
         let mut inner = self.inner();
         inner.read(&*self.source);
         if !inner.has_peers {
             // A single node follows its clock, but cannot confirm it.
             inner.set_median(&*self.source, median_us);
-            return true;
+            return Some(median_us);
         }
         let is_usable = !inner.has_gap() || inner.voters >= CLOCKS_MIN;
         drop(inner);
-        if is_usable {
+        is_usable.then(|| {
             self.on_leader_median(median_us);
-        }
-        is_usable
+            self.cluster_time_us()
+        })
     }
 }
 
@@ -272,7 +272,7 @@ mod tests {
     #[test]
     fn a_survivor_continues_from_the_stored_time_until_an_owner_confirms() {
         let (clock, last_ran_us) = restarted(3);
-        assert!(!clock.on_own_median(clock.now().wall.0));
+        assert_eq!(clock.on_own_median(clock.now().wall.0), None);
         for time_us in [clock.now().wall.0, clock.cluster_time_us(), clock.trusted_us()] {
             assert!(near(time_us, last_ran_us));
         }
@@ -331,6 +331,15 @@ mod tests {
             host.set(LOG_US + DAY_US);
             assert_eq!(clock.confirm(), Ok(LOG_US + DAY_US));
             assert_eq!((clock.now().wall.0, clock.gap()), (LOG_US + DAY_US, None));
+        }
+    }
+
+    #[test]
+    fn a_leader_that_has_just_shrunk_to_a_pair_does_not_publish_the_slow_clock() {
+        let clock = Host::new(LOG_US).restore(&Default::default(), LOG_US);
+        for (voters, median_us) in [(3, LOG_US), (2, LOG_US - 3 * DAY_US)] {
+            clock.set_voters(voters, 3);
+            assert_eq!(clock.on_own_median(median_us), Some(LOG_US));
         }
     }
 

@@ -47,7 +47,7 @@ impl<H: Host> Node<H> {
         let now = self.shared.clock.now();
         self.publish_timestamp(now);
         let clock_us = self.replica.clock_us(now);
-        let clock_us = clock_us.filter(|median_us| self.shared.clock.on_own_median(*median_us));
+        let clock_us = clock_us.and_then(|median_us| self.shared.clock.on_own_median(median_us));
         self.shared.clock.log_changes();
 
         let links = self.measure_links(&status);

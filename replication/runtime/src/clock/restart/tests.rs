@@ -36,7 +36,7 @@ fn after_a_reboot_log_time_is_not_ahead() {
         (-9_000, 1, 0, 1),
     ] {
         let (clock, case) = (restart(before, down, after, true), (before, down, after));
-        assert!(!clock.on_own_median(clock.now().wall.0), "{case:?}");
+        assert_eq!(clock.on_own_median(clock.now().wall.0), None, "{case:?}");
         assert_eq!(
             (clock.now().wall.0, clock.due_us()),
             (hour(stamp), Some(hour(stamp))),
@@ -66,7 +66,7 @@ fn a_peer_an_owner_or_a_median_confirms_the_later_reading() {
         |clock| assert_eq!(clock.confirm(), Ok(hour(96))),
         |clock| {
             clock.set_voters(3, 3);
-            assert!(clock.on_own_median(hour(96)));
+            assert_eq!(clock.on_own_median(hour(96)), Some(hour(96)));
         },
     ];
     for confirm in confirmations {
