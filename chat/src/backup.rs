@@ -9,6 +9,7 @@ impl State {
     /// Incoming webhooks stay, or alerts would stop just after a disaster. Outgoing webhooks are paused, or a
     /// rehearsal would call production systems. For the same reason, e-mail is paused and refresh tokens are removed.
     #[must_use]
+    #[expect(clippy::too_many_lines, reason = "it names every field of the state")]
     pub fn without_sessions(mut self) -> Self {
         let Self {
             tokens,

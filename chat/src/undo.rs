@@ -339,7 +339,7 @@ impl State {
         let earliest_us = entry.clock_us + self.undo.within_us;
         self.undo.postpone(|due_us| due_us.max(earliest_us));
         self.undo.change_all(|it| {
-            it.period = it.period.map(|old| Period { since_us: entry.time_us, ..old })
+            it.period = it.period.map(|old| Period { since_us: entry.time_us, ..old });
         });
         self.undo.is_restored = false;
         Ok(())

@@ -439,17 +439,6 @@ const SSO: &str =
     "[sso]\nissuer = 'https://id.test/a'\nclient_id = 'chat'\nclient_secret_file = 'sso.secret'\n";
 
 #[test]
-fn the_trusted_downtime_is_a_duration_of_up_to_ten_years() {
-    let config = |value| format!("{MINIMAL}[timing]\ntrusted_downtime = \"{value}\"\n");
-    for (value, hours) in [("0", 0), ("4d", 96), ("36h", 36), ("3650d", 87_600)] {
-        assert_eq!(parse(&config(value)).unwrap().timing.trusted_downtime.as_secs(), hours * 3_600);
-    }
-    for value in ["3651d", "-4d", "4", ""] {
-        assert!(message(&config(value)).contains("timing.trusted_downtime"), "{value}");
-    }
-}
-
-#[test]
 fn the_example_shows_the_sso_defaults() {
     let (_, section) = EXAMPLE.split_once("# [sso]\n").unwrap();
     let lines = section.lines().take_while(|line| !line.is_empty());

@@ -243,6 +243,7 @@ async fn fence(
 async fn time_to_confirm(
     call: RequestContext,
     caller: Caller,
+    _: Params<EmptyQuery>,
 ) -> Result<Json<TimeToConfirm>, ApiError> {
     let (node, time_us, (messages, attachments)) = call.time_to_confirm(caller).await?;
     Ok(Json(TimeToConfirm { node: node.0, time: rfc3339(time_us), messages, attachments }))
