@@ -90,7 +90,7 @@ impl Model {
         match channel.pending.take().unwrap().0 {
             Pending::Retention(days) => channel.retention = Some(days),
             Pending::Deletion => {
-                self.gone.extend(self.channels.remove(name).unwrap().messages.into_keys())
+                self.gone.extend(self.channels.remove(name).unwrap().messages.into_keys());
             }
         }
     }
