@@ -4,7 +4,7 @@ use bytes::Bytes;
 use election::{EntryId, Latency, Micros, NodeId, StoreId, Ticket, VoterId};
 use wal::{Entry, FaultyRange};
 
-use crate::{FenceMethod, Fork, Member, Message, Setting};
+use crate::{FenceMethod, Fork, Member, Message, Setting, Settings};
 
 /// The two clocks at the moment of an input, read by the driver.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -47,8 +47,47 @@ pub enum Change {
 
 /// Marks a [`Change::Add`] as a change of addresses. Store ids are random, so no store has it.
 const SAME_STORE: Option<StoreId> = Some(StoreId(u128::MAX));
+/// Marks a [`Change::Replace`] as a change of several settings. No member has this id, so release 0.6.0 refuses it.
+const NO_NODE: NodeId = NodeId(0);
 
 impl Change {
+    /// Changes several settings in one configuration. Returns `None` if a value is invalid.
+    ///
+    /// Like [`Change::set_address`], it cannot be a variant of its own. It is a marked [`Change::Replace`] whose store id
+    /// has 32 bits for each setting, which are 0 if that stays as it is.
+    #[must_use]
+    pub fn set_all(settings: &[Setting]) -> Option<Self> {
+        let mut values = [0; 4];
+        for &setting in settings {
+            Settings::default().with(setting).check().ok()?;
+            match setting {
+                Setting::AutoShrink(is_on) => values[0] = 1 + u32::from(is_on),
+                Setting::DeadAfter(delay) => values[1] = u32::try_from(delay.0).ok()?,
+                Setting::SoloAfter(delay) => values[2] = u32::try_from(delay.0).ok()?,
+                Setting::MinCopies(copies) => values[3] = u32::from(copies),
+            }
+        }
+        let bits = values.into_iter().fold(0, |bits, value| bits << 32 | u128::from(value));
+        Some(Self::Replace(NO_NODE, Some(StoreId(bits))))
+    }
+
+    /// The settings after this change, if it changes settings.
+    #[must_use]
+    pub fn settings_after(&self, before: Settings) -> Option<Settings> {
+        if let Self::Set(setting) = self {
+            return Some(before.with(*setting));
+        }
+        let &Self::Replace(NO_NODE, Some(StoreId(bits))) = self else { return None };
+        let value =
+            |shift: u32| u64::try_from((bits >> shift) & 0xffff_ffff).ok().filter(|it| *it > 0);
+        Some(Settings {
+            auto_shrink: value(96).map_or(before.auto_shrink, |it| it > 1),
+            dead_after: value(64).map_or(before.dead_after, Micros),
+            solo_after: value(32).map_or(before.solo_after, Micros),
+            min_copies: value(0).map_or(before.min_copies, |it| u8::try_from(it).unwrap_or(0)),
+        })
+    }
+
     /// Changes a member's stored addresses, and nothing else. An empty address stays as it is.
     ///
     /// Programs match this enum exhaustively, so the change is a marked [`Change::Add`] and not a variant of its own.

@@ -50,3 +50,14 @@ async fn no_reader_sees_half_of_a_request_while_the_leader_dies() {
         assert_eq!(audit.iter().filter(|it| it.act == act).count() as u64, REQUESTS, "{act}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn failover_settings_change_together() {
+    let (_cluster, owner, _) = cluster_at(1, LEVEL_17).await;
+    let before = owner.set_cluster(json!({"dead_after_ms": 6_000})).await.unwrap();
+    let change = json!({"dead_after_ms": 7_000, "solo_after_ms": 900, "auto_shrink": false});
+    let index = owner.set_cluster(change.clone()).await.unwrap();
+    assert!(index < before + 3, "three settings took the entries up to {index}");
+    let settings = owner.cluster_settings().await.unwrap();
+    assert!(change.as_object().unwrap().iter().all(|(key, value)| settings[key] == *value));
+}

@@ -12,7 +12,12 @@ impl ClusterConfig {
     pub(crate) fn changed(&self, index: Index, change: Change) -> Result<Self, ProposeError> {
         let mut next = Self { predecessor: index, ..self.clone() };
         let sets_address = change.sets_address();
+        let settings = change.settings_after(self.settings);
         match change {
+            _ if let Some(settings) = settings => {
+                settings.check().map_err(|_out_of_bounds| ProposeError::Unsupported)?;
+                next.settings = settings;
+            }
             Change::Add(member) if sets_address => next.set_address(member)?,
             Change::Add(member) => next.add(member)?,
             Change::Remove(node) => {
@@ -23,11 +28,7 @@ impl ClusterConfig {
                 let member = next.remove_member(node).ok_or(ProposeError::NotMember)?;
                 insert(&mut next.learners, Member { store: None, ..member });
             }
-            Change::Transfer(_) => {}
-            Change::Set(setting) => {
-                next.settings = next.settings.with(setting);
-                next.settings.check().map_err(|_out_of_bounds| ProposeError::Unsupported)?;
-            }
+            Change::Transfer(_) | Change::Set(_) => {}
         }
         if next.voters.is_empty() {
             return Err(ProposeError::LastVoter);

@@ -76,7 +76,8 @@ impl Core {
         if let Change::Transfer(to) = change {
             return self.transfer(now, to, effects);
         }
-        if matches!(change, Change::Set(_)) && self.level() < SETTINGS_LEVEL {
+        let settings = change.settings_after(self.log.config().settings);
+        if settings.is_some() && self.level() < SETTINGS_LEVEL {
             return Err(ProposeError::Unsupported);
         }
         if self.is_done(&change) {
@@ -110,6 +111,10 @@ impl Core {
     /// Whether `change` has already been applied. The operator may repeat a request.
     fn is_done(&self, change: &Change) -> bool {
         let member = |node: NodeId| self.log.config().member(node);
+        let settings = self.log.config().settings;
+        if let Some(after) = change.settings_after(settings) {
+            return after == settings;
+        }
         match change {
             Change::Add(wanted) => member(wanted.node).is_some_and(|known| {
                 (&known.peer, &known.client) == (&wanted.peer, &wanted.client)
@@ -124,11 +129,7 @@ impl Core {
                 let has = member(*node).and_then(|known| known.store);
                 waits || has.zip(*lost).is_some_and(|(has, lost)| has != lost)
             }
-            Change::Transfer(_) => false,
-            Change::Set(setting) => {
-                let settings = self.log.config().settings;
-                settings.with(*setting) == settings
-            }
+            Change::Transfer(_) | Change::Set(_) => false,
         }
     }
 

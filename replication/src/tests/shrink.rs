@@ -187,6 +187,25 @@ fn no_shrink_to_a_quorum_with_a_node_that_just_died() {
 }
 
 #[test]
+fn several_settings_change_in_one_configuration() {
+    let mut cluster = Cluster::with_auto_shrink(3, 12, false);
+    let (leader, follower) = (cluster.leader().unwrap(), cluster.follower());
+    for (id, settings) in [
+        (1_000, [Setting::DeadAfter(millis(3_600_000)), Setting::MinCopies(2)]),
+        (1_001, [Setting::AutoShrink(false), Setting::SoloAfter(millis(1))]),
+    ] {
+        let before = cluster.replica(leader).status();
+        let change = Change::set_all(&settings).unwrap();
+        cluster.input(follower, Input::Reconfigure { id: ProposalId(id), change });
+        cluster.run_for(millis(200));
+        let after = cluster.replica(leader).status().config;
+        assert_eq!(after.predecessor, before.config_index);
+        assert_eq!(after.settings, before.config.settings.with(settings[0]).with(settings[1]));
+    }
+    assert_eq!(Change::set_all(&[Setting::AutoShrink(true), Setting::MinCopies(0)]), None);
+}
+
+#[test]
 fn isolated_leader_removes_no_voter() {
     let mut cluster = Cluster::with_auto_shrink(3, 12, false);
     let leader = cluster.leader().unwrap();

@@ -343,6 +343,9 @@ impl World {
         }
         let settings =
             [Setting::AutoShrink(shrinks), Setting::DeadAfter(span), Setting::SoloAfter(span)];
+        if span.0.is_multiple_of(7) {
+            return Change::set_all(&settings);
+        }
         Some(Change::Set(*self.rng.pick(&settings)))
     }
 

@@ -271,9 +271,9 @@ async fn run_leader(
                     Change::Remove(NodeId(1)) | Change::Replace(NodeId(1), _) => {
                         ProposeError::LastVoter
                     }
-                    Change::Remove(_) | Change::Replace(..) => ProposeError::NotMember,
+                    Change::Remove(_) | Change::Replace(NodeId(2..), _) => ProposeError::NotMember,
                     Change::Transfer(_) => ProposeError::NoSuccessor,
-                    Change::Add(_) | Change::Set(_) => {
+                    Change::Add(_) | Change::Set(_) | Change::Replace(NodeId(0), _) => {
                         last += 1;
                         append(&mut log, Entry::new(last, TERM, EntryKind::NoOp, Bytes::new()));
                         fold.applier.commit(last, [], None).unwrap();

@@ -3,7 +3,7 @@
 use chat::{Role, limits::RESILIENCE_LEVEL};
 use election::NodeId;
 use replicated_log::ChangeError;
-use replication::{Change, ProposeError, Setting, Settings};
+use replication::{Change, ProposeError, Setting};
 use tokio::time::Instant;
 
 use crate::service::{Caller, RequestContext, ServiceError, submit::ATTEMPT_MIN};
@@ -24,7 +24,9 @@ impl RequestContext {
         if change.sets_address() && self.service.inner.core.borrow().level < RESILIENCE_LEVEL {
             return Err(ChangeError::Refused(ProposeError::Unsupported).into());
         }
+        let settings = change.settings_after(self.service.inner.core.borrow().config.settings);
         let what = match &change {
+            _ if let Some(settings) = settings => format!("Set({settings:?})"),
             Change::Add(it) if change.sets_address() => {
                 format!("SetAddress({}, {:?}, {:?})", it.node, it.peer, it.client)
             }
@@ -52,18 +54,18 @@ impl RequestContext {
         caller: Caller,
         settings: &[Setting],
     ) -> Result<u64, ServiceError> {
-        for setting in settings {
-            if Settings::default().with(*setting).check().is_err() {
-                return Err(ServiceError::malformed(
+        let all = Change::set_all(settings).ok_or_else(|| ServiceError::malformed(
                     "dead_after_ms and solo_after_ms must be 1 to 3600000, and min_copies must be 1 or 2",
-                ));
-            }
-        }
+        ))?;
         self.require_role(caller, Role::Admin).await?;
         settings.iter().try_for_each(|setting| self.service.check_against_heartbeat(*setting))?;
+        if settings.len() > 1 && self.has_batches() {
+            return self.change_cluster(caller, all).await;
+        }
         let mut index = None;
         for setting in settings {
-            index = Some(self.change_cluster(caller, Change::Set(*setting)).await?);
+            let changed = self.change_cluster(caller, Change::Set(*setting)).await;
+            index = Some(changed.map_err(|error| error.after_changes(index.is_some()))?);
         }
         index.ok_or_else(|| ServiceError::malformed("specify at least one setting"))
     }
