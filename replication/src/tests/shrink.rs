@@ -7,8 +7,8 @@ use super::{
     cluster_membership::{millis, numbers},
 };
 use crate::{
-    Change, DiskSpace, FenceMethod, Input, LinkEvent, Message, Mode, Outcome, ProposalId, Setting,
-    Settings, ShrinkMessage,
+    Change, DiskSpace, FenceMethod, Input, LinkEvent, Message, Mode, Outcome, ProposalId,
+    SETTINGS_LEVEL, Setting, Settings, ShrinkMessage,
 };
 
 /// The interval between attempts to take a lock.
@@ -17,7 +17,12 @@ const TRIES: Micros = Micros::from_millis(20);
 impl Cluster {
     /// Starts a cluster with `auto_shrink`. With `locks`, the nodes share a host.
     pub(super) fn with_auto_shrink(count: u64, seed: u64, locks: bool) -> Self {
+        Self::with_auto_shrink_at(1, count, seed, locks)
+    }
+
+    fn with_auto_shrink_at(level: u16, count: u64, seed: u64, locks: bool) -> Self {
         let mut cluster = Self::new(count, seed);
+        cluster.nodes.values_mut().for_each(|node| node.level = level);
         let dead_after = millis(500);
         cluster.genesis.settings =
             Settings { auto_shrink: true, dead_after, ..Settings::default() };
@@ -188,7 +193,7 @@ fn no_shrink_to_a_quorum_with_a_node_that_just_died() {
 
 #[test]
 fn several_settings_change_in_one_configuration() {
-    let mut cluster = Cluster::with_auto_shrink(3, 12, false);
+    let mut cluster = Cluster::with_auto_shrink_at(SETTINGS_LEVEL, 3, 12, false);
     let (leader, follower) = (cluster.leader().unwrap(), cluster.follower());
     for (id, settings) in [
         (1_000, [Setting::DeadAfter(millis(3_600_000)), Setting::MinCopies(2)]),
@@ -207,7 +212,7 @@ fn several_settings_change_in_one_configuration() {
 
 #[test]
 fn isolated_leader_removes_no_voter() {
-    let mut cluster = Cluster::with_auto_shrink(3, 12, false);
+    let mut cluster = Cluster::with_auto_shrink_at(SETTINGS_LEVEL, 3, 12, false);
     let leader = cluster.leader().unwrap();
     // Make `dead_after` expire before the leader steps down.
     let change = Change::Set(Setting::DeadAfter(millis(200)));
