@@ -26,8 +26,10 @@ use election::Micros;
 use serde::{Deserialize, Serialize};
 use wal::Io;
 
+#[cfg(feature = "tokio")]
+pub(crate) use self::encoding::Digest;
+pub(crate) use self::findings::Findings;
 use self::marker::Marker;
-pub(crate) use self::{encoding::Digest, findings::Findings};
 pub use self::{
     encoding::{Encoding, compare_encoding},
     memory::{Memory, MemoryWatch},
