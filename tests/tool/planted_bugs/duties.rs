@@ -66,7 +66,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         changes: &[(
             "chat",
             "entry.time_us, «uptime.elapsed_us»)",
-            "uptime.confirms.unwrap_or(0).min(entry.clock_us).saturating_sub(self.uptime.time_us()).max(uptime.elapsed_us)",
+            "uptime.confirms.unwrap_or(0).min(entry.clock_us).saturating_sub(self.uptime.confirmed().map_or(u64::MAX, |it| it.0 + it.1)).max(uptime.elapsed_us)",
         )],
     },
     Mutant {
