@@ -29,6 +29,14 @@ impl Core {
         now.monotonic.since(since.plus(self.slack))
     }
 
+    /// Restarts the wait for an acknowledgement when a former leader responds to a proposal that this node forwarded as
+    /// a follower. The appends are queued after those proposals, which can take minutes on a slow link.
+    pub(crate) fn on_backlog_delivered(&mut self, node: NodeId) {
+        if let Some(progress) = self.lead.as_mut().and_then(|lead| lead.peers.get_mut(&node)) {
+            progress.stuck_since = None;
+        }
+    }
+
     /// Whether the node has responded to this leader recently.
     pub(super) fn is_responsive(&self, now: Now, node: NodeId) -> bool {
         let window = self.timing.heartbeat.times(RESPONSIVE_HEARTBEATS).plus(self.slack);

@@ -58,7 +58,10 @@ impl Replica {
                 let origin = Origin { node: from.node, request_id: id };
                 self.core.on_reconfigure(now, origin, change, effects);
             }
-            Message::Forwarded { id, outcome } => self.core.on_forwarded(now, id, outcome, effects),
+            Message::Forwarded { id, outcome } => {
+                self.core.on_backlog_delivered(from.node);
+                self.core.on_forwarded(now, id, outcome, effects);
+            }
             Message::Read { id } => self.core.on_read(from.node, id, effects),
             Message::ReadResponse { id, index } => {
                 self.core.on_read_response(from.node, id, index, effects);

@@ -5,7 +5,9 @@ use election::{Index, Micros};
 
 use super::{
     disk::voter,
-    harness::{Harness, append, appended, at, entry, heartbeat, send},
+    harness::{
+        Harness, append, appended, at, bound_boot, entry, heartbeat, heartbeat_response, send,
+    },
 };
 use crate::{
     BatchInput, Effect, Effects, Input, Limits, Message, Now, Outcome, ProposalId, ProposeError,
@@ -109,4 +111,26 @@ fn a_new_leader_commits_the_part_of_a_batch_that_it_has() {
     let expected =
         [(1, Outcome::Committed(Index(1))), (2, Outcome::Unknown), (3, Outcome::Unknown)];
     assert_eq!(replies(effects), expected);
+}
+
+#[test]
+fn a_voter_stays_while_old_forwards_delay_its_appends() {
+    let mut boot = bound_boot(3, 1, Vec::new());
+    boot.genesis.settings.auto_shrink = true;
+    let mut one = Harness::lead_with(boot);
+    // Node 3 acknowledges nothing. For two minutes, it rejects the proposals that were sent to it when it led.
+    let removed_at = (0..2_000).find(|&step| {
+        one.now = one.now.plus(Micros::from_millis(100));
+        one.input(Input::Wake);
+        one.sync();
+        one.receive(2, appended(2, one.replica.status().last.index.0));
+        for node in [2, 3] {
+            one.receive(node, heartbeat_response(2, step + 1, one.wall));
+        }
+        if step <= 1_200 && step % 20 == 0 {
+            one.receive(3, Message::Forwarded { id: step, outcome: Err(ProposeError::NoLeader) });
+        }
+        one.replica.status().config.voters.len() < 3
+    });
+    assert_eq!(removed_at.map(|step| step / 10), Some(120 + 30 + 5));
 }

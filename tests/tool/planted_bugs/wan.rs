@@ -1,7 +1,10 @@
 //! Mutation tests of liveness. Each restores a rule that works only on a fast network, and the simulator's scenario of
-//! slow links must notice.
+//! slow links or a scripted test must notice.
 
-use super::mutant::{By::Seeds, Mutant};
+use super::mutant::{
+    By::{Scenario, Seeds},
+    Mutant,
+};
 
 pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
@@ -28,6 +31,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
                 "(now, self.stuck_since.filter(|_| self.inflight.len() > 1))",
             ),
         ],
+    },
+    Mutant {
+        trap: None,
+        name: "backlog-counts-as-stuck",
+        removed: "the time that a new leader's appends wait for its forwarded proposals",
+        caught: Scenario("a_voter_stays_while_old_forwards_delay_its_appends"),
+        changes: &[("replication", "self.core.on_backlog_delivered(from.node);", "")],
     },
     Mutant {
         trap: None,
