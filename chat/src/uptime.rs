@@ -99,7 +99,10 @@ impl State {
     /// Whether a retention period can delete nothing yet, because no date is confirmed and the uptime is shorter.
     #[must_use]
     pub fn awaits_confirmation(&self, time: ExpiryTime<'_>) -> bool {
-        self.retention_periods_us().any(|period_us| self.aged_upto_us(period_us, time).is_none())
+        self.uptime().or(time.local).is_some_and(|table| {
+            table.confirmed().is_none()
+                && self.retention_periods_us().any(|us| table.aged(us).is_none())
+        })
     }
 
     pub(crate) fn retention_periods_us(&self) -> impl Iterator<Item = u64> {

@@ -2,7 +2,7 @@
 
 use crate::{
     Action, Body, ConversationId, Rejection, Setting, SystemAction, TeamAction,
-    limits::{DAY_US, LEVEL_17, RESILIENCE_LEVEL},
+    limits::{DAY_US, LEVEL_17, RESILIENCE_LEVEL, RETENTION_US_MAX},
     retention::Tick,
     tests::{
         access_kit::{assert_round_trip, delete_channel, must, new_team, raise},
@@ -113,6 +113,9 @@ fn an_upgrade_begins_every_period_again_and_shows_the_delay() {
     assert_eq!(world.state.expired_at(world.clock_us), (1, 0));
     log(&mut world, 0, Some(u64::MAX));
     assert_eq!(days_left(&world), [0, 7, 0]);
+    assert!(!world.state.awaits_confirmation(world.clock_us.into()));
+    // This period begins before 1970.
+    world.state.settings.retention_us = Some(RETENTION_US_MAX);
     assert!(!world.state.awaits_confirmation(world.clock_us.into()));
 }
 
