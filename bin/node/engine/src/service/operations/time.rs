@@ -78,7 +78,8 @@ impl RequestContext {
         let clock = &self.service.inner.clock;
         let had_gap = clock.gap().is_some();
         let date_us = clock.confirm()?;
-        let is_confirmed = self.confirm_date(date_us).await?;
+        let is_confirmed =
+            self.confirm_date(date_us).await.map_err(|error| error.after_changes(had_gap))?;
         tracing::info!(account = caller.account.0, had_gap, "an owner confirmed the clock");
         Ok((self.service.inner.me, had_gap || is_confirmed, date_us))
     }
