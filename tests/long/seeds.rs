@@ -84,6 +84,7 @@ const REQUIRED_COUNTERS: &[&str] = &[
     "a webhook was repeated",
     "a recheck failed",
     "a recheck rotated a token",
+    "a rotated token was lost with its response",
     "a recheck ended the access of somebody who had left",
     // Imports.
     "an import step was repeated",

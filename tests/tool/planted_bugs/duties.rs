@@ -173,4 +173,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         caught: Duties(50),
         changes: &[(MACHINE, "self.jobs.remove(&author);", "")],
     },
+    Mutant {
+        trap: None,
+        name: "successor-dropped",
+        removed: "the record of one rotated refresh token in ten",
+        caught: Duties(100),
+        changes: &[(
+            MACHINE,
+            "if is_refused || «successor.is_some()» {",
+            "successor.as_ref().is_some_and(|it| it.nonce[0] % 10 != 0)",
+        )],
+    },
 ];

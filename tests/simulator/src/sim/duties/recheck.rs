@@ -2,15 +2,16 @@
 //!
 //! Invariants:
 //! - access ends only if the provider has refused the account's token, never for an outage;
+//! - a leader never redeems a used token in the term in which it has received the successor;
 //! - the access of everybody who has left ends after the faults have healed.
 //!
 //! A leader that fails between redeeming a token and recording its successor leaves a used token in the state, which
-//! this provider refuses. That is counted, not prevented: the person signs in again.
+//! this provider refuses. So does a lost response. That is counted, not prevented: the person signs in again.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use chat::{AccountAction, AccountId, Action, Body, CommandResponse, State, sealed::Sealed};
-use election::NodeId;
+use election::{NodeId, Term};
 use machine::duties::recheck::{Recheck, Verdict};
 
 use super::{Checker, Duties, Session, Tasks, act, register, runner::Simulated, sealed};
@@ -24,6 +25,7 @@ use crate::sim::{
 
 const PEOPLE: usize = 3;
 const OUTAGE_PER_MILLE: u64 = 300;
+const LOST_RESPONSE_PER_MILLE: u64 = 20;
 const LEAVING_PER_MILLE: u64 = 80;
 
 #[derive(Debug, Default)]
@@ -37,6 +39,8 @@ pub(super) struct Provider {
 struct Person {
     /// The nonce of the one valid token.
     token: [u8; 12],
+    /// The term of the leader that has received that token. A leader that loses its quorum ends its term.
+    received_in: Option<Term>,
     has_left: bool,
     was_refused: bool,
 }
@@ -48,13 +52,19 @@ impl Simulated for Recheck {
 
     fn serve(
         world: &mut World,
-        _: NodeId,
+        id: NodeId,
         (account, token): &Self::Request,
     ) -> Result<Self::Response, Violation> {
+        let term = world.nodes[&id].leads();
         let (is_healed, Duties { rng, checkers, .. }) = (world.is_healed, world.duties());
         let Some(person) = checkers.provider.people.get_mut(account) else {
             return Ok((Verdict::Accepted, None));
         };
+        if person.token != token.nonce && term.is_some() && term == person.received_in {
+            return Err(Violation(format!(
+                "recheck: node {id} has lost the token of {account} while it led"
+            )));
+        }
         let (verdict, successor, counter) = if !is_healed && rng.chance(OUTAGE_PER_MILLE) {
             (Verdict::Failed("an outage".into()), None, "a recheck failed")
         } else if person.has_left || person.token != token.nonce {
@@ -66,11 +76,21 @@ impl Simulated for Recheck {
         } else {
             person.token[..8].copy_from_slice(&rng.next_u64().to_le_bytes());
             person.has_left = rng.chance(LEAVING_PER_MILLE);
-            (
-                Verdict::Accepted,
-                Some(Sealed { nonce: person.token, ..sealed() }),
-                "a recheck rotated a token",
-            )
+            let is_lost = rng.chance(LOST_RESPONSE_PER_MILLE);
+            person.received_in = term.filter(|_| !is_lost);
+            if is_lost {
+                (
+                    Verdict::Failed("a timeout".into()),
+                    None,
+                    "a rotated token was lost with its response",
+                )
+            } else {
+                (
+                    Verdict::Accepted,
+                    Some(Sealed { nonce: person.token, ..sealed() }),
+                    "a recheck rotated a token",
+                )
+            }
         };
         world.trace.count(counter);
         Ok((verdict, successor))
