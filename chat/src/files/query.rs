@@ -6,7 +6,7 @@ use core::cmp::Reverse;
 use crate::{
     files::{
         ChunkList, FILE_SHARES, File, FileLimits, TICK_FILES_MAX, UPLOAD_LIFETIME_US,
-        command::{FileRetention, FileTick, ImageFormat},
+        command::{FileTick, ImageFormat},
     },
     id::{AccountId, FileId, MessageId},
     limits,
@@ -236,10 +236,8 @@ impl State {
     pub fn upload(&self, account: AccountId, id: FileId) -> Option<UploadView> {
         let file =
             self.files.get(id).filter(|file| file.by == account && file.attached_to.is_none())?;
-        let lifetime_us = match self.files.limits.keep {
-            FileRetention::For { within_us } => within_us.min(UPLOAD_LIFETIME_US),
-            FileRetention::AsMessages => UPLOAD_LIFETIME_US,
-        };
+        let lifetime_us =
+            self.files.limits.keep.period_us().unwrap_or(u64::MAX).min(UPLOAD_LIFETIME_US);
         let expires_us = file.begun_us.saturating_add(lifetime_us);
         Some(UploadView { expires_us, metadata: file.metadata.clone() })
     }

@@ -47,7 +47,7 @@ impl RequestContext {
 
     /// Whether the cluster's feature level has batches and [derived ids](derived_request_id).
     pub(super) fn has_batches(&self) -> bool {
-        self.service.inner.core.borrow().level >= LEVEL_17
+        self.service.level() >= LEVEL_17
     }
 
     /// Checks that no part would be rejected after another has taken effect.

@@ -90,6 +90,11 @@ struct QueuedProposal {
 }
 
 impl Service {
+    /// The cluster's feature level.
+    pub(super) fn level(&self) -> u16 {
+        self.inner.core.borrow().level
+    }
+
     /// Commits `command` and applies it on this node. It is queued before this returns, so later commands follow it
     /// in the log if both succeed at the first attempt.
     ///
@@ -116,7 +121,7 @@ impl Service {
         } else if Instant::now() >= deadline {
             // The deadline passed before the first attempt, perhaps during password hashing.
             Err(SubmitError::Unavailable)
-        } else if level > self.inner.core.borrow().level {
+        } else if level > self.level() {
             Err(SubmitError::UpgradeUnderWay)
         } else {
             self.admit_to_disk(command, body.len())

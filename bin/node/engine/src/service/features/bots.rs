@@ -110,9 +110,7 @@ impl RequestContext {
         )?;
         let post = BotPost { conversation, text, cards, mentions: mentions.clone(), everyone };
         let byline = Byline { sender, command };
-        let action = if byline == Byline::default()
-            || self.service.inner.core.borrow().level < SOURCES_LEVEL
-        {
+        let action = if byline == Byline::default() || self.service.level() < SOURCES_LEVEL {
             BotAction::Post(post)
         } else {
             BotAction::PostWithByline(post, Box::new(byline))

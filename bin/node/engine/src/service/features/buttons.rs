@@ -86,7 +86,7 @@ impl RequestContext {
         if layout.check(text).is_err() {
             self.service.await_level(RESILIENCE_LEVEL, self.deadline).await?;
         }
-        Ok(self.service.inner.core.borrow().level >= RESILIENCE_LEVEL)
+        Ok(self.service.level() >= RESILIENCE_LEVEL)
     }
 
     /// Tells a bot of a click, at most once. The fold never sees it, so the token is checked here, against the newest

@@ -153,8 +153,7 @@ impl RequestContext {
         if replaces.is_some() { limits::caption(&text) } else { limits::text(&text) }?;
         blocks.check(&layout, &text)?;
         let Layout { cards, buttons, .. } = layout;
-        let has_buttons =
-            !buttons.is_empty() && self.service.inner.core.borrow().level >= RESILIENCE_LEVEL;
+        let has_buttons = !buttons.is_empty() && self.service.level() >= RESILIENCE_LEVEL;
         let new_id = has_buttons.then(random).transpose()?.map(u64::from_le_bytes);
         let controls =
             replaces.or(new_id).map(|id| Controls { id, buttons, positions: blocks.positions });

@@ -64,7 +64,7 @@ impl RequestContext {
         let bytes = about.bytes;
         self.read_untracked(|state| state.may_begin_file(caller.account, request))?;
         self.check_disks(bytes)?;
-        let is_atomic = self.service.inner.core.borrow().level >= limits::IMPORT_LEVEL;
+        let is_atomic = self.service.level() >= limits::IMPORT_LEVEL;
         let action = match metadata.clone().filter(|_| is_atomic) {
             Some(metadata) => FileAction::BeginWithMetadata { file: about, metadata },
             None => FileAction::Begin(about),
@@ -151,7 +151,7 @@ impl RequestContext {
         metadata: String,
     ) -> Result<(), ServiceError> {
         let is_missing = self.unsent_file(caller, file).is_some_and(|it| it.metadata.is_empty());
-        if !is_missing || self.service.inner.core.borrow().level < limits::ACCESS_LEVEL {
+        if !is_missing || self.service.level() < limits::ACCESS_LEVEL {
             return Ok(());
         }
         let action = Action::File(FileAction::SetMetadata { file, metadata });

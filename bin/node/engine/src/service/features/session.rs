@@ -154,7 +154,7 @@ impl RequestContext {
             ),
         });
         let is_due = due_us.is_some_and(|due_us| now_us >= due_us);
-        if !is_due || self.service.inner.core.borrow().level < TEAM_LEVEL {
+        if !is_due || self.service.level() < TEAM_LEVEL {
             return;
         }
         let (Ok(permit), Ok(request)) = (

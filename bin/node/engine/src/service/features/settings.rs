@@ -126,7 +126,7 @@ impl RequestContext {
 
     fn current_settings(&self) -> Settings {
         let is_local = is_loopback(&self.service.address());
-        let level = self.service.inner.core.borrow().level;
+        let level = self.service.level();
         let has_links = level >= limits::RESILIENCE_LEVEL;
         self.read_state(|state| Settings {
             undo_within_s: (level >= limits::SAFEGUARDS_LEVEL)

@@ -21,7 +21,7 @@ impl RequestContext {
     ) -> Result<u64, ServiceError> {
         self.require_role(caller, Role::Admin).await?;
         // Unlike the runtime's level, this also covers a member that has been down since this node started.
-        if change.sets_address() && self.service.inner.core.borrow().level < RESILIENCE_LEVEL {
+        if change.sets_address() && self.service.level() < RESILIENCE_LEVEL {
             return Err(ChangeError::Refused(ProposeError::Unsupported).into());
         }
         let settings = change.settings_after(self.service.inner.core.borrow().config.settings);
@@ -54,9 +54,9 @@ impl RequestContext {
         caller: Caller,
         settings: &[Setting],
     ) -> Result<u64, ServiceError> {
-        let all = Change::set_all(settings).ok_or_else(|| ServiceError::malformed(
-                    "dead_after_ms and solo_after_ms must be 1 to 3600000, and min_copies must be 1 or 2",
-        ))?;
+        let ranges =
+            "dead_after_ms and solo_after_ms must be 1 to 3600000, and min_copies must be 1 or 2";
+        let all = Change::set_all(settings).ok_or_else(|| ServiceError::malformed(ranges))?;
         self.require_role(caller, Role::Admin).await?;
         settings.iter().try_for_each(|setting| self.service.check_against_heartbeat(*setting))?;
         if settings.len() > 1 && self.has_batches() {

@@ -28,7 +28,7 @@ impl Service {
     pub async fn log_uptime(&self) {
         let date_us = self.inner.clock.aging_us();
         let uptime = self.shared.uptime.at_stop(&self.inner.fold.state(), date_us);
-        if let Some(uptime) = uptime.filter(|_| self.is_leader() && self.may_log_uptime()) {
+        if let Some(uptime) = uptime.filter(|_| self.is_leader() && self.level() >= LEVEL_17) {
             let result =
                 timeout(STOP_TIMEOUT, self.submit_system(SystemAction::Uptime(uptime))).await;
             tracing::debug!(?result, "proposed the uptime before stopping");
@@ -40,10 +40,6 @@ impl Service {
         let local = self.shared.uptime.local();
         let time = ExpiryTime { local: Some(&local), ..self.inner.clock.aging_us().into() };
         (state.uptime().is_some() || self.is_leader()) && state.awaits_confirmation(time)
-    }
-
-    fn may_log_uptime(&self) -> bool {
-        self.inner.core.borrow().level >= LEVEL_17
     }
 }
 
@@ -90,7 +86,7 @@ impl RequestContext {
         let submit = async |action| {
             self.submit(&Command::new(service.request_id()?, Body::System(action))).await
         };
-        while service.may_log_uptime()
+        while service.level() >= LEVEL_17
             && let Some(uptime) = self.read_untracked(|state| counter.command(state, Some(date_us)))
         {
             match submit(SystemAction::Uptime(uptime)).await {

@@ -185,7 +185,7 @@ impl Service {
     ) -> Result<Written, ScheduledError> {
         self.await_quorum().await?;
         // The previous release must be able to restore the backups of a held cluster.
-        if config.backup.incremental && self.inner.core.borrow().level >= SAFEGUARDS_LEVEL {
+        if config.backup.incremental && self.level() >= SAFEGUARDS_LEVEL {
             return self.take_restore_point(dir, config, store).await;
         }
         let service = self.clone();

@@ -29,8 +29,7 @@ pub struct RecheckStatus {
 
 impl Service {
     pub(super) fn stores_refresh_tokens(&self) -> bool {
-        self.sso().is_ok_and(|sso| sso.recheck.is_some())
-            && self.inner.core.borrow().level >= PEOPLE_LEVEL
+        self.sso().is_ok_and(|sso| sso.recheck.is_some()) && self.level() >= PEOPLE_LEVEL
     }
 
     /// Seals a refresh token. If that fails, the sign-in goes on, and `doctor` counts the account as unchecked.
