@@ -13,7 +13,7 @@ use crate::{
     },
     id::{AccountId, SessionId},
     import::Origin,
-    limits::{BOTS_LEVEL, SAFEGUARDS_LEVEL},
+    limits::{LEVEL_11, LEVEL_15},
     outcome::{Accepted, Applied, CommandResponse, Event},
     rejection::Rejection,
     request::{Admission, RequestId},
@@ -75,7 +75,7 @@ impl State {
             // Rejected or a duplicate: this entry's content will never be read, so it must be erased.
             self.erasure.record_deletion(entry.time_us);
         }
-        if self.level >= SAFEGUARDS_LEVEL && command.body().class().has(ERASES) {
+        if self.level >= LEVEL_15 && command.body().class().has(ERASES) {
             self.erasure.record_deletion(entry.time_us);
         }
         self.queue_links(command, applied.event);
@@ -104,7 +104,7 @@ impl State {
         if let Some(Err(rejection)) = credential.map(|credential| credential.check(action)) {
             return Applied::rejected(rejection);
         }
-        if credential.is_none() && self.level >= BOTS_LEVEL && class.has(SECRET) {
+        if credential.is_none() && self.level >= LEVEL_11 && class.has(SECRET) {
             return Applied::rejected(Rejection::SessionEnded);
         }
         let is_remembered = !matches!(action, Action::Message(MessageAction::MarkAsOf { .. }));

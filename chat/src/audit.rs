@@ -16,7 +16,7 @@ use crate::{
     conversations::Kind,
     files::FileLimits,
     id::{AccountId, ConversationId, InviteId, MessageId, SessionId},
-    limits::{self, ACCESS_LEVEL, LEVEL_17, shrinkable},
+    limits::{self, LEVEL_7, LEVEL_17, shrinkable},
     permissions::Permission,
     rejection::Rejection,
     retention::RetentionPolicy,
@@ -352,7 +352,7 @@ pub struct AuditView {
 impl State {
     pub(crate) fn audit(&mut self, entry: Entry, by: AccountId, action: AuditAction) {
         let is_member = self.account_known(by).role == Role::Member;
-        if self.level >= ACCESS_LEVEL && is_member && action.is_open_to_members() {
+        if self.level >= LEVEL_7 && is_member && action.is_open_to_members() {
             self.trim_audit(AUDIT_PER_MEMBER_MAX, |it| {
                 it.by == by && it.action.is_open_to_members()
             });

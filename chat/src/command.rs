@@ -43,8 +43,8 @@ use crate::{
     id::{AccountId, SessionId},
     import::{ImportStep, NewMessage, Origin, Step},
     limits::{
-        self, CHUNK_COMMAND_BYTES_MAX, COMMAND_BYTES_MAX, FILES_LEVEL, FOLLOW_LEVEL, IMPORT_LEVEL,
-        NAME_BYTES_MAX, PEOPLE_LEVEL, SCHEDULE_LEVEL, SIGN_IN_LEVEL, SOURCES_LEVEL, TEAM_LEVEL,
+        self, CHUNK_COMMAND_BYTES_MAX, COMMAND_BYTES_MAX, LEVEL_4, LEVEL_6, LEVEL_9, LEVEL_12,
+        LEVEL_13, LEVEL_14, LEVEL_15, NAME_BYTES_MAX,
     },
     password_resets::Reset,
     rejection::Rejection,
@@ -123,26 +123,26 @@ impl Body {
             Self::Login(_) => Class(1, RESERVE),
             Self::Act { action, .. } => action.class(),
             // A reset replaces the password hash.
-            Self::Reset(_) => Class(TEAM_LEVEL, RESERVE | ERASES),
-            Self::Tick(_) => Class(TEAM_LEVEL, RESERVE),
-            Self::FileChunk(_) => Class(FILES_LEVEL, NONE),
-            Self::FileTick(_) => Class(FILES_LEVEL, RESERVE),
+            Self::Reset(_) => Class(LEVEL_4, RESERVE | ERASES),
+            Self::Tick(_) => Class(LEVEL_4, RESERVE),
+            Self::FileChunk(_) => Class(LEVEL_6, NONE),
+            Self::FileTick(_) => Class(LEVEL_6, RESERVE),
             Self::DeviceSignIn(it) => match it.sign_in {
-                SignIn::Register(_) => Class(FOLLOW_LEVEL, NONE),
-                SignIn::Login(_) => Class(FOLLOW_LEVEL, RESERVE),
-                SignIn::Reset(_) => Class(FOLLOW_LEVEL, RESERVE | ERASES),
+                SignIn::Register(_) => Class(LEVEL_9, NONE),
+                SignIn::Login(_) => Class(LEVEL_9, RESERVE),
+                SignIn::Reset(_) => Class(LEVEL_9, RESERVE | ERASES),
             },
             Self::System(action) => action.class(),
             Self::VerifiedSignIn(it) => match it.first {
-                FirstFactor::Login(_) | FirstFactor::Sso(_) => Class(SIGN_IN_LEVEL, RESERVE),
-                FirstFactor::Reset(_) => Class(SIGN_IN_LEVEL, RESERVE | ERASES),
-                FirstFactor::RecheckedSso(..) => Class(PEOPLE_LEVEL, RESERVE),
+                FirstFactor::Login(_) | FirstFactor::Sso(_) => Class(LEVEL_12, RESERVE),
+                FirstFactor::Reset(_) => Class(LEVEL_12, RESERVE | ERASES),
+                FirstFactor::RecheckedSso(..) => Class(LEVEL_15, RESERVE),
             },
-            Self::Import(_) => Class(IMPORT_LEVEL, NONE),
-            Self::SourcedImport(..) => Class(SOURCES_LEVEL, NONE),
+            Self::Import(_) => Class(LEVEL_13, NONE),
+            Self::SourcedImport(..) => Class(LEVEL_14, NONE),
             // Firing a reminder writes no text.
-            Self::Due(due) if due.to.is_none() => Class(SCHEDULE_LEVEL, RESERVE),
-            Self::Due(_) => Class(SCHEDULE_LEVEL, NONE),
+            Self::Due(due) if due.to.is_none() => Class(LEVEL_14, RESERVE),
+            Self::Due(_) => Class(LEVEL_14, NONE),
         }
     }
 

@@ -11,7 +11,7 @@ use crate::{
     channels::Channel,
     command::Target,
     id::{AccountId, ConversationId},
-    limits::{TEAM_LEVEL, shrinkable},
+    limits::{LEVEL_4, shrinkable},
     messages::{
         packed::Post,
         store::{Authorship, Posts},
@@ -308,7 +308,7 @@ impl State {
             Target::User(name) => {
                 let other = self.known_user(reader, name)?;
                 // Messages to oneself were introduced at this level.
-                if other == reader && self.level < TEAM_LEVEL {
+                if other == reader && self.level < LEVEL_4 {
                     return Err(Rejection::ToSelf);
                 }
                 Ok(self.directs.get(&pair(reader, other)).copied())

@@ -32,7 +32,7 @@ use crate::{
     id::{AccountId, TokenHash},
     import::CLAIM_LIFETIME_US,
     invites::InviteTerms,
-    limits::{DAY_US, PEOPLE_LEVEL},
+    limits::{DAY_US, LEVEL_15},
     outcome::CommandResponse,
     permissions::Permission,
     persistent_map::Map,
@@ -128,13 +128,13 @@ impl Address {
 impl EmailAction {
     pub(crate) const fn class(&self) -> Class {
         match self {
-            Self::Invite { .. } => Class(PEOPLE_LEVEL, ERASES),
-            Self::Claim { .. } => Class(PEOPLE_LEVEL, ERASES),
-            Self::Set { .. } => Class(PEOPLE_LEVEL, GUEST | ERASES),
-            Self::Confirm { .. } => Class(PEOPLE_LEVEL, GUEST | ERASES),
-            Self::Remove { .. } => Class(PEOPLE_LEVEL, GUEST | RESERVE | ERASES),
-            Self::SetNotifications(false) => Class(PEOPLE_LEVEL, GUEST | RESERVE | ERASES),
-            Self::SetNotifications(true) => Class(PEOPLE_LEVEL, GUEST | ERASES),
+            Self::Invite { .. } => Class(LEVEL_15, ERASES),
+            Self::Claim { .. } => Class(LEVEL_15, ERASES),
+            Self::Set { .. } => Class(LEVEL_15, GUEST | ERASES),
+            Self::Confirm { .. } => Class(LEVEL_15, GUEST | ERASES),
+            Self::Remove { .. } => Class(LEVEL_15, GUEST | RESERVE | ERASES),
+            Self::SetNotifications(false) => Class(LEVEL_15, GUEST | RESERVE | ERASES),
+            Self::SetNotifications(true) => Class(LEVEL_15, GUEST | ERASES),
         }
     }
 

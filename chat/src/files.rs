@@ -34,7 +34,7 @@ use crate::{
 
 /// Files per team, including uploads.
 pub const FILES_MAX: usize = shrinkable(4 << 20);
-/// The same below [`STORAGE_LEVEL`](crate::limits::STORAGE_LEVEL).
+/// The same below [`LEVEL_15`](crate::limits::LEVEL_15).
 pub const EARLY_FILES_MAX: usize = shrinkable(262_144);
 /// Attachments per message.
 pub const FILES_PER_MESSAGE_MAX: usize = 10;

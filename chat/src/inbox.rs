@@ -103,7 +103,7 @@ impl State {
         let ordinal = self.account_known(account).ordinal;
         let marked = self.conversation_known_mut(id).mark_unread(account, ordinal, post.seq - 1);
         let (upto, moved) = marked.ok_or(Rejection::NotAMember)?;
-        if self.level >= limits::SCALE_LEVEL
+        if self.level >= limits::LEVEL_14
             && let Some(member) = self.conversation_known_mut(id).members.get_mut(&account)
         {
             member.marked_unread = entry.index;

@@ -121,7 +121,7 @@ impl State {
         let created_us = self.uptime().map(|_| entry.time_us);
         let invite = Invite { id, by, expires_us, uses, used: 0, channels, guest, created_us };
         self.invites.insert(token, invite);
-        let action = if guest.is_some() && self.level >= limits::RESILIENCE_LEVEL {
+        let action = if guest.is_some() && self.level >= limits::LEVEL_16 {
             AuditAction::GuestInviteMade { invite: id }
         } else {
             AuditAction::InviteMade { invite: id }

@@ -1,5 +1,5 @@
-//! Feature level transitions. For example, [`CLOCKS_LEVEL`] checks request ids against the clocks, and
-//! [`THREADS_LEVEL`] groups replies into threads.
+//! Feature level transitions. For example, [`LEVEL_2`] checks request ids against the clocks, and
+//! [`LEVEL_5`] groups replies into threads.
 //!
 //! The level is recorded in the log, so every node switches at the same entry, and earlier entries always replay as
 //! they first did.
@@ -11,8 +11,8 @@ use crate::{
     checkpoint::section::{Section, all, item},
     id::AccountId,
     limits::{
-        ACCESS_LEVEL, CLOCKS_LEVEL, EMOJI_LEVEL, FILES_LEVEL, LEVEL_17, RECOVERY_LEVEL,
-        RESILIENCE_LEVEL, SAFEGUARDS_LEVEL, SWEEP_EVERY, THREADS_LEVEL,
+        LEVEL_2, LEVEL_5, LEVEL_6, LEVEL_7, LEVEL_8, LEVEL_14, LEVEL_15, LEVEL_16, LEVEL_17,
+        SWEEP_EVERY,
     },
     request::{RequestId, newest_old},
     state::{SECTIONS, State},
@@ -32,31 +32,31 @@ impl State {
     /// If `index` is not the next index.
     pub fn pass_level(&mut self, index: u64, level: u16) {
         self.skip(index);
-        let is_new = self.level < CLOCKS_LEVEL && level >= CLOCKS_LEVEL;
-        if self.level < THREADS_LEVEL && level >= THREADS_LEVEL {
+        let is_new = self.level < LEVEL_2 && level >= LEVEL_2;
+        if self.level < LEVEL_5 && level >= LEVEL_5 {
             self.find_threads();
         }
-        if self.level < EMOJI_LEVEL && level >= EMOJI_LEVEL {
+        if self.level < LEVEL_8 && level >= LEVEL_8 {
             self.merge_reactions();
         }
-        let gains_access_rules = self.level < ACCESS_LEVEL && level >= ACCESS_LEVEL;
+        let gains_access_rules = self.level < LEVEL_7 && level >= LEVEL_7;
         self.level = self.level.max(level);
         // A restored cluster passes every level again, so these steps must not change a state that is already there.
         if gains_access_rules {
             self.revoke_stale_links();
             self.delete_abandoned_channels();
         }
-        if level >= RECOVERY_LEVEL {
+        if level >= LEVEL_14 {
             self.begin_recording_renames();
         }
-        if level >= SAFEGUARDS_LEVEL {
+        if level >= LEVEL_15 {
             // Texts that were replaced below this level have had no erasure deadline.
             if self.reached_level.is_none() && self.has_owner() {
                 self.erasure.record_deletion(self.time_us());
             }
             self.reached_level = self.reached_level.max(Some(level));
         }
-        if level >= RESILIENCE_LEVEL {
+        if level >= LEVEL_16 {
             self.remove_guest_moderators();
             self.revoke_spare_invites();
         }
@@ -76,17 +76,17 @@ impl State {
         let has_sections = || SECTIONS.iter().any(|section| (section.items)(self).next().is_some());
         match self.reached_level {
             Some(level) => level,
-            None if self.renames.is_some() => RECOVERY_LEVEL,
-            None if has_sections() => FILES_LEVEL,
+            None if self.renames.is_some() => LEVEL_14,
+            None if has_sections() => LEVEL_6,
             None => 1,
         }
     }
 
     /// The time above which a new request id is not rejected as too old, however far log time is ahead of the
-    /// clocks. `None` below [`CLOCKS_LEVEL`].
+    /// clocks. `None` below [`LEVEL_2`].
     #[must_use]
     pub fn floor_us(&self) -> Option<u64> {
-        (self.level >= CLOCKS_LEVEL).then(|| self.floor.map_or(0, RequestId::time_us))
+        (self.level >= LEVEL_2).then(|| self.floor.map_or(0, RequestId::time_us))
     }
 
     fn raise_floors(&mut self) {
@@ -99,7 +99,7 @@ impl State {
     }
 
     pub(crate) const fn has_quotas(&self) -> bool {
-        self.level >= ACCESS_LEVEL
+        self.level >= LEVEL_7
     }
 
     /// Invites and emoji have small limits that an owner's bulk import may legitimately fill.
@@ -115,6 +115,6 @@ pub(crate) const REACHED_LEVEL: Section = Section {
     load: |state, bytes| state.reached_level.replace(item(bytes)?).is_none().then_some(()),
     check: |state, policy| {
         let mut require = policy.about(());
-        require("too_low", state.reached_level.is_none_or(|level| level >= SAFEGUARDS_LEVEL));
+        require("too_low", state.reached_level.is_none_or(|level| level >= LEVEL_15));
     },
 };

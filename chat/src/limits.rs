@@ -96,11 +96,11 @@ pub const PREFERENCE_BYTES_MAX: usize = 256;
 
 /// The highest file size limit that an admin can set.
 pub const FILE_BYTES_MAX: u64 = 1 << 30;
-/// The same below [`STORAGE_LEVEL`].
+/// The same below [`LEVEL_15`].
 pub const EARLY_FILE_BYTES_MAX: u64 = 100 << 20;
 /// The highest storage limit that an admin can set.
 pub const ALL_FILES_BYTES_MAX: u64 = 4 << 40;
-/// The same below [`STORAGE_LEVEL`].
+/// The same below [`LEVEL_15`].
 pub const EARLY_ALL_FILES_BYTES_MAX: u64 = 50 << 30;
 
 /// Remembered requests of an account.
@@ -127,53 +127,48 @@ pub const REQUEST_REMEMBERED_US: u64 = DAY_US;
 /// A request id may be this far ahead of log time, and further while the clocks are behind that.
 pub const REQUEST_AHEAD_US_MAX: u64 = 10 * SECOND_US;
 /// The feature level that checks request ids against the clocks instead of log time.
-pub const CLOCKS_LEVEL: u16 = 2;
+pub const LEVEL_2: u16 = 2;
 /// The feature level that adds invites, roles, display names and channel moderation.
-pub const TEAM_LEVEL: u16 = 4;
+pub const LEVEL_4: u16 = 4;
 /// The feature level that adds reactions, mentions, threads and pins.
-pub const THREADS_LEVEL: u16 = 5;
+pub const LEVEL_5: u16 = 5;
 /// The feature level that adds attachments, avatars and custom emoji.
-pub const FILES_LEVEL: u16 = 6;
+pub const LEVEL_6: u16 = 6;
 /// The feature level of release 0.3.0. It adds channel deletion and per-account quotas, and revokes links together
 /// with the permission behind them.
-pub const ACCESS_LEVEL: u16 = 7;
+pub const LEVEL_7: u16 = 7;
 /// The feature level from which reactions ignore the emoji variation selector, U+FE0F.
-pub const EMOJI_LEVEL: u16 = 8;
+pub const LEVEL_8: u16 = 8;
 /// The feature level that adds thread-only replies, followed threads, marking everything as read, the team's name,
 /// the devices of sessions, and invites for existing accounts.
-pub const FOLLOW_LEVEL: u16 = 9;
+pub const LEVEL_9: u16 = 9;
 /// The level that adds the ACME record, delivery cursors, and backups in the audit log.
-pub const SYSTEM_LEVEL: u16 = 10;
+pub const LEVEL_10: u16 = 10;
 /// The level that adds bots, API tokens, webhooks and slash commands.
-pub const BOTS_LEVEL: u16 = 11;
+pub const LEVEL_11: u16 = 11;
 /// The level that adds two-factor authentication, single sign-on and Web Push.
-pub const SIGN_IN_LEVEL: u16 = 12;
+pub const LEVEL_12: u16 = 12;
 /// The level that adds imports, claim links, and exports in the audit log.
-pub const IMPORT_LEVEL: u16 = 13;
-/// The level of release 0.4.0. It records channel renames, lets owners drop unreadable secrets and revoke unmanaged
-/// hooks, and makes a password reset revoke the account's links.
-pub const RECOVERY_LEVEL: u16 = 14;
-/// The feature level that adds read markers without a remembered request, and access tokens outside the log.
-pub const SCALE_LEVEL: u16 = 14;
-/// The feature level that adds channel titles and notices, and keeps the order of reactions.
-pub const NOTICES_LEVEL: u16 = 14;
-/// The feature level that lets an import continue an earlier one, and adds the sender names of bot messages.
-pub const SOURCES_LEVEL: u16 = 14;
-/// The feature level that adds user groups, announcement channels, pauses, keywords and scheduled messages.
-pub const SCHEDULE_LEVEL: u16 = 14;
-/// The level of release 0.5.0. It holds scheduled messages when their session is revoked, erases replaced texts, and
-/// audits a channel's retention period.
-pub const SAFEGUARDS_LEVEL: u16 = 15;
-/// The feature level that raises the file limits, and stores files apart from messages.
-pub const STORAGE_LEVEL: u16 = 15;
-/// The feature level of guests, e-mail, and rechecks at the single sign-on provider.
-pub const PEOPLE_LEVEL: u16 = 15;
-/// Bots' sockets, buttons, and edits that carry cards.
-pub const SOCKETS_LEVEL: u16 = 15;
+pub const LEVEL_13: u16 = 13;
+/// The level of release 0.4.0. It adds:
+/// - records of channel renames, dropping unreadable secrets, and revoking unmanaged hooks;
+/// - password resets that revoke the account's links;
+/// - read markers without a remembered request, and access tokens outside the log;
+/// - channel titles, notices, and the order of reactions;
+/// - imports that continue an earlier one, and the sender names of bot messages;
+/// - user groups, announcement channels, pauses, keywords and scheduled messages.
+pub const LEVEL_14: u16 = 14;
+/// The level of release 0.5.0. It adds:
+/// - holding scheduled messages when their session is revoked;
+/// - erasure of replaced texts, and audits of a channel's retention period;
+/// - higher file limits, and files that are stored apart from messages;
+/// - guests, e-mail, and rechecks at the single sign-on provider;
+/// - bots' sockets, buttons, and edits that carry cards.
+pub const LEVEL_15: u16 = 15;
 /// The level of release 0.6.0. A guest returns from an undo without the moderator role, and periods of uncertain
 /// timestamps postpone expiry. Group DMs have their own limit, and suspended accounts do not fill a channel.
 /// Unlinked guests keep their passwords, an address has one invited role, and bots' blocks are stored.
-pub const RESILIENCE_LEVEL: u16 = 16;
+pub const LEVEL_16: u16 = 16;
 /// The level of release 0.7.0. Periods count the cluster's uptime, and a list of changes applies whole or not at all.
 pub const LEVEL_17: u16 = 17;
 /// The newest feature level, and so the one that a node of this build understands.
@@ -339,7 +334,7 @@ pub fn is_file_kind(kind: &str) -> bool {
 /// # Errors
 /// [`Rejection::FileLimitsInvalid`].
 pub fn file_limits(limits: &SetFileLimits, level: u16) -> Result<(), Rejection> {
-    let (each_max, all_max) = if level < STORAGE_LEVEL {
+    let (each_max, all_max) = if level < LEVEL_15 {
         (EARLY_FILE_BYTES_MAX, EARLY_ALL_FILES_BYTES_MAX)
     } else {
         (FILE_BYTES_MAX, ALL_FILES_BYTES_MAX)

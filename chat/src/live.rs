@@ -2,7 +2,7 @@
 
 use alloc::{format, string::String};
 
-use crate::{id::AccountId, limits::STORAGE_LEVEL, state::State};
+use crate::{id::AccountId, limits::LEVEL_15, state::State};
 
 impl State {
     /// The indexes of the entries with content that is readable or can be restored, without duplicates and in no order. No query needs any
@@ -26,7 +26,7 @@ impl State {
     /// Whether the log may store the content of files apart from the other entries. A restored state keeps this.
     #[must_use]
     pub fn separates_files(&self) -> bool {
-        self.reached_level >= Some(STORAGE_LEVEL)
+        self.reached_level >= Some(LEVEL_15)
     }
 
     /// The live entries that hold message bodies.

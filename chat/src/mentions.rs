@@ -7,7 +7,7 @@ use crate::{
     checkpoint::section::{Section, all, batched, conversation_mut, conversations, item},
     id::{AccountId, ConversationId},
     inbox::Membership,
-    limits::{FOLLOW_LEVEL, NOTICES_LEVEL, SCHEDULE_LEVEL},
+    limits::{LEVEL_9, LEVEL_14},
     outcome::{CommandResponse, Event},
     packed_set::{PackedSet, narrow},
     persistent_map::Map,
@@ -125,7 +125,7 @@ impl State {
         }
         let undeleted = |id: &AccountId| self.accounts.get(*id).filter(|account| !account.deleted);
         let is_recorded =
-            |account: &&AccountId| self.level < NOTICES_LEVEL || self.is_notified(**account, id);
+            |account: &&AccountId| self.level < LEVEL_14 || self.is_notified(**account, id);
         let named = mentions
             .iter()
             .filter(is_recorded)
@@ -137,7 +137,7 @@ impl State {
         let parent = conversation.posts.get(seq).and_then(|post| post.parent);
         let root = parent.map(|seq| conversation.annotations.threads.root_of(seq).unwrap_or(seq));
         if let Some(root) = root {
-            if self.level >= FOLLOW_LEVEL {
+            if self.level >= LEVEL_9 {
                 self.follow_on_reply(
                     author,
                     (id, root),
@@ -171,7 +171,7 @@ impl State {
         mentions: &[AccountId],
         everyone: bool,
     ) -> Vec<u32> {
-        let is_here = everyone && self.level >= SCHEDULE_LEVEL && mentions.contains(&HERE);
+        let is_here = everyone && self.level >= LEVEL_14 && mentions.contains(&HERE);
         let groups = mentions
             .iter()
             .take(MENTIONS_MAX)

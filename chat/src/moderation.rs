@@ -8,7 +8,7 @@ use crate::{
     checkpoint::section::{Section, all, channels, item},
     conversations::{Conversation, Kind},
     id::{AccountId, ConversationId, MessageId},
-    limits::ACCESS_LEVEL,
+    limits::LEVEL_7,
     outcome::{CommandResponse, Event},
     permissions::ChannelPermission,
     rejection::Rejection,
@@ -113,7 +113,7 @@ impl State {
         if self.is_moderator(conversation, account) == is_added {
             return Ok((CommandResponse::SettingChanged, None));
         }
-        if self.level >= ACCESS_LEVEL {
+        if self.level >= LEVEL_7 {
             return self.set_moderator(entry, id, account, is_added);
         }
         let first = self.regular_moderators(conversation).first().copied();
@@ -201,7 +201,7 @@ impl State {
 
     /// The longest-standing active member, for as long as all regular moderators are suspended.
     fn acting_moderator(&self, conversation: &Conversation) -> Option<AccountId> {
-        if self.level < ACCESS_LEVEL {
+        if self.level < LEVEL_7 {
             return None;
         }
         let regular = self.regular_moderators(conversation);

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     AccountId, ConversationId, Rejection, State,
     checkpoint::section::{Section, all, item},
-    limits::{self, NOTICES_LEVEL, shrinkable},
+    limits::{self, LEVEL_14, shrinkable},
     persistent_map::Map,
 };
 
@@ -137,8 +137,7 @@ impl State {
     /// Records a change that the current entry makes to a channel.
     pub(crate) fn record_notice(&mut self, id: ConversationId, by: AccountId, kind: NoticeKind) {
         // A private channel is deleted when its last member leaves.
-        let Some(channel) = self.conversations.get(&id).filter(|_| self.level >= NOTICES_LEVEL)
-        else {
+        let Some(channel) = self.conversations.get(&id).filter(|_| self.level >= LEVEL_14) else {
             return;
         };
         let notice =
@@ -157,7 +156,7 @@ impl State {
                 if by == account { NoticeKind::Joined } else { NoticeKind::Added(account) },
             );
         }
-        if self.level >= NOTICES_LEVEL && by != account {
+        if self.level >= LEVEL_14 && by != account {
             let (key, time_us) = ((account, self.applied()), self.time_us());
             insert_newest(
                 &mut self.notices.additions,

@@ -10,7 +10,7 @@ use crate::{
     checkpoint::section::{Section, all, item},
     hash::{self, Tag},
     id::{AccountId, TokenHash},
-    limits::{self, ACCESS_LEVEL, DAY_US, SECOND_US, shrinkable},
+    limits::{self, DAY_US, LEVEL_7, SECOND_US, shrinkable},
     outcome::{Applied, CommandResponse},
     permissions::Permission,
     rejection::Rejection,
@@ -45,7 +45,7 @@ pub(crate) struct ResetLink {
     pub(crate) account: AccountId,
     pub(crate) expires_us: u64,
     pub(crate) is_used: bool,
-    /// The account that created the link; unknown below [`ACCESS_LEVEL`]. Stored in its
+    /// The account that created the link; unknown below [`LEVEL_7`]. Stored in its
     /// own checkpoint section.
     #[serde(skip)]
     pub(crate) issuer: Option<AccountId>,
@@ -67,7 +67,7 @@ impl State {
             return Err(Rejection::AccountSuspended);
         }
         let expires_us = entry.time_us + RESET_LIFETIME_US;
-        let issuer = (self.level >= ACCESS_LEVEL).then_some(by);
+        let issuer = (self.level >= LEVEL_7).then_some(by);
         let link = ResetLink { account, expires_us, is_used: false, issuer };
         self.add_reset_link(token, link, entry.time_us);
         self.audit(entry, by, AuditAction::ResetOpened { account });

@@ -6,7 +6,7 @@ use crate::{
     apply::{Entry, ExecResult},
     checkpoint::section::{Section, all, batched, conversation_mut, conversations, item},
     id::{AccountId, ConversationId, MessageId},
-    limits::{self, EMOJI_LEVEL, FILES_LEVEL, NOTICES_LEVEL, shrinkable},
+    limits::{self, LEVEL_6, LEVEL_8, LEVEL_14, shrinkable},
     outcome::{CommandResponse, Event},
     packed_set::{PackedSet, narrow},
     persistent_map::Map,
@@ -25,7 +25,7 @@ pub const REACTIONS_MAX: usize = shrinkable(1_000);
 /// Selects the colour form of a character. Keyboards differ in whether they add it, as in ❤ and ❤️.
 const VARIATION_SELECTOR: char = '\u{fe0f}';
 
-/// Returns the text under which a reaction is stored from [`EMOJI_LEVEL`] on.
+/// Returns the text under which a reaction is stored from [`LEVEL_8`] on.
 pub(crate) fn canonical(emoji: &str) -> String {
     let bare = emoji.replace(VARIATION_SELECTOR, "");
     // Keep a text that would not be a valid emoji without its selector.
@@ -121,7 +121,7 @@ impl Reactions {
             self.name(number, text.into());
         }
         // A restored cluster has stored orders before it is back at this level.
-        if is_kind_new && (level >= NOTICES_LEVEL || self.order.contains_key(&seq)) {
+        if is_kind_new && (level >= LEVEL_14 || self.order.contains_key(&seq)) {
             let mut order = self.order.remove(&seq).unwrap_or_else(|| self.kinds(seq));
             order.push(number);
             self.set_order(seq, order);
@@ -224,7 +224,7 @@ impl State {
         ReactionChange { message, emoji, added }: ReactionChange<'_>,
     ) -> ExecResult {
         self.check_reaction(emoji, added)?;
-        let stored = (self.level >= EMOJI_LEVEL).then(|| canonical(emoji));
+        let stored = (self.level >= LEVEL_8).then(|| canonical(emoji));
         let emoji = stored.as_deref().unwrap_or(emoji);
         let (id, post) = self.find_writable(account, message)?;
         let (ordinal, level) = (self.account_known(account).ordinal, self.level);
@@ -252,7 +252,7 @@ impl State {
         seq: u64,
         emoji: &str,
     ) -> bool {
-        let stored = (self.level >= EMOJI_LEVEL).then(|| canonical(emoji));
+        let stored = (self.level >= LEVEL_8).then(|| canonical(emoji));
         let found = self.conversations.get(&id).zip(self.accounts.get(account));
         found.is_some_and(|(conversation, account)| {
             let Reactions { all, numbers, .. } = &conversation.annotations.reactions;
@@ -285,7 +285,7 @@ impl State {
     fn check_reaction(&self, emoji: &str, added: bool) -> Result<(), Rejection> {
         match limits::custom_emoji_name(emoji) {
             Some(name) if self.images.emoji(name).is_some() => Ok(()),
-            Some(_) if self.level >= FILES_LEVEL => {
+            Some(_) if self.level >= LEVEL_6 => {
                 if added {
                     Err(Rejection::NoSuchEmoji)
                 } else {

@@ -7,7 +7,7 @@
 //! - So no id is executed twice, and none is ignored silently.
 //!
 //! At feature level 1, an id's age is measured in log time. Log time never goes back, so if it got ahead, clients
-//! with correct clocks were rejected until real time caught up. From [`CLOCKS_LEVEL`]
+//! with correct clocks were rejected until real time caught up. From [`LEVEL_2`]
 //! on, the leader's clock is used, which can be set back. An expired id could then become valid again, so every
 //! eviction raises the floor.
 
@@ -22,7 +22,7 @@ use crate::{
     apply::Entry,
     command::Action,
     id::{AccountId, ConversationId},
-    limits::{CLOCKS_LEVEL, REQUEST_AHEAD_US_MAX, REQUEST_REMEMBERED_US, REQUESTS_MAX},
+    limits::{LEVEL_2, REQUEST_AHEAD_US_MAX, REQUEST_REMEMBERED_US, REQUESTS_MAX},
     outcome::CommandResponse,
     persistent_map::Map,
     rejection::Rejection,
@@ -317,7 +317,7 @@ impl State {
 
     /// Forgets the oldest outcomes of an account.
     pub(crate) fn forget(&mut self, account: AccountId, count: usize) {
-        let by_log_time = self.level < CLOCKS_LEVEL;
+        let by_log_time = self.level < LEVEL_2;
         let requests = &mut self.account_known_mut(account).requests;
         requests.forget(count, by_log_time);
         let dropped = requests.dropped();

@@ -14,7 +14,7 @@ use crate::{
     checkpoint::section::{Section, all, item},
     files::FileRetention,
     id::{AccountId, ConversationId, FileId},
-    limits::{self, ACCESS_LEVEL, shrinkable},
+    limits::{self, LEVEL_7, shrinkable},
     messages::packed::Post,
     outcome::{Applied, CommandResponse, Event},
     rejection::Rejection,
@@ -224,7 +224,7 @@ impl State {
 
     /// Sets a conversation's retention. Deleted messages stay deleted.
     ///
-    /// From [`ACCESS_LEVEL`] on, only an owner's value can exceed the team's retention. Repeating the current value
+    /// From [`LEVEL_7`] on, only an owner's value can exceed the team's retention. Repeating the current value
     /// does not lower it, so saving an unchanged setting never deletes messages.
     pub(crate) fn set_channel_retention(
         &mut self,
@@ -237,7 +237,7 @@ impl State {
             limits::retention(within_us)?;
         }
         let before = self.channel_retention(id);
-        let is_capped = self.level >= ACCESS_LEVEL
+        let is_capped = self.level >= LEVEL_7
             && self.account_known(by).role != Role::Owner
             && keep != RetentionPolicy::TeamDefault
             && (before.is_capped || keep != before.keep);

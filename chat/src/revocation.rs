@@ -1,6 +1,6 @@
 //! Revocation of invites, password-reset links and claim links.
 //!
-//! From [`ACCESS_LEVEL`] on, a link is deleted as soon as the permission behind it is lost, so restoring the
+//! From [`LEVEL_7`] on, a link is deleted as soon as the permission behind it is lost, so restoring the
 //! permission does not restore the link.
 
 use alloc::collections::BTreeMap;
@@ -10,7 +10,7 @@ use crate::{
     audit::AuditAction,
     email::Purpose,
     id::AccountId,
-    limits::{ACCESS_LEVEL, LEVEL_17, RECOVERY_LEVEL},
+    limits::{LEVEL_7, LEVEL_14, LEVEL_17},
     password_resets::{RESET_LIFETIME_US, ResetLink},
     state::State,
 };
@@ -18,7 +18,7 @@ use crate::{
 impl State {
     /// Revokes the reset link for an account that was promoted or changed its password.
     pub(crate) fn revoke_reset_for(&mut self, account: AccountId) {
-        if self.level >= ACCESS_LEVEL {
+        if self.level >= LEVEL_7 {
             self.drop_resets(account);
         }
     }
@@ -27,14 +27,14 @@ impl State {
     /// may still invite. A used reset link stays, to answer retries.
     pub(crate) fn revoke_links_by(&mut self, issuer: AccountId) {
         self.revoke_unmanaged_secrets(issuer);
-        if self.level >= ACCESS_LEVEL {
+        if self.level >= LEVEL_7 {
             self.drop_links_by(issuer, !self.can_invite(issuer));
         }
     }
 
     /// Revokes the links of an account whose password was reset, because a thief may have created them.
     pub(crate) fn revoke_links_after_reset(&mut self, issuer: AccountId) {
-        if self.level >= RECOVERY_LEVEL {
+        if self.level >= LEVEL_14 {
             self.drop_links_by(issuer, true);
         }
     }
@@ -48,7 +48,7 @@ impl State {
         }
     }
 
-    /// Applies the rules above to links from before [`ACCESS_LEVEL`], using the audit log as their history.
+    /// Applies the rules above to links from before [`LEVEL_7`], using the audit log as their history.
     pub(crate) fn revoke_stale_links(&mut self) {
         // Such data has no old links, and its audit ids cannot be compared with indexes.
         if self.reached_level >= Some(LEVEL_17) {

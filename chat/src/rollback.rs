@@ -1,6 +1,6 @@
 //! States of feature level 15 that release 0.5.0 can reach, but cannot load from a checkpoint.
 //!
-//! This build loads them. They matter only while a cluster is below [`RESILIENCE_LEVEL`], when it may still have nodes
+//! This build loads them. They matter only while a cluster is below [`LEVEL_16`], when it may still have nodes
 //! of that release, or go back to it.
 
 use alloc::{format, string::String, vec::Vec};
@@ -9,7 +9,7 @@ use core::fmt;
 use crate::{
     bots::sockets::BOT_CLIENTS,
     id::{AccountId, ConversationId},
-    limits::RESILIENCE_LEVEL,
+    limits::LEVEL_16,
     state::State,
 };
 
@@ -36,12 +36,12 @@ impl fmt::Display for Obstacle {
 }
 
 impl State {
-    /// The reasons why release 0.5.0 could not load this state. Empty from [`RESILIENCE_LEVEL`] on.
+    /// The reasons why release 0.5.0 could not load this state. Empty from [`LEVEL_16`] on.
     ///
     /// Reads only the guests' memberships and the bots' sockets.
     #[must_use]
     pub fn rollback_obstacles(&self) -> Vec<Obstacle> {
-        if self.level >= RESILIENCE_LEVEL {
+        if self.level >= LEVEL_16 {
             return Vec::new();
         }
         let guests = self.accounts.guests().keys().flat_map(|&guest| {
@@ -63,10 +63,10 @@ impl State {
     /// The obstacle that `by` would create by undoing the pending action `id`. A node refuses such an undo unless it is
     /// a retry. The fold cannot, because entries of level 15 must replay as they did.
     ///
-    /// `None` from [`RESILIENCE_LEVEL`] on, and for a caller who may not undo the action.
+    /// `None` from [`LEVEL_16`] on, and for a caller who may not undo the action.
     #[must_use]
     pub fn undo_obstacle(&self, by: AccountId, id: u64) -> Option<Obstacle> {
-        (self.level < RESILIENCE_LEVEL).then_some(())?;
+        (self.level < LEVEL_16).then_some(())?;
         let (channel, account) = self.returning_guest_moderator(by, id)?;
         let name = &self.account_known(account).name;
         Some(Obstacle {

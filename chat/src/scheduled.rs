@@ -25,7 +25,7 @@ use crate::{
     api_tokens::scope::Credential,
     apply::{Caller, Entry, ExecResult},
     command::class::{Class, GUEST, RESERVE, TOKEN},
-    limits::{self, DAY_US, SAFEGUARDS_LEVEL, SCHEDULE_LEVEL, shrinkable},
+    limits::{self, DAY_US, LEVEL_14, LEVEL_15, shrinkable},
     messages::Draft,
 };
 
@@ -125,7 +125,7 @@ pub struct Scheduled {
     pub revision: u64,
     /// The API token that wrote this revision. Nothing is posted after its revocation.
     token: Option<SessionId>,
-    /// The login session that wrote this revision, from [`SAFEGUARDS_LEVEL`] on. Stored in its own checkpoint section.
+    /// The login session that wrote this revision, from [`LEVEL_15`] on. Stored in its own checkpoint section.
     #[serde(skip)]
     session: Option<SessionId>,
     /// The index and log time at which it ended, and the reason.
@@ -151,12 +151,12 @@ impl ScheduleAction {
 
     pub(crate) const fn class(&self) -> Class {
         match self {
-            Self::Create { .. } => Class(SCHEDULE_LEVEL, TOKEN | GUEST),
-            Self::Update { .. } => Class(SCHEDULE_LEVEL, TOKEN | GUEST),
-            Self::Cancel(_) => Class(SCHEDULE_LEVEL, TOKEN | GUEST | RESERVE),
-            Self::CreateRepeating { .. } => Class(SAFEGUARDS_LEVEL, TOKEN | GUEST),
-            Self::UpdateRepeating { .. } => Class(SAFEGUARDS_LEVEL, TOKEN | GUEST),
-            Self::SendNow(_) => Class(SAFEGUARDS_LEVEL, TOKEN | GUEST),
+            Self::Create { .. } => Class(LEVEL_14, TOKEN | GUEST),
+            Self::Update { .. } => Class(LEVEL_14, TOKEN | GUEST),
+            Self::Cancel(_) => Class(LEVEL_14, TOKEN | GUEST | RESERVE),
+            Self::CreateRepeating { .. } => Class(LEVEL_15, TOKEN | GUEST),
+            Self::UpdateRepeating { .. } => Class(LEVEL_15, TOKEN | GUEST),
+            Self::SendNow(_) => Class(LEVEL_15, TOKEN | GUEST),
         }
     }
 }
@@ -188,7 +188,7 @@ impl State {
         let (account, revision) = (caller.account, entry.index);
         let token = (self.credential(caller, entry.time_us) != Some(Credential::Login))
             .then_some(caller.session);
-        let session = (token.is_none() && self.level >= SAFEGUARDS_LEVEL).then_some(caller.session);
+        let session = (token.is_none() && self.level >= LEVEL_15).then_some(caller.session);
         let existing = |id| self.scheduled_item(account, id).ok_or(Rejection::NoSuchScheduled);
         let reminder = |message, due_us| Scheduled {
             to: None,

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     apply::{Caller, Entry, ExecResult},
     audit::AuditAction,
-    limits::SAFEGUARDS_LEVEL,
+    limits::LEVEL_15,
     outcome::{CommandResponse, Event},
     permissions::Permission,
     persistent_map::Map,
@@ -53,7 +53,7 @@ impl State {
         keys
     }
 
-    /// Removes the values of all keys but `keep`, and what depends on them. From [`SAFEGUARDS_LEVEL`] on, that
+    /// Removes the values of all keys but `keep`, and what depends on them. From [`LEVEL_15`] on, that
     /// includes every session but the caller's: an access token is a login token under the seal key.
     pub(crate) fn drop_secrets(
         &mut self,
@@ -62,7 +62,7 @@ impl State {
         keep: SealKeyId,
     ) -> ExecResult {
         self.check_permission(by, Permission::SetSignInPolicy)?;
-        if self.level >= SAFEGUARDS_LEVEL {
+        if self.level >= LEVEL_15 {
             for account in self.accounts.iter().map(|(id, _)| id).collect::<Vec<_>>() {
                 self.end_other_sessions(account, (account == by).then_some(session));
             }

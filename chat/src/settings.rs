@@ -14,7 +14,7 @@ use crate::{
     audit::AuditAction,
     checkpoint::section::{Section, all, item},
     id::AccountId,
-    limits::{self, PEOPLE_LEVEL, SAFEGUARDS_LEVEL, SIGN_IN_LEVEL, TEAM_LEVEL},
+    limits::{self, LEVEL_4, LEVEL_12, LEVEL_15},
     link_previews::PreviewScope,
     outcome::CommandResponse,
     permissions::Permission,
@@ -57,13 +57,13 @@ impl Setting {
     /// The feature level that introduced it.
     pub(crate) const fn level(self) -> u16 {
         match self {
-            Self::KeepForever | Self::KeepFor { .. } => TEAM_LEVEL,
+            Self::KeepForever | Self::KeepFor { .. } => LEVEL_4,
             Self::Push(_) | Self::PushText(_) | Self::RequireSecondFactor(_) | Self::SsoOnly(_) => {
-                SIGN_IN_LEVEL
+                LEVEL_12
             }
-            Self::UndoWithin { .. } => SAFEGUARDS_LEVEL,
-            Self::Email(_) | Self::EmailText(_) => PEOPLE_LEVEL,
-            Self::LinkPreviews(_) => limits::RESILIENCE_LEVEL,
+            Self::UndoWithin { .. } => LEVEL_15,
+            Self::Email(_) | Self::EmailText(_) => LEVEL_15,
+            Self::LinkPreviews(_) => limits::LEVEL_16,
         }
     }
 }
@@ -174,7 +174,7 @@ impl State {
 
     /// Lower levels did not audit these settings, and must replay the same way.
     fn audit_setting(&mut self, entry: Entry, by: AccountId, action: AuditAction) {
-        if self.level >= TEAM_LEVEL {
+        if self.level >= LEVEL_4 {
             self.audit(entry, by, action);
         }
     }

@@ -34,7 +34,7 @@ use crate::{
     inbox,
     invites::{self, Invite},
     level,
-    limits::{CLOCKS_LEVEL, STAMP_US_MAX},
+    limits::{LEVEL_2, STAMP_US_MAX},
     link_previews::{self, LinkPreviews},
     mentions::{self, Mentions},
     moderation,
@@ -91,7 +91,7 @@ pub struct State {
     /// The feature level at this index. It is stored in the log's configurations, not in checkpoints.
     pub(crate) level: u16,
     /// The highest feature level that the data has reached, which survives a restore. It is recorded from
-    /// [`SAFEGUARDS_LEVEL`](crate::limits::SAFEGUARDS_LEVEL) on.
+    /// [`LEVEL_15`](crate::limits::LEVEL_15) on.
     pub(crate) reached_level: Option<u16>,
     /// The greatest request id that any account has evicted.
     pub(crate) floor: Option<RequestId>,
@@ -299,7 +299,7 @@ impl State {
         self.skip(index);
         let stamp_us = stamp_us.min(STAMP_US_MAX);
         self.position.time_us = stamp_us.max(self.position.time_us + 1);
-        let clock_us = if self.level < CLOCKS_LEVEL { self.position.time_us } else { stamp_us };
+        let clock_us = if self.level < LEVEL_2 { self.position.time_us } else { stamp_us };
         Entry { index, time_us: self.position.time_us, clock_us, is_batch: false }
     }
 

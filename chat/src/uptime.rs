@@ -16,7 +16,7 @@ pub(crate) use self::table::{CONFIRMED_DATE, ROWS};
 use crate::{
     apply::Entry,
     files::UPLOAD_LIFETIME_US,
-    limits::{ACCESS_LEVEL, LEVEL_17, SECOND_US},
+    limits::{LEVEL_7, LEVEL_17, SECOND_US},
     rejection::Rejection,
     state::State,
 };
@@ -110,10 +110,10 @@ impl State {
         channels.chain(self.settings.retention_us).chain(self.files.limits.keep.period_us())
     }
 
-    /// The moment at which an entry checks expiry. From [`ACCESS_LEVEL`] on its date is the leader's timestamp, because
+    /// The moment at which an entry checks expiry. From [`LEVEL_7`] on its date is the leader's timestamp, because
     /// log time stays ahead of the clocks once they were wrong.
     pub(crate) fn expiry_time(&self, entry: Entry) -> ExpiryTime<'static> {
-        if self.level >= ACCESS_LEVEL { entry.clock_us } else { entry.time_us }.into()
+        if self.level >= LEVEL_7 { entry.clock_us } else { entry.time_us }.into()
     }
 
     /// The log time up to which everything has outlived this period.

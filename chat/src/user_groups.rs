@@ -14,7 +14,7 @@ use crate::{
     apply::{Caller, Entry, ExecResult},
     checkpoint::section::{Section, all, item},
     command::class::{Class, ERASES, NONE, RESERVE, TOKEN},
-    limits::{self, SCHEDULE_LEVEL, shrinkable},
+    limits::{self, LEVEL_14, shrinkable},
     permissions::Permission,
     persistent_map::Map,
 };
@@ -40,11 +40,11 @@ pub enum UserGroupAction {
 impl UserGroupAction {
     pub(crate) const fn class(&self) -> Class {
         match self {
-            Self::Create(_) => Class(SCHEDULE_LEVEL, NONE),
+            Self::Create(_) => Class(LEVEL_14, NONE),
             // The fold accepts a token only from the group's bot.
-            Self::SetMembers(_) => Class(SCHEDULE_LEVEL, TOKEN),
-            Self::SetBot(_) => Class(SCHEDULE_LEVEL, NONE),
-            Self::Delete => Class(SCHEDULE_LEVEL, RESERVE | ERASES),
+            Self::SetMembers(_) => Class(LEVEL_14, TOKEN),
+            Self::SetBot(_) => Class(LEVEL_14, NONE),
+            Self::Delete => Class(LEVEL_14, RESERVE | ERASES),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Requests with several changes on real nodes: through `chatctl`, an upgrade, and the death of the leader.
 
-use chat::limits::{LEVEL_17, RESILIENCE_LEVEL};
+use chat::limits::{LEVEL_16, LEVEL_17};
 use serde_json::json;
 use tests::operator_cli::status_where;
 
@@ -8,10 +8,10 @@ use crate::level_hold::{cluster_at, start};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refused_command_changes_nothing_before_and_after_the_upgrade() {
-    let (mut cluster, owner, cli) = cluster_at(1, RESILIENCE_LEVEL).await;
+    let (mut cluster, owner, cli) = cluster_at(1, LEVEL_16).await;
     cluster.client(&[1]).register("gus", tests::cluster::PASSWORD, None).await.unwrap();
     cli.expect(0, &["admin", "settings", "--registration", "invite"]);
-    for (level, hours) in [(RESILIENCE_LEVEL, "off"), (LEVEL_17, "22:00-07:00")] {
+    for (level, hours) in [(LEVEL_16, "off"), (LEVEL_17, "22:00-07:00")] {
         cluster.kill(1);
         start(&mut cluster, &[1], level).await;
         status_where(&owner, "the level applies", |status| status.level == Some(level)).await;

@@ -3,7 +3,7 @@
 
 use std::fs;
 
-use chat::limits::{FOLLOW_LEVEL, NEWEST_LEVEL};
+use chat::limits::{LEVEL_9, NEWEST_LEVEL};
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, PASSWORD, eventually};
 use uuid::Uuid;
@@ -20,7 +20,7 @@ const SMALL: &str = "[storage]\ncheckpoint_bytes = 65536\n";
 async fn upgraded_cluster() -> Cluster {
     let mut cluster = Cluster::init(PROGRAMS, 3);
     cluster.configure(SMALL);
-    cluster.set_feature_level(3, FOLLOW_LEVEL - 1);
+    cluster.set_feature_level(3, LEVEL_9 - 1);
     cluster.spawn_all().await;
     let ann = cluster.client(&[1]);
     ann.register("ann", PASSWORD, None).await.unwrap();

@@ -5,7 +5,7 @@ use std::fs;
 use chat::{
     AccountId, ConversationId,
     import::{ConversationKind, ImportId, NewAccount, NewConversation, NewMessage, Step},
-    limits::{DAY_US, IMPORT_LEVEL},
+    limits::{DAY_US, LEVEL_13},
 };
 use chatctl::{Client, ClientError, EventKind, Outgoing, SearchQuery, Target};
 use memchr::memmem;
@@ -43,7 +43,7 @@ impl Import {
 
     /// Begins or resumes an import into `#history`, which has every account as a member.
     async fn begin(owner: &Client) -> Self {
-        status_where(owner, "imports are supported", |it| it.level >= Some(IMPORT_LEVEL)).await;
+        status_where(owner, "imports are supported", |it| it.level >= Some(LEVEL_13)).await;
         let id = owner.begin_import(DIGEST).await.unwrap().id;
         let accounts = PEOPLE.into_iter().chain(EXISTING).map(|name| {
             let merge = EXISTING.contains(&name);

@@ -2,7 +2,7 @@
 
 use std::{fs, time::Duration};
 
-use chat::limits::{IMPORT_LEVEL as OLD, NEWEST_LEVEL as NEW};
+use chat::limits::{LEVEL_13 as OLD, NEWEST_LEVEL as NEW};
 use chatctl::Client;
 use tests::{
     cluster::{Cluster, eventually},

@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use chat::limits::{ACCESS_LEVEL, FILES_LEVEL};
+use chat::limits::{LEVEL_6, LEVEL_7};
 use chatctl::{Client, ClientError, Outgoing, Target};
 use serde_json::json;
 use tests::{
@@ -53,11 +53,10 @@ fn contains_secret(path: &Path) -> bool {
 #[tokio::test(flavor = "multi_thread")]
 async fn deletions_and_revocations_survive_an_upgrade_a_failover_and_a_restore() {
     let mut cluster = Cluster::init(PROGRAMS, 3);
-    cluster.set_feature_level(3, FILES_LEVEL);
+    cluster.set_feature_level(3, LEVEL_6);
     cluster.spawn_all().await;
     let owner = cluster.owner().await;
-    status_where(&owner, "the old level is reached", |status| status.level == Some(FILES_LEVEL))
-        .await;
+    status_where(&owner, "the old level is reached", |status| status.level == Some(LEVEL_6)).await;
     let ann = cluster.client(&cluster.ids());
     ann.register("ann", PASSWORD, None).await.unwrap();
     owner.change_user("ann", json!({"role": "admin"})).await.unwrap();
@@ -72,10 +71,10 @@ async fn deletions_and_revocations_survive_an_upgrade_a_failover_and_a_restore()
     assert!(early.to_string().contains("not every node"), "{early}");
 
     assert_eq!(cluster.terminate(3).await, Some(0));
-    cluster.set_feature_level(3, ACCESS_LEVEL);
+    cluster.set_feature_level(3, LEVEL_7);
     cluster.spawn(3);
     cluster.ready(3).await;
-    status_where(&owner, "the level has risen", |status| status.level == Some(ACCESS_LEVEL)).await;
+    status_where(&owner, "the level has risen", |status| status.level == Some(LEVEL_7)).await;
     let reset = owner.open_reset("ann").await.unwrap();
     assert_eq!(chatctl(&cluster, &["admin", "reset-password", "ann", "--revoke"]), Some(0));
     assert_eq!(code(ann.reset_password(&reset.link, "another horse").await), "reset_unknown");
@@ -102,8 +101,7 @@ async fn deletions_and_revocations_survive_an_upgrade_a_failover_and_a_restore()
     restored.spawn_all().await;
     let owner = restored.client(&restored.ids());
     owner.login("owner", PASSWORD).await.unwrap();
-    status_where(&owner, "the level has risen again", |status| status.level >= Some(ACCESS_LEVEL))
-        .await;
+    status_where(&owner, "the level has risen again", |status| status.level >= Some(LEVEL_7)).await;
     owner.change_user("ann", json!({"role": "admin"})).await.unwrap();
     let eve = restored.client(&restored.ids());
     assert_eq!(code(eve.register("eve", PASSWORD, Some(&invite)).await), "invite_unknown");

@@ -46,7 +46,7 @@ impl Team {
         cluster.spawn_all().await;
         let owner = cluster.owner().await;
         status_where(&owner, "the cluster has the feature level for e-mail", |it| {
-            it.level >= Some(chat::limits::PEOPLE_LEVEL)
+            it.level >= Some(chat::limits::LEVEL_15)
         })
         .await;
         let team = Self { cluster, relay, owner, home: tempfile::tempdir().unwrap() };

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use chat::limits::{NEWEST_LEVEL, RESILIENCE_LEVEL};
+use chat::limits::{LEVEL_16, NEWEST_LEVEL};
 use tests::{
     cluster::{Cluster, eventually},
     operator_cli::{send, status_where},
@@ -19,7 +19,7 @@ use crate::{
 /// Starts a team that is held at level 16. Its nodes are upgraded when they restart.
 async fn held_team(count: usize, undo: &str) -> Team {
     let mut cluster = nodes(count, "+0");
-    cluster.ids().into_iter().for_each(|id| cluster.set_feature_level(id, RESILIENCE_LEVEL));
+    cluster.ids().into_iter().for_each(|id| cluster.set_feature_level(id, LEVEL_16));
     let mut team = Team::start(cluster, "2d", undo).await;
     team.cli.expect(0, &["cluster", "hold-level"]);
     team.cluster.ids().into_iter().for_each(|id| team.cluster.set_feature_level(id, NEWEST_LEVEL));
@@ -111,7 +111,7 @@ async fn a_cluster_that_is_held_at_level_16_deletes_by_uptime_or_after_each_conf
     team.restart_all("+6d").await;
     team.await_day(6).await;
     team.assert_keeps(&["day 3"], 1).await;
-    assert_eq!(team.owner.cluster().await.unwrap().level, Some(RESILIENCE_LEVEL));
+    assert_eq!(team.owner.cluster().await.unwrap().level, Some(LEVEL_16));
     team.cli.expect(0, &["cluster", "release-level"]);
     status_where(&team.owner, "the level rises", |it| it.level == Some(NEWEST_LEVEL)).await;
     team.assert_keeps(&["day 3"], 1).await;

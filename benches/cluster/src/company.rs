@@ -31,7 +31,7 @@ use benches::{
     report_target,
 };
 use browser::Browser;
-use chat::{RequestId, limits::SCALE_LEVEL};
+use chat::{RequestId, limits::LEVEL_14};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use harness::cluster::Cluster;
 use holdfast_client::Client;
@@ -214,7 +214,7 @@ impl Office {
             plan,
             endpoint: Endpoint::of(&cluster)?,
             coalesce: !args.no_coalesce,
-            is_old_page: level < Some(SCALE_LEVEL),
+            is_old_page: level < Some(LEVEL_14),
             reload: args.reload,
             http_connections_kept,
             random: Mutex::default(),

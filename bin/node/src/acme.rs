@@ -21,7 +21,7 @@ use std::{sync::Arc, time::Duration};
 
 use chat::{
     acme::AcmeRecord,
-    limits::{SECOND_US, SYSTEM_LEVEL},
+    limits::{LEVEL_10, SECOND_US},
 };
 use engine::{
     clock::utc::rfc3339,
@@ -125,7 +125,7 @@ impl Acme {
         if let Err(error) = self.service.sealing_key() {
             return Some(error.to_string());
         }
-        let is_upgraded = self.service.cluster().level >= SYSTEM_LEVEL;
+        let is_upgraded = self.service.cluster().level >= LEVEL_10;
         (!is_upgraded).then(|| "not every node supports ACME yet: finish the upgrade".to_owned())
     }
 

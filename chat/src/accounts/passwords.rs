@@ -68,7 +68,7 @@ impl State {
     /// Whether such an account may use a password although the team has turned passwords off.
     pub(crate) fn keeps_password(&self, role: Role, has_identity: bool) -> bool {
         role == Role::Owner
-            || (role == Role::Guest && !has_identity && self.level >= limits::RESILIENCE_LEVEL)
+            || (role == Role::Guest && !has_identity && self.level >= limits::LEVEL_16)
     }
 
     pub(crate) fn check_has_password(&self, account: AccountId) -> Result<(), Rejection> {

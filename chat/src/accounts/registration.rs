@@ -13,7 +13,7 @@ use crate::{
     apply::Entry,
     hash::{self, Tag},
     id::{AccountId, SessionId, TokenHash},
-    limits::{self, TEAM_LEVEL, THREADS_LEVEL},
+    limits::{self, LEVEL_4, LEVEL_5},
     outcome::{Applied, CommandResponse, Event},
     persistent_map::Map,
     rejection::Rejection,
@@ -63,7 +63,7 @@ impl State {
                 .and_then(|()| self.register_new(entry, request, register, body_hash));
             let with_event = |response| {
                 // Lower feature levels emit no event for a registration.
-                let has_event = self.level >= TEAM_LEVEL;
+                let has_event = self.level >= LEVEL_4;
                 let event =
                     Event::AccountChanged { index: entry.index, account: AccountId(entry.index) };
                 (response, has_event.then_some(event))
@@ -91,7 +91,7 @@ impl State {
             return Err(Rejection::NameInvalid);
         }
         // Accounts that registered a reserved name before this level keep it.
-        let is_reserved = self.level >= THREADS_LEVEL && limits::is_everyone(&register.name);
+        let is_reserved = self.level >= LEVEL_5 && limits::is_everyone(&register.name);
         if is_reserved || self.user_group_id(&register.name).is_some() {
             return Err(Rejection::NameTaken);
         }

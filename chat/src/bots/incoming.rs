@@ -10,7 +10,7 @@ use crate::{
     apply::{Entry, ExecResult},
     audit::AuditAction,
     id::{AccountId, ConversationId, SessionId, TokenHash},
-    limits::{NAME_BYTES_MAX, RECOVERY_LEVEL},
+    limits::{LEVEL_14, NAME_BYTES_MAX},
     outcome::CommandResponse,
     permissions::Permission,
     rejection::Rejection,
@@ -144,7 +144,7 @@ impl State {
     fn visible_hook_channel(&self, reader: AccountId, hook: &ApiToken) -> Option<ConversationId> {
         let TokenScope::Post(channel) = hook.scope else { return None };
         let is_manager = self.bots.get(&hook.account) == Some(&reader);
-        let stands_in = self.level >= RECOVERY_LEVEL
+        let stands_in = self.level >= LEVEL_14
             && self.account_known(reader).role == Role::Owner
             && self.is_unmanaged(hook.account);
         (is_manager || stands_in || self.reads(reader, channel)).then_some(channel)

@@ -1,11 +1,11 @@
 //! The team's limits on channels, group DMs and members.
 //!
-//! Below [`RESILIENCE_LEVEL`], group DMs count as channels, and suspended accounts count as members.
+//! Below [`LEVEL_16`], group DMs count as channels, and suspended accounts count as members.
 
 use super::{CHANNELS_MAX, MEMBERS_MAX, deletion::TOMBSTONE_MEMBERS_MAX};
 use crate::{
     id::ConversationId,
-    limits::{RESILIENCE_LEVEL, shrinkable},
+    limits::{LEVEL_16, shrinkable},
     rejection::Rejection,
     state::State,
 };
@@ -18,13 +18,13 @@ pub const ALL_MEMBERS_MAX: usize = TOMBSTONE_MEMBERS_MAX;
 impl State {
     /// The conversations that count against [`CHANNELS_MAX`].
     pub(crate) const fn counted_channels(&self) -> usize {
-        let exempt = if self.level >= RESILIENCE_LEVEL { self.quotas.group_dms } else { 0 };
+        let exempt = if self.level >= LEVEL_16 { self.quotas.group_dms } else { 0 };
         self.channels.len().saturating_sub(exempt)
     }
 
     /// Checks that the team may have another channel or group DM.
     pub(crate) const fn check_channel_capacity(&self, is_group: bool) -> Result<(), Rejection> {
-        let is_full = if is_group && self.level >= RESILIENCE_LEVEL {
+        let is_full = if is_group && self.level >= LEVEL_16 {
             self.quotas.group_dms >= GROUP_DMS_MAX
         } else {
             self.counted_channels() >= CHANNELS_MAX
@@ -35,7 +35,7 @@ impl State {
     /// The members that count against [`MEMBERS_MAX`]. This visits each member.
     pub(crate) fn counted_members(&self, id: ConversationId) -> usize {
         let members = &self.conversation_known(id).members;
-        if self.level < RESILIENCE_LEVEL {
+        if self.level < LEVEL_16 {
             return members.len();
         }
         members.keys().filter(|member| self.is_active(**member)).count()

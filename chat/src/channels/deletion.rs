@@ -18,7 +18,7 @@ use crate::{
     audit::{AUDIT_MAX, AuditAction},
     checkpoint::section::{Section, all, item},
     id::{AccountId, ConversationId},
-    limits::{self, ACCESS_LEVEL, shrinkable},
+    limits::{self, LEVEL_7, shrinkable},
     name::Name,
     outcome::{CommandResponse, Event},
     permissions::ChannelPermission,
@@ -79,9 +79,8 @@ impl State {
     /// Deletes a private channel that has no members. Returns whether it did.
     pub(crate) fn delete_if_abandoned(&mut self, id: ConversationId) -> bool {
         let channel = self.conversation_known(id);
-        let is_abandoned = self.level >= ACCESS_LEVEL
-            && channel.is_private_channel()
-            && channel.members.len() == 0;
+        let is_abandoned =
+            self.level >= LEVEL_7 && channel.is_private_channel() && channel.members.len() == 0;
         if is_abandoned {
             self.hide_channel(id);
             self.purge_channel(id);
@@ -89,7 +88,7 @@ impl State {
         is_abandoned
     }
 
-    /// Deletes the private channels whose last member left before [`ACCESS_LEVEL`].
+    /// Deletes the private channels whose last member left before [`LEVEL_7`].
     pub(crate) fn delete_abandoned_channels(&mut self) {
         for id in self.channels.values().copied().collect::<Vec<_>>() {
             self.delete_if_abandoned(id);

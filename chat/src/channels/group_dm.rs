@@ -8,7 +8,7 @@ use crate::{
     checkpoint::section::{Section, all, channels, item},
     conversations::{Conversation, Kind},
     id::{AccountId, ConversationId},
-    limits::{NAME_BYTES_MAX, NOTICES_LEVEL},
+    limits::{LEVEL_14, NAME_BYTES_MAX},
     name::Name,
     outcome::{CommandResponse, Event},
     rejection::Rejection,
@@ -57,7 +57,7 @@ impl State {
         let channel = Channel::new(name, String::new(), true, entry.time_us);
         let mut channel = Channel { is_group: true, ..channel };
         // All members join at once, so the oldest account would otherwise moderate.
-        if self.level >= NOTICES_LEVEL && !self.is_bot(by) {
+        if self.level >= LEVEL_14 && !self.is_bot(by) {
             channel.moderators.insert(by, ());
         }
         self.conversations.insert(id, Arc::new(Conversation::new(Kind::Channel(channel))));

@@ -1,4 +1,4 @@
-//! Per-account quotas on channels and memberships. They apply from [`ACCESS_LEVEL`](crate::limits::ACCESS_LEVEL) on.
+//! Per-account quotas on channels and memberships. They apply from [`LEVEL_7`](crate::limits::LEVEL_7) on.
 //!
 //! Channels and memberships from before that level count against no quota, because their origin was not recorded.
 

@@ -1,7 +1,7 @@
 //! The last rename of each channel. A message's entry names its channel as it was called then, so the check of
 //! message bodies compares names only after that index.
 //!
-//! Renames are recorded from [`RECOVERY_LEVEL`](crate::limits::RECOVERY_LEVEL) on. Earlier ones are known only from the
+//! Renames are recorded from [`LEVEL_14`](crate::limits::LEVEL_14) on. Earlier ones are known only from the
 //! audit log, which is trimmed.
 
 use alloc::collections::BTreeMap;

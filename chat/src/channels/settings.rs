@@ -80,7 +80,7 @@ impl State {
         }
         self.record_changes(id, by, change);
         self.update_channel(id, change, renamed.map(|name| &**name));
-        let action = match change.keep.filter(|_| self.level >= limits::SAFEGUARDS_LEVEL) {
+        let action = match change.keep.filter(|_| self.level >= limits::LEVEL_15) {
             Some(keep) => AuditAction::ChannelRetentionSet { conversation: id, keep },
             None => AuditAction::ChannelSet { conversation: id },
         };
@@ -122,7 +122,7 @@ impl State {
                 self.default_channels.remove(&id);
             }
         }
-        let keeps_names = self.level >= limits::NOTICES_LEVEL;
+        let keeps_names = self.level >= limits::LEVEL_14;
         let Some(channel) = self.channel_known_mut(id) else { return };
         if let Some(name) = renamed {
             if keeps_names {

@@ -9,7 +9,7 @@ use crate::{
     command::class::{Class, ERASES, GUEST, RESERVE, UNENROLLED},
     hash,
     id::TokenHash,
-    limits::{PEOPLE_LEVEL, SIGN_IN_LEVEL},
+    limits::{LEVEL_12, LEVEL_15},
     push::{PushTarget, SubscriptionId},
     sealed::Sealed,
     second_factor::CodeCheck,
@@ -99,20 +99,20 @@ pub enum AccountAction {
 impl AccountAction {
     pub(crate) const fn class(&self) -> Class {
         match self {
-            Self::BeginEnrollment { .. } => Class(SIGN_IN_LEVEL, GUEST | RESERVE | UNENROLLED),
-            Self::ConfirmEnrollment { .. } => Class(SIGN_IN_LEVEL, GUEST | RESERVE | UNENROLLED),
-            Self::ReplaceRecoveryCodes { .. } => Class(SIGN_IN_LEVEL, GUEST | RESERVE),
-            Self::DisableSecondFactor { .. } => Class(SIGN_IN_LEVEL, GUEST),
-            Self::RemoveSecondFactor { .. } => Class(SIGN_IN_LEVEL, RESERVE),
-            Self::LinkIdentity { .. } => Class(SIGN_IN_LEVEL, GUEST),
-            Self::UnlinkIdentity { .. } => Class(SIGN_IN_LEVEL, GUEST | RESERVE),
-            Self::ConfirmIdentity { .. } => Class(SIGN_IN_LEVEL, GUEST | RESERVE | UNENROLLED),
-            Self::ApproveSession(_) => Class(SIGN_IN_LEVEL, GUEST | RESERVE),
+            Self::BeginEnrollment { .. } => Class(LEVEL_12, GUEST | RESERVE | UNENROLLED),
+            Self::ConfirmEnrollment { .. } => Class(LEVEL_12, GUEST | RESERVE | UNENROLLED),
+            Self::ReplaceRecoveryCodes { .. } => Class(LEVEL_12, GUEST | RESERVE),
+            Self::DisableSecondFactor { .. } => Class(LEVEL_12, GUEST),
+            Self::RemoveSecondFactor { .. } => Class(LEVEL_12, RESERVE),
+            Self::LinkIdentity { .. } => Class(LEVEL_12, GUEST),
+            Self::UnlinkIdentity { .. } => Class(LEVEL_12, GUEST | RESERVE),
+            Self::ConfirmIdentity { .. } => Class(LEVEL_12, GUEST | RESERVE | UNENROLLED),
+            Self::ApproveSession(_) => Class(LEVEL_12, GUEST | RESERVE),
             // The rule names a group.
-            Self::SetSsoSignup(_) => Class(SIGN_IN_LEVEL, RESERVE | ERASES),
-            Self::Subscribe(_) => Class(SIGN_IN_LEVEL, GUEST),
-            Self::Unsubscribe(_) => Class(SIGN_IN_LEVEL, GUEST | RESERVE),
-            Self::LinkRecheckedIdentity { .. } => Class(PEOPLE_LEVEL, GUEST),
+            Self::SetSsoSignup(_) => Class(LEVEL_12, RESERVE | ERASES),
+            Self::Subscribe(_) => Class(LEVEL_12, GUEST),
+            Self::Unsubscribe(_) => Class(LEVEL_12, GUEST | RESERVE),
+            Self::LinkRecheckedIdentity { .. } => Class(LEVEL_15, GUEST),
         }
     }
 

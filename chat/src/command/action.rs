@@ -22,7 +22,7 @@ use crate::{
     hash,
     id::{AccountId, MessageId, SessionId, TokenHash},
     import::ImportAction,
-    limits::THREADS_LEVEL,
+    limits::LEVEL_5,
     mentions::Recipients,
     messages::{Draft, Posting},
     outcome::CommandResponse,
@@ -343,7 +343,7 @@ impl State {
                     to,
                     Draft { text, reply_to: *reply_to, is_exempt: false },
                 )?;
-                if self.level < THREADS_LEVEL {
+                if self.level < LEVEL_5 {
                     return Ok(sent);
                 }
                 let is_reply = reply_to.is_some();

@@ -16,7 +16,7 @@ use crate::{
     command::class::{Class, ERASES, NONE, RESERVE, SECRET, TOKEN},
     id::{AccountId, SessionId},
     limits,
-    limits::{BOTS_LEVEL, SOURCES_LEVEL},
+    limits::{LEVEL_11, LEVEL_14},
     outcome::CommandResponse,
     rejection::Rejection,
     sealed::Sealed,
@@ -96,20 +96,20 @@ pub enum BotAction {
 impl BotAction {
     pub(crate) const fn class(&self) -> Class {
         match self {
-            Self::Create { .. } => Class(BOTS_LEVEL, NONE),
-            Self::Delete { .. } => Class(BOTS_LEVEL, RESERVE | ERASES),
-            Self::Transfer { .. } => Class(BOTS_LEVEL, RESERVE | ERASES),
-            Self::CreateToken(_) => Class(BOTS_LEVEL, SECRET),
-            Self::RevokeToken { .. } => Class(BOTS_LEVEL, RESERVE | ERASES),
-            Self::CreateHook(_) => Class(BOTS_LEVEL, SECRET),
-            Self::RevokeHook { .. } => Class(BOTS_LEVEL, RESERVE | ERASES),
-            Self::Post(_) => Class(BOTS_LEVEL, TOKEN),
-            Self::SetWebhook { .. } => Class(BOTS_LEVEL, ERASES),
-            Self::RemoveWebhook { .. } => Class(BOTS_LEVEL, RESERVE | ERASES),
-            Self::PauseWebhook { .. } => Class(BOTS_LEVEL, RESERVE),
-            Self::SetCommand(_) => Class(BOTS_LEVEL, ERASES),
-            Self::RemoveCommand { .. } => Class(BOTS_LEVEL, RESERVE | ERASES),
-            Self::PostWithByline(..) => Class(SOURCES_LEVEL, TOKEN),
+            Self::Create { .. } => Class(LEVEL_11, NONE),
+            Self::Delete { .. } => Class(LEVEL_11, RESERVE | ERASES),
+            Self::Transfer { .. } => Class(LEVEL_11, RESERVE | ERASES),
+            Self::CreateToken(_) => Class(LEVEL_11, SECRET),
+            Self::RevokeToken { .. } => Class(LEVEL_11, RESERVE | ERASES),
+            Self::CreateHook(_) => Class(LEVEL_11, SECRET),
+            Self::RevokeHook { .. } => Class(LEVEL_11, RESERVE | ERASES),
+            Self::Post(_) => Class(LEVEL_11, TOKEN),
+            Self::SetWebhook { .. } => Class(LEVEL_11, ERASES),
+            Self::RemoveWebhook { .. } => Class(LEVEL_11, RESERVE | ERASES),
+            Self::PauseWebhook { .. } => Class(LEVEL_11, RESERVE),
+            Self::SetCommand(_) => Class(LEVEL_11, ERASES),
+            Self::RemoveCommand { .. } => Class(LEVEL_11, RESERVE | ERASES),
+            Self::PostWithByline(..) => Class(LEVEL_14, TOKEN),
         }
     }
 

@@ -8,7 +8,7 @@ use crate::{
     apply::{Entry, ExecResult},
     command::class::{Class, GUEST, RESERVE, TOKEN},
     id::{AccountId, FileId},
-    limits::FILES_LEVEL,
+    limits::LEVEL_6,
     state::State,
 };
 
@@ -37,10 +37,10 @@ pub enum ImageAction {
 impl ImageAction {
     pub(crate) const fn class(&self) -> Class {
         match self {
-            Self::SetAvatar { file: None } => Class(FILES_LEVEL, TOKEN | GUEST | RESERVE),
-            Self::SetAvatar { .. } => Class(FILES_LEVEL, TOKEN | GUEST),
-            Self::SetEmoji { .. } => Class(FILES_LEVEL, TOKEN),
-            Self::RemoveEmoji { .. } => Class(FILES_LEVEL, RESERVE),
+            Self::SetAvatar { file: None } => Class(LEVEL_6, TOKEN | GUEST | RESERVE),
+            Self::SetAvatar { .. } => Class(LEVEL_6, TOKEN | GUEST),
+            Self::SetEmoji { .. } => Class(LEVEL_6, TOKEN),
+            Self::RemoveEmoji { .. } => Class(LEVEL_6, RESERVE),
         }
     }
 }

@@ -12,7 +12,7 @@ use crate::{
         class::{Class, GUEST, TOKEN},
     },
     id::{AccountId, FileId, MessageId},
-    limits::{FOLLOW_LEVEL, RESILIENCE_LEVEL, SCALE_LEVEL, SOCKETS_LEVEL, THREADS_LEVEL},
+    limits::{LEVEL_5, LEVEL_9, LEVEL_14, LEVEL_15, LEVEL_16},
     messages::Posting,
     reactions::ReactionChange,
     state::State,
@@ -129,20 +129,20 @@ pub enum MessageAction {
 impl MessageAction {
     pub(crate) const fn class(&self) -> Class {
         match self {
-            Self::React { .. } => Class(THREADS_LEVEL, TOKEN | GUEST),
-            Self::Post(_) => Class(THREADS_LEVEL, TOKEN | GUEST),
-            Self::Unread { .. } => Class(THREADS_LEVEL, TOKEN | GUEST),
-            Self::Pin { .. } => Class(THREADS_LEVEL, TOKEN | GUEST),
-            Self::Save { .. } => Class(THREADS_LEVEL, TOKEN | GUEST),
-            Self::PostInThread { .. } => Class(FOLLOW_LEVEL, TOKEN | GUEST),
-            Self::Follow { .. } => Class(FOLLOW_LEVEL, TOKEN | GUEST),
-            Self::MarkThread { .. } => Class(FOLLOW_LEVEL, TOKEN | GUEST),
-            Self::MarkAll => Class(FOLLOW_LEVEL, TOKEN | GUEST),
-            Self::MarkAsOf { .. } => Class(SCALE_LEVEL, TOKEN | GUEST),
-            Self::PostWithLayout { .. } => Class(SOCKETS_LEVEL, TOKEN),
-            Self::EditWithLayout { .. } => Class(SOCKETS_LEVEL, TOKEN),
-            Self::PostWithBlocks { .. } => Class(RESILIENCE_LEVEL, TOKEN),
-            Self::EditWithBlocks { .. } => Class(RESILIENCE_LEVEL, TOKEN),
+            Self::React { .. } => Class(LEVEL_5, TOKEN | GUEST),
+            Self::Post(_) => Class(LEVEL_5, TOKEN | GUEST),
+            Self::Unread { .. } => Class(LEVEL_5, TOKEN | GUEST),
+            Self::Pin { .. } => Class(LEVEL_5, TOKEN | GUEST),
+            Self::Save { .. } => Class(LEVEL_5, TOKEN | GUEST),
+            Self::PostInThread { .. } => Class(LEVEL_9, TOKEN | GUEST),
+            Self::Follow { .. } => Class(LEVEL_9, TOKEN | GUEST),
+            Self::MarkThread { .. } => Class(LEVEL_9, TOKEN | GUEST),
+            Self::MarkAll => Class(LEVEL_9, TOKEN | GUEST),
+            Self::MarkAsOf { .. } => Class(LEVEL_14, TOKEN | GUEST),
+            Self::PostWithLayout { .. } => Class(LEVEL_15, TOKEN),
+            Self::EditWithLayout { .. } => Class(LEVEL_15, TOKEN),
+            Self::PostWithBlocks { .. } => Class(LEVEL_16, TOKEN),
+            Self::EditWithBlocks { .. } => Class(LEVEL_16, TOKEN),
         }
     }
 
@@ -155,7 +155,7 @@ impl MessageAction {
         Some(blocks)
     }
 
-    /// The action that sends or edits the same message below [`RESILIENCE_LEVEL`], if this one has blocks. A retry may
+    /// The action that sends or edits the same message below [`LEVEL_16`], if this one has blocks. A retry may
     /// cross that level, so the two have the same hash.
     #[must_use]
     #[expect(clippy::wildcard_enum_match_arm, reason = "only two actions have blocks")]

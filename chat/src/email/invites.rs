@@ -1,6 +1,6 @@
 //! Mailed invites.
 //!
-//! Invariant, from [`RESILIENCE_LEVEL`] on: the unused invites to one address have one role, and end when one of them is
+//! Invariant, from [`LEVEL_16`] on: the unused invites to one address have one role, and end when one of them is
 //! used or the address gets an account. A spare link would otherwise outlive a suspension.
 
 use super::{Address, Email, MailId, Purpose, mails};
@@ -8,7 +8,7 @@ use crate::{
     apply::{Entry, ExecResult},
     id::{AccountId, InviteId, TokenHash},
     invites::{Invite, InviteTerms},
-    limits::RESILIENCE_LEVEL,
+    limits::LEVEL_16,
     outcome::CommandResponse,
     permissions::Permission,
     state::State,
@@ -58,7 +58,7 @@ impl State {
         address: TokenHash,
         select: impl Fn(&Invite) -> bool,
     ) {
-        if self.level >= RESILIENCE_LEVEL {
+        if self.level >= LEVEL_16 {
             let is_spare =
                 |it: &Invite| it.used == 0 && self.email.invited_address(it.id) == Some(address);
             self.invites.retain(|it| !(is_spare(it) && select(it)));

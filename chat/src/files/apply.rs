@@ -12,7 +12,7 @@ use crate::{
         command::{ChunkPosition, FileChunk, FileTick, NewFile, SetFileLimits},
     },
     id::{AccountId, ConversationId, FileId},
-    limits::{self, CHUNK_BYTES_MAX, STORAGE_LEVEL},
+    limits::{self, CHUNK_BYTES_MAX, LEVEL_15},
     mentions::Recipients,
     messages::{Draft, Posting},
     outcome::{Accepted, Applied, CommandResponse},
@@ -67,7 +67,7 @@ impl State {
 
     /// The limit of the number of files.
     pub(crate) const fn files_max(&self) -> usize {
-        if self.level < STORAGE_LEVEL { EARLY_FILES_MAX } else { FILES_MAX }
+        if self.level < LEVEL_15 { EARLY_FILES_MAX } else { FILES_MAX }
     }
 
     /// Checks a new file of this size against the team's and the account's limits.
@@ -138,7 +138,7 @@ impl State {
         if is_next && offset != file.received {
             return Err(Rejection::FileGap);
         }
-        let may_pack = self.level >= STORAGE_LEVEL;
+        let may_pack = self.level >= LEVEL_15;
         self.files.change(chunk.file, |file| {
             file.chunks.is_packed |= may_pack;
             if !is_next {

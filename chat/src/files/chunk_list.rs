@@ -16,7 +16,7 @@ pub struct ChunkList {
     last: u64,
     len: u32,
     /// Checkpoints store the tokens, not every index. Older releases cannot read that, so it needs a chunk that
-    /// was added at [`STORAGE_LEVEL`](crate::limits::STORAGE_LEVEL).
+    /// was added at [`LEVEL_15`](crate::limits::LEVEL_15).
     pub(crate) is_packed: bool,
 }
 

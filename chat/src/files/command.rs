@@ -12,7 +12,7 @@ use crate::{
     apply::{Entry, ExecResult},
     command::class::{Class, ERASES, GUEST, RESERVE, TOKEN},
     id::{AccountId, FileId, SessionId},
-    limits::{self, ACCESS_LEVEL, FILES_LEVEL, IMPORT_LEVEL},
+    limits::{self, LEVEL_6, LEVEL_7, LEVEL_13},
     messages::Posting,
     outcome::CommandResponse,
     rejection::Rejection,
@@ -141,17 +141,17 @@ pub struct FileTick {
 impl FileAction {
     pub(crate) const fn class(&self) -> Class {
         match self {
-            Self::Begin(_) => Class(FILES_LEVEL, TOKEN | GUEST),
-            Self::Drop { .. } => Class(FILES_LEVEL, TOKEN | GUEST | RESERVE),
-            Self::Post { .. } => Class(FILES_LEVEL, TOKEN | GUEST),
-            Self::SetLimits(_) => Class(FILES_LEVEL, RESERVE),
-            Self::SetMetadata { .. } => Class(ACCESS_LEVEL, TOKEN | GUEST | ERASES),
-            Self::BeginWithMetadata { .. } => Class(IMPORT_LEVEL, TOKEN | GUEST),
+            Self::Begin(_) => Class(LEVEL_6, TOKEN | GUEST),
+            Self::Drop { .. } => Class(LEVEL_6, TOKEN | GUEST | RESERVE),
+            Self::Post { .. } => Class(LEVEL_6, TOKEN | GUEST),
+            Self::SetLimits(_) => Class(LEVEL_6, RESERVE),
+            Self::SetMetadata { .. } => Class(LEVEL_7, TOKEN | GUEST | ERASES),
+            Self::BeginWithMetadata { .. } => Class(LEVEL_13, TOKEN | GUEST),
         }
     }
 
     /// The action for comparison with a retry. Another build may parse different mentions from the same body, and
-    /// below [`IMPORT_LEVEL`] an upload begins without its metadata.
+    /// below [`LEVEL_13`] an upload begins without its metadata.
     pub(crate) fn as_retried(&self) -> Self {
         if let Self::BeginWithMetadata { file, .. } = self {
             return Self::Begin(file.clone());

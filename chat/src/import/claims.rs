@@ -117,7 +117,7 @@ impl State {
 
     /// Ends an imported account's unclaimed state at its first sign-in. Like a new account, it joins the default channels.
     pub(crate) fn claim_account(&mut self, entry: Entry, account: AccountId) {
-        if self.level >= limits::NOTICES_LEVEL && self.is_unclaimed(account) {
+        if self.level >= limits::LEVEL_14 && self.is_unclaimed(account) {
             self.admit_newcomer(entry, account, None);
         }
         self.claims.remove_account(account);

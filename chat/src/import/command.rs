@@ -8,7 +8,7 @@ use crate::{
     bots::cards::Card,
     command::class::{Class, NONE, RESERVE},
     id::{AccountId, ConversationId, FileId, SessionId, TokenHash},
-    limits::{COMMAND_BYTES_MAX, IMPORT_LEVEL, REACTIONS_MAX, TOPIC_BYTES_MAX},
+    limits::{COMMAND_BYTES_MAX, LEVEL_13, REACTIONS_MAX, TOPIC_BYTES_MAX},
 };
 
 /// Accounts that one step adds as members, or as the people behind a reaction.
@@ -53,11 +53,11 @@ pub enum ImportAction {
 impl ImportAction {
     pub(crate) const fn class(&self) -> Class {
         match self {
-            Self::Begin { .. } => Class(IMPORT_LEVEL, NONE),
-            Self::Abandon => Class(IMPORT_LEVEL, RESERVE),
-            Self::IssueClaimLinks { .. } => Class(IMPORT_LEVEL, NONE),
+            Self::Begin { .. } => Class(LEVEL_13, NONE),
+            Self::Abandon => Class(LEVEL_13, RESERVE),
+            Self::IssueClaimLinks { .. } => Class(LEVEL_13, NONE),
             // People save content before they delete it.
-            Self::RecordExport { .. } => Class(IMPORT_LEVEL, RESERVE),
+            Self::RecordExport { .. } => Class(LEVEL_13, RESERVE),
         }
     }
 }

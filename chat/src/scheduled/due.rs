@@ -14,7 +14,7 @@ use super::{Destination, Ending, Scheduled, ScheduledId};
 use crate::{
     AccountId, CommandResponse, ConversationId, Event, MessageMeta, Rejection, State,
     apply::{Entry, ExecResult},
-    limits::SAFEGUARDS_LEVEL,
+    limits::LEVEL_15,
     mentions::Recipients,
     messages::Draft,
 };
@@ -161,7 +161,7 @@ impl State {
     fn waits_for_import(&self, author: AccountId, item: &Scheduled) -> bool {
         let conversation =
             self.conversation_of(author, item.to).and_then(|id| self.conversations.get(&id));
-        self.level >= SAFEGUARDS_LEVEL && conversation.is_some_and(|it| it.is_locked())
+        self.level >= LEVEL_15 && conversation.is_some_and(|it| it.is_locked())
     }
 
     pub(crate) fn conversation_of(

@@ -7,7 +7,7 @@ use alloc::{string::String, vec::Vec};
 
 use super::{Destination, Ending, Scheduled, ScheduledId};
 use crate::{
-    AccountId, ConversationId, Rejection, SessionId, State, apply::Entry, limits::SAFEGUARDS_LEVEL,
+    AccountId, ConversationId, Rejection, SessionId, State, apply::Entry, limits::LEVEL_15,
 };
 
 impl State {
@@ -25,13 +25,13 @@ impl State {
     }
 
     /// Holds the messages that `account` has scheduled in the revoked login sessions. The session is unknown for a
-    /// message from before [`SAFEGUARDS_LEVEL`]. A message of an API token depends on that token instead.
+    /// message from before [`LEVEL_15`]. A message of an API token depends on that token instead.
     pub(crate) fn hold_scheduled_in(
         &mut self,
         account: AccountId,
         is_revoked: impl Fn(Option<SessionId>) -> bool,
     ) {
-        if self.level >= SAFEGUARDS_LEVEL {
+        if self.level >= LEVEL_15 {
             let items = self.scheduled_by(account);
             let revoked = items.filter(|(_, it)| it.token.is_none() && is_revoked(it.session));
             self.hold(revoked.map(|(id, _)| (account, id)).collect());

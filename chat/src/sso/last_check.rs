@@ -10,7 +10,7 @@ use crate::{
     apply::Entry,
     checkpoint::section::{Section, all, item},
     id::AccountId,
-    limits::{self, DAY_US, REASON_BYTES_MAX, RESILIENCE_LEVEL},
+    limits::{self, DAY_US, LEVEL_16, REASON_BYTES_MAX},
     rejection::Rejection,
     state::State,
 };
@@ -64,7 +64,7 @@ impl State {
             .identities
             .accepted_us(account)
             .is_some_and(|it| it + DAY_US <= now_us || self.has_run_for(DAY_US, it));
-        self.level >= RESILIENCE_LEVEL
+        self.level >= LEVEL_16
             && (has_failed != self.recheck_failure(account).is_some() || (is_old && !has_failed))
     }
 

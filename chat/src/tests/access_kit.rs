@@ -2,7 +2,7 @@
 
 use crate::{
     Action, CommandResponse, MessageId, Outcome, State, TeamAction,
-    limits::{ACCESS_LEVEL, FILES_LEVEL},
+    limits::{LEVEL_6, LEVEL_7},
     tests::{
         checkpoint::{read, written},
         kit::World,
@@ -13,14 +13,14 @@ use crate::{
 /// Two members, two admins and two owners at the last level without the new rules.
 pub(super) fn old_team() -> World {
     let mut world = team();
-    raise(&mut world.state, FILES_LEVEL);
+    raise(&mut world.state, LEVEL_6);
     world
 }
 
-/// [`old_team`] after the upgrade to [`ACCESS_LEVEL`].
+/// [`old_team`] after the upgrade to [`LEVEL_7`].
 pub(super) fn new_team() -> World {
     let mut world = old_team();
-    raise(&mut world.state, ACCESS_LEVEL);
+    raise(&mut world.state, LEVEL_7);
     world
 }
 
@@ -38,7 +38,7 @@ pub(super) fn assert_round_trip(state: &State) {
 pub(super) fn restore(world: &mut World) {
     world.state = read(&written(&world.state.clone().without_sessions()), 9_999).unwrap();
     raise(&mut world.state, 1);
-    raise(&mut world.state, ACCESS_LEVEL);
+    raise(&mut world.state, LEVEL_7);
     for name in world.people.clone().keys() {
         world.login(name);
     }

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use crate::{
     AccountId, Action, AffectedAccounts, Body, Command, RequestId, RetentionPolicy, Role,
     SessionId, SetChannel, State, TeamAction,
-    limits::{ACCESS_LEVEL, FILES_LEVEL, FOLLOW_LEVEL},
+    limits::{LEVEL_6, LEVEL_7, LEVEL_9},
     permissions::Permission,
     state::SECTIONS,
     tests::{
@@ -133,14 +133,14 @@ proptest! {
 
     #[test]
     fn invariants_hold_from_the_upgrade_on(old in commands(80), new in commands(120)) {
-        let (mut state, mut model) = (start().at_level(FILES_LEVEL), Model::default());
-        for command in founding().iter().chain(&old).filter(|it| it.level() <= FILES_LEVEL) {
+        let (mut state, mut model) = (start().at_level(LEVEL_6), Model::default());
+        for command in founding().iter().chain(&old).filter(|it| it.level() <= LEVEL_6) {
             apply(&mut state, &mut model, command);
         }
         let mut newer = SECTIONS.iter().filter(|section| section.tag > LAST_TAG_OF_LEVEL_6);
         prop_assert!(newer.all(|it| (it.items)(&state).next().is_none()), "older nodes write the same");
 
-        raise(&mut state, ACCESS_LEVEL);
+        raise(&mut state, LEVEL_7);
         check_invariants(&state);
         for command in &new {
             apply(&mut state, &mut model, command);
@@ -149,21 +149,21 @@ proptest! {
         model.check(&state);
 
         // A restored cluster passes the level a second time.
-        let mut restored = state.clone().at_level(FILES_LEVEL);
-        raise(&mut restored, ACCESS_LEVEL);
+        let mut restored = state.clone().at_level(LEVEL_6);
+        raise(&mut restored, LEVEL_7);
         state.skip(state.applied() + 1);
         prop_assert_eq!(restored, state);
     }
 
     #[test]
     fn follows_end_with_memberships(old in commands(40), new in commands(120)) {
-        let (mut state, mut model) = (start().at_level(FOLLOW_LEVEL - 1), Model::default());
-        for command in founding().iter().chain(&old).filter(|it| it.level() < FOLLOW_LEVEL) {
+        let (mut state, mut model) = (start().at_level(LEVEL_9 - 1), Model::default());
+        for command in founding().iter().chain(&old).filter(|it| it.level() < LEVEL_9) {
             apply(&mut state, &mut model, command);
         }
         let mut newer = SECTIONS.iter().filter(|section| section.tag > LAST_TAG_OF_LEVEL_8);
         prop_assert!(newer.all(|it| (it.items)(&state).next().is_none()), "older nodes write the same");
-        raise(&mut state, FOLLOW_LEVEL);
+        raise(&mut state, LEVEL_9);
         for command in &new {
             apply(&mut state, &mut model, command);
         }

@@ -8,8 +8,8 @@ use crate::{
     AccountId, Action, CommandResponse, Details, Event, MessageAction, MessageId, Posting,
     Rejection, State, Target, Window,
     limits::{
-        EMOJI_BYTES_MAX, MENTIONS_MAX, PINS_MAX, REACTION_KINDS_MAX, REACTIONS_MAX, SAVED_MAX,
-        THREADS_LEVEL,
+        EMOJI_BYTES_MAX, LEVEL_5, MENTIONS_MAX, PINS_MAX, REACTION_KINDS_MAX, REACTIONS_MAX,
+        SAVED_MAX,
     },
     tests::{
         checkpoint::{read, written},
@@ -140,16 +140,16 @@ fn reactions_can_be_added_and_removed() {
 #[test]
 fn variation_selectors_are_ignored_from_their_level_on() {
     use super::access_kit::{assert_round_trip, raise};
-    use crate::limits::EMOJI_LEVEL;
+    use crate::limits::LEVEL_8;
 
     let (plain, colour) = ("\u{2764}", "\u{2764}\u{fe0f}");
     let (mut world, message) = channel_with(&["alice", "bob", "carol"]);
-    raise(&mut world.state, EMOJI_LEVEL - 1);
+    raise(&mut world.state, LEVEL_8 - 1);
     for (actor, emoji) in [("alice", colour), ("bob", plain), ("bob", colour)] {
         world.act(actor, react(message, emoji, true)).outcome.unwrap();
     }
     assert_eq!(reactions(&world, message).len(), 2, "old logs replay as before");
-    raise(&mut world.state, EMOJI_LEVEL);
+    raise(&mut world.state, LEVEL_8);
     assert_eq!(reactions(&world, message), [(plain.into(), "alice bob".into())]);
     assert_round_trip(&world.state);
 
@@ -303,7 +303,7 @@ fn names_that_mention_everyone_are_reserved() {
     let mut world = World::new();
     world.register("here").outcome.unwrap();
     let next = world.state.applied() + 1;
-    world.state.pass_level(next, THREADS_LEVEL);
+    world.state.pass_level(next, LEVEL_5);
     world.clock_us += 1_000_000;
     for name in ["all", "here", "channel", "everyone"] {
         assert_eq!(world.register(name).outcome, Err(Rejection::NameTaken));
@@ -330,7 +330,7 @@ fn old_replies_join_threads_when_the_level_rises() {
     let before = written(&world.state);
     assert_eq!(before[0], 0, "an older build reads it");
     let next = world.state.applied() + 1;
-    world.state.pass_level(next, THREADS_LEVEL);
+    world.state.pass_level(next, LEVEL_5);
     let three = reply(&mut world, "alice", two);
     assert_eq!(details(&world, "bob", three).mentions, ["bob"]);
     let threads: Vec<_> = world
@@ -340,7 +340,7 @@ fn old_replies_join_threads_when_the_level_rises() {
         .flat_map(|conversation| conversation.annotations.threads.iter())
         .collect();
     assert_eq!(threads, [(2, 1), (3, 1), (4, 1)]);
-    let again = read(&written(&world.state), 99).unwrap().at_level(THREADS_LEVEL);
+    let again = read(&written(&world.state), 99).unwrap().at_level(LEVEL_5);
     assert_eq!(again, world.state);
 }
 

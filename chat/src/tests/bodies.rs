@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     Action, Command, MessageMeta, SetChannel, TeamAction,
-    limits::{AUDIT_PER_MEMBER_MAX, IMPORT_LEVEL, RECOVERY_LEVEL},
+    limits::{AUDIT_PER_MEMBER_MAX, LEVEL_13, LEVEL_14},
 };
 
 /// Sends a message, and returns it with its log entry.
@@ -70,7 +70,7 @@ fn a_renamed_channel_keeps_its_messages() {
 
 #[test]
 fn a_rename_outlives_its_audit_entry_and_newer_names_are_still_compared() {
-    for level in [IMPORT_LEVEL, RECOVERY_LEVEL] {
+    for level in [LEVEL_13, LEVEL_14] {
         let mut world = World::with(&["ann"]);
         raise(&mut world.state, level);
         for name in ["old", "other"] {
@@ -90,10 +90,10 @@ fn a_rename_outlives_its_audit_entry_and_newer_names_are_still_compared() {
         for _ in 0..2 {
             assert_eq!(world.state.body_text(&before, &body), Some("text"));
             assert_eq!(world.state.body_text(&after, &foreign), None);
-            assert_eq!(world.state.body_text(&untouched, &body).is_none(), level == RECOVERY_LEVEL);
+            assert_eq!(world.state.body_text(&untouched, &body).is_none(), level == LEVEL_14);
             assert_round_trip(&world.state);
             restore(&mut world);
-            raise(&mut world.state, RECOVERY_LEVEL);
+            raise(&mut world.state, LEVEL_14);
         }
     }
 }

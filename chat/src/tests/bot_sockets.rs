@@ -12,7 +12,7 @@ use crate::{
             UNACKNOWLEDGED_MAX, UNKNOWN_METHODS_MAX,
         },
     },
-    limits::{DISPLAY_NAME_BYTES_MAX, MENTIONS_MAX, NAME_BYTES_MAX, SOCKETS_LEVEL, TEXT_BYTES_MAX},
+    limits::{DISPLAY_NAME_BYTES_MAX, LEVEL_15, MENTIONS_MAX, NAME_BYTES_MAX, TEXT_BYTES_MAX},
     tests::{
         access_kit::{assert_round_trip, must, raise},
         bots::with_bot,
@@ -23,7 +23,7 @@ use crate::{
 
 fn team() -> World {
     let (mut world, ..) = with_bot(false);
-    raise(&mut world.state, SOCKETS_LEVEL);
+    raise(&mut world.state, LEVEL_15);
     world
 }
 

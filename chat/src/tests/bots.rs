@@ -11,7 +11,7 @@ use crate::{
         incoming::{HookView, NewHook},
         outgoing::Trigger,
     },
-    limits::{BOTS_LEVEL, MENTIONS_MAX, TEXT_BYTES_MAX},
+    limits::{LEVEL_11, MENTIONS_MAX, TEXT_BYTES_MAX},
     tests::{
         access_kit::{
             add_member, assert_round_trip, delete_account, delete_channel, leave, message_id, must,
@@ -27,7 +27,7 @@ use crate::{
 /// The members mia and max, the admins adam and anna, and the owner olga, among others.
 pub(super) fn bot_team() -> World {
     let mut world = new_team();
-    raise(&mut world.state, BOTS_LEVEL);
+    raise(&mut world.state, LEVEL_11);
     world
 }
 

@@ -4,7 +4,7 @@ use alloc::{format, vec::Vec};
 
 use crate::{
     Action, Rejection, TeamAction,
-    limits::{CHANNELS_MAX, GROUP_DMS_MAX, MEMBERS_MAX, RESILIENCE_LEVEL},
+    limits::{CHANNELS_MAX, GROUP_DMS_MAX, LEVEL_16, MEMBERS_MAX},
     tests::{
         access_kit::{assert_round_trip, must, new_team, open_group, raise},
         kit::{World, create, join},
@@ -28,7 +28,7 @@ fn group_dms_do_not_use_up_the_channels() {
     for action in more.clone() {
         assert_eq!(world.act("mia", action).outcome, Err(Rejection::TooManyChannels));
     }
-    raise(&mut world.state, RESILIENCE_LEVEL);
+    raise(&mut world.state, LEVEL_16);
     for action in more {
         must(&mut world, "mia", action);
     }
@@ -52,7 +52,7 @@ fn people_who_have_left_do_not_keep_newcomers_out() {
     let suspend = |suspended| Action::Team(TeamAction::Suspend { user: "u1".into(), suspended });
     must(&mut world, "adam", suspend(true));
     assert_eq!(world.act("mia", join("everybody")).outcome, Err(Rejection::ChannelFull));
-    raise(&mut world.state, RESILIENCE_LEVEL);
+    raise(&mut world.state, LEVEL_16);
     must(&mut world, "mia", join("everybody"));
     assert_eq!(world.act("max", join("everybody")).outcome, Err(Rejection::ChannelFull));
     must(&mut world, "adam", suspend(false));

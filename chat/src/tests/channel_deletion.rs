@@ -6,7 +6,7 @@ use crate::{
     AccountId, Action, Event, FileAction, MessageAction, MessageFilter, Posting, Rejection,
     RetentionPolicy, SetChannel,
     channels::deletion::Tombstones,
-    limits::{ACCESS_LEVEL, AUDIT_MAX, HIDDEN_MAX, TOMBSTONE_MEMBERS_MAX},
+    limits::{AUDIT_MAX, HIDDEN_MAX, LEVEL_7, TOMBSTONE_MEMBERS_MAX},
     tests::{
         access_kit::{
             add_member, assert_round_trip, delete_account, delete_channel, leave, message_id, must,
@@ -141,7 +141,7 @@ fn abandoned_private_channels_are_deleted_when_the_level_rises() {
     populate(&mut world, true);
     must(&mut world, "mia", leave("ops"));
     assert_eq!(world.act("max", create("ops")).outcome, Err(Rejection::ChannelExists));
-    raise(&mut world.state, ACCESS_LEVEL);
+    raise(&mut world.state, LEVEL_7);
     assert_gone(&mut world);
 }
 

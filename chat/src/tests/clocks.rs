@@ -6,7 +6,7 @@ use proptest::prelude::*;
 
 use crate::{
     Accepted, CommandResponse, Rejection, RequestId, State,
-    limits::{CLOCKS_LEVEL, DAY_US, SECOND_US, SWEEP_EVERY},
+    limits::{DAY_US, LEVEL_2, SECOND_US, SWEEP_EVERY},
     tests::{
         checkpoint::{read, written},
         kit::{START_US, World, send, seq},
@@ -25,12 +25,12 @@ fn begun(level: u16, clock_us: u64) -> World {
 }
 
 fn read_again(state: &State) -> State {
-    read(&written(state), 999).unwrap().at_level(CLOCKS_LEVEL)
+    read(&written(state), 999).unwrap().at_level(LEVEL_2)
 }
 
 #[test]
 fn correct_clocks_are_accepted_after_a_start_in_the_future() {
-    let mut world = begun(CLOCKS_LEVEL, START_US + 2 * DAY_US);
+    let mut world = begun(LEVEL_2, START_US + 2 * DAY_US);
     let early = world.request();
     let first = world.act_as(early, "alice", send("@bob", "from the future"));
     assert_eq!(seq(first.outcome), Ok((1, false)));
@@ -59,7 +59,7 @@ fn correct_clocks_are_accepted_after_a_start_in_the_future() {
 
 #[test]
 fn old_logs_replay_unchanged() {
-    let mut world = begun(CLOCKS_LEVEL - 1, START_US + 2 * DAY_US);
+    let mut world = begun(LEVEL_2 - 1, START_US + 2 * DAY_US);
     world.clock_us = START_US;
     assert_eq!(world.send("alice", "@bob", "from now"), Err(Rejection::RequestIdExpired));
     let by_log_time = world.request_at(START_US + 2 * DAY_US);
@@ -70,7 +70,7 @@ fn old_logs_replay_unchanged() {
 fn requests_evicted_under_a_wrong_clock_are_not_executed_again() {
     // The level rises either before or after the outcomes are evicted.
     for changes_first in [true, false] {
-        let mut world = begun(if changes_first { CLOCKS_LEVEL } else { 1 }, START_US);
+        let mut world = begun(if changes_first { LEVEL_2 } else { 1 }, START_US);
         let request = world.request();
         world.act_as(request, "alice", send("@bob", "once")).outcome.unwrap();
         world.clock_us += 3 * DAY_US;
@@ -78,7 +78,7 @@ fn requests_evicted_under_a_wrong_clock_are_not_executed_again() {
             world.send("bob", "@alice", "x").unwrap();
         }
         let next = world.state.applied() + 1;
-        world.state.pass_level(next, CLOCKS_LEVEL);
+        world.state.pass_level(next, LEVEL_2);
         world.clock_us = START_US + 60 * SECOND_US;
         world.state = read_again(&world.state);
         let again = world.act_as(request, "alice", send("@bob", "once"));
@@ -92,7 +92,7 @@ fn requests_evicted_under_a_wrong_clock_are_not_executed_again() {
 
 #[test]
 fn content_deleted_at_a_future_time_is_erased_in_time() {
-    let mut world = begun(CLOCKS_LEVEL, START_US + 9 * DAY_US);
+    let mut world = begun(LEVEL_2, START_US + 9 * DAY_US);
     world.act("alice", send("@bob", ""));
     assert!(world.state.checkpoint_due_us().unwrap() > START_US + 9 * DAY_US);
     world.clock_us = START_US;
@@ -116,7 +116,7 @@ proptest! {
         for (at, (clock, made, random, chance)) in steps.into_iter().enumerate() {
             let next = world.state.applied() + 1;
             if at == changes_at {
-                world.state.pass_level(next, CLOCKS_LEVEL);
+                world.state.pass_level(next, LEVEL_2);
             }
             world.clock_us = START_US + clock * DAY_US / 2;
             let request = RequestId::new((START_US + made * DAY_US / 2) / 1_000, random);

@@ -2,7 +2,7 @@
 
 use crate::{
     Action, Body, FileAction, FileRetention, FileTick, SetFileLimits, Setting, TeamAction, Tick,
-    limits::{ACCESS_LEVEL, DAY_US},
+    limits::{DAY_US, LEVEL_7},
     tests::{
         files::{attach, upload_file},
         kit::{OWNER_TOKEN, World, create},
@@ -42,7 +42,7 @@ fn survivors(level: u16, days_passed: u64) -> (bool, bool) {
 
 #[test]
 fn ticks_go_by_the_clocks_from_level_7_on() {
-    assert_eq!(survivors(ACCESS_LEVEL, 1), (true, true));
-    assert_eq!(survivors(ACCESS_LEVEL, 11), (false, false));
-    assert_eq!(survivors(ACCESS_LEVEL - 1, 1), (false, false), "old logs replay as before");
+    assert_eq!(survivors(LEVEL_7, 1), (true, true));
+    assert_eq!(survivors(LEVEL_7, 11), (false, false));
+    assert_eq!(survivors(LEVEL_7 - 1, 1), (false, false), "old logs replay as before");
 }

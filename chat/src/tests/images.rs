@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use crate::{
     Action, ChunkPosition, Event, FileAction, FileId, ImageAction, ImageFormat, MessageAction,
     MessageId, NewFile, Outcome, Rejection, State,
-    limits::{CHUNK_BYTES_MAX, CUSTOM_EMOJI_MAX, DAY_US, FILES_LEVEL},
+    limits::{CHUNK_BYTES_MAX, CUSTOM_EMOJI_MAX, DAY_US, LEVEL_6},
     tests::{
         checkpoint::{read, written},
         files::{add, attach, begin, upload_file},
@@ -149,7 +149,7 @@ fn custom_emoji_are_shared_and_usable_as_reactions() {
         world.act("max", Action::Message(react)).outcome
     };
     assert_eq!(react(&mut world, ":ship:"), Err(Rejection::EmojiInvalid), "before");
-    world.state.level = FILES_LEVEL;
+    world.state.level = LEVEL_6;
     assert_eq!(react(&mut world, ":ship:"), Err(Rejection::NoSuchEmoji));
 
     let (file, other) = (upload_file(&mut world, "mia", 9), upload_file(&mut world, "max", 9));
@@ -178,7 +178,7 @@ fn custom_emoji_are_shared_and_usable_as_reactions() {
 #[test]
 fn a_reaction_outlives_its_emoji_and_can_be_removed() {
     let mut world = World::with(&["alice", "bob"]);
-    world.state.level = FILES_LEVEL;
+    world.state.level = LEVEL_6;
     let file = upload_file(&mut world, "alice", 9);
     world.act("alice", set_emoji("ship", file)).outcome.unwrap();
     world.send("alice", "@bob", "done").unwrap();

@@ -18,7 +18,7 @@ use crate::{
         NewAccount, NewConversation, NewMessage, Origin, SOURCES_MAX, SourceId, Step, UPLOAD_MARK,
         sources,
     },
-    limits::{DAY_US, IMPORT_LEVEL},
+    limits::{DAY_US, LEVEL_13},
     state::SECTIONS,
     tests::{
         access_kit::{assert_round_trip, must, raise, restore},
@@ -42,7 +42,7 @@ const fn begin(digest: u8) -> Action {
 /// The usual team, whose owner olga has begun an import.
 fn importing() -> World {
     let mut world = team();
-    raise(&mut world.state, IMPORT_LEVEL);
+    raise(&mut world.state, LEVEL_13);
     must(&mut world, "olga", begin(1));
     world
 }
@@ -318,7 +318,7 @@ fn an_import_goes_on_after_a_backup_is_restored() {
     world.import_plain(ops, "mia");
     let status = world.import_status();
     restore(&mut world);
-    raise(&mut world.state, IMPORT_LEVEL);
+    raise(&mut world.state, LEVEL_13);
     assert_eq!(world.import_status(), status);
     assert_eq!(world.send("mia", "#ops", "hello"), Err(Rejection::ConversationLocked));
     world.import_plain(ops, "mia");
@@ -420,10 +420,10 @@ fn a_corrupt_section_is_rejected_or_valid() {
         let Ok(state) = load(&bytes, 999) else { continue };
         assert_eq!(written(&state), bytes);
         let mut world = world.clone();
-        world.state = state.at_level(IMPORT_LEVEL);
+        world.state = state.at_level(LEVEL_13);
         world.act("olga", ABANDON);
         world.send("mia", "#ops", "hello").unwrap();
-        assert_eq!(load(&written(&world.state), 999).unwrap().at_level(IMPORT_LEVEL), world.state);
+        assert_eq!(load(&written(&world.state), 999).unwrap().at_level(LEVEL_13), world.state);
     }
 }
 
@@ -452,7 +452,7 @@ fn source_ids_are_limited() {
 #[test]
 fn a_scheduled_message_waits_for_the_end_of_its_channels_import() {
     let mut world = importing();
-    raise(&mut world.state, crate::limits::SAFEGUARDS_LEVEL);
+    raise(&mut world.state, crate::limits::LEVEL_15);
     let ops = world.import_with(ConversationKind::Public, "ops", &["mia", "max"]);
     let set_locked = |world: &mut World, is_locked| {
         world.state.conversation_known_mut(ops).annotations.imported.is_locked = is_locked;

@@ -14,7 +14,7 @@ use crate::{
     TeamAction,
     activity::READ_PREFERENCE,
     channels::titles::{FORMER_NAMES_MAX, TITLE_BYTES_MAX},
-    limits::{DAY_US, IMPORT_LEVEL, NOTICES_LEVEL},
+    limits::{DAY_US, LEVEL_13, LEVEL_14},
     notices::{ADDITIONS_MAX, NOTICED_MEMBERS_MAX, NOTICES_MAX, NoticeKind},
 };
 
@@ -42,8 +42,8 @@ fn titled(change: SetChannel, title: &str) -> Action {
 
 #[test]
 fn changes_leave_notices_that_take_no_seq_and_survive_a_restore() {
-    assert_eq!(notices(&channel_at(IMPORT_LEVEL), "ops"), []);
-    let mut world = channel_at(NOTICES_LEVEL);
+    assert_eq!(notices(&channel_at(LEVEL_13), "ops"), []);
+    let mut world = channel_at(LEVEL_14);
     world.send("ann", "#ops", "one").unwrap();
     let remove =
         Action::Team(TeamAction::RemoveMember { channel: "ops".into(), user: "cy".into() });
@@ -69,7 +69,7 @@ fn changes_leave_notices_that_take_no_seq_and_survive_a_restore() {
 
 #[test]
 fn notices_are_limited_and_large_channels_get_none_about_members() {
-    let mut world = channel_at(NOTICES_LEVEL);
+    let mut world = channel_at(LEVEL_14);
     for _ in 0..NOTICES_MAX {
         must(&mut world, "cy", join("ops"));
         must(&mut world, "cy", leave("ops"));
@@ -90,7 +90,7 @@ fn notices_are_limited_and_large_channels_get_none_about_members() {
 
 #[test]
 fn notices_expire_in_a_channel_without_messages() {
-    let mut world = channel_at(NOTICES_LEVEL);
+    let mut world = channel_at(LEVEL_14);
     let keep = Some(RetentionPolicy::For { within_us: DAY_US });
     must(&mut world, "ann", titled(SetChannel { keep, ..change("ops") }, ""));
     let due = |world: &World| world.state.due(ConversationId::default(), 9, world.clock_us).0;
@@ -103,7 +103,7 @@ fn notices_expire_in_a_channel_without_messages() {
 
 #[test]
 fn additions_are_limited_and_end_with_the_membership() {
-    let mut world = channel_at(NOTICES_LEVEL);
+    let mut world = channel_at(LEVEL_14);
     let cy = world.id("cy");
     for name in (0..=ADDITIONS_MAX).map(|number| format!("c{number}")) {
         must(
@@ -123,7 +123,7 @@ fn additions_are_limited_and_end_with_the_membership() {
 
 #[test]
 fn a_title_changes_atomically_and_only_by_a_moderator() {
-    let mut world = channel_at(NOTICES_LEVEL);
+    let mut world = channel_at(LEVEL_14);
     let rename = |from: &str, to: &str| SetChannel { name: Some(to.into()), ..change(from) };
     let longest = "я".repeat(TITLE_BYTES_MAX / 2);
     let refused = world.act("bob", titled(change("ops"), "Mine")).outcome.unwrap_err();
@@ -142,7 +142,7 @@ fn a_title_changes_atomically_and_only_by_a_moderator() {
 
 #[test]
 fn the_starter_moderates_a_new_group() {
-    for (level, moderator) in [(IMPORT_LEVEL, "ann"), (NOTICES_LEVEL, "cy")] {
+    for (level, moderator) in [(LEVEL_13, "ann"), (LEVEL_14, "cy")] {
         let mut world = channel_at(level);
         must(&mut world, "cy", open_group(["ann", "bob"]));
         let group = world.state.conversation_known(ConversationId(world.state.applied()));
@@ -152,7 +152,7 @@ fn the_starter_moderates_a_new_group() {
 
 #[test]
 fn reactions_keep_the_order_of_first_use_on_each_message() {
-    let mut world = channel_at(NOTICES_LEVEL);
+    let mut world = channel_at(LEVEL_14);
     let [one, two] = ["one", "two"].map(|text| message_id(world.send("ann", "#ops", text)));
     let steps = [
         (one, "🎉", true, "🎉"),
@@ -179,7 +179,7 @@ fn reactions_keep_the_order_of_first_use_on_each_message() {
 
 #[test]
 fn only_members_are_mentioned_and_clearing_a_mention_leaves_it_unread() {
-    let mut world = channel_at(NOTICES_LEVEL);
+    let mut world = channel_at(LEVEL_14);
     let (bob, cy) = (world.id("bob"), world.id("cy"));
     let posting = Posting {
         to: target("#ops"),

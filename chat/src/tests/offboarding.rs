@@ -16,7 +16,7 @@ use crate::{
     AccountId, Action, Body, BotAction, Rejection, Reset, SessionId, SystemAction, TeamAction,
     bots::outgoing::Trigger,
     import::{ImportAction, ImportId, ImportStep, NewAccount, Step},
-    limits::{IMPORT_LEVEL, RECOVERY_LEVEL},
+    limits::{LEVEL_13, LEVEL_14},
     sealed::Sealed,
 };
 
@@ -30,11 +30,9 @@ fn apply(world: &mut World, body: Body) {
 fn an_owner_revokes_the_hook_of_a_suspended_admin_without_learning_its_channel() {
     let (mut world, _, _, hook) = with_bot(true);
     let revoke = || Action::Bot(BotAction::RevokeHook { hook: hook.1 });
-    for (level, is_suspended, by) in [
-        (IMPORT_LEVEL, true, "olga"),
-        (RECOVERY_LEVEL, false, "olga"),
-        (RECOVERY_LEVEL, true, "anna"),
-    ] {
+    for (level, is_suspended, by) in
+        [(LEVEL_13, true, "olga"), (LEVEL_14, false, "olga"), (LEVEL_14, true, "anna")]
+    {
         raise(&mut world.state, level);
         must(&mut world, "olga", suspend("adam", is_suspended));
         assert_eq!(world.act(by, revoke()).outcome, Err(Rejection::NoSuchHook));
@@ -48,7 +46,7 @@ fn an_owner_revokes_the_hook_of_a_suspended_admin_without_learning_its_channel()
 
 #[test]
 fn a_password_reset_revokes_the_links_that_the_account_made() {
-    for (level, still_work) in [(IMPORT_LEVEL, true), (RECOVERY_LEVEL, false)] {
+    for (level, still_work) in [(LEVEL_13, true), (LEVEL_14, false)] {
         let mut world = team();
         raise(&mut world.state, level);
         must(&mut world, "otto", Action::Import(ImportAction::Begin { digest: [0; 32] }));
@@ -80,7 +78,7 @@ fn a_password_reset_revokes_the_links_that_the_account_made() {
 #[test]
 fn every_seal_key_is_reported_until_an_owner_drops_its_secrets() {
     let ((mut world, ..), old, keep) = (with_bot(false), sealed(0).key, [9; 8]);
-    raise(&mut world.state, RECOVERY_LEVEL);
+    raise(&mut world.state, LEVEL_14);
     enroll(&mut world, "mia");
     apply(&mut world, Body::System(SystemAction::PushKey(push::key(1))));
     must(&mut world, "adam", set_command("ship", "deploy"));

@@ -4,7 +4,7 @@ use std::{format, string::String, vec::Vec};
 
 use crate::{
     Action, CommandResponse, Rejection, SetProfile, Status, TeamAction,
-    limits::{DAY_US, DISPLAY_NAME_BYTES_MAX, PREFERENCES_MAX, SESSION_LIFETIME_US, TEAM_LEVEL},
+    limits::{DAY_US, DISPLAY_NAME_BYTES_MAX, LEVEL_4, PREFERENCES_MAX, SESSION_LIFETIME_US},
     tests::{
         checkpoint::{read, written},
         kit::World,
@@ -112,15 +112,15 @@ fn a_set_of_people_has_one_group_dm() {
 fn messages_to_oneself_need_the_team_level() {
     let mut world = team();
     assert_eq!(world.send("mia", "@mia", "note"), Err(Rejection::ToSelf));
-    world.state = world.state.at_level(TEAM_LEVEL);
+    world.state = world.state.at_level(LEVEL_4);
     world.send("mia", "@mia", "note").unwrap();
     world.send("mia", "@mia", "another").unwrap();
     let inbox = world.state.inbox(world.id("mia"), None, 9).unwrap();
     assert_eq!((&*inbox.items[0].conversation, inbox.items[0].unread), ("@mia", 0));
-    let again = read(&written(&world.state), 99).unwrap().at_level(TEAM_LEVEL);
+    let again = read(&written(&world.state), 99).unwrap().at_level(LEVEL_4);
     assert_eq!(again, world.state);
     let leave = Action::DeleteAccount { password_generation: 0, erase_messages: true };
     world.act("mia", leave).outcome.unwrap();
     assert_eq!(world.send("max", "@mia", "x"), Err(Rejection::AccountDeleted));
-    assert_eq!(read(&written(&world.state), 99).unwrap().at_level(TEAM_LEVEL), world.state);
+    assert_eq!(read(&written(&world.state), 99).unwrap().at_level(LEVEL_4), world.state);
 }

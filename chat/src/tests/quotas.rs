@@ -5,9 +5,9 @@ use std::{format, vec::Vec};
 use crate::{
     Action, AuditAction, MessageAction, Rejection, SetChannel, TeamAction,
     limits::{
-        ACCESS_LEVEL, AUDIT_MAX, AUDIT_PER_MEMBER_MAX, CHANNELS_PER_CREATOR_MAX,
-        CONVERSATIONS_PER_ACCOUNT_MAX, DAY_US, DIRECTS_RESERVED, EMOJI_PER_ACCOUNT_MAX,
-        INVITES_PER_ADMIN_MAX, MEMBERSHIPS_PER_ADDER_MAX, REACTION_KINDS_PER_ACCOUNT_MAX,
+        AUDIT_MAX, AUDIT_PER_MEMBER_MAX, CHANNELS_PER_CREATOR_MAX, CONVERSATIONS_PER_ACCOUNT_MAX,
+        DAY_US, DIRECTS_RESERVED, EMOJI_PER_ACCOUNT_MAX, INVITES_PER_ADMIN_MAX, LEVEL_7,
+        MEMBERSHIPS_PER_ADDER_MAX, REACTION_KINDS_PER_ACCOUNT_MAX,
     },
     tests::{
         access_kit::{
@@ -63,7 +63,7 @@ fn channels_to_which_one_account_adds_another() {
     for at in 0..MEMBERSHIPS_PER_ADDER_MAX + 2 {
         must(&mut world, "mia", create(&format!("c{at}")));
     }
-    raise(&mut world.state, ACCESS_LEVEL);
+    raise(&mut world.state, LEVEL_7);
     for at in 2..MEMBERSHIPS_PER_ADDER_MAX + 2 {
         must(&mut world, "mia", add_member(&format!("c{at}"), "max"));
     }
@@ -87,7 +87,7 @@ fn direct_messages_have_reserved_capacity() {
         must(&mut world, "mia", create(&format!("c{at}")));
     }
     assert_eq!(world.send("max", "@mia", "hi"), Err(Rejection::TooManyConversations));
-    raise(&mut world.state, ACCESS_LEVEL);
+    raise(&mut world.state, LEVEL_7);
     world.send("mia", "@max", "hi").unwrap();
     assert_eq!(world.act("mia", create("more")).outcome, Err(Rejection::TooManyConversations));
     for at in 1..=DIRECTS_RESERVED {

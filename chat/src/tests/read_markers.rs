@@ -4,12 +4,12 @@ use super::{
     access_kit::{assert_round_trip, must, raise},
     kit::{World, create, join, target},
 };
-use crate::{Action, CommandResponse, MessageAction, MessageId, Rejection, limits::SCALE_LEVEL};
+use crate::{Action, CommandResponse, MessageAction, MessageId, Rejection, limits::LEVEL_14};
 
 /// Returns a channel in which Bob has one unread message, and that message's index.
 fn channel() -> (World, u64) {
     let mut world = World::with(&["ann", "bob"]);
-    raise(&mut world.state, SCALE_LEVEL);
+    raise(&mut world.state, LEVEL_14);
     must(&mut world, "ann", create("ops"));
     must(&mut world, "bob", join("ops"));
     world.send("ann", "#ops", "one").unwrap();

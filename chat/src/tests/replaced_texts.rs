@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{
     Action, BotAction, SetChannel, SetProfile, State, TeamAction,
-    limits::{SAFEGUARDS_LEVEL, SCHEDULE_LEVEL},
+    limits::{LEVEL_14, LEVEL_15},
 };
 
 fn finish_erasure(state: &mut State) {
@@ -31,16 +31,12 @@ fn a_replaced_text_gets_an_erasure_deadline_from_level_15_on() {
         Action::Team(TeamAction::SetKeywords(["new".into()].into())),
         Action::Bot(BotAction::RevokeHook { hook: hook.1 }),
     ] {
-        for level in [SCHEDULE_LEVEL, SAFEGUARDS_LEVEL] {
+        for level in [LEVEL_14, LEVEL_15] {
             world.state = before.clone();
             raise(&mut world.state, level);
             finish_erasure(&mut world.state);
             must(&mut world, "olga", action.clone());
-            assert_eq!(
-                world.state.checkpoint_due_us().is_some(),
-                level == SAFEGUARDS_LEVEL,
-                "{action:?}"
-            );
+            assert_eq!(world.state.checkpoint_due_us().is_some(), level == LEVEL_15, "{action:?}");
         }
     }
 }
@@ -50,7 +46,7 @@ fn the_upgrade_erases_the_texts_that_were_replaced_before_it_once() {
     let (mut world, ..) = ops();
     for is_due in [true, false] {
         finish_erasure(&mut world.state);
-        raise(&mut world.state, SAFEGUARDS_LEVEL);
+        raise(&mut world.state, LEVEL_15);
         assert_eq!(world.state.checkpoint_due_us().is_some(), is_due);
     }
 }

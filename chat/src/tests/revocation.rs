@@ -4,7 +4,7 @@ use std::{vec, vec::Vec};
 
 use crate::{
     Action, AuditAction, Rejection, RetentionPolicy, Role, SetChannel, Setting, TeamAction,
-    limits::{ACCESS_LEVEL, DAY_US},
+    limits::{DAY_US, LEVEL_7},
     tests::{
         access_kit::{
             add_member, assert_round_trip, delete_account, must, new_team, old_team, raise, restore,
@@ -63,7 +63,7 @@ fn a_reset_link_is_revoked_with_the_permission_behind_it() {
                 vec![("adam", open_reset("mia", [1; 32])), ("anna", open_reset("max", [2; 32]))];
             for (at, steps) in [&links, &steps, &vec![]].into_iter().enumerate() {
                 if at == upgrade_at {
-                    raise(&mut world.state, ACCESS_LEVEL);
+                    raise(&mut world.state, LEVEL_7);
                 }
                 run(&mut world, steps);
                 assert_round_trip(&world.state);
@@ -136,7 +136,7 @@ fn invitations_are_revoked_permanently() {
             run(&mut world, &steps);
             // An owner who becomes an admin may still invite.
             must(&mut world, "olga", set_role("otto", Role::Admin));
-            raise(&mut world.state, ACCESS_LEVEL);
+            raise(&mut world.state, LEVEL_7);
             let listed = world.state.invites(world.id("olga"), 0).unwrap();
             assert_eq!(listed.iter().map(|invite| &*invite.by).collect::<Vec<_>>(), ["otto"]);
             restore(&mut world);
@@ -158,7 +158,7 @@ fn an_invitation_created_after_repromotion_survives_the_upgrade() {
     assert_eq!(world.state.invites(world.id("olga"), 0).unwrap(), [], "not listed at any level");
     must(&mut world, "olga", set_role("adam", Role::Admin));
     must(&mut world, "adam", invite(2, 9, &[]));
-    raise(&mut world.state, ACCESS_LEVEL);
+    raise(&mut world.state, LEVEL_7);
     register_by(&mut world, "ned", 2).unwrap();
 }
 
@@ -181,7 +181,7 @@ fn only_owners_and_old_settings_exceed_the_team_retention() {
     );
     must(&mut world, "mia", create("old"));
     must(&mut world, "mia", keep("old", RetentionPolicy::Forever));
-    raise(&mut world.state, ACCESS_LEVEL);
+    raise(&mut world.state, LEVEL_7);
     must(&mut world, "mia", create_private("secret"));
     must(&mut world, "mia", create("ops"));
     for (actor, channel, value, expected) in [
@@ -236,7 +236,7 @@ fn the_longest_standing_active_member_takes_over_from_suspended_moderators() {
         }
         let kick = || remove_member("ops", "adam");
         assert_eq!(world.act("anna", kick()).outcome, Err(Rejection::NotModerator));
-        raise(&mut world.state, ACCESS_LEVEL);
+        raise(&mut world.state, LEVEL_7);
         assert!(world.state.channel(world.id("anna"), "ops").unwrap().is_moderator);
         assert_eq!(world.act("otto", kick()).outcome, Err(Rejection::NotModerator));
         must(&mut world, "anna", kick());

@@ -14,7 +14,7 @@ use super::{
 use crate::{
     AccountId, Action, Body, BotAction, Outcome, Rejection, SessionId, SetChannel, Setting,
     SystemAction, TeamAction,
-    limits::{DAY_US, SAFEGUARDS_LEVEL, SCHEDULE_LEVEL, SECOND_US},
+    limits::{DAY_US, LEVEL_14, LEVEL_15, SECOND_US},
     scheduled::{
         AHEAD_US_MAX, Due, Ending, Every, ROUND_ITEMS, Repeat, RepeatDue, SCHEDULED_MAX,
         ScheduleAction,
@@ -146,7 +146,7 @@ fn a_restore_holds_only_the_messages_that_are_overdue() {
         world.schedule("max", to, days * DAY_US).unwrap();
     }
     restore(&mut world);
-    raise(&mut world.state, SCHEDULE_LEVEL);
+    raise(&mut world.state, LEVEL_14);
     assert_eq!(world.next_day()[0], Err(Rejection::TimeInvalid));
     let request = world.request();
     world.apply(request, Body::System(SystemAction::HoldOverdue)).outcome.unwrap();
@@ -193,7 +193,7 @@ fn accounts_take_turns_when_more_is_due_than_a_round_holds() {
 
 #[test]
 fn a_password_reset_holds_messages_until_their_author_confirms_them() {
-    for (level, ending) in [(SCHEDULE_LEVEL, None), (SAFEGUARDS_LEVEL, Some(Ending::Held))] {
+    for (level, ending) in [(LEVEL_14, None), (LEVEL_15, Some(Ending::Held))] {
         let (mut world, ..) = ops();
         // The first message is from before the upgrade, so its session is unknown.
         let id = world.schedule("max", Some("#ops"), DAY_US).unwrap();
@@ -221,7 +221,7 @@ fn a_password_reset_holds_messages_until_their_author_confirms_them() {
 #[test]
 fn changing_the_password_keeps_the_messages_of_that_session() {
     let (mut world, ..) = ops();
-    raise(&mut world.state, SAFEGUARDS_LEVEL);
+    raise(&mut world.state, LEVEL_15);
     for _ in 0..2 {
         world.login("max");
         world.schedule("max", Some("#ops"), DAY_US).unwrap();
@@ -234,7 +234,7 @@ fn changing_the_password_keeps_the_messages_of_that_session() {
 #[test]
 fn ended_items_expire_with_the_retention_and_pending_ones_stay() {
     let (mut world, ..) = ops();
-    raise(&mut world.state, SAFEGUARDS_LEVEL);
+    raise(&mut world.state, LEVEL_15);
     for (to, days) in [(Some("#ops"), 1), (None, 1), (None, 100)] {
         world.schedule("max", to, days * DAY_US).unwrap();
     }
@@ -308,7 +308,7 @@ impl World {
 #[test]
 fn a_reminder_repeats_for_ten_years_in_the_same_space() {
     let (mut world, ..) = ops();
-    raise(&mut world.state, SAFEGUARDS_LEVEL);
+    raise(&mut world.state, LEVEL_15);
     let action = Action::Schedule(daily(world.clock_us + DAY_US));
     must(&mut world, "max", action);
     let (id, max) = (world.state.applied(), world.id("max"));
@@ -334,7 +334,7 @@ fn a_reminder_repeats_for_ten_years_in_the_same_space() {
 #[test]
 fn repeating_reminders_stay_within_the_quota_and_end_with_their_account() {
     let (mut world, ..) = ops();
-    raise(&mut world.state, SAFEGUARDS_LEVEL);
+    raise(&mut world.state, LEVEL_15);
     let create = |world: &mut World| {
         world.act("max", Action::Schedule(daily(world.clock_us + DAY_US))).outcome
     };
@@ -352,7 +352,7 @@ fn repeating_reminders_stay_within_the_quota_and_end_with_their_account() {
 #[test]
 fn send_now_posts_a_message_once() {
     let (mut world, ..) = ops();
-    raise(&mut world.state, SAFEGUARDS_LEVEL);
+    raise(&mut world.state, LEVEL_15);
     let [message, reminder] =
         [Some("#ops"), None].map(|to| world.schedule("max", to, 9 * DAY_US).unwrap());
     let send = |world: &mut World, actor, id| {

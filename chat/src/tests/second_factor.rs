@@ -5,7 +5,7 @@ use std::{vec, vec::Vec};
 use crate::{
     AccountAction, Action, AffectedAccounts, AuditAction, Body, CommandResponse, FirstFactor,
     Login, Outcome, Rejection, RequestId, Reset, Setting, TeamAction, VerifiedSignIn,
-    limits::{SECOND_US, SIGN_IN_LEVEL},
+    limits::{LEVEL_12, SECOND_US},
     sealed::Sealed,
     second_factor::{
         Code, CodeCheck, FAILURES_BEFORE_LOCKOUT, LOCKOUT_US_MAX, LOCKOUT_US_MIN, SEED_BYTES_MAX,
@@ -24,7 +24,7 @@ pub(super) const FIRST_STEP: u64 = 100;
 
 pub(super) fn sign_in_team() -> World {
     let mut world = team();
-    raise(&mut world.state, SIGN_IN_LEVEL);
+    raise(&mut world.state, LEVEL_12);
     world
 }
 

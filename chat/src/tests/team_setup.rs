@@ -5,7 +5,7 @@ use std::format;
 use crate::{
     Action, Body, CommandResponse, DeviceSignIn, Login, Outcome, Rejection, RequestId, Role,
     SignIn, TeamAction, TokenHash,
-    limits::{AUDIT_MAX, DAY_US, DEVICE_BYTES_MAX, FOLLOW_LEVEL, TEAM_NAME_BYTES_MAX},
+    limits::{AUDIT_MAX, DAY_US, DEVICE_BYTES_MAX, LEVEL_9, TEAM_NAME_BYTES_MAX},
     tests::{
         access_kit::{add_member, assert_round_trip, leave, must, raise},
         kit::{OWNER_TOKEN, World, create, join},
@@ -80,7 +80,7 @@ fn the_retry_of_a_login_may_add_a_device() {
 #[test]
 fn the_owner_token_promotes_one_existing_account() {
     let mut world = World::with(&["ann", "bob"]);
-    raise(&mut world.state, FOLLOW_LEVEL);
+    raise(&mut world.state, LEVEL_9);
     assert!(!world.state.has_owner());
     must(&mut world, "ann", accept(OWNER_TOKEN));
     assert_eq!(world.state.account_named("ann").unwrap().role, Role::Owner);

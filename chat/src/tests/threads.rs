@@ -5,7 +5,7 @@ use std::{format, string::String, vec::Vec};
 use crate::{
     Action, Body, MessageAction, MessageId, Posting, Rejection, RetentionPolicy, SetChannel,
     ThreadFilter, Tick, Window,
-    limits::{DAY_US, FOLLOW_LEVEL, FOLLOWS_MAX, PAGE_MAX},
+    limits::{DAY_US, FOLLOWS_MAX, LEVEL_9, PAGE_MAX},
     tests::{
         access_kit::{
             assert_round_trip, delete_account, delete_channel, message_id, must, new_team,
@@ -32,7 +32,7 @@ fn ops_at(level: u16) -> World {
 }
 
 pub(super) fn ops() -> World {
-    ops_at(FOLLOW_LEVEL)
+    ops_at(LEVEL_9)
 }
 
 /// A message to `#ops`.
@@ -89,12 +89,12 @@ fn mention_count(world: &World, reader: &str) -> usize {
 
 #[test]
 fn replies_cause_no_follows_below_the_level() {
-    let mut world = ops_at(FOLLOW_LEVEL - 1);
+    let mut world = ops_at(LEVEL_9 - 1);
     let root = message_id(world.send("mia", "#ops", "root"));
     let old_reply = Action::Message(MessageAction::Post(posting(&world, Some(root), &["adam"])));
     must(&mut world, "max", old_reply.clone());
     assert!(PEOPLE.iter().all(|person| followed(&world, person).is_empty()));
-    raise(&mut world.state, FOLLOW_LEVEL);
+    raise(&mut world.state, LEVEL_9);
     must(&mut world, "max", old_reply);
     assert_eq!([followed(&world, "max"), followed(&world, "adam")], [[root], [root]]);
 }
@@ -190,7 +190,7 @@ fn expired_threads_are_not_listed_and_their_replies_stay_collapsed() {
 fn a_restore_keeps_follows() {
     let (mut world, root) = with_thread();
     restore(&mut world);
-    raise(&mut world.state, FOLLOW_LEVEL);
+    raise(&mut world.state, LEVEL_9);
     assert_eq!((followed(&world, "mia"), mention_count(&world, "mia")), ([root].into(), 1));
 }
 

@@ -2,7 +2,7 @@
 
 use crate::{
     Action, Body, Setting, SystemAction, TeamAction,
-    limits::{DAY_US, RESILIENCE_LEVEL},
+    limits::{DAY_US, LEVEL_16},
     tests::{
         access_kit::{assert_round_trip, delete_channel, must, new_team, raise},
         files::upload_file,
@@ -32,7 +32,7 @@ fn record(world: &mut World, since_us: u64, end: Option<(u64, u64)>) {
 /// days, and a message 30.
 fn uncertain() -> (World, u64) {
     let mut world = new_team();
-    raise(&mut world.state, RESILIENCE_LEVEL);
+    raise(&mut world.state, LEVEL_16);
     for setting in
         [Setting::KeepFor { within_us: 30 * DAY_US }, Setting::UndoWithin { within_us: 7 * DAY_US }]
     {
@@ -97,7 +97,7 @@ fn periods_beyond_the_limit_are_merged_and_still_postpone() {
 #[test]
 fn a_period_from_now_covers_messages_whose_log_time_is_frozen_by_a_slow_clock() {
     let mut world = new_team();
-    raise(&mut world.state, RESILIENCE_LEVEL);
+    raise(&mut world.state, LEVEL_16);
     let keep = Setting::KeepFor { within_us: 30 * DAY_US };
     must(&mut world, "olga", Action::Team(TeamAction::Set(keep)));
     let frozen_us = world.state.time_us();
@@ -125,7 +125,7 @@ fn an_undo_period_is_whole_if_the_clock_was_behind_log_time() {
     let slow_us = 3 * DAY_US;
     for (is_open, lag_us) in [(true, u64::MAX), (false, DAY_US + slow_us)] {
         let mut world = new_team();
-        raise(&mut world.state, RESILIENCE_LEVEL);
+        raise(&mut world.state, LEVEL_16);
         let setting = Setting::UndoWithin { within_us: 7 * DAY_US };
         must(&mut world, "olga", Action::Team(TeamAction::Set(setting)));
         world.clock_us += 2 * slow_us;

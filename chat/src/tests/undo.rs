@@ -10,7 +10,7 @@ use crate::{
     AccountId, Action, Body, FileAction, FileRetention, MessageAction, Registration, Rejection,
     RetentionPolicy, Role, SessionId, SetChannel, SetFileLimits, Setting, SystemAction, TeamAction,
     Window,
-    limits::{DAY_US, RESILIENCE_LEVEL, SAFEGUARDS_LEVEL},
+    limits::{DAY_US, LEVEL_15, LEVEL_16},
     scheduled::Ending,
     tests::{
         access_kit::{
@@ -73,7 +73,7 @@ fn files_keep(within_us: u64) -> Action {
 /// A team with a period of a week. `#ops` has mia, max and olga, and a pinned message of max with a file and a reply.
 fn ops(private: bool) -> World {
     let mut world = new_team();
-    raise(&mut world.state, SAFEGUARDS_LEVEL);
+    raise(&mut world.state, LEVEL_15);
     must(&mut world, "olga", undo_within(WEEK_US));
     must(&mut world, "mia", if private { create_private("ops") } else { create("ops") });
     for user in ["max", "olga"] {
@@ -248,7 +248,7 @@ fn account_deletion_and_retention_reach_a_deleted_channel() {
 fn hooks_and_scheduled_messages_stay_off_and_a_bot_needs_its_manager() {
     for is_manager_active in [true, false] {
         let (mut world, ops, (bot, _), _) = with_bot(true);
-        raise(&mut world.state, SAFEGUARDS_LEVEL);
+        raise(&mut world.state, LEVEL_15);
         must(&mut world, "olga", undo_within(WEEK_US));
         for user in ["max", "olga"] {
             must(&mut world, "mia", add_member("ops", user));
@@ -380,7 +380,7 @@ fn a_restored_backup_gives_a_whole_period_again() {
     let id = request(&mut world, "olga", delete_channel("ops"));
     world.clock_us += 10 * 365 * DAY_US;
     restore(&mut world);
-    raise(&mut world.state, SAFEGUARDS_LEVEL);
+    raise(&mut world.state, LEVEL_15);
     wait(&mut world, 0);
     wait(&mut world, WEEK_US - 1);
     must(&mut world, "olga", undo(id));
@@ -423,7 +423,7 @@ fn moderate_ops(world: &World) -> [bool; 2] {
 #[test]
 fn a_guest_returns_without_the_moderator_role() {
     let (mut world, id) = with_demoted_moderator(false);
-    raise(&mut world.state, RESILIENCE_LEVEL);
+    raise(&mut world.state, LEVEL_16);
     assert_eq!(world.state.undo_obstacle(world.id("olga"), id), None);
     must(&mut world, "olga", undo(id));
     assert_eq!(moderate_ops(&world), [true, false]);
@@ -438,7 +438,7 @@ fn a_guest_moderator_of_level_15_loads_and_is_reported_until_the_level_rises() {
         let foreseen = world.state.undo_obstacle(world.id("olga"), id).unwrap();
         must(&mut world, "olga", undo(id));
         assert_eq!(moderate_ops(&world), [true, true]);
-        let loaded = load(&written(&world.state), 99).unwrap().at_level(SAFEGUARDS_LEVEL);
+        let loaded = load(&written(&world.state), 99).unwrap().at_level(LEVEL_15);
         assert_eq!(loaded, world.state);
         let ids =
             format!("conversation {}, account {}", foreseen.channel.unwrap(), world.id("max"));
@@ -455,7 +455,7 @@ fn a_guest_moderator_of_level_15_loads_and_is_reported_until_the_level_rises() {
         assert_eq!(advised.state.rollback_obstacles(), []);
 
         for _ in 0..2 {
-            raise(&mut world.state, RESILIENCE_LEVEL);
+            raise(&mut world.state, LEVEL_16);
             assert_eq!(moderate_ops(&world), [true, false]);
             assert_round_trip(&world.state);
             world.state = world.state.at_level(0);

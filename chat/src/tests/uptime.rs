@@ -2,7 +2,7 @@
 
 use crate::{
     Action, Body, ConversationId, Rejection, Setting, SystemAction, TeamAction,
-    limits::{DAY_US, LEVEL_17, RESILIENCE_LEVEL, RETENTION_US_MAX},
+    limits::{DAY_US, LEVEL_16, LEVEL_17, RETENTION_US_MAX},
     retention::Tick,
     tests::{
         access_kit::{assert_round_trip, delete_channel, must, new_team, raise},
@@ -81,7 +81,7 @@ fn no_clock_shortens_or_prolongs_a_period() {
 #[test]
 fn an_interval_counts_once_and_only_from_level_17() {
     let uptime = SystemAction::Uptime(Uptime { after: 0, elapsed_us: u64::MAX, confirms: None });
-    let mut world = team(RESILIENCE_LEVEL);
+    let mut world = team(LEVEL_16);
     assert_eq!(system(&mut world, uptime.clone()), Err(Rejection::TimeInvalid));
     raise(&mut world.state, LEVEL_17);
     assert_eq!(system(&mut world, uptime.clone()), Ok(()));
@@ -101,7 +101,7 @@ fn the_earlier_of_date_and_stamp_is_confirmed_and_ends_no_undo_period() {
 
 #[test]
 fn an_upgrade_begins_every_period_again_and_shows_the_delay() {
-    let mut world = team(RESILIENCE_LEVEL);
+    let mut world = team(LEVEL_16);
     world.clock_us += 40 * DAY_US;
     raise(&mut world.state, LEVEL_17);
     log(&mut world, 0, None);
@@ -121,7 +121,7 @@ fn an_upgrade_begins_every_period_again_and_shows_the_delay() {
 
 #[test]
 fn an_uncertain_period_of_level_16_limits_a_confirmation_but_not_the_uptime() {
-    let mut world = team(RESILIENCE_LEVEL);
+    let mut world = team(LEVEL_16);
     let since_us = world.clock_us - DAY_US;
     system(&mut world, SystemAction::UncertainTime(UncertainTime { since_us, end: None })).unwrap();
     raise(&mut world.state, LEVEL_17);
@@ -137,7 +137,7 @@ fn a_restore_resumes_the_uptime_and_restarts_undo_periods() {
     let mut world = team(LEVEL_17);
     log(&mut world, 0, None);
     log(&mut world, 6, None);
-    world.state = world.state.clone().without_sessions().at_level(RESILIENCE_LEVEL);
+    world.state = world.state.clone().without_sessions().at_level(LEVEL_16);
     world.clock_us += 300 * DAY_US;
     system(&mut world, SystemAction::RestartUndoPeriods).unwrap();
     assert_eq!(due(&world, world.clock_us.into()), [true, false, false]);
@@ -148,7 +148,7 @@ fn a_restore_resumes_the_uptime_and_restarts_undo_periods() {
 
 #[test]
 fn below_level_17_both_the_date_and_the_nodes_own_uptime_must_agree() {
-    let (world, mut table) = (team(RESILIENCE_LEVEL), UptimeTable::default());
+    let (world, mut table) = (team(LEVEL_16), UptimeTable::default());
     let at = |table: &UptimeTable, days: u64| {
         due(&world, ExpiryTime { local: Some(table), ..(world.clock_us + days * DAY_US).into() })
     };

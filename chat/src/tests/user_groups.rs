@@ -13,7 +13,7 @@ use crate::{
     AccountId, Action, BotAction, ConversationId, Details, MessageAction, MessageId, Posting,
     Rejection, Role, TeamAction,
     bots::cards::Byline,
-    limits::{DAY_US, SCHEDULE_LEVEL},
+    limits::{DAY_US, LEVEL_14},
     mentions::HERE,
     notifications::{KEYWORD_BYTES_MAX, KEYWORDS_MAX},
     user_groups::{
@@ -25,7 +25,7 @@ use crate::{
 /// `#ops` with its moderator mia, max, the admin adam and a bot; and that bot's token and hook.
 pub(super) fn ops() -> (World, ConversationId, Token, Token) {
     let (mut world, ops, token, hook) = with_bot(false);
-    raise(&mut world.state, SCHEDULE_LEVEL);
+    raise(&mut world.state, LEVEL_14);
     must(&mut world, "max", join("ops"));
     (world, ops, token, hook)
 }

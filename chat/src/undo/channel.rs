@@ -214,7 +214,7 @@ impl State {
         conversation
             .members
             .insert(account, Member { joined, read_upto, marked_unread: 0, own_after, wrote });
-        let may_moderate = self.level < limits::RESILIENCE_LEVEL || !self.is_guest(account);
+        let may_moderate = self.level < limits::LEVEL_16 || !self.is_guest(account);
         if is_moderator
             && may_moderate
             && let Some(channel) = self.channel_known_mut(id)

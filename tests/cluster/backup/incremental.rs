@@ -96,13 +96,13 @@ async fn backups_are_single_files_until_the_cluster_has_level_15() {
     let dir = shared.path();
     let mut cluster = Cluster::init(PROGRAMS, 1);
     cluster.configure(&incremental_schedule(dir));
-    cluster.set_feature_level(1, chat::limits::SAFEGUARDS_LEVEL - 1);
+    cluster.set_feature_level(1, chat::limits::LEVEL_15 - 1);
     cluster.spawn_all().await;
     await_backups(dir, 1, 1).await;
     cluster.kill(1);
     assert!(!backups(dir, 1).iter().any(|path| is_point(path)));
 
-    cluster.set_feature_level(1, chat::limits::SAFEGUARDS_LEVEL);
+    cluster.set_feature_level(1, chat::limits::LEVEL_15);
     cluster.spawn_all().await;
     let are_points = async || backups(dir, 1).iter().all(|path| is_point(path));
     eventually("the restore points have replaced the single files", are_points).await;

@@ -112,7 +112,7 @@ async fn a_missing_directory_is_reported_and_a_restart_keeps_the_schedule() {
     let mut cluster = Cluster::init(PROGRAMS, 1);
     cluster.configure(&schedule(&dir));
     // Below the level that can audit backups.
-    cluster.set_feature_level(1, chat::limits::SYSTEM_LEVEL - 1);
+    cluster.set_feature_level(1, chat::limits::LEVEL_10 - 1);
     cluster.spawn_all().await;
     let owner = cluster.owner().await;
     let token = owner.token().unwrap();

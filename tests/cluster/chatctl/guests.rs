@@ -14,7 +14,7 @@ async fn set_up(cluster: &Cluster) -> Profiles<'_> {
     cli.stdout("alice", &["register", "alice", "--invite", &cluster.owner_token()]);
     eventually("the cluster has the feature level for guests", async || {
         cli.json("alice", &["cluster", "status"])[0]["level"].as_u64()
-            >= Some(chat::limits::PEOPLE_LEVEL.into())
+            >= Some(chat::limits::LEVEL_15.into())
     })
     .await;
     cli

@@ -3,7 +3,7 @@
 
 use std::fs;
 
-use chat::limits::{NEWEST_LEVEL, RECOVERY_LEVEL};
+use chat::limits::{LEVEL_14, NEWEST_LEVEL};
 use engine::{backup::contents::Contents, config::Config};
 use serde_json::{Value, json};
 use tests::{
@@ -55,7 +55,7 @@ async fn assert_all_data(api: &Api) {
 async fn the_data_directory_opens_intact_stays_held_and_continues() {
     let _lock = RELEASE.lock_address().await;
     let mut cluster = RELEASE.unpack(PROGRAMS);
-    assert_eq!(read_log(&cluster, RECOVERY_LEVEL).0, command_names(&COMMANDS));
+    assert_eq!(read_log(&cluster, LEVEL_14).0, command_names(&COMMANDS));
     Config::read(&cluster.dir().join("example.toml")).unwrap();
 
     fs::write(cluster.node_dir(1).join("data/HOLD_LEVEL"), "").unwrap();
@@ -65,7 +65,7 @@ async fn the_data_directory_opens_intact_stays_held_and_continues() {
     let hash = api.get("ann", &format!("/v1/cluster/hash?index={}", state["index"])).await;
     assert_eq!(hash["hash"], state["hash"], "the same entries produce the same state");
     assert_all_data(&api).await;
-    await_level(&api, RECOVERY_LEVEL).await;
+    await_level(&api, LEVEL_14).await;
 
     api.request("ann", reqwest::Method::POST, "/v1/admin/cluster/release-level", Value::Null).await;
     continue_and_restart(&mut cluster, &api).await;

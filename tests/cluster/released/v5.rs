@@ -1,7 +1,7 @@
 //! Golden data of release 0.5.0 (`tests/golden/v5-node`): its data directories, backups and configuration files open
 //! without loss, including those that this release could not load itself.
 
-use chat::limits::{NEWEST_LEVEL, SAFEGUARDS_LEVEL};
+use chat::limits::{LEVEL_15, NEWEST_LEVEL};
 use engine::config::Config;
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -55,11 +55,11 @@ async fn continue_and_restart(cluster: &mut Cluster, api: &Api) -> Api {
 async fn the_data_directory_opens_intact_stays_held_and_continues() {
     let _lock = RELEASE.lock_address().await;
     let mut cluster = RELEASE.unpack(PROGRAMS);
-    assert_eq!(read_log(&cluster, SAFEGUARDS_LEVEL).0, command_names(&COMMANDS));
+    assert_eq!(read_log(&cluster, LEVEL_15).0, command_names(&COMMANDS));
     for file in ["example.toml", "node-1/full.toml"] {
         Config::read(&cluster.dir().join(file)).unwrap();
     }
-    let api = start_held(&mut cluster, RELEASE, SAFEGUARDS_LEVEL).await;
+    let api = start_held(&mut cluster, RELEASE, LEVEL_15).await;
     assert_hash(&api, RELEASE, 0).await;
     let mut api = continue_and_restart(&mut cluster, &api).await;
     for round in RELEASE.json_lines("credentials.jsonl") {
@@ -76,7 +76,7 @@ async fn the_backup_and_the_restore_point_restore_completely_and_continue() {
     let original = RELEASE.unpack(PROGRAMS);
     for backup in backups(&original, RELEASE) {
         let mut cluster = restore(&original, &backup);
-        let api = start_held(&mut cluster, RELEASE, SAFEGUARDS_LEVEL).await;
+        let api = start_held(&mut cluster, RELEASE, LEVEL_15).await;
         continue_and_restart(&mut cluster, &api).await;
     }
 }
@@ -98,7 +98,7 @@ async fn assert_corrected_by_the_next_level(cluster: &mut Cluster, api: &Api) {
 async fn the_unloadable_data_directory_starts() {
     let _lock = RELEASE.lock_address().await;
     let mut cluster = RELEASE.unpack_file(PROGRAMS, "unloadable.tar.gz");
-    let api = start_held(&mut cluster, RELEASE, SAFEGUARDS_LEVEL).await;
+    let api = start_held(&mut cluster, RELEASE, LEVEL_15).await;
     assert_hash(&api, RELEASE, 1).await;
     let cli = Cli::logged_in(&cluster, "ann");
     let warns = || {
@@ -114,13 +114,13 @@ async fn the_unloadable_data_directory_starts() {
 async fn the_unloadable_data_directory_is_recovered() {
     let _lock = RELEASE.lock_address().await;
     let (mut cluster, _) = RELEASE.unpack_file(PROGRAMS, "unloadable.tar.gz").recover();
-    let api = start_held(&mut cluster, RELEASE, SAFEGUARDS_LEVEL).await;
+    let api = start_held(&mut cluster, RELEASE, LEVEL_15).await;
     assert_corrected_by_the_next_level(&mut cluster, &api).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_unloadable_backup_restores() {
     let mut cluster = restore(&RELEASE.unpack(PROGRAMS), &RELEASE.file("unloadable.backup"));
-    let api = start_held(&mut cluster, RELEASE, SAFEGUARDS_LEVEL).await;
+    let api = start_held(&mut cluster, RELEASE, LEVEL_15).await;
     assert_corrected_by_the_next_level(&mut cluster, &api).await;
 }

@@ -1,7 +1,7 @@
 //! Golden data of release 0.6.0 (`tests/golden/v6-node`): its data directory, backups and configuration files open
 //! without loss.
 
-use chat::limits::{NEWEST_LEVEL, RESILIENCE_LEVEL};
+use chat::limits::{LEVEL_16, NEWEST_LEVEL};
 use engine::config::Config;
 use serde_json::{Value, json};
 use tests::{
@@ -55,11 +55,11 @@ async fn continue_and_restart(cluster: &mut Cluster, api: &Api) {
 async fn the_data_directory_opens_intact_stays_held_and_continues() {
     let _lock = RELEASE.lock_address().await;
     let mut cluster = RELEASE.unpack(PROGRAMS);
-    assert_eq!(read_log(&cluster, RESILIENCE_LEVEL).0, command_names(&COMMANDS));
+    assert_eq!(read_log(&cluster, LEVEL_16).0, command_names(&COMMANDS));
     for file in ["example.toml", "node-1/full.toml"] {
         Config::read(&cluster.dir().join(file)).unwrap();
     }
-    let api = start_held(&mut cluster, RELEASE, RESILIENCE_LEVEL).await;
+    let api = start_held(&mut cluster, RELEASE, LEVEL_16).await;
     assert_hash(&api, RELEASE, 0).await;
     Cli::logged_in(&cluster, "ann").expect(0, &["cluster", "remove", "4", "--yes"]);
     // The node now follows its clock, by which the first session may have ended.
@@ -73,7 +73,7 @@ async fn the_backup_and_the_restore_point_restore_completely_and_continue() {
     let original = RELEASE.unpack(PROGRAMS);
     for backup in backups(&original, RELEASE) {
         let mut cluster = restore(&original, &backup);
-        let api = start_held(&mut cluster, RELEASE, RESILIENCE_LEVEL).await;
+        let api = start_held(&mut cluster, RELEASE, LEVEL_16).await;
         continue_and_restart(&mut cluster, &api).await;
     }
 }

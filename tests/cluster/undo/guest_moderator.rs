@@ -1,7 +1,7 @@
 //! A moderator becomes a guest between the deletion of a channel and its undo. `packaging/try-upgrade` runs the same
 //! commands with the binaries of release 0.5.0.
 
-use chat::limits::{NEWEST_LEVEL, SAFEGUARDS_LEVEL};
+use chat::limits::{LEVEL_15, NEWEST_LEVEL};
 use chatctl::Client;
 use serde_json::{Value, json};
 use tests::{
@@ -33,7 +33,7 @@ fn assert_bob_is_an_ordinary_guest(cli: &Cli) {
 
 /// Three upgraded nodes that are held at the level of release 0.5.0.
 async fn held_cluster() -> (Cluster, Client, Cli) {
-    let (mut cluster, owner, cli) = crate::level_hold::cluster_at(3, SAFEGUARDS_LEVEL).await;
+    let (mut cluster, owner, cli) = crate::level_hold::cluster_at(3, LEVEL_15).await;
     cli.expect(0, &["cluster", "hold-level"]);
     cluster.kill_all(&[1, 2, 3]);
     crate::level_hold::start(&mut cluster, &[1, 2, 3], NEWEST_LEVEL).await;
@@ -103,5 +103,5 @@ async fn a_held_cluster_restores_the_channel_while_the_guest_is_suspended() {
     cli.expect(0, &["admin", "suspend", "bob", "--undo"]);
     cli.expect(0, &["channel", "invite", "x", "bob"]);
     assert_bob_is_an_ordinary_guest(&cli);
-    assert_eq!(owner.cluster().await.unwrap().level, Some(SAFEGUARDS_LEVEL));
+    assert_eq!(owner.cluster().await.unwrap().level, Some(LEVEL_15));
 }

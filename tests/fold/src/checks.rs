@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, convert::Infallible};
 use chat::{
     Body, Command, ConversationId, FileId, FileRetention, RequestId, State, SystemAction,
     email::MailStep,
-    limits::{DAY_US, RESILIENCE_LEVEL},
+    limits::{DAY_US, LEVEL_16},
     policy::VIOLATIONS_MAX,
     uncertain_time::{Confirmation, UncertainTime},
     undo::UNDO_WITHIN_US_MAX,
@@ -25,7 +25,7 @@ pub(crate) fn policy(state: &State, level: u16) {
     let (frozen, others): (Vec<_>, Vec<_>) = state
         .policy_violations()
         .into_iter()
-        .partition(|it| it.rule == "guest_moderator" && level < RESILIENCE_LEVEL);
+        .partition(|it| it.rule == "guest_moderator" && level < LEVEL_16);
     assert_eq!(others, [], "a policy rule is broken");
     let reported = state.rollback_obstacles().into_iter().filter(|it| it.channel.is_some());
     assert_eq!(frozen.len(), reported.take(VIOLATIONS_MAX).count(), "an obstacle is not reported");

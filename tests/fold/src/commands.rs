@@ -28,7 +28,7 @@ mod team;
 use chat::{
     Action, Body, DeviceSignIn, FileId, FileTick, FirstFactor, Registration, Role, Setting,
     SystemAction, TeamAction, Tick,
-    limits::{DEVICE_BYTES_MAX, PEOPLE_LEVEL, SAFEGUARDS_LEVEL, TEXT_BYTES_MAX, TOPIC_BYTES_MAX},
+    limits::{DEVICE_BYTES_MAX, LEVEL_15, TEXT_BYTES_MAX, TOPIC_BYTES_MAX},
     permissions::Permission,
     uptime::UptimeTable,
 };
@@ -219,7 +219,7 @@ impl Draw<'_> {
             return Some(Body::System(SystemAction::Uptime(self.uptime())));
         }
         let is_owner = state.check_permission(actor, Permission::SetUndoPeriod).is_ok();
-        (is_owner && state.data_level() >= SAFEGUARDS_LEVEL && self.one_in(2)).then_some(())?;
+        (is_owner && state.data_level() >= LEVEL_15 && self.one_in(2)).then_some(())?;
         let action = if state.undo_within_us() == 0 {
             TeamAction::Set(Setting::UndoWithin { within_us: self.duration_us() })
         } else if self.one_in(2) {
@@ -242,7 +242,7 @@ impl Draw<'_> {
             return Some(Body::System(SystemAction::EndGuest(guest)));
         }
         let is_owner = state.check_permission(actor, Permission::SetRole).is_ok();
-        (is_owner && state.data_level() >= PEOPLE_LEVEL && self.favored & 1 == 1).then_some(())?;
+        (is_owner && state.data_level() >= LEVEL_15 && self.favored & 1 == 1).then_some(())?;
         let action = if state.registration() == Registration::Open {
             Action::SetRegistration { registration: Registration::Invite }
         } else if state.is_guest(self.focus.other) {

@@ -7,10 +7,7 @@ use std::collections::BTreeMap;
 use chat::{
     AccountId, Action, Applied, Body, Command, ConversationId, Genesis, Register, RequestId, State,
     TeamAction,
-    limits::{
-        ARE_SHRUNK, DAY_US, FILES_LEVEL, IMPORT_LEVEL, NEWEST_LEVEL, RECOVERY_LEVEL,
-        SAFEGUARDS_LEVEL, SECOND_US,
-    },
+    limits::{ARE_SHRUNK, DAY_US, LEVEL_6, LEVEL_13, LEVEL_14, LEVEL_15, NEWEST_LEVEL, SECOND_US},
 };
 use fastrand::Rng;
 
@@ -152,8 +149,7 @@ impl<'a> Run<'a> {
     /// Prefers the levels at which releases have left clusters.
     fn raise_level(&mut self) {
         let any = self.rng.u16(1..=NEWEST_LEVEL);
-        let levels =
-            [1, FILES_LEVEL, IMPORT_LEVEL, RECOVERY_LEVEL, SAFEGUARDS_LEVEL, NEWEST_LEVEL, any];
+        let levels = [1, LEVEL_6, LEVEL_13, LEVEL_14, LEVEL_15, NEWEST_LEVEL, any];
         self.level = self.level.max(levels[self.rng.usize(..levels.len())]);
         self.state.pass_level(self.state.applied() + 1, self.level);
     }

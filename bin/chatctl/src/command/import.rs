@@ -17,7 +17,7 @@ use std::{
     time::Duration,
 };
 
-use chat::limits::{FILE_BYTES_DEFAULT, SOURCES_LEVEL};
+use chat::limits::{FILE_BYTES_DEFAULT, LEVEL_14};
 use clap::{Args, Subcommand};
 use importer::{
     archive::{Archive, Export as _, Format},
@@ -174,7 +174,7 @@ async fn import(app: &App, format: Format, args: &ArchiveArgs) -> Result<(), Cli
     let (archive, mut plan) = read(app, format, args, path).await?;
     let owner = running.as_ref().map_or_else(|| app.user(), |state| Ok(&state.by))?;
     let level = client.cluster().await?.level;
-    if level >= Some(SOURCES_LEVEL) {
+    if level >= Some(LEVEL_14) {
         let applied_steps = running.as_ref().map_or(0, |state| state.next_step);
         plan.continue_after(
             &client.earlier_imports().await?,

@@ -5,7 +5,7 @@ use crate::{
     Registration, Role,
     email::MailKey,
     guests::GuestTerms,
-    limits::{NEWEST_LEVEL, PEOPLE_LEVEL, REASON_BYTES_MAX},
+    limits::{LEVEL_15, NEWEST_LEVEL, REASON_BYTES_MAX},
     tests::{
         access_kit::{add_member, leave, raise},
         api_tokens::{self, create_token, issue},
@@ -80,7 +80,7 @@ fn a_linked_guest_has_no_password_and_cannot_evade_rechecks() {
 fn an_invite_that_cannot_work_says_why() {
     let mut world = without_passwords();
     let problem = |world: &World| world.state.open_invites(None, 0)[0].problem.map(|it| it.code);
-    world.state.level = PEOPLE_LEVEL;
+    world.state.level = LEVEL_15;
     assert_eq!(register_by(&mut world, "gus", 1), Err(Rejection::PasswordLoginDisabled));
     assert_eq!(problem(&world), Some("guest_needs_upgrade"));
     raise(&mut world.state, NEWEST_LEVEL);
@@ -130,7 +130,7 @@ fn an_invite_with_another_role_revokes_the_earlier_one() {
 #[test]
 fn a_spare_invite_of_level_15_is_refused_by_the_node_and_revoked_by_the_upgrade() {
     let mut world = closed_team();
-    world.state.level = PEOPLE_LEVEL;
+    world.state.level = LEVEL_15;
     invite_to_project(&mut world, 1, false);
     invite_to_project(&mut world, 2, true);
     register_by(&mut world, "dan", 2).unwrap();

@@ -7,7 +7,7 @@ use crate::{
     AccountAction, AccountId, Action, AuditAction, CommandResponse, FirstFactor, Outcome,
     Rejection, RequestId, Reset, Role, SetChannel, Setting, TeamAction, TokenHash,
     import::{CLAIM_LIFETIME_US, CLAIM_LINKS_PER_COMMAND_MAX, ImportAction, NewAccount, Step},
-    limits::{DAY_US, NOTICES_LEVEL, RESETS_MAX},
+    limits::{DAY_US, LEVEL_14, RESETS_MAX},
     second_factor::Code,
     sso::SsoLogin,
     tests::{
@@ -227,7 +227,7 @@ fn a_team_has_more_claim_links_than_reset_links_and_using_them_displaces_none() 
 #[test]
 fn claiming_joins_the_default_channels_once() {
     let (mut world, zoe) = issued();
-    raise(&mut world.state, NOTICES_LEVEL);
+    raise(&mut world.state, LEVEL_14);
     must(&mut world, "olga", create("welcome"));
     let change =
         SetChannel { channel: "welcome".into(), is_default: Some(true), ..SetChannel::default() };

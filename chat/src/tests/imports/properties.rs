@@ -15,7 +15,7 @@ use crate::{
         ConversationKind, ImportAction, ImportStatus, ImportStep, NewAccount, NewConversation,
         NewMessage, Step,
     },
-    limits::{DAY_US, IMPORT_LEVEL},
+    limits::{DAY_US, LEVEL_13},
     tests::{
         access_kit::{assert_round_trip, delete_account},
         access_properties::{access_command, check_invariants, founding},
@@ -289,7 +289,7 @@ proptest! {
 
     #[test]
     fn invariants_hold_during_and_after_imports(turns in prop::collection::vec(turn(), 0..150)) {
-        let mut state = start().at_level(IMPORT_LEVEL);
+        let mut state = start().at_level(LEVEL_13);
         founding().iter().for_each(|command| apply(&mut state, command));
         for turn in turns {
             let command = match turn {

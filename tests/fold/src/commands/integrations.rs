@@ -15,8 +15,7 @@ use chat::{
     },
     delivery::{DELIVERY_STREAMS_MAX, Delivered, StreamId},
     limits::{
-        DISPLAY_NAME_BYTES_MAX, MENTIONS_MAX, REASON_BYTES_MAX, SECOND_US, SOCKETS_LEVEL,
-        TEXT_BYTES_MAX,
+        DISPLAY_NAME_BYTES_MAX, LEVEL_15, MENTIONS_MAX, REASON_BYTES_MAX, SECOND_US, TEXT_BYTES_MAX,
     },
     push::{PUBLIC_KEY_BYTES, Pushed, SEALED_BYTES_MAX, VapidKey},
     sso::{REFRESH_TOKEN_BYTES_MAX, Rechecked},
@@ -121,7 +120,7 @@ impl Draw<'_> {
     /// Sometimes draws the next step towards a message with a layout, which needs a bot with a token that can write.
     pub(super) fn layout_step(&mut self) -> Option<Body> {
         let (state, actor) = (self.state, self.focus.actor);
-        (state.data_level() >= SOCKETS_LEVEL && self.favored & 2 == 2).then_some(())?;
+        (state.data_level() >= LEVEL_15 && self.favored & 2 == 2).then_some(())?;
         let bot = state
             .bots(actor)
             .ok()?

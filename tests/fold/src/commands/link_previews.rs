@@ -2,7 +2,7 @@
 
 use chat::{
     Action, Body, Bytes, ChunkPosition, FileChunk, ImageFormat, Setting, SystemAction, TeamAction,
-    limits::RESILIENCE_LEVEL,
+    limits::LEVEL_16,
     link_previews::{
         LEADER_SESSION, LINE_BYTES_MAX, LINKS_MAX, LinkPreview, PreviewScope, PreviewStep,
         QueuedLinks,
@@ -35,7 +35,7 @@ impl Draw<'_> {
     /// Sometimes draws the next step towards a preview with an image.
     pub(super) fn link_step(&mut self) -> Option<Body> {
         let (state, account) = (self.state, self.focus.actor);
-        (state.data_level() >= RESILIENCE_LEVEL && self.favored & 4 == 4).then_some(())?;
+        (state.data_level() >= LEVEL_16 && self.favored & 4 == 4).then_some(())?;
         if let Some(queued) = self.own_links().filter(|_| !self.one_in(4)) {
             let is_empty = |file: &_| state.file(account, *file).is_ok_and(|it| it.received == 0);
             if let Some(file) = queued.image.filter(is_empty) {

@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use chat::limits::{NEWEST_LEVEL, STORAGE_LEVEL};
+use chat::limits::{LEVEL_15, NEWEST_LEVEL};
 use election::{EntryId, Index, NodeId, Term, VoterId};
 use replication::{ClusterConfig, LINEAGE_LEVEL};
 
@@ -23,7 +23,7 @@ pub(super) const fn oldest_build(seed: u64) -> u16 {
         0 => 1,
         1 => LINEAGE_LEVEL - 1,
         2 => LINEAGE_LEVEL,
-        7 => STORAGE_LEVEL - 1,
+        7 => LEVEL_15 - 1,
         _ => NEWEST_LEVEL,
     }
 }
@@ -42,7 +42,7 @@ impl Levels {
         let newest = match oldest_build {
             ..=LINEAGE_LEVEL => LINEAGE_LEVEL,
             NEWEST_LEVEL => NEWEST_LEVEL,
-            _ => STORAGE_LEVEL,
+            _ => LEVEL_15,
         };
         Self { newest, reported: BTreeMap::new(), checked: BTreeSet::new() }
     }
@@ -83,7 +83,7 @@ impl World {
         // Seeds with the old layout upgrade whenever a node with history files restarts.
         let has_history =
             || self.nodes[&id].disk.names().iter().any(|it| it.starts_with("history-"));
-        let is_newer = if newest == STORAGE_LEVEL {
+        let is_newer = if newest == LEVEL_15 {
             has_history()
         } else {
             self.rng.chance(self.mix.upgrade_per_mille)

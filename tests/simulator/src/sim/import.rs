@@ -14,7 +14,7 @@ use chat::{
     import::{
         ConversationKind, ImportAction, ImportStep, NewAccount, NewConversation, NewMessage, Step,
     },
-    limits::{DAY_US, IMPORT_LEVEL, PAGE_MAX},
+    limits::{DAY_US, LEVEL_13, PAGE_MAX},
 };
 use election::NodeId;
 
@@ -251,7 +251,7 @@ impl World {
         let (state, now) = (process.runtime.state(), self.queue.now());
         let is_due = importer.finished_by.is_none()
             && (self.is_healed || importer.next_window_us <= now.0)
-            && process.runtime.replica().status().config.level >= IMPORT_LEVEL;
+            && process.runtime.replica().status().config.level >= LEVEL_13;
         let is_owner = |account| state.account(account).is_some_and(|it| it.role == Role::Owner);
         let owner =
             self.workload.sessions().filter(|_| is_due).find(|(account, _)| is_owner(*account));

@@ -1,6 +1,6 @@
 //! Wrong clocks across restarts, and the checks that they neither move log time ahead nor cause writes.
 
-use chat::limits::{RESILIENCE_LEVEL, SECOND_US};
+use chat::limits::{LEVEL_16, SECOND_US};
 use election::{Micros, NodeId};
 
 use super::{
@@ -80,7 +80,7 @@ impl World {
     fn may_go_wrong(&self, id: NodeId) -> bool {
         let config = self.checkers.newest_config();
         self.duties.is_some()
-            && self.reference.data_level() >= RESILIENCE_LEVEL
+            && self.reference.data_level() >= LEVEL_16
             && config.target_size >= 3
             && config.voters.iter().any(|voter| voter.node == id)
             && !self.nodes.values().any(|node| node.clocks.is_wrong())

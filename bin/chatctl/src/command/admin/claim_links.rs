@@ -5,7 +5,7 @@ use std::{
     path::PathBuf,
 };
 
-use chat::limits::SOURCES_LEVEL;
+use chat::limits::LEVEL_14;
 use clap::Args;
 use importer::mapping::{Addresses, Mapping};
 use serde::Serialize;
@@ -81,7 +81,7 @@ pub(super) async fn run(app: &App, args: ClaimLinksArgs) -> Result<(), ClientErr
         return Err(ClientError::usage("no links were issued"));
     }
     let client = app.client()?;
-    let has_sources = mapping.is_some() && client.cluster().await?.level >= Some(SOURCES_LEVEL);
+    let has_sources = mapping.is_some() && client.cluster().await?.level >= Some(LEVEL_14);
     let earlier = if has_sources { client.earlier_imports().await? } else { Vec::new() };
     let addresses = mapping.as_ref().map(|it| Addresses::new(it, &earlier));
     if let Some(addresses) = addresses.as_ref().filter(|_| args.send) {

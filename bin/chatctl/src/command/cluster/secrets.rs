@@ -2,7 +2,7 @@
 
 use std::io::{self, IsTerminal as _};
 
-use chat::limits::SAFEGUARDS_LEVEL;
+use chat::limits::LEVEL_15;
 use serde_json::json;
 
 use crate::{ClientError, ClusterStatus, app::App, confirm::confirm_yes, output::visible_line};
@@ -20,7 +20,7 @@ pub(super) async fn drop_unreadable(app: &App, yes: bool) -> Result<(), ClientEr
     let keys = missing_keys(&status);
     let can_ask = !app.no_input && io::stdin().is_terminal();
     // Access tokens are sealed too, so a leaked key endangers the sessions even if the cluster stores no secret.
-    let ends_sessions = status.level >= Some(SAFEGUARDS_LEVEL);
+    let ends_sessions = status.level >= Some(LEVEL_15);
     if keys.is_empty() && !(ends_sessions && (yes || can_ask)) {
         let hint = if ends_sessions { "; add --yes to end all other sessions" } else { "" };
         return app.output.done(

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use chat::{
     import::{ConversationKind, free_name},
-    limits::{FILES_MAX, PEOPLE_LEVEL, SECOND_US, SOURCES_LEVEL},
+    limits::{FILES_MAX, LEVEL_14, LEVEL_15, SECOND_US},
 };
 use importer::plan::{Plan, PlannedConversation};
 use serde_json::Value;
@@ -73,8 +73,8 @@ impl Survey {
             .collect();
         Ok(Self {
             owner: owner.to_owned(),
-            has_sources: level >= Some(SOURCES_LEVEL),
-            has_guest_role: level >= Some(PEOPLE_LEVEL),
+            has_sources: level >= Some(LEVEL_14),
+            has_guest_role: level >= Some(LEVEL_15),
             quota: client.file_quota().await?,
             replaced,
             usernames: users.into_iter().map(|user| user.name).collect(),

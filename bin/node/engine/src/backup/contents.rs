@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use chat::{CheckpointError, bots::incoming::HookView, limits::IMPORT_LEVEL, sealed::SealKeyId};
+use chat::{CheckpointError, bots::incoming::HookView, limits::LEVEL_13, sealed::SealKeyId};
 use replicated_log::check::compare_encoding;
 use replication::{CheckpointHeader, Settings};
 use wal::{CheckpointId, IndexSet};
@@ -70,7 +70,7 @@ impl Contents {
             settings,
             is_point,
             // Only the settings tell a backup of release 0.3.0 from an older one.
-            level: state.data_level().max(settings.map_or(0, |_| IMPORT_LEVEL)),
+            level: state.data_level().max(settings.map_or(0, |_| LEVEL_13)),
             id,
             is_lossy: is_lossy(&state, id),
             live,

@@ -5,7 +5,7 @@ mod field_pairs;
 use chat::{
     Body, Command, Register, RequestId,
     batch::PARTS_MAX,
-    limits::{LEVEL_17, RESILIENCE_LEVEL},
+    limits::{LEVEL_16, LEVEL_17},
 };
 use engine::genesis::token_hash;
 use serde_json::{Value, json};
@@ -17,7 +17,7 @@ use super::{
     harness::{Node, OWNER_TOKEN, TestResponse, key, recv_frame, soon},
 };
 
-const LEVELS: [u16; 2] = [RESILIENCE_LEVEL, LEVEL_17];
+const LEVELS: [u16; 2] = [LEVEL_16, LEVEL_17];
 const SETTINGS: &str = "PATCH /v1/admin/settings";
 
 /// Hashing a password for each team would take most of the tests' time.
@@ -116,7 +116,7 @@ fn split_requests() -> [(&'static str, Value); 9] {
 
 #[tokio::test]
 async fn a_retry_has_no_second_effect_also_across_the_upgrade() {
-    for [first, second] in [[RESILIENCE_LEVEL; 2], LEVELS, [LEVEL_17; 2]] {
+    for [first, second] in [[LEVEL_16; 2], LEVELS, [LEVEL_17; 2]] {
         let team = Team::at(first).await;
         for (request, body) in split_requests() {
             let (key, mut results) = (fresh_key(), Vec::new());
@@ -169,7 +169,7 @@ async fn a_request_uses_no_other_key_of_a_counting_client() {
 
 #[tokio::test]
 async fn a_part_that_needs_an_upgrade_or_a_used_key_stops_the_others() {
-    let (team, key) = (Team::at(RESILIENCE_LEVEL - 1).await, counter());
+    let (team, key) = (Team::at(LEVEL_16 - 1).await, counter());
     team.must(&key(1), "POST /v1/messages", &json!({"to": "@bob", "text": "hi"})).await;
     let before = team.node.service.applied_index();
     for (field, code) in [("call_url", "upgrade_under_way"), ("name", "request_id_conflict")] {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use chat::limits::SCALE_LEVEL;
+use chat::limits::LEVEL_14;
 use engine::seal::SealKey;
 use reqwest::StatusCode;
 use serde_json::{Value, json};
@@ -27,7 +27,7 @@ async fn tokens_are_logged_only_without_a_seal_key_or_the_feature_level() {
     let node = Node::at_newest_level();
     let login = node.register("ann").await;
     for (has_key, level, entries) in
-        [(false, SCALE_LEVEL, 2), (true, SCALE_LEVEL - 1, 2), (true, SCALE_LEVEL, 0)]
+        [(false, LEVEL_14, 2), (true, LEVEL_14 - 1, 2), (true, LEVEL_14, 0)]
     {
         node.service.set_seal_key(has_key.then(SealKey::generate));
         node.core.set_feature_level(level);

@@ -10,7 +10,7 @@ const SETTINGS: &str = "/v1/admin/settings";
 #[tokio::test]
 async fn settings_support_partial_updates_and_require_permission() {
     let node = Node::start();
-    node.core.set_feature_level(chat::limits::BOTS_LEVEL);
+    node.core.set_feature_level(chat::limits::LEVEL_11);
     let body = json!({"name": "ann", "password": PASSWORD, "invite": OWNER_TOKEN});
     let owner = node.call(Method::POST, "/v1/register", None, Some(body)).await;
     let owner = owner.json["token"].as_str().unwrap().to_owned();

@@ -10,10 +10,7 @@ use std::time::Duration;
 use chat::{
     Body, ConversationId, SystemAction,
     email::MailStep,
-    limits::{
-        ACCESS_LEVEL, FILES_LEVEL, LEVEL_17, REQUEST_AHEAD_US_MAX, SAFEGUARDS_LEVEL, SECOND_US,
-        TEAM_LEVEL,
-    },
+    limits::{LEVEL_4, LEVEL_6, LEVEL_7, LEVEL_15, LEVEL_17, REQUEST_AHEAD_US_MAX, SECOND_US},
     uptime::{ExpiryTime, Uptime},
 };
 
@@ -33,22 +30,22 @@ type Search = fn(&mut Expiry, &Node<'_>, ExpiryTime<'_>) -> Option<Body>;
 /// next search after a failure, so that one kind of item cannot block the others.
 const SEARCHES: [(u16, Search); 8] = [
     // Guests are first, because their open pages wait for it.
-    (SAFEGUARDS_LEVEL, |_, node, _| {
+    (LEVEL_15, |_, node, _| {
         node.state.guest_due(node.clock.due_us()?).map(SystemAction::EndGuest).map(Body::System)
     }),
     (LEVEL_17, |duty, node, _| {
         duty.counter.due(node.state, node.now().wall_us, duty.trusted_downtime).map(body_of)
     }),
-    (SAFEGUARDS_LEVEL, |_, node, time| node.state.undo_due(time).map(Body::System)),
-    (SAFEGUARDS_LEVEL, |_, node, _| {
+    (LEVEL_15, |_, node, time| node.state.undo_due(time).map(Body::System)),
+    (LEVEL_15, |_, node, _| {
         node.state.unneeded_mails(node.clock.due_us()?).next()?;
         Some(Body::System(SystemAction::Mail(MailStep::Sweep)))
     }),
-    (TEAM_LEVEL, Expiry::expired_messages),
-    (SAFEGUARDS_LEVEL, |_, node, time| {
+    (LEVEL_4, Expiry::expired_messages),
+    (LEVEL_15, |_, node, time| {
         node.state.author_of_expired_item(time).map(SystemAction::ExpireScheduled).map(Body::System)
     }),
-    (FILES_LEVEL, |_, node, time| expired_files(node, time)),
+    (LEVEL_6, |_, node, time| expired_files(node, time)),
     (LEVEL_17, Expiry::expiring_uptime),
 ];
 
@@ -160,7 +157,7 @@ fn date_us(node: &Node<'_>) -> u64 {
 fn expired_files(node: &Node<'_>, time: ExpiryTime<'_>) -> Option<Body> {
     let is_log_ahead =
         node.state.time_us() > node.now().wall_us.saturating_add(REQUEST_AHEAD_US_MAX);
-    // Below `ACCESS_LEVEL` the fold selects the expired files by log time.
-    let is_safe = !is_log_ahead || node.status.level >= ACCESS_LEVEL;
+    // Below `LEVEL_7` the fold selects the expired files by log time.
+    let is_safe = !is_log_ahead || node.status.level >= LEVEL_7;
     node.state.files_due(time).filter(|_| is_safe).map(Body::FileTick)
 }

@@ -11,7 +11,7 @@ use std::{
     sync::Arc,
 };
 
-use chat::{AccountId, limits::ACCESS_LEVEL};
+use chat::{AccountId, limits::LEVEL_7};
 use election::{EntryId, Index, Term};
 use engine::{
     backup::{Head, parts::PartsWriter, placeholder},
@@ -138,7 +138,7 @@ impl Survey {
                 .add(&entry.unwrap_or_else(|| placeholder::entry(index, head.term, author)))?)
         })?;
         // As in every backup, the settings also show the data's feature level.
-        let settings = (members.level >= ACCESS_LEVEL).then_some(members.settings);
+        let settings = (members.level >= LEVEL_7).then_some(members.settings);
         let state = self.state.clone().without_sessions();
         Ok(writer.finish(&head, settings, |mut out| state.write_checkpoint(&mut out))?)
     }

@@ -15,7 +15,7 @@ use std::{
 use chat::{
     Accepted, AccountAction, AccountId, Action, Body, CommandResponse, ConversationId, MessageMeta,
     SessionId, Setting, State, SystemAction, Target, TeamAction,
-    limits::SIGN_IN_LEVEL,
+    limits::LEVEL_12,
     push::{PUBLIC_KEY_BYTES, PushTarget, VapidKey},
 };
 use election::NodeId;
@@ -189,7 +189,7 @@ impl World {
         };
         let (state, status) = (process.runtime.state(), process.runtime.node.status());
         let may_act =
-            !self.is_healed && status.leads(id, state.applied()) && status.level >= SIGN_IN_LEVEL;
+            !self.is_healed && status.leads(id, state.applied()) && status.level >= LEVEL_12;
         let sessions = self.workload.sessions().filter(|_| may_act);
         let bodies: Vec<_> =
             sessions.filter_map(|session| pushes.setup_step(&state, session)).collect();

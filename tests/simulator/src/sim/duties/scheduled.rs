@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use chat::{
     AccountId, Action, Body, Command, CommandResponse, Outcome, RequestId, SessionId, State,
     SystemAction, Target,
-    limits::{SAFEGUARDS_LEVEL, SCHEDULE_LEVEL, SECOND_US},
+    limits::{LEVEL_14, LEVEL_15, SECOND_US},
     scheduled::{Due, Every, Repeat, RepeatDue, ScheduleAction},
 };
 use election::{NodeId, Term};
@@ -91,7 +91,7 @@ impl Planner {
             (0, Some((id, _))) => ScheduleAction::Cancel(id),
             (1, Some((id, _))) => ScheduleAction::Update { id, text, due_us },
             (2..4, Some((id, item))) => ScheduleAction::Update { id, text, due_us: item.due_us },
-            (4, _) if self.reminders.is_empty() && state.data_level() >= SAFEGUARDS_LEVEL => {
+            (4, _) if self.reminders.is_empty() && state.data_level() >= LEVEL_15 => {
                 let repeat = Repeat { every: Every::Day, zone: "UTC".into() };
                 ScheduleAction::CreateRepeating { message: None, text, due_us, repeat }
             }
@@ -202,7 +202,7 @@ impl World {
         else {
             return Ok(());
         };
-        if now.0 < planner.next_us || process.runtime.replica().level() < SCHEDULE_LEVEL {
+        if now.0 < planner.next_us || process.runtime.replica().level() < LEVEL_14 {
             return Ok(());
         }
         planner.next_us = now.0 + POLL_US;

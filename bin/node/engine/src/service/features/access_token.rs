@@ -15,7 +15,7 @@
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use chat::{
     Action, CommandResponse, FileId, RequestId, TokenHash,
-    limits::{SCALE_LEVEL, SECOND_US},
+    limits::{LEVEL_14, SECOND_US},
 };
 use replicated_log::Pace;
 use ring::aead::{Aad, NONCE_LEN, Nonce};
@@ -81,7 +81,7 @@ impl Service {
     /// the client would get a logged token because one node is down, and could then renew only through the log.
     fn access_token_key(&self, is_renewal: bool) -> Option<SealKey> {
         let key = if is_renewal { self.seal_key() } else { self.agreed_key() }.ok()?;
-        let is_supported = self.level() >= SCALE_LEVEL;
+        let is_supported = self.level() >= LEVEL_14;
         (is_supported && !self.inner.reports.disputes_key_id(key.id())).then_some(key)
     }
 }

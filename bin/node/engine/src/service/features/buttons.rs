@@ -6,7 +6,7 @@ use chat::{
     Action, MessageAction, MessageId, MessageView, Posting, Rejection, RequestId, Target,
     TokenHash,
     bots::{blocks::Blocks, layout::Layout},
-    limits::RESILIENCE_LEVEL,
+    limits::LEVEL_16,
     normalize,
 };
 use slack_format::api::BotMessage;
@@ -84,9 +84,9 @@ impl RequestContext {
     ) -> Result<bool, ServiceError> {
         blocks.check(layout, text)?;
         if layout.check(text).is_err() {
-            self.service.await_level(RESILIENCE_LEVEL, self.deadline).await?;
+            self.service.await_level(LEVEL_16, self.deadline).await?;
         }
-        Ok(self.service.level() >= RESILIENCE_LEVEL)
+        Ok(self.service.level() >= LEVEL_16)
     }
 
     /// Tells a bot of a click, at most once. The fold never sees it, so the token is checked here, against the newest

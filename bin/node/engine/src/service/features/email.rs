@@ -18,7 +18,7 @@ use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use chat::{
     AccountId, Action, Rejection, RequestId, State, SystemAction, TokenHash,
     email::{Address, EmailAction, MailStep},
-    limits::PEOPLE_LEVEL,
+    limits::LEVEL_15,
 };
 use ring::hmac;
 pub use smtp::{Failure, Fault, Mail, Transport};
@@ -246,7 +246,7 @@ impl RequestContext {
         })?;
         // A node that cannot write must not promise a mail.
         self.barrier().await?;
-        service.await_level(PEOPLE_LEVEL, self.deadline).await?;
+        service.await_level(LEVEL_15, self.deadline).await?;
         let permit = mailer.resets_in_flight.take().ok_or(SubmitError::Busy)?;
         tokio::spawn(async move {
             service.queue_reset(hash).await;

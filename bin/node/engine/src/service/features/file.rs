@@ -64,7 +64,7 @@ impl RequestContext {
         let bytes = about.bytes;
         self.read_untracked(|state| state.may_begin_file(caller.account, request))?;
         self.check_disks(bytes)?;
-        let is_atomic = self.service.level() >= limits::IMPORT_LEVEL;
+        let is_atomic = self.service.level() >= limits::LEVEL_13;
         let action = match metadata.clone().filter(|_| is_atomic) {
             Some(metadata) => FileAction::BeginWithMetadata { file: about, metadata },
             None => FileAction::Begin(about),
@@ -151,7 +151,7 @@ impl RequestContext {
         metadata: String,
     ) -> Result<(), ServiceError> {
         let is_missing = self.unsent_file(caller, file).is_some_and(|it| it.metadata.is_empty());
-        if !is_missing || self.service.level() < limits::ACCESS_LEVEL {
+        if !is_missing || self.service.level() < limits::LEVEL_7 {
             return Ok(());
         }
         let action = Action::File(FileAction::SetMetadata { file, metadata });
@@ -290,7 +290,7 @@ impl RequestContext {
         let action = Action::File(FileAction::SetLimits(change));
         let needs_upgrade = |error: &ServiceError| {
             error.code == Rejection::FileLimitsInvalid.code()
-                && limits::file_limits(&change, limits::STORAGE_LEVEL).is_ok()
+                && limits::file_limits(&change, limits::LEVEL_15).is_ok()
         };
         self.execute(caller, request, action).await.map(drop).map_err(|error| {
             let [each, all] =

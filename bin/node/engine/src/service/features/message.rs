@@ -165,7 +165,7 @@ impl RequestContext {
     ) -> Result<Action, ServiceError> {
         let Action::Send { to, text, reply_to, after_request } = send else { return Ok(send) };
         let is_plain = draft.files.is_empty() && !draft.thread_only;
-        if is_plain && self.service.level() < limits::THREADS_LEVEL {
+        if is_plain && self.service.level() < limits::LEVEL_5 {
             return Ok(Action::Send { to, text, reply_to, after_request });
         }
         let (mentions, everyone) = self.service.admit_mentions(author, &text, draft.broadcast)?;

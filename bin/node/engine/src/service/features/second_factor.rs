@@ -8,7 +8,7 @@ mod provisioning;
 
 use chat::{
     AccountAction, AccountId, Action, Rejection, RequestId, TokenHash,
-    limits::{SECOND_US, SIGN_IN_LEVEL},
+    limits::{LEVEL_12, SECOND_US},
     sealed::Sealed,
     second_factor::{Code, CodeCheck, SecondFactor},
 };
@@ -93,7 +93,7 @@ impl RequestContext {
     ) -> Result<Provisioning, ServiceError> {
         let (password_generation, check) = self.check_proof(caller, request, proof).await?;
         // Nodes of an older version may have no seal key, which would be a misleading error.
-        self.service.await_level(SIGN_IN_LEVEL, self.deadline).await?;
+        self.service.await_level(LEVEL_12, self.deadline).await?;
         let purpose = Purpose::TotpSeed(caller.account);
         let seed = self.service.seal(purpose, &random::<SEED_BYTES>()?)?;
         let action = AccountAction::BeginEnrollment { password_generation, check, seed };

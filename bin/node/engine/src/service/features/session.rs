@@ -8,7 +8,7 @@ use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use chat::{
     AccountId, Action, Rejection, RequestId, Role, SessionId, State, TeamAction, TokenHash,
     api_tokens::TokenScope,
-    limits::{DAY_US, SECOND_US, TEAM_LEVEL},
+    limits::{DAY_US, LEVEL_4, SECOND_US},
 };
 use futures_util::FutureExt as _;
 
@@ -154,7 +154,7 @@ impl RequestContext {
             ),
         });
         let is_due = due_us.is_some_and(|due_us| now_us >= due_us);
-        if !is_due || self.service.level() < TEAM_LEVEL {
+        if !is_due || self.service.level() < LEVEL_4 {
             return;
         }
         let (Ok(permit), Ok(request)) = (

@@ -106,7 +106,7 @@ impl RequestContext {
                 .check_permission(caller.account, Permission::SetSignInPolicy)
                 .map(|()| Policies::of(state))
         })?;
-        self.service.await_level(limits::SIGN_IN_LEVEL, self.deadline).await?;
+        self.service.await_level(limits::LEVEL_12, self.deadline).await?;
         if is_retry {
             return Ok(());
         }
@@ -127,11 +127,10 @@ impl RequestContext {
     fn current_settings(&self) -> Settings {
         let is_local = is_loopback(&self.service.address());
         let level = self.service.level();
-        let has_links = level >= limits::RESILIENCE_LEVEL;
+        let has_links = level >= limits::LEVEL_16;
         self.read_state(|state| Settings {
-            undo_within_s: (level >= limits::SAFEGUARDS_LEVEL)
-                .then(|| state.undo_within_us() / SECOND_US),
-            policies: (level >= limits::SIGN_IN_LEVEL).then(|| Policies::of(state)),
+            undo_within_s: (level >= limits::LEVEL_15).then(|| state.undo_within_us() / SECOND_US),
+            policies: (level >= limits::LEVEL_12).then(|| Policies::of(state)),
             name: state.team_name().unwrap_or(&self.service.inner.cluster_name).to_owned(),
             has_email: self.service.mailer().is_ok(),
             link_previews: has_links.then(|| state.preview_scope()),

@@ -23,8 +23,7 @@ use std::{
 };
 
 use chat::{
-    AccountAction, Action, Rejection, RequestId, TokenHash, limits::SIGN_IN_LEVEL,
-    sessions::Approval,
+    AccountAction, Action, Rejection, RequestId, TokenHash, limits::LEVEL_12, sessions::Approval,
 };
 use futures_util::{FutureExt as _, future::BoxFuture};
 pub use oidc::HttpClient;
@@ -180,7 +179,7 @@ impl RequestContext {
     ) -> Result<Redirect, ServiceError> {
         let sso = self.service.sso()?;
         drop(sso.admission.admit(from)?);
-        self.service.await_level(SIGN_IN_LEVEL, self.deadline).await?;
+        self.service.await_level(LEVEL_12, self.deadline).await?;
         let goal = self.sso_goal(purpose).await?;
         let origin = self.service.inner.public.clone().or(origin);
         let origin = origin.unwrap_or_else(|| self.service.address());

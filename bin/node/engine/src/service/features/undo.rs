@@ -1,6 +1,6 @@
 //! Pending actions: listing them, undoing them, and ending their period on a full disk.
 
-use chat::{RequestId, TeamAction, limits::RESILIENCE_LEVEL, normalize, undo::PendingView};
+use chat::{RequestId, TeamAction, limits::LEVEL_16, normalize, undo::PendingView};
 
 use super::account::validate_new_name;
 use crate::service::{Caller, Kind, RequestContext, ServiceError, context::page_size};
@@ -47,7 +47,7 @@ impl RequestContext {
     ///
     /// # Errors
     /// The action is not pending, the caller may not undo it, the channel's name is taken, or the cluster is
-    /// below [`RESILIENCE_LEVEL`] and release 0.5.0 could not load the result.
+    /// below [`LEVEL_16`] and release 0.5.0 could not load the result.
     pub async fn undo(
         &self,
         caller: Caller,
@@ -76,7 +76,7 @@ impl RequestContext {
         request: RequestId,
         id: u64,
     ) -> Result<(), ServiceError> {
-        if self.read_untracked(chat::State::data_level) >= RESILIENCE_LEVEL {
+        if self.read_untracked(chat::State::data_level) >= LEVEL_16 {
             return Ok(());
         }
         // This node may not have applied the role change yet, or the first attempt of this request.

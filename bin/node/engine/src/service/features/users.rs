@@ -116,7 +116,7 @@ impl RequestContext {
         steps: &[Step],
         removal: &TeamAction,
     ) -> Result<(), ServiceError> {
-        self.service.await_level(limits::RESILIENCE_LEVEL, self.deadline).await?;
+        self.service.await_level(limits::LEVEL_16, self.deadline).await?;
         self.barrier().await?;
         if self.read_untracked(|state| state.remembers(caller.account, request)) {
             return Ok(());

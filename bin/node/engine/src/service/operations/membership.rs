@@ -1,6 +1,6 @@
 //! Membership and other cluster changes, which an operator can request through any node.
 
-use chat::{Role, limits::RESILIENCE_LEVEL};
+use chat::{Role, limits::LEVEL_16};
 use election::NodeId;
 use replicated_log::ChangeError;
 use replication::{Change, ProposeError, Setting};
@@ -21,7 +21,7 @@ impl RequestContext {
     ) -> Result<u64, ServiceError> {
         self.require_role(caller, Role::Admin).await?;
         // Unlike the runtime's level, this also covers a member that has been down since this node started.
-        if change.sets_address() && self.service.level() < RESILIENCE_LEVEL {
+        if change.sets_address() && self.service.level() < LEVEL_16 {
             return Err(ChangeError::Refused(ProposeError::Unsupported).into());
         }
         let settings = change.settings_after(self.service.inner.core.borrow().config.settings);

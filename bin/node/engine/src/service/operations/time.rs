@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use chat::{
     Body, Command, Rejection, Role, State, SystemAction,
-    limits::{LEVEL_17, RESILIENCE_LEVEL},
+    limits::{LEVEL_16, LEVEL_17},
     uptime::ExpiryTime,
 };
 use election::NodeId;
@@ -103,7 +103,7 @@ impl RequestContext {
             (core.term.0, core.level)
         };
         let end = self.read_untracked(|state| state.end_of_uncertain_time(date_us));
-        if let Some(end) = end.filter(|_| level >= RESILIENCE_LEVEL) {
+        if let Some(end) = end.filter(|_| level >= LEVEL_16) {
             submit(SystemAction::UncertainTime(end)).await?;
         }
         counter.confirm_locally(date_us, term);

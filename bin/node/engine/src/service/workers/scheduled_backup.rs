@@ -21,7 +21,7 @@ use std::{
     time::Duration,
 };
 
-use chat::limits::{SAFEGUARDS_LEVEL, SECOND_US};
+use chat::limits::{LEVEL_15, SECOND_US};
 use election::StoreId;
 use replicated_log::check::CheckError;
 use tokio::{
@@ -130,8 +130,7 @@ impl Service {
         if config.backup.incremental {
             // A new or upgraded cluster reaches the level of restore points in a moment, unless it is held.
             let mut core = self.inner.core.clone();
-            let is_reached =
-                async { core.wait_for(|core| core.level >= SAFEGUARDS_LEVEL).await.is_ok() };
+            let is_reached = async { core.wait_for(|core| core.level >= LEVEL_15).await.is_ok() };
             drop(timeout(QUORUM_TIMEOUT, is_reached).await);
         }
         loop {
@@ -185,7 +184,7 @@ impl Service {
     ) -> Result<Written, ScheduledError> {
         self.await_quorum().await?;
         // The previous release must be able to restore the backups of a held cluster.
-        if config.backup.incremental && self.level() >= SAFEGUARDS_LEVEL {
+        if config.backup.incremental && self.level() >= LEVEL_15 {
             return self.take_restore_point(dir, config, store).await;
         }
         let service = self.clone();

@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, time::Duration};
 use chat::{
     AccountId, Body, SystemAction, TokenHash,
     email::{Delivery, MailId, MailStep},
-    limits::RESILIENCE_LEVEL,
+    limits::LEVEL_16,
     push::due::IndexRange,
 };
 
@@ -124,7 +124,7 @@ impl Mailer {
         let is_due = matches!(response, Response::Final(_))
             || (reason.is_some() && attempts.is_power_of_two());
         let is_new = node.state.mail_failure(key, node.now().wall_us) != reason.as_deref();
-        (is_due && is_new && node.status.level >= RESILIENCE_LEVEL)
+        (is_due && is_new && node.status.level >= LEVEL_16)
             .then(|| SystemAction::MailFailure(key, reason).into())
     }
 

@@ -21,7 +21,7 @@ impl RequestContext {
 
     /// Builds the command for a sign-in. It names the device once every node supports that.
     pub(crate) fn sign_in_command(&self, request: RequestId, sign_in: SignIn) -> Command {
-        let has_level = self.service.level() >= limits::FOLLOW_LEVEL;
+        let has_level = self.service.level() >= limits::LEVEL_9;
         let body = match (self.device.as_deref().filter(|_| has_level), sign_in) {
             (Some(device), sign_in) => {
                 Body::DeviceSignIn(DeviceSignIn { sign_in, device: device.to_owned() })

@@ -4,7 +4,7 @@ use std::{sync::PoisonError, time::Duration};
 
 use chat::{
     AccountId, Role,
-    limits::PEOPLE_LEVEL,
+    limits::LEVEL_15,
     sealed::Sealed,
     sso::{REFRESH_TOKEN_BYTES_MAX, RecheckCounts},
 };
@@ -29,7 +29,7 @@ pub struct RecheckStatus {
 
 impl Service {
     pub(super) fn stores_refresh_tokens(&self) -> bool {
-        self.sso().is_ok_and(|sso| sso.recheck.is_some()) && self.level() >= PEOPLE_LEVEL
+        self.sso().is_ok_and(|sso| sso.recheck.is_some()) && self.level() >= LEVEL_15
     }
 
     /// Seals a refresh token. If that fails, the sign-in goes on, and `doctor` counts the account as unchecked.
