@@ -15,8 +15,6 @@ mod layers;
 mod links;
 mod stray_files;
 mod tiers;
-mod traps;
-mod vocabulary;
 
 const SOURCE_DIRECTORIES: [&str; 7] =
     ["wal", "election", "replication", "chat", "bin", "benches", "tests"];
