@@ -54,12 +54,6 @@ mod ticket;
 mod timers;
 pub(crate) mod timestamp;
 
-#[cfg(test)]
-pub(crate) use self::{
-    disk_rollback::STARTUP_WAIT,
-    leader_transfer::{COOL_DOWN, TRANSFER_RETRY_DELAY},
-};
-
 #[derive(Debug)]
 pub(crate) struct Core {
     pub(crate) me: VoterId,

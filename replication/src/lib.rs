@@ -84,6 +84,3 @@ pub use state_transfer::{
 pub use status::{LostRange, PeerStatus, RemovalReason, Status};
 pub use steady_clock::{CLOCK_TOLERANCE_US, SteadyClock};
 pub use watermarks::{DISKS_MAX, Watermark, Watermarks};
-
-#[cfg(test)]
-mod tests;

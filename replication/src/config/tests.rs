@@ -1,12 +1,12 @@
-//! Configuration encoding tests: golden bytes, limits and invalid input.
+//! Configurations: golden bytes, limits, invalid input and changes.
 
-use election::{Index, NodeId, StoreId};
+use election::{Electorate, Index, NodeId, StoreId};
 use proptest::prelude::*;
 
 use super::{
     ADDRESS_BYTES_MAX, CONFIG_BYTES_MAX, ClusterConfig, MEMBERS_MAX, Member, Mode, Settings,
 };
-use crate::DecodeError;
+use crate::{Change, DecodeError, ProposeError};
 
 fn member(node: u64) -> Member {
     Member {
@@ -130,6 +130,70 @@ proptest! {
         bytes[at % length] = value;
         if let Ok(config) = ClusterConfig::decode(&bytes) {
             prop_assert_eq!(config.encode(), bytes);
+        }
+    }
+}
+
+fn genesis(nodes: u64) -> ClusterConfig {
+    ClusterConfig::genesis((1..=nodes).map(joiner).collect(), Settings::default())
+}
+
+fn joiner(node: u64) -> Member {
+    Member { store: None, ..member(node) }
+}
+
+#[test]
+fn member_count_is_limited() {
+    let config = genesis(6);
+    let seven = config.changed(Index(1), Change::Add(joiner(7))).unwrap();
+    assert_eq!(seven.target_size, 7);
+    let eighth = seven.changed(Index(2), Change::Add(joiner(8)));
+    assert_eq!(eighth, Err(ProposeError::Full), "the voter limit is exceeded");
+    let known = (10..10 + MEMBERS_MAX as u64 - 3).map(joiner).collect();
+    let full = ClusterConfig { known, ..genesis(3) };
+    assert_eq!(full.check(), Ok(()));
+    assert_eq!(full.changed(Index(1), Change::Add(joiner(9))), Err(ProposeError::Full));
+    let with_space = full.changed(Index(1), Change::Remove(NodeId(10))).unwrap();
+    assert_eq!(with_space.changed(Index(2), Change::Add(joiner(9))).unwrap().check(), Ok(()));
+}
+
+fn electorate(config: &ClusterConfig) -> Electorate {
+    let voters = config.voters.iter().map(|member| member.node).collect();
+    Electorate::new(config.mode, voters).unwrap()
+}
+
+proptest! {
+    /// Trap 21: for any sequence of changes, old and new quorums intersect at every step, the limits hold, and the
+    /// target size follows the requests.
+    #[test]
+    fn trap_21_every_step_of_every_history_is_legal(
+        start in 1_u64..=7, steps in prop::collection::vec((0_u8..4, 1_u64..=9), 0..40)
+    ) {
+        let mut config = genesis(start);
+        for (index, (what, node)) in steps.into_iter().enumerate() {
+            let requested = match what {
+                0 => Change::Add(joiner(node)),
+                1 => Change::Remove(NodeId(node)),
+                2 => Change::Replace(NodeId(node), None),
+                _ => {
+                    let learner = config.learners.first().map(|member| member.node);
+                    let Some(learner) = learner else { continue };
+                    let mut next = config.clone();
+                    next.promote(learner);
+                    prop_assert!(electorate(&config).may_become(&electorate(&next)));
+                    config = next;
+                    continue;
+                }
+            };
+            let at = Index(index as u64);
+            if let Ok(next) = config.changed(at, requested) {
+                prop_assert!(electorate(&config).may_become(&electorate(&next)));
+                prop_assert_eq!(next.check(), Ok(()));
+                prop_assert_eq!(next.predecessor, at);
+                let all = next.voters.len() + next.learners.len();
+                prop_assert_eq!(usize::from(next.target_size), all, "{:?}", next.voters);
+                config = next;
+            }
         }
     }
 }

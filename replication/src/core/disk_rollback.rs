@@ -19,7 +19,7 @@ use crate::{Effects, Fork, Halt, Message, Now, Watermark};
 
 /// The time that a sole voter waits at startup for peers to report a rollback. Peers that know it redial at least
 /// this often.
-pub(crate) const STARTUP_WAIT: Micros = Micros::from_millis(1_000);
+const STARTUP_WAIT: Micros = Micros::from_millis(1_000);
 
 #[derive(Debug)]
 pub(crate) struct RollbackState {

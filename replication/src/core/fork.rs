@@ -24,10 +24,10 @@ const REPORT_INTERVAL: Micros = Micros::from_millis(500);
 /// A forked peer's report that it has a working leader expires after this time.
 const SERVING_TIMEOUT: Micros = Micros::from_millis(2_000);
 /// The grace period of a leaderless node, in election timeouts: 3 s by default.
-pub(crate) const GRACE_ELECTIONS: u64 = 20;
+const GRACE_ELECTIONS: u64 = 20;
 /// The maximum number of messages from one peer that are buffered during the comparison. Lanes share no order, so a
 /// few can overtake the report. Further ones are dropped, like lost messages.
-pub(crate) const BUFFERED_MAX: usize = 16;
+const BUFFERED_MAX: usize = 16;
 
 #[derive(Debug)]
 pub(crate) struct Forks {

@@ -16,7 +16,7 @@ use crate::{
 /// have overtaken is dropped without a response, and its client retries.
 const SEEN_MAX: usize = 256;
 /// The commands of one batch take at most this many bytes. The leader can append none before it has received all.
-pub(crate) const BATCH_BYTES_MAX: usize = 64 * 1024;
+const BATCH_BYTES_MAX: usize = 64 * 1024;
 /// Consecutive payloads share an allocation of this size, which is freed when the last of them leaves the caches.
 const PAYLOADS_BYTES: usize = 16 * 1024;
 

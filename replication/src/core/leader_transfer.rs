@@ -18,10 +18,10 @@ use crate::{DiskSpace, Effects, Fitness, Message, Mode, Now, ProposeError};
 
 /// The minimum time as leader before a leader transfers because its disk is full. It keeps leadership from circling
 /// among nodes whose disks fill up in turn.
-pub(crate) const COOL_DOWN: Micros = Micros::from_millis(10_000);
+const COOL_DOWN: Micros = Micros::from_millis(10_000);
 
 /// The delay after a failed transfer before the next automatic one, so that clients are served in between.
-pub(crate) const TRANSFER_RETRY_DELAY: Micros = Micros::from_millis(1_000);
+const TRANSFER_RETRY_DELAY: Micros = Micros::from_millis(1_000);
 
 /// The maximum time that a sole voter waits at shutdown for its standby's promotion.
 const STANDBY_TIMEOUT: Micros = Micros::from_millis(1_000);

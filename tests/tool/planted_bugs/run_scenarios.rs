@@ -18,8 +18,8 @@ pub(super) struct Scenarios {
 
 impl Scenarios {
     pub(super) fn build(copy: &MutatedTree, profile: &[&str]) -> Result<Self, String> {
-        let arguments = ["test", "--no-run", "-p", "replication", "--lib"];
-        Ok(Self { program: copy.build(&[&arguments, profile].concat())?.program("replication")? })
+        let arguments = ["test", "--no-run", "-p", "replication-tests"];
+        Ok(Self { program: copy.build(&[&arguments, profile].concat())?.program("consensus")? })
     }
 
     pub(super) fn of_library(copy: &MutatedTree) -> Result<Self, String> {
