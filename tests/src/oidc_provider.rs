@@ -22,8 +22,8 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use chat::limits::SECOND_US;
-pub use oidc::testkit::{CLIENT_ID, CLIENT_SECRET, StandIn};
 use serde_json::{Value, json};
+pub use sso_provider::{CLIENT_ID, CLIENT_SECRET, StandIn};
 use tempfile::NamedTempFile;
 use tokio::{net::TcpListener, sync::watch, task::JoinHandle};
 

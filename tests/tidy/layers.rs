@@ -6,7 +6,7 @@ use super::{all_sources, sources};
 
 /// The layers, from top to bottom. Modules in the same layer do not use each other.
 const LAYERS: [&[&str]; 11] = [
-    &["lib", "testkit"],
+    &["lib", "test_log"],
     &["service"],
     &["monitor", "search"],
     &["fold", "presence"],

@@ -43,6 +43,7 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 4] = [
             "thiserror",
             "tokio",
             "tracing",
+            "turmoil",
             "wal",
             "webpki",
         ],

@@ -5,12 +5,16 @@ mod fixtures;
 mod forward_batches;
 mod guests;
 mod hostile_clients;
+#[cfg(feature = "simulated-network")]
 mod jumbo_frames;
 mod links;
+#[cfg(feature = "simulated-network")]
 mod network_faults;
 mod presence;
 mod rejected_peers;
+#[cfg(feature = "simulated-network")]
 mod route_changes;
+#[cfg(feature = "simulated-network")]
 mod simulated_network;
 mod startup_errors;
 mod transport_parameters;

@@ -10,11 +10,9 @@ use engine::{
     service::sso::{is_ticket, names},
 };
 use futures_util::{FutureExt as _, future::BoxFuture};
-use oidc::{
-    Attempt, ERROR_CHARS_MAX, HttpClient, OidcError, Person, Provider, Settings,
-    testkit::{CLIENT_ID, CLIENT_SECRET, StandIn, json_response},
-};
+use oidc::{Attempt, ERROR_CHARS_MAX, HttpClient, OidcError, Person, Provider, Settings};
 use serde_json::json;
+use sso_provider::{CLIENT_ID, CLIENT_SECRET, StandIn, json_response};
 
 use super::Target;
 

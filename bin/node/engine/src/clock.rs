@@ -36,9 +36,8 @@ struct LogTime {
 
 /// Log time is ahead of the cluster's clocks, so the timestamps of new messages are frozen until the clocks catch
 /// up.
-#[derive(Clone, Debug, Eq, PartialEq, Serialize)]
-#[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
-#[cfg_attr(feature = "testkit", schema(as = TimesStand))]
+#[derive(Clone, Debug, Eq, PartialEq, Serialize, utoipa::ToSchema)]
+#[schema(as = TimesStand)]
 pub struct FrozenTimestamps {
     /// The time since which this node has seen correct clocks.
     pub since: String,
@@ -66,7 +65,7 @@ impl Clock {
     }
 
     /// The time reported to clients, which they use for request ids, in microseconds since 1970.
-    pub(crate) fn client_us(&self) -> u64 {
+    pub fn client_us(&self) -> u64 {
         let inner = self.inner();
         let cluster_time_us = self.cluster_time_us();
         let accepts_correct_ids = inner.floor_us.is_some_and(|floor_us| floor_us < cluster_time_us);

@@ -3,6 +3,10 @@
 //! Start with [`service`] (the operations that clients can call) and [`fold`] (the chat state and its subscribers). The
 //! crate knows nothing of HTTP or the command line.
 
+// The tests of `http-api` compile `test_log` too, so it names this crate.
+#[cfg(test)]
+extern crate self as engine;
+
 pub mod fold;
 pub mod history;
 pub mod markdown;
@@ -26,8 +30,8 @@ pub mod feature_level;
 
 pub mod pem;
 pub mod program_name;
-#[cfg(any(test, feature = "testkit"))]
-pub mod testkit;
+#[cfg(test)]
+mod test_log;
 pub mod units;
 pub mod wording;
 

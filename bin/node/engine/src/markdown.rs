@@ -40,8 +40,8 @@ pub const EVERYONE: &str = "all";
 
 /// A node of a formatted message. It has either `text` or `children`. Show the text or children of a node whose type
 /// you do not know.
-#[derive(Clone, Debug, Default, Eq, PartialEq, Serialize)]
-#[cfg_attr(feature = "testkit", derive(utoipa::ToSchema), schema(as = RichNode))]
+#[derive(Clone, Debug, Default, Eq, PartialEq, Serialize, utoipa::ToSchema)]
+#[schema(as = RichNode)]
 pub struct Node {
     /// The node's type.
     #[serde(rename = "type")]
@@ -51,7 +51,7 @@ pub struct Node {
     pub text: String,
     /// The nested nodes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[cfg_attr(feature = "testkit", schema(no_recursion))]
+    #[schema(no_recursion)]
     pub children: Vec<Self>,
     /// The node's attribute: the URL of a `link`, the lowercase name of a `mention` or `channel`, the character of
     /// an `emoji`, the language of a `code_block`, the level of a `heading`, the typed number of an `item`, or the
@@ -64,8 +64,8 @@ pub struct Node {
 }
 
 /// The type of a node.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq, Serialize)]
-#[cfg_attr(feature = "testkit", derive(utoipa::ToSchema), schema(as = RichType))]
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq, Serialize, utoipa::ToSchema)]
+#[schema(as = RichType)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
     /// Text to show.

@@ -292,12 +292,6 @@ impl Service {
         })
     }
 
-    /// Reads the state directly, which gateways cannot do.
-    #[cfg(any(test, feature = "testkit"))]
-    pub fn query<T>(&self, read: impl FnOnce(&chat::State) -> T) -> T {
-        read(&self.inner.fold.state())
-    }
-
     /// The newest index that the local state has applied.
     #[must_use]
     pub fn applied_index(&self) -> u64 {

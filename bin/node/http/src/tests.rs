@@ -16,6 +16,7 @@ mod enrollment_gate;
 mod event_updates;
 mod events;
 mod export;
+mod fake_core;
 mod files;
 mod formatting;
 mod guests;
@@ -47,6 +48,9 @@ mod slow_clients;
 mod socket_requests;
 mod sso;
 mod team;
+#[path = "../../engine/src/test_log.rs"]
+#[expect(dead_code, reason = "the engine's tests use the rest")]
+mod test_log;
 mod threads;
 mod tokens;
 mod tus;

@@ -13,8 +13,6 @@ mod claims;
 mod discovery;
 mod error;
 mod refresh;
-#[cfg(any(test, feature = "testkit"))]
-pub mod testkit;
 #[cfg(test)]
 mod tests;
 mod transport;

@@ -12,9 +12,9 @@ use futures_util::{FutureExt as _, future::BoxFuture};
 use http::{Request, Response, StatusCode};
 use ring::hmac;
 use serde_json::{Value, json};
+use sso_provider::{CLIENT_ID, CLIENT_SECRET, StandIn, json_response};
 
 use super::*;
-use crate::testkit::{CLIENT_ID, CLIENT_SECRET, StandIn, json_response};
 
 const ISSUER: &str = "https://id.test";
 const START_S: u64 = 1_800_000_000;

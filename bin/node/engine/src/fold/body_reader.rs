@@ -75,7 +75,7 @@ mod tests {
     use wal::{Entry, EntryKind, Log, Op, RetainFilter};
 
     use super::*;
-    use crate::{clock::Clock, fold::fold_into, testkit};
+    use crate::{clock::Clock, fold::fold_into, test_log};
 
     const CHECKPOINT: u64 = 7;
 
@@ -83,8 +83,8 @@ mod tests {
     /// history holds the entries in `in_history`.
     fn chat(in_history: &[u64]) -> (Fold, Store, Log, TempDir) {
         let dir = tempfile::tempdir().unwrap();
-        let mut log = testkit::log::create(dir.path(), testkit::log::options());
-        let store = testkit::log::store(dir.path(), &log);
+        let mut log = test_log::create(dir.path(), test_log::options());
+        let store = test_log::store(dir.path(), &log);
         let clock = Arc::new(Clock::start());
         let register = Register {
             name: "ann".to_owned(),
@@ -131,7 +131,7 @@ mod tests {
         let mut compaction = store.archive.compact(&store.reader, filter);
         while compaction.step(1 << 20).unwrap() {}
         assert_eq!(log.purge(CHECKPOINT).unwrap(), CHECKPOINT + 1);
-        (testkit::log::fold_at(state), store, log, dir)
+        (test_log::fold_at(state), store, log, dir)
     }
 
     #[test]

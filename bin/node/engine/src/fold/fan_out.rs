@@ -161,11 +161,11 @@ mod tests {
     use super::*;
     use crate::{
         fold::digests::{BUFFERED_CHANGES_MAX, Change},
-        testkit,
+        test_log,
     };
 
     fn fold() -> Fold {
-        testkit::log::fold_at(chat::State::new(chat::Genesis::default()))
+        test_log::fold_at(chat::State::new(chat::Genesis::default()))
     }
 
     /// Defers one change for each index up to `last`, seals them, and returns the subscribers to wake.

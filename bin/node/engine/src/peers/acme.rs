@@ -3,8 +3,7 @@
 use serde::Serialize;
 
 /// The state of the cluster's ACME certificate. Its expiry is in `public_certificate`.
-#[derive(Clone, Debug, Eq, PartialEq, Serialize)]
-#[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Eq, PartialEq, Serialize, utoipa::ToSchema)]
 pub struct AcmeStatus {
     /// The host name that the certificate is for.
     pub name: String,

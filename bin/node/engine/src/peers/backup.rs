@@ -3,8 +3,7 @@
 use serde::Serialize;
 
 /// The scheduled backups of one node.
-#[derive(Clone, Debug, Eq, PartialEq, Serialize)]
-#[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Eq, PartialEq, Serialize, utoipa::ToSchema)]
 pub struct BackupStatus {
     /// The interval between backups, in seconds.
     pub every_s: u64,

@@ -3,8 +3,7 @@
 use serde::Serialize;
 
 /// The certificate that a node serves to browsers (`tls.client`).
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Serialize, utoipa::ToSchema)]
 pub struct PublicCertificate {
     /// The earliest expiry in its chain.
     pub expires: String,

@@ -24,8 +24,7 @@ use crate::clock::utc::rfc3339;
 const MARKER: u8 = 0x7e;
 
 /// The kind of a [`TimelineEvent`]. Clients must ignore kinds that they do not know.
-#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
-#[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize, utoipa::ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum TimelineEventKind {
     /// The timeline begins, with the node as leader.
@@ -47,8 +46,7 @@ pub enum TimelineEventKind {
 }
 
 /// An event of the cluster's timeline.
-#[derive(Clone, Debug, Eq, PartialEq, Serialize)]
-#[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Eq, PartialEq, Serialize, utoipa::ToSchema)]
 pub struct TimelineEvent {
     /// Its time, in RFC 3339. A failure has the time of the last contact.
     pub time: String,

@@ -12,8 +12,7 @@ use super::{acme::AcmeStatus, backup::BackupStatus, certificate::PublicCertifica
 use crate::clock::{ClockDoubt, ClockGap, FrozenTimestamps};
 
 /// The cluster status as one node sees it: the response of `GET /v1/cluster`.
-#[derive(Clone, Debug, Default, Serialize)]
-#[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Default, Serialize, utoipa::ToSchema)]
 pub struct ClusterView {
     /// The cluster's name.
     pub cluster: String,
@@ -144,8 +143,7 @@ impl ClusterView {
 }
 
 /// One node of a [`ClusterView`].
-#[derive(Clone, Debug, Default, Serialize)]
-#[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Default, Serialize, utoipa::ToSchema)]
 pub struct NodeView {
     /// The node id.
     pub id: u64,

@@ -12,7 +12,7 @@ use tempfile::TempDir;
 use tokio::{sync::mpsc, time::Instant};
 
 use super::*;
-use crate::{feature_level::FEATURE_LEVEL, testkit};
+use crate::{feature_level::FEATURE_LEVEL, test_log};
 
 type Request = replicated_log::node::Request<chat::Outcome>;
 
@@ -24,7 +24,7 @@ fn service() -> (Service, mpsc::Receiver<Request>, TempDir) {
 /// The service of a node in a cluster of this feature level.
 fn service_at_level(level: u16) -> (Service, mpsc::Receiver<Request>, TempDir) {
     let dir = tempfile::tempdir().unwrap();
-    let log = testkit::log::create(dir.path(), testkit::log::options());
+    let log = test_log::create(dir.path(), test_log::options());
     let config = ClusterConfig::genesis(Vec::new(), replication::Settings::default());
     let config = ClusterConfig { target_size: 3, ..config };
     let (commit, term, config) = (Index(0), Term(1), Arc::new(config));
@@ -51,8 +51,8 @@ fn service_at_level(level: u16) -> (Service, mpsc::Receiver<Request>, TempDir) {
     let clock = Arc::new(Clock::start());
     let metrics = Metrics::new();
     let (requests, inbox) = mpsc::channel(4);
-    let fold = Arc::new(testkit::log::fold_at(chat::State::new(chat::Genesis::default())));
-    let (status, store) = (watch::channel(status).1, testkit::log::store(dir.path(), &log));
+    let fold = Arc::new(test_log::fold_at(chat::State::new(chat::Genesis::default())));
+    let (status, store) = (watch::channel(status).1, test_log::store(dir.path(), &log));
     let reports = Arc::new(Reports::new(NodeId(1), FEATURE_LEVEL, clock.log_clock()));
     let service = Service::new(Parts {
         log: ReplicatedLog::with_fake_core(

@@ -67,8 +67,16 @@ async fn download(
         let (account, index) = (caller.account.0, backup.index());
         let verdict = async { check.await.unwrap_or(Verdict::Unchecked) };
         let result = send_most(&runtime, &chunks, backup).and_then(|(held, loss)| {
+            let appends_verdict = query.verdict == Some(true);
             runtime
-                .block_on(send_end(&chunks, held, loss, verdict, query.verdict == Some(true)))
+                .block_on(send_end(
+                    &chunks,
+                    held,
+                    HELD_BYTE_INTERVAL,
+                    loss,
+                    verdict,
+                    appends_verdict,
+                ))
                 .map_err(|error| chain(&error))
         });
         match result {
@@ -108,13 +116,14 @@ fn send_most(
 async fn send_end(
     chunks: &ChunkSender,
     mut held: Bytes,
+    interval: Duration,
     loss: Option<String>,
     verdict: impl Future<Output = Verdict>,
     appends_verdict: bool,
 ) -> Result<Verdict, SendError> {
     let mut verdict = pin!(verdict);
     let verdict = loop {
-        match timeout(HELD_BYTE_INTERVAL, &mut verdict).await {
+        match timeout(interval, &mut verdict).await {
             Ok(verdict) => break verdict,
             Err(_elapsed) => send(chunks, held.split_to(held.len().min(1))).await?,
         }
@@ -169,19 +178,28 @@ pub(crate) struct BackupQuery {
 mod tests {
     use super::*;
 
-    #[tokio::test(start_paused = true)]
+    #[tokio::test]
     async fn bytes_keep_arriving_during_a_check_of_an_hour() {
         let (chunks, mut sent) = mpsc::channel(1);
         let held = Bytes::from_iter((0..=u8::MAX).cycle().take(HELD_BYTES));
         let expected = held.clone();
-        let verdict = async {
-            tokio::time::sleep(Duration::from_hours(1)).await;
-            Verdict::Loads
+        let (end_check, verdict) = tokio::sync::oneshot::channel();
+        let verdict = async { verdict.await.unwrap() };
+        tokio::spawn(
+            async move { send_end(&chunks, held, Duration::ZERO, None, verdict, false).await },
+        );
+        let mut next = async || {
+            let chunk = timeout(Duration::from_secs(30), sent.recv()).await.unwrap()?;
+            Some(chunk.ok().filter(|chunk| !chunk.is_empty()).unwrap())
         };
-        tokio::spawn(async move { send_end(&chunks, held, None, verdict, false).await });
         let mut received = Vec::new();
-        while let Some(chunk) = timeout(2 * HELD_BYTE_INTERVAL, sent.recv()).await.unwrap() {
-            received.extend(chunk.ok().filter(|chunk| !chunk.is_empty()).unwrap());
+        // One chunk follows each interval.
+        for _ in 0..3_600 / HELD_BYTE_INTERVAL.as_secs() {
+            received.extend(next().await.unwrap());
+        }
+        end_check.send(Verdict::Loads).unwrap();
+        while let Some(chunk) = next().await {
+            received.extend(chunk);
         }
         assert_eq!(received, expected);
     }

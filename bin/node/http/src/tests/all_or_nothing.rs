@@ -26,7 +26,7 @@ static PASSWORD_HASH: OnceCell<String> = OnceCell::const_new();
 async fn hash_password() -> String {
     let node = Node::start();
     node.register("ann").await;
-    node.service.query(|state| state.password_hash("ann").unwrap().phc.to_owned())
+    node.core.query(|state| state.password_hash("ann").unwrap().phc.to_owned())
 }
 
 /// The owner Ann, the member Bob, the guest Gus, a user group, and a bot and a channel that are both called `general`.

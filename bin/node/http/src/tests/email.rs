@@ -174,15 +174,14 @@ async fn a_reset_is_answered_alike_for_every_address_until_the_rate_limit() {
     assert_eq!(team.open("/v1/reset", reset).await.code(), "reset_unknown");
     assert_eq!(team.node.get("/v1/me", &bob).await.code(), "session_ended");
 
-    let (before, mut accepted) =
-        (team.node.service.query(|state| state.waiting_mails(0).count()), 2);
+    let (before, mut accepted) = (team.node.core.query(|state| state.waiting_mails(0).count()), 2);
     while team.open("/v1/reset/request", json!({"email": "nobody@example.org"})).await.status == 204
     {
         accepted += 1;
         assert!(accepted < 70, "there is no limit");
     }
     assert!(
-        accepted >= 60 && team.node.service.query(|state| state.waiting_mails(0).count()) <= before
+        accepted >= 60 && team.node.core.query(|state| state.waiting_mails(0).count()) <= before
     );
 }
 

@@ -30,7 +30,7 @@ pub(super) async fn enroll(node: &Node, token: &str) {
     let seed = Sealed { key: [1; 8], nonce: [2; 12], ciphertext: vec![3; 36] };
     let check = CodeCheck { seed: seed.nonce, now_us: 0, code: Code::Totp(1) };
     let hash = engine::genesis::token_hash(token);
-    let password_generation = node.service.query(|state| {
+    let password_generation = node.core.query(|state| {
         let (account, ..) = state.session(&hash, 0).unwrap();
         state.password_hash(&state.name(account).unwrap()).unwrap().generation
     });

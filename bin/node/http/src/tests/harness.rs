@@ -3,7 +3,6 @@
 use std::{net::SocketAddr, ops::Range, sync::Arc, time::Duration};
 
 use chat::{Accepted, Action, Body, Command, MessageId, RequestId, Target};
-pub(super) use engine::testkit::OWNER_TOKEN;
 use engine::{
     clock::utc::rfc3339,
     service::{Gateway, GatewayError, Service},
@@ -18,6 +17,7 @@ use tokio_tungstenite::{
 };
 
 use super::super::{Listener, Options, Tls, bind};
+pub(super) use super::fake_core::OWNER_TOKEN;
 
 /// The password of all test users.
 pub(super) const PASSWORD: &str = "correct horse";
@@ -29,7 +29,7 @@ pub(super) struct Node {
     pub(super) service: Service,
     shutdown: watch::Sender<bool>,
     served: JoinHandle<Result<(), GatewayError>>,
-    pub(super) core: engine::testkit::FakeCore,
+    pub(super) core: super::fake_core::FakeCore,
 }
 
 /// A fully read response.
@@ -87,7 +87,7 @@ impl Node {
         let address = listener.address();
         let limits = listener.options().limits;
         let (shutdown, stop) = watch::channel(false);
-        let (service, core) = engine::testkit::start(&limits, has_level);
+        let (service, core) = super::fake_core::start(&limits, has_level);
         let served = tokio::spawn(Box::new(listener).serve(service.clone(), stop));
         Self {
             service,
@@ -156,7 +156,7 @@ impl Node {
     /// Returns the expected tombstone for a deleted message that this account wrote.
     pub(super) fn tombstone(&self, token: &str, id: &str, conversation: &str, seq: u64) -> Value {
         let token = engine::genesis::token_hash(token);
-        let (author, time_us) = self.service.query(|state| {
+        let (author, time_us) = self.core.query(|state| {
             let (account, ..) = state.session(&token, state.time_us()).unwrap();
             let message = state.message(account, MessageId(id.parse().unwrap())).unwrap();
             (state.name(account).unwrap(), message.time_us)
@@ -195,7 +195,7 @@ impl Node {
 
     pub(super) fn body(&self, token: &str, action: Action) -> Body {
         let token = engine::genesis::token_hash(token);
-        let session = self.service.query(|state| state.session(&token, state.time_us()));
+        let session = self.core.query(|state| state.session(&token, state.time_us()));
         let (account, session, _) = session.unwrap();
         Body::Act { account, session, action }
     }

@@ -37,7 +37,7 @@ async fn tokens_are_logged_only_without_a_seal_key_or_the_feature_level() {
         assert_eq!(node.service.applied_index() - before, entries);
     }
     let token = renew(&node, &login).await;
-    let restored = node.service.query(|state| state.clone().without_sessions());
+    let restored = node.core.query(|state| state.clone().without_sessions());
     assert_eq!(restored.session(&node.service.bearer_hash(&token), 0), None);
     node.write(&token, "POST /v1/logout", Value::Null).await;
     assert_eq!(node.get("/v1/me", &token).await.status, StatusCode::UNAUTHORIZED);

@@ -62,7 +62,7 @@ async fn lose(node: &Node, loss: Loss, olga: &str, bob: &str) -> Option<String> 
         ),
         Loss::SessionRevoked => {
             let (_, session, _) =
-                node.service.query(|state| state.session(&token_hash(bob), 0)).unwrap();
+                node.core.query(|state| state.session(&token_hash(bob), 0)).unwrap();
             node.act(&other, Action::Logout { session }).await;
         }
         Loss::PasswordChanged => {
@@ -145,7 +145,7 @@ async fn downloads_sockets_and_scheduled_messages_end_with_the_access_behind_the
         }
         let is_pending = matches!(loss, Loss::SignedOut | Loss::Demoted);
         assert_eq!(
-            node.service.query(|state| state.pending_messages().len()),
+            node.core.query(|state| state.pending_messages().len()),
             usize::from(is_pending),
             "{loss:?}"
         );

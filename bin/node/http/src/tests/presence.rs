@@ -185,7 +185,7 @@ async fn flood_keeps_the_socket_the_send_budget_and_the_last_watch() {
     let send = json!({"type": "send", "request_id": fresh_key(), "to": "@bob", "text": "hi"});
     send_frame(&mut socket, &send).await;
     while recv_frame(&mut socket).await["type"] == "message" {}
-    let history = node.service.query(|state| state.texts().count());
+    let history = node.core.query(|state| state.texts().count());
     assert_eq!(history, 1, "the send was accepted");
 
     watch(&mut socket, &["bob"; WATCHED_USERS_MAX + 1]).await;

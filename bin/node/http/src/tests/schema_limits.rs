@@ -129,7 +129,7 @@ impl Probe {
             }
             // It may exist already.
             if field == "users" {
-                if self.node.service.query(|state| state.account_named(&name)).is_none() {
+                if self.node.core.query(|state| state.account_named(&name)).is_none() {
                     self.node.register(&name).await;
                 }
             } else {

@@ -168,7 +168,7 @@ async fn a_creation_that_would_store_the_wrong_bytes_is_rejected() {
         let response = client.send(Method::POST, FILES, headers, body).await;
         assert_eq!((response.status.as_u16(), response.code()), expected, "{headers:?}");
     }
-    assert_eq!(client.node.service.query(|state| state.file_usage().files), 0);
+    assert_eq!(client.node.core.query(|state| state.file_usage().files), 0);
 }
 
 #[tokio::test]

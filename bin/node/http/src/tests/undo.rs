@@ -67,7 +67,7 @@ async fn a_discard_needs_a_full_disk_and_the_password() {
     assert_eq!(discard(json!({"password": "something else"})).await.code(), "bad_credentials");
     assert_eq!(discard(json!({"password": PASSWORD})).await.status, StatusCode::NO_CONTENT);
     assert_eq!(node.post(&path, &olga, json!({})).await.code(), "no_such_pending_action");
-    assert_eq!(node.service.query(|state| state.texts().count()), 0);
+    assert_eq!(node.core.query(|state| state.texts().count()), 0);
 }
 
 #[tokio::test]

@@ -100,18 +100,11 @@ impl Resolver {
 
 #[cfg(test)]
 mod tests {
-    use std::{
-        sync::atomic::{AtomicU8, Ordering},
-        time::Duration,
-    };
-
-    use tokio::time::{Instant, sleep};
+    use std::sync::atomic::{AtomicU8, Ordering};
 
     use super::*;
 
-    const LOOKUP_TIME: Duration = Duration::from_secs(5);
-
-    #[tokio::test(start_paused = true)]
+    #[tokio::test]
     async fn only_the_first_lookup_is_awaited_and_a_failed_one_changes_nothing() {
         static LOOKUPS: AtomicU8 = AtomicU8::new(0);
         let resolver = Resolver::with(|_| {
@@ -121,17 +114,16 @@ mod tests {
             } else {
                 Ok(vec![[10, 0, 0, number].into()])
             };
-            sleep(LOOKUP_TIME).map(|()| result).boxed()
+            tokio::task::yield_now().map(|()| result).boxed()
         });
         let peer = PeerEndpoint { node: NodeId(2), url: "https://chat2.test".parse().unwrap() };
         assert_eq!(resolver.addresses(&peer).await, [IpAddr::from([10, 0, 0, 0])]);
         for expected in [0, 0, 2] {
-            let started = Instant::now();
             for _ in 0..3 {
-                assert_eq!(resolver.addresses(&peer).await, [IpAddr::from([10, 0, 0, expected])]);
+                let at_once = resolver.addresses(&peer).now_or_never().unwrap();
+                assert_eq!(at_once, [IpAddr::from([10, 0, 0, expected])]);
             }
-            assert_eq!(started.elapsed(), Duration::ZERO);
-            sleep(2 * LOOKUP_TIME).await;
+            resolver.name(&peer).0.lookup.subscribe().wait_for(|it| !it.is_running).await.unwrap();
         }
         resolver.set_peers(&[]);
         assert!(resolver.names.lock().unwrap().is_empty());

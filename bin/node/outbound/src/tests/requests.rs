@@ -16,8 +16,8 @@ use tokio::{
 
 use super::allowing;
 use crate::{
-    Client, Error, Lookup, OPERATOR_RESPONSE_BYTES_MAX, Options, REQUEST_TIMEOUT, REQUESTS_MAX,
-    RESPONSE_BYTES_MAX, Resolver, Source,
+    Client, Error, Lookup, OPERATOR_RESPONSE_BYTES_MAX, Options, REQUESTS_MAX, RESPONSE_BYTES_MAX,
+    Resolver, Source,
 };
 
 const OK: &str = "HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok";
@@ -206,7 +206,6 @@ async fn connection_errors_name_the_root_cause() {
     assert!(message.starts_with("the request to ca.test failed: Connection refused"), "{message}");
     let message = failure(post(&client, Source::Admin, "https://missing.test")).await;
     assert_eq!(message, "the DNS lookup of missing.test failed: no such name");
-    tokio::time::pause();
     let message = failure(post(&client, Source::Admin, "https://slow.test")).await;
     assert_eq!(message, "the request to slow.test failed: connecting timed out after 5 s");
 }
@@ -251,8 +250,6 @@ async fn stalled_user_requests_time_out_and_do_not_block_the_operator() {
     respond(&listener, OK).await;
     assert_eq!(pending.await.unwrap().unwrap().body(), "ok");
 
-    tokio::time::pause();
-    tokio::time::advance(REQUEST_TIMEOUT).await;
     for (pending, _connection) in stalled {
         assert_eq!(failure(pending).await, "the request to hooks.test timed out after 10 s");
     }

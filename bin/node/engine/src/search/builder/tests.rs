@@ -12,7 +12,7 @@ use super::*;
 use crate::{
     fold::fold_into,
     search::{Filters, Query, Words, postings::put_varint},
-    testkit,
+    test_log,
 };
 
 const SECRET: &str = "xylophone";
@@ -41,8 +41,8 @@ fn sources(dir: &TempDir, texts: &[String], deleted_ids: &[u64]) -> (Sources, wa
 /// Builds a chat in which Ann runs these commands, starting at entry 3.
 fn sources_of(dir: &TempDir, commands: impl Iterator<Item = Body>) -> (Sources, wal::Log) {
     let log_dir = tempfile::tempdir_in(dir.path()).unwrap().keep();
-    let mut log = testkit::log::create(&log_dir, testkit::log::options());
-    let store = testkit::log::store(&log_dir, &log);
+    let mut log = test_log::create(&log_dir, test_log::options());
+    let store = test_log::store(&log_dir, &log);
     let mut state = State::new(chat::Genesis::default());
     let register = Register {
         name: "ann".to_owned(),
@@ -65,7 +65,7 @@ fn sources_of(dir: &TempDir, commands: impl Iterator<Item = Body>) -> (Sources, 
     log.stage(1, Op::Append(all));
     log.write().unwrap();
     log.sync().unwrap();
-    let fold = testkit::log::fold_at(state);
+    let fold = test_log::fold_at(state);
     let data_dir = dir.path().to_owned();
     let (has_space, is_ready) = (Box::new(|| true), Box::new(|| true));
     (Sources { data_dir, log: 5, fold: Arc::new(fold), store, has_space, is_ready }, log)

@@ -236,8 +236,8 @@ impl SearchCursor {
 }
 
 impl Service {
-    /// Keeps every search waiting until the result is dropped.
-    #[cfg(feature = "testkit")]
+    /// Keeps every search waiting until the result is dropped. Only tests call it.
+    #[doc(hidden)]
     pub async fn pause_searches(&self) -> impl Sized + use<> {
         self.shared.searches.step_lock.lock(chat::AccountId(0)).await
     }

@@ -26,8 +26,7 @@ const MEMORY_PER_CHECKPOINT_BYTE: u64 = 4;
 const MEMORY_BYTES_MIN: u64 = 64 << 20;
 
 /// A problem on one node.
-#[derive(Debug, Serialize)]
-#[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
+#[derive(Debug, Serialize, utoipa::ToSchema)]
 pub struct NodeFinding {
     /// `damage`, `address`, `memory` or `limits`; for the whole team `bots`, `email`, `sign-in`, `invites` or `expiry`.
     pub check: &'static str,

@@ -20,7 +20,7 @@ async fn event(socket: &mut Socket) -> (Value, String) {
 }
 
 fn progress(team: &Team) -> Progress {
-    team.node.service.query(|state| {
+    team.node.core.query(|state| {
         state.bot_socket(state.account_named("robot").unwrap().id).unwrap().1.clone()
     })
 }

@@ -52,8 +52,7 @@ pub struct EmailStatus {
 
 /// A mail that the relay has not accepted.
 #[expect(missing_debug_implementations, reason = "it holds an address")]
-#[derive(serde::Serialize)]
-#[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
+#[derive(serde::Serialize, utoipa::ToSchema)]
 pub struct FailedMail {
     /// The recipient.
     pub email: String,

@@ -21,8 +21,7 @@ pub struct AccountStatus {
 }
 
 /// A condition of accounts by which admins can filter.
-#[derive(Clone, Copy, Debug, Deserialize)]
-#[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
+#[derive(Clone, Copy, Debug, Deserialize, utoipa::ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum AccountState {
     /// It is neither suspended nor deleted.

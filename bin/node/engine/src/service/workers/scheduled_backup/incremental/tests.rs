@@ -14,7 +14,7 @@ use crate::{
     backup::{Head, contents::Contents},
     fold::{BodySelection, fold_into},
     history::History,
-    testkit,
+    test_log,
 };
 
 const HOUR: Duration = Duration::from_hours(1);
@@ -31,8 +31,8 @@ struct Team {
 impl Team {
     fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let log = testkit::log::create(dir.path(), testkit::log::options());
-        let store = testkit::log::store(dir.path(), &log);
+        let log = test_log::create(dir.path(), test_log::options());
+        let store = test_log::store(dir.path(), &log);
         let mut team = Self { state: State::new(chat::Genesis::default()), log, store, _dir: dir };
         team.commit(Body::Register(chat::Register {
             name: "ann".to_owned(),
@@ -90,7 +90,7 @@ impl Team {
         self.log.sync().unwrap();
         let turn = Turn { sequence: directory.next_sequence()?, every: HOUR };
         let inventory = Inventory::take(directory, Some(turn), is_cancelled)?;
-        let fold = testkit::log::fold_at(self.state.clone());
+        let fold = test_log::fold_at(self.state.clone());
         let (state, bodies) = fold.bodies_after(&self.store, 0, BodySelection::All).unwrap();
         let (index, entries) = (state.applied(), bodies.remaining());
         let head = Head { index, term: 1, time_us: NOW_US, entries, cluster_name: "team".into() };

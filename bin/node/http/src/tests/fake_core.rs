@@ -11,8 +11,18 @@ use std::{
 
 use bytes::Bytes;
 use election::{Index, NodeId, StoreId, Term};
+use engine::{
+    clock::Clock,
+    config::Limits,
+    genesis::token_hash,
+    history::History,
+    metrics::Metrics,
+    service::{Parts, Service},
+};
+use machine::Chat;
 use replicated_log::{
     ProposeFailure, ReplicatedLog,
+    applier::Applier,
     check::StateCheck,
     peers::{CoreStatus, Reports, storage::ClusterStorage},
     setup::Tuning,
@@ -23,31 +33,22 @@ use tempfile::TempDir;
 use tokio::sync::{mpsc, watch};
 use wal::{Entry, EntryKind, Log, Op};
 
-use crate::{
-    clock::Clock,
-    config::Limits,
-    fold::Fold,
-    genesis::token_hash,
-    history::History,
-    metrics::Metrics,
-    service::{Parts, Service},
-    testkit,
-};
+use super::test_log;
 
 /// The owner's setup token.
-pub const OWNER_TOKEN: &str = "owner-token";
+pub(super) const OWNER_TOKEN: &str = "owner-token";
 const TERM: u64 = 1;
 
 type Request = replicated_log::node::Request<chat::Outcome>;
 
 /// Controls the fake core, and owns the resources that the service needs.
 #[derive(Debug)]
-pub struct FakeCore {
+pub(super) struct FakeCore {
     requests: mpsc::Sender<Request>,
     paused: watch::Sender<bool>,
     leaderless: Arc<AtomicBool>,
     status: watch::Sender<CoreStatus>,
-    fold: Arc<Fold>,
+    applier: Arc<Applier<Chat>>,
     reports: Arc<Reports>,
     fold_thread: Option<thread::JoinHandle<()>>,
     /// Stops the presence task when it is dropped.
@@ -57,54 +58,40 @@ pub struct FakeCore {
 
 /// Starts a service with no data. With `has_level`, its log begins with a configuration of the newest feature level,
 /// so the fold applies that level's rules; otherwise the fold applies the rules of the first release.
-///
-/// # Panics
-/// The log cannot be created.
-pub fn start(limits: &Limits, has_level: bool) -> (Service, FakeCore) {
+pub(super) fn start(limits: &Limits, has_level: bool) -> (Service, FakeCore) {
     let dir = tempfile::tempdir().unwrap();
     let log = open(&dir, has_level);
-    let store = testkit::log::store(dir.path(), &log);
+    let store = test_log::store(dir.path(), &log);
     let clock = Arc::new(Clock::start());
     let metrics = Metrics::new();
     let owner_token_hash = Some(token_hash(OWNER_TOKEN));
     let genesis = chat::Genesis { owner_token_hash, ..chat::Genesis::default() };
 
-    let fold = Arc::new(testkit::log::fold(
-        chat::State::new(genesis),
-        log.reader(),
-        &clock,
-        metrics.fold.clone(),
-    ));
-    let (requests, inbox) = mpsc::channel(crate::config::size(Limits::DEFAULT.queued_requests));
+    let (fold, applier) =
+        test_log::fold(chat::State::new(genesis), log.reader(), &clock, metrics.fold.clone());
+    let (requests, inbox) = mpsc::channel(engine::config::size(Limits::DEFAULT.queued_requests));
     let (status, status_receiver) = watch::channel(leader_status());
     let (_, draining) = watch::channel(false);
     let (paused, paused_receiver) = watch::channel(false);
     let leaderless = Arc::new(AtomicBool::new(false));
-    let parts = LeaderState {
-        fold: Arc::clone(&fold),
-
-        clock: Arc::clone(&clock),
-        leaderless: Arc::clone(&leaderless),
-    };
-    tokio::spawn(run_leader(log, inbox, paused_receiver, parts));
-    let fold_thread = Arc::clone(&fold);
-    let fold_thread = thread::spawn(move || fold_thread.applier.run().unwrap());
+    let running = Arc::clone(&applier);
+    let fold_thread = thread::spawn(move || running.run().unwrap());
     let reports =
-        Arc::new(Reports::new(NodeId(1), crate::feature_level::supported(), clock.log_clock()));
+        Arc::new(Reports::new(NodeId(1), engine::feature_level::supported(), clock.log_clock()));
     let io = Arc::new(wal::RealIo::new(dir.path()).unwrap());
     let check = StateCheck::new(io, Arc::new(()), clock.log_clock(), &Tuning::default());
     let service = Service::new(Parts {
         log: ReplicatedLog::with_fake_core(
             requests.clone(),
             status_receiver,
-            Arc::clone(&fold.applier),
+            Arc::clone(&applier),
             store,
             Arc::clone(&reports),
             Some(Arc::new(check)),
         ),
-        fold: Arc::clone(&fold),
+        fold: Arc::new(fold),
         history: History::default(),
-        clock,
+        clock: Arc::clone(&clock),
         admission: "chatctl cluster add 1".to_owned(),
         client_urls: Vec::new(),
         timeline: Arc::default(),
@@ -115,12 +102,15 @@ pub fn start(limits: &Limits, has_level: bool) -> (Service, FakeCore) {
         genesis,
         limits: *limits,
     });
+    let parts =
+        LeaderState { applier: Arc::clone(&applier), clock, leaderless: Arc::clone(&leaderless) };
+    tokio::spawn(run_leader(log, inbox, paused_receiver, parts));
     let core = FakeCore {
         requests,
         paused,
         leaderless,
         status,
-        fold,
+        applier,
         reports,
         fold_thread: Some(fold_thread),
         _presence: start_presence(&service),
@@ -137,14 +127,19 @@ fn start_presence(service: &Service) -> watch::Sender<bool> {
 }
 
 impl FakeCore {
+    /// Reads the state directly, which gateways cannot do.
+    pub(super) fn query<T>(&self, read: impl FnOnce(&chat::State) -> T) -> T {
+        read(&self.applier.state())
+    }
+
     /// Pauses or resumes the leader's request processing.
-    pub fn pause(&self, paused: bool) {
+    pub(super) fn pause(&self, paused: bool) {
         self.paused.send_replace(paused);
     }
 
     /// Publishes a status report, as a real node does periodically.
-    pub fn report(&self) {
-        let folded = self.fold.applier.applied_and_hash();
+    pub(super) fn report(&self) {
+        let folded = self.applier.applied_and_hash();
         self.reports.set_own(self.reports.report(
             &leader_status(),
             Index(folded.0),
@@ -155,34 +150,34 @@ impl FakeCore {
     }
 
     /// Sets whether the cluster has no leader.
-    pub fn set_leaderless(&self, leaderless: bool) {
+    pub(super) fn set_leaderless(&self, leaderless: bool) {
         self.leaderless.store(leaderless, Ordering::Relaxed);
     }
 
     /// Simulates a full disk.
-    pub fn fill_disk(&self) {
+    pub(super) fn fill_disk(&self) {
         self.status.send_modify(|status| status.disk_space = DiskSpace::None);
     }
 
     /// Simulates disks that are below their reserve, so that new content is refused.
-    pub fn use_up_room(&self) {
+    pub(super) fn use_up_room(&self) {
         self.status.send_modify(|status| status.storage.is_full = true);
     }
 
     /// Sets the highest feature level that all nodes support.
-    pub fn set_feature_level(&self, level: u16) {
+    pub(super) fn set_feature_level(&self, level: u16) {
         self.status.send_modify(|status| status.level = level);
     }
 
     /// Returns the number of requests queued for the leader.
-    pub fn waiting(&self) -> usize {
+    pub(super) fn waiting(&self) -> usize {
         self.requests.max_capacity() - self.requests.capacity()
     }
 }
 
 impl Drop for FakeCore {
     fn drop(&mut self) {
-        self.fold.applier.stop();
+        self.applier.stop();
         if let Some(fold_thread) = self.fold_thread.take() {
             fold_thread.join().unwrap();
         }
@@ -190,7 +185,7 @@ impl Drop for FakeCore {
 }
 
 fn open(dir: &TempDir, has_level: bool) -> Log {
-    let mut log = testkit::log::create(dir.path(), testkit::log::options());
+    let mut log = test_log::create(dir.path(), test_log::options());
     let first = if has_level {
         Entry::new(1, TERM, EntryKind::Config, leader_status().config.encode().into())
     } else {
@@ -208,7 +203,7 @@ fn leader_status() -> CoreStatus {
         client: "http://127.0.0.1:7411".to_owned(),
     };
     let config = ClusterConfig::genesis(vec![me], replication::Settings::default());
-    let config = ClusterConfig { level: crate::feature_level::FEATURE_LEVEL, ..config };
+    let config = ClusterConfig { level: chat::limits::NEWEST_LEVEL, ..config };
     CoreStatus {
         may_shut_down: false,
         down: None,
@@ -219,7 +214,7 @@ fn leader_status() -> CoreStatus {
         config: Arc::new(config),
         previous_voters: None,
         is_joining: false,
-        level: crate::feature_level::FEATURE_LEVEL,
+        level: chat::limits::NEWEST_LEVEL,
         ready_index: Some(Index(0)),
         disk_space: DiskSpace::Enough,
         storage: ClusterStorage::default(),
@@ -229,8 +224,7 @@ fn leader_status() -> CoreStatus {
 
 /// State that the fake leader shares with the service.
 struct LeaderState {
-    fold: Arc<Fold>,
-
+    applier: Arc<Applier<Chat>>,
     clock: Arc<Clock>,
     leaderless: Arc<AtomicBool>,
 }
@@ -239,10 +233,10 @@ async fn run_leader(
     mut log: Log,
     mut inbox: mpsc::Receiver<Request>,
     mut paused: watch::Receiver<bool>,
-    LeaderState { fold, clock, leaderless }: LeaderState,
+    LeaderState { applier, clock, leaderless }: LeaderState,
 ) {
     let mut last = 1;
-    fold.applier.commit(last, [], None).unwrap();
+    applier.commit(last, [], None).unwrap();
     while let Some(request) = next(&mut inbox, &mut paused).await {
         match request {
             Request::Propose { responder, .. } if leaderless.load(Ordering::Relaxed) => {
@@ -256,7 +250,7 @@ async fn run_leader(
                 let mut payload = clock.client_us().to_le_bytes().to_vec();
                 payload.extend_from_slice(&body);
                 append(&mut log, Entry::new(last, TERM, EntryKind::Command, payload.into()));
-                fold.applier.commit(last, [(last, [responder].into())], None).unwrap();
+                applier.commit(last, [(last, [responder].into())], None).unwrap();
             }
             Request::Read { responder, .. } => drop(responder.send(Some(last))),
             Request::Reconfigure { change, responder } => {
@@ -276,7 +270,7 @@ async fn run_leader(
                     Change::Add(_) | Change::Set(_) | Change::Replace(NodeId(0), _) => {
                         last += 1;
                         append(&mut log, Entry::new(last, TERM, EntryKind::NoOp, Bytes::new()));
-                        fold.applier.commit(last, [], None).unwrap();
+                        applier.commit(last, [], None).unwrap();
                         responder.send(Outcome::Committed(Index(last))).ok();
                         continue;
                     }

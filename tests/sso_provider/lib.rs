@@ -7,13 +7,13 @@ use base64::{
     engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD},
 };
 use http::{Request, Response, StatusCode, header};
-use openidconnect::url::{Url, form_urlencoded};
 use ring::{
     digest::{SHA256, digest},
     rand::{SystemRandom, generate},
     signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _},
 };
 use serde_json::{Value, json};
+use url::{Url, form_urlencoded};
 
 /// The only client that the provider knows.
 pub const CLIENT_ID: &str = "holdfast";

@@ -2,15 +2,14 @@
 
 use std::{path::Path, sync::Arc};
 
-use replicated_log::{applier::Applier, history::History, setup::Tuning};
-use wal::{Archive, Identity, Io, Log, Options, RealIo};
-
-use crate::{
+use engine::{
     clock::Clock,
     fold::{Fold, Publisher},
     history::{Start, Store},
     metrics::FoldMetrics,
 };
+use replicated_log::{applier::Applier, history::History, setup::Tuning};
+use wal::{Archive, Identity, Io, Log, Options, RealIo};
 
 const IDENTITY: Identity = Identity { cluster: 1, node: 1, store: 1 };
 
@@ -37,13 +36,13 @@ pub(crate) fn store(dir: &Path, log: &Log) -> Store {
     Store { archive: Archive::open(io, IDENTITY, &options()).unwrap(), reader: log.reader() }
 }
 
-/// Returns a fold that applies the entries of `reader` after `state`, and writes no checkpoints.
+/// Returns a fold that applies the entries of `reader` after `state`, and its applier. It writes no checkpoints.
 pub(crate) fn fold(
     state: chat::State,
     reader: wal::Reader,
     clock: &Arc<Clock>,
     metrics: FoldMetrics,
-) -> Fold {
+) -> (Fold, Arc<Applier<machine::Chat>>) {
     let publisher = Arc::new(Publisher::new(&state, Arc::clone(clock), metrics));
     let mut start = Start::new(machine::Chat(state));
     start.at.index = election::Index(start.state.applied());
@@ -56,17 +55,18 @@ pub(crate) fn fold(
         observer,
         &Tuning::default(),
     );
-    Fold::new(Arc::new(applier), publisher)
+    let applier = Arc::new(applier);
+    (Fold::new(Arc::clone(&applier), publisher), applier)
 }
 
 /// Returns a fold that stays at this state.
-#[cfg(test)]
 pub(crate) fn fold_at(state: chat::State) -> Fold {
     let dir = tempfile::tempdir().unwrap();
     fold(
         state,
         create(dir.path(), options()).reader(),
         &Arc::new(Clock::start()),
-        crate::metrics::Metrics::new().fold,
+        engine::metrics::Metrics::new().fold,
     )
+    .0
 }
