@@ -1,13 +1,14 @@
 //! Bit flips in the segment files of up to f nodes. The nodes start or keep running, are repaired from their peers,
 //! and lose no acknowledged data.
 
-use std::{fs, os::unix::fs::FileExt as _, path::Path, process::Command};
+use std::{fs, os::unix::fs::FileExt as _, process::Command};
 
 use chat::limits::TEXT_BYTES_MAX;
 use chatctl::{Client, Outgoing};
 use serde_json::Value;
 use tests::{
     cluster::{Cluster, PASSWORD, eventually},
+    corruption::{PREFIX, corrupt, segments, verify},
     delivery::full_history,
     operator_cli::send,
     uploader::random_bytes,
@@ -16,40 +17,11 @@ use tests::{
 
 use crate::PROGRAMS;
 
-/// The prefix of every message.
-const PREFIX: &[u8] = b"rot ";
 /// The minimum segment size.
 const SEGMENT_BYTES: usize = 1 << 20;
 const FULL_SEGMENTS: usize = 5;
 /// At this rate, the scrub takes two seconds per segment.
 const SCRUB_BYTES_PER_S: usize = SEGMENT_BYTES / 2;
-
-/// The output of `node wal verify --json` for a stopped node.
-pub(super) fn verify(cluster: &Cluster, id: u64) -> Value {
-    let data = cluster.node_dir(id).join("data");
-    let output =
-        Command::new(PROGRAMS.node).args(["wal", "verify", "--json"]).arg(data).output().unwrap();
-    serde_json::from_slice(&output.stdout).unwrap()
-}
-
-/// Flips a bit in the messages at these percentiles of a segment file.
-pub(super) fn corrupt(file: &Path, at: &[usize]) {
-    let mut bytes = fs::read(file).unwrap();
-    let offsets: Vec<usize> =
-        (0..bytes.len()).filter(|&i| bytes[i..].starts_with(PREFIX)).collect();
-    for percent in at {
-        bytes[offsets[offsets.len() * percent / 100]] ^= 4;
-    }
-    fs::write(file, bytes).unwrap();
-}
-
-/// The segments that hold entries, oldest first.
-pub(super) fn segments(cluster: &Cluster, id: u64) -> Vec<String> {
-    let found = verify(cluster, id);
-    let segments = found["segments"].as_array().unwrap().iter();
-    let used = segments.filter(|segment| segment["entries"].as_u64().unwrap() > 0);
-    used.map(|segment| segment["file"].as_str().unwrap().to_owned()).collect()
-}
 
 /// Sends enough messages to fill `count` segments on every node.
 async fn fill_segments(owner: &Client, count: usize) {

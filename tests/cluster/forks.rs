@@ -20,6 +20,7 @@ use tests::{
     cluster::{Cluster, PASSWORD, eventually},
     delivery::full_history,
     operator_cli::status_where,
+    purging::{SETTINGS, send_until_purged},
     uploader::{Uploader, random_bytes},
     workload::{general, set_up_channel},
 };
@@ -29,7 +30,6 @@ use crate::{
     PROGRAMS,
     disk_copies::{WATERMARKS_PERSISTED, copy, restore_snapshot},
     membership::OwnerCli,
-    purged_logs::{SETTINGS, send_until_purged},
 };
 
 /// Messages that each history gets after the fork.

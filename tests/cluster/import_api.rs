@@ -17,7 +17,7 @@ use tests::{
     operator_cli::{Cli, status_where},
 };
 
-use crate::{PROGRAMS, purged_logs, secret_search::files_in};
+use crate::{PROGRAMS, secret_search::files_in};
 
 const DIGEST: [u8; 32] = [7; 32];
 /// 2020-01-01T00:00:00Z. Each message is sent a day after the previous one.
@@ -137,7 +137,7 @@ async fn check_reads(cluster: &Cluster, member: &Client, file: u64) {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_import_survives_a_failover_and_notifies_nobody() {
     const MESSAGES: u64 = 900;
-    let mut cluster = Cluster::start_with(PROGRAMS, 3, purged_logs::SETTINGS).await;
+    let mut cluster = Cluster::start_with(PROGRAMS, 3, tests::purging::SETTINGS).await;
     let (owner, member) = team(&cluster).await;
     let cursor = say(&owner, "@member".parse().unwrap()).await.unwrap().id;
     let leader = cluster.leader(&owner).await;

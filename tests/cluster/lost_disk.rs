@@ -8,13 +8,11 @@ use tests::{
     cluster::{Cluster, PASSWORD, eventually},
     delivery::full_history,
     operator_cli::{Cli, send, status_where, summary},
+    purging::{SETTINGS, send_until_purged},
     workload::{general, set_up_channel},
 };
 
-use crate::{
-    PROGRAMS,
-    purged_logs::{SETTINGS, send_until_purged},
-};
+use crate::PROGRAMS;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_loss_of_the_survivors_disk_leads_to_node_recover() {

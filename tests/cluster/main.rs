@@ -1,9 +1,9 @@
-//! Tests of user-facing guarantees with real processes and injected failures. Those that need `/proc` or loopback
+//! Features and procedures on real processes: `cargo test-cluster`. Those that need `/proc` or loopback
 //! addresses beyond 127.0.0.1 are compiled only on Linux.
 //!
 //! - `access_tokens`: renewals stay out of the log, and end with their session
 //! - `asset_headers`: HTTP headers, `ETag`s, and identical content on every node
-//! - `backup`: a backup taken under load restores into a cluster of another size
+//! - `backup`: scheduled, incremental, streamed and damaged backups
 //! - `bots`: incoming webhooks survive a restore, API tokens do not, and no secret is written out
 //! - `certificates`: renewed certificates load without a restart, and invalid ones are ignored
 //! - `chatctl`: every command of the command-line client
@@ -11,7 +11,6 @@
 //! - `collapsed_threads`: threads, mentions and team setup across an upgrade, a failover, a restart and a restore
 //! - `conversations`: titles, groups, thread ids and excluded words in `chatctl`
 //! - `corruption`: corruption on up to f nodes is repaired from the peers
-//! - `crashes`: SIGKILL of the leader, a follower, every pair of five, or all; nothing is lost or duplicated
 //! - `cut_off`: a node without contact to the leader passes its clients on, and names the cause
 //! - `demo`: `node demo` passes, detects faults and cleans up
 //! - `dev`: the commands that `node dev` prints work through the loss of two nodes
@@ -35,7 +34,6 @@
 //! - `purged_logs`: state transfer to lagging or empty nodes, and archive repair
 //! - `reads`: read-your-writes on any node, and stale reads without a quorum
 //! - `recover`: a new cluster from one node's disk after the others are permanently lost
-//! - `released`: data written by earlier releases still opens and works
 //! - `revocation`: channel deletion and link revocation across an upgrade, a failover and a restore
 //! - `scheduled`: user groups, announcements and scheduled messages, through a failover and a restore
 //! - `settings`: cluster settings are shown, validated and restored; `min_copies 2` keeps three voters
@@ -43,12 +41,10 @@
 //! - `signals`: graceful shutdown on SIGTERM, and reload on SIGHUP
 //! - `slow_clients`: `chatctl` works over a distant or narrow link
 //! - `slow_links`: load and failures with delay and loss between the nodes
-//! - `sole_voter`: the last of three nodes continues; if the wrong node fails, the status names the one to start
 //! - `startup`: a fresh single node serves at once, and warns if its system is not Linux
 //! - `team`: invites, roles and suspensions during upgrades and failures
 //! - `upgrade`: a rolling upgrade
 //! - `uploads`: `chatctl` uploads exactly what it reads
-//! - `wal_kill9`: `kill -9` of a log writer at any moment loses nothing acknowledged
 //! - `wal_tools`: `node wal inspect`, `verify` and `repair`
 
 #![expect(clippy::unwrap_used, reason = "a test fails loudly")]
@@ -64,7 +60,6 @@ mod checkpoint_bugs;
 mod collapsed_threads;
 mod conversations;
 mod corruption;
-mod crashes;
 #[cfg(target_os = "linux")]
 mod cut_off;
 mod demo;
@@ -93,8 +88,6 @@ mod purged_logs;
 mod reads;
 mod recover;
 #[cfg(target_os = "linux")]
-mod released;
-#[cfg(target_os = "linux")]
 mod revocation;
 mod scheduled;
 mod secret_search;
@@ -103,7 +96,6 @@ mod sign_in_secrets;
 mod signals;
 mod slow_clients;
 mod slow_links;
-mod sole_voter;
 mod sso;
 mod startup;
 mod team;
@@ -111,7 +103,6 @@ mod undo;
 mod upgrade;
 #[cfg(target_os = "linux")]
 mod uploads;
-mod wal_kill9;
 mod wal_tools;
 
 use tests::cluster::Programs;

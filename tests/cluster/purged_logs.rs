@@ -6,52 +6,23 @@ use std::{
     time::{Duration, Instant},
 };
 
-use chat::limits::TEXT_BYTES_MAX;
-use chatctl::{Client, Outgoing, Target};
+use chatctl::Outgoing;
 use tests::{
     cluster::{Cluster, eventually},
-    delivery::full_history,
+    corruption::verify,
     operator_cli::{Cli, status_where},
+    purging::{SETTINGS, check_same_history, long, send_until_purged, start},
     relay::Conditions,
     wan::Wan,
-    workload::{await_progress, under_load},
 };
 use tokio::sync::mpsc;
 
-use crate::{PROGRAMS, corruption::verify};
+use crate::PROGRAMS;
 
-/// A checkpoint after every few large messages, and small files.
-pub(crate) const SETTINGS: &str =
-    "[storage]\nsegment_bytes = 1048576\ncheckpoint_bytes = 131072\nscrub_bytes_per_s = 8388608";
 /// The erasure deadline for deleted messages.
 const ERASE_WITHIN: Duration = Duration::from_secs(16);
 /// Enough small messages to fill a segment of the search index.
 const LINES: usize = 600;
-/// Enough large messages for several checkpoints.
-const LARGE_MESSAGES: usize = 60;
-
-/// Starts a cluster whose nodes write checkpoints often.
-async fn start(count: usize) -> (Cluster, Client) {
-    let cluster = Cluster::start_with(PROGRAMS, count, SETTINGS).await;
-    let owner = cluster.owner().await;
-    owner.create_channel("general", false, None).await.unwrap();
-    owner.create_channel("long", false, None).await.unwrap();
-    (cluster, owner)
-}
-
-/// The channel for large messages.
-fn long() -> Target {
-    "#long".parse().unwrap()
-}
-
-/// Sends enough data that every log is purged.
-pub(crate) async fn send_until_purged(owner: &Client, name: &str) {
-    for number in 0..LARGE_MESSAGES {
-        let text = format!("{name} {number} {}", "x".repeat(TEXT_BYTES_MAX / 2));
-        let (to, reply_to, after_request, request_id) = (long(), None, None, None);
-        owner.send(&Outgoing { to, text, reply_to, after_request, request_id }).await.unwrap();
-    }
-}
 
 /// A node's data files with this prefix.
 fn files(cluster: &Cluster, id: u64, prefix: &str) -> Vec<PathBuf> {
@@ -59,40 +30,6 @@ fn files(cluster: &Cluster, id: u64, prefix: &str) -> Vec<PathBuf> {
     let paths = data.map(|entry| entry.unwrap().path());
     let is_one = |path: &PathBuf| path.file_name().unwrap().to_str().unwrap().starts_with(prefix);
     paths.filter(is_one).collect()
-}
-
-/// Checks that every node returns the same full history.
-async fn check_same_history(cluster: &Cluster, owner: &Client) {
-    cluster.converged(owner).await;
-    let all = full_history(owner, &long()).await;
-    for id in cluster.ids() {
-        let reader = cluster.client_with(&[id], owner.token());
-        assert!(full_history(&reader, &long()).await == all, "node {id} has another history");
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_was_down_for_long_receives_a_checkpoint_under_load() {
-    let (mut cluster, owner) = start(3).await;
-    send_until_purged(&owner, "before").await;
-    under_load(&mut cluster, &owner, "away", async |cluster, writers| {
-        let leader = cluster.leader(&owner).await;
-        let down_node = leader % 3 + 1;
-        cluster.kill(down_node);
-        send_until_purged(&owner, "between").await;
-        cluster.spawn(down_node);
-        cluster.ready(down_node).await;
-        assert!(cluster.log(down_node).contains("state transfer complete"));
-        // If the transfer took longer than `dead_after`, the node is a learner first.
-        status_where(&owner, "the node is a voter", |status| status.mode == "majority").await;
-        // The node counts towards the quorum: the cluster survives losing another one.
-        let other = down_node % 3 + 1;
-        cluster.kill(if other == leader { other % 3 + 1 } else { other });
-        await_progress(writers).await;
-        cluster.spawn(if other == leader { other % 3 + 1 } else { other });
-    })
-    .await;
-    check_same_history(&cluster, &owner).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -127,7 +64,7 @@ async fn the_status_shows_the_progress_of_a_state_transfer() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replaced_topic_leaves_the_disk_although_nothing_is_deleted() {
-    let (cluster, owner) = start(1).await;
+    let (cluster, owner) = start(PROGRAMS, 1).await;
     Cli::logged_in(&cluster, "owner").expect(0, &["admin", "settings", "--erase-within", "5s"]);
     for topic in ["the replaced topic", "the current topic"] {
         owner.change_channel("general", serde_json::json!({"topic": topic})).await.unwrap();
@@ -141,7 +78,7 @@ async fn a_replaced_topic_leaves_the_disk_although_nothing_is_deleted() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn all_nodes_start_from_their_checkpoints_and_a_lost_disk_comes_back() {
-    let (mut cluster, owner) = start(3).await;
+    let (mut cluster, owner) = start(PROGRAMS, 3).await;
     send_until_purged(&owner, "one").await;
     eventually("the log is purged", async || !files(&cluster, 1, "history-").is_empty()).await;
     cluster.kill_all(&[1, 2, 3]);
@@ -173,7 +110,7 @@ fn file_containing(cluster: &Cluster, id: u64, needle: &[u8]) -> Option<PathBuf>
 /// during the deletion.
 #[tokio::test(flavor = "multi_thread")]
 async fn no_byte_of_a_deleted_text_is_left_after_the_deadline() {
-    let (mut cluster, owner) = start(3).await;
+    let (mut cluster, owner) = start(PROGRAMS, 3).await;
     send_until_purged(&owner, "before").await;
     let send = async |text: &str| {
         let (to, text, reply_to) = (long(), text.to_owned(), None);
@@ -221,7 +158,7 @@ async fn no_byte_of_a_deleted_text_is_left_after_the_deadline() {
 /// Flips a bit in each kind of archive file, and checks that the running node repairs it.
 #[tokio::test(flavor = "multi_thread")]
 async fn archive_corruption_is_repaired() {
-    let (mut cluster, owner) = start(3).await;
+    let (mut cluster, owner) = start(PROGRAMS, 3).await;
     send_until_purged(&owner, "rot").await;
     cluster.converged(&owner).await;
     assert_eq!(cluster.terminate(2).await, Some(0));
@@ -251,7 +188,7 @@ async fn archive_corruption_is_repaired() {
 /// The node still has its log, but must fetch the state that precedes the log from its peers.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_without_a_readable_checkpoint_fetches_one_before_it_starts() {
-    let (mut cluster, owner) = start(3).await;
+    let (mut cluster, owner) = start(PROGRAMS, 3).await;
     send_until_purged(&owner, "state").await;
     cluster.converged(&owner).await;
     for (id, prefix) in [(2, "checkpoint-"), (3, "ARCHIVE")] {

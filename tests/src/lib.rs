@@ -18,6 +18,8 @@ pub mod oidc_provider;
 #[cfg(feature = "processes")]
 pub mod power_cuts;
 #[cfg(feature = "processes")]
+pub mod purging;
+#[cfg(feature = "processes")]
 pub mod push_service;
 
 #[cfg(feature = "processes")]

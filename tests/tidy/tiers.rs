@@ -69,14 +69,14 @@ fn examples_have_distinct_names() {
 #[test]
 fn every_test_belongs_to_a_tier_that_ci_runs() {
     let tiers = tiers();
-    let has_tier = |flag: String| tiers.iter().any(|alias| alias.contains(&flag));
+    let has_tier = |flag: String| tiers.iter().any(|alias| alias.replace('"', " ").contains(&flag));
     let metadata: Value =
         serde_json::from_str(&cargo("metadata --no-deps --format-version 1")).unwrap();
     let packages = metadata["packages"].as_array().unwrap();
     let mut tested = BTreeSet::new();
     for target in packages.iter().flat_map(|package| package["targets"].as_array().unwrap()) {
         if target["test"] == true
-            || has_tier(format!("--test {}\"", target["name"].as_str().unwrap()))
+            || has_tier(format!("--test {} ", target["name"].as_str().unwrap()))
         {
             let file = Path::new(target["src_path"].as_str().unwrap());
             add_modules(file, file.parent().unwrap(), &mut tested);

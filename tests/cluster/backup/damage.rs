@@ -4,7 +4,10 @@ use std::{fs, path::PathBuf};
 
 use chatctl::Client;
 use tests::{
-    backups::{await_backups, await_error, await_status, backups, incremental_schedule, schedule},
+    backups::{
+        await_backups, await_error, await_status, backups, incremental_schedule, schedule,
+        signed_in,
+    },
     cluster::{Cluster, eventually},
     delivery::full_history,
     operator_cli::{Cli, send},
@@ -12,7 +15,6 @@ use tests::{
     workload::{cluster_with_channel, general},
 };
 
-use super::signed_in;
 use crate::PROGRAMS;
 
 const TEXT: &str = "a text that rots";

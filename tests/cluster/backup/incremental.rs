@@ -8,13 +8,13 @@ use std::{
 
 use engine::backup::{Source, contents::Contents};
 use tests::{
-    backups::{await_backups, await_status, backups, incremental_schedule},
+    backups::{SMALL, await_backups, await_status, backups, incremental_schedule, signed_in},
     cluster::{Cluster, eventually},
     delivery::{BackgroundSender, check_delivery_guarantees, full_history},
     workload::{general, to_general},
 };
 
-use super::{SMALL, scheduled::chatctl, signed_in};
+use super::scheduled::chatctl;
 use crate::{PROGRAMS, metrics::gauge};
 
 fn is_point(path: &Path) -> bool {

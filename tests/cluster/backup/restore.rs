@@ -7,13 +7,13 @@ use engine::{
     genesis::Genesis,
 };
 use tests::{
+    backups::{back_up, signed_in},
     cluster::{Cluster, eventually},
     delivery::full_history,
     operator_cli::{Cli, send},
     workload::{cluster_with_channel, general},
 };
 
-use super::{back_up, signed_in};
 use crate::{PROGRAMS, keys::node};
 
 #[tokio::test(flavor = "multi_thread")]

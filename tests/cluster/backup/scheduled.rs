@@ -5,14 +5,13 @@ use std::{fs, os::unix::fs::symlink, path::Path};
 use chatctl::Client;
 use jiff::Timestamp;
 use tests::{
-    backups::{await_backups, await_error, await_status, backups, schedule},
+    backups::{await_backups, await_error, await_status, back_up, backups, schedule, signed_in},
     cluster::{Cluster, eventually},
     delivery::{BackgroundSender, check_delivery_guarantees, full_history},
     operator_cli::chatctl_of,
     workload::general,
 };
 
-use super::{back_up, signed_in};
 use crate::{PROGRAMS, metrics::gauge};
 
 /// Runs `chatctl` as the owner and returns its output.

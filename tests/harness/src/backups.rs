@@ -1,4 +1,4 @@
-//! Configures scheduled backups and waits for them.
+//! Takes backups, and configures and awaits scheduled ones.
 
 #![expect(clippy::unwrap_used, clippy::missing_panics_doc, reason = "a failed step fails the test")]
 
@@ -8,8 +8,15 @@ use std::{
 };
 
 use holdfast_client::{BackupStatus, Client};
+use serde_json::Value;
 
-use crate::cluster::eventually;
+use crate::{
+    cluster::{Cluster, PASSWORD, eventually},
+    operator_cli::chatctl_of,
+};
+
+/// Small enough that the test produces checkpoints, log purges and history files.
+pub const SMALL: &str = "[storage]\ncheckpoint_bytes = 65536\n";
 
 /// Returns the settings for a backup into `dir` every second.
 pub fn schedule(dir: &Path) -> String {
@@ -60,4 +67,26 @@ pub async fn await_status(
 /// Waits until the backup status has an error that contains `part`.
 pub async fn await_error(client: &Client, part: &str) {
     await_status(client, |it| it.error.as_ref().is_some_and(|error| error.contains(part))).await;
+}
+
+/// Takes a backup as the owner and returns the JSON output of `chatctl`.
+pub fn back_up(cluster: &Cluster, file: &Path) -> Value {
+    let home = tempfile::tempdir().unwrap();
+    let chatctl = |arguments: &[&str]| {
+        let mut command = chatctl_of(home.path(), cluster, &cluster.ids());
+        let output = command.args(["--output", "json"]).args(arguments).output().unwrap();
+        let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+        assert_eq!(output.status.code(), Some(0), "{arguments:?}: {stderr}");
+        output.stdout
+    };
+    chatctl(&["login", "owner"]);
+    let summary = chatctl(&["backup", file.to_str().unwrap()]);
+    serde_json::from_slice(&summary).unwrap()
+}
+
+/// Returns a client that is logged in as this user.
+pub async fn signed_in(cluster: &Cluster, name: &str) -> Client {
+    let client = cluster.client(&cluster.ids());
+    client.login(name, PASSWORD).await.unwrap();
+    client
 }

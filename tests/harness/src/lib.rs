@@ -3,6 +3,7 @@
 pub mod backups;
 pub mod browser;
 pub mod cluster;
+pub mod corruption;
 pub mod delivery;
 pub mod failover;
 pub mod kill_on_exit;

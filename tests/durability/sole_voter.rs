@@ -13,15 +13,13 @@ use serde_json::Value;
 use tempfile::TempDir;
 use tests::{
     cluster::{Cluster, PASSWORD, eventually},
+    corruption::{corrupt, segments, verify},
     delivery::{BackgroundSender, check_delivery_guarantees, full_history},
     operator_cli::status_where,
     workload::{general, set_up_channel},
 };
 
-use crate::{
-    PROGRAMS,
-    corruption::{corrupt, segments, verify},
-};
+use crate::PROGRAMS;
 
 /// Messages acknowledged before and after each loss.
 const ACKS_PER_PHASE: usize = 15;
