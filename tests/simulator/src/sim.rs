@@ -56,9 +56,11 @@ use std::{
 use duties::wrong_clocks;
 pub use fault_mix::Fault;
 pub use fencing::Survival;
+pub use import::run_import_without_pins;
 pub use invariants::Violation;
 pub use minimize::shrink;
 pub use parallel_run::{Batch, Totals};
+pub use wan::commit_wait::longest_commit_wait;
 
 /// Options for running seeds.
 #[derive(Clone, Debug, Default)]
@@ -210,6 +212,3 @@ impl Options {
         flags
     }
 }
-
-#[cfg(test)]
-mod tests;

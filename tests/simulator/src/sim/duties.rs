@@ -276,25 +276,3 @@ pub(super) fn world(seed: u64, options: &Options) -> World {
     world.importer = Some(Importer::new(seed));
     world
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_duty_does_its_work_through_faults() {
-        let options = Options { nodes: Some(3), storm_ms: Some(12_000), ..Options::default() };
-        let reports = [0, 1].map(|seed| run(seed, &options));
-        reports.iter().for_each(|report| assert!(report.violation.is_none(), "{report}"));
-        for counter in [
-            "a push arrived",
-            "a scheduled message was posted",
-            "a message expired",
-            "a mail arrived",
-            "a webhook arrived",
-            "a recheck rotated a token",
-        ] {
-            assert!(reports.iter().any(|it| it.counters.contains_key(counter)), "never: {counter}");
-        }
-    }
-}

@@ -19,8 +19,10 @@ use chat::{
 use election::NodeId;
 
 use super::{
+    Options, Report,
     clock::WALL_EPOCH_US,
-    event_loop::World,
+    duties,
+    event_loop::{World, run_world},
     invariants::{Checked, Violation},
     message_check::command_at,
     node::{Failure, Process},
@@ -288,17 +290,10 @@ impl World {
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::sim::{Options, duties, event_loop::run_world};
-
-    #[test]
-    fn the_checker_catches_a_history_that_differs_from_the_plan() {
-        let options = Options { nodes: Some(3), storm_ms: Some(4_000), ..Options::default() };
-        let mut world = duties::world(0, &options);
-        world.importer = Some(Importer { drops_pins: true, ..Importer::new(0) });
-        let violation = run_world(world, 0, &options).violation.unwrap();
-        assert!(violation.contains("differs from the plan"), "{violation}");
-    }
+/// Runs an import whose steps differ from its plan, which the checker must notice.
+#[must_use]
+pub fn run_import_without_pins(options: &Options) -> Report {
+    let mut world = duties::world(0, options);
+    world.importer = Some(Importer { drops_pins: true, ..Importer::new(0) });
+    run_world(world, 0, options)
 }

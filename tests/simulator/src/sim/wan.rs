@@ -8,10 +8,9 @@
 //!   just after a route change;
 //! - the measured distance follows a route change within a few round trips.
 
+pub(super) mod commit_wait;
 mod links;
 mod nodes;
-#[cfg(test)]
-mod tests;
 
 use std::{cell::RefCell, collections::BTreeMap, rc::Rc};
 

@@ -246,21 +246,3 @@ pub(crate) fn run(seed: u64, options: &Options) -> Report {
     report.flags.push_str(" --clocks");
     report
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn periods_count_the_uptime_in_clusters_of_one_to_five() {
-        let options =
-            |nodes| Options { nodes: Some(nodes), storm_ms: Some(15_000), ..Options::default() };
-        let reports = [1, 2, 3, 4, 5].map(|nodes| run(nodes, &options(nodes)));
-        reports.iter().for_each(|report| assert!(report.violation.is_none(), "{report}"));
-        for counter in
-            ["every clock was set wrong", "the uptime ended something under wrong clocks"]
-        {
-            assert!(reports.iter().any(|it| it.counters.contains_key(counter)), "never: {counter}");
-        }
-    }
-}

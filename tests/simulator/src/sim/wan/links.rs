@@ -91,7 +91,6 @@ impl Links {
     }
 
     /// Gives all links this round trip, no loss and an ample rate.
-    #[cfg(test)]
     pub(super) fn set_clean(&mut self, rtt_us: u64) {
         self.profile = Profile { rtt_us, loss_per_mille: 0, bytes_per_s: 1 << 30, queue_us: 0 };
         for direction in self.directions.values_mut() {

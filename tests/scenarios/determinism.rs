@@ -2,7 +2,7 @@
 
 use std::{env, process::Command};
 
-use super::{Batch, Options};
+use simulator::sim::{Batch, Options};
 
 /// Set for the second process, to the hash of the first one's traces.
 const EXPECTED_HASH: &str = "HOLDFAST_TRACE_HASH";

@@ -1,6 +1,10 @@
 //! Counts the round trips for which a commit waits, in virtual time.
 
-use super::*;
+use election::Micros;
+use replicated_log::{Pace, node::Request};
+use tokio::sync::oneshot;
+
+use super::{Event, Options, Violation, WanWorld};
 use crate::sim::runtime::Timer;
 
 const FSYNC_US: u64 = 200;
@@ -8,12 +12,15 @@ const FSYNC_US: u64 = 200;
 const INTERVAL_US: u64 = 100;
 
 /// The longest wait for a commit at the leader, in percent of a round trip.
-fn longest_wait(rtt_us: u64, has_idle_cpu: bool) -> Result<u64, Violation> {
+///
+/// # Panics
+/// A proposal fails.
+pub fn longest_commit_wait(rtt_us: u64, has_idle_cpu: bool) -> Result<u64, Violation> {
     let mut world = WanWorld::new(1, &Options::default());
     world.links.borrow_mut().set_clean(rtt_us);
     world.fsync_us = FSYNC_US;
     for id in world.ids() {
-        world.nodes.get_mut(&id).unwrap().node.host.has_idle_cpu = has_idle_cpu;
+        world.nodes.get_mut(&id).expect("a node").node.host.has_idle_cpu = has_idle_cpu;
         world.connect(id)?;
     }
     world.run_until("the cluster starts", WanWorld::is_whole)?;
@@ -29,7 +36,7 @@ fn longest_wait(rtt_us: u64, has_idle_cpu: bool) -> Result<u64, Violation> {
             proposed += 1;
         }
         for (since, mut response) in waiting.extract_if(.., |(_, response)| !response.is_empty()) {
-            response.try_recv().unwrap().unwrap();
+            response.try_recv().expect("a response").expect("a commit");
             longest_us = longest_us.max(now.since(since).0);
         }
         // Time advances only to an event, and the node ignores this one.
@@ -40,19 +47,4 @@ fn longest_wait(rtt_us: u64, has_idle_cpu: bool) -> Result<u64, Violation> {
         assert!(now.since(start) < Micros::from_millis(10_000), "a proposal has no outcome");
     }
     Ok(100 * longest_us / rtt_us)
-}
-
-#[test]
-fn on_an_idle_cpu_a_commit_waits_for_one_round_trip() {
-    // The longer link has hundreds of appends in flight.
-    for rtt_us in [8_000, 30_000] {
-        let percent = longest_wait(rtt_us, true).unwrap();
-        assert!((90..140).contains(&percent), "{percent} % of {rtt_us} us");
-    }
-}
-
-#[test]
-fn on_a_busy_cpu_a_proposal_also_waits_for_the_previous_round() {
-    let percent = longest_wait(8_000, false).unwrap();
-    assert!((180..280).contains(&percent), "{percent} %");
 }
