@@ -1,5 +1,5 @@
 //! Nodes with default settings behind a relay with delay and loss. `cargo bench-cluster wan` measures the times,
-//! and the counts that depend on scheduling: elections, lost voters and repeated bytes.
+//! and `tests/slow_links` checks the counts that depend on scheduling.
 
 use tests::{
     cluster::Cluster,

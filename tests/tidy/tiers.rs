@@ -21,14 +21,16 @@ fn cargo(arguments: &str) -> String {
 
 /// Returns the definitions of the `test-` aliases, after checking that CI runs each.
 fn tiers() -> Vec<String> {
-    let ci = fs::read_to_string(root().join(".ci/run")).unwrap();
     let mut aliases = tables(".cargo/config.toml").remove("[alias]").unwrap();
     aliases.retain(|alias| alias.starts_with("test-"));
     for alias in &aliases {
         let command = format!("cargo {}", alias.split(' ').next().unwrap());
+        // That tier needs an idle machine.
+        let script = if command == "cargo test-slow-links" { ".ci/extended" } else { ".ci/run" };
+        let ci = fs::read_to_string(root().join(script)).unwrap();
         assert!(
             ci.lines().any(|line| line.ends_with(&command) && !line.contains('#')),
-            ".ci/run lacks `{command}`"
+            "{script} lacks `{command}`"
         );
     }
     aliases
