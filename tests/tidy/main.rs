@@ -317,10 +317,11 @@ fn no_test_is_skipped_and_nothing_is_left_open() {
     }
 }
 
-/// The dev profile turns debug assertions off for these crates, so one that was added there would never run.
+/// The dev profile turns debug assertions off except in these crates, so one that was added elsewhere would never run.
 #[test]
 fn crates_built_without_debug_assertions_have_none() {
-    for (path, text) in ["election", "replication", "chat", "tests"].into_iter().flat_map(sources) {
+    let has_them = |path: &str| path.starts_with("wal/") || path.starts_with("bin/node/http/");
+    for (path, text) in all_sources().into_iter().filter(|(path, _)| !has_them(path)) {
         assert!(!text.contains(concat!("debug_", "assert!")), "{path}: use `assert!`");
         assert!(!text.contains(concat!("debug_", "assert_")), "{path}: use `assert_eq!`");
     }

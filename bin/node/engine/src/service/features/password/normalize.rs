@@ -53,7 +53,7 @@ pub(super) fn stored_forms(raw: &str) -> Vec<String> {
             forms.push(legacy);
         }
     }
-    debug_assert!(forms.len() <= FORMS_MAX, "the cost of a login attempt is limited");
+    assert!(forms.len() <= FORMS_MAX, "the cost of a login attempt is limited");
     forms
 }
 
