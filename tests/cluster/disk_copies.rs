@@ -104,11 +104,8 @@ async fn restoring_older_snapshots_loses_nothing() {
     cluster.spawn(2);
     cluster.ready(2).await;
     assert_all_present(&cluster, &owner, 25).await;
-    let rollback_notice = "restored from an older copy";
-    eventually("the rollback is logged", async || {
-        [1, 3].iter().any(|id| cluster.log(*id).contains(rollback_notice))
-    })
-    .await;
+    let rollback_notice = "the disk of node 2 was restored from an older copy";
+    eventually("the rollback is logged", async || cluster.log(2).contains(rollback_notice)).await;
     status_where(&owner, "node 2 is a voter again", |status| status.survives.len() == 3).await;
     cluster.converged(&owner).await;
 

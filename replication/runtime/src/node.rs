@@ -419,6 +419,7 @@ impl<H: Host> Node<H> {
             }
             Effect::Send { to, lane, message, after } => {
                 self.housekeeping.on_send(&message);
+                watermarks::log_rollback(self.shared.setup.node, &message);
                 if after > self.durable {
                     self.awaiting_fsync.entry(after).or_default().push((to, lane, message));
                 } else if let Some(message) = self.commit_notifier.send_or_delay(now, to, message) {

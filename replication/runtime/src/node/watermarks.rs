@@ -85,14 +85,15 @@ impl WatermarkStore {
     }
 }
 
-/// Logs an error if the message shows that this node's store was rolled back.
-pub(super) fn log_rollback(peer: NodeId, message: &Message) {
+/// Logs an error if the message shows that its sender's store was rolled back. The sender logs it too, because it is
+/// sent only once, on a new link that another may replace.
+pub(super) fn log_rollback(sender: NodeId, message: &Message) {
     if let Message::RolledBack { held } = message {
         tracing::error!(
-            %peer,
+            peer = %sender,
             term = held.term.0,
             index = held.index.0,
-            "this node's disk was restored from an older copy, or a duplicate of it is running: it lacks \
+            "the disk of node {sender} was restored from an older copy, or a duplicate of it is running: it lacks \
              entries that it had, and cannot vote until the other nodes have repaired it"
         );
     }
