@@ -23,7 +23,7 @@ impl Scenarios {
     }
 
     pub(super) fn of_library(copy: &MutatedTree) -> Result<Self, String> {
-        let arguments = ["test", "--no-run", "-p", "replicated-log", "--test", "processes"];
+        let arguments = ["test", "--no-run", "-p", "replicated-log-tests"];
         Ok(Self { program: copy.build(&arguments)?.program("processes")? })
     }
 

@@ -46,7 +46,7 @@ fn example() -> Command {
         std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join("examples/key_value");
     assert!(
         program.exists(),
-        "run `cargo test -p replicated-log`, which builds {}",
+        "run `cargo test -p replicated-log -p replicated-log-tests`, which builds {}",
         program.display()
     );
     Command::new(program)
@@ -261,5 +261,5 @@ fn the_example_applies_a_write_once_through_a_restore_and_the_loss_of_two_disks(
 
 #[test]
 fn the_example_has_at_most_200_lines() {
-    assert!(include_str!("../../examples/key_value.rs").lines().count() <= 200);
+    assert!(include_str!("../../replication/runtime/examples/key_value.rs").lines().count() <= 200);
 }
