@@ -1,7 +1,10 @@
 //! After an interrupted checkpoint, compaction or state transfer, the archive is in the old or the new state, no
 //! live entry is missing, and the work can be repeated.
 
-use std::{collections::HashSet, sync::Arc};
+use std::{
+    collections::HashSet,
+    sync::{Arc, LazyLock},
+};
 
 use simulator::{
     crash::{IDENTITY, Random, SampleLimits, choices, small},
@@ -19,7 +22,7 @@ const LIMITS: SampleLimits = SampleLimits { exhaustive_max: 128, samples: 20 };
 pub(crate) fn entry(index: u64) -> Entry {
     let word = u128::from(index + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835);
     let len = if index.is_multiple_of(50) { 5000 } else { 300 };
-    let payload: Vec<u8> = word.to_le_bytes().into_iter().cycle().take(len).collect();
+    let payload: Vec<u8> = word.to_le_bytes().repeat(len / 16 + 1)[..len].to_vec();
     Entry::new(index, 1, EntryKind::Command, payload.into())
 }
 
@@ -44,7 +47,9 @@ pub(crate) fn marked_at(index: u64, upgrade: u64) -> Arc<IndexSet> {
 }
 
 pub(crate) fn state(index: u64) -> Vec<u8> {
-    (index..index + 9000).map(|n| (n * n).to_le_bytes()[1]).collect()
+    static BYTES: LazyLock<Vec<u8>> =
+        LazyLock::new(|| (0..10_000_u64).map(|n| (n * n).to_le_bytes()[1]).collect());
+    BYTES[usize::try_from(index).unwrap()..][..9000].to_vec()
 }
 
 pub(crate) fn id(index: u64) -> CheckpointId {

@@ -61,9 +61,10 @@ fn check(map: &Map<u16, usize>, model: &BTreeMap<u16, usize>) {
     assert!(map.iter().eq(model.iter()));
     assert!(map.iter().rev().eq(model.iter().rev()));
     assert_eq!(map.first(), model.first_key_value());
+    assert!(map.after(Bound::<&u16>::Unbounded).eq(model.iter()));
     for key in (0..800).step_by(7) {
         assert_eq!(map.get(&key), model.get(&key));
-        for start in [Bound::Included(&key), Bound::Excluded(&key), Bound::Unbounded] {
+        for start in [Bound::Included(&key), Bound::Excluded(&key)] {
             assert!(map.after(start).eq(model.range((start, Bound::Unbounded))), "{start:?}");
         }
         let before = model.range(..=key).next_back();

@@ -14,8 +14,8 @@ use crate::{
 pub(super) fn message(index: u64) -> Entry {
     let word = u128::from(index + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835);
     let len = if index.is_multiple_of(37) { 9000 } else { 16 + index * 31 % 500 };
-    let payload: Vec<u8> =
-        word.to_le_bytes().into_iter().cycle().take(usize::try_from(len).unwrap()).collect();
+    let len = usize::try_from(len).unwrap();
+    let payload = word.to_le_bytes().repeat(len / 16 + 1)[..len].to_vec();
     Entry::new(index, 1 + index / 100, EntryKind::Command, payload.into())
 }
 

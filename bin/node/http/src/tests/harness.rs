@@ -1,10 +1,21 @@
 //! Test harness: a node with the real listener and fold, and a log that commits immediately.
 
-use std::{net::SocketAddr, ops::Range, sync::Arc, time::Duration};
+use std::{
+    net::SocketAddr,
+    ops::Range,
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
 
-use chat::{Accepted, Action, Body, Command, MessageId, RequestId, Target};
+use argon2::{
+    Argon2,
+    password_hash::{PasswordHasher as _, phc::PasswordHash},
+};
+use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use chat::{Accepted, Action, Body, Command, MessageId, Register, RequestId, Target};
 use engine::{
     clock::utc::rfc3339,
+    genesis::token_hash,
     service::{Gateway, GatewayError, Service},
 };
 use futures_util::{SinkExt, StreamExt, stream::FuturesOrdered};
@@ -138,12 +149,23 @@ impl Node {
         response.json
     }
 
-    /// Registers an account and returns its token.
+    /// Registers an account and returns its token. It bypasses HTTP, so that the password is hashed only once.
     pub(super) async fn register(&self, name: &str) -> String {
-        let body = json!({"name": name, "password": PASSWORD});
-        let response = self.call(Method::POST, "/v1/register", None, Some(body)).await;
-        assert_eq!(response.status, StatusCode::CREATED, "{}", response.json);
-        response.json["token"].as_str().unwrap().to_owned()
+        static HASH: LazyLock<String> = LazyLock::new(|| {
+            let hash: PasswordHash =
+                Argon2::default().hash_password_with_salt(PASSWORD.as_bytes(), &[1; 16]).unwrap();
+            hash.to_string()
+        });
+        let token = URL_SAFE_NO_PAD.encode(token_hash(&super::fresh_key()));
+        let register = Register {
+            name: name.to_owned(),
+            password_hash: HASH.clone(),
+            invite: None,
+            token_hash: token_hash(&token),
+        };
+        let command = Command::new(key(), Body::Register(register));
+        self.service.submit(&command, soon()).await.unwrap().outcome.unwrap();
+        token
     }
 
     /// Sends a message and returns its id.
@@ -155,7 +177,7 @@ impl Node {
 
     /// Returns the expected tombstone for a deleted message that this account wrote.
     pub(super) fn tombstone(&self, token: &str, id: &str, conversation: &str, seq: u64) -> Value {
-        let token = engine::genesis::token_hash(token);
+        let token = token_hash(token);
         let (author, time_us) = self.core.query(|state| {
             let (account, ..) = state.session(&token, state.time_us()).unwrap();
             let message = state.message(account, MessageId(id.parse().unwrap())).unwrap();
@@ -194,7 +216,7 @@ impl Node {
     }
 
     pub(super) fn body(&self, token: &str, action: Action) -> Body {
-        let token = engine::genesis::token_hash(token);
+        let token = token_hash(token);
         let session = self.core.query(|state| state.session(&token, state.time_us()));
         let (account, session, _) = session.unwrap();
         Body::Act { account, session, action }

@@ -83,7 +83,12 @@ async fn loopback_metrics_listener_serves_only_metrics() {
 #[tokio::test]
 async fn requests_are_counted_by_route_pattern_without_user_data() {
     let node = Node::with(&with_token());
-    let (ann, bob) = (node.register("annabel").await, node.register("bobby").await);
+    let register = async |name| {
+        let body = serde_json::json!({"name": name, "password": PASSWORD});
+        let response = node.call(Method::POST, "/v1/register", None, Some(body)).await;
+        response.json["token"].as_str().unwrap().to_owned()
+    };
+    let (ann, bob) = (register("annabel").await, register("bobby").await);
     node.send(&ann, "@bobby", "a secret text").await;
     node.get("/v1/direct/bobby/messages", &ann).await;
     node.get("/v1/direct/nobody-known/messages", &ann).await;

@@ -370,7 +370,11 @@ impl Team {
                 if matches!(needs, Needs::Attachment | Needs::Avatar) {
                     assert_eq!(self.read(Method::HEAD, &path, mode).await.0, status, "HEAD {path}");
                 }
-                let markers = MARKERS.into_iter().filter(|marker| body.contains(marker)).collect();
+                // Without optimization, `str::contains` is slow.
+                let is_shown = |marker: &&str| {
+                    memchr::memmem::find(body.as_bytes(), marker.as_bytes()).is_some()
+                };
+                let markers = MARKERS.into_iter().filter(is_shown).collect();
                 readings.push(Reading {
                     description: format!("{path} {mode:?}"),
                     needs,

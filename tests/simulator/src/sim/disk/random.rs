@@ -34,14 +34,14 @@ pub(super) const fn mix(mut z: u64) -> u64 {
 
 /// Hashes a byte string. The last word is padded with zeros.
 pub(super) fn hash(bytes: &[u8]) -> u64 {
-    let words = bytes.chunks(8).map(|chunk| {
-        let mut word = [0; 8];
-        word[..chunk.len()].copy_from_slice(chunk);
-        u64::from_le_bytes(word)
-    });
-    words.fold(bytes.len() as u64, |hash, word| {
-        (hash ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(29)
-    })
+    let add = |hash: u64, word| {
+        (hash ^ u64::from_le_bytes(word)).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(29)
+    };
+    let (words, rest) = bytes.as_chunks();
+    let hash = words.iter().copied().fold(bytes.len() as u64, add);
+    let mut last = [0; 8];
+    last[..rest.len()].copy_from_slice(rest);
+    if rest.is_empty() { hash } else { add(hash, last) }
 }
 
 pub(super) fn to_usize(n: u64) -> usize {
