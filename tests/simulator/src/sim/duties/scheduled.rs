@@ -224,7 +224,8 @@ impl World {
         // While a voter is down, timestamps can lag the cluster's time by the difference between two correct clocks.
         let stamp_us = process.runtime.replica().timestamp_us(process.runtime.shared.clock.now());
         planner.start_timers(wall_us, stamp_us.unwrap_or(wall_us), now.0);
-        let mut bodies = Vec::new();
+        // A wrong clock would schedule a message for long after the run.
+        let (mut bodies, authors_us) = (Vec::new(), wall_us.min(wall_max_us(now)));
         if !self.is_healed {
             let with_text = |due: Due| {
                 Some(Body::Due(Box::new(Due {
@@ -239,14 +240,13 @@ impl World {
                 bodies.extend(planner.delayed.replace(early.clone()));
                 bodies.push(early);
             }
-            // A wrong clock would schedule a message for long after the run.
-            bodies.extend(planner.step(&state, wall_us.min(wall_max_us(now))));
+            bodies.extend(planner.step(&state, authors_us));
         } else if !was_calm
             && planner.calm.is_some()
             && let Some((account, session)) = planner.author
         {
             // The other messages are usually due before this point, so they do not test the deadline.
-            let action = Action::Schedule(create("timed".into(), wall_us + POLL_US));
+            let action = Action::Schedule(create("timed".into(), authors_us + POLL_US));
             bodies.push(Body::Act { account, session, action });
         }
         drop(state);
