@@ -2,7 +2,7 @@
 
 use std::{fs, process::Command};
 
-use chatctl::{Client, Message, Options};
+use chatctl::{Client, HistoryQuery, Message, Options};
 use tests::{
     backups::{SMALL, back_up, signed_in},
     cluster::Cluster,
@@ -28,9 +28,10 @@ async fn a_backup_taken_under_load_restores_completely() {
         })
         .collect();
     for writer in &writers {
-        writer.wait_for_acks(100).await;
+        writer.wait_for_total(100).await;
     }
-    let deleted = full_history(&owner, &general()).await.swap_remove(7);
+    let oldest = HistoryQuery { after: Some(0), ..HistoryQuery::default() };
+    let deleted = owner.history(&general(), oldest).await.unwrap().items.swap_remove(7);
     owner.delete(deleted.id).await.unwrap();
     let before = full_history(&owner, &general()).await;
 

@@ -93,7 +93,11 @@ impl BackgroundSender {
 
     /// Waits until `more` further messages are acknowledged.
     pub async fn wait_for_acks(&self, more: usize) {
-        let goal = self.acknowledged() + more;
+        self.wait_for_total(self.acknowledged() + more).await;
+    }
+
+    /// Waits until `goal` messages are acknowledged in all.
+    pub async fn wait_for_total(&self, goal: usize) {
         // The timeout is for a stall. For the total, it would test the machine's speed.
         while let seen = self.acknowledged()
             && seen < goal
@@ -177,10 +181,15 @@ async fn send_loop(
 /// # Panics
 /// When the history cannot be read.
 pub async fn full_history(client: &Client, target: &Target) -> Vec<Message> {
+    history_after(client, target, 0).await
+}
+
+/// Like [`full_history`], for the messages after this sequence number.
+pub(crate) async fn history_after(client: &Client, target: &Target, seq: u64) -> Vec<Message> {
     const PAGE: u64 = 200;
     let mut messages: Vec<Message> = Vec::new();
     loop {
-        let after = Some(messages.last().map_or(0, |last| last.seq));
+        let after = Some(messages.last().map_or(seq, |last| last.seq));
         let query = HistoryQuery { after, limit: Some(PAGE), ..HistoryQuery::default() };
         let page = client.history(target, query).await.expect("history can be read");
         let done = !page.more_after;

@@ -2,11 +2,11 @@
 
 #![expect(clippy::unwrap_used, clippy::missing_panics_doc, reason = "a failed step fails the test")]
 
-use holdfast_client::{Client, Outgoing, Target};
+use holdfast_client::{Client, HistoryQuery, Outgoing, Target};
 
 use crate::{
     cluster::{Cluster, Programs},
-    delivery::{BackgroundSender, SentMessages, check_delivery_guarantees, full_history},
+    delivery::{BackgroundSender, SentMessages, check_delivery_guarantees, history_after},
 };
 
 /// Messages acknowledged before, between and after the kills.
@@ -45,6 +45,9 @@ pub async fn under_load(
     round: &str,
     fault: impl AsyncFnOnce(&mut Cluster, &[BackgroundSender]),
 ) {
+    let newest = HistoryQuery { limit: Some(1), ..HistoryQuery::default() };
+    let earlier =
+        owner.history(&general(), newest).await.unwrap().items.last().map_or(0, |it| it.seq);
     let mut ids = cluster.ids();
     let writers: Vec<BackgroundSender> = ["a", "b"]
         .into_iter()
@@ -64,7 +67,7 @@ pub async fn under_load(
     cluster.converged(owner).await;
     for id in cluster.ids() {
         let reader = cluster.client_with(&[id], owner.token());
-        let history = full_history(&reader, &general()).await;
+        let history = history_after(&reader, &general(), earlier).await;
         let start = history.iter().position(|message| {
             message.text.as_deref().is_some_and(|text| text.starts_with(round))
         });
@@ -91,7 +94,8 @@ pub async fn under_load(
 
 /// Waits until each writer has had more messages acknowledged.
 pub async fn await_progress(writers: &[BackgroundSender]) {
-    for writer in writers {
-        writer.wait_for_acks(ACKS_PER_PHASE).await;
+    let goals: Vec<usize> = writers.iter().map(|it| it.acknowledged() + ACKS_PER_PHASE).collect();
+    for (writer, goal) in writers.iter().zip(goals) {
+        writer.wait_for_total(goal).await;
     }
 }
