@@ -11,7 +11,7 @@ const EXPECTED_HASH: &str = "HOLDFAST_TRACE_HASH";
 fn seeds_pass_and_have_the_same_trace_in_two_processes() {
     let expected = env::var(EXPECTED_HASH).ok();
     // The first seed runs every scenario. Seeds that share a process must not affect each other either.
-    let mut batch = Batch::new(900_000..900_010, Options::default());
+    let mut batch = Batch::new(super::REPEATED_SEEDS, Options::default());
     batch.jobs = if expected.is_some() { 1 } else { 2 };
     let totals = batch.run();
     let reports: Vec<String> = totals.violations.iter().map(ToString::to_string).collect();

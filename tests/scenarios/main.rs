@@ -4,6 +4,8 @@ mod determinism;
 
 use simulator::sim::{Options, longest_commit_wait, run_import_without_pins, run_seed};
 
+const REPEATED_SEEDS: std::ops::Range<u64> = 900_000..900_003;
+
 #[test]
 fn every_duty_does_its_work_through_faults() {
     let options =

@@ -31,9 +31,9 @@ mod tests {
     #[test]
     fn every_command_is_accepted_and_rejected_and_none_breaks_the_state() {
         let mut coverage = Coverage::default();
-        // Some commands are rarely accepted, so a change of the generator may need more seeds.
+        // Some commands are rarely accepted, so this continues until all were. `cargo test-long` runs more seeds.
         for seed in 0..1_000 {
-            if seed < 200 || !coverage.gaps().is_empty() {
+            if seed < 40 || !coverage.gaps().is_empty() {
                 run(seed, 1_500, &mut coverage);
             }
         }
