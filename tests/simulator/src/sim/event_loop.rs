@@ -11,7 +11,7 @@ use election::{Micros, NodeId};
 
 use super::{
     Options, Report,
-    clock::Queue,
+    clock::{Queue, SLOW_US},
     duties::{Duties, push::Pushes, scheduled::Planner, wrong_clocks::WrongClocks},
     fault_mix::{Fault, Mix},
     feature_levels::{Levels, oldest_build},
@@ -452,6 +452,11 @@ impl World {
         }
         let growth_us = if self.survival == Survival::Never { 0 } else { GROWTH_US_MAX };
         if now.since(self.calm_since).0 > RECOVERY_US_MAX + growth_us + self.slowed_us {
+            if self.waits_for_slow_clocks() {
+                self.slowed_us += SLOW_US;
+                self.queue.after(50_000, Event::CheckProgress);
+                return Ok(());
+            }
             self.clear_repaired();
             if !self.has_quorum() {
                 self.trace.count("no quorum survived the faults");

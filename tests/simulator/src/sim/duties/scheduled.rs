@@ -19,7 +19,7 @@ use machine::duties::scheduled::{POLL_INTERVAL, Poster};
 
 use super::{Tasks, register, runner::Simulated};
 use crate::sim::{
-    clock::{WALL_SPREAD_US_MAX, wall_max_us},
+    clock::{SLOW_US, WALL_EPOCH_US, WALL_SPREAD_US_MAX, wall_max_us},
     event_loop::World,
     invariants::{Checked, Violation, violated},
     liveness::LivenessCheck,
@@ -264,6 +264,18 @@ impl World {
 
     pub(crate) fn is_all_posted(&self) -> bool {
         self.planner.as_ref().is_none_or(|it| it.owed.is_empty() && it.reminders.is_empty())
+    }
+
+    /// Whether scheduled items may still wait because the cluster's time is slow, as it is with half of its clocks.
+    pub(crate) fn waits_for_slow_clocks(&self) -> bool {
+        let now = self.queue.now();
+        let leader = self.leader().and_then(|id| self.nodes[&id].process.as_ref());
+        let is_slow = |it: &Process| {
+            it.runtime.shared.clock.cluster_time_us() + SLOW_US / 2 < WALL_EPOCH_US + now.0
+        };
+        !self.is_all_posted()
+            && now.since(self.healed_at).0 < SLOW_US
+            && leader.is_some_and(is_slow)
     }
 
     /// Follows an entry that is folded for the first time.
