@@ -11,7 +11,7 @@ use election::{Micros, NodeId};
 
 use super::{
     Options, Report,
-    clock::{Queue, SLOW_US},
+    clock::Queue,
     duties::{Duties, push::Pushes, scheduled::Planner, wrong_clocks::WrongClocks},
     fault_mix::{Fault, Mix},
     feature_levels::{Levels, oldest_build},
@@ -446,17 +446,12 @@ impl World {
             self.is_over = self.is_idle()?;
             return Ok(());
         }
-        if !self.network.is_calm(now) {
-            // Messages delayed by the storm are still in flight and block later ones.
+        // Messages that the storm has delayed block later ones.
+        if !self.network.is_calm(now) || self.waits_for_slow_clocks() {
             self.calm_since = now;
         }
         let growth_us = if self.survival == Survival::Never { 0 } else { GROWTH_US_MAX };
         if now.since(self.calm_since).0 > RECOVERY_US_MAX + growth_us + self.slowed_us {
-            if self.waits_for_slow_clocks() {
-                self.slowed_us += SLOW_US;
-                self.queue.after(50_000, Event::CheckProgress);
-                return Ok(());
-            }
             self.clear_repaired();
             if !self.has_quorum() {
                 self.trace.count("no quorum survived the faults");
