@@ -67,20 +67,15 @@ pub async fn under_load(
     cluster.converged(owner).await;
     for id in cluster.ids() {
         let reader = cluster.client_with(&[id], owner.token());
-        let history = history_after(&reader, &general(), earlier).await;
-        let start = history.iter().position(|message| {
-            message.text.as_deref().is_some_and(|text| text.starts_with(round))
-        });
-        let mut this_round = history.get(start.unwrap()..).unwrap().to_vec();
-        let before = this_round.first().unwrap().seq - 1;
+        let mut this_round = history_after(&reader, &general(), earlier).await;
         for message in &mut this_round {
-            message.seq -= before;
+            message.seq -= earlier;
         }
         let mut relative = Vec::new();
         for one in &sent_messages {
             let mut acknowledged = one.acknowledged.clone();
             for message in &mut acknowledged {
-                message.seq -= before;
+                message.seq -= earlier;
             }
             relative.push(SentMessages {
                 acknowledged,
