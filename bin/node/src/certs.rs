@@ -1,11 +1,13 @@
 //! The cluster's certificate authority, node certificates, and their validation at startup.
 //!
-//! A CA is valid for ten years, and a node certificate for one. `replicated_log::certificates` has their contents.
+//! Both are valid for 100 years. `replicated_log::certificates` has their contents.
 
 mod chain;
 mod check;
+pub(crate) mod client_port;
+mod extend;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 mod x509;
 
 use std::{
@@ -20,8 +22,8 @@ use engine::{
     genesis::{ClusterId, Genesis},
     program_name::PROGRAM,
 };
-use rcgen::{Issuer, KeyPair, PublicKeyData, SubjectPublicKeyInfo};
-use replicated_log::certificates::{self, authority_params, node_params};
+use rcgen::{CertificateParams, Issuer, KeyPair, PublicKeyData, SubjectPublicKeyInfo};
+use replicated_log::certificates::{self, CA_DAYS, authority_params, node_params};
 use replication::quic::identity;
 use rustls_pki_types::{
     CertificateDer, PrivateKeyDer,
@@ -32,8 +34,11 @@ pub(crate) use self::chain::{ca_expiry, check_order, read_chain, summarize};
 use self::{check::check_at, x509::Certificate};
 use crate::NodeError;
 
-/// Validity of a node certificate.
-const NODE_DAYS: u64 = 365;
+/// The CA's key, beside the key of a node that may invite others.
+pub(crate) const CA_KEY_FILE: &str = "ca.key";
+/// A renewal replaces a CA with less than this left, as every CA and certificate from before 0.7.0 has.
+const LONG_LIFE_DAYS: u64 = CA_DAYS / 2;
+const PEM_END: &str = "-----END CERTIFICATE-----";
 pub(crate) const DAY_SECONDS: u64 = 86_400;
 
 /// The contents of a validated node certificate.
@@ -83,14 +88,33 @@ pub(crate) fn check_client_certificate(path: &Path, name: Option<&str>) -> Resul
     check::check_for_clients(path, name, unix_seconds(SystemTime::now()))
 }
 
-/// Checks that the node of this configuration would accept a newly issued certificate chain.
-///
-/// # Errors
-/// The chain does not lead to the node's CA.
-pub(crate) fn check_issued(config: &Config, chain_pem: &str) -> Result<(), NodeError> {
-    let chain = decode_certificates(&config.tls.cert, chain_pem.as_bytes())?;
-    let now_s = unix_seconds(SystemTime::now());
-    check::check_chain(config, read_certificates(&config.tls.ca)?, &chain, now_s)
+/// Returns a chain for a new certificate that the node of `config` accepts: the certificate alone, or followed by the
+/// intermediates of the node's current one. Returns `None` if the node does not trust its issuer.
+pub(crate) fn trusted_chain(config: &Config, leaf_pem: &str) -> Result<Option<String>, NodeError> {
+    let current = engine::pem::read(&config.tls.cert).unwrap_or_default();
+    let current = String::from_utf8_lossy(&current);
+    let intermediates = current.split_once(PEM_END).map_or("", |(_, rest)| rest.trim_start());
+    let (roots, now_s) = (read_certificates(&config.tls.ca)?, unix_seconds(SystemTime::now()));
+    let is_trusted = |pem: &String| {
+        decode_certificates(&config.tls.cert, pem.as_bytes())
+            .and_then(|chain| check::check_chain(config, roots.clone(), &chain, now_s))
+            .is_ok()
+    };
+    Ok([leaf_pem.to_owned(), format!("{leaf_pem}{intermediates}")].into_iter().find(is_trusted))
+}
+
+/// The place of the CA's key on a node, which need not have it.
+pub(crate) fn ca_key_path(config: &Config) -> PathBuf {
+    config.tls.key.with_file_name(CA_KEY_FILE)
+}
+
+/// Whether a certificate with this expiry could end within a cluster's life.
+pub(crate) fn is_short_lived(not_after_s: i64) -> bool {
+    not_after_s < unix_seconds(SystemTime::now() + days(LONG_LIFE_DAYS))
+}
+
+const fn days(count: u64) -> Duration {
+    Duration::from_secs(count * DAY_SECONDS)
 }
 
 impl Authority {
@@ -129,7 +153,7 @@ impl Authority {
         Ok(Issued { cert_pem, key_pem: key.serialize_pem() })
     }
 
-    /// Issues a one-year certificate for an existing key.
+    /// Issues a node certificate for an existing key.
     pub(crate) fn certify(
         &self,
         cluster: ClusterId,
@@ -137,8 +161,15 @@ impl Authority {
         hosts: &[String],
         key: &dyn PublicKeyData,
     ) -> Result<String, NodeError> {
-        let params = node_params(cluster.0, node, hosts, self.from, NODE_DAYS)
-            .map_err(|error| generation_error("name", &error))?;
+        self.sign(node_params(cluster.0, node, hosts, self.from, CA_DAYS), key)
+    }
+
+    fn sign(
+        &self,
+        params: Result<CertificateParams, rcgen::Error>,
+        key: &dyn PublicKeyData,
+    ) -> Result<String, NodeError> {
+        let params = params.map_err(|error| generation_error("name", &error))?;
         let certificate = params
             .signed_by(&key, &self.issuer)
             .map_err(|error| generation_error("sign", &error))?;

@@ -9,6 +9,7 @@ pub(crate) mod init;
 pub(crate) mod install;
 pub(crate) mod man;
 pub(crate) mod manifests;
+pub(crate) mod node_files;
 pub(crate) mod output;
 pub(crate) mod public;
 pub(crate) mod recover;

@@ -191,7 +191,7 @@ impl Node {
             })
             .await?;
         }
-        let listener = http_api::bind(&http_options::build(config)?)?;
+        let listener = http_options::bind(config)?;
         let others = gateways(config)?;
         let outbound_client = outbound_clients::build(config, None)?;
         let draining = watch::Sender::new(false);

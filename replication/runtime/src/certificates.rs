@@ -17,8 +17,9 @@ use replication::quic::identity;
 
 use crate::threads::random_u128;
 
-/// Validity of a CA.
-pub const CA_DAYS: u64 = 3_653;
+/// Validity of a CA and of a node certificate: 100 years. All nodes would otherwise expire together, and a renewal that
+/// keeps the key protects nothing.
+pub const CA_DAYS: u64 = 36_525;
 /// Certificates are backdated to allow for clock skew.
 const BACKDATED_DAYS: u64 = 1;
 const DAY_SECONDS: u64 = 86_400;
@@ -31,7 +32,7 @@ pub fn new_key() -> Result<KeyPair, Error> {
     KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
 }
 
-/// The contents of a cluster's CA certificate, valid for ten years.
+/// The contents of a cluster's CA certificate, valid for 100 years.
 #[must_use]
 pub fn authority_params(cluster: u128, name: &str, from: SystemTime) -> CertificateParams {
     let mut params = params(&format!("Holdfast cluster {name} {cluster:032x}"), from, CA_DAYS);

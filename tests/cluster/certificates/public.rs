@@ -133,7 +133,7 @@ async fn a_wildcard_certificate_is_not_served_for_the_name_of_the_node() {
     cluster.spawn_all().await;
     let cluster_ca = fs::read_to_string(cluster.ca()).unwrap();
     let [own, public] =
-        ["node.pem", "public.pem"].map(|name| certificate_in(&cluster.node_dir(1).join(name)));
+        ["browser.pem", "public.pem"].map(|name| certificate_in(&cluster.node_dir(1).join(name)));
     assert_eq!(served(&cluster, OWN_NAME, &cluster_ca).await, Some(own));
     for name in [PUBLIC_NAME, "other.example.test"] {
         assert_eq!(served(&cluster, name, &wildcard.root).await.as_ref(), Some(&public));
@@ -180,7 +180,7 @@ async fn expiry_and_a_missing_chain_show_in_doctor_and_metrics() {
     cluster.send_sighup(1);
     let (ca, own) = (
         fs::read_to_string(cluster.ca()).unwrap(),
-        certificate_in(&cluster.node_dir(1).join("node.pem")),
+        certificate_in(&cluster.node_dir(1).join("browser.pem")),
     );
     eventually("the node's certificate is reloaded", async || {
         served(&cluster, OWN_NAME, &ca).await.as_ref() == Some(&own)
@@ -209,7 +209,7 @@ async fn every_pem_file_may_begin_with_a_byte_order_mark() {
     let mut cluster = public_cluster(PROGRAMS);
     let wildcard = Wildcard::valid_for(90);
     wildcard.install(&cluster, &[&wildcard.leaf, "\u{feff}", &wildcard.intermediate]);
-    for name in ["public.pem", "public.key", "node.pem", "node.key", "ca.pem"] {
+    for name in ["public.pem", "public.key", "node.pem", "browser.pem", "node.key", "ca.pem"] {
         let file = cluster.node_dir(1).join(name);
         fs::write(&file, format!("\u{feff}{}", fs::read_to_string(&file).unwrap())).unwrap();
     }

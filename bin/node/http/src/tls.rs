@@ -79,15 +79,20 @@ impl Reload {
     /// # Errors
     /// The files do not contain a usable certificate and key. The old ones stay in use.
     pub fn reload(&self) -> Result<(), HttpError> {
-        self.reload_where(|_| true)
+        self.reload_where(|_| true, None)
     }
 
-    /// Reloads one certificate file and its key, if the listener uses that file.
+    /// Reloads one certificate file and its key, if the listener uses that file. A `substitute` for the same key is
+    /// served in place of the file's first certificate.
     ///
     /// # Errors
     /// The files do not hold a usable certificate and key; the old ones stay in use.
-    pub fn reload_file(&self, cert: &Path) -> Result<(), HttpError> {
-        self.reload_where(|identity| identity.cert == cert)
+    pub fn reload_file(
+        &self,
+        cert: &Path,
+        substitute: Option<&CertificateDer<'static>>,
+    ) -> Result<(), HttpError> {
+        self.reload_where(|identity| identity.cert == cert, substitute)
     }
 
     /// Serves these certificates under the public name. Only the first call has an effect.
@@ -98,13 +103,20 @@ impl Reload {
         }
     }
 
-    fn reload_where(&self, is_selected: impl Fn(&Identity) -> bool) -> Result<(), HttpError> {
+    fn reload_where(
+        &self,
+        is_selected: impl Fn(&Identity) -> bool,
+        substitute: Option<&CertificateDer<'static>>,
+    ) -> Result<(), HttpError> {
         let Some(certificates) = &self.certificates else { return Ok(()) };
         let mut current = certificates.resolver.lock().unwrap_or_else(PoisonError::into_inner);
         let mut resolver = current.clone();
         for (identity, key) in certificates.identities.iter().zip(&mut resolver.keys) {
             if is_selected(identity) {
                 *key = load_identity(identity)?;
+                if let Some(substitute) = substitute {
+                    Arc::make_mut(key).cert[0] = substitute.clone();
+                }
             }
         }
         certificates

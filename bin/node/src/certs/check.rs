@@ -15,8 +15,8 @@ use rustls::{
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
 use super::{
-    Certificate, NodeCertificate, describe, format_time, parse, read_certificates, read_chain,
-    read_private_key,
+    Certificate, NodeCertificate, ca_key_path, describe, format_time, parse, read_certificates,
+    read_chain, read_private_key,
 };
 use crate::NodeError;
 
@@ -30,7 +30,8 @@ pub(super) fn check_at(
     let chain = read_chain(path)?;
     let certificate = parse(path, &chain[0])?;
 
-    check_authorities(ca_path, &authorities, now_s)?;
+    let fix = renewal_hint(config);
+    check_authorities(ca_path, &authorities, now_s, &fix)?;
     let node_certificate =
         describe(&certificate).map_err(|problem| certificate_error(path, problem))?;
     if let Some(genesis) = genesis
@@ -50,7 +51,7 @@ pub(super) fn check_at(
         );
         return Err(certificate_error(path, problem));
     }
-    check_dates(path, &certificate, now_s, &renewal_hint(config))?;
+    check_dates(path, &certificate, now_s, &fix)?;
     check_chain(config, authorities, &chain, now_s)?;
     check_key(&config.tls.key, chain)?;
     Ok(node_certificate)
@@ -75,10 +76,11 @@ pub(super) fn check_for_clients(
     })
 }
 
-/// The command that renews the node's certificate, with the cluster's directory if the node is still in it.
+/// The command that renews the node's certificate, with the directory of the CA's key if this host has it.
 fn renewal_hint(config: &Config) -> String {
     let file = config.file.canonicalize().unwrap_or_default();
     let dir = file.ancestors().nth(2).filter(|dir| dir.join("ca/ca.key").is_file());
+    let dir = dir.or_else(|| file.parent().filter(|_| ca_key_path(config).is_file()));
     let is_plain = |dir: &&str| dir.chars().all(|it| it.is_alphanumeric() || "/._-".contains(it));
     let command =
         format!("issue a new one with `{PROGRAM} certs renew --node {} --dir", config.node.id);
@@ -97,8 +99,8 @@ fn check_authorities(
     path: &Path,
     authorities: &[CertificateDer<'static>],
     now_s: i64,
+    fix: &str,
 ) -> Result<(), NodeError> {
-    let fix = "create a new cluster CA and new certificates";
     let check = |der| check_dates(path, &parse(path, der)?, now_s, fix);
     let mut first = Ok(());
     for checked in authorities.iter().map(check) {

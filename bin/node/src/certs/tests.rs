@@ -1,11 +1,14 @@
 //! Tests for issuing, renewing and validating certificates.
 
+mod lifetime;
+
 use std::{fs, sync::Arc, time::UNIX_EPOCH};
 
 use engine::config::HostPort;
 use rcgen::{BasicConstraints, IsCa, KeyUsagePurpose};
-use replicated_log::certificates::{CA_DAYS, params};
+use replicated_log::certificates::params;
 
+pub(crate) use self::lifetime::age;
 use super::*;
 use crate::cli::{
     args::{CertsCommand, InitArgs},
@@ -23,9 +26,9 @@ fn certificates_from_init_are_accepted() {
     let found = check_node_certificate(&config, Some(&genesis)).unwrap();
     assert_eq!((found.cluster, found.node), (genesis.cluster, NodeId(1)));
     assert_eq!(found.hosts, ["a.example.org"]);
-    let year = i64::try_from(NODE_DAYS * DAY_SECONDS).unwrap();
+    let life = i64::try_from(CA_DAYS * DAY_SECONDS).unwrap();
     let left = found.not_after_s - unix_seconds(SystemTime::now());
-    assert!((year - 120..=year).contains(&left), "{left} seconds are left");
+    assert!((life - 120..=life).contains(&left), "{left} seconds are left");
     // A joining node has no genesis.
     assert_eq!(check_node_certificate(&config, None).unwrap(), found);
     assert_eq!(cluster.node(2).0.node.id, NodeId(2));
@@ -127,15 +130,15 @@ fn validity_is_checked_to_the_second() {
     let created_at = UNIX_EPOCH + Duration::from_secs(NOW_S);
     let (authority, ca_files) =
         Authority::create_from(genesis.cluster, "team", created_at).unwrap();
-    let issued = authority.issue(genesis.cluster, NodeId(1), &[]).unwrap();
+    let one_year = node_params(genesis.cluster.0, NodeId(1), &[], created_at, 365);
+    let pem = authority.sign(one_year, &public_key(&config.tls.key).unwrap()).unwrap();
     config.tls.ca = cluster.store("old-ca.pem", &ca_files.cert_pem);
-    config.tls.cert = cluster.store("old.pem", &issued.cert_pem);
-    config.tls.key = cluster.store("old.key", &issued.key_pem);
+    config.tls.cert = cluster.store("old.pem", &pem);
     let at = |now_s: u64| {
         let checked = check_at(&config, Some(&genesis), i64::try_from(now_s).unwrap());
         checked.map(|_| ()).map_err(|error| error.to_string())
     };
-    let (first, last) = (NOW_S - DAY_SECONDS, NOW_S + NODE_DAYS * DAY_SECONDS);
+    let (first, last) = (NOW_S - DAY_SECONDS, NOW_S + 365 * DAY_SECONDS);
     assert_eq!((at(first), at(last)), (Ok(()), Ok(())));
     let late = at(last + 1).unwrap_err();
     let expected = "old.pem: it expired at 2028-01-15T08:00:00Z: issue a new one with `node certs \
@@ -146,7 +149,7 @@ fn validity_is_checked_to_the_second() {
     let expected = "it is not valid before 2027-01-14T08:00:00Z: check this host's clock";
     assert!(early.ends_with(expected), "{early}");
     let ca = at(NOW_S + CA_DAYS * DAY_SECONDS + 1).unwrap_err();
-    assert!(ca.contains("old-ca.pem: it expired at 2037-01-15"), "{ca}");
+    assert!(ca.contains("old-ca.pem: it expired at 2127-01-16"), "{ca}");
 }
 
 #[test]
@@ -192,7 +195,7 @@ fn renewing_keeps_key_and_names() {
     let shown = command(&CertsCommand::Show { dir: dir.clone(), node: None }).unwrap();
     assert_eq!(shown.lines().count(), 2);
     assert!(shown.contains(&format!("node 2 of cluster {}, hosts 10.0.0.2, ", genesis.cluster)));
-    assert!(shown.contains("(365 days)") || shown.contains("(364 days)"), "{shown}");
+    assert!(shown.contains("(36525 days)") || shown.contains("(36524 days)"), "{shown}");
     let missing = command(&CertsCommand::Show { dir, node: Some(9) }).unwrap_err();
     assert!(missing.to_string().starts_with("there is no directory "), "{missing}");
 }

@@ -76,8 +76,8 @@ pub(crate) enum Command {
 /// `node container`
 #[derive(Args, Clone, Debug)]
 #[command(
-    after_help = format!("Without --config, this runs a single node. It creates itself in an empty volume, renews its own \
-                  certificate, and prints the owner link until the team has an owner. It listens on port 7411, so \
+    after_help = format!("Without --config, this runs a single node. It creates itself in an empty volume, \
+                  and prints the owner link until the team has an owner. It listens on port 7411, so \
                   map the port of --public to that one.\n\n\
                   Examples:\n  {PROGRAM} container --public https://chat.example.org --acme\n  \
                   {PROGRAM} container --config /etc/holdfast/node.toml")
@@ -390,10 +390,10 @@ pub(crate) enum CertsCommand {
         #[arg(value_name = "HOST[:PORT]", value_parser = parse_node_address)]
         at: HostPort,
     },
-    /// Renew node certificates for one year, keeping their keys and host names.
+    /// Renew node certificates and their CA for 100 years, keeping their keys and host names.
     #[command(after_help = format!("Example:\n  {PROGRAM} certs renew --dir chat --node 2"))]
     Renew {
-        /// The directory created by `node init`.
+        /// The directory created by `node init`, or a directory with one node's node.toml.
         #[arg(long, value_name = "DIR")]
         dir: PathBuf,
         /// Renew only this node's certificate.
@@ -406,7 +406,7 @@ pub(crate) enum CertsCommand {
         --dir chat")
     )]
     ReplaceCa {
-        /// The directory created by `node init`.
+        /// The directory created by `node init`, or a directory with one node's node.toml.
         #[arg(long, value_name = "DIR")]
         dir: PathBuf,
     },
@@ -423,7 +423,7 @@ pub(crate) enum CertsCommand {
     /// List the node certificates and their expiry dates.
     #[command(after_help = format!("Example:\n  {PROGRAM} certs show --dir chat"))]
     Show {
-        /// The directory created by `node init`.
+        /// The directory created by `node init`, or a directory with one node's node.toml.
         #[arg(long, value_name = "DIR")]
         dir: PathBuf,
         /// Show only this node's certificate.

@@ -1,4 +1,4 @@
-//! `node certs`: issues, renews and shows certificates in the directory that `node init` made.
+//! `node certs`: issues, renews and shows certificates in the directory that `node init` made, or in a node's own.
 
 use std::{
     fmt::Write as _,
@@ -11,24 +11,22 @@ use engine::{
     config::{CLUSTER_NODES_MAX, Config, HostPort, NODE_ID_MAX, TlsClient},
     durable_fs,
     durable_fs::Access,
-    genesis::{ClusterId, Genesis},
-    pem,
     program_name::PROGRAM,
 };
 
 use crate::{
     NodeError,
     certs::{
-        Authority, DAY_SECONDS, NodeCertificate, check_issued, describe, format_time, parse,
-        public_key, read_certificates, read_chain, unix_seconds,
+        self, Authority, DAY_SECONDS, NodeCertificate, ca_key_path, client_port, describe,
+        format_time, parse, public_key, read_certificates, read_chain, unix_seconds,
     },
     cli::{
         args::CertsCommand,
         container::DATA_DIR,
         init,
         init::{Layout, PlannedNode},
-        install::Owner,
         manifests::Container,
+        node_files::Owner,
         public::Public,
         seal,
     },
@@ -52,7 +50,14 @@ pub(crate) fn command(command: &CertsCommand) -> Result<String, NodeError> {
 
 fn issue(dir: &Path, node: NodeId, at: &HostPort) -> Result<String, NodeError> {
     let layout = Layout::new(dir);
-    let (config, cluster) = founding_node(&layout)?;
+    if is_node_dir(dir) {
+        return Err(NodeError::Usage(format!(
+            "{} is a node's own directory: add a host with `{PROGRAM} invite {at}`",
+            dir.display()
+        )));
+    }
+    let config = nodes(dir, None)?.remove(0);
+    let cluster = read(&config.tls.cert)?.cluster;
     let node_dir = layout.node(node);
     if !(1..=NODE_ID_MAX).contains(&node.0) {
         return Err(NodeError::Usage(format!("--node {node}: allowed ids are 1 to {NODE_ID_MAX}")));
@@ -61,12 +66,7 @@ fn issue(dir: &Path, node: NodeId, at: &HostPort) -> Result<String, NodeError> {
         let problem = "node ids are never reused, so choose the next free one";
         return Err(NodeError::Usage(format!("node {node} already exists; {problem}")));
     }
-    if !layout.ca_key().is_file() {
-        return Err(NodeError::Usage(format!(
-            "{} is missing: run this command on the host that stores the cluster's CA",
-            layout.ca_key().display()
-        )));
-    }
+    let authority = load_authority(&layout.ca_cert(), &layout.ca_key())?;
     // A node added to a `node dev` cluster serves plain HTTP on loopback, like the others.
     let public = Public::of(&config);
     let dev = config.tls.client == TlsClient::Off
@@ -88,9 +88,8 @@ fn issue(dir: &Path, node: NodeId, at: &HostPort) -> Result<String, NodeError> {
     if nodes.len() > CLUSTER_NODES_MAX {
         return Err(NodeError::Usage(format!("a cluster has at most {CLUSTER_NODES_MAX} nodes")));
     }
-    let authority = Authority::load(&layout.ca_cert(), &layout.ca_key())?;
     let trial = authority.issue(cluster, config.node.id, &[])?;
-    trusted_chain(&layout, &config, &trial.cert_pem)?;
+    trusted_chain(&layout.ca_cert(), &config, &trial.cert_pem)?;
     let token = init::metrics_token(&config)?;
     let signer = init::Signer {
         cluster,
@@ -118,28 +117,74 @@ fn issue(dir: &Path, node: NodeId, at: &HostPort) -> Result<String, NodeError> {
     ))
 }
 
-/// Renews the certificates of one node or of all, and returns the output.
+/// Renews the certificates of one node or of all, extends their CA, and returns the output.
 pub(crate) fn renew(dir: &Path, only: Option<NodeId>) -> Result<String, NodeError> {
-    let layout = Layout::new(dir);
-    let authority = Authority::load(&layout.ca_cert(), &layout.ca_key())?;
+    let nodes = nodes(dir, only)?;
+    let (ca_cert, ca_key) = authority_files(dir, &nodes[0]);
+    let authority = load_authority(&ca_cert, &ca_key)?;
     // Every certificate is checked before the first file is replaced.
     let mut renewed = Vec::new();
-    for node_dir in node_dirs(dir, only)? {
-        let config = Config::read(&node_dir.join("node.toml"))?;
+    for config in &nodes {
         let old = read(&config.tls.cert)?;
         let key = public_key(&config.tls.key)?;
-        let pem = authority.certify(old.cluster, old.node, &hosts(&old, &config), &key)?;
-        renewed.push((trusted_chain(&layout, &config, &pem)?, config));
+        let pem = authority.certify(old.cluster, old.node, &hosts(&old, config), &key)?;
+        renewed.push((trusted_chain(&ca_cert, config, &pem)?, config));
     }
     let mut text = String::new();
     for (pem, config) in renewed {
-        durable_fs::replace_file(&config.tls.cert, pem.as_bytes(), Access::Public)?;
+        let owner = Owner::of(&config.tls.key)?;
+        owner.write(&config.tls.cert, pem.as_bytes(), Access::Public)?;
         let new = read(&config.tls.cert)?;
         let path = config.tls.cert.display();
         write_line(&mut text, format_args!("{path}: valid until {}", format_time(new.not_after_s)));
+        write_client_port_file(&authority, config)?;
+        for file in [&ca_cert, &config.tls.ca] {
+            if let Some(pem) = authority.extended(file, new.cluster, &config.cluster.name)? {
+                // The file may also hold the CA's key.
+                let access =
+                    if pem.contains("PRIVATE KEY") { Access::Private } else { Access::Public };
+                Owner::of(file)?.write(file, pem.as_bytes(), access)?;
+                write_line(&mut text, format_args!("{}: extended", file.display()));
+            }
+        }
     }
-    text.push_str("\nCopy each certificate to its host, replacing the old one.\n");
+    text.push_str(if is_node_dir(dir) {
+        "\nThe node loads the new files within 10 seconds.\n"
+    } else {
+        "\nCopy each node's ca.pem, node.pem and browser.pem to its host, replacing the old ones.\n"
+    });
     Ok(text)
+}
+
+/// Writes the client port's certificate for a node that cannot sign its own.
+fn write_client_port_file(authority: &Authority, config: &Config) -> Result<(), NodeError> {
+    if ca_key_path(config).exists() {
+        return Ok(());
+    }
+    let pem =
+        client_port::issue(authority, &read(&config.tls.cert)?, &public_key(&config.tls.key)?)?;
+    Owner::of(&config.tls.key)?.write(&client_port::path(config), pem.as_bytes(), Access::Public)
+}
+
+/// The CA's certificate and key for the nodes in `dir`.
+fn authority_files(dir: &Path, node: &Config) -> (PathBuf, PathBuf) {
+    let layout = Layout::new(dir);
+    if is_node_dir(dir) {
+        (node.tls.ca.clone(), ca_key_path(node))
+    } else {
+        (layout.ca_cert(), layout.ca_key())
+    }
+}
+
+pub(crate) fn load_authority(cert: &Path, key: &Path) -> Result<Authority, NodeError> {
+    if key.try_exists().is_ok_and(|exists| !exists) {
+        return Err(NodeError::Usage(format!(
+            "{} is missing: run this command on a host that stores the cluster's CA, or copy ca/ca.key here from \
+             the directory that `{PROGRAM} init` created. If that key is lost, use `{PROGRAM} certs replace-ca`",
+            key.display()
+        )));
+    }
+    Authority::load(cert, key)
 }
 
 /// The names of a node's next certificate. The old ones stay, so that it can be installed before a move.
@@ -156,64 +201,61 @@ fn hosts(old: &NodeCertificate, config: &Config) -> Vec<String> {
 /// Creates a new CA for the same cluster. The nodes get new keys too, because they are stored beside the CA's. After an
 /// interruption, it can simply be run again.
 fn replace_ca(dir: &Path) -> Result<String, NodeError> {
-    let layout = Layout::new(dir);
-    let (first, cluster) = founding_node(&layout)?;
-    let (authority, ca) = Authority::create(cluster, &first.cluster.name)?;
-    let mut files = Vec::new();
-    for node_dir in node_dirs(dir, None)? {
-        let config = Config::read(&node_dir.join("node.toml"))?;
-        let old = read(&config.tls.cert)?;
-        let new = authority.issue(cluster, old.node, &hosts(&old, &config))?;
-        let tls = config.tls;
-        files.extend([
-            (tls.ca, ca.cert_pem.clone(), Access::Public),
-            (tls.cert, new.cert_pem, Access::Public),
-            (tls.key, new.key_pem, Access::Private),
-        ]);
-    }
-    durable_fs::replace_file(&layout.ca_key(), ca.key_pem.as_bytes(), Access::Private)?;
-    files.push((layout.ca_cert(), ca.cert_pem, Access::Public));
+    let nodes = nodes(dir, None)?;
+    let old = nodes.iter().map(|config| read(&config.tls.cert)).collect::<Result<Vec<_>, _>>()?;
+    let (authority, ca) = Authority::create(old[0].cluster, &nodes[0].cluster.name)?;
+    let (ca_cert, ca_key) = authority_files(dir, &nodes[0]);
     let mut text = String::new();
-    for (path, pem, access) in files {
-        // A container's user must still be able to read its key.
-        let owner = Owner::of(&path)?;
-        durable_fs::replace_file(&path, pem.as_bytes(), access)?;
-        owner.apply(&path)?;
+    let mut replace = |owner: Owner, path: &Path, pem: &str, access| {
         write_line(&mut text, format_args!("{}: replaced", path.display()));
+        owner.write(path, pem.as_bytes(), access)
+    };
+    if !is_node_dir(dir) {
+        if let Some(lost) = ca_key.parent().filter(|it| !it.exists()) {
+            durable_fs::create_dir(lost)?;
+        }
+        replace(Owner::of(dir)?, &ca_key, &ca.key_pem, Access::Private)?;
+        replace(Owner::of(dir)?, &ca_cert, &ca.cert_pem, Access::Public)?;
     }
+    for (config, old) in nodes.iter().zip(&old) {
+        let new = authority.issue(old.cluster, old.node, &hosts(old, config))?;
+        let owner = Owner::of(&config.tls.key)?;
+        if is_node_dir(dir) || ca_key_path(config).exists() {
+            replace(owner, &ca_key_path(config), &ca.key_pem, Access::Private)?;
+        }
+        replace(owner, &config.tls.ca, &ca.cert_pem, Access::Public)?;
+        replace(owner, &config.tls.cert, &new.cert_pem, Access::Public)?;
+        replace(owner, &config.tls.key, &new.key_pem, Access::Private)?;
+        write_client_port_file(&authority, config)?;
+    }
+    let steps = if is_node_dir(dir) {
+        format!("copy ca.pem and ca.key to each other host, run `{PROGRAM} certs renew` there")
+    } else {
+        "copy each node's ca.pem, node.pem, browser.pem and node.key to its host".to_owned()
+    };
     Ok(format!(
-        "{text}\nStop all nodes, copy each node's three files to its host, and start them again. Clients that trust \
-         the cluster's CA need the new {}.\n",
-        layout.ca_cert().display()
+        "{text}\nStop all nodes, {steps}, and start them again. Clients that trust the cluster's CA need the new {}.\n",
+        ca_cert.display()
     ))
 }
 
-/// Returns a chain for a new certificate that the node of `config` accepts: the certificate alone, or followed by
-/// the intermediates of the node's current one.
-fn trusted_chain(layout: &Layout, config: &Config, leaf_pem: &str) -> Result<String, NodeError> {
-    const END: &str = "-----END CERTIFICATE-----";
-    let current = pem::read(&config.tls.cert).unwrap_or_default();
-    let current = String::from_utf8_lossy(&current);
-    let intermediates = current.split_once(END).map_or("", |(_, rest)| rest.trim_start());
-    // A missing or unreadable CA file is reported as such.
-    read_certificates(&config.tls.ca)?;
-    let chains = [leaf_pem.to_owned(), format!("{leaf_pem}{intermediates}")];
-    chains.into_iter().find(|chain| check_issued(config, chain).is_ok()).ok_or_else(|| {
+fn trusted_chain(ca_cert: &Path, config: &Config, leaf_pem: &str) -> Result<String, NodeError> {
+    certs::trusted_chain(config, leaf_pem)?.ok_or_else(|| {
         let problem = format!(
             "node {} does not trust this CA, so nothing was written: use the CA of this cluster, or \
              first add this one to {} on every node",
             config.node.id,
             config.tls.ca.display()
         );
-        NodeError::Certificate { path: layout.ca_cert(), problem }
+        NodeError::Certificate { path: ca_cert.to_path_buf(), problem }
     })
 }
 
 fn show(dir: &Path, only: Option<NodeId>) -> Result<String, NodeError> {
     let now_s = unix_seconds(SystemTime::now());
     let mut text = String::new();
-    for node_dir in node_dirs(dir, only)? {
-        let path = node_dir.join("node.pem");
+    for config in nodes(dir, only)? {
+        let path = config.tls.cert;
         let certificate = read(&path)?;
         let day = i64::try_from(DAY_SECONDS).unwrap_or(i64::MAX);
         let days = (certificate.not_after_s - now_s).div_euclid(day);
@@ -244,37 +286,33 @@ fn is_in_container(config: &Config) -> bool {
     config.node.data_dir == Path::new(DATA_DIR)
 }
 
-/// The configuration and cluster id of one of the cluster's initial nodes.
-fn founding_node(layout: &Layout) -> Result<(Config, ClusterId), NodeError> {
-    for node_dir in layout.node_dirs()? {
-        let config = Config::read(&node_dir.join("node.toml"))?;
-        // A container's data is on its volume.
-        if is_in_container(&config) {
-            let cluster = read(&config.tls.cert)?.cluster;
-            return Ok((config, cluster));
-        }
-        if let Some(genesis) = Genesis::load(&config.node.data_dir)? {
-            return Ok((config, genesis.cluster));
-        }
-    }
-    Err(NodeError::Usage(format!(
-        "{} contains no node with a genesis: pass the directory created by `{PROGRAM} init`",
-        layout.dir().display()
-    )))
+fn is_node_dir(dir: &Path) -> bool {
+    dir.join("node.toml").is_file()
 }
 
-fn node_dirs(dir: &Path, only: Option<NodeId>) -> Result<Vec<PathBuf>, NodeError> {
-    let layout = Layout::new(dir);
-    let dirs = match only {
-        Some(node) => vec![layout.node(node)],
+/// The nodes in the output of `node init`, or the one whose own directory this is. There is at least one.
+pub(crate) fn nodes(dir: &Path, only: Option<NodeId>) -> Result<Vec<Config>, NodeError> {
+    let (layout, usage) = (Layout::new(dir), |text| Err(NodeError::Usage(text)));
+    let dirs = match only.map(|node| layout.node(node)) {
+        _ if is_node_dir(dir) => vec![dir.to_path_buf()],
+        Some(node_dir) if node_dir.is_dir() => vec![node_dir],
+        Some(node_dir) => return usage(format!("there is no directory {}", node_dir.display())),
         None => layout.node_dirs()?,
     };
-    match dirs.first() {
-        Some(node_dir) if node_dir.is_dir() => Ok(dirs),
-        Some(node_dir) => {
-            Err(NodeError::Usage(format!("there is no directory {}", node_dir.display())))
+    let nodes = dirs
+        .iter()
+        .map(|dir| Config::read(&dir.join("node.toml")))
+        .collect::<Result<Vec<_>, _>>()?;
+    match nodes.first().map(|first| first.node.id) {
+        Some(id) if only.is_some_and(|only| only != id) => {
+            usage(format!("{} belongs to node {id}", dirs[0].display()))
         }
-        None => Err(NodeError::Usage(format!("{} contains no node directories", dir.display()))),
+        Some(_) => Ok(nodes),
+        None => usage(format!(
+            "{} contains no node: pass the directory created by `{PROGRAM} init`, or one with a node.toml, such as \
+             /etc/holdfast",
+            dir.display()
+        )),
     }
 }
 

@@ -26,6 +26,7 @@ use engine::{
     config::{Config, TlsClient},
     durable_fs,
     durable_fs::Access,
+    file_error::chain,
     genesis::Genesis,
 };
 use toml::Value;
@@ -58,12 +59,13 @@ pub(crate) fn command(args: &ContainerArgs, gateways: Gateways<'_>) -> Result<()
     if args.config.is_some() {
         return run::run(&config, gateways);
     }
-    let upkeep = single::Upkeep::new(&args.volume, &config);
-    // An expired certificate would prevent the start.
-    upkeep.renew_if_due();
+    // A node must also start on a full disk.
+    if let Err(error) = single::update_certificates(&args.volume, &config) {
+        tracing::warn!(reason = chain(&error), "cannot renew the node's certificate");
+    }
     run::run(&config, &|config| {
         let mut gateways = gateways(config)?;
-        gateways.push(Box::new(upkeep.clone()));
+        gateways.push(Box::new(single::LinkPrinter::new(&args.volume, config)));
         Ok(gateways)
     })
 }

@@ -3,7 +3,7 @@
 //! ```text
 //! DIR/ca/ca.pem ca.key       the key can issue node certificates: keep it off the nodes
 //! DIR/node-N/                one per node: copy it to its host
-//!     node.toml node.pem node.key seal.key metrics.token ca.pem data/genesis
+//!     node.toml node.pem browser.pem node.key seal.key metrics.token ca.pem data/genesis
 //! DIR/chatctl.toml           endpoints and CA, for chatctl
 //! DIR/owner-token            one-time sign-up token; written last, so it marks a complete directory
 //! ```
@@ -33,11 +33,13 @@ use replication::Settings;
 
 use crate::{
     NodeError,
-    certs::Authority,
+    certs::{Authority, CA_KEY_FILE, client_port, public_key},
     cli::{
         args::InitArgs,
+        certs,
         container::DATA_DIR,
         manifests::{Container, local_url},
+        node_files,
         public::{ACME_CA, Public},
     },
 };
@@ -258,6 +260,10 @@ pub(crate) fn write_node_dir(
         issued.key_pem.as_bytes(),
         Access::Private,
     )?;
+    let (own, key) =
+        (certs::read(&node_dir.join("node.pem"))?, public_key(&node_dir.join("node.key"))?);
+    let short = client_port::issue(signer.authority, &own, &key)?;
+    durable_fs::create_file(&node_dir.join(client_port::FILE), short.as_bytes(), Access::Public)?;
     if let Some(token) = signer.metrics_token {
         durable_fs::create_file(&node_dir.join(METRICS_TOKEN_FILE), token, Access::Private)?;
     }
@@ -265,6 +271,17 @@ pub(crate) fn write_node_dir(
         key.create(&node_dir.join(SEAL_KEY_FILE))?;
     }
     Ok(durable_fs::create_file(&node_dir.join("node.toml"), toml.as_bytes(), Access::Public)?)
+}
+
+/// Gives a node the CA's key, with which it invites others and signs its client port's certificate.
+pub(crate) fn share_ca_key(layout: &Layout, node: NodeId) -> Result<(), NodeError> {
+    let (key, node_dir) = (node_files::read(&layout.ca_key())?, layout.node(node));
+    durable_fs::replace_file(&node_dir.join(CA_KEY_FILE), &key, Access::Private)?;
+    let unused = node_dir.join(client_port::FILE);
+    if unused.exists() {
+        durable_fs::remove_file(&unused)?;
+    }
+    Ok(())
 }
 
 /// Reads a node's metrics token, which a new node shares so that one Prometheus job scrapes both.

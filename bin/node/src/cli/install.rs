@@ -13,49 +13,24 @@ mod tests;
 use std::{
     fs::{self, File},
     io,
-    os::unix::fs::{MetadataExt as _, chown},
     path::{Path, PathBuf},
 };
 
-use engine::{
-    config::{Config, TlsClient},
-    durable_fs,
-    durable_fs::Access,
-    seal::key_path,
-};
+use engine::{config::Config, durable_fs, durable_fs::Access};
 
-use crate::{NodeError, cli::args::InstallArgs};
+use crate::{
+    NodeError,
+    certs::{Authority, ca_key_path, client_port},
+    cli::{
+        args::InstallArgs,
+        node_files::{self, Owner},
+    },
+};
 
 /// The lock file held by the process that has the log open.
 const LOG_LOCK: &str = "LOCK";
 /// The only `backup.dir` that is created. Another one may be missing because its file system is not mounted.
 const BACKUP_DIR: &str = "/var/backups/holdfast";
-
-/// The user and group that own the installed files.
-#[derive(Clone, Copy)]
-pub(crate) struct Owner {
-    pub(crate) uid: u32,
-    pub(crate) gid: u32,
-}
-
-impl Owner {
-    /// The owner of a file.
-    pub(crate) fn of(path: &Path) -> Result<Self, NodeError> {
-        let metadata = fs::metadata(path).map_err(NodeError::io("stat", path))?;
-        Ok(Self { uid: metadata.uid(), gid: metadata.gid() })
-    }
-
-    /// Changes the owner of a file, or of a directory and its contents.
-    pub(crate) fn apply(self, path: &Path) -> Result<(), NodeError> {
-        if path.is_dir() {
-            for entry in fs::read_dir(path).map_err(NodeError::io("read", path))? {
-                self.apply(&entry.map_err(NodeError::io("read", path))?.path())?;
-            }
-        }
-        chown(path, Some(self.uid), Some(self.gid))
-            .map_err(NodeError::io("change the owner of", path))
-    }
-}
 
 /// Runs the command and returns its output.
 pub(crate) fn command(args: &InstallArgs) -> Result<String, NodeError> {
@@ -85,13 +60,25 @@ fn install(args: &InstallArgs, backups: &Path) -> Result<String, NodeError> {
         )));
     }
     check_stopped(&config.node.data_dir)?;
+    let leftover = ca_key_path(&installed);
+    if leftover.exists()
+        && !ca_key_path(&config).exists()
+        && Authority::load(&config.tls.ca, &leftover).is_err()
+    {
+        return Err(NodeError::Usage(format!(
+            "{} is the key of another cluster's CA: move it aside; nothing was changed",
+            leftover.display()
+        )));
+    }
 
     for dir in [&args.etc, &args.state] {
         fs::create_dir_all(dir).map_err(NodeError::io("create", dir))?;
     }
     let owner = Owner::of(&args.state)?;
     for (from, to) in files {
-        copy(&from, &to, owner)?;
+        // `chatctl` needs the CA's certificate, for any user.
+        let access = if from == config.tls.ca { Access::Public } else { Access::Private };
+        owner.write(&to, &node_files::read(&from)?, access)?;
     }
     move_dir(&config.node.data_dir, &data)?;
     owner.apply(&data)?;
@@ -101,7 +88,7 @@ fn install(args: &InstallArgs, backups: &Path) -> Result<String, NodeError> {
         durable_fs::create_dir(backups)?;
         owner.apply(backups)?;
     }
-    durable_fs::create_file(&file, text.as_bytes(), Access::Public)?;
+    Owner::of(&args.etc)?.write(&file, text.as_bytes(), Access::Public)?;
     Ok(format!(
         "Installed node {} of cluster \"{}\": {}, with its data in {}.\n\n\
          Start it now and at boot:   systemctl enable --now holdfast\n\
@@ -116,22 +103,11 @@ fn install(args: &InstallArgs, backups: &Path) -> Result<String, NodeError> {
 /// The source and destination of each file in the configuration. Files with absolute paths are not copied.
 fn files(old: &Config, new: &Config, etc: &Path) -> Result<Vec<(PathBuf, PathBuf)>, NodeError> {
     let paths = |config: &Config| {
-        let tls = &config.tls;
-        let mut paths = vec![tls.ca.clone(), tls.cert.clone(), tls.key.clone()];
-        if let TlsClient::Files { cert, key } = &tls.client {
-            paths.extend([cert.clone(), key.clone()]);
-        }
-        paths.extend([config.metrics.token_file.clone(), key_path(config)]);
-        paths.extend(config.acme.ca_file.iter().chain(&config.outbound.ca_file).cloned());
-        paths.extend(config.outbound.proxy_credentials_file.clone());
-        paths.extend(config.sso.iter().map(|sso| sso.client_secret_file.clone()));
-        if let Some(email) = &config.email {
-            paths.extend(email.ca.iter().chain(&email.credentials_file).cloned());
-        }
-        paths
+        let own = [config.tls.cert.clone(), config.tls.key.clone(), client_port::path(config)];
+        own.into_iter().chain(node_files::shared(config).into_iter().map(|file| file.path))
     };
     let mut files = Vec::new();
-    for (from, to) in paths(old).into_iter().zip(paths(new)) {
+    for (from, to) in paths(old).zip(paths(new)) {
         if from == to || !from.exists() {
             continue;
         }
@@ -157,22 +133,16 @@ fn check_stopped(data_dir: &Path) -> Result<(), NodeError> {
     }
 }
 
-fn copy(from: &Path, to: &Path, owner: Owner) -> Result<(), NodeError> {
-    let bytes = fs::read(from).map_err(NodeError::io("read", from))?;
-    durable_fs::replace_file(to, &bytes, Access::Private)?;
-    owner.apply(to)
-}
-
 /// Renames a directory. Across file systems, copies it completely before removing the original.
 fn move_dir(from: &Path, to: &Path) -> Result<(), NodeError> {
-    match fs::rename(from, to) {
+    match node_files::rename(from, to) {
         Err(error) if error.kind() == io::ErrorKind::CrossesDevices => {
             let staged = to.with_extension("new");
             if staged.exists() {
                 fs::remove_dir_all(&staged).map_err(NodeError::io("remove", &staged))?;
             }
             copy_dir(from, &staged)?;
-            fs::rename(&staged, to).map_err(NodeError::io("move", &staged))?;
+            node_files::rename(&staged, to).map_err(NodeError::io("move", &staged))?;
             fs::remove_dir_all(from).map_err(NodeError::io("remove", from))
         }
         moved => moved.map_err(NodeError::io("move", from)),

@@ -32,12 +32,19 @@ use engine::{
 };
 use replicated_log::datadir::level_hold;
 use replication::Settings;
-use toml::{Table, Value};
 
 use self::survey::Survey;
 use crate::{
     NodeError,
-    cli::{args::RecoverArgs, init, init::Layout, output::print, restore, restored_access},
+    certs::ca_key_path,
+    cli::{
+        args::RecoverArgs,
+        init,
+        init::Layout,
+        node_files::{self, set_key},
+        output::print,
+        restore, restored_access,
+    },
 };
 
 /// The default output directory, next to the data directory.
@@ -150,6 +157,9 @@ fn create_cluster(
             metrics_token: init::metrics_token(config)?.as_deref(),
         },
     )?;
+    if ca_key_path(config).exists() {
+        init::share_ca_key(layout, id)?;
+    }
     let backup = survey.write_backup(&layout.data(id), name)?;
     // Reading the whole backup also verifies that the node can start from it.
     let contents = Contents::of(&backup)?;
@@ -182,50 +192,18 @@ fn create_cluster(
 
 /// The old `node.toml`, adapted to a single node in a new directory.
 fn node_toml(config: &Config) -> Result<String, NodeError> {
-    let mut table = config.table()?;
-    let text = |value: &str| Value::from(value);
-    let path = |path: &Path| {
-        let path = absolute(path).map_err(NodeError::io("find", path))?;
-        Ok::<_, NodeError>(Value::from(path.display().to_string()))
-    };
-    let mut set = |section: &str, key: &str, value: Value| {
-        let section = table.entry(section).or_insert_with(|| Table::new().into());
-        section.as_table_mut().and_then(|section| section.insert(key.to_owned(), value));
-    };
-    let own = config.own();
-    let id = i64::try_from(own.id.0).unwrap_or(i64::MAX);
-    let own = Table::from_iter([
-        ("id".to_owned(), id.into()),
-        ("peer".to_owned(), own.peer.to_string().into()),
-        ("client".to_owned(), own.client.to_string().into()),
-    ]);
-    set("cluster", "nodes", Value::from(vec![own]));
-    set("node", "data_dir", text("data"));
-    for (key, file) in [("ca", "ca.pem"), ("cert", "node.pem"), ("key", "node.key")] {
-        set("tls", key, text(file));
-    }
-    if let TlsClient::Files { cert, key } = &config.tls.client {
-        let files = [("cert".to_owned(), path(cert)?), ("key".to_owned(), path(key)?)];
-        set("tls", "client", Table::from_iter(files).into());
-    }
-    let email = config.email.as_ref();
-    for (section, key, file) in [
-        ("acme", "ca_file", &config.acme.ca_file),
-        ("outbound", "ca_file", &config.outbound.ca_file),
-        ("outbound", "proxy_credentials_file", &config.outbound.proxy_credentials_file),
-        ("backup", "dir", &config.backup.dir),
-        ("email", "ca", &email.and_then(|it| it.ca.clone())),
-        ("email", "credentials_file", &email.and_then(|it| it.credentials_file.clone())),
-    ] {
-        if let Some(file) = file {
-            set(section, key, path(file)?);
-        }
-    }
-    if let Some(sso) = &config.sso {
-        set("sso", "client_secret_file", path(&sso.client_secret_file)?);
+    let mut table = node_files::copy_config(config, std::slice::from_ref(config.own()))?;
+    // The new directory has its own CA and metrics token. The other files stay where they are.
+    let files = node_files::shared(config)
+        .into_iter()
+        .filter(|file| !["ca.pem", METRICS_TOKEN_FILE].contains(&file.name));
+    let files = files.filter_map(|file| Some((file.key?, file.path)));
+    for (key, path) in files.chain(config.backup.dir.clone().map(|dir| ("backup.dir", dir))) {
+        let path = absolute(&path).map_err(NodeError::io("find", &path))?;
+        set_key(&mut table, key, path.display().to_string());
     }
     if config.metrics.token_file.is_file() {
-        set("metrics", "token_file", text(METRICS_TOKEN_FILE));
+        set_key(&mut table, "metrics.token_file", METRICS_TOKEN_FILE);
     }
     Ok(format!(
         "# Node {} of cluster {}, recovered with the settings of {}.\n\n{table}",

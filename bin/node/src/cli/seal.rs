@@ -11,12 +11,12 @@ use engine::{
 
 use crate::{
     NodeError,
-    cli::{args::RestoreArgs, init::Layout, install},
+    cli::{args::RestoreArgs, certs::nodes, node_files::Owner},
 };
 
 /// Gives every node in `dir` the same seal key. `dir` is the output of `node init`, or holds one `node.toml`.
 pub(crate) fn command(dir: &Path) -> Result<String, NodeError> {
-    let nodes = nodes(dir)?;
+    let nodes = nodes(dir, None)?;
     let key = existing_key(&nodes)?.unwrap_or_else(SealKey::generate);
     let mut text = String::new();
     for config in &nodes {
@@ -24,7 +24,7 @@ pub(crate) fn command(dir: &Path) -> Result<String, NodeError> {
         let is_missing = !path.exists();
         if is_missing {
             // The service must be able to read a key that root creates.
-            let owner = install::Owner::of(&config.tls.key)?;
+            let owner = Owner::of(&config.tls.key)?;
             key.create(&path)?;
             owner.apply(&path)?;
         }
@@ -41,7 +41,7 @@ pub(crate) fn command(dir: &Path) -> Result<String, NodeError> {
 
 /// The seal key of the cluster in `dir`, if it has one.
 pub(crate) fn cluster_key(dir: &Path) -> Result<Option<SealKey>, NodeError> {
-    existing_key(&nodes(dir)?)
+    existing_key(&nodes(dir, None)?)
 }
 
 /// The key of a restored cluster. `needed` are the keys of the backup's secrets.
@@ -73,19 +73,6 @@ pub(crate) fn key_for_restore(
         ))),
         Some(_) | None => Ok(key),
     }
-}
-
-fn nodes(dir: &Path) -> Result<Vec<Config>, NodeError> {
-    let is_node = dir.join("node.toml").is_file();
-    let dirs = if is_node { vec![dir.to_path_buf()] } else { Layout::new(dir).node_dirs()? };
-    if dirs.is_empty() {
-        return Err(NodeError::Usage(format!(
-            "{} contains no node: pass the directory created by `{PROGRAM} init`, or one with a node.toml, such as \
-             /etc/holdfast",
-            dir.display()
-        )));
-    }
-    dirs.iter().map(|dir| Ok(Config::read(&dir.join("node.toml"))?)).collect()
 }
 
 /// The key that some of these nodes have. Fails if two have different ones.

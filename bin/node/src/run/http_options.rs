@@ -1,16 +1,42 @@
-//! Builds the HTTP server's options from the configuration.
+//! Opens the client port, with options from the configuration.
 
-use std::{fs, path::Path, time::Duration};
+use std::{
+    fs,
+    path::Path,
+    time::{Duration, SystemTime},
+};
 
 use engine::{
     config::{Config, METRICS_TOKEN_BYTES_MAX, METRICS_TOKEN_BYTES_MIN, TlsClient},
+    file_error::chain,
     genesis::token_hash,
 };
 
 use super::nofile_limit;
 use crate::{certs, error::NodeError};
 
-pub(super) fn build(config: &Config) -> Result<http_api::Options, NodeError> {
+pub(super) fn bind(config: &Config) -> Result<http_api::Listener, NodeError> {
+    let listener = http_api::bind(&build(config)?)?;
+    load_own_certificate(config, &listener.certificate())?;
+    Ok(listener)
+}
+
+pub(super) fn load_own_certificate(
+    config: &Config,
+    clients: &http_api::Reload,
+) -> Result<(), NodeError> {
+    let substitute =
+        certs::client_port::substitute(config, SystemTime::now()).unwrap_or_else(|error| {
+            tracing::warn!(
+                reason = chain(&error),
+                "serving the node's long-lived certificate, which Safari refuses"
+            );
+            None
+        });
+    Ok(clients.reload_file(&config.tls.cert, substitute.as_ref())?)
+}
+
+fn build(config: &Config) -> Result<http_api::Options, NodeError> {
     // The listener would report a reversed chain as a key mismatch. It reports unreadable files itself.
     if let TlsClient::Files { cert, .. } = &config.tls.client
         && let Ok(chain) = certs::read_certificates(cert)

@@ -66,7 +66,7 @@ pub(super) async fn serve_not_ready<T>(
 ) -> Result<T, NodeError> {
     let (close, closed) = watch::channel(false);
     let clients = Metrics::new().clients;
-    let listener = http_api::bind(&http_options::build(config)?)?;
+    let listener = http_options::bind(config)?;
     let gateway =
         tokio::spawn(http_api::serve_not_ready(listener, clients, Arc::clone(waiting), closed));
     systemd::notify(systemd::READY);

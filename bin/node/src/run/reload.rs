@@ -9,7 +9,7 @@ use std::{
     os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
     sync::Arc,
-    time::Duration,
+    time::{Duration, UNIX_EPOCH},
 };
 
 use engine::{
@@ -23,7 +23,7 @@ use engine::{
 };
 use replication::quic::Transport;
 
-use super::boot;
+use super::{boot, http_options};
 use crate::{certs, error::NodeError, run::telemetry};
 
 /// The polling interval. A change must be stable for one interval, because chain and key are rarely replaced at the
@@ -36,6 +36,8 @@ pub(super) struct Reload {
     transport: Arc<Transport>,
     clients: http_api::Reload,
     files: WatchedFiles,
+    /// The date of the last poll. The client port's certificate depends on it.
+    day: u64,
 }
 
 impl Reload {
@@ -45,7 +47,13 @@ impl Reload {
         clients: http_api::Reload,
     ) -> Self {
         let files = WatchedFiles::of(config);
-        Self { config: config.clone(), transport: Arc::clone(transport), clients, files }
+        Self {
+            config: config.clone(),
+            transport: Arc::clone(transport),
+            clients,
+            files,
+            day: today(),
+        }
     }
 
     /// Reloads the certificates and the log level.
@@ -58,10 +66,11 @@ impl Reload {
         }
     }
 
-    /// Reloads the certificates if their files have changed.
+    /// Reloads the certificates if their files or the date have changed.
     pub(super) fn poll(&mut self, service: &Service) {
         let has_failed = service.certificate_fault().is_some();
-        if self.files.have_changed() || (has_failed && self.files.are_settled()) {
+        let is_new_day = std::mem::replace(&mut self.day, today()) != self.day;
+        if self.files.have_changed() || ((has_failed || is_new_day) && self.files.are_settled()) {
             self.reload_certificates(service);
         }
     }
@@ -109,7 +118,7 @@ impl Reload {
         let genesis = Genesis::load(&self.config.node.data_dir)?;
         certs::check_node_certificate(&self.config, genesis.as_ref())?;
         // Reload the client listener first, because it may still reject the files.
-        self.clients.reload_file(&self.config.tls.cert)?;
+        http_options::load_own_certificate(&self.config, &self.clients)?;
         Ok(self.transport.set_tls(&boot::read_tls(&self.config)?)?)
     }
 
@@ -121,7 +130,7 @@ impl Reload {
     fn reload_public(&self) -> Result<(), NodeError> {
         let TlsClient::Files { cert, .. } = &self.config.tls.client else { return Ok(()) };
         self.check_public()?;
-        Ok(self.clients.reload_file(cert)?)
+        Ok(self.clients.reload_file(cert, None)?)
     }
 
     /// Publishes the expiry of the node's certificate and of its CA, which were just loaded.
@@ -160,6 +169,10 @@ impl Reload {
     }
 }
 
+fn today() -> u64 {
+    UNIX_EPOCH.elapsed().unwrap_or_default().as_secs() / certs::DAY_SECONDS
+}
+
 /// Watched files, with the metadata that reveals a change.
 struct WatchedFiles {
     paths: Vec<PathBuf>,
@@ -174,6 +187,7 @@ impl WatchedFiles {
         let tls = &config.tls;
         let mut paths =
             vec![tls.ca.clone(), tls.cert.clone(), tls.key.clone(), seal::key_path(config)];
+        paths.extend([certs::ca_key_path(config), certs::client_port::path(config)]);
         if let TlsClient::Files { cert, key } = &tls.client {
             paths.extend([cert.clone(), key.clone()]);
         }

@@ -170,7 +170,7 @@ pub fn create_node(
     )
 }
 
-/// Issues a new key and certificate for a node, valid for ten years from now. `directory` is the one that has
+/// Issues a new key and certificate for a node, valid for 100 years from now. `directory` is the one that has
 /// `authority.toml`.
 ///
 /// Returns the file `node-ID/certificate.toml` in `directory`. If the node's directory is elsewhere, move that file

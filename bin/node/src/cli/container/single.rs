@@ -1,9 +1,9 @@
-//! A single node that creates itself in its volume, prints the owner link and renews its own certificate.
+//! A single node that creates itself in its volume, and prints the owner link.
 
 use std::{
     fs,
     path::{Path, PathBuf},
-    time::{Duration, SystemTime},
+    time::Duration,
 };
 
 use election::NodeId;
@@ -24,7 +24,7 @@ use toml::Table;
 
 use crate::{
     NodeError,
-    certs::{DAY_SECONDS, unix_seconds},
+    certs::{ca_key_path, is_short_lived},
     cli::{
         args::ContainerArgs,
         certs, init,
@@ -34,9 +34,6 @@ use crate::{
     },
 };
 
-/// The certificate is renewed when it has fewer days left, which is well before `chatctl doctor` warns.
-pub(super) const RENEWAL_DAYS: i64 = 90;
-const RENEWAL_CHECK_INTERVAL: Duration = Duration::from_secs(DAY_SECONDS);
 const READINESS_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The keys of `node.toml` that the flags for the public URL determine.
 const PUBLIC_KEYS: [(&str, &str); 7] = [
@@ -49,9 +46,9 @@ const PUBLIC_KEYS: [(&str, &str); 7] = [
     ("acme", "ca_file"),
 ];
 
-/// The tasks that an operator would otherwise do.
+/// Prints the team's link when the node is ready.
 #[derive(Clone, Debug)]
-pub(super) struct Upkeep {
+pub(super) struct LinkPrinter {
     volume: PathBuf,
     config: Config,
 }
@@ -148,30 +145,21 @@ fn set_public(config: &Config, node: &PlannedNode) -> Result<(), NodeError> {
     Ok(())
 }
 
-impl Upkeep {
+/// Gives the node its CA's key, and replaces the one-year certificate of an earlier release, even an expired one.
+pub(super) fn update_certificates(volume: &Path, config: &Config) -> Result<(), NodeError> {
+    if !ca_key_path(config).exists() {
+        init::share_ca_key(&layout(volume), config.node.id)?;
+    }
+    if is_short_lived(certs::read(&config.tls.cert)?.not_after_s) {
+        certs::renew(layout(volume).dir(), Some(config.node.id))?;
+        tracing::info!("the node's certificate was renewed");
+    }
+    Ok(())
+}
+
+impl LinkPrinter {
     pub(super) fn new(volume: &Path, config: &Config) -> Self {
         Self { volume: volume.to_path_buf(), config: config.clone() }
-    }
-
-    /// Renews the node's certificate if it expires soon. A running node reloads the file by itself.
-    pub(super) fn renew_if_due(&self) {
-        match self.renew_if_due_at(unix_seconds(SystemTime::now())) {
-            Ok(false) => {}
-            Ok(true) => tracing::info!("the node's certificate was renewed"),
-            Err(error) => {
-                tracing::warn!(reason = chain(&error), "cannot renew the node's certificate");
-            }
-        }
-    }
-
-    /// Returns whether the certificate was renewed.
-    pub(super) fn renew_if_due_at(&self, now_s: i64) -> Result<bool, NodeError> {
-        let left_s = certs::read(&self.config.tls.cert)?.not_after_s - now_s;
-        let is_due = left_s < RENEWAL_DAYS * DAY_SECONDS.cast_signed();
-        if is_due {
-            certs::renew(layout(&self.volume).dir(), Some(self.config.node.id))?;
-        }
-        Ok(is_due)
     }
 
     fn print_link(&self, has_owner: bool) {
@@ -201,15 +189,10 @@ impl Upkeep {
             }
         };
         self.print_link(setup.has_owner);
-        let mut checks = interval(RENEWAL_CHECK_INTERVAL);
-        loop {
-            checks.tick().await;
-            tokio::task::block_in_place(|| self.renew_if_due());
-        }
     }
 }
 
-impl Gateway for Upkeep {
+impl Gateway for LinkPrinter {
     fn serve(
         self: Box<Self>,
         service: Service,

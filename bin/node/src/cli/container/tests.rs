@@ -110,11 +110,12 @@ fn a_single_node_is_created_once_follows_its_flags_and_renews_its_certificate() 
     let error = prepare_member(&acme.file, volume).unwrap_err().to_string();
     assert!(error.contains("belongs to a single node"), "{error}");
 
-    let (upkeep, old) = (single::Upkeep::new(volume, &acme), fs::read(&acme.tls.cert).unwrap());
-    let due_s = certs::read(&acme.tls.cert).unwrap().not_after_s - single::RENEWAL_DAYS * 86_400;
-    assert!(!upkeep.renew_if_due_at(due_s).unwrap());
-    assert!(upkeep.renew_if_due_at(due_s + 1).unwrap());
-    assert_ne!(fs::read(&acme.tls.cert).unwrap(), old);
+    crate::certs::tests::age(&acme, &single::layout(volume).ca_key(), 400);
+    crate::certs::check_node_certificate(&acme, genesis.as_ref()).unwrap_err();
+    single::update_certificates(volume, &acme).unwrap();
+    let renewed = fs::read(&acme.tls.cert).unwrap();
+    single::update_certificates(volume, &acme).unwrap();
+    assert_eq!(fs::read(&acme.tls.cert).unwrap(), renewed, "it is renewed once");
     crate::certs::check_node_certificate(&acme, genesis.as_ref()).unwrap();
 
     let _held = lock(volume).unwrap();

@@ -21,6 +21,7 @@ fn all_files_are_created_and_secrets_are_private() {
     let tree: Vec<String> = tree.iter().map(|(path, mode)| format!("{mode:o} {path}")).collect();
     let node = |number: u64| {
         let files = [
+            "browser.pem",
             "ca.pem",
             "data",
             "data/genesis",
@@ -30,7 +31,7 @@ fn all_files_are_created_and_secrets_are_private() {
             "node.toml",
             "seal.key",
         ];
-        let modes = ["644", "700", "600", "600", "600", "644", "644", "600"];
+        let modes = ["644", "644", "700", "600", "600", "600", "644", "644", "600"];
         let node_dir = format!("700 node-{number}");
         let files = modes
             .into_iter()

@@ -11,7 +11,7 @@ use crate::{
     cli::{
         container::{NODE_DIR, VOLUME},
         init::{Layout, Plan, PlannedNode},
-        install::Owner,
+        node_files::Owner,
         public::Public,
     },
 };

@@ -11,6 +11,7 @@ use engine::{
 use super::{CLIENT_PORT, Container, IMAGE_USER, NODES_DEFAULT, create};
 use crate::{
     NodeError,
+    certs::client_port,
     cli::{
         init::{Layout, Plan, PlannedNode},
         public::{ACME_CA, PUBLIC_CERT, PUBLIC_KEY, Public, PublicTls},
@@ -66,8 +67,15 @@ pub(super) fn write(
     image: &str,
     namespace: Option<&str>,
 ) -> Result<String, NodeError> {
-    let mut files =
-        vec!["node.toml", "ca.pem", "node.pem", "node.key", SEAL_KEY_FILE, METRICS_TOKEN_FILE];
+    let mut files = vec![
+        "node.toml",
+        "ca.pem",
+        "node.pem",
+        client_port::FILE,
+        "node.key",
+        SEAL_KEY_FILE,
+        METRICS_TOKEN_FILE,
+    ];
     match plan.public().map(|public| &public.tls) {
         Some(PublicTls::Files) => files.extend([PUBLIC_CERT, PUBLIC_KEY]),
         Some(PublicTls::Acme { ca_file, .. }) => files.extend(ca_file.as_ref().map(|_| ACME_CA)),

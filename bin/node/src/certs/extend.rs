@@ -1,0 +1,40 @@
+//! Extends a CA's life. Its key and subject stay, so the old and the new certificate verify the same nodes.
+
+use std::{path::Path, time::Duration};
+
+use engine::genesis::ClusterId;
+use replicated_log::certificates::authority_params;
+
+use super::{Authority, PEM_END, decode_certificates, generation_error, is_short_lived, parse};
+use crate::NodeError;
+
+impl Authority {
+    /// Returns the text of a CA file with this CA extended, or `None` if that needs no change. Only the cluster's own CA
+    /// is extended, because the life of a company's CA is not ours to decide.
+    pub(crate) fn extended(
+        &self,
+        file: &Path,
+        cluster: ClusterId,
+        name: &str,
+    ) -> Result<Option<String>, NodeError> {
+        let text = engine::pem::read(file).map_err(NodeError::io("read", file))?;
+        let text = String::from_utf8_lossy(&text);
+        for part in text.split_inclusive(PEM_END) {
+            let Some(start) = part.rfind("-----BEGIN CERTIFICATE-----") else { continue };
+            let block = part.split_at(start).1;
+            let old = parse(file, &decode_certificates(file, block.as_bytes())?[0])?;
+            if !old.certifies(self.issuer.key()) || !is_short_lived(old.not_after_s) {
+                continue;
+            }
+            let mut params = authority_params(cluster.0, name, self.from);
+            params.not_before = rcgen::date_time_ymd(1970, 1, 1)
+                + Duration::from_secs(old.not_before_s.unsigned_abs());
+            let new = params.self_signed(self.issuer.key());
+            let new = new.map_err(|error| generation_error("sign", &error))?;
+            if parse(file, new.der())?.subject == old.subject {
+                return Ok(Some(text.replace(block, new.pem().trim_end())));
+            }
+        }
+        Ok(None)
+    }
+}
