@@ -13,7 +13,7 @@ const LAYERS: [&[&str]; 11] = [
     &["history", "wording"],
     &["metrics"],
     &["peers"],
-    &["backup", "datadir", "genesis", "seal"],
+    &["backup", "datadir", "genesis", "joining", "seal"],
     &["durable_fs"],
     &["allocator", "clock", "config", "file_error", "feature_level", "markdown", "pem", "units"],
     &["program_name"],

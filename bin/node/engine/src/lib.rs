@@ -9,6 +9,7 @@ extern crate self as engine;
 
 pub mod fold;
 pub mod history;
+pub mod joining;
 pub mod markdown;
 pub mod metrics;
 pub mod monitor;

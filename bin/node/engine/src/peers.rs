@@ -134,6 +134,7 @@ fn node_view(member: &Member, report: Option<&Report>, term: Term, commit: u64) 
         hash_index: applied,
         too_old: false,
         config: report.and_then(|it| it.extension.setup).map(section_checksums),
+        peer: None,
         disk: member.store.map(|store| format!("{:032x}", store.0)),
         client: member.client.clone(),
         fence: failover.and_then(|failover| failover.fence.clone()),

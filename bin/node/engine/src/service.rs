@@ -90,6 +90,7 @@ pub use self::{
         backup::{Backup, BackupFailed},
         checks::NodeFinding,
         health::PeerEndpoint,
+        membership::Operator,
         verify,
     },
     submit::SubmitError,

@@ -25,6 +25,7 @@ mod json;
 pub mod limits;
 mod listener;
 mod metrics;
+mod node_signature;
 mod not_ready;
 mod openapi;
 mod origin;
@@ -60,6 +61,7 @@ use axum::{
 use chat::TokenHash;
 use engine::{
     config::{ClientUrl, Limits, size},
+    joining::signature::RequestKey,
     service::{
         Gateway, GatewayError, RequestContext, Service, concurrency::ConcurrencyLimit,
         shares::InFlight,
@@ -98,6 +100,8 @@ pub struct Options {
     pub allows_private_receivers: bool,
     /// The hash of the token that grants access to the metrics.
     pub metrics_token: Option<TokenHash>,
+    /// The key with which `node invite` signs its requests.
+    pub request_key: Option<RequestKey>,
     /// A loopback address at which the metrics need no token.
     pub metrics_listen: Option<SocketAddr>,
     /// Resource limits for clients.
@@ -168,6 +172,7 @@ impl Options {
             public: None,
             allows_private_receivers: true,
             metrics_token: None,
+            request_key: None,
             metrics_listen: None,
             limits: Limits::DEFAULT,
             request_timeout: limits::REQUEST_TIMEOUT,
@@ -229,6 +234,7 @@ struct ApiState {
     limits: Limits,
     names: origin::Names,
     metrics_token: Option<TokenHash>,
+    request_key: Option<RequestKey>,
     request_timeout: Duration,
     allows_private_receivers: bool,
     has_tls: bool,
@@ -269,6 +275,7 @@ impl Api {
             limits: options.limits,
             names: origin::Names::new(options),
             metrics_token: options.metrics_token,
+            request_key: options.request_key.clone(),
             request_timeout: options.request_timeout,
             allows_private_receivers: options.allows_private_receivers,
             has_tls: !matches!(options.tls, Tls::Off),
@@ -342,7 +349,11 @@ async fn admit(State(api): State<Api>, mut request: Request, next: Next) -> Resp
             let call = api.service.request_context(Instant::now() + timeout);
             let call = if guests::is_open(&request) { call.open_to_guests() } else { call };
             request.extensions_mut().insert(call.clone());
-            let mut response = next.run(request).await;
+            let mut response = if node_signature::is_signed(&request) {
+                Box::pin(node_signature::run(&api, request, next)).await.into_response()
+            } else {
+                next.run(request).await
+            };
             index = call.index().unwrap_or(index);
             drop(permits);
             if let Some(value) = key {

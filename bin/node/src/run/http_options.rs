@@ -10,10 +10,11 @@ use engine::{
     config::{Config, METRICS_TOKEN_BYTES_MAX, METRICS_TOKEN_BYTES_MIN, TlsClient},
     file_error::chain,
     genesis::token_hash,
+    joining::signature::RequestKey,
 };
 
 use super::nofile_limit;
-use crate::{certs, error::NodeError};
+use crate::{certs, cli::node_files, error::NodeError};
 
 pub(super) fn bind(config: &Config) -> Result<http_api::Listener, NodeError> {
     let listener = http_api::bind(&build(config)?)?;
@@ -73,6 +74,7 @@ fn build(config: &Config) -> Result<http_api::Options, NodeError> {
         allows_private_receivers: !config.outbound.allowed_hosts.is_empty()
             || !config.outbound.allowed_networks.is_empty(),
         metrics_token: metrics_token(&config.metrics.token_file)?,
+        request_key: Some(RequestKey::derive(&node_files::read(&config.tls.key)?)),
         metrics_listen: config.listen.metrics,
         limits: nofile_limit::fit(config.limits),
         request_timeout: millis(timing.request_ms),

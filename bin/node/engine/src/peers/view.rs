@@ -200,6 +200,9 @@ pub struct NodeView {
     pub disk: Option<String>,
     /// Its public address.
     pub client: String,
+    /// Its peer address. Present only for `holdfast invite`, which signs with the node's key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub peer: Option<String>,
     /// The state of its fence command. Absent if it has none, is unreachable, or is older than 0.3.0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fence: Option<FenceStatus>,

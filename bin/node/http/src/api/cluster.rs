@@ -4,7 +4,7 @@ use axum::{Json, extract::State, http::HeaderName, response::IntoResponse};
 use engine::{
     clock,
     clock::utc::rfc3339,
-    service::{Caller, ClusterView, NodeFinding, RequestContext, TimelineEvent, verify},
+    service::{Caller, ClusterView, NodeFinding, Operator, RequestContext, TimelineEvent, verify},
 };
 use serde::{Deserialize, Serialize};
 
@@ -98,11 +98,15 @@ async fn ready(State(api): State<Api>) -> impl IntoResponse {
 
 async fn status(
     State(api): State<Api>,
-    caller: Caller,
+    operator: Operator,
     _: Params<EmptyQuery>,
 ) -> Json<ClusterView> {
     let status = web_client::cluster(&api.service);
-    Json(if caller.is_guest { status.for_guests() } else { status })
+    Json(match operator {
+        Operator::Host => api.service.with_peer_addresses(status),
+        Operator::Account(caller) if caller.is_guest => status.for_guests(),
+        Operator::Account(_) => status,
+    })
 }
 
 async fn timeline(

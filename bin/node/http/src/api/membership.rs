@@ -8,7 +8,7 @@ use election::{Micros, NodeId, StoreId};
 use engine::{
     clock::utc::rfc3339,
     config::{ClientUrl, HostPort, NODE_ID_MAX},
-    service::{Caller, RequestContext},
+    service::{Caller, Operator, RequestContext},
 };
 use replication::{Change, Member, Setting};
 use serde::{Deserialize, Serialize};
@@ -144,7 +144,7 @@ super::table! {
 
 async fn add(
     call: RequestContext,
-    caller: Caller,
+    operator: Operator,
     _: Key,
     Body(params): Body<AddNode>,
 ) -> Result<(StatusCode, Json<ClusterChanged>), ApiError> {
@@ -157,7 +157,7 @@ async fn add(
         peer: parse_peer(&params.peer)?,
         client: parse_client(&params.client)?,
     };
-    let changed = change(&call, caller, Change::Add(member)).await?;
+    let changed = changed(call.change_cluster(operator, Change::Add(member)).await?)?;
     Ok((StatusCode::CREATED, changed))
 }
 
@@ -197,13 +197,13 @@ async fn remove(
 
 async fn replace(
     call: RequestContext,
-    caller: Caller,
+    operator: Operator,
     _: Key,
     Segment(node): Segment,
     Body(params): Body<Replace>,
 ) -> Result<Json<ClusterChanged>, ApiError> {
     let lost = params.disk.as_deref().map(parse_disk_id).transpose()?;
-    change(&call, caller, Change::Replace(parse_node_id(&node)?, lost)).await
+    changed(call.change_cluster(operator, Change::Replace(parse_node_id(&node)?, lost)).await?)
 }
 
 async fn transfer(
@@ -333,7 +333,7 @@ async fn change(
     caller: Caller,
     change: Change,
 ) -> Result<Json<ClusterChanged>, ApiError> {
-    changed(call.change_cluster(caller, change).await?)
+    changed(call.change_cluster(Operator::Account(caller), change).await?)
 }
 
 fn changed(index: u64) -> Result<Json<ClusterChanged>, ApiError> {

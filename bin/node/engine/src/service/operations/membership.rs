@@ -6,7 +6,30 @@ use replicated_log::ChangeError;
 use replication::{Change, ProposeError, Setting};
 use tokio::time::Instant;
 
-use crate::service::{Caller, RequestContext, ServiceError, submit::ATTEMPT_MIN};
+use crate::service::{
+    Caller, ClusterView, RequestContext, Service, ServiceError, submit::ATTEMPT_MIN,
+};
+
+/// The sender of a request about the cluster.
+#[derive(Clone, Copy, Debug)]
+pub enum Operator {
+    /// An account, whose role decides.
+    Account(Caller),
+    /// Somebody who can read this node's key, and could therefore act as the node.
+    Host,
+}
+
+impl Service {
+    /// Adds the members' peer addresses to a status.
+    #[must_use]
+    pub fn with_peer_addresses(&self, mut status: ClusterView) -> ClusterView {
+        let core = self.inner.core.borrow();
+        for node in &mut status.nodes {
+            node.peer = core.config.member(NodeId(node.id)).map(|member| member.peer.clone());
+        }
+        status
+    }
+}
 
 impl RequestContext {
     /// Changes the cluster and returns an index at which the change is in effect. Owners and admins only. Changes
@@ -16,10 +39,16 @@ impl RequestContext {
     /// The caller lacks the permission, or the cluster rejects the change.
     pub async fn change_cluster(
         &self,
-        caller: Caller,
+        operator: Operator,
         change: Change,
     ) -> Result<u64, ServiceError> {
-        self.require_role(caller, Role::Admin).await?;
+        let account = match operator {
+            Operator::Account(caller) => {
+                self.require_role(caller, Role::Admin).await?;
+                Some(caller.account.0)
+            }
+            Operator::Host => None,
+        };
         // Unlike the runtime's level, this also covers a member that has been down since this node started.
         if change.sets_address() && self.service.level() < LEVEL_16 {
             return Err(ChangeError::Refused(ProposeError::Unsupported).into());
@@ -41,7 +70,7 @@ impl RequestContext {
             return Err(ChangeError::Refused(ProposeError::NoLeader).into());
         }
         let index = self.service.inner.log.change(change, within).await?;
-        tracing::info!(account = caller.account.0, index, what, "the cluster was changed");
+        tracing::info!(account, index, what, "the cluster was changed");
         Ok(index)
     }
 
@@ -60,11 +89,12 @@ impl RequestContext {
         self.require_role(caller, Role::Admin).await?;
         settings.iter().try_for_each(|setting| self.service.check_against_heartbeat(*setting))?;
         if settings.len() > 1 && self.has_batches() {
-            return self.change_cluster(caller, all).await;
+            return self.change_cluster(Operator::Account(caller), all).await;
         }
         let mut index = None;
         for setting in settings {
-            let changed = self.change_cluster(caller, Change::Set(*setting)).await;
+            let changed =
+                self.change_cluster(Operator::Account(caller), Change::Set(*setting)).await;
             index = Some(changed.map_err(|error| error.after_changes(index.is_some()))?);
         }
         index.ok_or_else(|| ServiceError::malformed("specify at least one setting"))

@@ -1,0 +1,3 @@
+//! The formats behind `node invite` and `node join`.
+
+pub mod signature;
