@@ -12,6 +12,8 @@ mod checkpoint;
 #[cfg(feature = "node-parsers")]
 mod import;
 #[cfg(feature = "node-parsers")]
+mod joining;
+#[cfg(feature = "node-parsers")]
 mod linked_page;
 #[cfg(feature = "node-parsers")]
 mod markdown;
@@ -116,4 +118,8 @@ pub const TARGETS: &[Target] = &[
     import::MATTERMOST,
     #[cfg(feature = "node-parsers")]
     import::MAPPING,
+    #[cfg(feature = "node-parsers")]
+    joining::TOKEN,
+    #[cfg(feature = "node-parsers")]
+    joining::MESSAGE,
 ];

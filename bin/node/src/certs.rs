@@ -29,6 +29,7 @@ use rustls_pki_types::{
     CertificateDer, PrivateKeyDer,
     pem::{self, PemObject},
 };
+use sha2::{Digest as _, Sha256};
 
 pub(crate) use self::chain::{ca_expiry, check_order, read_chain, summarize};
 use self::{check::check_at, x509::Certificate};
@@ -139,6 +140,11 @@ impl Authority {
             NodeError::Certificate { path: cert.to_path_buf(), problem: problem.to_owned() }
         })?;
         Ok(Self { issuer, from: SystemTime::now() })
+    }
+
+    /// The SHA-256 of the CA's public key.
+    pub(crate) fn fingerprint(&self) -> [u8; 32] {
+        Sha256::digest(self.issuer.key().subject_public_key_info()).into()
     }
 
     /// Issues a node certificate with a new key.

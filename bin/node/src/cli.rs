@@ -7,6 +7,8 @@ pub(crate) mod dev;
 pub(crate) mod health;
 pub(crate) mod init;
 pub(crate) mod install;
+pub(crate) mod joining;
+pub(crate) mod local_http;
 pub(crate) mod man;
 pub(crate) mod manifests;
 pub(crate) mod node_files;

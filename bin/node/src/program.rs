@@ -17,7 +17,9 @@ use crate::{
     cli::{
         args,
         args::{Cli, Command},
-        container, dev, health, init, install, man,
+        container, dev, health, init, install,
+        joining::{invite, join, setup},
+        man,
         output::print,
         recover, restore,
     },
@@ -77,6 +79,9 @@ fn command(cli: Cli, gateways: Gateways<'_>) -> Result<(), NodeError> {
                 Ok(gateways)
             })
         }
+        (None, Some(Command::Setup(args))) => setup::command(&args, gateways),
+        (None, Some(Command::Invite(args))) => invite::command(&args),
+        (None, Some(Command::Join(args))) => join::command(&args, gateways),
         (None, Some(Command::Init(args))) => print(&init::command(&args)?),
         (None, Some(Command::Certs(command))) => print(&cli::certs::command(&command)?),
         (None, Some(Command::Dev(args))) => dev::command(&args),

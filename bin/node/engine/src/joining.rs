@@ -1,3 +1,5 @@
 //! The formats behind `node invite` and `node join`.
 
+pub mod message;
 pub mod signature;
+pub mod token;

@@ -8,7 +8,13 @@ use engine::{
     program_name::PROGRAM,
 };
 
-use crate::cli::{container::VOLUME, manifests::PlatformArgs, public::PublicArgs};
+use crate::cli::{
+    container::VOLUME,
+    joining::{invite::InviteArgs, join::JoinArgs, setup::SetupArgs},
+    manifests::PlatformArgs,
+    public::PublicArgs,
+    restore::RestoreOptions,
+};
 
 /// Run a Holdfast chat server node, or set up and maintain a cluster.
 #[derive(Clone, Debug, Parser)]
@@ -19,7 +25,8 @@ use crate::cli::{container::VOLUME, manifests::PlatformArgs, public::PublicArgs}
     arg_required_else_help = true,
     after_help = format!("Examples:\n  {PROGRAM} dev                          run a local cluster\n  \
                   {PROGRAM} demo                         watch one survive failures\n  \
-                  {PROGRAM} init --dir chat --nodes a.example.org,b.example.org,c.example.org\n  \
+                  {PROGRAM} setup a.example.org          start a cluster on this host\n  \
+                  {PROGRAM} invite b.example.org         add a host, which runs `{PROGRAM} join`\n  \
                   {PROGRAM} --config chat/node-1/node.toml\n\n\
                   Exit codes: 0 success, 1 failure, 2 invalid usage or configuration, 3 cluster \
                   unreachable, 4 corrupt or forked data.")
@@ -43,7 +50,13 @@ pub(crate) enum Command {
     Dev(DevArgs),
     /// Kill the nodes of a temporary cluster while it is in use, and check that no message is lost.
     Demo(DemoArgs),
-    /// Create a cluster: a CA, certificates, a directory per node and the owner's sign-up token.
+    /// Create a cluster on this host, or restore one from a backup, and start its first node.
+    Setup(SetupArgs),
+    /// Print a token for a new host, and wait until that host has joined.
+    Invite(InviteArgs),
+    /// Join a cluster with the token from `invite`, and start this host's node.
+    Join(JoinArgs),
+    /// Create the files of a whole cluster, for containers or to keep its CA off the hosts.
     Init(InitArgs),
     /// Issue, renew and show certificates, and create the seal key.
     #[command(subcommand)]
@@ -318,26 +331,8 @@ pub(crate) struct RestoreArgs {
     pub(crate) public: PublicArgs,
     #[command(flatten)]
     pub(crate) containers: PlatformArgs,
-    /// The old cluster's seal.key, which opens the secrets in the backup.
-    #[arg(long, value_name = "FILE")]
-    pub(crate) seal_key: Option<PathBuf>,
-    /// Give up the backup's sealed secrets and create a new seal.key. Second factors, the push key, outgoing
-    /// webhooks and slash commands are deleted, and the cluster orders a new ACME certificate.
-    #[arg(long, conflicts_with = "seal_key")]
-    pub(crate) forget_sealed: bool,
-    /// Go on although this version drops data when it loads the state. The new cluster lacks that data.
-    #[arg(long)]
-    pub(crate) accept_lossy_load: bool,
-    /// Revoke all invites, because some may have been revoked or used up since the backup.
-    #[arg(long)]
-    pub(crate) drop_invites: bool,
-    /// Hold all scheduled messages until their authors confirm them, because some may have been cancelled since the
-    /// backup.
-    #[arg(long)]
-    pub(crate) hold_scheduled: bool,
-    /// Remove all retention periods, so that messages and attachments that have expired meanwhile are kept.
-    #[arg(long)]
-    pub(crate) no_retention: bool,
+    #[command(flatten)]
+    pub(crate) options: RestoreOptions,
 }
 
 /// `node recover`
@@ -551,7 +546,7 @@ Exit codes: 0 intact, 2 in use or no log, 4 still damaged."
     )
 }
 
-fn parse_node_address(text: &str) -> Result<HostPort, String> {
+pub(crate) fn parse_node_address(text: &str) -> Result<HostPort, String> {
     match HostPort::parse_or_port(chat::normalize::word(text), PEER_PORT_DEFAULT) {
         Some(address) if address.port < u16::MAX => Ok(address),
         Some(_) => Err("PORT must be at most 65534, because the client port is PORT + 1".to_owned()),
@@ -560,7 +555,7 @@ fn parse_node_address(text: &str) -> Result<HostPort, String> {
     }
 }
 
-fn parse_name(text: &str) -> Result<String, String> {
+pub(crate) fn parse_name(text: &str) -> Result<String, String> {
     if is_cluster_name(text) {
         Ok(text.to_owned())
     } else {

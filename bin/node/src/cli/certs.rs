@@ -8,7 +8,7 @@ use std::{
 
 use election::NodeId;
 use engine::{
-    config::{CLUSTER_NODES_MAX, Config, HostPort, NODE_ID_MAX, TlsClient},
+    config::{CLUSTER_NODES_MAX, Config, HostPort, NODE_ID_MAX},
     durable_fs,
     durable_fs::Access,
     program_name::PROGRAM,
@@ -67,16 +67,17 @@ fn issue(dir: &Path, node: NodeId, at: &HostPort) -> Result<String, NodeError> {
         return Err(NodeError::Usage(format!("node {node} already exists; {problem}")));
     }
     let authority = load_authority(&layout.ca_cert(), &layout.ca_key())?;
-    // A node added to a `node dev` cluster serves plain HTTP on loopback, like the others.
-    let public = Public::of(&config);
-    let dev = config.tls.client == TlsClient::Off
-        && at.ip().is_some_and(|ip| ip.is_loopback())
-        && !public.as_ref().is_some_and(Public::is_proxied);
-    public.as_ref().and_then(Public::acme_ca).map(|file| read_certificates(file)).transpose()?;
+    let planned = PlannedNode::beside(&config, node, at.clone());
+    planned
+        .public
+        .as_ref()
+        .and_then(Public::acme_ca)
+        .map(|file| read_certificates(file))
+        .transpose()?;
     let seal_key = seal::cluster_key(dir)?;
     let names = config.listen.names.clone();
     let container = is_in_container(&config).then_some(Container { published_port: None, names });
-    let planned = PlannedNode { dev, public, container, ..PlannedNode::public(node, at.clone()) };
+    let planned = PlannedNode { container, ..planned };
     let mut nodes = config.cluster.nodes.clone();
     for node_dir in layout.node_dirs()? {
         let own = Config::read(&node_dir.join("node.toml"))?.own().clone();

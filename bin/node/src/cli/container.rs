@@ -33,7 +33,7 @@ use toml::Value;
 
 use crate::{
     NodeError,
-    cli::{args::ContainerArgs, health},
+    cli::{args::ContainerArgs, local_http},
     run,
     run::{Gateways, telemetry},
 };
@@ -128,7 +128,7 @@ fn seed(from: &Path, config: &Config) -> Result<(), NodeError> {
 
 /// Writes the file that the image's `HOLDFAST_CONFIG` names.
 fn write_chatctl(config: &Config, volume: &Path) -> Result<(), NodeError> {
-    let address = health::local_address(config.listen.client);
+    let address = local_http::local_address(config.listen.client);
     let settings = if config.tls.client == TlsClient::Off {
         format!("endpoints = [\"http://{address}\"]\n")
     } else {

@@ -22,7 +22,7 @@ use chat::Registration;
 use election::{Micros, NodeId};
 use engine::{
     backup::parts,
-    config::{ClientUrl, ClusterNode, Config, HostPort, METRICS_TOKEN_FILE},
+    config::{ClientUrl, ClusterNode, Config, HostPort, METRICS_TOKEN_FILE, TlsClient},
     durable_fs,
     durable_fs::Access,
     genesis::{ClusterId, Genesis, GenesisNode, VOTERS_MAX, random_u128, token_hash},
@@ -38,6 +38,7 @@ use crate::{
         args::InitArgs,
         certs,
         container::DATA_DIR,
+        install::BACKUP_DIR,
         manifests::{Container, local_url},
         node_files,
         public::{ACME_CA, Public},
@@ -221,7 +222,12 @@ pub(crate) fn write_node(
     listed: &[ClusterNode],
     signer: Signer<'_>,
 ) -> Result<(), NodeError> {
-    let toml = node_toml(node, cluster_name, listed);
+    let backups: String =
+        backup_toml(BACKUP_DIR).lines().map(|line| format!("# {line}\n")).collect();
+    let toml = format!(
+        "{}# To take hourly backups, each of which writes only what changed, uncomment these lines.\n{backups}",
+        node_toml(node, cluster_name, listed)
+    );
     let mut hosts = vec![node.peer.host.clone()];
     hosts.extend(node.public.as_ref().map(|public| public.url.at.host.clone()));
     if let Some(Container { names, .. }) = &node.container {
@@ -296,13 +302,17 @@ pub(crate) fn write_chatctl(
     nodes: &[ClientUrl],
     uses_cluster_ca: bool,
 ) -> Result<(), NodeError> {
+    let text = chatctl_toml(nodes, uses_cluster_ca.then_some("ca/ca.pem"));
+    Ok(durable_fs::create_file(&layout.dir.join("chatctl.toml"), text.as_bytes(), Access::Public)?)
+}
+
+pub(crate) fn chatctl_toml(nodes: &[ClientUrl], ca: Option<&str>) -> String {
     let urls: String = nodes.iter().map(|url| format!("  \"{url}\",\n")).collect();
-    let ca = if uses_cluster_ca { "ca = \"ca/ca.pem\"\n" } else { "" };
-    let text = format!(
+    let ca = ca.map(|file| format!("ca = \"{file}\"\n")).unwrap_or_default();
+    format!(
         "# chatctl --config FILE, or HOLDFAST_CONFIG. Paths are relative to this file.\n\
          endpoints = [\n{urls}]\n{ca}"
-    );
-    Ok(durable_fs::create_file(&layout.dir.join("chatctl.toml"), text.as_bytes(), Access::Public)?)
+    )
 }
 
 impl Plan {
@@ -323,6 +333,16 @@ impl PlannedNode {
             Some(IpAddr::V4(_)) => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
         };
         Self { id, peer, listen, dev: false, public: None, container: None }
+    }
+
+    /// A further node of the cluster to which `config` belongs.
+    pub(crate) fn beside(config: &Config, id: NodeId, peer: HostPort) -> Self {
+        // A node added to a `node dev` cluster serves plain HTTP on loopback, like the others.
+        let public = Public::of(config);
+        let dev = config.tls.client == TlsClient::Off
+            && peer.ip().is_some_and(|ip| ip.is_loopback())
+            && !public.as_ref().is_some_and(Public::is_proxied);
+        Self { dev, public, ..Self::public(id, peer) }
     }
 
     /// One node per address, numbered from 1.
@@ -362,7 +382,7 @@ impl PlannedNode {
         self.public.as_ref().filter(|public| !public.is_forwarded).map(|public| public.url.at.port)
     }
 
-    fn client_port(&self) -> u16 {
+    pub(crate) fn client_port(&self) -> u16 {
         self.public_port().unwrap_or(self.peer.port + 1)
     }
 
@@ -545,9 +565,12 @@ pub(crate) fn node_toml(node: &PlannedNode, cluster_name: &str, listed: &[Cluste
          [cluster]\nname = \"{cluster_name}\"\n{public}\n\
          {listed}\
          [listen]\npeer = \"{peer}\"\nclient = \"{client}\"\n{names}{proxies}\n\
-         [tls]\nca = \"ca.pem\"\ncert = \"node.pem\"\nkey = \"node.key\"\nclient = {tls_client}\n{storage}\n\
-         # To take hourly backups, each of which writes only what changed, uncomment these lines.\n\
-         # [backup]\n# dir = \"/var/backups/holdfast\"\n# incremental = true\n# every = \"1h\"\n# keep = 48\n",
+         [tls]\nca = \"ca.pem\"\ncert = \"node.pem\"\nkey = \"node.key\"\nclient = {tls_client}\n{storage}\n",
         id = node.id,
     )
+}
+
+/// The section for hourly backups of the last two days.
+pub(crate) fn backup_toml(dir: &str) -> String {
+    format!("[backup]\ndir = \"{dir}\"\nincremental = true\nevery = \"1h\"\nkeep = 48\n")
 }

@@ -28,16 +28,17 @@ use crate::{
 };
 
 /// The lock file held by the process that has the log open.
-const LOG_LOCK: &str = "LOCK";
+pub(crate) const LOG_LOCK: &str = "LOCK";
 /// The only `backup.dir` that is created. Another one may be missing because its file system is not mounted.
-const BACKUP_DIR: &str = "/var/backups/holdfast";
+pub(crate) const BACKUP_DIR: &str = "/var/backups/holdfast";
 
 /// Runs the command and returns its output.
 pub(crate) fn command(args: &InstallArgs) -> Result<String, NodeError> {
     install(args, Path::new(BACKUP_DIR))
 }
 
-fn install(args: &InstallArgs, backups: &Path) -> Result<String, NodeError> {
+/// Installs a node. If its `backup.dir` is `backups`, that is created.
+pub(crate) fn install(args: &InstallArgs, backups: &Path) -> Result<String, NodeError> {
     let config = Config::load(&args.node_dir.join("node.toml"))?;
     let (file, data) = (args.etc.join("node.toml"), args.state.join("data"));
     for existing in [&file, &data] {
@@ -48,10 +49,13 @@ fn install(args: &InstallArgs, backups: &Path) -> Result<String, NodeError> {
             )));
         }
     }
-    let text = config.with_data_dir(&data)?;
+    // A node that has all its files in one directory can be moved as a whole.
+    let text =
+        config.with_data_dir(if args.etc == args.state { Path::new("data") } else { &data })?;
     let installed = Config::parse(&file, &text)?;
     let files = files(&config, &installed, &args.etc)?;
-    if installed.backup.dir != config.backup.dir {
+    let has_standard_backups = installed.backup.dir.as_deref() == Some(backups);
+    if installed.backup.dir != config.backup.dir && !has_standard_backups {
         return Err(NodeError::Usage(format!(
             "backup.dir in {} is a relative path, and the service cannot write to {}: use \
              \"{BACKUP_DIR}\"; nothing was changed",
@@ -81,12 +85,12 @@ fn install(args: &InstallArgs, backups: &Path) -> Result<String, NodeError> {
         owner.write(&to, &node_files::read(&from)?, access)?;
     }
     move_dir(&config.node.data_dir, &data)?;
-    owner.apply(&data)?;
-    if installed.backup.dir.as_deref() == Some(backups) && !backups.exists() {
+    owner.apply_as_root(&data)?;
+    if has_standard_backups && !backups.exists() {
         let parent = backups.parent().unwrap_or(backups);
         fs::create_dir_all(parent).map_err(NodeError::io("create", parent))?;
         durable_fs::create_dir(backups)?;
-        owner.apply(backups)?;
+        owner.apply_as_root(backups)?;
     }
     Owner::of(&args.etc)?.write(&file, text.as_bytes(), Access::Public)?;
     Ok(format!(

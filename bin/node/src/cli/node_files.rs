@@ -137,14 +137,16 @@ impl Owner {
             .map_err(NodeError::io("change the owner of", path))
     }
 
+    /// Like [`Self::apply`], but does nothing for an ordinary user, who cannot give a file away.
+    pub(crate) fn apply_as_root(self, path: &Path) -> Result<(), NodeError> {
+        if rustix::process::geteuid().is_root() { self.apply(path) } else { Ok(()) }
+    }
+
     /// Replaces a file atomically with one that the service can read, whatever the umask is.
     pub(crate) fn write(self, path: &Path, bytes: &[u8], access: Access) -> Result<(), NodeError> {
         let staged = path.with_added_extension("staged");
         durable_fs::replace_file(&staged, bytes, access)?;
-        // Only root can give a file away.
-        if rustix::process::geteuid().is_root() {
-            self.apply(&staged)?;
-        }
+        self.apply_as_root(&staged)?;
         let mode = if access == Access::Public { 0o644 } else { 0o600 };
         fs::set_permissions(&staged, Permissions::from_mode(mode))
             .and_then(|()| File::open(&staged)?.sync_all())

@@ -14,3 +14,8 @@ pub(crate) fn print(text: &str) -> Result<(), NodeError> {
         Ok(()) | Err(_) => Ok(()),
     }
 }
+
+/// Prints progress to stderr. There is nowhere to report that it is closed.
+pub(crate) fn note(text: &str) {
+    drop(writeln!(io::stderr(), "{text}"));
+}

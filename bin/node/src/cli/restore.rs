@@ -18,7 +18,7 @@ use std::{
     fs::File,
     io::{self, IsTerminal as _, Write as _},
     os::fd::AsFd as _,
-    path::Path,
+    path::{Path, PathBuf},
     time::UNIX_EPOCH,
 };
 
@@ -49,8 +49,62 @@ use crate::{
     },
 };
 
+/// The flags that decide what a restore keeps.
+#[derive(clap::Args, Clone, Debug, Default)]
+pub(crate) struct RestoreOptions {
+    /// The old cluster's seal.key, which opens the secrets in the backup.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) seal_key: Option<PathBuf>,
+    /// Give up the backup's sealed secrets and create a new seal.key. Second factors, the push key, outgoing
+    /// webhooks and slash commands are deleted, and the cluster orders a new ACME certificate.
+    #[arg(long, conflicts_with = "seal_key")]
+    pub(crate) forget_sealed: bool,
+    /// Go on although this version drops data when it loads the state. The new cluster lacks that data.
+    #[arg(long)]
+    pub(crate) accept_lossy_load: bool,
+    /// Revoke all invites, because some may have been revoked or used up since the backup.
+    #[arg(long)]
+    pub(crate) drop_invites: bool,
+    /// Hold all scheduled messages until their authors confirm them, because some may have been cancelled since the
+    /// backup.
+    #[arg(long)]
+    pub(crate) hold_scheduled: bool,
+    /// Remove all retention periods, so that messages and attachments that have expired meanwhile are kept.
+    #[arg(long)]
+    pub(crate) no_retention: bool,
+}
+
+/// A cluster that was created from a backup.
+pub(crate) struct Outcome {
+    pub(crate) plan: Plan,
+    pub(crate) head: Head,
+    /// Paragraphs on what differs from the old cluster.
+    pub(crate) notices: String,
+    /// The instructions for starting its containers, if it has any.
+    start: Option<String>,
+}
+
 /// Runs `node restore` and returns its output.
 pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
+    let Outcome { plan, head, notices, start } = create(args)?;
+    let dir = args.dir.display();
+    Ok(format!(
+        "Created cluster \"{}\" of {} node{} in {dir}, with the old cluster's data up to entry {} ({} \
+         messages and attachment chunks).\n\n{notices}{SHARED_SECTIONS_NOTICE}{}\
+         Sign in as before:              chatctl --config {dir}/chatctl.toml login NAME\n\n{}",
+        plan.name,
+        plan.nodes.len(),
+        if plan.nodes.len() == 1 { "" } else { "s" },
+        head.index,
+        head.entries,
+        start.unwrap_or_else(|| init::start_instructions(&args.dir, &plan)),
+        init::ca_warning(&args.dir),
+    ))
+}
+
+/// Creates the cluster's directory.
+pub(crate) fn create(args: &RestoreArgs) -> Result<Outcome, NodeError> {
+    let options = &args.options;
     if args.containers.platform == Some(Platform::Kubernetes) {
         return Err(NodeError::Usage(
             "--for kubernetes cannot restore, because a backup does not fit in a Secret: restore with --for \
@@ -62,7 +116,7 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
     let head = source.head().clone();
     let (state, id) = read_state(&mut source)?;
     source.is_lossy = is_lossy(&state, id);
-    let loss = loss_notice(&source.path, source.is_lossy, args.accept_lossy_load)?;
+    let loss = loss_notice(&source.path, source.is_lossy, options.accept_lossy_load)?;
     let seal_keys = state.seal_keys();
     let name = args.name.as_ref().unwrap_or(&head.cluster_name).clone();
     if !is_cluster_name(&name) {
@@ -72,7 +126,7 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
         )));
     }
     let nodes = args.containers.nodes(&name, &args.nodes, args.public.check()?)?;
-    let seal_key = seal::key_for_restore(args, &seal_keys)?;
+    let seal_key = seal::key_for_restore(options, &seal_keys)?;
     // The backup contains the sign-up policy.
     let plan = Plan { name, nodes, registration: chat::Registration::Open, seal_key };
     let layout = Layout::new(&args.dir);
@@ -80,11 +134,11 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
     init::check_plan(&plan)?;
     let forgets_sealed = !seal_keys.is_empty() && !seal_keys.contains(&plan.seal_key.id());
     let factors = second_factor::restore_notice(state.second_factor_count(), !forgets_sealed);
-    let retention = retention_notice(&state, args.no_retention);
+    let retention = retention_notice(&state, options.no_retention);
     let state = if forgets_sealed { state.without_sealed() } else { state };
-    let state = if args.hold_scheduled { state.with_scheduled_held() } else { state };
-    let state = if args.drop_invites { state.without_invites() } else { state };
-    let state = if args.no_retention { state.without_retention() } else { state };
+    let state = if options.hold_scheduled { state.with_scheduled_held() } else { state };
+    let state = if options.drop_invites { state.without_invites() } else { state };
+    let state = if options.no_retention { state.without_retention() } else { state };
 
     let work = WorkDir::open(&args.dir)?;
     let contents = write_pieces(source, state, &work.path(), &retention)?;
@@ -93,18 +147,8 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
     let start = args.containers.write(&layout, &plan)?;
     work.finish()?;
     let (level, access) = (level_notice(contents.level, false), restored_access::notice(&contents));
-    let (dir, entries) = (args.dir.display(), contents.head.entries);
-    Ok(format!(
-        "Created cluster \"{}\" of {} node{} in {dir}, with the old cluster's data up to entry {} ({entries} \
-         messages and attachment chunks).\n\n{loss}{retention}{level}{notices}{factors}{access}{SHARED_SECTIONS_NOTICE}{}\
-         Sign in as before:              chatctl --config {dir}/chatctl.toml login NAME\n\n{}",
-        plan.name,
-        plan.nodes.len(),
-        if plan.nodes.len() == 1 { "" } else { "s" },
-        head.index,
-        start.unwrap_or_else(|| init::start_instructions(&args.dir, &plan)),
-        init::ca_warning(&args.dir),
-    ))
+    let notices = format!("{loss}{retention}{level}{notices}{factors}{access}");
+    Ok(Outcome { plan, head: contents.head, notices, start })
 }
 
 /// Refuses a lossy load of the data at `path`, or returns a warning if the operator has accepted it.
@@ -126,7 +170,7 @@ pub(crate) fn loss_notice(
 }
 
 /// Opens a backup, or standard input for `-`.
-fn open(path: &Path) -> Result<Source, NodeError> {
+pub(crate) fn open(path: &Path) -> Result<Source, NodeError> {
     if path != Path::new("-") {
         return Ok(Source::open(path)?);
     }
@@ -182,7 +226,7 @@ pub(crate) fn retention_notice(state: &State, is_removed: bool) -> String {
     format!(
         "Warning: retention resumes in the new cluster, and permanently deletes expired content. The time since this \
          data was saved counts only after `chatctl cluster confirm-time`, or within `timing.trusted_downtime` (messages \
-         that have expired by now: {messages}; attachments: {files}). To keep it all, do not start that cluster, and run \
+         that have expired by now: {messages}; attachments: {files}). To keep it all, discard that cluster, and run \
          this command with --no-retention.\n\n"
     )
 }

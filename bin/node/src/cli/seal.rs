@@ -11,7 +11,7 @@ use engine::{
 
 use crate::{
     NodeError,
-    cli::{args::RestoreArgs, certs::nodes, node_files::Owner},
+    cli::{certs::nodes, node_files::Owner, restore::RestoreOptions},
 };
 
 /// Gives every node in `dir` the same seal key. `dir` is the output of `node init`, or holds one `node.toml`.
@@ -46,7 +46,7 @@ pub(crate) fn cluster_key(dir: &Path) -> Result<Option<SealKey>, NodeError> {
 
 /// The key of a restored cluster. `needed` are the keys of the backup's secrets.
 pub(crate) fn key_for_restore(
-    args: &RestoreArgs,
+    args: &RestoreOptions,
     needed: &[SealKeyId],
 ) -> Result<SealKey, NodeError> {
     let Some(path) = &args.seal_key else {

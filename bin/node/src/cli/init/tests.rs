@@ -5,12 +5,7 @@ use std::{collections::BTreeMap, os::unix::fs::PermissionsExt};
 use engine::config::{Config, TlsClient};
 
 use super::*;
-use crate::cli::{
-    args::{CertsCommand, RestoreArgs},
-    certs,
-    public::PublicArgs,
-    seal,
-};
+use crate::cli::{args::CertsCommand, certs, restore::RestoreOptions, seal};
 
 #[test]
 fn all_files_are_created_and_secrets_are_private() {
@@ -242,20 +237,8 @@ fn a_sealed_backup_needs_its_key_or_consent() {
     let (path, key, other) = (dir.path().join("key"), SealKey::generate(), SealKey::generate());
     key.create(&path).unwrap();
     let choose = |seal_key: Option<&Path>, forget_sealed, sealed_with: Option<&SealKey>| {
-        let args = RestoreArgs {
-            file: PathBuf::new(),
-            dir: PathBuf::new(),
-            nodes: Vec::new(),
-            name: None,
-            public: PublicArgs::default(),
-            containers: crate::cli::manifests::PlatformArgs::default(),
-            seal_key: seal_key.map(Path::to_path_buf),
-            forget_sealed,
-            accept_lossy_load: false,
-            drop_invites: false,
-            hold_scheduled: false,
-            no_retention: false,
-        };
+        let seal_key = seal_key.map(Path::to_path_buf);
+        let args = RestoreOptions { seal_key, forget_sealed, ..RestoreOptions::default() };
         seal::key_for_restore(&args, sealed_with.map(SealKey::id).as_slice())
             .map_err(|error| error.to_string())
     };

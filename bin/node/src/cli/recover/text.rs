@@ -70,18 +70,24 @@ pub(super) fn next_steps(
              min_copies {copies}` again.\n"
         ),
     };
+    let (grow, warning) = if crate::certs::ca_key_path(config).exists() {
+        (format!("invite HOST --dir {node}"), String::new())
+    } else {
+        (
+            format!("certs issue --dir {dir} --node {next} HOST"),
+            crate::cli::init::ca_warning(layout.dir()),
+        )
+    };
     format!(
         "Created cluster \"{}\" of node {id} in {dir}, with the old cluster's data up to entry {}.\n\n\
          {access}\
          Start it:                       {PROGRAM} --config {node}/node.toml\n\
          Sign in as before:              chatctl --config {dir}/chatctl.toml login NAME\n\
-         Add two more nodes, each with:  {PROGRAM} certs issue --dir {dir} --node {next} HOST\n\n\
+         Add two more nodes, each with:  {PROGRAM} {grow}\n\n\
          If a service such as systemd starts {file}, point it at the new file.\n\
          Do not start the old nodes: a quorum of them would resume the old cluster alongside this one.\n\
-         {copies}{}",
-        config.cluster.name,
-        findings.last.index,
-        crate::cli::init::ca_warning(layout.dir()),
+         {copies}{warning}",
+        config.cluster.name, findings.last.index,
     )
 }
 

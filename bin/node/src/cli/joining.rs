@@ -1,0 +1,25 @@
+//! `node setup`, `node invite` and `node join`: a cluster with one command per host.
+//!
+//! ```text
+//! invite ── token, through the operator ──────────► join listens on its unused peer port
+//!        ── QUIC, authenticated by the token's key ►
+//!        ── Check ────────────────────────────────► version, clock, directories, ports, members
+//!   adds a learner through its own node
+//!        ── Install ──────────────────────────────► stores the files, and starts the node
+//! ```
+//!
+//! Invariants:
+//! - running nodes accept no strangers, and an invitation ends with its process;
+//! - no key is sent before the other side has proved that it has the token, or after it has stored them;
+//! - `join` accepts only files that include the private key of the CA in its token;
+//! - either side can be killed at any step, and repeating the commands finishes the work.
+
+mod channel;
+mod host;
+pub(crate) mod invite;
+pub(crate) mod join;
+mod local_node;
+mod new_node;
+pub(crate) mod setup;
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,231 @@
+//! The place of this host's node: the packaged service's directories, or one that the operator names.
+//!
+//! A new node is built in a staging directory, and then installed with `node.toml` last. Keys and data without a `node.toml`
+//! are overwritten only while that directory shows that they are from an interrupted attempt.
+
+use std::{
+    fs::{self, File},
+    io::ErrorKind,
+    net::{Ipv4Addr, SocketAddr, TcpListener},
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use clap::Args;
+use engine::{
+    config::{Config, TlsClient},
+    durable_fs::{self, Access},
+    program_name::PROGRAM,
+    seal::SEAL_KEY_FILE,
+};
+
+use crate::{
+    NodeError,
+    certs::CA_KEY_FILE,
+    cli::{
+        args::InstallArgs,
+        container::{NODE_DIR, VOLUME},
+        init,
+        install::{self, BACKUP_DIR, LOG_LOCK},
+        node_files::Owner,
+        output::print,
+    },
+    run::{self, Gateways, telemetry},
+};
+
+const UNFINISHED: &str = ".holdfast-unfinished";
+
+/// The flag that selects the place.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Host {
+    /// The directory with all of this host's files, which needs neither root nor systemd (default: the packaged
+    /// service, in /etc/holdfast, /var/lib/holdfast and /var/backups/holdfast).
+    #[arg(long, value_name = "DIR")]
+    pub(super) dir: Option<PathBuf>,
+}
+
+/// The exclusive right to create this host's node.
+pub(super) struct Staging<'a> {
+    host: &'a Host,
+    has_created_dir: bool,
+    /// Whether files outside the staging directory may have been written, also by an earlier attempt.
+    has_begun_install: bool,
+    _lock: File,
+}
+
+impl Host {
+    pub(super) fn etc(&self) -> &Path {
+        self.dir.as_deref().unwrap_or_else(|| Path::new(NODE_DIR))
+    }
+
+    fn state(&self) -> &Path {
+        self.dir.as_deref().unwrap_or_else(|| Path::new(VOLUME))
+    }
+
+    /// The value of `backup.dir`.
+    pub(super) const fn backup_dir(&self) -> &'static str {
+        if self.dir.is_some() { "backups" } else { BACKUP_DIR }
+    }
+
+    /// Returns the node that this host already has.
+    pub(super) fn node(&self) -> Result<Option<Config>, NodeError> {
+        if self.dir.is_none() && !(rustix::process::geteuid().is_root() && self.state().is_dir()) {
+            return Err(NodeError::Usage(
+                "install the Holdfast package and run this command with sudo, or pass --dir DIR"
+                    .to_owned(),
+            ));
+        }
+        let file = self.etc().join("node.toml");
+        Ok(file.exists().then(|| Config::read(&file)).transpose()?)
+    }
+
+    /// The error for a host whose node is not the requested one.
+    pub(super) fn occupied(config: &Config, difference: &str) -> NodeError {
+        NodeError::Usage(format!(
+            "{} belongs to node {} of cluster \"{}\" at {}, which {difference}: see \"Reusing a host\" in install.md, or \
+             choose another --dir; nothing was changed",
+            config.file.display(),
+            config.node.id,
+            config.cluster.name,
+            config.own().peer
+        ))
+    }
+
+    /// Prepares for a new node. `seal_key` is a file that the node gets anyway, and may already be in its place.
+    pub(super) fn stage(&self, seal_key: Option<&Path>) -> Result<Staging<'_>, NodeError> {
+        let (state, unfinished, data) =
+            (self.state(), self.state().join(UNFINISHED), self.state().join("data"));
+        let has_created_dir = !state.exists();
+        if has_created_dir {
+            init::ensure_empty_dir(state)?;
+        }
+        let lock = File::open(state).map_err(NodeError::io("open", state))?;
+        if matches!(lock.try_lock(), Err(fs::TryLockError::WouldBlock)) || self.node()?.is_some() {
+            return Err(NodeError::InUse { path: state.to_path_buf() });
+        }
+        let is_resumed = unfinished.exists() && !data.join(LOG_LOCK).exists();
+        let supplied = seal_key.and_then(|path| path.canonicalize().ok());
+        let keys = [CA_KEY_FILE, SEAL_KEY_FILE, "node.key"].map(|name| self.etc().join(name));
+        let is_leftover = |path: &&PathBuf| path.exists() && path.canonicalize().ok() != supplied;
+        if !is_resumed && let Some(path) = keys.iter().chain([&data]).find(is_leftover) {
+            return Err(NodeError::Usage(format!(
+                "{} may belong to an earlier node: move it aside, or see \"Reusing a host\" in install.md; nothing was changed",
+                path.display()
+            )));
+        }
+        let staging =
+            Staging { host: self, has_created_dir, has_begun_install: is_resumed, _lock: lock };
+        if is_resumed {
+            remove_dir(&data)?;
+            remove_dir(&staging.path())?;
+        } else {
+            durable_fs::create_dir(&unfinished)?;
+        }
+        durable_fs::create_dir(&staging.path())?;
+        Ok(staging)
+    }
+
+    /// Starts the node, and prints `next_steps`. With `--dir`, this process becomes the node.
+    pub(super) fn start(&self, next_steps: &str, gateways: Gateways<'_>) -> Result<(), NodeError> {
+        remove_dir(&self.state().join(UNFINISHED))?;
+        let config = Config::load(&self.etc().join("node.toml"))?;
+        if self.dir.is_some() {
+            print(&format!(
+                "{next_steps}\nThe node runs in this terminal. To start it again, repeat this command.\n"
+            ))?;
+            telemetry::start(config.log);
+            return run::run(&config, gateways);
+        }
+        let started = Command::new("systemctl").args(["enable", "--now", "holdfast"]).status();
+        let action = "run `systemctl`, which starts the installed node";
+        if !started.map_err(|source| NodeError::System { action, source })?.success() {
+            return Err(NodeError::Failed(
+                "the node is installed, but its service did not start: see `journalctl -u holdfast`, and then repeat \
+                 this command"
+                    .to_owned(),
+            ));
+        }
+        print(next_steps)
+    }
+
+    /// Spells a command of this program for the same place.
+    pub(super) fn command(&self, arguments: &str) -> String {
+        match &self.dir {
+            Some(dir) => format!("{PROGRAM} {arguments} --dir {}", dir.display()),
+            None => format!("sudo {PROGRAM} {arguments}"),
+        }
+    }
+}
+
+impl Staging<'_> {
+    /// An empty directory in which to build the node.
+    pub(super) fn path(&self) -> PathBuf {
+        self.host.state().join(UNFINISHED).join("files")
+    }
+
+    /// Makes a complete node directory this host's node.
+    pub(super) fn install(
+        mut self,
+        node_dir: &Path,
+        owner_token: Option<&str>,
+    ) -> Result<(), NodeError> {
+        let config = Config::load(&node_dir.join("node.toml"))?;
+        let (etc, state) = (self.host.etc().to_path_buf(), self.host.state().to_path_buf());
+        self.has_begun_install = true;
+        fs::create_dir_all(&etc).map_err(NodeError::io("create", &etc))?;
+        let (owner, token_file) = (Owner::of(&etc)?, init::Layout::new(&etc).owner_token());
+        owner.write(&etc.join("chatctl.toml"), chatctl_toml(&config).as_bytes(), Access::Public)?;
+        match owner_token {
+            Some(token) => {
+                owner.write(&token_file, format!("{token}\n").as_bytes(), Access::Private)?
+            }
+            None if token_file.exists() => durable_fs::remove_file(&token_file)?,
+            None => {}
+        }
+        let backups = etc.join(self.host.backup_dir());
+        install::install(&InstallArgs { node_dir: node_dir.to_path_buf(), etc, state }, &backups)
+            .map(drop)
+    }
+}
+
+impl Drop for Staging<'_> {
+    fn drop(&mut self) {
+        // The error that has ended the attempt is more useful than one of these.
+        if !self.has_begun_install
+            && remove_dir(&self.host.state().join(UNFINISHED)).is_ok()
+            && self.has_created_dir
+        {
+            drop(fs::remove_dir(self.host.state()));
+        }
+    }
+}
+
+/// Fails if the node could not listen for clients.
+pub(super) fn check_client_port(address: SocketAddr) -> Result<(), NodeError> {
+    // A node's wildcard always covers IPv4, and the host may have no IPv6.
+    let ip =
+        if address.ip().is_unspecified() { Ipv4Addr::UNSPECIFIED.into() } else { address.ip() };
+    let bound = TcpListener::bind((ip, address.port()));
+    bound.map(drop).map_err(|source| NodeError::Listen { what: "clients", address, source })
+}
+
+fn chatctl_toml(config: &Config) -> String {
+    let own = &config.own().client;
+    let others = config.cluster.nodes.iter().map(|node| &node.client).filter(|url| *url != own);
+    let urls: Vec<_> = [own].into_iter().chain(others).cloned().collect();
+    let uses_cluster_ca = match config.tls.client {
+        TlsClient::Off => false,
+        TlsClient::Cluster => true,
+        TlsClient::Acme | TlsClient::Files { .. } => {
+            config.cluster.public.as_ref().is_some_and(|it| it.at.host != own.at.host)
+        }
+    };
+    init::chatctl_toml(&urls, uses_cluster_ca.then_some("ca.pem"))
+}
+
+fn remove_dir(dir: &Path) -> Result<(), NodeError> {
+    match fs::remove_dir_all(dir) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        removed => removed.map_err(NodeError::io("remove", dir)),
+    }
+}

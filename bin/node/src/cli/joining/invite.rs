@@ -1,0 +1,321 @@
+//! `node invite`: prints a token, calls the new host, admits it, and waits until it votes.
+
+use std::time::{Duration, SystemTime};
+
+use clap::Args;
+use election::NodeId;
+use engine::{
+    config::{ClusterNode, Config, HostPort},
+    durable_fs::Access,
+    genesis::VOTERS_MAX,
+    joining::{
+        message::{NodeFiles, Request, Requirements},
+        token::Token,
+    },
+    program_name::PROGRAM,
+};
+use quinn::{Connection, Endpoint};
+use tokio::time::{sleep, timeout};
+
+use super::{
+    channel::{self, DialError},
+    host::Host,
+    local_node::{LocalNode, Member, POLL_INTERVAL, Status},
+    new_node,
+};
+use crate::{
+    NodeError,
+    certs::{ca_key_path, unix_seconds},
+    cli::{
+        args::parse_node_address,
+        certs::load_authority,
+        init::PlannedNode,
+        node_files::{self, Owner},
+        output::{note, print},
+    },
+};
+
+/// The time for which a token is valid, and within which the new node must then start.
+const HOST_TIMEOUT: Duration = Duration::from_hours(1);
+
+/// `node invite`
+#[derive(Args, Clone, Debug)]
+#[command(after_help = format!("Run this on any host of the cluster, and leave it running. Only the token goes to standard output. \
+    It admits one host within an hour, and gives that host the cluster's keys.\n\nExamples:\n  sudo {PROGRAM} invite \
+    chat2.example.org\n  ssh chat1 sudo {PROGRAM} invite chat2.example.org | ssh chat2 sudo {PROGRAM} join\n\n\
+    Exit codes: 0 the host votes, 1 failure, 2 invalid usage or an unsuitable host, 3 the cluster or the host is unreachable."))]
+pub(crate) struct InviteArgs {
+    /// The new host's name or IP address, with an optional peer port (default 7410).
+    #[arg(value_name = "HOST[:PORT]", value_parser = parse_node_address)]
+    at: HostPort,
+    #[command(flatten)]
+    host: Host,
+    /// Give up the data of the lost member at this address, and admit the new host in its place.
+    #[arg(long)]
+    replace: bool,
+}
+
+struct Invitation<'a> {
+    args: &'a InviteArgs,
+    config: &'a Config,
+    node: LocalNode<'a>,
+    /// The member to replace, with the disk that it had when this command began.
+    lost: Option<Member>,
+}
+
+/// Runs the command.
+pub(crate) fn command(args: &InviteArgs) -> Result<(), NodeError> {
+    let Some(config) = args.host.node()? else {
+        return Err(NodeError::Usage(format!(
+            "{} has no node: run this command on a host of the cluster, or create one with `{PROGRAM} setup`",
+            args.host.etc().display()
+        )));
+    };
+    let config = Config::load(&config.file)?;
+    new_node::check_address(&args.at, config.cluster.public.as_ref())?;
+    let authority = load_authority(&config.tls.ca, &ca_key_path(&config))?;
+    let token = Token::generate(args.at.clone(), authority.fingerprint());
+    channel::block_on(async {
+        let node = LocalNode::new(&config)?;
+        let status = node.status().await?;
+        let invitation =
+            Invitation { args, config: &config, node, lost: lost_member(args, &status)? };
+        timeout(HOST_TIMEOUT, invitation.wait_for_start(&token)).await.map_err(|_elapsed| {
+            NodeError::NotReady(format!(
+                "no node has started at {} within an hour, and the token has expired: check that this UDP port is \
+                 open, and repeat this command",
+                args.at
+            ))
+        })??;
+        invitation.wait_for_vote().await
+    })
+}
+
+/// Checks `--replace` against the member at the address, and returns the one to replace.
+fn lost_member(args: &InviteArgs, status: &Status) -> Result<Option<Member>, NodeError> {
+    let refuse = |problem: String| Err(NodeError::Usage(format!("{problem}; nothing was changed")));
+    let at = &args.at;
+    match status.member_at(at) {
+        None if args.replace => refuse(format!(
+            "no member has the address {at}: invite it without --replace, and remove the lost node with `chatctl cluster remove`"
+        )),
+        None if status.nodes.len() >= VOTERS_MAX => refuse(format!(
+            "a cluster has at most {VOTERS_MAX} nodes: first remove one with `chatctl cluster remove`"
+        )),
+        Some(member) if member.reachable && args.replace => {
+            refuse(format!("node {} at {at} is running, so it needs no replacement", member.id))
+        }
+        Some(member) if member.reachable || member.disk.is_none() => Ok(None),
+        Some(member) if !args.replace => refuse(format!(
+            "node {} at {at} is a member, but is not running with its data: start it, or add --replace if that is lost",
+            member.id
+        )),
+        member => Ok(member.cloned()),
+    }
+}
+
+impl Invitation<'_> {
+    /// Offers the files until they are stored, and returns when a member runs at the address.
+    async fn wait_for_start(&self, token: &Token) -> Result<(), NodeError> {
+        let endpoint = channel::open(token, None)?;
+        let (mut is_announced, mut is_delivered, mut last_notice) = (false, false, String::new());
+        loop {
+            let status = self.node.status().await?;
+            if status.member_at(&self.args.at).is_some_and(|member| member.reachable) {
+                return Ok(());
+            }
+            if let Some(lost) =
+                self.lost.as_ref().filter(|lost| !is_delivered && status.joiners.contains(&lost.id))
+            {
+                // The host has kept its keys, and already runs with an empty disk.
+                self.node.replace(lost).await?;
+                is_delivered = true;
+            }
+            if !is_delivered {
+                if !std::mem::replace(&mut is_announced, true) {
+                    self.announce(token)?;
+                }
+                is_delivered = self.offer(&endpoint, &mut last_notice).await?;
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    fn announce(&self, token: &Token) -> Result<(), NodeError> {
+        note(&format!(
+            "On {}, run `{}` and enter this token. Keep it secret.\nLeave this command running: the token ends with it, \
+             or after an hour.\n",
+            self.args.at.host,
+            self.args.host.command("join")
+        ));
+        print(&format!("{}\n", token.encode()))
+    }
+
+    /// Calls the host once. Returns whether it has stored its files.
+    async fn offer(
+        &self,
+        endpoint: &Endpoint,
+        last_notice: &mut String,
+    ) -> Result<bool, NodeError> {
+        match channel::dial(endpoint, &self.args.at).await {
+            Ok(connection) => {
+                let result = self.deliver(&connection).await;
+                connection.close(0_u32.into(), b"");
+                if result.is_err() {
+                    timeout(channel::CLOSE_TIMEOUT, endpoint.wait_idle()).await.unwrap_or_default();
+                }
+                result
+            }
+            Err(error) => {
+                let hint = if matches!(error, DialError::Silent) {
+                    " yet. If `join` is running, open that port"
+                } else {
+                    ""
+                };
+                let notice = format!("\nWaiting for {}: {error}{hint}.", self.args.at);
+                if notice != *last_notice {
+                    note(&notice);
+                    *last_notice = notice;
+                }
+                Ok(false)
+            }
+        }
+    }
+
+    /// Returns false if the connection breaks.
+    async fn deliver(&self, connection: &Connection) -> Result<bool, NodeError> {
+        let send = async |request: Result<Request, NodeError>| match request {
+            Ok(request) => match channel::call(connection, &request).await {
+                Some(Err(failure)) => {
+                    Err(channel::remote_error(&format!("{} cannot join", self.args.at), &failure))
+                }
+                response => Ok(response.is_some()),
+            },
+            Err(error) => {
+                channel::call(connection, &Request::Abort(channel::failure(&error))).await;
+                Err(error)
+            }
+        };
+        Ok(send(self.requirements().await.map(Request::Check)).await?
+            && send(self.admit().await.map(Request::Install)).await?)
+    }
+
+    async fn requirements(&self) -> Result<Requirements, NodeError> {
+        let status = self.node.status().await?;
+        Ok(Requirements {
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            level: status.level,
+            time_s: unix_seconds(SystemTime::now()),
+            config: self.files(&status, &self.new_node(&status))?.config,
+            running: status
+                .nodes
+                .iter()
+                .filter(|member| member.reachable)
+                .map(|member| member.id)
+                .collect(),
+        })
+    }
+
+    /// Makes the host a learner, and returns its files.
+    async fn admit(&self) -> Result<NodeFiles, NodeError> {
+        let (status, node) = loop {
+            let status = self.node.status().await?;
+            let node = self.new_node(&status);
+            // Another invitation may take the id first. The next status then shows that node.
+            if status.member_at(&node.peer).is_some() || self.node.add(&node).await? {
+                break (status, node);
+            }
+            sleep(POLL_INTERVAL).await;
+        };
+        if let Some(lost) = &self.lost {
+            self.node.replace(lost).await?;
+        }
+        note(&format!(
+            "\nAdmitted {} as node {id}. If it does not start, repeat both commands, or run `chatctl cluster remove {id}`.",
+            node.peer,
+            id = node.id
+        ));
+        list_second_node(&Config::read(&self.config.file)?, &node)?;
+        self.files(&status, &node)
+    }
+
+    /// The member at the address, or else a node with the next id.
+    fn new_node(&self, status: &Status) -> ClusterNode {
+        status.member_at(&self.args.at).and_then(Member::listed).unwrap_or_else(|| {
+            let ids = status.nodes.iter().map(|member| &member.id).chain(&status.joiners);
+            let id = NodeId(ids.max().map_or(1, |highest| highest.saturating_add(1)));
+            PlannedNode::beside(self.config, id, self.args.at.clone()).listed()
+        })
+    }
+
+    fn files(&self, status: &Status, node: &ClusterNode) -> Result<NodeFiles, NodeError> {
+        new_node::derive(
+            self.config,
+            node,
+            status.nodes.iter().filter_map(Member::listed).collect(),
+        )
+    }
+
+    /// Has no timeout, because a large team's data can take hours to copy.
+    async fn wait_for_vote(&self) -> Result<(), NodeError> {
+        let at = &self.args.at;
+        note(&format!(
+            "The node at {at} is running. It votes when it has copied the data, even if you stop this command."
+        ));
+        let (id, count) = loop {
+            let status = self.node.status().await?;
+            let removed =
+                || NodeError::Failed(format!("the node at {at} was removed from the cluster"));
+            let member = status.member_at(at).ok_or_else(removed)?;
+            if member.part == "voter" && member.reachable {
+                break (member.id, status.nodes.len());
+            }
+            sleep(POLL_INTERVAL).await;
+        };
+        note(&format!("Node {id} votes. Nodes in the cluster: {count}."));
+        if count == 2 {
+            note(
+                "Two nodes survive the loss of only one of them, which `chatctl cluster status` names. Invite a third host.",
+            );
+        }
+        if !self.config.listen.trusted_proxies.is_empty() {
+            note(&format!("Add {} to the reverse proxy.", at.host));
+        } else if let Some(public) = &self.config.cluster.public {
+            note(&format!(
+                "Give {} an A or AAAA record with the address of {}.",
+                public.at.host, at.host
+            ));
+        }
+        if self.config.cluster.fence.is_some() {
+            note(
+                "The fence command is not copied. Set cluster.fence on the new host, and add its node to every host's script.",
+            );
+        }
+        Ok(())
+    }
+}
+
+/// Adds a node to a `node.toml` that lists no other. Without one, the founder would not refetch a lost history.
+pub(super) fn list_second_node(config: &Config, node: &ClusterNode) -> Result<(), NodeError> {
+    if config.cluster.nodes.len() > 1 {
+        return Ok(());
+    }
+    let old = node_files::read(&config.file)?;
+    let mut text = format!(
+        "{}\n[[cluster.nodes]]\n{}",
+        String::from_utf8_lossy(&old),
+        node_files::listed(node)
+    );
+    // Appending keeps the operator's comments, but cannot extend an inline array.
+    if Config::parse(&config.file, &text).is_err() {
+        let mut table = config.table()?;
+        node_files::set_key(
+            &mut table,
+            "cluster.nodes",
+            [config.own(), node].map(node_files::listed).to_vec(),
+        );
+        text = table.to_string();
+        Config::parse(&config.file, &text)?;
+    }
+    Owner::of(&config.file)?.write(&config.file, text.as_bytes(), Access::Public)
+}

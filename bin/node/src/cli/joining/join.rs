@@ -1,0 +1,248 @@
+//! `node join`: reads a token, waits for the call of `invite`, stores the node's files and starts it.
+
+use std::{
+    io::{self, BufRead as _, IsTerminal as _, Read as _},
+    net::SocketAddr,
+    path::Path,
+    time::{Duration, SystemTime},
+};
+
+use clap::Args;
+use election::NodeId;
+use engine::{
+    config::Config,
+    feature_level,
+    joining::{
+        message::{self, Request, Requirements, Response},
+        token::{self, Token},
+    },
+    program_name::PROGRAM,
+};
+use futures_util::{StreamExt as _, future::join_all, stream::FuturesUnordered};
+use quinn::{Connection, ConnectionError, Endpoint};
+use tokio::time::{Instant, sleep_until, timeout};
+
+use super::{
+    channel::{self, DialError},
+    host::{Host, check_client_port},
+    new_node,
+};
+use crate::{
+    NodeError,
+    certs::{Authority, ca_key_path, format_time, unix_seconds},
+    cli::{init::PlannedNode, output::note},
+    run::Gateways,
+};
+
+/// The time within which `invite` must call.
+const CALL_TIMEOUT: Duration = Duration::from_secs(30);
+/// The largest difference between the clocks of the two hosts.
+pub(super) const CLOCK_SKEW_S_MAX: u64 = 60;
+/// The handshakes in progress. Further callers are ignored, and try again.
+pub(super) const HANDSHAKES_MAX: usize = 64;
+
+/// `node join`
+#[derive(Args, Clone, Debug)]
+#[command(after_help = format!("The token is read from standard input, because other users can see a command's arguments. With \
+    --dir, the node runs in the foreground. Repeating the command finishes an interrupted join, and starts the node.\n\n\
+    Examples:\n  sudo {PROGRAM} join\n  {PROGRAM} join --dir team\n\nExit codes: 0 success, 1 failure, 2 invalid token or an \
+    unsuitable host, 3 the cluster is unreachable."))]
+pub(crate) struct JoinArgs {
+    #[command(flatten)]
+    host: Host,
+}
+
+/// Runs the command.
+pub(crate) fn command(
+    JoinArgs { host }: &JoinArgs,
+    gateways: Gateways<'_>,
+) -> Result<(), NodeError> {
+    if let Some(config) = host.node()? {
+        // A person who starts the node again has no token.
+        if !io::stdin().is_terminal()
+            && let Some(token) = read_token()?
+        {
+            check_existing(&config, &token)?;
+        }
+        let (id, name) = (config.node.id, &config.cluster.name);
+        return host.start(
+            &format!("This host already has node {id} of cluster \"{name}\", and keeps it.\n"),
+            gateways,
+        );
+    }
+    let token = read_token()?.ok_or_else(|| {
+        NodeError::Usage(format!(
+            "no token was entered: run `{PROGRAM} invite HOST` on a host of the cluster"
+        ))
+    })?;
+    note(&format!("Waiting for the cluster to call {}.", token.address));
+    channel::block_on(receive(&token, host, CALL_TIMEOUT))?;
+    let config = Config::read(&host.etc().join("node.toml"))?;
+    let (id, name, url) = (config.node.id, &config.cluster.name, &config.own().client);
+    host.start(
+        &format!(
+            "Joined cluster \"{name}\" as node {id}, at {url}. `invite` reports when it votes.\n"
+        ),
+        gateways,
+    )
+}
+
+/// Returns `None` for an empty line, and at the end of the input.
+fn read_token() -> Result<Option<Token>, NodeError> {
+    if io::stdin().is_terminal() {
+        note(&format!("Enter the token from `{PROGRAM} invite`:"));
+    }
+    let mut line = Vec::new();
+    let read = io::stdin().lock().take(token::BYTES_MAX as u64 + 1).read_until(b'\n', &mut line);
+    read.map_err(|source| NodeError::System { action: "read the token", source })?;
+    let token =
+        (!line.trim_ascii().is_empty()).then(|| Token::parse(&String::from_utf8_lossy(&line)));
+    token.transpose().map_err(|error| NodeError::Usage(format!("{error}; nothing was changed")))
+}
+
+fn check_existing(config: &Config, token: &Token) -> Result<(), NodeError> {
+    let authority = Authority::load(&config.tls.ca, &ca_key_path(config));
+    if !authority.is_ok_and(|authority| authority.fingerprint() == token.authority) {
+        return Err(Host::occupied(config, "does not have the CA key of the token's cluster"));
+    }
+    if config.own().peer != token.address {
+        return Err(Host::occupied(config, &format!("is not the invited {}", token.address)));
+    }
+    Ok(())
+}
+
+/// Serves `invite` until the node's files are durable.
+pub(super) async fn receive(
+    token: &Token,
+    host: &Host,
+    call_timeout: Duration,
+) -> Result<(), NodeError> {
+    let listen = PlannedNode::public(NodeId(0), token.address.clone()).listen;
+    let endpoint = channel::open(token, Some(SocketAddr::new(listen, token.address.port)))?;
+    loop {
+        let connection = accept(&endpoint, token, call_timeout).await?;
+        while let Ok((mut send, mut receive)) = connection.accept_bi().await
+            && let Ok(bytes) = receive.read_to_end(message::BYTES_MAX).await
+        {
+            let request = message::decode(&bytes);
+            let result = match &request {
+                Some(Request::Check(requirements)) => check(requirements, host, &endpoint).await,
+                Some(Request::Install(files)) => host.stage(None).and_then(|staging| {
+                    let dir = staging.path();
+                    new_node::write(files, token, host, &dir)?;
+                    staging.install(&dir, None)
+                }),
+                Some(Request::Abort(failure)) => {
+                    Err(channel::remote_error("`invite` has failed", failure))
+                }
+                None => Err(channel::not_understood()),
+            };
+            let response: Response = result.as_ref().copied().map_err(channel::failure);
+            // Without the response, `invite` calls again, or sees the node run.
+            drop(send.write_all(&message::encode(&response)).await);
+            drop(send);
+            if result.is_err() || matches!(request, Some(Request::Install(_))) {
+                drop(timeout(channel::CLOSE_TIMEOUT, connection.closed()).await);
+                return result;
+            }
+        }
+    }
+}
+
+/// Waits for a caller who has the token. Members that still dial a lost node fail their handshakes meanwhile.
+async fn accept(
+    endpoint: &Endpoint,
+    token: &Token,
+    call_timeout: Duration,
+) -> Result<Connection, NodeError> {
+    let deadline = Instant::now() + call_timeout;
+    let (mut handshakes, mut is_foreign) = (FuturesUnordered::new(), false);
+    loop {
+        tokio::select! {
+            Some(incoming) = endpoint.accept() => {
+                if handshakes.len() < HANDSHAKES_MAX {
+                    handshakes.push(timeout(channel::HANDSHAKE_TIMEOUT, incoming));
+                } else {
+                    incoming.ignore();
+                }
+            }
+            Some(ended) = handshakes.next() => match ended {
+                Ok(Ok(connection)) => return Ok(connection),
+                Ok(Err(ConnectionError::ConnectionClosed(close))) => is_foreign |= is_tls_alert(close.error_code.into()),
+                Ok(Err(_)) | Err(_) => {}
+            },
+            () = sleep_until(deadline) => break,
+        }
+    }
+    Err(if is_foreign {
+        NodeError::Usage(
+            "the token is from an earlier invitation or another cluster: use that of the `invite` that is running; \
+             nothing was changed"
+                .to_owned(),
+        )
+    } else {
+        NodeError::NotReady(format!(
+            "`invite` has not called within {} s. Either the token is used or its `invite` has ended, or UDP port {} \
+             is blocked, or {} is not this host; nothing was changed",
+            call_timeout.as_secs(),
+            token.address.port,
+            token.address.host
+        ))
+    })
+}
+
+/// Whether the caller has refused our certificate (RFC 9000, section 20.1).
+const fn is_tls_alert(error_code: u64) -> bool {
+    matches!(error_code, 0x100..0x200)
+}
+
+/// Checks that this host could run the node, and leaves nothing behind.
+async fn check(
+    requirements: &Requirements,
+    host: &Host,
+    endpoint: &Endpoint,
+) -> Result<(), NodeError> {
+    let Requirements { version, level, time_s, config, running } = requirements;
+    let too_old = |problem: String| {
+        NodeError::Usage(format!(
+            "the new host's version {} {problem}: install version {} there; nothing was changed",
+            env!("CARGO_PKG_VERSION"),
+            version.escape_debug()
+        ))
+    };
+    if *level > feature_level::supported() {
+        return Err(too_old(format!("is too old for the cluster's feature level {level}")));
+    }
+    let config = Config::parse(Path::new("node.toml"), config);
+    let config =
+        config.map_err(|error| too_old(format!("cannot read the cluster's settings ({error})")))?;
+    let now_s = unix_seconds(SystemTime::now());
+    if now_s.abs_diff(*time_s) > CLOCK_SKEW_S_MAX {
+        return Err(NodeError::Usage(format!(
+            "the new host's clock shows {}, and the inviting host's {}: correct the wrong one, for example with \
+             `timedatectl set-ntp true`; nothing was changed",
+            format_time(now_s),
+            format_time(*time_s)
+        )));
+    }
+    drop(host.stage(None)?);
+    check_client_port(config.listen.client)?;
+    let members = config
+        .cluster
+        .nodes
+        .iter()
+        .filter(|node| running.contains(&node.id.0) && node.id != config.node.id);
+    let probes = members.map(async |node| match channel::dial(endpoint, &node.peer).await {
+        // A node refuses this handshake, which shows that packets pass in both directions.
+        Ok(_) | Err(DialError::Refused) => None,
+        Err(error) => Some(format!("node {} at {}, because {error}", node.id, node.peer)),
+    });
+    let unreachable: Vec<_> = join_all(probes).await.into_iter().flatten().collect();
+    if !unreachable.is_empty() {
+        return Err(NodeError::NotReady(format!(
+            "the new host cannot reach {}: check DNS and the firewalls; nothing was changed",
+            unreachable.join(", nor ")
+        )));
+    }
+    Ok(())
+}

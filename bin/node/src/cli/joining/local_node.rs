@@ -1,0 +1,136 @@
+//! The requests of `invite` to the node on its own host.
+
+use std::time::{Duration, UNIX_EPOCH};
+
+use election::NodeId;
+use engine::{
+    config::{ClusterNode, Config, HostPort},
+    joining::signature::{RequestKey, SignedRequest},
+};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
+
+use crate::{
+    NodeError,
+    cli::{local_http, node_files},
+};
+
+/// The time for which a request is repeated. It covers a restart of the node, and a failover.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The part of the cluster status that `invite` needs.
+#[derive(Debug, Deserialize)]
+pub(super) struct Status {
+    pub(super) level: u16,
+    pub(super) nodes: Vec<Member>,
+    /// The nodes that run without being members, or with another disk than the member's.
+    pub(super) joiners: Vec<u64>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+pub(super) struct Member {
+    pub(super) id: u64,
+    pub(super) part: String,
+    pub(super) reachable: bool,
+    /// `None` for a learner that has never run.
+    pub(super) disk: Option<String>,
+    /// `None` for a node that was removed while the status was made.
+    peer: Option<String>,
+    client: String,
+}
+
+impl Status {
+    pub(super) fn member_at(&self, address: &HostPort) -> Option<&Member> {
+        self.nodes.iter().find(|member| member.listed().is_some_and(|node| node.peer == *address))
+    }
+}
+
+impl Member {
+    pub(super) fn listed(&self) -> Option<ClusterNode> {
+        let (peer, client) = (self.peer.as_ref()?.parse().ok()?, self.client.parse().ok()?);
+        Some(ClusterNode { id: NodeId(self.id), peer, client, data_dir: None })
+    }
+}
+
+pub(super) struct LocalNode<'a> {
+    config: &'a Config,
+    key: RequestKey,
+}
+
+impl<'a> LocalNode<'a> {
+    pub(super) fn new(config: &'a Config) -> Result<Self, NodeError> {
+        Ok(Self { config, key: RequestKey::derive(&node_files::read(&config.tls.key)?) })
+    }
+
+    /// Returns the status once the cluster can change its members.
+    pub(super) async fn status(&self) -> Result<Status, NodeError> {
+        let status = self.call("GET", "/v1/cluster", "").await?;
+        serde_json::from_value(status)
+            .map_err(|error| NodeError::Failed(format!("cannot read the cluster status: {error}")))
+    }
+
+    /// Adds a learner. Returns false if another node has its id.
+    pub(super) async fn add(&self, node: &ClusterNode) -> Result<bool, NodeError> {
+        let body = json!({"node": node.id.0, "peer": node.peer.to_string(), "client": node.client.to_string()});
+        Ok(self.call("POST", "/v1/admin/cluster/nodes", &body.to_string()).await?["error"]
+            .is_null())
+    }
+
+    /// Gives up a member's disk. A later disk of that member is not affected.
+    pub(super) async fn replace(&self, lost: &Member) -> Result<(), NodeError> {
+        let path = format!("/v1/admin/cluster/nodes/{}/replace", lost.id);
+        self.call("POST", &path, &json!({"disk": lost.disk}).to_string()).await.map(drop)
+    }
+
+    /// All of these requests are idempotent.
+    async fn call(&self, method: &str, path: &str, body: &str) -> Result<Value, NodeError> {
+        let deadline = Instant::now() + RETRY_TIMEOUT;
+        loop {
+            match self.attempt(method, path, body) {
+                Err(NodeError::NotReady(_)) if Instant::now() < deadline => {
+                    sleep(POLL_INTERVAL).await
+                }
+                result => return result,
+            }
+        }
+    }
+
+    fn attempt(&self, method: &str, path: &str, body: &str) -> Result<Value, NodeError> {
+        let not_ready = |reason: &str| {
+            NodeError::NotReady(format!("this host's node cannot admit another: {reason}"))
+        };
+        let now_s = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+        let signature = self.key.sign(SignedRequest { method, path, body: body.as_bytes() }, now_s);
+        let head = format!(
+            "{method} {path} HTTP/1.1\r\nAuthorization: {signature}\r\nContent-Type: application/json"
+        );
+        let response =
+            local_http::request(self.config, &head, body, RETRY_TIMEOUT).map_err(|error| {
+                not_ready(&format!(
+                    "it does not respond on {} ({error}); start it first",
+                    self.config.listen.client
+                ))
+            })?;
+        let json =
+            response.split_once("\r\n\r\n").and_then(|(_, body)| serde_json::from_str(body).ok());
+        let json: Value = json.ok_or_else(|| not_ready(&local_http::reason(&response)))?;
+        match response.split(' ').nth(1).and_then(|code| code.parse::<u16>().ok()) {
+            Some(200) if json["serves"] == false => {
+                Err(not_ready(json["summary"].as_str().unwrap_or_default()))
+            }
+            Some(200..300) => Ok(json),
+            _ if json["error"]["code"] == "already_member" => Ok(json),
+            // A node without a leader passes its clients on to another one.
+            Some(401) => Err(not_ready(
+                "it does not accept its key; if it was started before an upgrade or with another key, restart it",
+            )),
+            Some(429 | 500..) | None => Err(not_ready(&local_http::reason(&response))),
+            Some(_) => Err(NodeError::Failed(format!(
+                "the cluster refuses the change: {}",
+                local_http::reason(&response)
+            ))),
+        }
+    }
+}
