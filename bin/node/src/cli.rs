@@ -5,6 +5,7 @@ pub(crate) mod certs;
 pub(crate) mod container;
 pub(crate) mod dev;
 pub(crate) mod health;
+mod help;
 pub(crate) mod init;
 pub(crate) mod install;
 pub(crate) mod joining;

@@ -10,6 +10,7 @@ use engine::{
 
 use crate::cli::{
     container::VOLUME,
+    help,
     joining::{invite::InviteArgs, join::JoinArgs, setup::SetupArgs},
     manifests::PlatformArgs,
     public::PublicArgs,
@@ -188,7 +189,7 @@ pub(crate) enum DocsCommand {
 
 /// Returns the command definition, using the name that the program was invoked as.
 pub(crate) fn command() -> clap::Command {
-    Cli::command().name(PROGRAM.as_str())
+    help::by_task(Cli::command().name(PROGRAM.as_str()))
 }
 
 /// Parses the process's arguments.
