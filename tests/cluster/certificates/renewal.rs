@@ -78,17 +78,28 @@ async fn expiring_certificates_are_reported_and_renewed_without_an_outage() {
 
     follow(home, "holdfast certs renew --dir team", &[("holdfast", PROGRAMS.node.into())]);
     for id in cluster.ids() {
-        let copy = [("scp", "cp".into()), ("node-1", format!("node-{id}").into())];
-        let copy = [copy.as_slice(), &[("chat1.example.org:", ".".into())]].concat();
-        follow(home, "scp team/node-1/node.pem chat1.example.org:", &copy);
-        let install = [
+        let local = [
+            ("sudo holdfast", PROGRAMS.node.into()),
             ("sudo install -o holdfast", "install".into()),
+            ("scp ", "cp ".into()),
+            ("chat1.example.org:", ".".into()),
             ("/etc/holdfast", cluster.node_dir(id)),
         ];
-        follow(home, "sudo install -o holdfast -m 644 node.pem /etc/holdfast/node.pem", &install);
+        let offline = [
+            "scp team/node-1/*.pem chat1.example.org:",
+            "sudo install -o holdfast -m 644 ca.pem node.pem browser.pem /etc/holdfast/",
+        ];
+        let on_the_host = [
+            "scp team/ca/ca.key chat1.example.org:",
+            "sudo install -o holdfast -m 600 ca.key /etc/holdfast/ca.key",
+            "sudo holdfast certs renew --dir /etc/holdfast",
+        ];
+        for step in if id == 1 { offline.as_slice() } else { &on_the_host } {
+            follow(home, step, &local);
+        }
         cluster.send_sighup(id);
         eventually("the node uses the new certificate", async || {
-            gauge(&cluster, id, &token, EXPIRY).await > Some(expires_s + 300 * DAY_S)
+            gauge(&cluster, id, &token, EXPIRY).await > Some(expires_s + 99 * 365 * DAY_S)
         })
         .await;
         writer.wait_for_acks(5).await;
