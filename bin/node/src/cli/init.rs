@@ -302,13 +302,15 @@ pub(crate) fn write_chatctl(
     nodes: &[ClientUrl],
     uses_cluster_ca: bool,
 ) -> Result<(), NodeError> {
-    let text = chatctl_toml(nodes, uses_cluster_ca.then_some("ca/ca.pem"));
+    let text = chatctl_toml(nodes, uses_cluster_ca.then_some(Path::new("ca/ca.pem")));
     Ok(durable_fs::create_file(&layout.dir.join("chatctl.toml"), text.as_bytes(), Access::Public)?)
 }
 
-pub(crate) fn chatctl_toml(nodes: &[ClientUrl], ca: Option<&str>) -> String {
+pub(crate) fn chatctl_toml(nodes: &[ClientUrl], ca: Option<&Path>) -> String {
     let urls: String = nodes.iter().map(|url| format!("  \"{url}\",\n")).collect();
-    let ca = ca.map(|file| format!("ca = \"{file}\"\n")).unwrap_or_default();
+    let ca = ca
+        .map(|file| format!("ca = {}\n", toml::Value::from(file.display().to_string())))
+        .unwrap_or_default();
     format!(
         "# chatctl --config FILE, or HOLDFAST_CONFIG. Paths are relative to this file.\n\
          endpoints = [\n{urls}]\n{ca}"

@@ -13,16 +13,22 @@ mod tests;
 use std::{
     fs::{self, File},
     io,
+    os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
 };
 
-use engine::{config::Config, durable_fs, durable_fs::Access};
+use engine::{
+    config::{Config, TlsClient},
+    durable_fs,
+    durable_fs::Access,
+};
 
 use crate::{
     NodeError,
     certs::{Authority, ca_key_path, client_port},
     cli::{
         args::InstallArgs,
+        init,
         node_files::{self, Owner},
     },
 };
@@ -75,9 +81,8 @@ pub(crate) fn install(args: &InstallArgs, backups: &Path) -> Result<String, Node
         )));
     }
 
-    for dir in [&args.etc, &args.state] {
-        fs::create_dir_all(dir).map_err(NodeError::io("create", dir))?;
-    }
+    create_etc(&args.etc)?;
+    fs::create_dir_all(&args.state).map_err(NodeError::io("create", &args.state))?;
     let owner = Owner::of(&args.state)?;
     for (from, to) in files {
         // `chatctl` needs the CA's certificate, for any user.
@@ -92,7 +97,9 @@ pub(crate) fn install(args: &InstallArgs, backups: &Path) -> Result<String, Node
         durable_fs::create_dir(backups)?;
         owner.apply_as_root(backups)?;
     }
-    Owner::of(&args.etc)?.write(&file, text.as_bytes(), Access::Public)?;
+    let (admin, client) = (Owner::of(&args.etc)?, chatctl_toml(&installed, &args.etc));
+    admin.write(&args.etc.join("chatctl.toml"), client.as_bytes(), Access::Public)?;
+    admin.write(&file, text.as_bytes(), Access::Public)?;
     Ok(format!(
         "Installed node {} of cluster \"{}\": {}, with its data in {}.\n\n\
          Start it now and at boot:   systemctl enable --now holdfast\n\
@@ -102,6 +109,31 @@ pub(crate) fn install(args: &InstallArgs, backups: &Path) -> Result<String, Node
         file.display(),
         data.display()
     ))
+}
+
+/// Creates the directory of the configuration if it is missing. The service must enter it, whatever the umask is.
+pub(crate) fn create_etc(dir: &Path) -> Result<(), NodeError> {
+    if dir.exists() {
+        return Ok(());
+    }
+    fs::create_dir_all(dir)
+        .and_then(|()| fs::set_permissions(dir, fs::Permissions::from_mode(0o755)))
+        .map_err(NodeError::io("create", dir))
+}
+
+fn chatctl_toml(config: &Config, etc: &Path) -> String {
+    let own = &config.own().client;
+    let others = config.cluster.nodes.iter().map(|node| &node.client).filter(|url| *url != own);
+    let urls: Vec<_> = [own].into_iter().chain(others).cloned().collect();
+    let uses_cluster_ca = match config.tls.client {
+        TlsClient::Off => false,
+        TlsClient::Cluster => true,
+        TlsClient::Acme | TlsClient::Files { .. } => {
+            config.cluster.public.as_ref().is_some_and(|it| it.at.host != own.at.host)
+        }
+    };
+    let ca = config.tls.ca.strip_prefix(etc).unwrap_or(&config.tls.ca);
+    init::chatctl_toml(&urls, uses_cluster_ca.then_some(ca))
 }
 
 /// The source and destination of each file in the configuration. Files with absolute paths are not copied.

@@ -13,7 +13,7 @@ use std::{
 
 use clap::Args;
 use engine::{
-    config::{Config, TlsClient},
+    config::Config,
     durable_fs::{self, Access},
     program_name::PROGRAM,
     seal::SEAL_KEY_FILE,
@@ -169,12 +169,10 @@ impl Staging<'_> {
         node_dir: &Path,
         owner_token: Option<&str>,
     ) -> Result<(), NodeError> {
-        let config = Config::load(&node_dir.join("node.toml"))?;
         let (etc, state) = (self.host.etc().to_path_buf(), self.host.state().to_path_buf());
         self.has_begun_install = true;
-        fs::create_dir_all(&etc).map_err(NodeError::io("create", &etc))?;
+        install::create_etc(&etc)?;
         let (owner, token_file) = (Owner::of(&etc)?, init::Layout::new(&etc).owner_token());
-        owner.write(&etc.join("chatctl.toml"), chatctl_toml(&config).as_bytes(), Access::Public)?;
         match owner_token {
             Some(token) => {
                 owner.write(&token_file, format!("{token}\n").as_bytes(), Access::Private)?
@@ -207,20 +205,6 @@ pub(super) fn check_client_port(address: SocketAddr) -> Result<(), NodeError> {
         if address.ip().is_unspecified() { Ipv4Addr::UNSPECIFIED.into() } else { address.ip() };
     let bound = TcpListener::bind((ip, address.port()));
     bound.map(drop).map_err(|source| NodeError::Listen { what: "clients", address, source })
-}
-
-fn chatctl_toml(config: &Config) -> String {
-    let own = &config.own().client;
-    let others = config.cluster.nodes.iter().map(|node| &node.client).filter(|url| *url != own);
-    let urls: Vec<_> = [own].into_iter().chain(others).cloned().collect();
-    let uses_cluster_ca = match config.tls.client {
-        TlsClient::Off => false,
-        TlsClient::Cluster => true,
-        TlsClient::Acme | TlsClient::Files { .. } => {
-            config.cluster.public.as_ref().is_some_and(|it| it.at.host != own.at.host)
-        }
-    };
-    init::chatctl_toml(&urls, uses_cluster_ca.then_some("ca.pem"))
 }
 
 fn remove_dir(dir: &Path) -> Result<(), NodeError> {
