@@ -48,14 +48,16 @@ fn describe(help: &str, command: &str, facts: &mut Facts) -> Vec<String> {
         }
         let line = line.trim_start();
         match heading {
-            "Commands:" => below.extend(line.split(' ').next().map(str::to_owned)),
+            _ if heading.to_lowercase().ends_with("commands:") => {
+                below.extend(line.split(' ').next().map(str::to_owned));
+            }
             "Arguments:" => {
                 arguments += 1;
                 let mut meaning = value(line);
                 meaning.is_required = line.starts_with('<');
                 facts.insert(format!("takes {command} argument {arguments}"), meaning);
             }
-            "Options:" => flag(line, command, &usage, facts),
+            "Options:" | "Restore options:" => flag(line, command, &usage, facts),
             // Recorded once, since every command accepts them.
             "Global options:" if !command.contains(' ') => flag(line, command, &usage, facts),
             _ => {}

@@ -3,9 +3,9 @@
 use clap::Command;
 
 const TASKS: [(&str, &[&str]); 5] = [
-    ("Try", &["dev", "demo"]),
-    ("Set up", &["setup", "invite", "join"]),
-    ("Set up by hand or in containers", &["init", "install", "certs", "container"]),
+    ("Trial", &["dev", "demo"]),
+    ("Setup", &["setup", "invite", "join"]),
+    ("Manual setup and container", &["init", "install", "certs", "container"]),
     (
         "Check and repair",
         &["health", "restore", "recover", "wal", "salvage", "clear-fork", "second-factor"],
@@ -26,7 +26,7 @@ pub(super) fn by_task(command: Command) -> Command {
         });
         let mut group =
             group.disable_help_subcommand(!names.contains(&"help")).help_template("{subcommands}");
-        template += &format!("{style}{task}:{style:#}\n{}\n", group.render_help().ansi());
+        template += &format!("{style}{task} commands:{style:#}\n{}\n", group.render_help().ansi());
     }
     template += &format!("{style}Options:{style:#}\n{{options}}{{after-help}}");
     command.help_template(template)
@@ -38,7 +38,7 @@ mod tests {
     fn every_command_is_under_one_heading() {
         let mut command = crate::cli::args::command();
         let help = command.render_help().to_string();
-        assert!(help.contains("\nSet up:\n  setup "), "{help}");
+        assert!(help.contains("\nSetup commands:\n  setup "), "{help}");
         let is_listed_once =
             |it: &clap::Command| help.matches(&format!("\n  {} ", it.get_name())).count() == 1;
         assert!(command.get_subcommands().all(is_listed_once), "{help}");

@@ -56,9 +56,9 @@ pub(crate) struct SetupArgs {
     #[arg(long, value_name = "WHO", default_value = "invite", conflicts_with = "from")]
     registration: RegistrationPolicy,
     /// Restore this backup: a file, `-` for standard input, or a restore point (`*.point`).
-    #[arg(long, value_name = "BACKUP", help_heading = "Restoring")]
+    #[arg(long, value_name = "BACKUP", help_heading = "Restore options")]
     from: Option<PathBuf>,
-    #[command(flatten, next_help_heading = "Restoring")]
+    #[command(flatten, next_help_heading = "Restore options")]
     restore: RestoreOptions,
 }
 
