@@ -133,7 +133,7 @@ async fn a_wildcard_certificate_is_not_served_for_the_name_of_the_node() {
     cluster.spawn_all().await;
     let cluster_ca = fs::read_to_string(cluster.ca()).unwrap();
     let [own, public] =
-        ["browser.pem", "public.pem"].map(|name| certificate_in(&cluster.node_dir(1).join(name)));
+        ["node.pem", "public.pem"].map(|name| certificate_in(&cluster.node_dir(1).join(name)));
     assert_eq!(served(&cluster, OWN_NAME, &cluster_ca).await, Some(own));
     for name in [PUBLIC_NAME, "other.example.test"] {
         assert_eq!(served(&cluster, name, &wildcard.root).await.as_ref(), Some(&public));

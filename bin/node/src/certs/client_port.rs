@@ -74,6 +74,8 @@ pub(crate) fn substitute(
     let short = parse(&file, &chain[0])?;
     let is_usable = short.certifies(&key)
         && short.hosts == own.hosts
+        // Checks from outside must still see that the node's certificate is about to expire.
+        && short.not_after_s <= own.not_after_s
         && short.not_after_s > unix_seconds(now + days(MARGIN_DAYS))
         && check_chain(config, read_certificates(&tls.ca)?, &chain, unix_seconds(now)).is_ok();
     Ok(is_usable.then(|| chain.remove(0)))
