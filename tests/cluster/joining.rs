@@ -191,8 +191,10 @@ async fn a_removed_host_that_returns_does_not_disturb_the_new_one_with_its_id() 
     old.node = None;
     b.chatctl(&owner, "cluster remove 3");
     let mut new = Laptop::new();
-    status_where(&client(&[&b], owner.token()), "it is removed", |status| status.nodes.len() == 2)
-        .await;
+    status_where(&client(&[&b], owner.token()), "it is forgotten", |status| {
+        status.nodes.len() == 2 && status.more["joiners"] == serde_json::json!([])
+    })
+    .await;
     let token = b.add(&mut new, "", "Node 3 votes").await;
     old.run("join", &token).expect(2, "is not the invited").await;
     old.join("");
