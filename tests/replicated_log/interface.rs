@@ -79,14 +79,22 @@ pub(super) async fn until<T>(what: &str, mut check: impl AsyncFnMut() -> Option<
 
 /// Returns the index of the command. After an election it may also be in the log at an earlier one.
 pub(super) async fn commit(log: &Log, command: &[u8]) -> u64 {
-    until("a commit", async || log.propose(command.to_vec(), Pace::Now).await.ok()).await.index
+    tokio::select! {
+        biased;
+        done = until("a commit", async || log.propose(command.to_vec(), Pace::Now).await.ok()) => done.index,
+        reason = log.stopped() => panic!("the node has stopped: {reason:?}"),
+    }
 }
 
 /// Takes checkpoints until no node has its first command in the log.
 pub(super) async fn compact(logs: &[&Log]) {
     for log in logs {
         until("a compaction", async || {
-            commit(log, b"-").await;
+            let index = commit(log, b"-").await;
+            // A node that lags by two checkpoints would stop for a state transfer.
+            for log in logs {
+                log.read(Consistency::AtLeast(index)).await.ok()?;
+            }
             for log in logs {
                 log.checkpoint().await;
             }
