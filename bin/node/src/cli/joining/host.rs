@@ -1,7 +1,7 @@
 //! The place of this host's node: the packaged service's directories, or one that the operator names.
 //!
 //! A new node is built in a staging directory, and then installed with `node.toml` last. Keys and data without a `node.toml`
-//! are overwritten only while that directory shows that they are from an interrupted attempt.
+//! are overwritten only if that directory lists them as created by an interrupted attempt.
 
 use std::{
     fs::{self, File},
@@ -35,6 +35,9 @@ use crate::{
 
 const UNFINISHED: &str = ".holdfast-unfinished";
 
+/// The file in it that lists the keys and data that an installation creates, one name per line.
+const CREATED: &str = "created";
+
 /// The flag that selects the place.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Host {
@@ -50,6 +53,7 @@ pub(super) struct Staging<'a> {
     has_created_dir: bool,
     /// Whether files outside the staging directory may have been written, also by an earlier attempt.
     has_begun_install: bool,
+    created: String,
     _lock: File,
 }
 
@@ -103,24 +107,36 @@ impl Host {
         if matches!(lock.try_lock(), Err(fs::TryLockError::WouldBlock)) || self.node()?.is_some() {
             return Err(NodeError::InUse { path: state.to_path_buf() });
         }
-        let is_resumed = unfinished.exists() && !data.join(LOG_LOCK).exists();
+        let has_run = data.join(LOG_LOCK).exists();
+        let earlier = fs::read_to_string(unfinished.join(CREATED)).ok().filter(|_| !has_run);
         let supplied = seal_key.and_then(|path| path.canonicalize().ok());
-        let keys = [CA_KEY_FILE, SEAL_KEY_FILE, "node.key"].map(|name| self.etc().join(name));
-        let is_leftover = |path: &&PathBuf| path.exists() && path.canonicalize().ok() != supplied;
-        if !is_resumed && let Some(path) = keys.iter().chain([&data]).find(is_leftover) {
-            return Err(NodeError::Usage(format!(
-                "{} may belong to an earlier node: move it aside, or see \"Reusing a host\" in install.md; nothing was changed",
-                path.display()
-            )));
+        let keys =
+            [CA_KEY_FILE, SEAL_KEY_FILE, "node.key"].map(|name| (name, self.etc().join(name)));
+        let mut created = String::new();
+        for (name, path) in keys.into_iter().chain([("data", data.clone())]) {
+            if name == SEAL_KEY_FILE && supplied.is_some() && path.canonicalize().ok() == supplied {
+                continue;
+            }
+            if path.exists() && !earlier.iter().flat_map(|it| it.lines()).any(|line| line == name) {
+                return Err(NodeError::Usage(format!(
+                    "{} may belong to an earlier node: move it aside, or see \"Reusing a host\" in install.md; nothing \
+                     was changed",
+                    path.display()
+                )));
+            }
+            created.extend([name, "\n"]);
         }
-        let staging =
-            Staging { host: self, has_created_dir, has_begun_install: is_resumed, _lock: lock };
-        if is_resumed {
-            remove_dir(&data)?;
-            remove_dir(&staging.path())?;
-        } else {
+        let staging = Staging {
+            host: self,
+            has_created_dir,
+            has_begun_install: earlier.is_some(),
+            created,
+            _lock: lock,
+        };
+        if !unfinished.exists() {
             durable_fs::create_dir(&unfinished)?;
         }
+        remove_dir(&staging.path())?;
         durable_fs::create_dir(&staging.path())?;
         Ok(staging)
     }
@@ -170,12 +186,18 @@ impl Staging<'_> {
         owner_token: Option<&str>,
     ) -> Result<(), NodeError> {
         let (etc, state) = (self.host.etc().to_path_buf(), self.host.state().to_path_buf());
+        durable_fs::replace_file(
+            &state.join(UNFINISHED).join(CREATED),
+            self.created.as_bytes(),
+            Access::Private,
+        )?;
         self.has_begun_install = true;
+        remove_dir(&state.join("data"))?;
         install::create_etc(&etc)?;
         let (owner, token_file) = (Owner::of(&etc)?, init::Layout::new(&etc).owner_token());
         match owner_token {
             Some(token) => {
-                owner.write(&token_file, format!("{token}\n").as_bytes(), Access::Private)?
+                owner.write(&token_file, format!("{token}\n").as_bytes(), Access::Private)?;
             }
             None if token_file.exists() => durable_fs::remove_file(&token_file)?,
             None => {}

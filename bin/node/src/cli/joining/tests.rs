@@ -171,6 +171,18 @@ fn setup_is_repeatable_and_never_overwrites_another_node() {
 }
 
 #[test]
+fn an_interrupted_restore_does_not_give_up_the_seal_key_that_it_was_passed() {
+    let pair = Pair::new();
+    let key = pair.host.etc().join("seal.key");
+    fs::create_dir(pair.host.etc()).unwrap();
+    fs::write(&key, "the only copy").unwrap();
+    let staging = pair.host.stage(Some(&key)).unwrap();
+    staging.install(&pair.dir.path().join("missing"), None).unwrap_err();
+    let error = set_up(pair.host.etc(), &pair.token.address.to_string()).unwrap_err();
+    assert!(error.to_string().contains("seal.key may belong to an earlier node"), "{error}");
+}
+
+#[test]
 fn an_unsuitable_host_is_named_on_both_sides_and_stays_unchanged() {
     let pair = Pair::new();
     let refused = |requirements, code, cause: &str| {
