@@ -164,6 +164,13 @@ impl Host {
         print(next_steps)
     }
 
+    /// Whether the service would not start at the next boot.
+    pub(super) fn is_disabled(&self) -> bool {
+        let query =
+            || Command::new("systemctl").args(["is-enabled", "--quiet", "holdfast"]).status();
+        self.dir.is_none() && !query().is_ok_and(|status| status.success())
+    }
+
     /// Spells a command of this program for the same place.
     pub(super) fn command(&self, arguments: &str) -> String {
         match &self.dir {

@@ -58,11 +58,13 @@ pub(crate) fn command(
     gateways: Gateways<'_>,
 ) -> Result<(), NodeError> {
     if let Some(config) = host.node()? {
-        // A person who starts the node again has no token.
-        if !io::stdin().is_terminal()
-            && let Some(token) = read_token()?
-        {
+        // A person who starts a node in the foreground again has no token.
+        let is_restart = host.dir.is_some() && io::stdin().is_terminal();
+        if !is_restart && let Some(token) = read_token()? {
             check_existing(&config, &token)?;
+        } else if host.is_disabled() {
+            // It may be from before a restore, and two such nodes would resume the old cluster.
+            return Err(Host::occupied(&config, "is disabled, and no token was entered"));
         }
         let (id, name) = (config.node.id, &config.cluster.name);
         return host.start(
