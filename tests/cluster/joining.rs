@@ -265,6 +265,8 @@ async fn a_refused_host_changes_nothing_and_a_backup_sets_up_a_new_cluster() {
         .await;
     b.set_up(&flags).await;
     b.node = None;
+    let changed = format!("setup 127.0.0.1:{} {flags} --no-retention", b.port);
+    b.run(&changed, "").expect(2, "with these flags").await;
     b.run("join", &token).expect(2, "the token's cluster").await;
     b.set_up(&flags).await;
     b.add(&mut c, "", "Node 2 votes").await;

@@ -84,8 +84,10 @@ pub(super) fn prepare(args: &SetupArgs) -> Result<String, NodeError> {
     }
     if let Some(backup) = &args.from {
         let text = node_files::read(&config.file)?;
-        if !String::from_utf8_lossy(&text).contains(&origin(restore::open(backup)?.head())) {
-            return differs("was not restored from this backup");
+        if !String::from_utf8_lossy(&text)
+            .contains(&origin(restore::open(backup)?.head(), &args.restore))
+        {
+            return differs("was not restored from this backup with these flags");
         }
     }
     Ok(format!(
@@ -125,7 +127,7 @@ fn create(args: &SetupArgs) -> Result<String, NodeError> {
             containers: PlatformArgs::default(),
             options: args.restore.clone(),
         })?;
-        comment = origin(&restored.head);
+        comment = origin(&restored.head, &args.restore);
         notices = format!(
             "It has the old cluster's data up to entry {}.\n\n{}A backup has no node.toml. Add any [sso], [email], \
              [outbound], [previews] and [push] sections, and restart the node before you invite other hosts.\n\n",
@@ -162,9 +164,17 @@ fn create(args: &SetupArgs) -> Result<String, NodeError> {
 }
 
 /// The comment in `node.toml` by which a repeated command recognizes its backup.
-fn origin(backup: &Head) -> String {
+fn origin(backup: &Head, options: &RestoreOptions) -> String {
+    let flags = [
+        (options.forget_sealed, " --forget-sealed"),
+        (options.drop_invites, " --drop-invites"),
+        (options.hold_scheduled, " --hold-scheduled"),
+        (options.no_retention, " --no-retention"),
+    ];
+    let flags: String =
+        flags.into_iter().filter_map(|(is_set, flag)| is_set.then_some(flag)).collect();
     format!(
-        "# Restored from the backup of entry {} at log time {}.\n",
+        "# Restored from the backup of entry {} at log time {}{flags}\n",
         backup.index, backup.time_us
     )
 }
