@@ -73,6 +73,13 @@ pub(crate) fn command(args: &InviteArgs) -> Result<(), NodeError> {
     };
     let config = Config::load(&config.file)?;
     new_node::check_address(&args.at, config.cluster.public.as_ref())?;
+    if new_node::check_address(&config.own().peer, config.cluster.public.as_ref()).is_err() {
+        return Err(NodeError::Usage(
+            "this node's address is the team's public name, which must resolve to every host: first give the node its \
+             own, as \"New addresses\" in moving.md describes"
+                .to_owned(),
+        ));
+    }
     let authority = load_authority(&config.tls.ca, &ca_key_path(&config))?;
     let token = Token::generate(args.at.clone(), authority.fingerprint());
     channel::block_on(async {

@@ -312,3 +312,16 @@ fn the_founder_lists_the_second_node_in_either_syntax() {
         assert_eq!(fs::read(&pair.founder.file).unwrap().starts_with(b"# Node 1"), keeps_comments);
     }
 }
+
+#[test]
+fn a_node_at_the_public_name_must_move_before_it_invites() {
+    let mut pair = Pair::new();
+    pair.edit(|text| {
+        text.replacen("peer = \"127.0.0.1", "peer = \"localhost", 1)
+            .replace("[cluster]\n", "[cluster]\npublic = 'https://localhost'\n")
+    });
+    let (dir, at) = (pair.dir.path().join("a"), pair.token.address.to_string());
+    let cli = Cli::parse_from(["node", "invite", &at, "--dir", dir.to_str().unwrap()]);
+    let Some(Command::Invite(args)) = cli.command else { panic!("not `invite`") };
+    assert!(invite::command(&args).unwrap_err().to_string().contains("moving.md"));
+}
