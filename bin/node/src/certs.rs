@@ -104,6 +104,16 @@ pub(crate) fn trusted_chain(config: &Config, leaf_pem: &str) -> Result<Option<St
     Ok([leaf_pem.to_owned(), format!("{leaf_pem}{intermediates}")].into_iter().find(is_trusted))
 }
 
+/// Whether the node's certificate is from a CA that the node no longer trusts. Its dates do not matter.
+pub(crate) fn is_from_replaced_ca(config: &Config) -> Result<bool, NodeError> {
+    let chain = read_chain(&config.tls.cert)?;
+    let issued_s = chain::parse_all(&config.tls.cert, &chain)?
+        .iter()
+        .map(|it| it.not_before_s)
+        .fold(0, i64::max);
+    Ok(check::check_chain(config, read_certificates(&config.tls.ca)?, &chain, issued_s).is_err())
+}
+
 /// The place of the CA's key on a node, which need not have it.
 pub(crate) fn ca_key_path(config: &Config) -> PathBuf {
     config.tls.key.with_file_name(CA_KEY_FILE)

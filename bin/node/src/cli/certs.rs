@@ -26,7 +26,7 @@ use crate::{
         init,
         init::{Layout, PlannedNode},
         manifests::Container,
-        node_files::Owner,
+        node_files::{Owner, ca_access},
         public::Public,
         seal,
     },
@@ -127,27 +127,37 @@ pub(crate) fn renew(dir: &Path, only: Option<NodeId>) -> Result<String, NodeErro
     let mut renewed = Vec::new();
     for config in &nodes {
         let old = read(&config.tls.cert)?;
-        let key = public_key(&config.tls.key)?;
-        let pem = authority.certify(old.cluster, old.node, &hosts(&old, config), &key)?;
-        renewed.push((trusted_chain(&ca_cert, config, &pem)?, config));
+        let hosts = hosts(&old, config);
+        // A CA is replaced after a leak, which may include this node's key.
+        let (pem, new_key) = if is_node_dir(dir) && certs::is_from_replaced_ca(config)? {
+            let issued = authority.issue(old.cluster, old.node, &hosts)?;
+            (issued.cert_pem, Some(issued.key_pem))
+        } else {
+            (authority.certify(old.cluster, old.node, &hosts, &public_key(&config.tls.key)?)?, None)
+        };
+        renewed.push((config, old.cluster, trusted_chain(&ca_cert, config, &pem)?, new_key));
     }
     let mut text = String::new();
-    for (pem, config) in renewed {
-        let owner = Owner::of(&config.tls.key)?;
-        owner.write(&config.tls.cert, pem.as_bytes(), Access::Public)?;
-        let new = read(&config.tls.cert)?;
-        let path = config.tls.cert.display();
-        write_line(&mut text, format_args!("{path}: valid until {}", format_time(new.not_after_s)));
-        write_client_port_file(&authority, config)?;
+    for (config, cluster, pem, new_key) in renewed {
         for file in [&ca_cert, &config.tls.ca] {
-            if let Some(pem) = authority.extended(file, new.cluster, &config.cluster.name)? {
-                // The file may also hold the CA's key.
-                let access =
-                    if pem.contains("PRIVATE KEY") { Access::Private } else { Access::Public };
-                Owner::of(file)?.write(file, pem.as_bytes(), access)?;
+            if let Some(pem) = authority.extended(file, cluster, &config.cluster.name)? {
+                Owner::of(file)?.write(file, pem.as_bytes(), ca_access(pem.as_bytes()))?;
                 write_line(&mut text, format_args!("{}: extended", file.display()));
             }
         }
+        let (owner, path) = (Owner::of(&config.tls.key)?, &config.tls.cert);
+        if let Some(key) = new_key {
+            owner.write(&config.tls.key, key.as_bytes(), Access::Private)?;
+            write_line(
+                &mut text,
+                format_args!("{}: replaced, as the CA was", config.tls.key.display()),
+            );
+        }
+        // The old certificate shows that the steps above are due, so it goes last.
+        owner.write(path, pem.as_bytes(), Access::Public)?;
+        let end = format_time(read(path)?.not_after_s);
+        write_line(&mut text, format_args!("{}: valid until {end}", path.display()));
+        write_client_port_file(&authority, config)?;
     }
     text.push_str(if is_node_dir(dir) {
         "\nThe node loads the new files within 10 seconds.\n"

@@ -85,9 +85,10 @@ pub(crate) fn install(args: &InstallArgs, backups: &Path) -> Result<String, Node
     fs::create_dir_all(&args.state).map_err(NodeError::io("create", &args.state))?;
     let owner = Owner::of(&args.state)?;
     for (from, to) in files {
-        // `chatctl` needs the CA's certificate, for any user.
-        let access = if from == config.tls.ca { Access::Public } else { Access::Private };
-        owner.write(&to, &node_files::read(&from)?, access)?;
+        let bytes = node_files::read(&from)?;
+        let access =
+            if from == config.tls.ca { node_files::ca_access(&bytes) } else { Access::Private };
+        owner.write(&to, &bytes, access)?;
     }
     move_dir(&config.node.data_dir, &data)?;
     owner.apply_as_root(&data)?;

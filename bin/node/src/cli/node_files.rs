@@ -106,6 +106,15 @@ pub(crate) fn read(path: &Path) -> Result<Vec<u8>, NodeError> {
     fs::read(path).map_err(NodeError::io("read", path))
 }
 
+/// The permissions of a CA file. Any user's `chatctl` needs it, but an operator's file may also hold the key.
+pub(crate) fn ca_access(pem: &[u8]) -> Access {
+    if String::from_utf8_lossy(pem).contains("PRIVATE KEY") {
+        Access::Private
+    } else {
+        Access::Public
+    }
+}
+
 /// Renames a file or directory durably.
 pub(crate) fn rename(from: &Path, to: &Path) -> std::io::Result<()> {
     fs::rename(from, to)?;

@@ -35,7 +35,8 @@ fn one_renewal_on_the_host_outlasts_an_expired_ca_and_keeps_its_bundle() {
     assert!(renew().unwrap_err().to_string().contains("it is not the key of the CA"));
 
     init::share_ca_key(&cluster.layout, NodeId(1)).unwrap();
-    assert!(renew().unwrap().contains("ca.pem: extended"));
+    let output = renew().unwrap();
+    assert!(output.contains("ca.pem: extended") && !output.contains("node.key"), "{output}");
     let late_s = unix_seconds(after(99 * 365));
     check_at(&config, None, late_s).unwrap();
     assert!(ca_expiry(&config.tls.cert, &config.tls.ca) > Some(late_s));
@@ -89,6 +90,7 @@ fn a_cluster_grows_and_gets_a_new_ca_after_its_data_was_installed_and_its_ca_los
     command(&CertsCommand::Issue { dir: dir(), node: 3, at: "c:7410".parse().unwrap() }).unwrap();
 
     // The same on the hosts alone.
+    let leaked = hosts.each_ref().map(|host| fs::read(host.join("node.key")).unwrap());
     let old = fs::read(hosts[0].join("ca.pem")).unwrap();
     command(&CertsCommand::ReplaceCa { dir: hosts[0].clone() }).unwrap();
     for name in ["ca.pem", CA_KEY_FILE] {
@@ -98,6 +100,7 @@ fn a_cluster_grows_and_gets_a_new_ca_after_its_data_was_installed_and_its_ca_los
     for host in hosts {
         let config = Config::load(&host.join("node.toml")).unwrap();
         assert_ne!(fs::read(&config.tls.ca).unwrap(), old);
+        assert!(!leaked.contains(&fs::read(&config.tls.key).unwrap()));
         check_node_certificate(&config, Genesis::load(&config.node.data_dir).unwrap().as_ref())
             .unwrap();
         assert!(
