@@ -6,6 +6,7 @@ mod all_or_nothing;
 mod avatars_and_custom_emoji;
 mod channel_deletion;
 mod coalescing;
+mod confirm_time;
 mod conformance;
 mod cursor;
 mod downloads;

@@ -46,7 +46,8 @@ type Request = replicated_log::node::Request<chat::Outcome>;
 pub(super) struct FakeCore {
     requests: mpsc::Sender<Request>,
     paused: watch::Sender<bool>,
-    leaderless: Arc<AtomicBool>,
+    leaderless: Arc<Leaderless>,
+    pub(super) clock: Arc<Clock>,
     status: watch::Sender<CoreStatus>,
     applier: Arc<Applier<Chat>>,
     reports: Arc<Reports>,
@@ -54,6 +55,13 @@ pub(super) struct FakeCore {
     /// Stops the presence task when it is dropped.
     _presence: watch::Sender<bool>,
     _dir: TempDir,
+}
+
+/// The requests that find no leader.
+#[derive(Debug, Default)]
+struct Leaderless {
+    reads: AtomicBool,
+    proposals: AtomicBool,
 }
 
 /// Starts a service with no data. With `has_level`, its log begins with a configuration of the newest feature level,
@@ -73,7 +81,7 @@ pub(super) fn start(limits: &Limits, has_level: bool) -> (Service, FakeCore) {
     let (status, status_receiver) = watch::channel(leader_status());
     let (_, draining) = watch::channel(false);
     let (paused, paused_receiver) = watch::channel(false);
-    let leaderless = Arc::new(AtomicBool::new(false));
+    let leaderless = Arc::new(Leaderless::default());
     let running = Arc::clone(&applier);
     let fold_thread = thread::spawn(move || running.run().unwrap());
     let reports =
@@ -102,13 +110,17 @@ pub(super) fn start(limits: &Limits, has_level: bool) -> (Service, FakeCore) {
         genesis,
         limits: *limits,
     });
-    let parts =
-        LeaderState { applier: Arc::clone(&applier), clock, leaderless: Arc::clone(&leaderless) };
+    let parts = LeaderState {
+        applier: Arc::clone(&applier),
+        clock: Arc::clone(&clock),
+        leaderless: Arc::clone(&leaderless),
+    };
     tokio::spawn(run_leader(log, inbox, paused_receiver, parts));
     let core = FakeCore {
         requests,
         paused,
         leaderless,
+        clock,
         status,
         applier,
         reports,
@@ -151,7 +163,13 @@ impl FakeCore {
 
     /// Sets whether the cluster has no leader.
     pub(super) fn set_leaderless(&self, leaderless: bool) {
-        self.leaderless.store(leaderless, Ordering::Relaxed);
+        self.leaderless.reads.store(leaderless, Ordering::Relaxed);
+        self.leaderless.proposals.store(leaderless, Ordering::Relaxed);
+    }
+
+    /// Simulates a leader that is lost between each request's reads and its proposal.
+    pub(super) fn refuse_proposals(&self) {
+        self.leaderless.proposals.store(true, Ordering::Relaxed);
     }
 
     /// Simulates a full disk.
@@ -226,7 +244,7 @@ fn leader_status() -> CoreStatus {
 struct LeaderState {
     applier: Arc<Applier<Chat>>,
     clock: Arc<Clock>,
-    leaderless: Arc<AtomicBool>,
+    leaderless: Arc<Leaderless>,
 }
 
 async fn run_leader(
@@ -239,10 +257,10 @@ async fn run_leader(
     applier.commit(last, [], None).unwrap();
     while let Some(request) = next(&mut inbox, &mut paused).await {
         match request {
-            Request::Propose { responder, .. } if leaderless.load(Ordering::Relaxed) => {
+            Request::Propose { responder, .. } if leaderless.proposals.load(Ordering::Relaxed) => {
                 responder.send(Err(ProposeFailure::NotAccepted(ProposeError::NoLeader))).ok();
             }
-            Request::Read { responder, .. } if leaderless.load(Ordering::Relaxed) => {
+            Request::Read { responder, .. } if leaderless.reads.load(Ordering::Relaxed) => {
                 responder.send(None).ok();
             }
             Request::Propose { body, responder, .. } => {
