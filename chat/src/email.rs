@@ -7,6 +7,7 @@
 //! - An address belongs to at most one account, and is erased with it.
 //! - No account gets a password-reset link by mail while it is linked to the single sign-on provider.
 
+pub(crate) mod alerts;
 pub(crate) mod checkpoint;
 mod failures;
 mod invites;
@@ -18,6 +19,7 @@ use alloc::{string::String, vec::Vec};
 use serde::{Deserialize, Serialize};
 
 pub use self::{
+    alerts::AlertTime,
     failures::MailKey,
     mails::{
         Delivery, MAILS_MAX, MAILS_PER_DAY_MAX, Mail, MailId, MailStep, Purpose,
@@ -117,6 +119,7 @@ pub(crate) struct Email {
     mails: Map<MailId, Mail>,
     by_token: Map<TokenHash, MailId>,
     failures: Map<MailKey, String>,
+    alerted_us: u64,
 }
 
 impl Address {
@@ -327,7 +330,7 @@ impl State {
             self.invites.remove(&mails::invite_key(*id));
         }
         (self.email.mails, self.email.by_token) = (Map::new(), Map::new());
-        self.email.failures = Map::new();
+        (self.email.failures, self.email.alerted_us) = (Map::new(), 0);
     }
 
     /// An account's confirmed address.

@@ -484,4 +484,5 @@ pub(crate) const SECTIONS: &[Section] = &[
     undo::checkpoint::PENDING_PERIODS,
     invites::INVITE_TIMES,
     undo::checkpoint::AHEAD_ID,
+    email::alerts::LAST_ALERT,
 ];

@@ -10,7 +10,7 @@ use crate::{
     bots::{outgoing::Attempt, sockets::SocketStep},
     command::class::{Class, RESERVE},
     delivery::{Delivered, StreamId},
-    email::{MailKey, MailStep},
+    email::{AlertTime, MailKey, MailStep},
     id::AccountId,
     limits::{LEVEL_10, LEVEL_11, LEVEL_12, LEVEL_14, LEVEL_15, LEVEL_16, LEVEL_17},
     link_previews::PreviewStep,
@@ -73,6 +73,8 @@ pub enum SystemAction {
     Preview(u64, PreviewStep),
     /// Add to the cluster's uptime, and possibly confirm the date.
     Uptime(Uptime),
+    /// Record or withdraw an alert to the owners.
+    Alert(AlertTime),
 }
 
 impl SystemAction {
@@ -98,6 +100,7 @@ impl SystemAction {
             Self::MailFailure(..) => Class(LEVEL_16, RESERVE),
             Self::Preview(..) => Class(LEVEL_16, RESERVE),
             Self::Uptime(_) => Class(LEVEL_17, RESERVE),
+            Self::Alert(_) => Class(LEVEL_17, RESERVE),
         }
     }
 }
@@ -148,6 +151,7 @@ impl State {
             SystemAction::MailFailure(key, reason) => {
                 self.record_mail_failure(*key, reason.as_deref())
             }
+            SystemAction::Alert(time) => self.set_alert_time(*time),
             SystemAction::PushKey(key) => self.offer_push_key(key),
             SystemAction::Pushed(pushed) => {
                 self.record_pushed(entry, pushed);

@@ -12,6 +12,7 @@ use crate::{
     SetProfile, Setting, SignIn, Status, SystemAction, Target, TeamAction, Tick,
     bots::outgoing::{Attempt, Trigger},
     delivery::{Delivered, StreamId},
+    email::AlertTime,
     limits::{
         CHUNK_BYTES_MAX, CHUNK_COMMAND_BYTES_MAX, COMMAND_BYTES_MAX, NEWEST_LEVEL, TEXT_BYTES_MAX,
     },
@@ -284,6 +285,10 @@ fn bodies_since_level_9() -> impl Iterator<Item = (&'static str, Body)> {
         .chain(super::scheduled::samples())
         .chain(super::uncertain_time::samples())
         .chain(super::uptime::samples())
+        .chain([(
+            "alert",
+            Body::System(SystemAction::Alert(AlertTime { from_us: 300, to_us: 500 })),
+        )])
 }
 
 fn bodies_of_level_14() -> [(&'static str, Body); 4] {

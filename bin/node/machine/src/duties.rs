@@ -1,6 +1,7 @@
 //! The leader's background work. Each public module except `preferences` has one [`Duty`](crate::duty::Duty).
 
 mod ages;
+pub mod alerts;
 pub mod expiry;
 pub mod mail;
 pub mod preferences;

@@ -14,6 +14,7 @@ use chat::{
         sockets::{METHOD_BYTES_MAX, Position, Progress, SocketId, SocketStep, UNACKNOWLEDGED_MAX},
     },
     delivery::{DELIVERY_STREAMS_MAX, Delivered, StreamId},
+    email::AlertTime,
     limits::{
         DISPLAY_NAME_BYTES_MAX, LEVEL_15, MENTIONS_MAX, REASON_BYTES_MAX, SECOND_US, TEXT_BYTES_MAX,
     },
@@ -79,6 +80,7 @@ recipes!(SYSTEM: SystemAction, |d|
         UncertainTime { since_us, end: (!d.one_in(4)).then_some(end) }
     }),
     4 => Uptime(d.uptime()),
+    1 => Alert(AlertTime { from_us: d.about(d.state.alerted_us()), to_us: d.one_of([0, d.now_us]) }),
     10 => Mail(d.variant(super::email::STEPS)),
     2 => LastCheck(d.any(d.state.rechecked_accounts()), d.maybe(|d| d.text(REASON_BYTES_MAX))),
     1 => Preview(d.own_links().map_or(0, |it| it.body), d.preview_result()),
