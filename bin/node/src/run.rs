@@ -220,12 +220,15 @@ impl Node {
         let duties = DutyOptions {
             push_delay: Some(config.push.delay),
             mail_delay,
+            alert_delay: mail_delay.and(Some(machine::duties::alerts::DELAY)),
             trusted_downtime: config.timing.trusted_downtime,
         };
         gateways.spawn(service.clone().run_duties(duties, close_out.clone()).map(Ok));
         let backups =
             service.clone().take_scheduled_backups(config.clone(), store, close_out.clone());
         gateways.spawn(backups.map(Ok));
+        let (peers, stop) = (presence_peers.outgoing.clone(), close_out.clone());
+        gateways.spawn(service.clone().watch_findings(config.clone(), peers, stop).map(Ok));
         gateways.spawn(service.clone().exchange_presence(presence_peers, close_out).map(Ok));
         log_started(config);
         let drain = Duration::from_millis(config.timing.drain_ms);

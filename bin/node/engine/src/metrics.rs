@@ -14,6 +14,7 @@ mod clients;
 mod consensus;
 mod disk;
 mod email;
+mod findings;
 mod fold;
 mod health;
 mod jobs;
@@ -37,7 +38,9 @@ pub use self::{
     fold::FoldMetrics,
     health::HealthMetrics,
 };
-use self::{email::EmailMetrics, jobs::Jobs, process::Process, push::PushMetrics};
+use self::{
+    email::EmailMetrics, findings::FindingMetrics, jobs::Jobs, process::Process, push::PushMetrics,
+};
 
 /// The media type of `Metrics::text`.
 pub const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -53,6 +56,8 @@ pub struct Metrics {
     pub(crate) core: Core,
     /// The cluster as a whole.
     pub(crate) health: HealthMetrics,
+    /// The conditions that need an operator.
+    pub(crate) findings: FindingMetrics,
     /// Scheduled backups and ACME.
     pub(crate) jobs: Jobs,
     /// Push notifications.
@@ -84,6 +89,7 @@ impl Metrics {
         let fold = FoldMetrics::register(&mut registry);
         let clients = Clients::register(&mut registry);
         let certificates = Certificates::register(&mut registry);
+        let findings = FindingMetrics::register(&mut registry);
         let jobs = Jobs::register(&mut registry);
         let push = PushMetrics::register(&mut registry);
         let email = EmailMetrics::register(&mut registry);
@@ -94,6 +100,7 @@ impl Metrics {
             disk,
             core,
             health,
+            findings,
             jobs,
             push,
             email,

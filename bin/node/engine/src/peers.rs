@@ -3,6 +3,7 @@
 pub(crate) mod acme;
 pub(crate) mod backup;
 pub(crate) mod certificate;
+pub(crate) mod findings;
 pub(crate) mod health_summary;
 pub mod timeline;
 mod view;
@@ -75,6 +76,8 @@ pub(crate) fn cluster_status(
         certificate_fault: None,
         public_certificate: None,
         node_certificate_expires: None,
+        ca_expires: None,
+        findings: Vec::new(),
         acme: None,
         sealed_with: None,
         seal_keys: Vec::new(),
@@ -157,8 +160,12 @@ fn membership(config: &ClusterConfig, voters: &VoterView, member: &Member) -> &'
     }
 }
 
-fn section_checksums(setup: SetupReport) -> BTreeMap<&'static str, String> {
-    SECTIONS.into_iter().zip(setup.checksums.map(|sum| format!("{sum:08x}"))).collect()
+fn section_checksums(setup: SetupReport) -> BTreeMap<String, String> {
+    SECTIONS
+        .map(str::to_owned)
+        .into_iter()
+        .zip(setup.checksums.map(|sum| format!("{sum:08x}")))
+        .collect()
 }
 
 /// Returns a checksum of each section that should be the same on all nodes.

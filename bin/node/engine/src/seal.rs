@@ -183,6 +183,11 @@ impl SealKey {
         self.hmac_key(b"holdfast email")
     }
 
+    /// Derives the key of the checksums by which nodes compare their settings.
+    pub(crate) fn drift_key(&self) -> hmac::Key {
+        self.hmac_key(b"holdfast drift")
+    }
+
     fn hmac_key(&self, purpose: &[u8]) -> hmac::Key {
         let secret = hkdf::Salt::new(hkdf::HKDF_SHA256, &[]).extract(&self.0);
         secret

@@ -88,7 +88,6 @@ pub use self::{
     gateway::{Gateway, GatewayError},
     operations::{
         backup::{Backup, BackupFailed},
-        checks::NodeFinding,
         health::PeerEndpoint,
         membership::Operator,
         verify,
@@ -122,6 +121,7 @@ pub use crate::{
         acme::AcmeStatus,
         backup::BackupStatus,
         certificate::PublicCertificate,
+        findings::{NodeFinding, Severity},
         timeline::{TimelineEvent, TimelineEventKind},
     },
 };
@@ -224,6 +224,7 @@ struct Shared {
     mailer: OnceLock<email::Mailer>,
     acme_status: Mutex<Option<AcmeStatus>>,
     backup_status: Mutex<Option<BackupStatus>>,
+    checks: Mutex<operations::checks::Checks>,
     uptime: UptimeCounter,
 }
 
@@ -268,6 +269,7 @@ impl Service {
             mailer: OnceLock::new(),
             acme_status: Mutex::default(),
             backup_status: Mutex::default(),
+            checks: Mutex::default(),
             uptime: UptimeCounter::default(),
         };
         Self { inner: Arc::new(parts), shared: Arc::new(shared) }
@@ -334,6 +336,7 @@ impl Service {
         metrics.fold.set_state_size(stats, &files);
         self.backup_status().iter().for_each(|status| metrics.jobs.sample_backup(status));
         self.acme_status().iter().for_each(|status| metrics.jobs.sample_acme(status));
+        metrics.findings.sample(&self.cluster().findings);
         metrics.text()
     }
 }

@@ -14,6 +14,14 @@ impl Memory for HostMemory {
     }
 }
 
+impl HostMemory {
+    /// The bytes that this process can allocate before the kernel throttles it, if `memory.high` is set.
+    #[must_use]
+    pub fn unthrottled(&self) -> Option<u64> {
+        unthrottled(&|path| fs::read_to_string(path).ok())
+    }
+}
+
 /// The mount point, the files with the limit and the usage, and the keys of the page cache in `memory.stat`.
 type Layout = (&'static str, [&'static str; 2], [&'static str; 2]);
 
@@ -27,15 +35,31 @@ const CGROUP_V2: Layout =
 
 fn available(read: &dyn Fn(&Path) -> Option<String>) -> Option<u64> {
     let host_kib = read("/proc/meminfo".as_ref()).and_then(|text| value(&text, "MemAvailable:"));
-    let mut limits = Vec::from_iter(host_kib.map(|kib| kib << 10));
+    let in_groups = left_in_groups(read, Some(CGROUP_V1), CGROUP_V2);
+    host_kib.map(|kib| kib << 10).into_iter().chain(in_groups).min()
+}
+
+fn unthrottled(read: &dyn Fn(&Path) -> Option<String>) -> Option<u64> {
+    let (root, [_, usage], cache_keys) = CGROUP_V2;
+    left_in_groups(read, None, (root, ["memory.high", usage], cache_keys))
+}
+
+/// The least memory that is left below the limit of any of this process's control groups.
+fn left_in_groups(
+    read: &dyn Fn(&Path) -> Option<String>,
+    v1: Option<Layout>,
+    v2: Layout,
+) -> Option<u64> {
+    let mut limits = Vec::new();
     for line in read("/proc/self/cgroup".as_ref()).unwrap_or_default().lines() {
-        let ((root, files, cache_keys), group) = match Vec::from_iter(line.splitn(3, ':'))[..] {
-            [_, "", group] => (CGROUP_V2, group),
+        let (layout, group) = match Vec::from_iter(line.splitn(3, ':'))[..] {
+            [_, "", group] => (Some(v2), group),
             [_, controllers, group] if controllers.split(',').any(|it| it == "memory") => {
-                (CGROUP_V1, group)
+                (v1, group)
             }
             _ => continue,
         };
+        let Some((root, files, cache_keys)) = layout else { continue };
         // Every enclosing group can have a limit. In a container, only the outermost may be visible.
         limits.extend(Path::new(group.trim_start_matches('/')).ancestors().filter_map(|group| {
             let read = |name| read(&Path::new(root).join(group).join(name));
@@ -66,17 +90,20 @@ mod tests {
                 ("/proc/self/cgroup", groups),
                 ("/sys/fs/cgroup/a/b/memory.max", "max\n"),
                 ("/sys/fs/cgroup/a/memory.max", "1000\n"),
+                ("/sys/fs/cgroup/a/memory.high", "800\n"),
                 ("/sys/fs/cgroup/a/memory.current", "990\n"),
                 ("/sys/fs/cgroup/a/memory.stat", "anon 690\ninactive_file 100\nactive_file 200\n"),
                 ("/sys/fs/cgroup/memory/memory.limit_in_bytes", "500\n"),
                 ("/sys/fs/cgroup/memory/memory.usage_in_bytes", "400\n"),
                 ("/sys/fs/cgroup/memory/memory.stat", "total_inactive_file 7\n"),
             ];
-            available(&|path| Some(files.iter().find(|it| path == Path::new(it.0))?.1.to_owned()))
+            let read =
+                |path: &Path| Some(files.iter().find(|it| path == Path::new(it.0))?.1.to_owned());
+            (available(&read), unthrottled(&read))
         };
-        assert_eq!(in_groups("0::/\n"), Some(2_048));
-        assert_eq!(in_groups("0::/a/b\n"), Some(310));
-        assert_eq!(in_groups("3:cpu:/a\n2:memory:/docker/1f\n"), Some(107));
+        assert_eq!(in_groups("0::/\n"), (Some(2_048), None));
+        assert_eq!(in_groups("0::/a/b\n"), (Some(310), Some(110)));
+        assert_eq!(in_groups("3:cpu:/a\n2:memory:/docker/1f\n"), (Some(107), None));
         assert_eq!(available(&|_| None), None);
     }
 }

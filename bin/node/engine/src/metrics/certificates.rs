@@ -82,6 +82,10 @@ impl Certificates {
         self.expiry.get(&CertificateLabel { certificate: "node" }).map(|expiry| expiry.get())
     }
 
+    pub(crate) fn ca_expiry_s(&self) -> Option<i64> {
+        self.expiry.get(&CertificateLabel { certificate: "ca" }).map(|expiry| expiry.get())
+    }
+
     fn set_expiry(&self, certificate: &'static str, expires_s: i64) {
         self.expiry.get_or_create(&CertificateLabel { certificate }).set(expires_s);
     }

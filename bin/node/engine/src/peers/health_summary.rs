@@ -167,7 +167,7 @@ fn any_of(sets: &[Vec<u64>], named: &[u64]) -> Option<String> {
     (is_every && named.len() > size).then(|| format!("any {count} of {}", list(named, "and")))
 }
 
-fn nodes(ids: &[u64], conjunction: &str) -> String {
+pub(super) fn nodes(ids: &[u64], conjunction: &str) -> String {
     format!("node{} {}", if ids.len() == 1 { "" } else { "s" }, list(ids, conjunction))
 }
 

@@ -8,7 +8,9 @@ use replicated_log::{
 };
 use serde::Serialize;
 
-use super::{acme::AcmeStatus, backup::BackupStatus, certificate::PublicCertificate};
+use super::{
+    acme::AcmeStatus, backup::BackupStatus, certificate::PublicCertificate, findings::NodeFinding,
+};
 use crate::clock::{ClockDoubt, ClockGap, FrozenTimestamps};
 
 /// The cluster status as one node sees it: the response of `GET /v1/cluster`.
@@ -54,6 +56,8 @@ pub struct ClusterView {
     pub copies: usize,
     /// One sentence on the failures that are tolerated, or on how to restore chat while it is down.
     pub summary: String,
+    /// The conditions on any node that need an operator. Nodes before 0.7.0 do not send this list.
+    pub findings: Vec<NodeFinding>,
     /// Every node of the configuration.
     pub nodes: Vec<NodeView>,
     /// Nodes that have the cluster's certificate and wait to be admitted.
@@ -88,6 +92,9 @@ pub struct ClusterView {
     /// The expiry of the responding node's own certificate.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node_certificate_expires: Option<String>,
+    /// The expiry of the cluster CA, in the responding node's copy.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ca_expires: Option<String>,
     /// ACME issuance. Absent unless the responding node has `tls.client = "acme"`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub acme: Option<AcmeStatus>,
@@ -187,10 +194,10 @@ pub struct NodeView {
     /// The version that it last ran does not support the cluster's feature level. Absent otherwise.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub too_old: bool,
-    /// Checksums of the sections of its `node.toml` that should be the same on all nodes. Absent if it is unreachable
-    /// or older than 0.4.0.
+    /// Checksums of the sections of its `node.toml` and of the files that should be the same on all nodes. Absent if
+    /// it is unreachable or older than 0.4.0.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub config: Option<BTreeMap<&'static str, String>>,
+    pub config: Option<BTreeMap<String, String>>,
     /// The running hash of its state, in hex, at `hash_index`.
     pub hash: String,
     /// The log index of `hash`.

@@ -2,6 +2,7 @@
 //! decisions, and each [`Sender`] performs one duty's requests.
 
 mod acme;
+mod alerts;
 mod mail;
 mod push;
 mod runner;
@@ -11,6 +12,7 @@ use std::{sync::PoisonError, time::Duration};
 
 use chat::{AccountId, limits::SECOND_US};
 use machine::duties::{
+    alerts::Alerter,
     expiry::Expiry,
     mail::Mailer,
     previews::Previewer,
@@ -34,6 +36,8 @@ pub struct DutyOptions {
     pub push_delay: Option<Duration>,
     /// `[email] delay`.
     pub mail_delay: Option<Duration>,
+    /// The time for which a serious finding must last before the owners get a mail.
+    pub alert_delay: Option<Duration>,
     /// `[timing] trusted_downtime`.
     pub trusted_downtime: Duration,
 }
@@ -52,6 +56,9 @@ impl Service {
         }
         if let Some(delay) = options.mail_delay {
             duties.spawn(run(Mailer::new(delay), self.clone(), stop.clone()));
+        }
+        if let Some(delay) = options.alert_delay {
+            duties.spawn(run(Alerter::new(delay), self.clone(), stop.clone()));
         }
         if let Some(period) = self.sso().ok().and_then(|sso| sso.recheck) {
             duties.spawn(run(Recheck::new(period), self, stop));

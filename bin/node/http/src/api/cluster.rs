@@ -67,9 +67,9 @@ super::table! {
         responses((status = 200, description = "The violations", body = PolicyCheck)),
     }
 
-    /// List this node's problems: damaged content, changed addresses, little memory, and limits that are near.
+    /// List the findings about this node and the team.
     ///
-    /// Owners and admins only.
+    /// Owners and admins only. Unlike the findings in `GET /v1/cluster`, these name people, addresses and messages.
     get "/v1/admin/cluster/findings" => findings {
         tag = "admin",
         responses((status = 200, description = "The problems", body = NodeFindings)),

@@ -295,3 +295,26 @@ async fn a_spreadsheet_is_invited_and_the_admin_sees_each_refusal() {
         .await;
     }
 }
+
+#[tokio::test]
+async fn only_owners_get_an_alert_with_the_fix() {
+    let team = Team::start().await;
+    team.bob().await;
+    let (service, (_stop, stopped)) = (&team.node.service, watch::channel(false));
+    let alert_delay = Some(Duration::from_millis(500));
+    let options = engine::service::DutyOptions { alert_delay, ..Default::default() };
+    tokio::spawn(service.clone().run_duties(options, stopped));
+    service.metrics().certificates.set_own(1, None);
+    let reaches_nobody =
+        || service.cluster().findings.iter().any(|it| it.code == "no_alert_recipient");
+    assert!(reaches_nobody());
+
+    team.node.write(&team.ann, "PATCH /v1/admin/users/bob", json!({"role": "owner"})).await;
+    let mail = team.mail("bob@example.org", "certificate_expiring").await;
+    assert!(
+        mail.text.contains("certs renew") && mail.text.ends_with("/#/cluster\n"),
+        "{}",
+        mail.text
+    );
+    assert!(!reaches_nobody() && team.node.core.query(chat::State::alerted_us) > 0);
+}

@@ -67,6 +67,7 @@ impl Service {
         self.inner.timeline.connect(peers.outgoing.clone());
         let on_other_packet = |packet: &[u8]| {
             self.receive_signal(packet);
+            self.receive_findings(packet);
             self.inner.timeline.receive(packet);
         };
         tokio::select! {

@@ -1,18 +1,24 @@
-//! The problems that a node finds in itself and in the state, for `chatctl doctor`.
+//! Collects the [findings](crate::peers::findings), and derives those that need the state or the service.
 
 mod team;
+mod watch;
 
-use chat::{AccountId, Role, State, Usage};
-use replicated_log::{addresses::differences, check::Memory as _};
-use serde::Serialize;
+use std::{
+    path::PathBuf,
+    sync::{MutexGuard, PoisonError},
+    time::Instant,
+};
+
+use chat::{Role, State, Usage, limits::SECOND_US};
+use election::Micros;
+use replicated_log::{addresses::differences, check::Memory as _, threads::memory::HostMemory};
 use tokio::task::spawn_blocking;
 use wal::IndexSet;
 
 use crate::{
-    allocator::NodeMemory,
+    peers::findings::{Code, NodeFinding, cluster, drift, exchange::HostReports, host},
     program_name::PROGRAM,
-    service::{Caller, ReadError, RequestContext, Service, ServiceError},
-    units::format_size,
+    service::{Caller, ClusterView, ReadError, RequestContext, Service, ServiceError},
     wording,
 };
 
@@ -20,73 +26,141 @@ use crate::{
 const DESCRIBED_MAX: usize = 8;
 /// The use of a fixed limit at which the warning begins.
 const USED_PERCENT_MAX: usize = 80;
-/// The free memory that a node should have per byte of its checkpoint: the copy of the state that checks it takes a
-/// little over two, and the rest leaves time to add more.
-const MEMORY_PER_CHECKPOINT_BYTE: u64 = 4;
-const MEMORY_BYTES_MIN: u64 = 64 << 20;
+const MAIL_WAIT_US_MAX: u64 = 600 * SECOND_US;
+const CONFIRM_TIME: &str = "check the date, and run `chatctl cluster confirm-time` as an owner";
 
-/// A problem on one node.
-#[derive(Debug, Serialize, utoipa::ToSchema)]
-pub struct NodeFinding {
-    /// `damage`, `address`, `memory` or `limits`; for the whole team `bots`, `email`, `sign-in`, `invites` or `expiry`.
-    pub check: &'static str,
-    /// Whether something is broken. Otherwise this is a warning.
-    pub failed: bool,
-    /// The problem, in English.
-    pub detail: String,
-    /// Its fix, in English.
-    pub fix: String,
+/// The inputs of the findings that [`Service::watch_findings`] keeps current.
+#[derive(Debug, Default)]
+pub(crate) struct Checks {
+    config_dir: PathBuf,
+    /// The result of the last [`Service::scan`].
+    scanned: Vec<NodeFinding>,
+    reports: HostReports,
 }
 
 impl RequestContext {
-    /// Checks this node for damage, changed addresses, and limits that are near.
+    /// Returns the findings about this node and the team, with the names and errors that only admins may read.
     ///
     /// # Errors
     /// The caller is not an admin.
     pub async fn node_findings(&self, caller: Caller) -> Result<Vec<NodeFinding>, ServiceError> {
         self.require_role(caller, Role::Admin).await?;
         let service = self.service.clone();
-        let findings = spawn_blocking(move || service.findings(caller.account)).await;
-        Ok(findings.map_err(|error| ReadError::Log(error.to_string()))?)
+        let findings = spawn_blocking(move || {
+            service.scan();
+            let state = service.inner.fold.state().clone();
+            let own = service.own_findings(&service.cluster_without_findings(), true);
+            [own, service.team_findings(&state, caller.account)].concat()
+        });
+        Ok(findings.await.map_err(|error| ReadError::Log(error.to_string()))?)
     }
 }
 
 impl Service {
-    fn findings(&self, admin: AccountId) -> Vec<NodeFinding> {
-        let (parts, core) = (&self.inner, self.inner.core.borrow().clone());
-        let state = parts.fold.state().clone();
-        let lost = describe_lost(&state, &parts.history.lost());
-        let addresses = differences(&parts.addresses, &core.config).into_iter();
-        let memory =
-            NodeMemory.available().and_then(|it| memory(it, parts.history.checkpoint_bytes()));
-        lost.map(|lost| damage(&lost, core.config.is_single_node()))
+    fn checks(&self) -> MutexGuard<'_, Checks> {
+        self.shared.checks.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Adds the findings of all nodes, and their keyed checksums.
+    pub(super) fn with_findings(&self, mut view: ClusterView) -> ClusterView {
+        let mut of_hosts = self.own_findings(&view, false);
+        let (checks, now) = (self.checks(), Instant::now());
+        let own_key = checks.reports.get(view.node, now).map(|it| &it.seal_key);
+        for node in view.nodes.iter_mut().filter(|node| node.reachable) {
+            let Some(report) = checks.reports.get(node.id, now) else { continue };
+            // Under another key every checksum differs, and that key is the finding.
+            if Some(&report.seal_key) == own_key {
+                node.config.get_or_insert_default().extend(report.checksums.clone());
+            }
+            if node.id != view.node {
+                of_hosts.extend_from_slice(&report.findings);
+            }
+        }
+        drop(checks);
+        let findings = [cluster::find(&view), self.core_findings(), of_hosts, drift::find(&view)];
+        ClusterView { findings: findings.concat(), ..view }
+    }
+
+    /// Runs the checks that are too costly for each request of the status.
+    fn scan(&self) {
+        let state = self.inner.fold.state().clone();
+        let free = [HostMemory.available(), HostMemory.unthrottled()];
+        let memory = host::memory(self.inner.me.0, free, self.inner.history.checkpoint_bytes());
+        let limits = state.fixed_limits().into_iter().filter_map(limit);
+        self.checks().scanned = limits.chain(memory).collect();
+    }
+
+    fn core_findings(&self) -> Vec<NodeFinding> {
+        let (core, least) = (self.inner.core.borrow().clone(), self.min_delay());
+        let settings = core.config.settings;
+        let delays = [("dead_after", settings.dead_after), ("solo_after", settings.solo_after)];
+        let low = core.storage.room_under_pressure.map(|_| {
+            let detail = "a node's disk is nearly full, so each account has a daily quota";
+            Code::DiskLow.finding(detail, "free up disk space on that host, or enlarge its disk")
+        });
+        delays
             .into_iter()
-            .chain(
-                addresses.map(|it| warning("address", it.to_string(), &wording::address_fix(it))),
-            )
-            .chain(memory)
-            .chain(state.fixed_limits().into_iter().filter_map(limit))
-            .chain(self.team_findings(&state, admin))
-            .chain(self.expiry_finding(&state))
+            .filter_map(|(name, it)| short_delay(name, it, least))
+            .chain(low)
             .collect()
     }
 
-    fn expiry_finding(&self, state: &State) -> Option<NodeFinding> {
-        let is_logged = state.uptime().is_some();
-        let detail = if !is_logged && state.uncertain_since_us().is_some() {
-            "release 0.6.0 has left the time uncertain: newer messages do not expire, and no undo period ends"
-        } else if !self.awaits_confirmation(state) {
-            return None;
-        } else if is_logged {
-            "no date is confirmed: existing messages and files expire only after a whole period of uptime"
-        } else {
-            "below feature level 17, retention waits for a whole period after each restart of the leader"
-        };
-        Some(warning(
-            "expiry",
-            detail.to_owned(),
-            "check the date, and run `chatctl cluster confirm-time` as an owner",
-        ))
+    /// The findings about this node's host and state.
+    fn own_findings(&self, view: &ClusterView, for_admin: bool) -> Vec<NodeFinding> {
+        let (parts, id) = (&self.inner, view.node);
+        let (config, now_us) = (parts.core.borrow().clone().config, parts.clock.cluster_time_us());
+        let mut found = host::find(view, &self.checks().config_dir, now_us);
+        found.extend_from_slice(&self.checks().scanned);
+        found.extend(differences(&parts.addresses, &config).into_iter().map(|it| {
+            Code::AddressChanged.finding(it.to_string(), wording::address_fix(it)).on(id)
+        }));
+        found.extend(self.recheck_finding(for_admin));
+        let (lost, is_leader) = (parts.history.lost(), self.is_leader());
+        let state = parts.fold.state();
+        found.extend(describe_lost(&state, &lost).map(|lost| {
+            let lost = if for_admin { &lost } else { "some messages or files" };
+            damage(id, lost, config.is_single_node())
+        }));
+        found.extend(self.retention_finding(&state, is_leader));
+        found.extend(view.retention_overdue_h.map(|hours| {
+            let fix = format!("downtime does not count: to catch up, {CONFIRM_TIME}");
+            Code::RetentionOverdue.finding(format!("retention is overdue by {hours} h"), fix)
+        }));
+        if self.mailer().is_ok() {
+            let oldest_us = state.waiting_mails(now_us).next().map(|(_, mail)| mail.created_us);
+            let waited_us = oldest_us.map_or(0, |it| now_us.saturating_sub(it));
+            found.extend(mail_queue(state.settings().email_paused, waited_us));
+            found.extend(state.alert_recipients().next().is_none().then(|| {
+                let detail = "no owner has a confirmed e-mail address, so nobody gets alerts";
+                Code::NoAlertRecipient.finding(detail, "add one in your account settings")
+            }));
+        }
+        found
+    }
+
+    fn recheck_finding(&self, for_admin: bool) -> Option<NodeFinding> {
+        let sso = self.sso().ok()?;
+        let error = sso.recheck_error.lock().unwrap_or_else(PoisonError::into_inner).clone()?;
+        let detail =
+            if for_admin { &error } else { "a recheck at the single sign-on provider has failed" };
+        let fix = "nobody loses access while the check fails; check the provider and [sso]";
+        Some(Code::RecheckFailing.finding(detail, fix).on(self.inner.me.0))
+    }
+
+    fn retention_finding(&self, state: &State, is_leader: bool) -> Option<NodeFinding> {
+        if state.uptime().is_some() {
+            let detail = "no date is confirmed: existing messages and files expire only after a whole period of uptime";
+            return self
+                .awaits_confirmation(state)
+                .then(|| Code::RetentionUnconfirmed.finding(detail, CONFIRM_TIME));
+        }
+        if state.uncertain_since_us().is_some() {
+            let detail = "release 0.6.0 has left the time uncertain: newer messages do not expire, and no undo period ends";
+            return Some(Code::RetentionPaused.finding(detail, CONFIRM_TIME));
+        }
+        let detail = "below feature level 17, retention waits for a whole period after each restart of the leader";
+        (is_leader && self.awaits_confirmation(state))
+            .then(|| Code::RetentionUnconfirmed.finding(detail, CONFIRM_TIME).on(self.inner.me.0))
     }
 }
 
@@ -101,42 +175,49 @@ pub(super) fn describe_lost(state: &State, lost: &IndexSet) -> Option<String> {
     (!items.is_empty()).then(|| items.join(", "))
 }
 
-fn damage(lost: &str, is_single_node: bool) -> NodeFinding {
+fn damage(id: u64, lost: &str, is_single_node: bool) -> NodeFinding {
     let first = if is_single_node {
         ""
     } else {
         "start any node that is down, which repairs it. Otherwise, "
     };
-    NodeFinding {
-        check: "damage",
-        failed: true,
-        detail: format!(
-            "the disk cannot read {lost}, and no running node has a copy; new backups may lack that"
-        ),
-        fix: format!(
-            "{first}keep your last complete backup, and have each such message deleted by its author or with `chatctl delete \
-             --everyone ID`. `{PROGRAM} recover` copies all other data to a new disk"
-        ),
-    }
+    let detail = format!(
+        "the disk of node {id} cannot read {lost}, and no running node has a copy; new backups may lack that, and \
+         while a history file has read errors, the erasure of deleted content in it waits"
+    );
+    let fix = format!(
+        "{first}keep your last complete backup, and have each such message deleted by its author or with `chatctl delete \
+         --everyone ID`. `{PROGRAM} recover` copies all other data to a new disk"
+    );
+    Code::ContentDamaged.finding(detail, fix).on(id).failed_if(true).without_command()
 }
 
-fn memory(available: u64, checkpoint_bytes: u64) -> Option<NodeFinding> {
-    let wanted = checkpoint_bytes * MEMORY_PER_CHECKPOINT_BYTE + MEMORY_BYTES_MIN;
-    let (has, needs) = (format_size(available), format_size(wanted));
-    let detail =
-        format!("{has} of memory are available, and a state of this size should have {needs}");
-    (available < wanted)
-        .then(|| warning("memory", detail, "add memory before checkpoints fail their check"))
+/// Older releases accepted delays that the heartbeat cannot support.
+fn short_delay(name: &str, delay: Micros, least: Micros) -> Option<NodeFinding> {
+    (delay < least).then(|| {
+        Code::DelayTooShort.finding(
+            format!("{name} is {} ms, so healthy nodes can count as failed", delay.0 / 1_000),
+            format!("run `chatctl cluster set {name} {}ms`, or choose more", least.0 / 1_000),
+        )
+    })
+}
+
+fn mail_queue(is_paused: bool, waited_us: u64) -> Option<NodeFinding> {
+    if is_paused {
+        let detail = "e-mail is paused, as it is after a restore, so owners get no alerts";
+        let fix = "to resume, run `chatctl admin settings --email on`";
+        return Some(Code::MailPaused.finding(detail, fix));
+    }
+    (waited_us > MAIL_WAIT_US_MAX).then(|| {
+        let fix = "run `chatctl admin email` for the relay's response";
+        Code::MailDelayed.finding("a mail has waited for more than 10 minutes", fix)
+    })
 }
 
 fn limit(Usage { what, used, limit }: Usage) -> Option<NodeFinding> {
     let detail = format!("the team has {used} of {limit} supported {what}");
     let fix = "see \"Fixed limits\" in the manual's page on sizing";
-    (used >= limit / 100 * USED_PERCENT_MAX).then(|| warning("limits", detail, fix))
-}
-
-fn warning(check: &'static str, detail: String, fix: &str) -> NodeFinding {
-    NodeFinding { check, failed: false, detail, fix: fix.to_owned() }
+    (used >= limit / 100 * USED_PERCENT_MAX).then(|| Code::LimitNear.finding(detail, fix))
 }
 
 #[cfg(test)]
@@ -144,9 +225,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn warnings_begin_before_memory_or_a_limit_runs_out() {
+    fn warnings_begin_before_a_limit_runs_out() {
         let warns = |used| limit(Usage { what: "files", used, limit: 1_000 }).is_some();
         assert_eq!([799, 800].map(warns), [false, true]);
-        assert_eq!([3, 5].map(|gib: u64| memory(gib << 30, 1 << 30).is_some()), [true, false]);
+    }
+
+    #[test]
+    fn a_stored_delay_below_the_minimum_is_found() {
+        let found =
+            |ms| short_delay("dead_after", Micros::from_millis(ms), Micros::from_millis(200));
+        assert_eq!(found(1).unwrap().command.unwrap(), "chatctl cluster set dead_after 200ms");
+        assert_eq!(found(200), None);
+    }
+
+    #[test]
+    fn a_pause_explains_a_long_wait_of_mail() {
+        assert_eq!(mail_queue(false, MAIL_WAIT_US_MAX), None);
+        assert_eq!(mail_queue(false, MAIL_WAIT_US_MAX + 1).unwrap().code, "mail_delayed");
+        assert_eq!(mail_queue(true, MAIL_WAIT_US_MAX + 1).unwrap().code, "mail_paused");
     }
 }

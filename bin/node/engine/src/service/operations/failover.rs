@@ -11,7 +11,7 @@ use crate::service::{Caller, ChangeError, Kind, RequestContext, Service, Service
 
 impl Service {
     /// The shortest `dead_after` or `solo_after` that the nodes' heartbeats support.
-    fn min_delay(&self) -> Micros {
+    pub(super) fn min_delay(&self) -> Micros {
         let reported_ms = self.inner.reports.slowest_heartbeat_ms();
         let heartbeat = reported_ms.map(|ms| Micros(ms.saturating_mul(1_000)));
         Settings::min_delay(heartbeat.unwrap_or_else(|| Timing::default().heartbeat))

@@ -26,6 +26,10 @@ impl Service {
     /// Returns the cluster status as this node sees it.
     #[must_use]
     pub fn cluster(&self) -> ClusterView {
+        self.with_findings(self.cluster_without_findings())
+    }
+
+    pub(super) fn cluster_without_findings(&self) -> ClusterView {
         let core = self.inner.core.borrow().clone();
         let seal_keys: Vec<_> = self.inner.fold.state().seal_keys().iter().map(key_name).collect();
         let uncertain_us = {
@@ -51,6 +55,7 @@ impl Service {
                 Some(PublicCertificate { expires, chain_complete: chain.is_complete })
             }),
             node_certificate_expires: certificates.own_expiry_s().and_then(rfc3339_seconds),
+            ca_expires: certificates.ca_expiry_s().and_then(rfc3339_seconds),
             acme: self.acme_status().clone(),
             sealed_with: seal_keys.first().cloned(),
             seal_keys,

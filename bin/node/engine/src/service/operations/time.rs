@@ -39,7 +39,7 @@ impl Service {
     pub(crate) fn awaits_confirmation(&self, state: &State) -> bool {
         let local = self.shared.uptime.local();
         let time = ExpiryTime { local: Some(&local), ..self.inner.clock.aging_us().into() };
-        (state.uptime().is_some() || self.is_leader()) && state.awaits_confirmation(time)
+        state.awaits_confirmation(time)
     }
 }
 

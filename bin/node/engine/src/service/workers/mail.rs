@@ -69,7 +69,7 @@ impl Service {
         *last = reason;
     }
 
-    async fn deliver_mail(&self, mail: &Mail) -> Result<Attempt, ServiceError> {
+    pub(super) async fn deliver_mail(&self, mail: &Mail) -> Result<Attempt, ServiceError> {
         let failure = self.mailer()?.transport.send(Some(mail)).await.err();
         let fault = failure.as_ref().map(|it| it.fault);
         self.metrics().email.count_attempt(fault);

@@ -8,7 +8,7 @@ use smtp::{Address, Mail};
 use crate::{
     clock::utc::rfc3339,
     service::{
-        Service,
+        NodeFinding, Service,
         features::{
             link::Link,
             push::notification::{self, Language, one_line},
@@ -19,6 +19,8 @@ use crate::{
 /// Conversations that one notification lists.
 pub(crate) const CONVERSATIONS_MAX: usize = 20;
 const NAME_CHARS_MAX: usize = 64;
+/// A finding may quote another server's error.
+const FINDING_CHARS_MAX: usize = 900;
 
 /// The subject and the text of a mail.
 pub(crate) struct Text {
@@ -212,6 +214,30 @@ impl Writer {
             ),
         );
         Text { subject, body }
+    }
+
+    /// An alert to an owner. Its findings are in English, like the manual and the commands that they refer to.
+    pub(crate) fn alert(&self, findings: &[NodeFinding]) -> Text {
+        let Self { team, address, .. } = self;
+        let (subject, lead, label, end) = self.choose(
+            (
+                format!("[{team}] The chat servers need attention"),
+                format!("The servers of {team} report these problems:"),
+                "Fix",
+                "Owners get this e-mail at most once a day, until the problems are fixed. Current status:",
+            ),
+            (
+                format!("[{team}] Die Chatserver müssen gewartet werden"),
+                format!("Die Server von {team} melden diese Probleme:"),
+                "Lösung",
+                "Du erhältst diese E-Mail höchstens einmal am Tag, bis die Probleme behoben sind. Aktueller Status:",
+            ),
+        );
+        let items = findings.iter().map(|NodeFinding { code, detail, fix, .. }| {
+            format!("- {} ({code})\n  {label}: {fix}", one_line(detail, FINDING_CHARS_MAX))
+        });
+        let items = Vec::from_iter(items).join("\n\n");
+        Text { subject, body: format!("{lead}\n\n{items}\n\n{end}\n{address}/#/cluster\n") }
     }
 
     /// A notification of `missed`, and of further conversations if `count` is greater.

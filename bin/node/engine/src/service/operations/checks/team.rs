@@ -1,4 +1,5 @@
 //! The bots, mails, sign-ins and invites that do not work. These findings come from the state, so all nodes agree.
+//! They name people, so they are not in the cluster status.
 
 use chat::{
     AccountId, State,
@@ -6,7 +7,7 @@ use chat::{
     problems::{Problem, REFUSED},
 };
 
-use super::{NodeFinding, warning};
+use super::{Code, NodeFinding};
 use crate::{clock::utc::rfc3339, service::Service};
 
 /// The findings of one check that are named. One more line counts the others.
@@ -48,10 +49,10 @@ impl Service {
             Some(describe(&format!("invite {} does not work", it.id), it.problem?))
         });
         [
-            findings("bots", "chatctl bots", bots),
-            findings("email", "chatctl admin email", mails),
-            findings("sign-in", "chatctl users --state problem", people),
-            findings("invites", "chatctl admin invites", invites),
+            findings(Code::BotProblem, "chatctl bots", bots),
+            findings(Code::MailProblem, "chatctl admin email", mails),
+            findings(Code::SignInProblem, "chatctl users --state problem", people),
+            findings(Code::InviteProblem, "chatctl admin invites", invites),
         ]
         .into_iter()
         .flatten()
@@ -76,15 +77,15 @@ fn webhook(bot: &BotView) -> Option<(String, &'static str)> {
 }
 
 fn findings(
-    check: &'static str,
+    code: Code,
     list: &str,
     mut all: impl Iterator<Item = (String, &'static str)>,
 ) -> Vec<NodeFinding> {
     let mut named: Vec<_> =
-        all.by_ref().take(NAMED_MAX).map(|(detail, fix)| warning(check, detail, fix)).collect();
+        all.by_ref().take(NAMED_MAX).map(|(detail, fix)| code.finding(detail, fix)).collect();
     let more = all.count();
     named.extend((more > 0).then(|| {
-        warning(check, format!("{more} more problems with {check}"), &format!("run `{list}`"))
+        code.finding(format!("{more} more problems with {}", code.check()), format!("run `{list}`"))
     }));
     named
 }
@@ -96,7 +97,10 @@ mod tests {
     #[test]
     fn findings_beyond_the_limit_are_counted() {
         let last = |count| {
-            findings("bots", "", (0..count).map(|_| ("a".to_owned(), ""))).pop().unwrap().detail
+            findings(Code::BotProblem, "", (0..count).map(|_| ("a".to_owned(), "")))
+                .pop()
+                .unwrap()
+                .detail
         };
         assert_eq!([NAMED_MAX, NAMED_MAX + 2].map(last), ["a", "2 more problems with bots"]);
     }
