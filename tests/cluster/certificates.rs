@@ -3,7 +3,7 @@
 mod public;
 #[cfg(target_os = "linux")]
 mod reload;
-mod renewal;
+pub(crate) mod renewal;
 
 use std::path::Path;
 

@@ -18,6 +18,7 @@
 //! - `disk_copies`: cloned and rolled-back data directories lose nothing
 //! - `fencing`: fence commands take turns, are killed as a group, and are tested by a drill
 //! - `files`: attachments in uploads, backups, checkpoints and erasure
+//! - `findings`: one node's problems show in the status, the metrics and `chatctl` on the others
 //! - `fold_bugs`: a fatal entry, an invalid checkpoint or an unreadable message costs nothing else
 //! - `forks`: a restored disk or a faulty fence forks the history; the two histories are never mixed
 //! - `gateway`: a client protocol other than HTTP
@@ -69,6 +70,7 @@ mod diagnostics;
 mod disk_copies;
 mod fencing;
 mod files;
+mod findings;
 mod fold_bugs;
 mod forks;
 mod gateway;

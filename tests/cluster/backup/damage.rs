@@ -72,6 +72,9 @@ async fn a_single_node_saves_and_erases_everything_else() {
         let lost = format!("message {text} by @owner, an attachment of message {file} by @owner");
         assert!(printed.contains(&lost), "{printed}");
     }
+    let status = cli.expect(0, &["cluster", "status"]);
+    assert!(status.contains("erasure of deleted content in it waits"), "{status}");
+    assert!(!status.contains("@owner"), "members can read this: {status}");
     assert_eq!(fs::read(path("backup")).unwrap(), b"the last complete one");
     let mut new = Cluster::restore(PROGRAMS, 1, path("backup.incomplete").as_ref());
     new.spawn_all().await;

@@ -24,7 +24,7 @@ const EXPIRY: &str = "holdfast_certificate_expiry_timestamp_seconds{certificate=
 const DAY_S: u64 = 86_400;
 
 /// Replaces a node's certificate with one that expires at this time.
-fn shorten_certificate(cluster: &Cluster, id: u64, expires_s: u64) {
+pub(crate) fn shorten_certificate(cluster: &Cluster, id: u64, expires_s: u64) {
     let config = Config::read(&cluster.node_dir(id).join("node.toml")).unwrap();
     let cluster_id = node::certs::check_node_certificate(&config, None).unwrap().cluster;
     let key = |path: &Path| KeyPair::from_pem(&fs::read_to_string(path).unwrap()).unwrap();

@@ -73,11 +73,15 @@ impl Client {
         private: bool,
         topic: Option<&str>,
     ) -> Result<Channel, ClientError> {
-        let derived: Value =
+        #[derive(Deserialize)]
+        struct Derived {
+            name: String,
+        }
+        let derived: Derived =
             self.get(vec!["channel-name"], vec![("title", title.to_owned())]).await?;
         let topic = topic.unwrap_or_default();
         let body =
-            json!({"name": derived["name"], "title": title, "private": private, "topic": topic});
+            json!({"name": derived.name, "title": title, "private": private, "topic": topic});
         self.write(Method::POST, vec!["channels"], Some(body), IdempotencyKey::Fresh).await?.json()
     }
 

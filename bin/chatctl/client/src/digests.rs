@@ -26,34 +26,7 @@ pub struct BodyDigest {
     pub corrupt: Option<u64>,
 }
 
-/// A problem that a node has found in itself.
-#[derive(Clone, Debug, Deserialize, Eq, PartialEq)]
-#[non_exhaustive]
-pub struct NodeFinding {
-    /// The name of the check, such as `damage`.
-    pub check: String,
-    /// Whether something is broken. Otherwise this is a warning.
-    pub failed: bool,
-    /// The problem, in English.
-    pub detail: String,
-    /// Its fix, in English.
-    pub fix: String,
-}
-
 impl Client {
-    /// Returns the problems of the responding node. Use [`Client::only`] to choose the node.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
-    pub async fn node_findings(&self) -> Result<Vec<NodeFinding>, ClientError> {
-        #[derive(Deserialize)]
-        struct NodeFindings {
-            findings: Vec<NodeFinding>,
-        }
-        let all: NodeFindings = self.get(vec!["admin", "cluster", "findings"], Vec::new()).await?;
-        Ok(all.findings)
-    }
-
     /// Returns the responding node's state hash at `index`, once it has applied that index.
     ///
     /// # Errors

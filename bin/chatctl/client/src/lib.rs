@@ -62,6 +62,7 @@ mod events;
 mod export;
 mod file_quota;
 mod files;
+mod findings;
 mod group_dms;
 mod guests;
 mod hooks;
@@ -106,10 +107,10 @@ mod users;
 pub use self::{
     account::*, activity::*, audit::*, avatars::*, backup::*, bots::*, cards::*, channels::*,
     claim_links::*, client::*, cluster::*, conversations::*, digests::*, email::*, emoji::*,
-    error::*, events::*, file_quota::*, files::*, group_dms::*, guests::*, hooks::*, import::*,
-    invites::*, link_previews::*, load::*, messages::*, pagination::*, passwords::*, pins::*,
-    preferences::*, presence::*, probe::*, push::*, reactions::*, read_markers::*, saved::*,
-    scheduled::*, search::*, second_factor::*, secret::*, sessions::*, settings::*,
+    error::*, events::*, file_quota::*, files::*, findings::*, group_dms::*, guests::*, hooks::*,
+    import::*, invites::*, link_previews::*, load::*, messages::*, pagination::*, passwords::*,
+    pins::*, preferences::*, presence::*, probe::*, push::*, reactions::*, read_markers::*,
+    saved::*, scheduled::*, search::*, second_factor::*, secret::*, sessions::*, settings::*,
     slash_commands::*, sso::*, stream::*, threads::*, tokens::*, undo::*, usage::*, user_groups::*,
     users::*,
 };

@@ -13,6 +13,7 @@ use crate::{
     args::{ChannelName, Name, RetentionPeriod},
     command::group_dm::participants,
     confirm::confirm_name,
+    fields::ChannelFields,
     output::{account_name, format_retention, guest_mark, visible_line},
 };
 
@@ -170,18 +171,18 @@ fn text(channel: &Channel) -> String {
         None | Some("") => String::new(),
         Some(topic) => format!(": {}", visible_line(topic)),
     };
-    let is_archived = channel.more.get("archived") == Some(&Value::Bool(true));
-    let archived = if is_archived { " (archived)" } else { "" };
-    let retention = channel.more.get("retention").and_then(Value::as_u64);
-    let retention = retention.map_or(String::new(), |retention| {
+    let fields = ChannelFields::from(&channel.more);
+    let archived = if fields.archived { " (archived)" } else { "" };
+    let retention = fields.retention.map_or(String::new(), |retention| {
         format!(" (retention {})", format_retention(Some(retention)))
     });
-    let is_announcement = channel.more.get("posting").is_some_and(|who| who == "moderators");
+    let is_announcement = fields.posting.is_some_and(|who| who == "moderators");
     let posting = if is_announcement { " (announcements)" } else { "" };
-    let has_guests = channel.more.get("has_guests") == Some(&Value::Bool(true));
-    let guests = if has_guests { " (has guests)" } else { "" };
-    let title = channel.more.get("title").and_then(Value::as_str);
-    let title = title.map_or(String::new(), |title| format!(" \"{}\"", visible_line(title)));
+    let guests = if fields.has_guests { " (has guests)" } else { "" };
+    let title = fields
+        .title
+        .as_deref()
+        .map_or(String::new(), |title| format!(" \"{}\"", visible_line(title)));
     let name = participants(&channel.more).map_or_else(
         || format!("#{}{title}{private}{posting}", visible_line(&channel.name)),
         |people| format!("{people} (group DM)"),

@@ -1,13 +1,14 @@
 //! `cluster`: the subcommands for operators, and their dispatch.
 
-pub(super) mod failover;
+mod failover;
 pub(super) mod health;
-pub(super) mod level;
+mod level;
 pub(super) mod links;
-mod membership;
-pub(super) mod secrets;
+pub(super) mod membership;
+pub(super) mod older_nodes;
+mod secrets;
 pub(super) mod status;
-pub(super) mod time;
+mod time;
 mod verify;
 
 use clap::Subcommand;
@@ -37,7 +38,7 @@ pub(crate) enum ClusterCommand {
     Add(membership::AddArgs),
     /// Permanently remove a node
     #[command(
-        after_help = "Example:\n  chatctl cluster remove 2\n  chatctl cluster remove 2 --yes"
+        after_help = "Example:\n  chatctl cluster remove 2\n  chatctl cluster remove 2 --yes\n\nWipe the removed host: if it holds ca.key, it can pose as any node."
     )]
     Remove(membership::RemoveArgs),
     /// Re-admit a node that lost its disk, with the same id and addresses

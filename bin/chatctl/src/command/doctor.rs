@@ -1,18 +1,11 @@
 //! `doctor`: diagnostics, with one line per check and a suggested fix.
 //!
-//! Every endpoint is probed first, which needs no login. Then the cluster status is checked.
+//! Every endpoint is probed first, which needs no login. Then the findings of the nodes are listed.
 
-mod acme;
-mod backups;
-mod certificates;
 mod email;
-mod failover;
-mod forks;
-mod links;
-mod seal_keys;
+mod findings;
+mod passed;
 mod sso;
-mod timestamps;
-mod upkeep;
 mod views;
 
 use futures_util::future::join_all;
@@ -20,13 +13,10 @@ use jiff::{SignedDuration, Timestamp};
 use serde::Serialize;
 
 use self::views::NodeView;
-use super::cluster::{
-    self,
-    health::{FullDisks, Health},
-};
+use super::cluster::{self, health::Health, membership::is_voter, older_nodes::RENEW};
 use crate::{
     ClientError, ClusterStatus, Endpoint, Finding, Me, Probe, app::App, connect_error_hint,
-    output::visible_line,
+    fields::StatusFields, output::visible_line,
 };
 
 /// Warn if a certificate has fewer days left.
@@ -47,7 +37,7 @@ enum Verdict {
 /// One line of the report.
 #[derive(Debug, Serialize)]
 struct CheckResult {
-    check: &'static str,
+    check: String,
     verdict: Verdict,
     /// The endpoint or node checked, or the cluster.
     subject: String,
@@ -55,11 +45,17 @@ struct CheckResult {
     /// The suggested fix. The JSON key is frozen.
     #[serde(rename = "mend")]
     fix: Option<String>,
+    /// Only a node's finding has a code and a severity.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    code: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    severity: Option<String>,
 }
 
 impl CheckResult {
-    fn new(check: &'static str, subject: &str, verdict: Verdict, detail: String) -> Self {
-        Self { check, verdict, subject: subject.to_owned(), detail, fix: None }
+    fn new(check: &str, subject: &str, verdict: Verdict, detail: String) -> Self {
+        let (check, subject) = (check.to_owned(), subject.to_owned());
+        Self { check, verdict, subject, detail, fix: None, code: None, severity: None }
     }
 
     fn fix(mut self, fix: impl Into<String>) -> Self {
@@ -80,7 +76,7 @@ pub(super) async fn doctor(app: &App) -> Result<(), ClientError> {
     let probes = join_all(endpoints.iter().map(|endpoint| client.probe(endpoint))).await;
     let is_up = |probe: &Probe| matches!(probe.answer, Some(Ok(_)));
     let reached = probes.iter().filter(|probe| is_up(probe)).count();
-    let acme_name = acme::name_if_needed(app, &probes).await;
+    let acme_name = acme_name(app, &probes).await;
     for (endpoint, probe) in endpoints.iter().zip(&probes) {
         // With default endpoints, one that responds is enough.
         let is_guess = app.config.is_default && app.user().is_err() && reached > 0;
@@ -104,6 +100,16 @@ pub(super) async fn doctor(app: &App) -> Result<(), ClientError> {
     sso::check(client, ready.collect()).await.iter().try_for_each(|line| report.add(line))?;
     cluster_checks(&mut report).await?;
     report.conclude()
+}
+
+/// The name that the cluster has an ACME certificate for. It is requested only if a probe saw a certificate that
+/// would cause a warning.
+async fn acme_name(app: &App, probes: &[Probe]) -> Option<String> {
+    let mut expiries = probes.iter().filter_map(|probe| probe.expires.as_ref()?.as_ref().ok());
+    expiries
+        .find(|expires| certificate("", **expires, Timestamp::now()).verdict != Verdict::Pass)?;
+    let acme = app.client().ok()?.cluster().await.ok()?.acme()?;
+    acme.issued.then_some(acme.name)
 }
 
 /// The permanent connection error that the probe hit, if any.
@@ -135,7 +141,7 @@ impl DoctorReport<'_> {
         let mut text = format!(
             "{}  {:<8}  {subject:<width$}  {}",
             self.app.output.bold(verdict),
-            line.check,
+            visible_line(&line.check),
             visible_line(&line.detail),
             width = self.width,
         );
@@ -219,10 +225,8 @@ fn certificate(subject: &str, expires: Timestamp, now: Timestamp) -> CheckResult
     let days = expires.duration_since(now).as_secs().div_euclid(SECONDS_PER_DAY);
     let detail = format!("the certificate chain is valid for {days} more days");
     if days < EXPIRY_DAYS_WARN {
-        CheckResult::new("tls", subject, Verdict::Warn, detail).fix(
-            "run `node certs renew --dir DIR` and copy each node.pem to its host, which reloads it; if a proxy \
-             serves this address, renew the proxy's certificate",
-        )
+        CheckResult::new("tls", subject, Verdict::Warn, detail)
+            .fix(format!("{RENEW}; if a proxy serves this address, renew the proxy's certificate"))
     } else {
         CheckResult::new("tls", subject, Verdict::Pass, detail)
     }
@@ -265,43 +269,23 @@ async fn cluster_checks(report: &mut DoctorReport<'_>) -> Result<(), ClientError
                 return Ok(());
             }
             report.add(&versions(&state.status))?;
-            let checks = [disks, timestamps::frozen];
-            for line in checks.iter().filter_map(|check| check(&state.status)) {
-                report.add(&line)?;
-            }
             let (views, unchecked) = views::collect(client, &state.status).await;
-            let now = Timestamp::now();
+            let is_admin = matches!(&*role, "owner" | "admin");
+            let nodes = if is_admin { views::connect(client, &views).await } else { Vec::new() };
+            let findings = findings::collect(&state.status, &views, &nodes).await;
             let lines = [
                 Vec::from_iter(unchecked),
-                certificates::check(&views, now),
-                links::check(&state.status),
-                seal_keys::check(&state.status),
-                upkeep::check(&state.status),
-                acme::check(&state.status, &views),
-                backups::check(&state.status, &views, now),
+                passed::lines(&state.status, &views, &findings),
+                email::check(&nodes).await,
+                sso::check_offboarding(&nodes).await,
+                Vec::from_iter(unscheduled_backups(&state.status, &views)),
+                findings,
+                vec![quorum(&state)],
             ];
             lines.iter().flatten().try_for_each(|line| report.add(line))?;
-            for line in forks::lines(&state.status) {
-                report.add(&line)?;
-            }
-            failover::check_nodes(&state.status).iter().try_for_each(|line| report.add(line))?;
-            report.add(&quorum(&state))?;
-            if state.outage().is_some() {
+            if !is_admin {
                 return Ok(());
             }
-            if matches!(&*role, "owner" | "admin") {
-                let nodes = views::connect(client, &views).await;
-                let lines = [
-                    email::check(&nodes, now).await,
-                    sso::check_offboarding(&nodes).await,
-                    upkeep::check_rollback(&nodes).await,
-                    upkeep::node_findings(&nodes).await,
-                ];
-                lines.iter().flatten().try_for_each(|line| report.add(line))?;
-            }
-            // Only owners and admins can read or change the settings.
-            let delays = client.cluster_settings().await.map(|all| failover::check_delays(&all));
-            delays.iter().flatten().try_for_each(|line| report.add(line))?;
             let notice = client.team_settings().await.ok().and_then(|reported| reported.notice);
             notice.map_or(Ok(()), |notice| report.add(&settings_notice(notice)))
         }
@@ -333,19 +317,15 @@ fn settings_notice(notice: String) -> CheckResult {
         .fix("to allow sign-ups: chatctl admin settings --registration open")
 }
 
-/// The disk space check; `None` if no node reports disk space.
-fn disks(status: &ClusterStatus) -> Option<CheckResult> {
-    let line = |verdict, detail| CheckResult::new("disk", "cluster", verdict, detail);
-    match cluster::health::full(status) {
-        Some(full) => {
-            let verdict = if full.rejects_messages { Verdict::Fail } else { Verdict::Warn };
-            Some(line(verdict, full.what()).fix(FullDisks::FIX))
-        }
-        None if status.nodes.iter().any(|node| node.more.contains_key("room")) => {
-            Some(line(Verdict::Pass, "every running node has enough free space".to_owned()))
-        }
-        None => None,
-    }
+/// This is advice and no finding, because the team may take its backups with `chatctl backup`.
+fn unscheduled_backups(status: &ClusterStatus, views: &[NodeView]) -> Option<CheckResult> {
+    let nodes = if views.len() < status.nodes.len() { "no node that responded" } else { "no node" };
+    let mut statuses = views.iter().map(|view| &view.status).chain([status]);
+    statuses.all(|it| it.backup().is_none()).then(|| {
+        let detail = format!("{nodes} takes scheduled backups");
+        CheckResult::new("backup", "cluster", Verdict::Warn, detail)
+            .fix("set backup.dir in node.toml, unless you run `chatctl backup` regularly")
+    })
 }
 
 fn versions(status: &ClusterStatus) -> CheckResult {
@@ -363,7 +343,7 @@ fn versions(status: &ClusterStatus) -> CheckResult {
     match all.as_slice() {
         [one] if *one == own => line(Verdict::Pass, format!("every node and chatctl: {one}")),
         [one] => line(Verdict::Warn, format!("every node: {one}, chatctl: {own}"))
-            .fix("use the same chatctl version as the nodes"),
+            .fix("use the same chatctl version as the nodes, or some warnings may be missing"),
         many => {
             line(Verdict::Warn, format!("the nodes run different versions: {}", many.join(", ")))
                 .fix("upgrade the nodes to the newest version, one at a time")
@@ -379,13 +359,18 @@ fn quorum(state: &Health) -> CheckResult {
     let status = &state.status;
     let leader = status.leader.map_or_else(String::new, |leader| format!("leader node {leader}, "));
     let detail = format!("{leader}{}", cluster::status::survives(status));
-    if status.more.contains_key("forks") {
-        line(Verdict::Warn, detail).fix("see `history` above")
-    } else if let Some(fix) = links::redundancy_fix(status) {
-        line(Verdict::Warn, detail).fix(fix)
+    let fix = if !StatusFields::from(&status.more).forks.is_empty() {
+        "see `history` above"
+    } else if status.problems().iter().any(|problem| problem.cause != "process") {
+        "see `network` or `disk` above"
+    } else if status.nodes.iter().any(|node| !node.reachable) {
+        "start the nodes that are down"
+    } else if !status.nodes.iter().all(is_voter) {
+        "not every node is a voter: `chatctl cluster status` shows how far they have caught up"
     } else {
-        line(Verdict::Pass, detail)
-    }
+        return line(Verdict::Pass, detail);
+    };
+    line(Verdict::Warn, detail).fix(fix)
 }
 
 #[cfg(test)]
@@ -409,7 +394,7 @@ mod tests {
         for line in &lines {
             assert_eq!(line.fix.is_some(), line.verdict != Verdict::Pass, "{line:?}");
         }
-        lines.iter().map(|line| (line.check, line.verdict)).collect()
+        lines.into_iter().map(|line| (&*line.check.leak(), line.verdict)).collect()
     }
 
     #[test]
@@ -477,18 +462,19 @@ mod tests {
     }
 
     #[test]
-    fn full_disks_fail_when_nothing_can_be_sent() {
-        let status = |levels: [&str; 3]| -> ClusterStatus {
-            let nodes: Vec<_> = (1..=3)
-                .zip(levels)
-                .map(|(id, disk_space)| serde_json::json!({"id": id, "reachable": true, "room": disk_space}))
-                .collect();
-            let cluster = serde_json::json!({"cluster": "x", "leader": 1, "nodes": nodes});
-            serde_json::from_value(cluster).unwrap()
+    fn a_running_node_that_does_not_vote_is_a_warning() {
+        let fix = |part| {
+            let nodes = serde_json::json!([{"id": 2, "reachable": true, "part": part}]);
+            let status = serde_json::json!({"cluster": "x", "leader": 1, "nodes": nodes});
+            quorum(&Health::from_status(serde_json::from_value(status).unwrap())).fix
         };
-        let verdict = |levels| disks(&status(levels)).unwrap().verdict;
-        assert_eq!(verdict(["enough"; 3]), Verdict::Pass);
-        assert_eq!(verdict(["enough", "enough", "none"]), Verdict::Warn);
-        assert_eq!(verdict(["low"; 3]), Verdict::Fail);
+        assert!(fix("known").unwrap().starts_with("not every node is a voter"));
+        assert_eq!(fix("voter"), None);
+    }
+
+    #[test]
+    fn a_cluster_without_a_schedule_gets_a_hint() {
+        let status = serde_json::from_str(r#"{"cluster":"x"}"#).unwrap();
+        assert!(unscheduled_backups(&status, &[]).unwrap().fix.unwrap().contains("backup.dir"));
     }
 }

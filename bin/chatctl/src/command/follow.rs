@@ -6,7 +6,10 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use crate::{
-    Client, ClientError, Event, EventKind, HistoryQuery, Target, app::App, output::visible_line,
+    Client, ClientError, Event, EventKind, HistoryQuery, Target,
+    app::App,
+    fields::{ChannelFields, ReactionFields},
+    output::visible_line,
 };
 
 /// Access errors, each with its conversation.
@@ -81,7 +84,7 @@ async fn check_access(client: &Client, target: &Target) -> Result<(), ClientErro
     let newest = HistoryQuery { limit: Some(1), ..HistoryQuery::default() };
     client.history(target, newest).await?;
     let Target::Channel(name) = target else { return Ok(()) };
-    if client.channel(name).await?.more.get("member") != Some(&Value::Bool(false)) {
+    if ChannelFields::from(&client.channel(name).await?.more).member != Some(false) {
         return Ok(());
     }
     Err(ClientError::Refused {
@@ -124,9 +127,8 @@ fn show(app: &App, event: &Event, wanted: &[String]) -> Result<(), ClientError> 
 }
 
 fn reaction(app: &App, event: &Event, wanted: &[String]) -> Result<(), ClientError> {
-    let field = |key: &str| event.more.get(key).and_then(Value::as_str).unwrap_or_default();
-    let conversation = field("conversation");
-    if !wanted.is_empty() && !wanted.iter().any(|wanted| wanted == conversation) {
+    let ReactionFields { id, conversation, emoji, given } = (&event.more).into();
+    if !wanted.is_empty() && !wanted.contains(&conversation) {
         return Ok(());
     }
     if app.output.is_json() {
@@ -137,10 +139,8 @@ fn reaction(app: &App, event: &Event, wanted: &[String]) -> Result<(), ClientErr
         return app.output.item(&object, "");
     }
     let user = visible_line(event.user.as_deref().unwrap_or_default());
-    let (id, conversation) = (visible_line(field("id")), visible_line(conversation));
-    let emoji = visible_line(field("emoji"));
-    let is_added = event.more.get("given") == Some(&Value::Bool(true));
-    let what = if is_added {
+    let [id, conversation, emoji] = [id, conversation, emoji].map(|it| visible_line(&it));
+    let what = if given {
         format!("reacted with {emoji}")
     } else {
         format!("removed the reaction {emoji}")

@@ -7,7 +7,7 @@ use holdfast_client::Target;
 use serde_json::{Map, Value};
 
 use super::inbox::all_conversations;
-use crate::{ClientError, app::App, args::Name, output::visible_line};
+use crate::{ClientError, app::App, args::Name, fields::ConversationFields, output::visible_line};
 
 #[derive(Args, Debug)]
 pub(crate) struct GroupArgs {
@@ -53,9 +53,7 @@ impl Recipients {
         let others = users.iter().map(|user| user.to_ascii_lowercase()).filter(|user| *user != me);
         let wanted: BTreeSet<_> = others.collect();
         let has_them = |fields: &Map<String, Value>| {
-            let people = fields
-                .get("people")
-                .and_then(|it| serde_json::from_value::<BTreeSet<String>>(it.clone()).ok());
+            let people = ConversationFields::from(fields).people.map(BTreeSet::from_iter);
             people.as_ref() == Some(&wanted)
         };
         let group = all_conversations(client).await?.into_iter().find(|it| has_them(&it.more));
@@ -81,7 +79,7 @@ pub(super) async fn open(app: &App, args: GroupArgs) -> Result<(), ClientError> 
 /// The other participants of a group DM, as `chatctl group` takes them. `fields` are those of a channel or
 /// conversation.
 pub(super) fn participants(fields: &Map<String, Value>) -> Option<String> {
-    let people = fields.get("people")?.as_array()?.iter().filter_map(Value::as_str);
-    let people: Vec<_> = people.map(|name| format!("@{}", visible_line(name))).collect();
+    let people = ConversationFields::from(fields).people?;
+    let people: Vec<_> = people.iter().map(|name| format!("@{}", visible_line(name))).collect();
     (!people.is_empty()).then(|| people.join(" "))
 }

@@ -11,6 +11,7 @@ use crate::{
     app::App,
     args::{Name, duration},
     code_input::{self, CodeArgs},
+    fields::UserFields,
     output::visible_line,
     password_input::{self, PasswordArgs},
 };
@@ -150,8 +151,8 @@ pub(super) async fn logout(app: &mut App) -> Result<(), ClientError> {
 
 pub(super) async fn whoami(app: &App) -> Result<(), ClientError> {
     let me = app.client()?.me().await?;
-    let until = me.more.get("until").and_then(|end| end.as_str());
-    let until = until.map_or_else(String::new, |end| format!(" until {}", app.output.time(end)));
+    let until = UserFields::from(&me.more).until;
+    let until = until.map_or_else(String::new, |end| format!(" until {}", app.output.time(&end)));
     let text = format!(
         "{} ({}{until}), {} unread",
         visible_line(&me.name),

@@ -2,12 +2,13 @@
 
 use chat::Rejection;
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::{
     ClientError, Scheduled,
     app::App,
     args::when::{self, When},
+    fields::ScheduledFields,
     output::visible_line,
 };
 
@@ -116,19 +117,16 @@ pub(super) fn confirm(app: &App, id: u64, at: &str) -> Result<(), ClientError> {
 }
 
 fn row(app: &App, item: &Scheduled) -> [String; 5] {
-    let note = |key: &str, prefix: &str| {
-        item.more
-            .get(key)
-            .and_then(Value::as_str)
-            .map(|it| format!(" ({prefix}{it})"))
-            .unwrap_or_default()
+    let ScheduledFields { every, message, reason } = (&item.more).into();
+    let note = |value: Option<String>, prefix: &str| {
+        value.map(|it| format!(" ({prefix}{it})")).unwrap_or_default()
     };
     let to = item.to.as_deref().unwrap_or(if item.kind == "reminder" { "reminder" } else { "-" });
     [
         item.id.to_string(),
-        app.output.time(&item.at) + &note("every", "every "),
-        to.to_owned() + &note("message", "message "),
-        item.state.clone() + &note("reason", ""),
+        app.output.time(&item.at) + &note(every, "every "),
+        to.to_owned() + &note(message, "message "),
+        item.state.clone() + &note(reason, ""),
         item.text.clone(),
     ]
     .map(|cell| visible_line(&cell))

@@ -1,12 +1,13 @@
 //! `token` and `tokens`: API tokens.
 
 use clap::Subcommand;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::{
     ApiToken, Client, ClientError, PAGE_ITEMS_MAX, Secret, TokenScope,
     app::{App, all_pages},
     args::{Name, whole_seconds},
+    fields::StatusFields,
     output::visible_line,
 };
 
@@ -74,8 +75,8 @@ pub(super) async fn run(app: &App, command: TokenCommand) -> Result<(), ClientEr
 /// Uses the team's public URL, or else that of the node that responded.
 async fn slack_api_url(client: &Client) -> Result<String, ClientError> {
     let status = client.cluster().await?;
-    let public = status.more.get("public").and_then(Value::as_str);
-    let base = public.map_or_else(|| client.preferred().to_string(), visible_line);
+    let public = StatusFields::from(&status.more).public;
+    let base = public.as_deref().map_or_else(|| client.preferred().to_string(), visible_line);
     Ok(format!("{}/slack/api/", base.trim_end_matches('/')))
 }
 

@@ -2,12 +2,12 @@
 
 use clap::Args;
 use jiff::Timestamp;
-use serde_json::Value;
 
 use crate::{
     ClientError, Person,
     app::{App, Pagination},
     args::Name,
+    fields::UserFields,
     output::{account_name, visible_line},
 };
 
@@ -43,25 +43,29 @@ pub(super) async fn list(app: &App, args: UsersArgs) -> Result<(), ClientError> 
         async |after: Option<&str>, limit| client.filter_people(&filters, after, limit).await;
     let text = |person: &Person| {
         let Person { user, more } = person;
-        let field = |key: &str| more.get(key).and_then(Value::as_str).map(visible_line);
+        let fields = UserFields::from(more);
         let is_ahead =
             |time: &String| time.parse().is_ok_and(|time: Timestamp| time > Timestamp::now());
         let notes = [
             user.deleted.then(|| "deleted".to_owned()),
             person.is_suspended().then(|| "suspended".to_owned()),
-            field("until").map(|end| format!("until {}", app.output.time(&end))),
-            field("display_name"),
-            field("job_title"),
-            field("time_zone"),
+            fields.until.map(|end| format!("until {}", app.output.time(&end))),
+            fields.display_name,
+            fields.job_title,
+            fields.time_zone,
             super::problems::describe(more),
-            field("status").filter(|_| field("status_until").as_ref().is_none_or(is_ahead)),
-            field("paused_until")
+            fields.status.filter(|_| fields.status_until.as_ref().is_none_or(is_ahead)),
+            fields
+                .paused_until
                 .filter(is_ahead)
                 .map(|end| format!("notifications paused until {}", app.output.time(&end))),
         ];
         let notes: Vec<_> = notes.into_iter().flatten().collect();
-        let notes =
-            if notes.is_empty() { String::new() } else { format!(" ({})", notes.join(", ")) };
+        let notes = if notes.is_empty() {
+            String::new()
+        } else {
+            format!(" ({})", visible_line(&notes.join(", ")))
+        };
         format!("{} {}{notes}", account_name(&user.name, person.is_bot()), visible_line(&user.role))
     };
     app.list(pagination, fetch, text).await

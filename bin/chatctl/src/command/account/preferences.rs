@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::{
     ClientError, Target, app::App, args::when, command::inbox::all_conversations,
-    output::visible_line,
+    fields::ConversationFields, output::visible_line,
 };
 
 /// Notification level of a conversation.
@@ -182,7 +182,7 @@ async fn conversation_id(app: &App, to: &Target) -> Result<String, ClientError> 
     let label = to.to_string();
     let all = all_conversations(app.client()?).await?;
     let found = all.into_iter().find(|known| known.conversation == label);
-    let id = found.and_then(|known| Some(known.more.get("id")?.as_str()?.to_owned()));
+    let id = found.and_then(|known| ConversationFields::from(&known.more).id);
     id.ok_or_else(|| {
         ClientError::usage_hint(
             format!("{label} is not one of your conversations"),

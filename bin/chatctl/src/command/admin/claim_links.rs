@@ -16,6 +16,7 @@ use crate::{
     app::{App, all_pages},
     args::Name,
     confirm::confirm_yes,
+    fields::UserFields,
     output::visible_line,
 };
 
@@ -131,7 +132,7 @@ async fn send(
         skip(user, "the account is claimed, suspended or not imported");
     }
     for Person { user, more } in &people {
-        match addresses.get(&user.name, more.get("display_name").and_then(|it| it.as_str())) {
+        match addresses.get(&user.name, UserFields::from(more).display_name.as_deref()) {
             Some(it) if it.is_confirmed || trust_names => recipients.push((&*user.name, it.email)),
             Some(it) => by_name.push((&*user.name, it.email)),
             None => skip(&user.name, "the mapping has no address for this account; use --email"),
@@ -165,7 +166,7 @@ async fn send(
 }
 
 fn is_claimable(person: &Person) -> bool {
-    person.more.get("unclaimed").is_some_and(|it| *it == true) && !person.is_suspended()
+    UserFields::from(&person.more).unclaimed && !person.is_suspended()
 }
 
 /// Mails the links, prints the results, and returns the number of refusals.

@@ -5,7 +5,7 @@ use std::io::{self, Read as _};
 use clap::Args;
 use comfy_table::{Table, presets};
 use jiff::Timestamp;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::email;
 use crate::{
@@ -13,6 +13,7 @@ use crate::{
     app::App,
     args::{ChannelName, when, whole_seconds},
     command::problems,
+    fields::InviteFields,
     output::{columns, visible_line},
 };
 
@@ -126,34 +127,35 @@ pub(super) async fn list(app: &App) -> Result<(), ClientError> {
     if app.output.is_json() {
         return invites.iter().try_for_each(|invite| app.output.item(invite, ""));
     }
-    let any_has = |key| invites.iter().any(|invite| invite.more.contains_key(key));
-    let (has_guests, has_mails) = (any_has("guest"), any_has("email"));
+    let fields = || invites.iter().map(|invite| InviteFields::from(&invite.more));
+    let (has_guests, has_mails) =
+        (fields().any(|it| it.guest), fields().any(|it| it.email.is_some()));
     let mut header = vec!["id", "used", "until", "by", "channels"];
     header.extend(has_guests.then_some("role"));
     header.extend(has_mails.then_some(["email", "delivery"]).into_iter().flatten());
     let mut table = Table::new();
     table.load_style(presets::NOTHING).set_header(header);
     for invite in &invites {
-        let field = |key| invite.more.get(key).and_then(Value::as_str).map(visible_line);
+        let InviteFields { by, guest, until, email, delivery, .. } = (&invite.more).into();
         let channels: Vec<_> = invite.channels.iter().map(|name| format!("#{name}")).collect();
         let mut row = vec![
             invite.id.to_string(),
             format!("{} of {}", invite.used, invite.uses),
             app.output.time(&invite.expires),
-            field("by").unwrap_or_default(),
+            visible_line(&by.unwrap_or_default()),
             visible_line(&channels.join(" ")),
         ];
-        row.extend(has_guests.then(|| match field("until") {
+        row.extend(has_guests.then(|| match until.as_deref().map(visible_line) {
             Some(end) => format!("guest until {}", app.output.time(&end)),
-            None if invite.more.get("guest") == Some(&Value::Bool(true)) => "guest".to_owned(),
+            None if guest => "guest".to_owned(),
             None => "member".to_owned(),
         }));
-        row.extend(field("email").into_iter().chain(field("delivery")));
+        row.extend(email.iter().chain(&delivery).map(|it| visible_line(it)));
         table.add_row(row);
     }
     app.output.line(&columns(&table))?;
     for invite in &invites {
-        let unsent = invite.more.get("delivery_error").and_then(Value::as_str).map(visible_line);
+        let unsent = InviteFields::from(&invite.more).delivery_error.as_deref().map(visible_line);
         for reason in problems::describe(&invite.more).into_iter().chain(unsent) {
             app.output.line(&format!("invite {}: {reason}", invite.id))?;
         }

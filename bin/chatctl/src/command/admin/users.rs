@@ -8,6 +8,7 @@ use crate::{
     ClientError, Person,
     app::App,
     args::{Name, when},
+    fields::UserFields,
 };
 
 pub(super) const ROLE_HELP: &str = "\
@@ -95,7 +96,7 @@ pub(super) async fn role(app: &App, args: RoleArgs) -> Result<(), ClientError> {
     let person =
         app.client()?.people(Some(&user), None, 1).await.ok().and_then(|mut it| it.items.pop());
     let fields = person.map(|it| it.more).unwrap_or_default();
-    if let Some(count) = fields.get("hidden_channels") {
+    if let Some(count) = UserFields::from(&fields).hidden_channels {
         app.output.note(&format!("warning: {user} stays in private channels that you cannot see ({count}); to remove them from all, run \
              `chatctl admin role {user} guest --leave-hidden-channels`"));
     }

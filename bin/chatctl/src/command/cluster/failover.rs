@@ -12,37 +12,19 @@ use tokio::time::{Instant, sleep};
 
 use super::membership;
 use crate::{
-    Client, ClientError, ClusterStatus, Endpoint, Finding, NodeStatus, app::App, args::duration,
+    Client, ClientError, ClusterStatus, Endpoint, Finding, NodeStatus,
+    app::App,
+    args::duration,
+    fields::{Drill, FailoverSettings, Fence, NodeFields},
 };
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// A node kills its fence command after this time if `fence_timeout_ms` is not set.
 const DEFAULT_FENCE_TIMEOUT_MS: u64 = 60_000;
 
-/// The `fence` object of a node in the cluster status.
-#[derive(Debug, Deserialize)]
-pub(in crate::command) struct Fence {
-    pub(in crate::command) timeout_ms: Option<u64>,
-    pub(in crate::command) failures: Vec<FenceFailure>,
-    drill: Option<Drill>,
-}
-
-#[derive(Debug, Deserialize)]
-pub(in crate::command) struct FenceFailure {
-    pub(in crate::command) node: u64,
-    pub(in crate::command) error: String,
-}
-
-#[derive(Debug, Deserialize)]
-struct Drill {
-    number: u64,
-    done: bool,
-    error: Option<String>,
-}
-
 impl Fence {
-    pub(in crate::command) fn of(node: &NodeStatus) -> Option<Self> {
-        Self::deserialize(node.more.get("fence")?).ok()
+    fn of(node: &NodeStatus) -> Option<Self> {
+        NodeFields::from(&node.more).fence
     }
 }
 
@@ -91,18 +73,17 @@ pub(super) async fn set(app: &App, args: SetArgs) -> Result<(), ClientError> {
 
 pub(super) async fn settings(app: &App) -> Result<(), ClientError> {
     let settings = app.client()?.cluster_settings().await?;
-    let number = |key: &str| settings.get(key).and_then(Value::as_u64).unwrap_or_default();
-    let duration = |key: &str| match number(key) {
+    let fields = FailoverSettings::deserialize(&settings).unwrap_or_default();
+    let duration = |ms: u64| match ms {
         ms if ms.is_multiple_of(1_000) => format!("{}s", ms / 1_000),
         ms => format!("{ms}ms"),
     };
-    let shrinks = settings.get("auto_shrink") == Some(&Value::Bool(true));
     let text = format!(
         "auto_shrink  {}\ndead_after   {}\nsolo_after   {}\nmin_copies   {}",
-        if shrinks { "on" } else { "off" },
-        duration("dead_after_ms"),
-        duration("solo_after_ms"),
-        number("min_copies"),
+        if fields.auto_shrink { "on" } else { "off" },
+        duration(fields.dead_after_ms),
+        duration(fields.solo_after_ms),
+        fields.min_copies,
     );
     app.output.item(&settings, &text)
 }
@@ -209,9 +190,8 @@ fn choose_fencer(
 
 fn drill_warning(status: &ClusterStatus, target: u64, fencer: u64) -> String {
     let text = format!("Fence drill: node {fencer} will switch node {target} off.");
-    let is_serving = |node: &NodeStatus| {
-        node.id == target && node.reachable && membership::member_kind(node) == "voter"
-    };
+    let is_serving =
+        |node: &NodeStatus| node.id == target && node.reachable && membership::is_voter(node);
     let is_tolerated = status.survives.iter().any(|set| set.contains(&target));
     if status.nodes.iter().any(is_serving) && !is_tolerated {
         return format!("{text} Chat may be down until you start it again!");

@@ -6,12 +6,12 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{membership::member_kind, status::join_ids};
+use super::{membership::is_voter, status::join_ids};
 use crate::{
-    Client, ClientError, ClusterStatus, Endpoint, Finding, NodeStatus, output::visible_line,
+    Client, ClientError, ClusterStatus, Endpoint, Finding, NodeStatus, fields::StatusFields,
+    output::visible_line,
 };
 
 /// Long enough for an election, even on a busy machine.
@@ -59,7 +59,7 @@ async fn query_all(client: &Client, status: ClusterStatus, limit: Duration) -> H
         let endpoint: Endpoint = node.client.as_deref()?.parse().ok()?;
         let reported = timeout(limit, client.only(&endpoint).cluster()).await.ok()?.ok()?;
         // Behind a proxy, another node may have responded.
-        Some((reported.more.get("node").and_then(Value::as_u64).unwrap_or(node.id), reported))
+        Some((StatusFields::from(&reported.more).node.unwrap_or(node.id), reported))
     });
     let reported: Vec<_> = join_all(queries).await.into_iter().flatten().collect();
     best_view(status, reported)
@@ -82,7 +82,7 @@ fn best_view(status: ClusterStatus, reported: Vec<(u64, ClusterStatus)>) -> Heal
 
 /// Whether there is a reachable leader with a quorum.
 fn has_leader(status: &ClusterStatus) -> bool {
-    if let Some(serves) = status.more.get("serves").and_then(Value::as_bool) {
+    if let Some(serves) = StatusFields::from(&status.more).serves {
         return serves;
     }
     // Older nodes do not report whether the leader has a quorum.
@@ -94,13 +94,12 @@ fn has_leader(status: &ClusterStatus) -> bool {
 
 /// Whether the outage is known to last until an operator starts a node.
 fn is_down(status: &ClusterStatus) -> bool {
-    let needs = status.more.get("needs").and_then(Value::as_array);
-    needs.is_some_and(|needs| !needs.is_empty())
+    !StatusFields::from(&status.more).needs.is_empty()
 }
 
 /// The node's own health summary; older nodes send none.
 pub(super) fn summary(status: &ClusterStatus) -> Option<String> {
-    status.more.get("summary")?.as_str().map(visible_line)
+    StatusFields::from(&status.more).summary.as_deref().map(visible_line)
 }
 
 impl Health {
@@ -127,15 +126,14 @@ pub(super) fn outage(status: &ClusterStatus, partitioned: &[u64]) -> Option<Outa
     if has_leader(status) {
         return None;
     }
-    let voters: Vec<&NodeStatus> =
-        status.nodes.iter().filter(|node| member_kind(node) == "voter").collect();
+    let voters: Vec<&NodeStatus> = status.nodes.iter().filter(|node| is_voter(node)).collect();
     let missing = voters.iter().filter(|node| !node.reachable).map(|node| node.id);
     let missing: Vec<u64> = missing.collect();
     let running = voters.len() - missing.len();
     if let Some(what) =
         summary(status).filter(|_| partitioned.is_empty() || !status.problems().is_empty())
     {
-        let fix = if status.more.contains_key("needs_recovery") {
+        let fix = if StatusFields::from(&status.more).needs_recovery {
             "`node recover` without --force shows what a data directory holds and what may be missing"
         } else if is_down(status) {
             "chat then resumes automatically, and no acknowledged message is lost"
@@ -165,49 +163,6 @@ pub(super) fn outage(status: &ClusterStatus, partitioned: &[u64]) -> Option<Outa
         format!("start any {} of {}", number_word(needed), join_ids(&missing, "and"))
     };
     Some(Outage { what: format!("{down}, because {}", nodes_are(&missing, "missing")), fix })
-}
-
-/// Nodes that are low on disk space.
-#[derive(Debug, Eq, PartialEq)]
-pub(in crate::command) struct FullDisks {
-    pub(in crate::command) nodes: Vec<u64>,
-    /// Whether the whole cluster rejects messages as a result.
-    pub(in crate::command) rejects_messages: bool,
-}
-
-/// The nodes whose disks are full, if any. Nodes that do not report disk space are ignored.
-pub(in crate::command) fn full(status: &ClusterStatus) -> Option<FullDisks> {
-    let is_low = |node: &&NodeStatus| matches!(disk_space(node), Some("low" | "none"));
-    let nodes: Vec<u64> = status.nodes.iter().filter(is_low).map(|node| node.id).collect();
-    if nodes.is_empty() {
-        return None;
-    }
-    let voters = || status.nodes.iter().filter(|node| member_kind(node) == "voter");
-    let writable =
-        voters().filter(|node| node.reachable && disk_space(node) != Some("none")).count();
-    let most_are_low = voters().filter(is_low).count() * 2 > voters().count();
-    let leader_is_full = status.leader.is_some_and(|leader| nodes.contains(&leader));
-    Some(FullDisks {
-        nodes,
-        rejects_messages: leader_is_full || most_are_low || writable * 2 <= voters().count(),
-    })
-}
-
-impl FullDisks {
-    pub(in crate::command) fn what(&self) -> String {
-        let disks = if self.nodes.len() == 1 { "the disk" } else { "the disks" };
-        let text = format!("{disks} of {} {} full", nodes(&self.nodes), is_or_are(&self.nodes));
-        if self.rejects_messages { format!("nothing can be sent: {text}") } else { text }
-    }
-
-    /// The fix for a full disk.
-    pub(in crate::command) const FIX: &str = "free up disk space until more than storage.reserve_bytes (node.toml) \
-        is left, on the host or by deleting channels or files; the node then resumes automatically";
-}
-
-/// The node's reported disk space level.
-fn disk_space(node: &NodeStatus) -> Option<&str> {
-    node.more.get("room")?.as_str()
 }
 
 /// Formats "node 1 is down" or "nodes 1 and 2 are down".
@@ -240,7 +195,7 @@ mod tests {
 
     /// A status with voters numbered from 1, of which `reachable` are reachable.
     fn status(leader: Option<u64>, voters: u64, reachable: &[u64]) -> ClusterStatus {
-        let nodes: Vec<Value> = (1..=voters)
+        let nodes: Vec<_> = (1..=voters)
             .map(|id| json!({"id": id, "role": "x", "reachable": reachable.contains(&id)}))
             .collect();
         serde_json::from_value(json!({"cluster": "x", "leader": leader, "nodes": nodes})).unwrap()
@@ -290,27 +245,5 @@ mod tests {
         let (what, fix) = outage_text(&split);
         assert!(what.ends_with("nodes 2 and 3 are missing"), "{what}");
         assert!(fix.starts_with("node 2 is running but unreachable from the other nodes"), "{fix}");
-    }
-
-    #[test]
-    fn full_disks_are_reported_with_their_effect() {
-        let full = |levels: [Option<&str>; 3]| {
-            let mut status = status(Some(1), 3, &[1, 2, 3]);
-            for (node, disk_space) in status.nodes.iter_mut().zip(levels) {
-                node.more.insert("room".to_owned(), json!(disk_space));
-            }
-            full(&status).map(|full| full.what())
-        };
-        let (enough, low, none) = (Some("enough"), Some("low"), Some("none"));
-        assert_eq!(full([enough; 3]), None);
-        assert_eq!(full([None; 3]), None, "older nodes do not report disk space");
-        assert_eq!(full([enough, low, enough]).unwrap(), "the disk of node 2 is full");
-        assert_eq!(full([enough, none, enough]).unwrap(), "the disk of node 2 is full");
-        for most in [low, none] {
-            let refused = full([enough, most, most]).unwrap();
-            assert_eq!(refused, "nothing can be sent: the disks of nodes 2 and 3 are full");
-        }
-        let refused = full([low, enough, enough]).unwrap();
-        assert_eq!(refused, "nothing can be sent: the disk of node 1 is full");
     }
 }

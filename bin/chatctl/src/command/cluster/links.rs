@@ -21,3 +21,20 @@ fn state(link: &LinkStatus) -> String {
 fn millis(ms: f64) -> String {
     format!("{ms:.*} ms", usize::from(ms < 10.0))
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_short_times_have_a_decimal() {
+        let links = json!([{"node": 1, "up": true, "rtt_ms": 300, "loss_percent": 1.5}]);
+        let node = serde_json::from_value(json!({"id": 2, "fsync_ms": 0.31, "links": links}));
+        assert_eq!(
+            measurements(&node.unwrap()).unwrap(),
+            "fsync 0.3 ms; to node 1: 300 ms, 1.5 % loss"
+        );
+    }
+}

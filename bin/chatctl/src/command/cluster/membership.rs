@@ -14,7 +14,7 @@ use tokio::time::{Instant, interval};
 
 use crate::{
     ClientError, ClusterStatus, Finding, NodeStatus, app::App, confirm::confirm_node_id,
-    output::visible_line,
+    fields::NodeFields, output::visible_line,
 };
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -59,8 +59,8 @@ pub(super) async fn replace(app: &App, args: ReplaceArgs) -> Result<(), ClientEr
     let found = find(&before, node);
     confirm(app, node, yes, &replace_warning(node, found))?;
     // Naming the disk makes retries idempotent: an attempt whose response was lost may have replaced it already.
-    let disk = found.and_then(|found| found.more.get("disk")?.as_str());
-    let index = client.replace_node(node, disk).await?;
+    let disk = found.and_then(|found| NodeFields::from(&found.more).disk);
+    let index = client.replace_node(node, disk.as_deref()).await?;
     report_admission(app, node, "replace", index, wait).await
 }
 
@@ -85,7 +85,8 @@ pub(super) async fn remove(app: &App, args: RemoveArgs) -> Result<(), ClientErro
     let object = json!({"change": "remove", "node": node, "index": index.to_string()});
     app.output.done(
         &object,
-        &format!("node {node} was removed permanently: its data directory cannot be used again"),
+        &format!("node {node} was removed permanently: its data directory cannot be used again\nWipe its host: if it \
+             holds ca.key, it can pose as any node. If you cannot, see replacing-keys.md in the manual."),
     )
 }
 
@@ -218,7 +219,7 @@ async fn wait_for_voter(app: &App, node: u64, index: u64) -> Result<(), ClientEr
 
 /// Whether a node votes after the change at `index`. A status from before a replacement still shows the old disk's vote.
 fn votes_since(node: &NodeStatus, index: u64) -> bool {
-    member_kind(node) == "voter" && node.commit >= Some(index)
+    is_voter(node) && node.commit >= Some(index)
 }
 
 fn progress(node: u64, found: Option<&NodeStatus>) -> String {
@@ -265,11 +266,7 @@ fn replace_warning(node: u64, found: Option<&NodeStatus>) -> String {
 
 /// The confirmation text for removing a node.
 fn remove_warning(status: &ClusterStatus, node: u64) -> String {
-    let left = status
-        .nodes
-        .iter()
-        .filter(|found| member_kind(found) == "voter" && found.id != node)
-        .count();
+    let left = status.nodes.iter().filter(|found| is_voter(found) && found.id != node).count();
     let losses = left.saturating_sub(1) / 2;
     format!(
         "Permanently removing node {node}: {left} voter{} remain{}, tolerating {}.",
@@ -287,9 +284,9 @@ fn find(status: &ClusterStatus, node: u64) -> Option<&NodeStatus> {
     status.nodes.iter().find(|found| found.id == node)
 }
 
-/// The node's membership: `voter`, `learner`, and so on.
-pub(super) fn member_kind(node: &NodeStatus) -> &str {
-    node.more.get("part").and_then(serde_json::Value::as_str).unwrap_or("voter")
+/// Whether the node votes. The first releases had only voters.
+pub(in crate::command) fn is_voter(node: &NodeStatus) -> bool {
+    NodeFields::from(&node.more).part.is_none_or(|part| part == "voter")
 }
 
 /// Prints the warning and, on a terminal, prompts the user to type the node id.

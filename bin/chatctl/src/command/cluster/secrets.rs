@@ -8,7 +8,7 @@ use serde_json::json;
 use crate::{ClientError, ClusterStatus, app::App, confirm::confirm_yes, output::visible_line};
 
 /// The keys that some secrets need, and that no running node has.
-pub(in crate::command) fn missing_keys(status: &ClusterStatus) -> Vec<&str> {
+pub(super) fn missing_keys(status: &ClusterStatus) -> Vec<&str> {
     let mut keys = status.seal_keys();
     keys.retain(|key| status.nodes.iter().all(|node| node.seal_key() != Some(key)));
     keys

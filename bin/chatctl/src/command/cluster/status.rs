@@ -4,17 +4,17 @@ use std::time::Duration;
 
 use clap::Args;
 use comfy_table::{Table, presets};
-use serde_json::{Map, Value};
 
 use super::{
-    health::{self, FullDisks, nodes_are, number_word},
-    level, links,
-    membership::member_kind,
-    time,
+    health::{self, nodes_are, number_word},
+    links,
+    membership::is_voter,
+    older_nodes,
 };
 use crate::{
     ClientError, ClusterStatus, NodeStatus,
     app::App,
+    fields::{NodeFields, StatusFields},
     output::{columns, visible_line},
 };
 
@@ -76,12 +76,7 @@ pub(super) async fn status(app: &App, args: StatusArgs) -> Result<(), ClientErro
 
 /// The health summary: availability and fault tolerance.
 fn health_summary(status: &ClusterStatus) -> String {
-    let mut text =
-        health::outage(status, &[]).map_or_else(|| survives(status), |outage| outage.what);
-    if let Some(full) = health::full(status) {
-        text.push_str(&format!("\n{}: {}", full.what(), FullDisks::FIX));
-    }
-    text
+    health::outage(status, &[]).map_or_else(|| survives(status), |outage| outage.what)
 }
 
 fn text(status: &ClusterStatus) -> String {
@@ -117,125 +112,53 @@ fn text(status: &ClusterStatus) -> String {
 
 /// The number of disks that hold each write, if the node reports it.
 fn copies(status: &ClusterStatus) -> String {
-    match number(&status.more, "copies") {
+    match StatusFields::from(&status.more).copies {
         None => String::new(),
         Some(1) => ", each write on 1 disk".to_owned(),
         Some(copies) => format!(", each write on {copies} disks"),
     }
 }
 
-/// Notes on nodes that need attention or are still catching up.
+/// The progress of the nodes that are catching up, and the findings.
 fn remarks(status: &ClusterStatus) -> Vec<String> {
-    let problems = status.problems().into_iter();
-    let mut remarks: Vec<String> =
-        problems.map(|it| visible_line(&format!("{}: {}", it.detail, it.fix))).collect();
-    remarks.extend(level::notes(status).iter().map(|(note, step)| format!("{note}: {step}")));
-    for node in &status.nodes {
-        let id = node.id;
-        if let Some(bytes) = number(&node.more, "copied_bytes") {
-            remarks.push(format!(
-                "node {id} is copying the data from another node: {} so far",
-                crate::output::format_size(bytes)
-            ));
-        } else if member_kind(node) == "learner" && !level::is_too_old(node) {
-            remarks.push(match node.lag.filter(|_| node.reachable) {
-                None => format!("learner {id} is offline: start it"),
-                Some(0) => format!("node {id} has caught up and will be promoted to voter shortly"),
-                Some(lag) => format!(
-                    "node {id} is a learner, {lag} entries behind: it becomes a voter once it has caught up"
-                ),
-            });
-        }
-        if flag(node, "draining") {
-            remarks.push(format!(
-                "node {id} is drained until `chatctl cluster drain {id} --undo` or a restart"
-            ));
-        }
-        if let Some(faulty) = number(&node.more, "faulty").filter(|faulty| *faulty > 0) {
-            let entries = if faulty == 1 { "entry" } else { "entries" };
-            remarks.push(format!(
-                "node {id} cannot read {faulty} {entries} of its log and is repairing from the other nodes"
-            ));
-        }
+    let findings = older_nodes::findings(status).into_iter().map(|it| {
+        let severity = it.severity.as_deref().unwrap_or("warning");
+        visible_line(&format!("{severity}: {}; {}", it.detail, it.fix))
+    });
+    status.nodes.iter().filter_map(progress).chain(findings).collect()
+}
+
+fn progress(node: &NodeStatus) -> Option<String> {
+    let (id, fields) = (node.id, NodeFields::from(&node.more));
+    if let Some(size) = fields.copied_bytes.map(crate::output::format_size) {
+        return Some(format!("node {id} is copying the data from another node: {size} so far"));
     }
-    if let Some(fault) = status.more.get("certificate_fault").and_then(Value::as_str) {
-        remarks
-            .push(format!("certificate problem on the responding node: {}", visible_line(fault)));
-    }
-    if status.more.contains_key("forks") {
-        remarks.push(
-            "a forked node cannot rejoin as it is: `chatctl doctor` lists the steps".to_owned(),
-        );
-    }
-    let joiners = status.more.get("joiners").and_then(Value::as_array);
-    let joiners = joiners.into_iter().flatten().filter_map(Value::as_u64);
-    remarks.extend(joiners.map(|id| joiner_remark(status, id)));
-    remarks.extend(status.nodes.iter().filter_map(|node| {
-        time::clock_gap(node).map(|text| format!("{text}; {}", time::CLOCK_GAP_FIX))
-    }));
-    remarks.extend(status.nodes.iter().filter_map(checkpoint_failure));
-    remarks.extend(status.nodes.iter().filter_map(checkpoint_warning));
-    remarks
-}
-
-/// Describes why a node's checkpoints fail their check, if they do.
-pub(in crate::command) fn checkpoint_failure(node: &NodeStatus) -> Option<String> {
-    let reason = visible_line(node.more.get("checkpoint_failure")?.get("reason")?.as_str()?);
-    Some(format!(
-        "checkpoints fail their check on node {}, so its log grows and erasure waits: {reason}",
-        node.id
-    ))
-}
-
-/// Describes a difference between checkpoints that no majority has decided.
-pub(in crate::command) fn checkpoint_warning(node: &NodeStatus) -> Option<String> {
-    let warning = visible_line(node.more.get("checkpoint_warning")?.as_str()?);
-    Some(format!("node {} reports that {warning}", node.id))
-}
-
-/// The next step for a node that waits to be admitted. Admission needs a leader.
-fn joiner_remark(status: &ClusterStatus, id: u64) -> String {
-    let is_member = status.nodes.iter().any(|node| node.id == id);
-    if health::outage(status, &[]).is_some() {
-        let what = if is_member { "has an empty data directory" } else { "is new" };
-        format!("node {id} {what}, and cannot be admitted while chat is down")
-    } else if is_member {
-        format!(
-            "node {id} has an empty data directory; if its disk is lost: chatctl cluster replace {id}"
-        )
-    } else {
-        format!(
-            "node {id} is waiting to be added; run the command from its log: chatctl cluster add {id} --peer \
-             HOST:PORT --client URL"
-        )
-    }
-}
-
-fn flag(node: &NodeStatus, name: &str) -> bool {
-    node.more.get(name).and_then(Value::as_bool).unwrap_or(false)
-}
-
-fn number(more: &Map<String, Value>, name: &str) -> Option<u64> {
-    more.get(name).and_then(Value::as_u64)
+    let is_learning = fields.part? == "learner" && node.reachable && !fields.too_old;
+    Some(match node.lag.filter(|_| is_learning)? {
+        0 => format!("node {id} has caught up and will be promoted to voter shortly"),
+        lag => format!(
+            "node {id} is a learner, {lag} entries behind: it becomes a voter once it has caught up"
+        ),
+    })
 }
 
 /// The node's role, with its membership and drain state.
 fn role(node: &NodeStatus) -> String {
-    let mut role = visible_line(&node.role);
-    match member_kind(node) {
-        "voter" => {}
-        "known" => role.push_str(", not voting"),
-        kind if kind == node.role => {}
-        kind => role.push_str(&format!(", {}", visible_line(kind))),
+    let (mut role, fields) = (visible_line(&node.role), NodeFields::from(&node.more));
+    match fields.part.as_deref() {
+        None | Some("voter") => {}
+        Some("known") => role.push_str(", not voting"),
+        Some(kind) if kind == node.role => {}
+        Some(kind) => role.push_str(&format!(", {}", visible_line(kind))),
     }
-    if flag(node, "draining") {
+    if fields.draining {
         role.push_str(", drained");
     }
     role
 }
 
 fn row(node: &NodeStatus, term: u64) -> [String; 9] {
-    let term = number(&node.more, "term").unwrap_or(term);
+    let term = NodeFields::from(&node.more).term.unwrap_or(term);
     // The progress of an unreachable node is unknown.
     let reported = |value: Option<u64>| {
         let value = value.filter(|_| node.reachable);
@@ -269,7 +192,7 @@ pub(in crate::command) fn survives(status: &ClusterStatus) -> String {
     tolerated.sort_unstable();
     tolerated.dedup();
     let others = |reachable: bool| -> Vec<u64> {
-        let voters = status.nodes.iter().filter(|node| member_kind(node) == "voter");
+        let voters = status.nodes.iter().filter(|node| is_voter(node));
         let others =
             voters.filter(|node| node.reachable == reachable && !tolerated.contains(&node.id));
         others.map(|node| node.id).collect()
@@ -311,7 +234,7 @@ fn combinations(from: usize, size: usize) -> usize {
 }
 
 /// Formats ids as "1, 2 and 3".
-pub(in crate::command) fn join_ids(ids: &[u64], word: &str) -> String {
+pub(super) fn join_ids(ids: &[u64], word: &str) -> String {
     let texts: Vec<String> = ids.iter().map(ToString::to_string).collect();
     match texts.split_last() {
         Some((last, [])) => last.clone(),
@@ -364,20 +287,16 @@ mod tests {
 
     #[test]
     fn remarks_are_reported_per_node() {
-        let object = r#"{"cluster":"x","leader":1,"joiners":[7],"nodes":[
-            {"id":1,"role":"leader","part":"voter","reachable":true,"lag":0,"draining":true},
-            {"id":2,"role":"follower","part":"voter","reachable":true,"lag":0,"faulty":1},
+        let object = r#"{"cluster":"x","leader":1,"findings":[
+            {"severity":"serious","check":"x","failed":false,"detail":"node 5 is down","fix":"start it"}],"nodes":[
             {"id":3,"role":"learner","part":"learner","reachable":true,"lag":9},
             {"id":4,"role":"learner","part":"learner","reachable":true,"lag":0},
             {"id":5,"role":"absent","part":"learner","reachable":false,"lag":9}]}"#;
         let reported = remarks(&serde_json::from_str(object).unwrap());
-        let [drained, damaged, behind, ready, away, joiner] = reported.try_into().unwrap();
-        assert!(drained.contains("`chatctl cluster drain 1 --undo`"), "{drained}");
-        assert!(damaged.starts_with("node 2 cannot read 1 entry of its log"), "{damaged}");
+        let [behind, ready, away] = reported.try_into().unwrap();
         assert!(behind.starts_with("node 3 is a learner, 9 entries behind"), "{behind}");
         assert!(ready.starts_with("node 4 has caught up"), "{ready}");
-        assert!(away.contains("is offline: start it"), "{away}");
-        assert!(joiner.ends_with("chatctl cluster add 7 --peer HOST:PORT --client URL"));
+        assert_eq!(away, "serious: node 5 is down; start it");
     }
 
     #[test]

@@ -4,15 +4,16 @@ use std::io::{self, IsTerminal};
 
 use chat::limits::LEVEL_17;
 use clap::Args;
-use serde_json::Value;
+use serde::Deserialize as _;
 
 use super::failover::connect;
 use crate::{
-    Client, ClientError, NodeStatus, app::App, confirm::confirm_yes, output::visible_line,
+    Client, ClientError, NodeStatus,
+    app::App,
+    confirm::confirm_yes,
+    fields::{NodeFields, TimeConfirmed},
+    output::visible_line,
 };
-
-pub(in crate::command) const CLOCK_GAP_FIX: &str = "if that time is wrong, correct the clock; if it is right, \
-    start another node, run `chatctl cluster confirm-time` as an owner, or wait 24 hours";
 
 #[derive(Args, Debug)]
 pub(crate) struct ConfirmTimeArgs {
@@ -21,16 +22,10 @@ pub(crate) struct ConfirmTimeArgs {
     yes: bool,
 }
 
-/// Describes a node's clock gap, if it has one. Release 0.6.0 reports some as a doubt.
-pub(in crate::command) fn clock_gap(node: &NodeStatus) -> Option<String> {
-    let time = |object, key| node.more.get(object)?.get(key)?.as_str().map(visible_line);
-    let gap = time("clock_gap", "from").zip(time("clock_gap", "to"));
-    let (from, to) =
-        gap.or_else(|| time("clock_doubt", "with_offset").zip(time("clock_doubt", "host")))?;
-    Some(format!(
-        "the clock of node {} jumped from {from} to {to}, and is not trusted yet",
-        node.id
-    ))
+/// Release 0.6.0 reports some clock gaps as a doubt.
+pub(super) fn has_clock_gap(node: &NodeStatus) -> bool {
+    let fields = NodeFields::from(&node.more);
+    fields.clock_gap.or(fields.clock_doubt).is_some()
 }
 
 pub(super) async fn confirm(app: &App, args: ConfirmTimeArgs) -> Result<(), ClientError> {
@@ -38,7 +33,7 @@ pub(super) async fn confirm(app: &App, args: ConfirmTimeArgs) -> Result<(), Clie
     let status = client.cluster().await?;
     // Below that level, only the leader remembers a confirmed date.
     let leader = status.leader.filter(|_| status.level < Some(LEVEL_17));
-    let nodes = status.nodes.iter().filter(|it| clock_gap(it).is_some() || leader == Some(it.id));
+    let nodes = status.nodes.iter().filter(|it| has_clock_gap(it) || leader == Some(it.id));
     let mut clients: Vec<Client> = nodes.map(|node| connect(client, &status, node)).collect();
     if clients.is_empty() {
         clients.push(client.clone());
@@ -48,9 +43,10 @@ pub(super) async fn confirm(app: &App, args: ConfirmTimeArgs) -> Result<(), Clie
     }
     for client in clients {
         let result = client.confirm_time().await?;
-        let node = result.get("node").and_then(Value::as_u64).unwrap_or_default();
-        let time = visible_line(result.get("time").and_then(Value::as_str).unwrap_or_default());
-        let text = if result.get("confirmed") == Some(&Value::Bool(true)) {
+        let TimeConfirmed { node, confirmed, time } =
+            TimeConfirmed::deserialize(&result).unwrap_or_default();
+        let time = visible_line(&time);
+        let text = if confirmed {
             format!("node {node} now trusts its clock ({time}): retention deletes by that date")
         } else {
             format!("node {node} has no clock gap to confirm")

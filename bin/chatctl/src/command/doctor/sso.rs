@@ -1,4 +1,4 @@
-//! Checks that each node can begin a sign-in at the single sign-on provider, and that the recheck works.
+//! Checks that each node can begin a sign-in at the single sign-on provider, and counts the rechecked accounts.
 
 use futures_util::future::join_all;
 
@@ -27,20 +27,14 @@ pub(super) async fn check(client: &Client, endpoints: Vec<&Endpoint>) -> Vec<Che
 
 /// Reports nothing unless a node has `sso.recheck`.
 pub(super) async fn check_offboarding(nodes: &[(&str, Client)]) -> Vec<CheckResult> {
-    let requests = nodes
-        .iter()
-        .map(async |(subject, client)| Some((*subject, client.recheck_status().await.ok()?)));
+    let requests = nodes.iter().map(|(_, client)| client.recheck_status());
     recheck_lines(&Vec::from_iter(join_all(requests).await.into_iter().flatten()))
 }
 
-fn recheck_lines(nodes: &[(&str, RecheckStatus)]) -> Vec<CheckResult> {
-    let Some((period, status)) = nodes.iter().find_map(|(_, it)| Some((it.recheck?, it))) else {
+fn recheck_lines(nodes: &[RecheckStatus]) -> Vec<CheckResult> {
+    let Some((period, status)) = nodes.iter().find_map(|it| Some((it.recheck?, it))) else {
         return Vec::new();
     };
-    let errors = nodes.iter().filter_map(|(subject, it)| {
-        let line = CheckResult::new("recheck", subject, Verdict::Warn, it.error.clone()?);
-        Some(line.fix("nobody loses access while the check fails; check the provider and [sso]"))
-    });
     let RecheckStatus { checked, unchecked, refused, .. } = status;
     let detail = format!(
         "linked accounts: {checked} checked every {}, {refused} refused, {unchecked} without a refresh token",
@@ -53,7 +47,7 @@ fn recheck_lines(nodes: &[(&str, RecheckStatus)]) -> Vec<CheckResult> {
             "those are checked from their next sign-in at the provider, which must allow offline_access",
         )
     };
-    errors.chain([counts]).collect()
+    vec![counts]
 }
 
 #[cfg(test)]
@@ -63,16 +57,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn unchecked_accounts_and_errors_are_warnings_only_with_recheck() {
+    fn unchecked_accounts_are_a_warning_only_with_recheck() {
         let verdicts = |status: Value| {
-            let lines = recheck_lines(&[("node 1", serde_json::from_value(status).unwrap())]);
+            let lines = recheck_lines(&[serde_json::from_value(status).unwrap()]);
             Vec::from_iter(lines.iter().map(|line| line.verdict))
         };
         assert_eq!(verdicts(json!({"unchecked": 2})), []);
         assert_eq!(verdicts(json!({"recheck": 900, "checked": 2})), [Verdict::Pass]);
-        assert_eq!(
-            verdicts(json!({"recheck": 900, "unchecked": 2, "error": "down"})),
-            [Verdict::Warn; 2]
-        );
+        assert_eq!(verdicts(json!({"recheck": 900, "unchecked": 2})), [Verdict::Warn]);
     }
 }

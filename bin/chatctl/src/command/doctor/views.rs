@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use futures_util::future::join_all;
 
 use super::{CheckResult, Verdict};
-use crate::{Client, ClusterStatus, Endpoint, NodeStatus};
+use crate::{Client, ClusterStatus, Endpoint, NodeStatus, fields::StatusFields};
 
 /// The limit on requests to a node's URL while other nodes respond there, as they do behind a load balancer.
 const REQUESTS_PER_NODE_MAX: usize = 16;
@@ -83,7 +83,7 @@ pub(super) async fn connect<'a>(client: &Client, views: &'a [NodeView]) -> Vec<(
 
 /// The node that sent a status. Nodes before 0.3.0 do not report it.
 fn responder(status: &ClusterStatus) -> Option<u64> {
-    status.more.get("node")?.as_u64()
+    StatusFields::from(&status.more).node
 }
 
 #[cfg(test)]

@@ -7,12 +7,11 @@ use chat::{
     limits::{FILES_MAX, LEVEL_14, LEVEL_15, SECOND_US},
 };
 use importer::plan::{Plan, PlannedConversation};
-use serde_json::Value;
 
 use super::archive_error;
 use crate::{
     Channel, Client, ClientError, FileQuota, PAGE_ITEMS_MAX, TeamSettings, Usage, app::all_pages,
-    output::format_size,
+    fields::ChannelFields, output::format_size,
 };
 
 /// An existing public channel with at most this many messages gives its name to an imported one.
@@ -197,10 +196,9 @@ fn may_replace(conversation: &PlannedConversation) -> bool {
 }
 
 fn replaceable(channel: &Channel) -> Option<Replaced> {
-    let number = |key| channel.more.get(key).and_then(Value::as_u64);
-    let messages =
-        number("last_seq").filter(|it| *it <= REPLACED_MESSAGES_MAX && !channel.private)?;
-    Some(Replaced { messages, retention_s: number("retention") })
+    let ChannelFields { last_seq, retention, .. } = (&channel.more).into();
+    let messages = last_seq.filter(|it| *it <= REPLACED_MESSAGES_MAX && !channel.private)?;
+    Some(Replaced { messages, retention_s: retention })
 }
 
 fn check_count(what: &str, needed: u64, free: Option<u64>) -> Result<(), ClientError> {

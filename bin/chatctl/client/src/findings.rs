@@ -1,0 +1,51 @@
+//! The conditions that need an operator, as the nodes report them.
+
+use serde::Deserialize;
+
+use crate::{Client, ClientError, ClusterStatus};
+
+/// A condition that needs an operator.
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq)]
+#[non_exhaustive]
+pub struct NodeFinding {
+    /// The stable name of the condition, such as `node_down`. Nodes before 0.7.0 send none.
+    pub code: Option<String>,
+    /// `notice`, `warning` or `serious`. Nodes before 0.7.0 send none.
+    pub severity: Option<String>,
+    /// The name of the check, such as `damage`.
+    pub check: String,
+    /// Whether something is broken. Otherwise this is a warning.
+    pub failed: bool,
+    /// The affected node, unless it concerns the whole cluster.
+    pub node: Option<u64>,
+    /// The problem, in English.
+    pub detail: String,
+    /// Its fix, in English.
+    pub fix: String,
+    /// The command that `fix` names, if a single one fixes it.
+    pub command: Option<String>,
+}
+
+impl ClusterStatus {
+    /// The findings of all nodes. `None` if the responding node is older than 0.7.0.
+    #[must_use]
+    pub fn findings(&self) -> Option<Vec<NodeFinding>> {
+        Vec::deserialize(self.more.get("findings")?).ok()
+    }
+}
+
+impl Client {
+    /// Returns the findings about the responding node and the team, with the details that only admins may read. Use
+    /// [`Client::only`] to choose the node.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn node_findings(&self) -> Result<Vec<NodeFinding>, ClientError> {
+        #[derive(Deserialize)]
+        struct NodeFindings {
+            findings: Vec<NodeFinding>,
+        }
+        let all: NodeFindings = self.get(vec!["admin", "cluster", "findings"], Vec::new()).await?;
+        Ok(all.findings)
+    }
+}

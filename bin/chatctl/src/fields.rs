@@ -1,0 +1,136 @@
+//! Typed views of the JSON fields that the client library's released structs keep in `more`.
+//!
+//! A field that an older node does not send has its default. A misspelled one would too, so a test compares each
+//! struct with the OpenAPI schema that it names.
+
+use serde::{Deserialize, de::IgnoredAny};
+use serde_json::{Map, Value};
+
+macro_rules! views {
+    ($($name:ident of $schema:literal { $($field:ident: $type:ty,)* })*) => {
+        $(
+            #[derive(Debug, Default, Deserialize)]
+            #[serde(default)]
+            pub(crate) struct $name { $(pub(crate) $field: $type,)* }
+
+            impl From<&Map<String, Value>> for $name {
+                fn from(fields: &Map<String, Value>) -> Self {
+                    Self::deserialize(fields).unwrap_or_default()
+                }
+            }
+        )*
+
+        #[cfg(test)]
+        const KEYS: &[(&str, &[&str])] = &[$(($schema, &[$(stringify!($field)),*])),*];
+    };
+}
+
+views! {
+    StatusFields of "ClusterView" {
+        node: Option<u64>,
+        serves: Option<bool>,
+        needs: Vec<IgnoredAny>,
+        needs_recovery: bool,
+        summary: Option<String>,
+        copies: Option<u64>,
+        level_held: bool,
+        joiners: Vec<u64>,
+        forks: Vec<Fork>,
+        public: Option<String>,
+        public_certificate: Option<PublicCertificate>,
+        node_certificate_expires: Option<String>,
+        certificate_fault: Option<String>,
+    }
+    Fork of "ForkView" { node: u64, }
+    PublicCertificate of "PublicCertificate" { expires: String, }
+    NodeFields of "NodeView" {
+        part: Option<String>,
+        term: Option<u64>,
+        level: Option<u64>,
+        draining: bool,
+        too_old: bool,
+        room: Option<String>,
+        disk: Option<String>,
+        copied_bytes: Option<u64>,
+        checkpoint_failure: Option<CheckpointFailure>,
+        clock_gap: Option<IgnoredAny>,
+        clock_doubt: Option<IgnoredAny>,
+        fence: Option<Fence>,
+    }
+    CheckpointFailure of "CheckpointFailure" { reason: String, }
+    Fence of "FenceStatus" {
+        timeout_ms: Option<u64>,
+        failures: Vec<FenceFailure>,
+        drill: Option<Drill>,
+    }
+    FenceFailure of "FenceFailure" { node: u64, error: String, }
+    Drill of "FenceDrill" { number: u64, done: bool, error: Option<String>, }
+    FailoverSettings of "ClusterSettings" {
+        auto_shrink: bool,
+        dead_after_ms: u64,
+        solo_after_ms: u64,
+        min_copies: u64,
+    }
+    TimeConfirmed of "TimeConfirmed" { node: u64, confirmed: bool, time: String, }
+    UserFields of "UserItem" {
+        display_name: Option<String>,
+        job_title: Option<String>,
+        time_zone: Option<String>,
+        status: Option<String>,
+        status_until: Option<String>,
+        paused_until: Option<String>,
+        until: Option<String>,
+        unclaimed: bool,
+        hidden_channels: Option<u64>,
+    }
+    ProblemFields of "UserItem" { problem: Option<Problem>, recheck_error: Option<String>, }
+    Problem of "Problem" { message: String, hint: String, }
+    InviteFields of "Invitation" {
+        by: Option<String>,
+        guest: bool,
+        until: Option<String>,
+        email: Option<String>,
+        delivery: Option<String>,
+        delivery_error: Option<String>,
+    }
+    ChannelFields of "Channel" {
+        title: Option<String>,
+        archived: bool,
+        has_guests: bool,
+        member: Option<bool>,
+        posting: Option<String>,
+        retention: Option<u64>,
+        last_seq: Option<u64>,
+    }
+    ConversationFields of "Conversation" { id: Option<String>, people: Option<Vec<String>>, }
+    ReactionFields of "ServerFrame" { id: String, conversation: String, emoji: String, given: bool, }
+    ScheduledFields of "ScheduledItem" {
+        every: Option<String>,
+        message: Option<String>,
+        reason: Option<String>,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn has_key(document: &Value, schema: &Value, key: &str) -> bool {
+        let target = schema["$ref"].as_str().and_then(|it| document.pointer(it.strip_prefix('#')?));
+        let parts = ["allOf", "oneOf"].into_iter().filter_map(|it| schema[it].as_array()).flatten();
+        schema["properties"].get(key).is_some()
+            || parts.chain(target).any(|part| has_key(document, part, key))
+    }
+
+    #[test]
+    fn every_field_is_in_its_schema() {
+        let document = include_str!("../../node/http/src/openapi/document.json");
+        let document: Value = serde_json::from_str(document).unwrap();
+        for (name, keys) in KEYS {
+            for key in *keys {
+                let schema = &document["components"]["schemas"][name];
+                assert!(has_key(&document, schema, key), "{name} has no {key}");
+            }
+        }
+    }
+}

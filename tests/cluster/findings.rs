@@ -1,0 +1,55 @@
+//! One node's findings reach the status, the metrics and `chatctl` on the others.
+
+use std::{fs, time::Duration};
+
+use jiff::Timestamp;
+use serde_json::Value;
+use tests::{
+    cluster::Cluster,
+    operator_cli::{Cli, status_where},
+};
+
+use crate::{PROGRAMS, certificates::renewal::shorten_certificate, metrics::gauge};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_node_lists_the_findings_of_another_until_that_is_down() {
+    let mut cluster = Cluster::init(PROGRAMS, 3);
+    let expires = Timestamp::now() + Duration::from_hours(29 * 24);
+    shorten_certificate(&cluster, 3, expires.as_second().unsigned_abs());
+    let file = cluster.node_dir(3).join("node.toml");
+    let sections = "\n[previews]\nallow = ['wiki.test']\n[backup]\ndir = 'unmounted'\n";
+    fs::write(&file, fs::read_to_string(&file).unwrap() + sections).unwrap();
+    cluster.spawn_all().await;
+    let token = cluster.owner().await.token().unwrap();
+    let (node_1, cli) =
+        (cluster.client_with(&[1], Some(token.clone())), Cli::logged_in(&cluster, "owner"));
+    let codes = ["certificate_expiring", "backup_failed", "config_drift", "node_down"];
+    let lists = async |expected: [bool; 4]| {
+        status_where(&node_1, "node 1 has the findings", |status| {
+            let found = status.findings().unwrap();
+            codes.map(|code| found.iter().any(|it| it.code.as_deref() == Some(code))) == expected
+        })
+        .await;
+    };
+
+    lists([true, true, true, false]).await;
+    let renew = format!("certs renew --dir {}`", cluster.node_dir(3).display());
+    for text in [cli.expect(0, &["cluster", "status"]), cluster.log(3)] {
+        assert!(text.contains(&renew), "{text}");
+    }
+    let doctor = cli.expect(1, &["doctor", "-o", "json"]);
+    let lines = Vec::from_iter(doctor.lines().flat_map(serde_json::from_str::<Value>));
+    for code in &codes[..3] {
+        assert_eq!(lines.iter().filter(|it| it["code"] == *code).count(), 1, "{doctor}");
+    }
+    assert!(doctor.contains("[previews] differs on node 3 from nodes 1 and 2"), "{doctor}");
+    let metric = r#"holdfast_findings{code="backup_failed",severity="serious"}"#;
+    assert_eq!(gauge(&cluster, 1, &token, metric).await, Some(1));
+
+    cluster.kill(3);
+    lists([false, false, false, true]).await;
+    assert_eq!(gauge(&cluster, 1, &token, metric).await, None);
+    assert!(cli.run(&["cluster", "status"]).1.contains("invite HOST --replace"));
+    assert!(cli.expect(0, &["cluster", "remove", "3", "--yes"]).contains("can pose as any node"));
+    lists([false; 4]).await;
+}
