@@ -25,6 +25,11 @@ async fn owners_are_warned_of_failing_checkpoints() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn owners_are_warned_of_a_dead_node() {
+    on_three_nodes("findings").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_owner_sees_a_failover_and_reloads_without_the_pages_node() {
     on_three_nodes("staying_up").await;
 }

@@ -1,6 +1,6 @@
-// The cluster in words: which losses it survives, what somebody may want to do about it.
+// The cluster in words: which losses it survives.
 
-import { locale, maybe, native, t } from './words.js';
+import { locale, native, t } from './words.js';
 
 /**
  * Which losses are survived.
@@ -63,40 +63,6 @@ export function standing(cluster) {
   const until = new Date(cluster?.times_stand?.until ?? NaN);
   if (Number.isNaN(until.getTime())) return '';
   return t('state.clocks', { time: until.toLocaleString(locale(), { dateStyle: 'medium', timeStyle: 'short' }) });
-}
-
-/**
- * What somebody may want to do something about, or to wait for, node by node.
- * @param {any} cluster as a node tells it
- * @returns {{node: number, kind: 'learner' | 'drained' | 'damaged' | 'checkpoint' | 'forked' | 'joiner' | 'problem', text: string, command: string}[]}
- */
-export function remarks(cluster) {
-  const found = (cluster.forks ?? []).map(({ node }) => ({ node, kind: 'forked', text: t('remark.forked', { id: node }), command: 'chatctl doctor' }));
-  for (const { node, seen_by, cause, detail } of cluster.problems ?? []) {
-    const text = maybe(`remark.cause.${cause}`, { id: node, by: seen_by }) ?? detail;
-    found.push({ node, seen_by, kind: 'problem', text, command: '' });
-  }
-  for (const { id, part, reachable, lag, draining, faulty, too_old, checkpoint_failure } of cluster.nodes) {
-    const add = (kind, text, command = '') => found.push({ node: id, kind, text, command });
-    if (too_old) add('old', t('remark.old', { id }));
-    else if (part === 'learner') {
-      add('learner', t(!reachable ? 'remark.away' : lag === 0 ? 'remark.ready' : 'remark.learns', { id, n: lag }));
-    }
-    if (draining) add('drained', t('remark.drained', { id }), `chatctl cluster drain ${id} --undo`);
-    if (faulty > 0) add('damaged', t('remark.damaged', { id, n: faulty }));
-    if (checkpoint_failure) add('checkpoint', t('remark.checkpoint', { id, reason: checkpoint_failure.reason }), 'chatctl doctor');
-  }
-  for (const node of cluster.joiners ?? []) {
-    // Admitting a node takes a leader.
-    if (cluster.serves === false) break;
-    if (cluster.nodes.some(({ id }) => id === node)) {
-      found.push({ node, kind: 'joiner', text: t('remark.empty', { id: node }), command: `chatctl cluster replace ${node}` });
-      continue;
-    }
-    const command = `chatctl cluster add ${node} --peer HOST:PORT --client URL`;
-    found.push({ node, kind: 'joiner', text: t('remark.joiner', { id: node }), command });
-  }
-  return found;
 }
 
 function nodes(ids, several = 'nodes.and') {

@@ -3,7 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { isServed, remarks, standing, standsHow, survives, toStart } from "../../../bin/node/assets/standing.js";
+import { headline, remarks } from "../../../bin/node/assets/findings.js";
+import { isServed, standing, standsHow, survives, toStart } from "../../../bin/node/assets/standing.js";
 import { harmless, initials, tints, TINTS, visible } from "../../../bin/node/assets/text.js";
 
 test("tags make the flag of a region, and are shown by their number where they hide words", () => {
@@ -59,16 +60,23 @@ test("what one may do something about is told node by node", () => {
   const learner = { ...node, part: "learner", id: 6 };
   assert.match(told({ ...learner, lag: 9 })[0], /^Learner 6 is 9 entries behind/);
   assert.match(told(learner)[0], /^Node 6 has caught up/);
-  assert.match(told({ ...learner, reachable: false })[0], /is offline\. Start it/);
-  assert.match(told({ ...node, id: 2, faulty: 1 })[0], /^Node 2 has 1 corrupted log entry/);
-  const [drained] = remarks({ nodes: [{ ...node, id: 1, draining: true }] });
-  assert.equal(drained.command, "chatctl cluster drain 1 --undo");
-  const [joiner] = remarks({ nodes: [], joiners: [7] });
-  assert.match(joiner.command, /^chatctl cluster add 7 --peer/);
+  assert.match(told({ ...learner, reachable: false })[0], /is down\. Start it/);
+});
+
+test("the banner has the most urgent finding, also one of a later release", () => {
+  const notice = { code: "node_drained", severity: "notice", node: 1, detail: "drained", fix: "undo it", command: "undo" };
+  const warning = { code: "unknown", severity: "warning", node: null, detail: "something new", command: null };
+  const serious = { code: "backup_failed", severity: "serious", node: 2, command: "retry" };
+  assert.equal(headline(null), null);
+  assert.equal(headline({ findings: [notice] }), null);
+  assert.deepEqual(headline({ findings: [notice, warning] }), { text: "Something new.", command: "", more: 0 });
+  assert.deepEqual(headline({ findings: [warning, serious] }), { text: "The last backup on node 2 has failed.", command: "retry", more: 1 });
+  const [{ text, detail, command }] = remarks({ nodes: [], findings: [notice] });
+  assert.deepEqual([text, detail, command], ["Drained.", "Undo it.", "undo"]);
 });
 
 test("a forked node is named", () => {
-  const [fork] = remarks({ nodes: [], forks: [{ node: 2, index: 14 }] });
+  const [fork] = remarks({ nodes: [{ id: 2 }], forks: [{ node: 2, index: 14 }] });
   assert.match(fork.text, /^Node 2 has a forked history/);
   assert.equal(fork.command, "chatctl doctor");
   const summary = "node 2 has a forked history (it differs at index 14); has no redundancy left";
@@ -77,8 +85,6 @@ test("a forked node is named", () => {
 
 test("a lost disk gets advice that works", () => {
   const cluster = { nodes: [{ id: 2, part: "voter" }], joiners: [2], needs: [[2]], lost_disks: [2] };
-  assert.equal(remarks({ ...cluster, serves: true })[0].command, "chatctl cluster replace 2");
-  assert.deepEqual(remarks({ ...cluster, serves: false }), []);
   assert.match(toStart({ ...cluster, needs_recovery: true }), /the disk of node 2 is lost/);
 });
 

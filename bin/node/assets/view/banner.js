@@ -1,7 +1,9 @@
 // The line at the top, there only while something is wrong: messages do not get through, or bear the
-// wrong time. It always carries which node is in use, for whoever asks the document.
+// wrong time, or the cluster needs an owner.
+// It always carries which node is in use, for whoever asks the document.
 
 import { h, say, set, show } from '../dom.js';
+import { headline } from '../findings.js';
 import { standing, standsHow } from '../standing.js';
 import { t } from '../words.js';
 
@@ -14,11 +16,13 @@ export class Banner {
     this.app = app;
     this.since_ms = 0;
     this.text = h('span', { class: 'banner-text' });
+    this.command = h('code', {});
+    this.more = h('span', { class: 'banner-more' });
     this.element = h(
       'a',
       { class: 'banner', 'data-testid': 'banner' },
       h('span', { class: 'dot', 'aria-hidden': 'true' }),
-      this.text,
+      h('span', { class: 'banner-body' }, this.text, this.command, this.more),
     );
     this.frame = h('div', { class: 'banner-frame', role: 'status' }, this.element);
   }
@@ -30,9 +34,13 @@ export class Banner {
     set(this.element, 'data-state', state);
     set(this.element, 'data-node', node?.id);
     set(this.element, 'data-endpoint', app.live.node);
-    const text = state === 'connected' ? standing(cluster) || checkpointWarning(app) : words(state, app);
+    // Members cannot act on a finding.
+    const found = state === 'connected' && app.team.role === 'owner' ? headline(cluster) : null;
+    const text = found?.text ?? (state === 'connected' ? standing(cluster) : words(state, app));
     show(this.element, text !== '' && this.lasts(state));
     say(this.text, text);
+    say(this.command, found?.command ?? '');
+    say(this.more, found?.more ? t('state.more', { n: found.more }) : '');
   }
 
   /** Has it been so for long enough to be told? */
@@ -48,16 +56,6 @@ export class Banner {
     }
     return now_ms - this.since_ms >= SILENT_MS;
   }
-}
-
-/**
- * Warns an owner that deleted messages stay on the disks. Members cannot act on that.
- * @param {import('../app.js').App} app
- * @returns {string}
- */
-function checkpointWarning(app) {
-  const is_failing = app.pulse.cluster?.nodes.some((one) => one.checkpoint_failure);
-  return is_failing && app.team.role === 'owner' ? t('state.checkpoint') : '';
 }
 
 function words(state, app) {

@@ -2,7 +2,8 @@
 // survived now.
 
 import { h, icon, reconcile, s, say, set, show } from '../dom.js';
-import { isServed, isWhole, remarks, standsHow, toStart } from '../standing.js';
+import { remarks } from '../findings.js';
+import { isServed, isWhole, standsHow, toStart } from '../standing.js';
 import { maybe, native, sentence, t } from '../words.js';
 import { ClusterLinks } from './cluster_links.js';
 import { ClusterTimeline } from './cluster_timeline.js';
@@ -93,9 +94,11 @@ export class ClusterView {
 
   list(found) {
     show(this.remarks, found.length > 0);
-    const make = (one) => h('li', { 'data-testid': 'remark', 'data-kind': one.kind, 'data-node': one.node }, h('span', {}), h('code', {}));
-    reconcile(this.remarks, found, (one) => `${one.kind} ${one.node} ${one.seen_by}`, make, ({ children: [text, command] }, one) => {
+    const make = (one) => h('li', { 'data-testid': 'remark', 'data-kind': one.kind, 'data-severity': one.severity, 'data-node': one.node }, h('span', {}), h('span', { class: 'remark-detail', lang: 'en' }), h('code', {}));
+    reconcile(this.remarks, found, (one) => `${one.kind} ${one.node} ${one.text} ${one.detail}`, make, ({ children: [text, detail, command] }, one) => {
       say(text, one.text);
+      say(detail, one.detail);
+      show(detail, one.detail !== '');
       say(command, one.command);
       show(command, one.command !== '');
     });

@@ -1,0 +1,20 @@
+// A node dies while chat goes on: the owner's banner names it and the command, in each language.
+
+import { inspect } from "../stage/screen.mjs";
+
+/** @param {any} stage */
+export async function play(stage) {
+  const { ann } = await stage.trio("plans");
+  stage.nodesMayDie();
+  await stage.director.kill(3);
+  for (const [language, text] of [["en", "Node 3 is down"], ["de", "Knoten 3 ist ausgefallen"]]) {
+    await ann.page.evaluate((code) => localStorage.setItem("holdfast-language", code), language);
+    await ann.page.reload();
+    await ann.at("banner").getByText("invite HOST --replace").waitFor();
+    await ann.at("banner").getByText(text).click();
+    await ann.at("remarks").getByText(/if its host is lost/).waitFor();
+    await inspect(ann, `dead-node-${language}`);
+  }
+  await stage.director.start(3);
+  await ann.at("banner").waitFor({ state: "hidden" });
+}
