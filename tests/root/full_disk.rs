@@ -6,10 +6,11 @@
 use std::{fs, path::Path, time::Duration};
 
 use chatctl::{ClusterStatus, Outgoing};
+use futures_util::{StreamExt as _, stream};
 use reqwest::Response;
 use serde_json::json;
 use tests::{
-    cluster::{Cluster, FATAL_NAME, eventually},
+    cluster::{Cluster, FATAL_NAME, PASSWORD, eventually},
     delivery::full_history,
     operator_cli::{Cli, send, status_where},
     small_disk::SmallDisk,
@@ -134,6 +135,55 @@ async fn a_full_disk_does_not_override_the_checkpoint_check() {
     cluster.spawn_all().await;
     send(&owner, "the fixed release has freed the file's space").await;
     assert!(full_history(&owner, &general()).await.starts_with(&history));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn deleting_frees_space_although_the_checkpoint_exceeds_the_configured_reserve() {
+    const CONFIGURED: u64 = 1 << 20;
+    let disk = SmallDisk::mount(2 * DISK_BYTES);
+    let mut cluster = Cluster::init(PROGRAMS, 1);
+    move_data_to(&disk, &cluster.node_dir(1), 1);
+    cluster.configure(&format!("[storage]\nsegment_bytes = {SEGMENT_BYTES}\nreserve_bytes = {CONFIGURED}\ncheckpoint_bytes = {SEGMENT_BYTES}"));
+    cluster.spawn_all().await;
+    let owner = set_up_channel(&cluster).await;
+    // The metadata of uploads is part of the state. This makes a checkpoint of almost 4 MB.
+    let metadata = format!("note {}", "A".repeat(4_000));
+    for number in 0..10 {
+        let member = cluster.client(&[1]);
+        member.register(&format!("user{number}"), PASSWORD, None).await.unwrap();
+        let uploads = (0..100).map(async |_| {
+            let request = cluster.http().post(format!("{}/v1/files", cluster.url(1)));
+            let request = request
+                .header("Tus-Resumable", "1.0.0")
+                .header("Upload-Length", 1)
+                .header("Upload-Metadata", &metadata);
+            let sent = request.bearer_auth(member.token().unwrap()).send().await;
+            assert_eq!(sent.unwrap().status(), 201);
+        });
+        stream::iter(uploads).buffer_unordered(8).count().await;
+    }
+    let uploader = Uploader::new(&cluster, &[1], &owner.token().unwrap());
+    let file = uploader.send(&random_bytes("large", 20 << 20)).await;
+    let large = uploader.post("#general", "large", &[&file]).await;
+    let fill_until_refused = async |free_bytes, advice: &str| {
+        eventually(advice, async || {
+            disk.fill_up_to(free_bytes);
+            // Compaction may still be freeing space.
+            tokio::time::sleep(Duration::from_secs(2)).await;
+            let request = cluster.http().post(format!("{}/v1/messages", cluster.url(1)));
+            let request = request.json(&json!({"to": "#general", "text": "more"}));
+            let response = request.bearer_auth(owner.token().unwrap()).send().await.unwrap();
+            response.text().await.unwrap().contains(advice)
+        })
+        .await;
+    };
+    fill_until_refused(2 * CONFIGURED, "too full for deleting to help: free 7 MB on its host")
+        .await;
+    disk.remove_ballast();
+    fill_until_refused(8 * CONFIGURED, "an owner can delete content").await;
+    Cli::logged_in(&cluster, "owner").expect(0, &["delete", large["id"].as_str().unwrap()]);
+    eventually("the file's space returns", async || disk.free_bytes() > 20 << 20).await;
+    send(&owner, "writes resume").await;
 }
 
 /// The disk space state that each node reports.

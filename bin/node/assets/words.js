@@ -102,6 +102,8 @@ export function reason(error) {
   // Translations can repeat the parts of the node's message that are not words.
   const [limit, term] = [/limit is (.+)$/, /`(.+)`/].map((pattern) => pattern.exec(error.message ?? '')?.[1]);
   const key = `error.${error.code}`;
+  const [, node, size] = /node (\d+) is too full .* free (.+) on its host/.exec(error.message ?? '') ?? [];
+  if (size) return t('error.disk_full.host', { node, size });
   return ((limit || term) && maybe(`${key}.detail`, { said, limit, term })) || (maybe(key, { said, status: error.status }) ?? said);
 }
 

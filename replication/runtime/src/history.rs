@@ -40,6 +40,9 @@ pub(crate) struct JobQueue {
     pub(crate) states: VecDeque<Arc<dyn PendingCheckpoint>>,
     /// The size of the newest checkpoint.
     pub(crate) checkpoint_bytes: u64,
+    /// The free space that the first of `states` still needs, if that is known: its size while it does not fit, and 0
+    /// while it is being written.
+    pub(crate) awaited_bytes: Option<u64>,
     pub(crate) check: CheckReport,
     /// The state that the node has started from and its checkpoint, until the two have been compared.
     unchecked_start: Option<(Arc<dyn PendingCheckpoint>, CheckpointId)>,
@@ -72,6 +75,8 @@ type ReadCheckpoint<'a> = &'a dyn Fn(u64, usize) -> Result<Bytes, wal::Error>;
 pub(crate) trait PendingCheckpoint: Send + Sync {
     fn at(&self) -> EntryId;
     fn write(&self, writer: &mut CheckpointWriter) -> Result<(), wal::Error>;
+    /// The number of bytes that `write` would write.
+    fn measure(&self) -> Result<u64, wal::Error>;
     /// Loads a checkpoint as a restart would, and compares it with this state.
     fn compare(&self, id: CheckpointId, read: ReadCheckpoint<'_>) -> Result<Encoding, CheckError>;
     /// Compares this state with the checkpoint that it was loaded from.
@@ -89,6 +94,15 @@ impl<S: StateMachine> PendingCheckpoint for Start<S> {
     fn write(&self, writer: &mut CheckpointWriter) -> Result<(), wal::Error> {
         writer.write(&self.head.encode())?;
         Sink::fill(&self.state, &mut |bytes| writer.write(bytes))
+    }
+
+    fn measure(&self) -> Result<u64, wal::Error> {
+        let mut total = self.head.encode().len() as u64;
+        Sink::fill(&self.state, &mut |bytes| {
+            total += bytes.len() as u64;
+            Ok(())
+        })?;
+        Ok(total)
     }
 
     fn compare(&self, id: CheckpointId, read: ReadCheckpoint<'_>) -> Result<Encoding, CheckError> {
@@ -322,6 +336,12 @@ impl History {
     #[must_use]
     pub fn checkpoint_bytes(&self) -> u64 {
         self.queue().checkpoint_bytes
+    }
+
+    /// Estimates the free space that the next checkpoint needs.
+    pub(crate) fn next_checkpoint_bytes(&self) -> u64 {
+        let queue = self.queue();
+        queue.awaited_bytes.unwrap_or(queue.checkpoint_bytes)
     }
 
     /// Stops the archiver after its current step.

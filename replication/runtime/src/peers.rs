@@ -97,6 +97,8 @@ pub struct ReportExtension {
     pub runtime_level: u16,
     pub comparison: ComparisonReport,
     pub change: ChangeReport,
+    /// The space that an operator must free on the host, because deleting content cannot free any.
+    pub bytes_to_free: Option<u64>,
 }
 
 /// The node's free disk space level.

@@ -154,7 +154,8 @@ impl<S: StateMachine> Running<S> {
             Fetches::start(shared.store.reader.clone()).map_err(StartError::Thread)?;
         let (writer, durability) = host::spawn_writer(log, Arc::clone(monitor))?;
         let (relay, channels) = BroadcastRelay::new();
-        let disk = DataDisk::new(data_dir.clone(), deployment.reserve_bytes);
+        let disk =
+            DataDisk::new(data_dir.clone(), deployment.reserve_bytes, shared.history.clone());
         let scrub = ScrubThread::start(&shared.store, &shared.history, &deployment)
             .map_err(StartError::Thread)?;
         let host = ThreadHost {

@@ -7,6 +7,7 @@
 use std::{cell::Cell, io::ErrorKind, path::PathBuf, time::Duration};
 
 use election::{EntryId, Micros};
+use replication::DiskSpace;
 use wal::UnlistedCheckpoint;
 
 use super::{Step, Work, Worker, context::Context};
@@ -67,12 +68,17 @@ impl Worker {
         // If the node could not start from its newest checkpoint, this replaces it.
         let is_needed = index >= newest && index > self.checkpoints.loaded;
         let is_sound = self.context.history.check_own_state().is_ok();
+        let mut written = Ok(());
         if !is_sound {
             // The next process makes up for the checkpoints that this one leaves out.
             self.context.check.iter().for_each(|check| check.set_behind(true));
         } else if is_needed && self.context.now() >= self.checkpoints.retry_at {
-            self.write_checkpoint(state).await?;
+            self.check_space(state)?;
+            self.context.history.queue().awaited_bytes = Some(0);
+            written = self.write_checkpoint(state).await;
         }
+        self.context.history.queue().awaited_bytes = None;
+        written?;
         if is_sound && index >= newest && index == self.checkpoints.loaded {
             self.plan_compaction(state).await?;
         }
@@ -86,6 +92,21 @@ impl Worker {
     pub(super) fn request_checkpoint(&mut self) {
         self.checkpoints.request_at = None;
         self.context.history.queue().check.wants_checkpoint_after = Some(self.checkpoints.handled);
+    }
+
+    /// Fails as a full disk would if the checkpoint cannot fit, because an attempt would take the rest of the reserve.
+    fn check_space(&self, state: &dyn PendingCheckpoint) -> Result<(), wal::Error> {
+        let short = self.context.host.free_space().filter(|it| it.level() != DiskSpace::Enough);
+        let Some(space) = short else { return Ok(()) };
+        let known = self.context.history.queue().awaited_bytes;
+        // A state that cannot be encoded is reported by the attempt to write it.
+        let bytes = known.or_else(|| catch_panic(|| state.measure()).ok()?.ok());
+        if bytes.is_none_or(|bytes| space.fits_checkpoint(bytes)) {
+            return Ok(());
+        }
+        self.context.history.queue().awaited_bytes = bytes;
+        let (path, source) = (PathBuf::from("the new checkpoint"), ErrorKind::StorageFull.into());
+        Err(wal::Error::Io { action: "find room for", path, source })
     }
 
     async fn write_checkpoint(&mut self, state: &dyn PendingCheckpoint) -> Result<(), StateError> {

@@ -70,6 +70,9 @@ impl<H: Host> Node<H> {
             .with_faulty(corruption::count(&status.faulty))
             .with_key_id(self.shared.reports.key_id(status.me.node))
             .with_storage(self.space, self.shared.history.activity())
+            .with_bytes_to_free(
+                self.space.bytes_to_free(self.shared.history.next_checkpoint_bytes()),
+            )
             .with_check(self.shared.history.check_report(), self.shared.history.comparison_report())
             .with_forks(self.watermarks.forks())
             .with_change(&self.replica, now)

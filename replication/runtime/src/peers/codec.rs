@@ -62,7 +62,8 @@ fn optional(
     codec.field(&mut volatile.host_us)?;
     // Release 0.6.0 ends here.
     codec.field(&mut extension.comparison)?;
-    codec.field(&mut extension.change)
+    codec.field(&mut extension.change)?;
+    codec.field(&mut extension.bytes_to_free)
 }
 
 struct Encoder(Vec<u8>);

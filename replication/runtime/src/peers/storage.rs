@@ -60,6 +60,8 @@ pub struct ClusterStorage {
     pub wants_checkpoint: bool,
     /// The checkpoints of a voter fail their check, so deleting frees no space there.
     pub cannot_compact: bool,
+    /// The most space that must be freed on a voter's host because deleting cannot free any, and that voter.
+    pub bytes_to_free: Option<(u64, NodeId)>,
 }
 
 impl Report {
@@ -67,6 +69,11 @@ impl Report {
         self.extension.spare = Some(space.spare_bytes() / SPARE_BYTES);
         self.extension.storage =
             StorageReport { is_under_pressure: space.is_under_pressure(), activity };
+        self
+    }
+
+    pub const fn with_bytes_to_free(mut self, bytes: Option<u64>) -> Self {
+        self.extension.bytes_to_free = bytes;
         self
     }
 
@@ -98,6 +105,8 @@ impl Reports {
             storage.cannot_compact |= !can_compact;
             if report.is_below_reserve() {
                 short += 1;
+                let to_free = report.extension.bytes_to_free.map(|bytes| (bytes, voter.node));
+                storage.bytes_to_free = storage.bytes_to_free.max(to_free);
                 storage.wants_checkpoint |= can_compact;
                 storage.is_full |= view.leader == Some(voter.node);
             } else if report.extension.storage.is_under_pressure {

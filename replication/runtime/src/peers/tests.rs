@@ -7,7 +7,7 @@ use super::{
 use crate::{datadir::free_space::FreeSpace, testkit};
 
 /// The empty fields that follow those of release 0.6.0.
-const SINCE_0_6: [u8; 4] = [0; 4];
+const SINCE_0_6: [u8; 5] = [0; 5];
 
 fn report() -> Report {
     Report {

@@ -9,7 +9,11 @@ use tokio::{
 };
 
 use super::Monitor;
-use crate::{datadir::free_space::FreeSpace, notice::Notice};
+use crate::{
+    datadir::free_space::{FreeSpace, reserve_in_effect},
+    history::History,
+    notice::Notice,
+};
 
 /// Polling interval. The reserve is far larger than what the log writes in this time.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -19,13 +23,14 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) struct DataDisk {
     directory: PathBuf,
     reserve_bytes: u64,
+    history: History,
 }
 
 impl DataDisk {
-    /// The disk that contains `directory`, with this reserve.
+    /// The disk that contains `directory`, with this reserve and room for the checkpoints of `history`.
     #[must_use]
-    pub(super) const fn new(directory: PathBuf, reserve_bytes: u64) -> Self {
-        Self { directory, reserve_bytes }
+    pub(super) const fn new(directory: PathBuf, reserve_bytes: u64, history: History) -> Self {
+        Self { directory, reserve_bytes, history }
     }
 
     /// Measures the free space. This blocks on a hung disk.
@@ -34,7 +39,7 @@ impl DataDisk {
         Ok(FreeSpace {
             free_bytes: found.f_bavail.saturating_mul(found.f_frsize),
             total_bytes: found.f_blocks.saturating_mul(found.f_frsize),
-            reserve_bytes: self.reserve_bytes,
+            reserve_bytes: reserve_in_effect(self.reserve_bytes, self.history.checkpoint_bytes()),
         })
     }
 }
@@ -167,8 +172,8 @@ mod tests {
     #[tokio::test]
     async fn real_directory_has_free_space() {
         let dir = tempfile::tempdir().unwrap();
-        let space =
-            SpaceMonitor::of(DataDisk::new(dir.path().to_path_buf(), 1), Arc::new(())).watch();
+        let disk = DataDisk::new(dir.path().to_path_buf(), 1, History::default());
+        let space = SpaceMonitor::of(disk, Arc::new(())).watch();
         assert_eq!(space.borrow().level(), DiskSpace::Enough);
         assert!(space.borrow().free_bytes > 1);
     }

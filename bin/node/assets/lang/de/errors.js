@@ -143,6 +143,7 @@ export const ERRORS = {
   'error.not_ready': 'Dieser Knoten startet noch.',
   'error.unavailable': 'Der Dienst ist vorübergehend nicht verfügbar. Versuche es gleich noch einmal.',
   'error.disk_full': 'Die Server haben keinen Speicherplatz mehr. Bis Inhalte gelöscht werden oder Platz frei wird, kann nichts Neues gespeichert werden.',
+  'error.disk_full.host': 'Die Server haben keinen Speicherplatz mehr, und das Löschen von Inhalten hilft nicht. Auf Knoten {node} müssen {size} freigegeben werden.',
   'error.disk_quota': 'Der Speicherplatz der Server ist knapp, und dein Anteil für heute ist aufgebraucht. Bitte einen Eigentümer, Platz freizugeben.',
   'error.too_few_copies': 'Es laufen zu wenige Knoten. Bis ein weiterer startet, kann nichts gespeichert werden.',
   'error.upgrade_under_way': 'Das ist erst verfügbar, wenn alle Knoten aktualisiert sind.',

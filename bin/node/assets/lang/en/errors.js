@@ -143,6 +143,7 @@ export const ERRORS = {
   'error.not_ready': 'This node is starting.',
   'error.unavailable': '{said}',
   'error.disk_full': 'The servers are out of disk space. Nothing new can be saved until an owner deletes content or frees space.',
+  'error.disk_full.host': 'The servers are out of disk space, and deleting content will not help. An operator must free {size} on node {node}.',
   'error.disk_quota': 'The servers are low on disk space, and you have used your share for today. Ask an owner to free some space.',
   'error.too_few_copies': 'Too few nodes are running. Nothing can be saved until another one is back.',
   'error.upgrade_under_way': 'This is unavailable until all nodes are upgraded.',

@@ -153,7 +153,7 @@ impl From<SubmitError> for ServiceError {
                 let hint = "nothing was done: an owner can delete content, or an operator can free disk space";
                 Self::new(Kind::Unavailable, "disk_full", message, hint)
             }
-            SubmitError::CannotCompact => {
+            SubmitError::CannotCompact | SubmitError::HostFull { .. } => {
                 let hint = "nothing was done: an operator can see the cause with `chatctl doctor`";
                 Self::new(Kind::Unavailable, "disk_full", message, hint)
             }

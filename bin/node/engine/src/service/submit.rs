@@ -43,6 +43,18 @@ pub enum SubmitError {
          disk space, or upgrade to a version that fixes the failure"
     )]
     CannotCompact,
+    /// Nothing was done: the disks are full, and one has too little space left to process a deletion.
+    #[error(
+        "the leader's disk has no room for writes, and node {node} is too full for deleting to help: free {} on its \
+         host",
+        format_size(*.bytes)
+    )]
+    HostFull {
+        /// The node that lacks the most space.
+        node: u64,
+        /// The space that it lacks.
+        bytes: u64,
+    },
     /// Nothing was done: disk space is short, and the account has used its daily share of this many bytes.
     #[error("the servers are low on disk space, so each account can add only {} a day", format_size(*.share))]
     DiskShareUsed {
@@ -71,7 +83,11 @@ pub enum SubmitError {
 impl SubmitError {
     /// The refusal for a full disk, whose fix depends on whether deleting frees space.
     pub(super) const fn no_space(storage: ClusterStorage) -> Self {
-        if storage.cannot_compact { Self::CannotCompact } else { Self::NoSpace }
+        match storage.bytes_to_free {
+            _ if storage.cannot_compact => Self::CannotCompact,
+            Some((bytes, node)) => Self::HostFull { node: node.0, bytes },
+            None => Self::NoSpace,
+        }
     }
 }
 

@@ -146,6 +146,7 @@ mod tests {
         room_under_pressure: None,
         wants_checkpoint: false,
         cannot_compact: false,
+        bytes_to_free: None,
     };
 
     fn content(account: u64, bytes: u64) -> Demand {
