@@ -16,9 +16,9 @@ use crate::PROGRAMS;
 const MB: u64 = 1 << 20;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn backups_stop_before_the_data_disk_is_full_and_resume() {
-    /// Twice the reserve, and a segment.
-    const FLOOR: u64 = 65 * MB;
+async fn backups_stop_before_quotas_start_and_resume() {
+    /// The four reserves at which quotas start, another one, and a segment.
+    const FLOOR: u64 = 66 * MB;
     let disk = SmallDisk::mount(112 * MB);
     let (data, dir) = (disk.path().join("data"), disk.path().join("backups"));
     fs::create_dir(&dir).unwrap();
@@ -26,7 +26,7 @@ async fn backups_stop_before_the_data_disk_is_full_and_resume() {
     let run = |command: &mut Command| assert!(command.status().unwrap().success());
     run(Command::new("mv").arg(cluster.node_dir(1).join("data")).arg(&data));
     symlink(&data, cluster.node_dir(1).join("data")).unwrap();
-    let storage = format!("[storage]\nsegment_bytes = {MB}\nreserve_bytes = {}\n", 32 * MB);
+    let storage = format!("[storage]\nsegment_bytes = {MB}\nreserve_bytes = {}\n", 13 * MB);
     cluster.configure(&(storage + &schedule(&dir)));
     cluster.spawn_all().await;
     let owner = cluster.owner().await;
@@ -34,7 +34,7 @@ async fn backups_stop_before_the_data_disk_is_full_and_resume() {
     await_backups(&dir, 1, 1).await;
 
     disk.fill_up_to(FLOOR - 4 * MB);
-    await_error(&owner, "backups leave 65 MB unused").await;
+    await_error(&owner, "backups leave 66 MB unused").await;
     let kept = backups(&dir, 1);
     let writer = BackgroundSender::start(owner.clone(), general(), "writer");
     writer.wait_for_acks(5).await;
@@ -44,7 +44,7 @@ async fn backups_stop_before_the_data_disk_is_full_and_resume() {
     let home = tempfile::tempdir().unwrap();
     let chatctl = || chatctl_of(home.path(), &cluster, &[1]);
     run(chatctl().args(["--quiet", "login", "owner"]));
-    disk.fill_up_to(24 * MB);
+    disk.fill_up_to(10 * MB);
     eventually("writes are refused", async || cluster.log(1).contains("too little free space"))
         .await;
     run(chatctl().args(["--quiet", "backup"]).arg(home.path().join("manual")));

@@ -52,10 +52,16 @@ impl FreeSpace {
         self.free_bytes.saturating_sub(self.reserve_bytes)
     }
 
-    /// An operator who has turned the reserve off gets no quotas either.
+    /// The free space below which pressure begins. An operator who has turned the reserve off gets no quotas either.
+    pub fn pressure_bytes(self) -> u64 {
+        match self.reserve_bytes {
+            0 => 0,
+            reserve => reserve.saturating_mul(4).max(self.total_bytes / 10),
+        }
+    }
+
     pub fn is_under_pressure(self) -> bool {
-        let threshold = self.reserve_bytes.saturating_mul(4).max(self.total_bytes / 10);
-        self.reserve_bytes > 0 && self.free_bytes < threshold
+        self.free_bytes < self.pressure_bytes()
     }
 
     /// The bytes that a compaction may use, if space is short.

@@ -23,7 +23,7 @@ use std::{
 
 use chat::limits::{LEVEL_15, SECOND_US};
 use election::StoreId;
-use replicated_log::check::CheckError;
+use replicated_log::{check::CheckError, datadir::free_space::reserve_in_effect};
 use tokio::{
     sync::{oneshot, watch},
     time::{Instant, sleep, sleep_until, timeout},
@@ -179,10 +179,13 @@ impl Service {
     async fn attempt(
         &self,
         dir: PathBuf,
-        config: Config,
+        mut config: Config,
         store: StoreId,
     ) -> Result<Written, ScheduledError> {
         self.await_quorum().await?;
+        // The space that backups leave free grows with the checkpoint, as the reserve does.
+        config.storage.reserve_bytes =
+            reserve_in_effect(config.storage.reserve_bytes, self.inner.history.checkpoint_bytes());
         // The previous release must be able to restore the backups of a held cluster.
         if config.backup.incremental && self.level() >= LEVEL_15 {
             return self.take_restore_point(dir, config, store).await;

@@ -28,7 +28,7 @@ use std::{
 
 use election::StoreId;
 use jiff::{Timestamp, civil::DateTime, tz::Offset};
-use replicated_log::threads::platform::file_system;
+use replicated_log::{datadir::free_space::FreeSpace, threads::platform::file_system};
 
 use super::ScheduledError;
 use crate::{
@@ -98,11 +98,16 @@ impl Directory {
         })?;
         let (name, id, node) = (&genesis.cluster_name, genesis.cluster.0 >> 96, config.node.id.0);
         let is_shared = shares_space(&path, data_dir).map_err(FileError::io("open", &path))?;
+        let (_, total_bytes) = measure(data_dir)?;
         let directory = Self {
             path,
             prefix: format!("{name}-{id:08x}-node{node}-{:08x}-", store.0 >> 96),
             keep: size(config.backup.keep),
-            floor_bytes: if is_shared { data_disk_floor(&config.storage) } else { FREE_BYTES_MIN },
+            floor_bytes: if is_shared {
+                data_disk_floor(&config.storage, total_bytes)
+            } else {
+                FREE_BYTES_MIN
+            },
         };
         directory.remove_unfinished()?;
         Ok(directory)
@@ -142,9 +147,7 @@ impl Directory {
 
     /// Fails unless `bytes` can be written without going below the floor.
     pub(super) fn check_space(&self, bytes: u64) -> Result<(), ScheduledError> {
-        let found = rustix::fs::statvfs(&self.path).map_err(io::Error::from);
-        let found = found.map_err(FileError::io("measure the free space of", &self.path))?;
-        let free = found.f_bavail.saturating_mul(found.f_frsize);
+        let (free, _) = measure(&self.path)?;
         if free < self.floor_bytes.saturating_add(bytes) {
             return Err(ScheduledError::NoSpace { free, floor: self.floor_bytes });
         }
@@ -251,9 +254,21 @@ pub(super) fn sync_directory(path: &Path) -> Result<(), FileError> {
 }
 
 /// The free space that backups leave on the data disk. The log can still grow by a whole reserve and a segment before
-/// writes are refused.
-pub(super) fn data_disk_floor(storage: &Storage) -> u64 {
-    (2 * storage.reserve_bytes + storage.segment_bytes).max(FREE_BYTES_MIN)
+/// the accounts get daily quotas.
+pub(super) fn data_disk_floor(storage: &Storage, total_bytes: u64) -> u64 {
+    let Storage { reserve_bytes, segment_bytes, .. } = *storage;
+    let pressure_bytes = FreeSpace { free_bytes: 0, total_bytes, reserve_bytes }.pressure_bytes();
+    (pressure_bytes + reserve_bytes + segment_bytes).max(FREE_BYTES_MIN)
+}
+
+/// The free and the total bytes of a directory's file system.
+fn measure(path: &Path) -> Result<(u64, u64), FileError> {
+    let found = rustix::fs::statvfs(path).map_err(io::Error::from);
+    let found = found.map_err(FileError::io("measure the free space of", path))?;
+    Ok((
+        found.f_bavail.saturating_mul(found.f_frsize),
+        found.f_blocks.saturating_mul(found.f_frsize),
+    ))
 }
 
 /// Whether writing to one directory may reduce the free space of the other.

@@ -133,19 +133,21 @@ fn lowering_keep_frees_space_on_a_full_disk() {
 }
 
 #[test]
-fn the_floor_on_the_data_disk_is_well_above_the_reserve() {
-    let floor = |reserve_bytes, segment_bytes| {
-        data_disk_floor(&Storage {
+fn the_floor_on_the_data_disk_is_above_the_start_of_quotas() {
+    let floor = |reserve_bytes, segment_bytes, total_bytes| {
+        let storage = Storage {
             segment_bytes,
             spare_segments: 2,
             reserve_bytes,
             scrub_bytes_per_s: 0,
             checkpoint_bytes: 0,
             verify_checkpoints: true,
-        })
+        };
+        data_disk_floor(&storage, total_bytes)
     };
-    assert_eq!(floor(256 << 20, 64 << 20), 576 << 20);
-    assert_eq!(floor(0, 1 << 20), FREE_BYTES_MIN);
+    assert_eq!(floor(256 << 20, 64 << 20, 5 << 30), (1_024 + 320) << 20);
+    assert_eq!(floor(256 << 20, 64 << 20, 50 << 30), (5_120 + 320) << 20);
+    assert_eq!(floor(0, 1 << 20, 50 << 30), FREE_BYTES_MIN);
 }
 
 #[test]
