@@ -13,16 +13,22 @@ use std::{
         unix::fs::{FileTypeExt as _, MetadataExt as _},
     },
     path::{Path, PathBuf},
+    time::{Duration, Instant},
 };
 
 use serde_json::Value;
 
 use crate::{
-    ClientError, Download,
+    ClientError, Download, Finding,
     app::App,
     output::visible_line,
     partial_file::{PartialFile, io_error},
 };
+
+/// The shortest pause after which a node or a proxy may end a download.
+const PAUSE_MIN: Duration = Duration::from_secs(30);
+/// The most that buffers hold of a download that has been ended. If more arrives, it has survived the pause.
+const BUFFERED_BYTES_MAX: usize = 32 << 20;
 
 /// An open destination.
 pub(crate) struct Sink {
@@ -33,7 +39,14 @@ pub(crate) struct Sink {
 
 enum Target {
     File(PartialFile),
-    Stream { file: File, has_bytes: bool },
+    Stream { file: File, has_bytes: bool, pause: Option<Pause> },
+}
+
+/// A recent write for which the stream's reader was not ready.
+#[derive(Clone, Copy)]
+struct Pause {
+    length: Duration,
+    bytes_since: usize,
 }
 
 /// The place of a finished download.
@@ -58,7 +71,10 @@ impl Sink {
             let hint = "redirect the output, or name a file";
             return Err(ClientError::usage_hint("binary data is not written to a terminal", hint));
         }
-        Ok(Self { path: path.into(), target: Target::Stream { file, has_bytes: false } })
+        Ok(Self {
+            path: path.into(),
+            target: Target::Stream { file, has_bytes: false, pause: None },
+        })
     }
 
     /// The file that has the bytes so far. A stream cannot be read back.
@@ -72,10 +88,12 @@ impl Sink {
     pub(crate) fn write(&mut self, bytes: &[u8]) -> Result<(), ClientError> {
         match &mut self.target {
             Target::File(part) => part.write(bytes),
-            Target::Stream { file, has_bytes } => {
+            Target::Stream { file, has_bytes, pause } => {
                 *has_bytes = true;
+                let started = Instant::now();
                 // Wrapping hides the error's kind: for other commands, a closed pipe means success.
                 let written = file.write_all(bytes).map_err(io::Error::other);
+                *pause = Pause::after_write(*pause, started.elapsed(), bytes.len());
                 written.map_err(io_error("writing to", &self.path))
             }
         }
@@ -102,6 +120,9 @@ impl Sink {
                 Ok(summary) => return Ok(summary),
                 Err(reason) => visible_line(&reason),
             };
+            if let Target::Stream { pause: Some(pause), .. } = self.target {
+                return Err(pause.error(what, &format!("{endpoint}: {reason}")));
+            }
             reasons.push(format!("{endpoint}: {reason}"));
             if matches!(self.target, Target::Stream { has_bytes: true, .. }) {
                 reasons
@@ -129,6 +150,28 @@ impl Sink {
                 }
                 Ok(Saved::Stream)
             }
+        }
+    }
+}
+
+impl Pause {
+    fn after_write(before: Option<Self>, took: Duration, bytes: usize) -> Option<Self> {
+        if took >= PAUSE_MIN {
+            return Some(Self { length: took, bytes_since: 0 });
+        }
+        let pause = before.map(|it| Self { bytes_since: it.bytes_since + bytes, ..it });
+        pause.filter(|it| it.bytes_since <= BUFFERED_BYTES_MAX)
+    }
+
+    fn error(self, what: &str, reason: &str) -> ClientError {
+        let seconds = self.length.as_secs();
+        let hint = "a node waits for 10 minutes, and a proxy often for less: discard the output, and write to a file first";
+        ClientError::Found {
+            finding: Finding::Incomplete,
+            message: format!(
+                "the {what} is cut off after its reader paused for {seconds} s ({reason})"
+            ),
+            hint: Some(hint.to_owned()),
         }
     }
 }
@@ -166,4 +209,19 @@ fn open_stream(path: &Path) -> io::Result<Option<File>> {
     }
     let is_stream = found.file_type().is_fifo() || found.file_type().is_char_device();
     is_stream.then(|| File::options().write(true).open(path)).transpose()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pause_explains_a_break_until_the_buffers_are_empty() {
+        assert!(Pause::after_write(None, PAUSE_MIN / 2, 1).is_none());
+        let pause = Pause::after_write(None, Duration::from_mins(11), 1);
+        let pause = Pause::after_write(pause, Duration::ZERO, BUFFERED_BYTES_MAX);
+        let error = pause.unwrap().error("backup", "closed");
+        assert!(error.exit_code() == 3 && error.to_string().contains("paused for 660 s"));
+        assert!(Pause::after_write(pause, Duration::ZERO, 1).is_none());
+    }
 }

@@ -113,6 +113,18 @@ async fn a_stream_that_breaks_at_either_end_fails_and_does_not_restore() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn streams_outlast_a_pause_of_their_reader() {
+    let (_cluster, cli) = team_with_a_file(24 << 20).await;
+    let children = ["backup", "export"]
+        .map(|it| cli.command(&[it, "-"]).stdout(Stdio::piped()).spawn().unwrap());
+    // This exceeds the other timeouts of a connection, on both sides.
+    tokio::time::sleep(Duration::from_secs(45)).await;
+    for child in children {
+        assert!(child.wait_with_output().unwrap().status.success());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_restore_from_a_pipe_continues_after_a_kill_and_shows_its_progress() {
     let (cluster, cli) = team_with_a_file(5 << 20).await;
     let (bytes, dir) =

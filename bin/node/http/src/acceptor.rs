@@ -28,6 +28,7 @@ use tokio_rustls::{LazyConfigAcceptor, server::TlsStream};
 use super::{
     address_limit::{AddressLimit, AddressPermit, WithPermit},
     forwarded::TrustedProxies,
+    linger::Linger,
     tunnel::{self, TunneledClient, Tunnels},
 };
 
@@ -55,7 +56,8 @@ impl<S: Send + 'static> Accept<TcpStream, S> for Acceptor {
         async move {
             let stream = stream?;
             let (from, permit) = (stream.peer_addr()?.ip(), stream.address_permit.clone());
-            let mut service = WithPermit { inner, permit, client: None };
+            let mut service =
+                WithPermit { inner, permit, linger: stream.linger.clone(), client: None };
             let Some(tls) = &acceptor.tls else {
                 return Ok((Box::new(Pin::new(stream)) as Self::Stream, service));
             };
@@ -114,7 +116,8 @@ impl ConnectionLimits {
         stream.set_nodelay(true)?;
         Ok(PermittedStream {
             address_permit: self.admit_address(stream.peer_addr()?.ip())?,
-            _permit: self.all.take().ok_or_else(|| self.refuse("limits.connections"))?,
+            permit: Some(self.all.take().ok_or_else(|| self.refuse("limits.connections"))?),
+            linger: Linger::default(),
             _open: self.metrics.connected(),
             stream,
         })
@@ -136,8 +139,15 @@ impl ConnectionLimits {
 struct PermittedStream {
     stream: TcpStream,
     address_permit: AddressPermit,
-    _permit: OwnedSemaphorePermit,
+    permit: Option<OwnedSemaphorePermit>,
+    linger: Linger,
     _open: Open,
+}
+
+impl Drop for PermittedStream {
+    fn drop(&mut self) {
+        self.linger.on_close(&self.stream, (self.permit.take(), self.address_permit.clone()));
+    }
 }
 
 impl Deref for PermittedStream {

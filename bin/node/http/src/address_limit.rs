@@ -23,7 +23,8 @@ use engine::{
 use tower_service::Service;
 
 use super::{
-    forwarded::TrustedProxies, limits::EXEMPT_CONNECTIONS_PER_ACCOUNT, tunnel::TunneledClient,
+    forwarded::TrustedProxies, limits::EXEMPT_CONNECTIONS_PER_ACCOUNT, linger::Linger,
+    tunnel::TunneledClient,
 };
 
 /// The open connections of every address and account.
@@ -90,11 +91,12 @@ impl AddressPermit {
     }
 }
 
-/// A connection's service that adds the connection's permit, and the client of a tunnel, to each request.
+/// A connection's service that adds the connection's permit and [`Linger`], and the client of a tunnel, to each request.
 #[derive(Clone, Debug)]
 pub(crate) struct WithPermit<S> {
     pub(crate) inner: S,
     pub(crate) permit: AddressPermit,
+    pub(crate) linger: Linger,
     pub(crate) client: Option<TunneledClient>,
 }
 
@@ -109,6 +111,7 @@ impl<S: Service<Request<B>>, B> Service<Request<B>> for WithPermit<S> {
 
     fn call(&mut self, mut request: Request<B>) -> S::Future {
         request.extensions_mut().insert(self.permit.clone());
+        request.extensions_mut().insert(self.linger.clone());
         if let Some(client) = self.client {
             request.extensions_mut().insert(client);
         }

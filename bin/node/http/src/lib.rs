@@ -23,6 +23,7 @@ mod guests;
 mod in_flight;
 mod json;
 pub mod limits;
+mod linger;
 mod listener;
 mod metrics;
 mod node_signature;

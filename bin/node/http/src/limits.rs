@@ -36,12 +36,11 @@ pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Maximum number of backup chunks, about 256 KiB each, queued for the client.
 pub const BACKUP_CHUNKS_MAX: usize = 4;
-/// A backup is aborted if the client reads nothing for this long.
-pub const BACKUP_STALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum number of export chunks, about 128 KiB each, queued for the client.
 pub const EXPORT_CHUNKS_MAX: usize = 4;
-/// An export is aborted if the client reads nothing for this long.
-pub const EXPORT_STALL_TIMEOUT: Duration = Duration::from_secs(30);
+/// A backup or an export is aborted if the client reads nothing for this long. The reader of a pipe may wait for a
+/// passphrase, or retry an upload.
+pub const STREAM_STALL_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Read buffer size per WebSocket. It is small because client frames are small and the buffer is zeroed for every
 /// read.

@@ -144,6 +144,9 @@ pub(crate) fn describe(error: &(dyn Error + 'static)) -> String {
     // The HTTP client's error when a TLS server responds to a plaintext request.
     if text == "invalid HTTP version parsed" {
         ConnectError::ServerUsesHttps.description().to_owned()
+    } else if text.contains("without sending TLS close_notify") {
+        // The original links to the TLS library's manual.
+        "the connection was closed early".to_owned()
     } else {
         text
     }

@@ -4,6 +4,7 @@
 use std::{io, pin::pin, time::Duration};
 
 use axum::{
+    Extension,
     body::{Body, Bytes},
     extract::State,
     http::header,
@@ -24,7 +25,7 @@ use tokio::{
     time::{error::Elapsed, timeout},
 };
 
-use crate::{Api, error::ApiError, limits, request::Params};
+use crate::{Api, error::ApiError, limits, linger::Linger, request::Params};
 
 super::table! {
     /// Download a backup.
@@ -55,11 +56,13 @@ const HELD_BYTE_INTERVAL: Duration = Duration::from_secs(2);
 
 async fn download(
     State(api): State<Api>,
+    Extension(linger): Extension<Linger>,
     call: RequestContext,
     caller: Caller,
     Params(query): Params<BackupQuery>,
 ) -> Result<Response, ApiError> {
     let backup = call.backup(caller, query.files.unwrap_or(true)).await?;
+    linger.enable();
     let check = spawn_blocking(api.service.backup_check(&backup));
     let (chunks, sent) = mpsc::channel(limits::BACKUP_CHUNKS_MAX);
     let runtime = Handle::current();
@@ -143,7 +146,7 @@ async fn send_end(
 
 /// Sends one chunk. A stalled client is dropped, because a running backup keeps purged files on disk.
 async fn send(chunks: &ChunkSender, chunk: Bytes) -> Result<(), SendError> {
-    let sent = timeout(limits::BACKUP_STALL_TIMEOUT, chunks.send(Ok(chunk))).await?;
+    let sent = timeout(limits::STREAM_STALL_TIMEOUT, chunks.send(Ok(chunk))).await?;
     sent.map_err(|_closed| SendError::Closed)
 }
 

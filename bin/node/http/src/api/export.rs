@@ -3,6 +3,7 @@
 use std::{io, time::Duration};
 
 use axum::{
+    Extension,
     body::{Body as ResponseBody, Bytes},
     http::header,
     response::{IntoResponse as _, Response},
@@ -21,6 +22,7 @@ use crate::{
     auth::{Reader, Writer},
     error::ApiError,
     limits,
+    linger::Linger,
     request::{Body, Key, Params},
     wire::ReadQuery,
 };
@@ -53,26 +55,29 @@ super::table! {
 async fn export_team(
     Writer { caller, call }: Writer,
     _: Key,
+    Extension(linger): Extension<Linger>,
     Body(body): Body<ExportTeam>,
 ) -> Result<Response, ApiError> {
-    Ok(respond(caller, call.export_team(caller, body.private.unwrap_or(false)).await?))
+    Ok(respond(caller, &linger, call.export_team(caller, body.private.unwrap_or(false)).await?))
 }
 
 async fn export_personal(
     Reader { caller, call }: Reader,
+    Extension(linger): Extension<Linger>,
     _: Params<ReadQuery>,
 ) -> Result<Response, ApiError> {
-    Ok(respond(caller, call.export_personal(caller)?))
+    Ok(respond(caller, &linger, call.export_personal(caller)?))
 }
 
-fn respond(caller: Caller, export: Export) -> Response {
+fn respond(caller: Caller, linger: &Linger, export: Export) -> Response {
+    linger.enable();
     let headers = [
         (header::CONTENT_TYPE, "application/zip".to_owned()),
         (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{}\"", export.file_name())),
         (header::CACHE_CONTROL, "no-store".to_owned()),
     ];
     let account = caller.account.0;
-    let chunks = stream_from_thread(limits::EXPORT_STALL_TIMEOUT, move |send| {
+    let chunks = stream_from_thread(limits::STREAM_STALL_TIMEOUT, move |send| {
         export.write(send).map_err(|error| {
             let error = chain(&error);
             tracing::warn!(account, error, "export aborted");
