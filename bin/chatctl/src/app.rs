@@ -2,6 +2,7 @@
 
 use std::{env, time::Duration};
 
+use jiff::Timestamp;
 use serde::Serialize;
 
 use crate::{
@@ -229,12 +230,20 @@ impl App {
             expires: response.expires.clone(),
             endpoints,
             index: self.client.index(),
+            discovered_s: Timestamp::now().as_second(),
         })
     }
 
     /// Adds newly discovered nodes to the stored session.
     pub(crate) fn store_nodes(&self, mut nodes: Vec<String>) -> Result<(), ClientError> {
         let Some(mut session) = self.own_session()? else { return Ok(()) };
+        session.discovered_s = Timestamp::now().as_second();
+        // Former members make room.
+        if session.endpoints.len() + nodes.len() > ENDPOINTS_MAX {
+            let configured = Vec::from_iter(self.config.endpoints.iter().map(ToString::to_string));
+            session.endpoints.retain(|it| nodes.contains(it) || configured.contains(it));
+        }
+        nodes.dedup();
         nodes.retain(|node| !session.endpoints.contains(node));
         session.endpoints.extend(nodes);
         session.endpoints.truncate(ENDPOINTS_MAX);
@@ -242,7 +251,7 @@ impl App {
     }
 
     /// Loads the stored session, if it is the one that requests use.
-    fn own_session(&self) -> Result<Option<Session>, ClientError> {
+    pub(crate) fn own_session(&self) -> Result<Option<Session>, ClientError> {
         let stored = if self.uses_api_token { None } else { self.store()?.load()? };
         Ok(stored.filter(|session| self.client.token().as_deref() == Some(&session.token)))
     }

@@ -25,6 +25,8 @@ use crate::{ClientError, Endpoint, args::Global};
 const DEFAULT_PROFILE: &str = "default";
 const VALID_KEYS_HINT: &str =
     "valid keys are endpoints, ca and password_command, at the top level or under [profiles.NAME]";
+/// The file that `holdfast setup` and `holdfast join` write on a node's host.
+const HOST_FILE: &str = "/etc/holdfast/chatctl.toml";
 const PROFILE_BYTES_MAX: usize = 64;
 /// The client ports of the five nodes of `node dev`.
 const DEV_PORTS: [u16; 5] = [7411, 7421, 7431, 7441, 7451];
@@ -138,7 +140,14 @@ fn dev_endpoints() -> Result<Vec<Endpoint>, ClientError> {
 }
 
 fn default_file() -> Option<PathBuf> {
-    Some(xdg("XDG_CONFIG_HOME", ".config")?.join("holdfast").join("chatctl.toml"))
+    let own = xdg("XDG_CONFIG_HOME", ".config").map(|dir| dir.join("holdfast/chatctl.toml"));
+    own_or_host_file(own, Path::new(HOST_FILE))
+}
+
+/// An unreadable file of the user is an error later, but an unreadable file of the host is not meant for this user.
+fn own_or_host_file(own: Option<PathBuf>, host: &Path) -> Option<PathBuf> {
+    own.filter(|path| path.try_exists().unwrap_or(true))
+        .or_else(|| std::fs::File::open(host).is_ok().then(|| host.to_owned()))
 }
 
 /// An XDG base directory: the variable when it is an absolute path, else the default under `$HOME`.
@@ -211,6 +220,17 @@ mod tests {
         assert!(
             default.is_default && !file.is_default && !environment.is_default && !all.is_default
         );
+    }
+
+    #[test]
+    fn the_hosts_file_applies_unless_the_user_has_one() {
+        let dir = tempfile::tempdir().unwrap();
+        let [own, host] = ["own", "host"].map(|name| dir.path().join(name));
+        assert_eq!(own_or_host_file(Some(own.clone()), &host), None);
+        for path in [&host, &own] {
+            std::fs::write(path, "").unwrap();
+            assert_eq!(own_or_host_file(Some(own.clone()), &host).as_ref(), Some(path));
+        }
     }
 
     #[test]

@@ -9,6 +9,7 @@ mod code_input;
 mod command;
 mod config;
 mod confirm;
+mod discovery;
 mod fields;
 mod output;
 mod partial_file;

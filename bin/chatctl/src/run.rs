@@ -3,12 +3,12 @@
 use std::{ffi::OsString, process::ExitCode};
 
 use crate::{
-    ClientError,
+    ClientError, Finding,
     app::App,
     args,
     args::Cli,
     command::{self, Command, docs},
-    output,
+    discovery, output,
     output::Output,
 };
 
@@ -81,9 +81,14 @@ async fn execute(cli: Cli, output: Output) -> Result<(), ClientError> {
     let mut app = App::new(&cli.global, output)?;
     let is_login =
         matches!(cli.command, Command::Register(_) | Command::Login(_) | Command::ResetPassword(_));
+    let is_about_nodes = matches!(cli.command, Command::Cluster(_) | Command::Doctor);
     let result = command::run(&mut app, cli.command).await;
     let result = if is_login { result } else { result.map_err(|error| app.explain(error)) };
     // Save the session even if the command failed; the command's error takes precedence.
     let saved = app.save_session(result.is_ok());
+    if matches!(result, Ok(()) | Err(ClientError::Found { finding: Finding::Unhealthy, .. })) {
+        // The command's result does not depend on this.
+        drop(discovery::refresh(&app, is_about_nodes).await);
+    }
     result.and(saved)
 }

@@ -28,6 +28,9 @@ pub(crate) struct Session {
     /// The log index that session reads must have seen.
     #[serde(default)]
     pub(crate) index: u64,
+    /// The time at which the nodes were last requested, in seconds since 1970.
+    #[serde(default)]
+    pub(crate) discovered_s: i64,
 }
 
 /// The session file of one profile.

@@ -4,20 +4,17 @@ use std::time::Duration;
 
 use clap::Args;
 use serde_json::json;
-use tokio::time::timeout;
 
 use crate::{
-    Client, ClientError, LoginResponse,
+    ClientError, LoginResponse,
     app::App,
     args::{Name, duration},
     code_input::{self, CodeArgs},
+    discovery::discover,
     fields::UserFields,
     output::visible_line,
     password_input::{self, PasswordArgs},
 };
-
-/// Timeout for discovering the other nodes at login.
-const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Args, Debug)]
 pub(crate) struct RegisterArgs {
@@ -124,16 +121,6 @@ pub(super) async fn finish_login(
         );
     }
     Ok(())
-}
-
-/// Fetches the public addresses of all nodes. Best effort: the login succeeds without them.
-pub(super) async fn discover(client: &Client) -> Result<Vec<String>, ClientError> {
-    let Ok(cluster) = timeout(DISCOVERY_TIMEOUT, client.cluster()).await else {
-        return Ok(Vec::new());
-    };
-    let nodes = cluster?.nodes.into_iter();
-    let endpoints = nodes.filter_map(|node| node.client?.parse::<crate::Endpoint>().ok());
-    Ok(endpoints.map(|endpoint| endpoint.to_string()).collect())
 }
 
 pub(super) async fn logout(app: &mut App) -> Result<(), ClientError> {

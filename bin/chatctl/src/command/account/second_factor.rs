@@ -7,7 +7,7 @@ use crate::{
     AccountSecurity, ClientError, RecoveryCodes, Secret, TotpEnrollment,
     app::App,
     code_input::{self, CodeArgs},
-    command::login::discover,
+    discovery::discover,
     output::visible_line,
     password_input::{self, PasswordArgs},
     qr_code,
