@@ -1,6 +1,9 @@
 //! Upgrades that can be undone, by the steps of docs/operations/upgrading.md.
 
-use std::{fs, time::Duration};
+use std::{
+    fs,
+    time::{Duration, Instant},
+};
 
 use chat::limits::{LEVEL_13 as OLD, NEWEST_LEVEL as NEW};
 use chatctl::Client;
@@ -54,6 +57,25 @@ async fn an_empty_file_holds_a_single_node_until_the_release() {
     }
     for command in [&["doctor"][..], &["cluster", "status"]] {
         assert!(cli.expect(0, command).contains("the feature level is held at 13"));
+    }
+    for (exit_code, command) in [
+        (3, &["admin", "settings", "--link-previews", "all", "--timeout", "2m"][..]),
+        (1, &["admin", "files", "--all", "2000GB"]),
+        (
+            1,
+            &[
+                "cluster",
+                "set-address",
+                "1",
+                "--client",
+                &cluster.url(1).replace("127.0.0.1", "localhost"),
+            ],
+        ),
+    ] {
+        let started = Instant::now();
+        let text = cli.expect(exit_code, command);
+        assert!(text.contains("held at 13") && text.contains("release-level"), "{text}");
+        assert!(!text.contains("majority") && started.elapsed() < Duration::from_mins(1), "{text}");
     }
     cli.expect(0, &["cluster", "release-level"]);
     status_where(&owner, "the level rises", |status| status.level == Some(NEW)).await;

@@ -126,7 +126,11 @@ impl Acme {
             return Some(error.to_string());
         }
         let is_upgraded = self.service.cluster().level >= LEVEL_10;
-        (!is_upgraded).then(|| "not every node supports ACME yet: finish the upgrade".to_owned())
+        (!is_upgraded).then(|| {
+            self.service.level_hold_note().unwrap_or_else(|| {
+                "not every node supports ACME yet: finish the upgrade".to_owned()
+            })
+        })
     }
 
     fn next_attempt_s(&self, record: &AcmeRecord) -> u64 {

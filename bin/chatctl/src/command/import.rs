@@ -223,11 +223,11 @@ async fn check_first_import(app: &App) -> Result<(), ClientError> {
     let log = all_pages(async |before| client.audit_log(before, PAGE_ITEMS_MAX).await).await?;
     if log.iter().any(|entry| entry.act.starts_with("import_")) {
         return Err(ClientError::usage_hint(
-            "the team has an earlier import, which its nodes are too old to continue",
-            "upgrade all nodes first, or add --separate for an export of another workspace",
+            "the team has an earlier import, which its feature level is too low to continue",
+            "upgrade all nodes and run `chatctl cluster release-level` first, or add --separate for an export of another workspace",
         ));
     }
-    app.output.note("note: until all nodes are upgraded, channel titles and the sender names of bots are not imported");
+    app.output.note("note: until the upgrade is finished, channel titles and the sender names of bots are not imported");
     Ok(())
 }
 

@@ -103,6 +103,9 @@ pub fn connect_error_hint(reason: &str) -> Option<&'static str> {
 /// Prefix of a node's message for an outage that lasts until an operator starts another node.
 const OUTAGE: &str = "chat is down: ";
 
+/// Part of a node's message for a feature that waits until an operator releases the feature level.
+const LEVEL_HELD: &str = "the feature level is held";
+
 /// Returns the hint for a request that had no effect.
 pub(crate) fn hint(detail: &str) -> &'static str {
     match ConnectError::from_reason(detail) {
@@ -113,6 +116,9 @@ pub(crate) fn hint(detail: &str) -> &'static str {
         // Matches the disk-full message of both current and older nodes.
         None if detail.contains("the leader's disk") => {
             "free up disk space; `chatctl cluster status` shows which nodes are full"
+        }
+        None if detail.contains(LEVEL_HELD) || detail.contains("not every node runs a version") => {
+            "finish the upgrade; `chatctl cluster status` shows what it waits for"
         }
         None if detail.contains("`node recover") => "an operator has to recover the cluster",
         None if detail.contains(OUTAGE) => {
@@ -206,8 +212,20 @@ fn is_unreachable(reason: &str) -> bool {
 /// Returns the outage message if every responding node reports one. A single partitioned node may report an outage
 /// while the others are serving.
 pub(crate) fn outage<'a>(reasons: impl Iterator<Item = &'a str>) -> Option<&'a str> {
-    let (down, others): (Vec<_>, Vec<_>) = reasons.partition(|reason| reason.starts_with(OUTAGE));
-    down.first().copied().filter(|_| others.into_iter().all(is_unreachable))
+    unanimous(reasons, |reason| reason.starts_with(OUTAGE))
+}
+
+/// Returns the message about a held feature level if every responding node reports one.
+pub(crate) fn level_hold<'a>(reasons: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+    unanimous(reasons, |reason| reason.contains(LEVEL_HELD))
+}
+
+fn unanimous<'a>(
+    reasons: impl Iterator<Item = &'a str>,
+    is_match: fn(&str) -> bool,
+) -> Option<&'a str> {
+    let (matches, others): (Vec<_>, Vec<_>) = reasons.partition(|reason| is_match(reason));
+    matches.first().copied().filter(|_| others.into_iter().all(is_unreachable))
 }
 
 #[cfg(test)]

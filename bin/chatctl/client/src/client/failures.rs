@@ -28,7 +28,11 @@ impl Failures {
     /// Whether the failures are permanent, so that retrying is pointless.
     pub(crate) fn are_permanent(&self) -> bool {
         let reasons: Vec<&str> = self.last.iter().map(|(_, reason)| reason.as_str()).collect();
-        connect_error::is_permanent(&reasons)
+        connect_error::is_permanent(&reasons) || self.level_hold().is_some()
+    }
+
+    fn level_hold(&self) -> Option<&str> {
+        connect_error::level_hold(self.last.iter().map(|(_, reason)| reason.as_str()))
     }
 
     /// Returns the outage message, if every node that responded reports an outage.
@@ -49,8 +53,8 @@ impl Failures {
         if self.last.is_empty() {
             return "timed out before any node was contacted".to_owned();
         }
-        if let Some(outage) = self.outage() {
-            return outage.to_owned();
+        if let Some(common) = self.outage().or_else(|| self.level_hold()) {
+            return common.to_owned();
         }
         let each: Vec<_> =
             self.last.iter().map(|(node, reason)| format!("{node}: {reason}")).collect();

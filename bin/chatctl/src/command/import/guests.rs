@@ -72,7 +72,7 @@ pub(super) async fn still_suspended(
 pub(super) fn prerequisites(survey: &Survey) -> Vec<&'static str> {
     let settings = &survey.settings;
     let steps = [
-        (!survey.has_guest_role, "upgrade all nodes"),
+        (!survey.has_guest_role, "upgrade all nodes and run `chatctl cluster release-level`"),
         (
             settings.basic.registration == Registration::Open,
             "run `chatctl admin settings --registration invite`",

@@ -146,7 +146,7 @@ export const ERRORS = {
   'error.disk_full.host': 'Die Server haben keinen Speicherplatz mehr, und das Löschen von Inhalten hilft nicht. Auf Knoten {node} müssen {size} freigegeben werden.',
   'error.disk_quota': 'Der Speicherplatz der Server ist knapp, und dein Anteil für heute ist aufgebraucht. Bitte einen Eigentümer, Platz freizugeben.',
   'error.too_few_copies': 'Es laufen zu wenige Knoten. Bis ein weiterer startet, kann nichts gespeichert werden.',
-  'error.upgrade_under_way': 'Das ist erst verfügbar, wenn alle Knoten aktualisiert sind.',
+  'error.upgrade_under_way': 'Das ist erst verfügbar, wenn alle Knoten aktualisiert sind und ein angehaltenes Feature-Level freigegeben ist (chatctl cluster release-level).',
   'error.outcome_unknown': 'Zeitüberschreitung. Es ist unklar, ob die Anfrage ausgeführt wurde.',
   'error.foreign_origin': 'Diese Adresse passt nicht zum Knoten, oder ein Proxy davor ändert sie: {said}',
   'error.unknown_host': 'Dieser Knoten akzeptiert diesen Hostnamen nicht. Verwende eine andere Adresse des Clusters.',

@@ -146,7 +146,7 @@ export const ERRORS = {
   'error.disk_full.host': 'The servers are out of disk space, and deleting content will not help. An operator must free {size} on node {node}.',
   'error.disk_quota': 'The servers are low on disk space, and you have used your share for today. Ask an owner to free some space.',
   'error.too_few_copies': 'Too few nodes are running. Nothing can be saved until another one is back.',
-  'error.upgrade_under_way': 'This is unavailable until all nodes are upgraded.',
+  'error.upgrade_under_way': 'This is unavailable until all nodes are upgraded and a held feature level is released (chatctl cluster release-level).',
   'error.outcome_unknown': 'The request timed out and may or may not have succeeded.',
   'error.foreign_origin': '{said}',
   'error.unknown_host': 'This node does not accept this host name. Use another address of the cluster.',

@@ -163,6 +163,12 @@ impl From<SubmitError> for ServiceError {
             }
             SubmitError::TooFewCopies => Self::unavailable("too_few_copies", message),
             SubmitError::UpgradeUnderWay => Self::unavailable("upgrade_under_way", message),
+            SubmitError::LevelHeld(_) => Self::new(
+                Kind::Unavailable,
+                "upgrade_under_way",
+                message,
+                "finish the upgrade first",
+            ),
             SubmitError::TooLarge => {
                 Self::new(Kind::TooLarge, "too_large", message, "send less at a time")
             }

@@ -75,6 +75,9 @@ pub enum SubmitError {
     /// Nothing was done: some node does not support the command yet.
     #[error("not every node runs a version that supports this yet")]
     UpgradeUnderWay,
+    /// Nothing was done: the command needs a higher feature level than the one that is held.
+    #[error("this is not available yet: {0}")]
+    LevelHeld(Arc<str>),
     /// The command may or may not take effect. A retry with the same request id finds out.
     #[error("the outcome is unknown")]
     OutcomeUnknown,
@@ -167,8 +170,11 @@ impl Service {
         let mut core = self.inner.core.clone();
         let time_left = deadline.saturating_duration_since(Instant::now() + ATTEMPT_MIN);
         drop(timeout(time_left.min(FIRST_LEVEL_WAIT), core.wait_for(|core| core.level > 1)).await);
-        let is_supported = core.borrow().level >= level;
-        if is_supported { Ok(()) } else { Err(SubmitError::UpgradeUnderWay) }
+        if self.level() >= level {
+            return Ok(());
+        }
+        let held = self.level_hold_note().map(|note| SubmitError::LevelHeld(note.into()));
+        Err(held.unwrap_or(SubmitError::UpgradeUnderWay))
     }
 
     async fn await_outcome(

@@ -295,12 +295,11 @@ impl RequestContext {
         self.execute(caller, request, action).await.map(drop).map_err(|error| {
             let [each, all] =
                 [limits::EARLY_FILE_BYTES_MAX, limits::EARLY_ALL_FILES_BYTES_MAX].map(format_size);
-            let detail = needs_upgrade(&error).then(|| {
-                format!(
-                    "the limits are {each} and {all} until the upgrade of all nodes is complete"
-                )
-            });
-            error.with_detail(detail)
+            if !needs_upgrade(&error) {
+                return error;
+            }
+            let detail = format!("the limits are {each} and {all} until the upgrade is complete");
+            error.with_detail(Some(detail)).with_detail(self.service.level_hold_note())
         })
     }
 

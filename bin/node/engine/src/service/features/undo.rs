@@ -87,7 +87,8 @@ impl RequestContext {
                 .filter(|_| !state.remembers(caller.account, request))
         });
         obstacle.map_or(Ok(()), |it| {
-            Err(ServiceError::new(Kind::Conflict, "undo_needs_upgrade", it.to_string(), &*it.hint))
+            Err(ServiceError::new(Kind::Conflict, "undo_needs_upgrade", it.to_string(), &*it.hint)
+                .with_detail(self.service.level_hold_note()))
         })
     }
 

@@ -4,7 +4,20 @@ use chat::Role;
 use replicated_log::ErrorKind;
 use tokio::time::Instant;
 
-use crate::service::{Caller, Kind, RequestContext, ServiceError};
+use crate::service::{Caller, Kind, RequestContext, Service, ServiceError};
+
+impl Service {
+    /// Describes the hold and its release, if the level is held. Clients recognize the first words, and stop retrying.
+    #[must_use]
+    pub fn level_hold_note(&self) -> Option<String> {
+        self.inner.reports.newest_hold().is_held.then(|| {
+            format!(
+                "the feature level is held at {} until an admin runs `chatctl cluster release-level`",
+                self.level()
+            )
+        })
+    }
+}
 
 impl RequestContext {
     /// Holds or releases the feature level, and waits until the reachable nodes have stored that.

@@ -7,7 +7,7 @@ use replication::{Change, ProposeError, Setting};
 use tokio::time::Instant;
 
 use crate::service::{
-    Caller, ClusterView, RequestContext, Service, ServiceError, submit::ATTEMPT_MIN,
+    Caller, ClusterView, RequestContext, Service, ServiceError, SubmitError, submit::ATTEMPT_MIN,
 };
 
 /// The sender of a request about the cluster.
@@ -51,7 +51,12 @@ impl RequestContext {
         };
         // Unlike the runtime's level, this also covers a member that has been down since this node started.
         if change.sets_address() && self.service.level() < LEVEL_16 {
-            return Err(ChangeError::Refused(ProposeError::Unsupported).into());
+            let mut error = ServiceError::from(ChangeError::Refused(ProposeError::Unsupported));
+            if let Some(note) = self.service.level_hold_note() {
+                let held = ServiceError::from(SubmitError::LevelHeld(note.into()));
+                (error.message, error.hint) = (held.message, held.hint);
+            }
+            return Err(error);
         }
         let settings = change.settings_after(self.service.inner.core.borrow().config.settings);
         let what = match &change {
