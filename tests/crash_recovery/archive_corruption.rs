@@ -123,3 +123,24 @@ fn damage_every_sector(upgrade: u64) {
     }
     assert!(repaired > 200 && harmless > 20, "{repaired}, {harmless}");
 }
+
+/// A read error may pass, so giving up its entries could destroy their only copy.
+#[test]
+fn erasure_in_a_file_with_a_read_error_waits_until_the_unreadable_entries_are_deleted() {
+    let disk = archived(u64::MAX);
+    let name = disk.names().into_iter().find(|name| name.starts_with("history-")).unwrap();
+    // The first sector after the header.
+    disk.make_sector_unreadable(&name, 8);
+    let (archive, (log, _)) = (open(&disk), Log::open(disk.io(), small()).unwrap());
+    let (unreadable, _) = lost(&archive, &name);
+    let last = unreadable.range(0, UPTO).last().unwrap();
+    let deleted = live_at(200).next(last + 1).unwrap();
+    for (also_deleted, is_erased) in [(IndexSet::default(), false), (unreadable, true)] {
+        let is_live = |index: &u64| *index != deleted && !also_deleted.contains(*index);
+        let live: IndexSet = live_at(200).range(0, u64::MAX).filter(is_live).collect();
+        let filter = RetainFilter { live: live.into(), erases: true, ..filter(u64::MAX) };
+        let mut compaction = archive.compact(&log.reader(), filter).despite_damage();
+        while compaction.step(1 << 20).unwrap() {}
+        assert_eq!(archive.entry(deleted).unwrap().is_none(), is_erased);
+    }
+}

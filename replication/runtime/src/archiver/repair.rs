@@ -1,7 +1,8 @@
 //! Repairs corrupt parts of checkpoints and history files from other nodes.
 //!
 //! Invariant: live entries are never abandoned. An entry that no node can provide stays marked as corrupt until a node
-//! that has it returns or the entry dies. It is requested again with exponential backoff, and does not delay erasure.
+//! that has it returns or the entry dies. It is requested again with exponential backoff. It delays erasure only
+//! in its own file, and only while the disk returns a read error for it.
 
 use std::sync::Arc;
 

@@ -2,6 +2,7 @@
 //!
 //! Invariants:
 //! - a repair is first tried on an overlay, so nothing is written if nothing can be repaired;
+//! - the verdict covers every byte, as that of `verify` does;
 //! - bytes that may have been acknowledged are never modified, because opening never modifies them.
 
 use std::{fmt::Write as _, io::ErrorKind, path::Path, sync::Arc};
@@ -16,6 +17,7 @@ use super::{
     inspect, log_error, open_error, outcome,
     report::{Report, Slots, Verdict},
     text, to_json,
+    verify::{verify, verify_through},
 };
 use crate::{NodeError, cli::args::WalRepairArgs};
 
@@ -36,14 +38,14 @@ pub(super) fn repair(args: &WalRepairArgs) -> Result<CommandOutput, NodeError> {
     let (overlay, planned) = repair_by_opening(dir, Arc::new(overlay), true)?;
     let planned = significant(planned, &before);
     let done = if args.dry_run || planned.is_empty() {
-        let found = wal::inspect(&overlay).map_err(|error| log_error(dir, error))?;
+        let found = verify_through(dir, overlay)?;
         Repair { dry_run: args.dry_run, changes: planned, log: Report::of(dir, found) }
     } else {
         drop(overlay);
         let disk = RealIo::new(dir).map_err(|error| open_error(dir, error))?;
         let (_, changes) = repair_by_opening(dir, Arc::new(disk), false)?;
         let changes = significant(changes, &before);
-        Repair { dry_run: false, changes, log: Report::of(dir, inspect(dir)?) }
+        Repair { dry_run: false, changes, log: Report::of(dir, verify(dir)?) }
     };
     let outcome = outcome(&done.log);
     let text = if args.log.json { to_json(&done) } else { done.to_text() };
@@ -102,7 +104,10 @@ impl Repair {
             (true, true) => text.push_str("  intact: nothing to repair\n"),
             (false, true) if self.dry_run => text.push_str("\nThe log would then be intact.\n"),
             (false, true) => text.push_str("\nThe log is now intact.\n"),
-            (_, false) => text::faults(&mut text, &self.log),
+            (_, false) => {
+                text.push_str("  DAMAGED: this command cannot repair the following\n");
+                text::faults(&mut text, &self.log);
+            }
         }
         text
     }

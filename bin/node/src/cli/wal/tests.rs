@@ -278,7 +278,7 @@ fn verify_reports_bytes_read_and_finds_what_inspect_finds() {
 }
 
 #[test]
-fn verify_also_reads_the_archive() {
+fn verify_and_repair_also_read_the_archive() {
     let data = Data::used(true);
     assert!(data.run_command("verify").0.contains("\n  archive   nothing\n"));
     let archive = Archive::open(data.io(), IDENTITY, &small()).unwrap();
@@ -301,6 +301,10 @@ fn verify_also_reads_the_archive() {
     let (found, _) = data.json("verify");
     assert_eq!((&found["verdict"], &found["faults"]), (&json!("damaged"), &json!([])));
     assert_eq!(found["archive"]["faults"][0]["file"], file);
+    for command in ["repair --dry-run", "repair"] {
+        let (text, code) = data.run_command(command);
+        assert!(code == 4 && text.contains("cannot repair") && text.contains(file), "{text}");
+    }
 }
 
 /// A log whose last batch was being written at a power failure: one of its sectors is missing.

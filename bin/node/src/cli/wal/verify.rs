@@ -13,7 +13,7 @@ use std::{
 use engine::units::format_size;
 use wal::{File, FileLayer, Inspection, Io, IoLayer, RealIo, SegmentState};
 
-use super::{inspect, log_error, open_error};
+use super::{log_error, open_error};
 use crate::NodeError;
 
 /// Interval between progress updates.
@@ -21,14 +21,19 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Reads the whole log. A quick inspection first rejects a directory without a log and estimates the total size.
 pub(super) fn verify(dir: &Path) -> Result<Inspection, NodeError> {
-    let total = to_read(&inspect(dir)?);
+    let disk = RealIo::read_only(dir).map_err(|error| open_error(dir, error))?;
+    verify_through(dir, Arc::new(disk))
+}
+
+/// The same for the directory as `disk` shows it.
+pub(super) fn verify_through(dir: &Path, disk: Arc<dyn Io>) -> Result<Inspection, NodeError> {
+    let total = to_read(&wal::inspect(&disk).map_err(|error| log_error(dir, error))?);
     let progress = Arc::new(Progress {
         total,
         done: AtomicU64::new(0),
         started: Instant::now(),
         updates: AtomicU64::new(0),
     });
-    let disk = RealIo::read_only(dir).map_err(|error| open_error(dir, error))?;
     let io: Arc<dyn Io> = Arc::new(Metered { io: disk, progress: Arc::clone(&progress) });
     let inspection = wal::verify(&io).map_err(|error| log_error(dir, error));
     progress.end();
@@ -97,13 +102,13 @@ fn show_progress(line: &str) {
 /// A directory that counts the bytes read.
 #[derive(Debug)]
 struct Metered {
-    io: RealIo,
+    io: Arc<dyn Io>,
     progress: Arc<Progress>,
 }
 
 impl IoLayer for Metered {
     fn below(&self) -> &dyn Io {
-        &self.io
+        &*self.io
     }
 
     fn file(&self, _name: &str, below: Box<dyn File>) -> Box<dyn File> {
