@@ -3,6 +3,7 @@
 //! Precedence: flag, environment, configuration file, default. Single-use tokens are the only secrets passed as
 //! arguments. Each command's own arguments are defined next to its implementation, in `command`.
 
+mod headings;
 mod parse;
 mod usage_error;
 pub(crate) mod when;
@@ -34,13 +35,16 @@ Exit codes: 0 success, 1 rejected, 2 usage error, 3 unavailable (nothing was don
 
 /// Help template: description, usage, examples, then options.
 const HELP: &str = "{about-with-newline}\n{usage-heading} {usage}{after-help}\n\n{all-args}";
+const HELP_COLUMNS_MAX: usize = 100;
 
 /// Builds the clap command.
 pub(crate) fn command() -> clap::Command {
     fn example_first(command: clap::Command) -> clap::Command {
         command.help_template(HELP).mut_subcommands(example_first)
     }
-    example_first(Cli::command())
+    let command = example_first(Cli::command());
+    let template = HELP.replace("{all-args}", &headings::template(&command));
+    command.help_template(template)
 }
 
 /// Parses the command line.
@@ -66,7 +70,7 @@ pub(crate) fn parse(words: &[OsString]) -> Result<Cli, clap::Error> {
 
 /// Chat on a Holdfast cluster.
 #[derive(Debug, Parser)]
-#[command(name = "chatctl", version, after_help = AFTER_HELP, max_term_width = 100)]
+#[command(name = "chatctl", version, after_help = AFTER_HELP, max_term_width = HELP_COLUMNS_MAX)]
 pub(crate) struct Cli {
     #[command(flatten)]
     pub(crate) global: Global,

@@ -1,4 +1,4 @@
-//! The top-level commands and their dispatch, in the order of `--help`.
+//! The top-level commands and their dispatch. `args/headings.rs` has their order in `--help`.
 //!
 //! Each feature's module has its arguments and the function that runs it. A group of subcommands, such as `admin`,
 //! has its own enum and dispatch, with its features in a directory.
