@@ -83,6 +83,30 @@ async fn the_readme_works_without_a_browser_and_signals_restore_the_terminal() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_keys_work_whenever_the_job_comes_to_the_foreground() {
+    let home = tempfile::tempdir().unwrap();
+    let script = r#"set -m; "$0" dev --nodes 1 --base-port "$1" & read; fg; bg; echo waiting; read; jobs; fg"#;
+    let arguments = ["-c", script, PROGRAMS.node, &free_base_port().to_string()];
+    let (mut dev, terminal) = Dev::program_in_terminal("bash", &arguments, home.path());
+    dev.read_until("#setup=");
+    assert!(terminal.is_restored());
+    dev.type_line("");
+    eventually("the keys are read", async || !terminal.is_restored()).await;
+    dev.press("1");
+    dev.read_until("press 1 to start it again");
+    dev.press("\x1a");
+    dev.read_until("waiting");
+    dev.type_line("");
+    dev.read_until("Running");
+    eventually("the keys are read again", async || !terminal.is_restored()).await;
+    dev.press("1");
+    dev.read_until("node 1 is ready");
+    dev.press("q");
+    assert_eq!(dev.wait_for_exit(), Some(0));
+    assert!(terminal.is_restored());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn node_dev_resumes_restarts_nodes_and_leaves_no_child_behind() {
     let home = tempfile::tempdir().unwrap();
     let dir = home.path().join("dev");
@@ -157,11 +181,15 @@ impl Dev {
     }
 
     fn in_terminal(arguments: &[&str], home: &Path) -> (Self, Terminal) {
+        Self::program_in_terminal(PROGRAMS.node, &[&["dev"], arguments].concat(), home)
+    }
+
+    fn program_in_terminal(program: &str, arguments: &[&str], home: &Path) -> (Self, Terminal) {
         let (pty, device) = pty_process::blocking::open().unwrap();
         let file = || File::from(pty.as_fd().try_clone_to_owned().unwrap());
         let terminal = Terminal(file(), format!("{:?}", tcgetattr(&pty).unwrap()));
-        let command = pty_process::blocking::Command::new(PROGRAMS.node);
-        let child = command.arg("dev").args(arguments).current_dir(home).spawn(device).unwrap();
+        let command = pty_process::blocking::Command::new(program);
+        let child = command.args(arguments).current_dir(home).spawn(device).unwrap();
         (Self::new(Box::new(file()), file(), child), terminal)
     }
 

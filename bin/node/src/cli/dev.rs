@@ -79,7 +79,7 @@ enum Event {
     Interrupt,
     /// Ctrl-Z.
     Suspend,
-    /// The process continues after Ctrl-Z.
+    /// The process continues after Ctrl-Z, or has come to the foreground.
     Resume,
 }
 

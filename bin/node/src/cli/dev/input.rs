@@ -1,13 +1,15 @@
 //! The commands of `node dev`: single keys in a terminal, and lines from a pipe.
 
 use std::{
-    io::{self, BufRead, IsTerminal, Read},
+    io::{self, BufRead, IsTerminal},
     str::FromStr,
+    sync::OnceLock,
     thread,
 };
 
 use election::NodeId;
 use rustix::{
+    event::{PollFd, PollFlags, Timespec, poll},
     process::{Signal, getpgrp, getpid, kill_process},
     termios::{
         LocalModes, OptionalActions, SpecialCodeIndex, Termios, tcgetattr, tcgetpgrp, tcsetattr,
@@ -22,6 +24,8 @@ const KEY_USAGE: &str = "Press k to kill the leader, a number to kill or start t
                          r to start all stopped nodes, or q to quit.\n";
 /// The most bytes that are read from a terminal at once.
 const CHUNK_BYTES_MAX: usize = 4096;
+/// A shell sends no signal when it brings a running job to the foreground, so that is polled.
+const FOREGROUND_POLL_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 200_000_000 };
 
 /// An interactive command.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -39,25 +43,20 @@ pub(super) enum Request {
 /// Standard input. If that is a terminal, it is restored when this is dropped.
 #[derive(Debug)]
 pub(super) struct Input {
-    /// The terminal's original settings, if it is read key by key.
-    original: Option<Termios>,
+    is_terminal: bool,
+    /// The terminal's settings when this process was first in the foreground.
+    original: OnceLock<Termios>,
 }
 
 impl Input {
     /// Spawns a detached thread that turns input into events. EOF does not stop the cluster.
     pub(super) fn start(events: mpsc::Sender<Event>) -> Self {
-        let input = Self { original: tcgetattr(io::stdin()).ok().filter(|_| is_foreground()) };
+        let input = Self { is_terminal: io::stdin().is_terminal(), original: OnceLock::new() };
         input.resume();
-        let send = move |request| events.blocking_send(Event::Request(request)).is_ok();
-        if input.original.is_some() {
-            thread::spawn(move || {
-                let mut chunk = [0; CHUNK_BYTES_MAX];
-                while let Ok(count @ 1..) = io::stdin().read(&mut chunk)
-                    && parse_keys(&String::from_utf8_lossy(&chunk[..count])).into_iter().all(&send)
-                {
-                }
-            });
-        } else if !io::stdin().is_terminal() {
+        if input.is_terminal {
+            thread::spawn(move || read_keys(&events));
+        } else {
+            let send = move |request| events.blocking_send(Event::Request(request)).is_ok();
             thread::spawn(move || {
                 let mut lines = io::stdin().lock().lines().map_while(Result::ok);
                 lines.all(|line| send(line.parse().unwrap_or(Request::Help)))
@@ -68,20 +67,22 @@ impl Input {
 
     /// Describes the commands.
     pub(super) const fn usage(&self) -> &'static str {
-        if self.original.is_some() { KEY_USAGE } else { LINE_USAGE }
+        if self.is_terminal { KEY_USAGE } else { LINE_USAGE }
     }
 
     /// Describes the command that starts a node.
     pub(super) fn start_hint(&self, node: NodeId) -> String {
-        match self.original {
-            Some(_) => format!("press {node} to start it again"),
-            None => format!("`r {node}` starts it again"),
+        if self.is_terminal {
+            format!("press {node} to start it again")
+        } else {
+            format!("`r {node}` starts it again")
         }
     }
 
     /// Makes the terminal deliver each key at once, without an echo. Ctrl-C still sends its signal.
     pub(super) fn resume(&self) {
-        let Some(mut settings) = self.original.clone() else { return };
+        let Some(Ok(current)) = is_foreground().then(|| tcgetattr(io::stdin())) else { return };
+        let mut settings = self.original.get_or_init(|| current).clone();
         settings.local_modes.remove(LocalModes::ICANON | LocalModes::ECHO);
         settings.special_codes[SpecialCodeIndex::VMIN] = 1;
         settings.special_codes[SpecialCodeIndex::VTIME] = 0;
@@ -90,7 +91,7 @@ impl Input {
 
     /// Handles Ctrl-Z: restores the terminal for the shell, and stops the process until it is continued.
     pub(super) fn suspend(&self) {
-        self.original.iter().for_each(apply);
+        self.original.get().into_iter().for_each(apply);
         if let Err(error) = kill_process(getpid(), Signal::STOP) {
             tracing::debug!(%error, "the process was not stopped");
         }
@@ -99,7 +100,27 @@ impl Input {
 
 impl Drop for Input {
     fn drop(&mut self) {
-        self.original.iter().for_each(apply);
+        self.original.get().into_iter().for_each(apply);
+    }
+}
+
+/// Reads the terminal whenever this process is in the foreground, until the terminal or the event queue is closed.
+fn read_keys(events: &mpsc::Sender<Event>) -> Option<()> {
+    let (stdin, mut chunk, mut was_foreground) = (io::stdin(), [0; CHUNK_BYTES_MAX], false);
+    loop {
+        let may_read = is_foreground();
+        if may_read && !was_foreground {
+            events.blocking_send(Event::Resume).ok()?;
+        }
+        was_foreground = may_read;
+        let mut watched = may_read.then(|| PollFd::new(&stdin, PollFlags::IN));
+        if poll(watched.as_mut_slice(), Some(&FOREGROUND_POLL_INTERVAL)) == Ok(1) && is_foreground()
+        {
+            let count = rustix::io::read(&stdin, &mut chunk).ok().filter(|count| *count > 0)?;
+            for request in parse_keys(&String::from_utf8_lossy(&chunk[..count])) {
+                events.blocking_send(Event::Request(request)).ok()?;
+            }
+        }
     }
 }
 
