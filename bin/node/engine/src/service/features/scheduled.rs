@@ -111,7 +111,7 @@ impl RequestContext {
         | ScheduleAction::UpdateRepeating { repeat: Some(repeat), .. } = &action
             && !is_known_zone(&repeat.zone)
         {
-            let hint = "use a name such as Europe/Berlin; the operator may have to install or update tzdata";
+            let hint = "use a name such as Europe/Berlin; for a newly created zone, the operator has to update tzdata";
             return Err(ServiceError::new(
                 Kind::Malformed,
                 "zone_unknown",
