@@ -13,6 +13,7 @@ mod address;
 mod error;
 mod policy;
 mod resolver;
+mod routes;
 mod tls;
 
 #[cfg(test)]
@@ -23,14 +24,14 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 use bytes::{Bytes, BytesMut};
 pub use error::{OutboundError as Error, Refusal};
 use ipnet::IpNet;
-use policy::{Policy, Scope};
-use resolver::{CheckedResolver, SystemResolver};
+use policy::Scope;
+use resolver::SystemResolver;
 pub use resolver::{Lookup, Resolver};
+use routes::Routes;
 use tokio::{
     sync::Semaphore,
     time::{Instant, timeout_at},
 };
-use url::Url;
 
 /// Time allowed for the DNS lookup, the TCP connection and the TLS handshake together.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -47,10 +48,6 @@ pub const LINK_BYTES_MAX: usize = 1024 * 1024;
 pub const REQUESTS_MAX: usize = 32;
 /// Maximum length of a URL.
 pub const URL_BYTES_MAX: usize = 4096;
-
-const IDLE_CONNECTIONS_PER_HOST_MAX: usize = 2;
-const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
-const USER_AGENT: &str = concat!("holdfast/", env!("CARGO_PKG_VERSION"));
 
 /// The operator's settings for outbound requests.
 #[derive(Clone, Default)]
@@ -96,29 +93,8 @@ pub struct Client {
 
 #[derive(Debug)]
 struct Inner {
-    direct: Route,
-    proxied: Option<Route>,
-    no_proxy: Vec<String>,
+    routes: Arc<Routes>,
     operator_permits: Semaphore,
-}
-
-/// The policy and the connections for requests with a proxy, or for those without.
-#[derive(Debug)]
-struct Route {
-    policy: Arc<Policy>,
-    /// One connection pool for each [`Scope`].
-    any: reqwest::Client,
-    public: reqwest::Client,
-    listed: reqwest::Client,
-}
-
-impl Inner {
-    fn route(&self, url: &Url) -> &Route {
-        self.proxied
-            .as_ref()
-            .filter(|_| !policy::is_listed(url, &self.no_proxy))
-            .unwrap_or(&self.direct)
-    }
 }
 
 impl Client {
@@ -135,43 +111,8 @@ impl Client {
     /// # Errors
     /// A CA file or the proxy URL is unusable.
     pub fn with_resolver(options: &Options, resolver: Arc<dyn Resolver>) -> Result<Self, Error> {
-        let tls = tls::client_config(&options.ca_files)?;
-        let route = |options: &Options| {
-            let policy = Arc::new(Policy::new(options));
-            let proxy = options
-                .proxy
-                .as_deref()
-                .map(|url| parse_proxy(url, options.proxy_credentials.as_ref()))
-                .transpose()?;
-            let pool = |scope| {
-                // With a proxy, the only name that is resolved here is the proxy's, which the operator chose.
-                let scope = if proxy.is_some() { Scope::Any } else { scope };
-                let (resolver, policy) = (Arc::clone(&resolver), Arc::clone(&policy));
-                let mut builder = reqwest::Client::builder()
-                    .tls_backend_preconfigured(tls.clone())
-                    .dns_resolver(CheckedResolver { resolver, policy, scope })
-                    .redirect(reqwest::redirect::Policy::none())
-                    .no_proxy()
-                    .user_agent(USER_AGENT)
-                    .connect_timeout(CONNECT_TIMEOUT)
-                    .pool_idle_timeout(IDLE_TIMEOUT)
-                    .pool_max_idle_per_host(IDLE_CONNECTIONS_PER_HOST_MAX);
-                if let Some(proxy) = &proxy {
-                    builder = builder.proxy(proxy.clone());
-                }
-                builder.build().map_err(|error| Error::Setup { problem: error.to_string() })
-            };
-            Ok::<_, Error>(Route {
-                any: pool(Scope::Any)?,
-                public: pool(Scope::Public)?,
-                listed: pool(Scope::Listed)?,
-                policy,
-            })
-        };
         let inner = Inner {
-            direct: route(&Options { proxy: None, ..options.clone() })?,
-            proxied: options.proxy.as_ref().map(|_| route(options)).transpose()?,
-            no_proxy: options.no_proxy.clone(),
+            routes: Arc::new(Routes::new(options, resolver)?),
             operator_permits: Semaphore::new(REQUESTS_MAX),
         };
         let user_permits = Arc::new(Semaphore::new(REQUESTS_MAX));
@@ -191,7 +132,7 @@ impl Client {
     /// The URL is invalid, or the policy refuses it.
     pub fn check(&self, source: &Source, url: &str) -> Result<(), Error> {
         let url = policy::parse(url)?;
-        self.inner.route(&url).policy.check(source, &url).map(drop)
+        self.inner.routes.select(&url).policy.check(source, &url).map(drop)
     }
 
     /// Sends a request and reads the whole response. A response with any status code is a success.
@@ -207,7 +148,8 @@ impl Client {
         let deadline = Instant::now() + REQUEST_TIMEOUT;
         let (parts, body) = request.into_parts();
         let url = policy::parse(&parts.uri.to_string())?;
-        let route = inner.route(&url);
+        inner.routes.reload_if_due(Instant::now().into_std()).await;
+        let route = inner.routes.select(&url);
         let pool = match route.policy.check(source, &url)? {
             Scope::Any => &route.any,
             Scope::Public => &route.public,
@@ -262,19 +204,4 @@ async fn exchange(
     *response.status_mut() = incoming.status();
     *response.headers_mut() = std::mem::take(incoming.headers_mut());
     Ok(Ok(response))
-}
-
-fn parse_proxy(
-    text: &str,
-    credentials: Option<&(String, String)>,
-) -> Result<reqwest::Proxy, Error> {
-    let url = Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
-    let proxy = url.and_then(|url| reqwest::Proxy::all(url).ok()).ok_or(Error::InvalidProxy)?;
-    Ok(match credentials {
-        // The library stores them in the URL, and decodes them later.
-        Some((user, password)) => {
-            proxy.basic_auth(&user.replace('%', "%25"), &password.replace('%', "%25"))
-        }
-        None => proxy,
-    })
 }

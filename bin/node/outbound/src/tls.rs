@@ -10,10 +10,21 @@ use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 
 use crate::Error;
 
-pub(crate) fn client_config(ca_files: &[PathBuf]) -> Result<ClientConfig, Error> {
+/// Reads the host's root certificates. Single unreadable files are ignored.
+pub(crate) fn host_roots() -> Result<Vec<CertificateDer<'static>>, Error> {
+    let found = rustls_native_certs::load_native_certs();
+    match found.errors.first() {
+        Some(error) if found.certs.is_empty() => Err(Error::Setup { problem: error.to_string() }),
+        Some(_) | None => Ok(found.certs),
+    }
+}
+
+pub(crate) fn client_config(
+    host_roots: Vec<CertificateDer<'static>>,
+    ca_files: &[PathBuf],
+) -> Result<ClientConfig, Error> {
     let mut roots = RootCertStore::empty();
-    // A host without root certificates can still use `ca_files`, and may never make a request.
-    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    roots.add_parsable_certificates(host_roots);
     for path in ca_files {
         add_roots(&mut roots, path)
             .map_err(|problem| Error::CaFile { path: path.clone(), problem })?;

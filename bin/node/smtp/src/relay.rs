@@ -6,11 +6,11 @@ use futures_util::{FutureExt, future::BoxFuture};
 use lettre::transport::smtp::{
     self,
     authentication::{Credentials, Mechanism},
-    client::{AsyncSmtpConnection, Certificate, TlsParameters},
+    client::{AsyncSmtpConnection, Certificate, TlsParameters, TlsParametersBuilder},
     commands::{self, Data, Rcpt},
     extension::ClientId,
 };
-use tokio::time::timeout;
+use tokio::{task::spawn_blocking, time::timeout};
 
 use crate::{
     address::Sender,
@@ -84,7 +84,7 @@ type Interrupted = (Refusal, smtp::Error);
 /// An SMTP relay.
 pub struct Relay {
     settings: Settings,
-    tls: TlsParameters,
+    tls: TlsParametersBuilder,
     credentials: Option<Credentials>,
     pool: Pool,
 }
@@ -115,13 +115,23 @@ impl Relay {
                 Certificate::from_pem(pem).map_err(|error| error.to_string())?,
             );
         }
-        let tls = tls.build_rustls().map_err(|error| error.to_string())?;
+        tls.clone().build_rustls().map_err(|error| error.to_string())?;
         Ok(Self {
             settings,
             tls,
             credentials: credentials.map(Credentials::from),
             pool: Pool::default(),
         })
+    }
+
+    /// Reads the host's root certificates for each connection, because a node may run for longer than they last.
+    async fn load_roots(&self) -> Result<TlsParameters, Failure> {
+        let failed = |error: &dyn fmt::Display| {
+            self.failure(Fault::Relay, "cannot set up TLS for", error, "check email.ca")
+        };
+        let builder = self.tls.clone();
+        let built = spawn_blocking(move || builder.build_rustls()).await;
+        built.map_err(|error| failed(&error))?.map_err(|error| failed(&error))
     }
 
     async fn connect(&self) -> Result<AsyncSmtpConnection, Failure> {
@@ -137,12 +147,13 @@ impl Relay {
             };
             self.failure(Fault::Relay, "cannot connect to", &error, fix)
         };
-        let wrapper = (*security == Security::Tls).then(|| self.tls.clone());
+        let tls = self.load_roots().await?;
+        let wrapper = (*security == Security::Tls).then(|| tls.clone());
         let connecting =
             AsyncSmtpConnection::connect_tokio1((host.as_str(), *port), None, &name, wrapper, None);
         let mut connection = connecting.await.map_err(failed)?;
         if *security == Security::StartTls {
-            connection.starttls(self.tls.clone(), &name).await.map_err(failed)?;
+            connection.starttls(tls, &name).await.map_err(failed)?;
         }
         if let Some(credentials) = &self.credentials {
             let login = connection.auth(&[Mechanism::Plain, Mechanism::Login], credentials).await;
@@ -286,4 +297,47 @@ fn without_addresses(text: &str) -> String {
     let words =
         text.split_whitespace().map(|word| if word.contains('@') { "[address]" } else { word });
     words.collect::<Vec<_>>().join(" ")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{env, fs, io::Write as _, net::TcpListener, process::Command, sync::Arc, thread};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_new_root_certificate_of_the_host_needs_no_restart() {
+        // Only the environment selects the host's roots, so the test runs itself with a file of its own.
+        let Some(roots) = env::var_os("HOLDFAST_TEST_ROOTS") else {
+            let file = tempfile::NamedTempFile::new().unwrap();
+            let mut child = Command::new(env::current_exe().unwrap());
+            child.envs(["HOLDFAST_TEST_ROOTS", "SSL_CERT_FILE"].map(|name| (name, file.path())));
+            let output = child.arg("a_new_root_certificate").output().unwrap();
+            assert!(String::from_utf8_lossy(&output.stdout).contains(" 1 passed"), "{output:?}");
+            return;
+        };
+        let host = "127.0.0.1".to_owned();
+        let identity = rcgen::generate_simple_self_signed([host.clone()]).unwrap();
+        let key = identity.signing_key.serialize_der().try_into().unwrap();
+        let config = rustls::ServerConfig::builder().with_no_client_auth();
+        let config =
+            Arc::new(config.with_single_cert(vec![identity.cert.der().clone()], key).unwrap());
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = listener.local_addr().unwrap().port();
+        thread::spawn(move || {
+            for socket in listener.incoming().take(2) {
+                let session = rustls::ServerConnection::new(Arc::clone(&config)).unwrap();
+                drop(
+                    rustls::StreamOwned::new(session, socket.unwrap())
+                        .write_all(b"554 greeting\r\n"),
+                );
+            }
+        });
+        let from = Sender("chat@example.org".parse().unwrap());
+        let relay =
+            Relay::new(Settings { host, port, security: Security::Tls, from }, None, None).unwrap();
+        assert!(relay.check().await.unwrap_err().reason.contains("certificate"));
+        fs::write(roots, identity.cert.pem()).unwrap();
+        assert!(relay.check().await.unwrap_err().reason.contains("greeting"));
+    }
 }

@@ -17,7 +17,7 @@ use tokio::{
 use super::allowing;
 use crate::{
     Client, Error, Lookup, OPERATOR_RESPONSE_BYTES_MAX, Options, REQUESTS_MAX, RESPONSE_BYTES_MAX,
-    Resolver, Source,
+    Resolver, Source, routes::RELOAD_INTERVAL,
 };
 
 const OK: &str = "HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok";
@@ -172,6 +172,22 @@ fn serve_tls(connections: usize) -> (u16, String) {
         }
     });
     (port, identity.cert.pem())
+}
+
+#[tokio::test]
+async fn root_certificates_are_reloaded_daily_and_kept_if_that_fails() {
+    let (port, new_root) = serve_tls(3);
+    let origin = format!("https://hooks.test:{port}");
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, serve_tls(0).1).unwrap();
+    let client = client(&Options { ca_files: vec![file.path().into()], ..allowing(&[]) });
+    let (derived, start) = (client.with_own_limit(1), std::time::Instant::now());
+    for (days, text, is_trusted) in [(0, &*new_root, false), (1, &new_root, true), (2, "", true)] {
+        fs::write(&file, text).unwrap();
+        client.inner.routes.reload_if_due(start + RELOAD_INTERVAL * days).await;
+        let response = post(&derived, Source::Operator, &origin).await.unwrap();
+        assert_eq!(response.is_ok(), is_trusted, "day {days}");
+    }
 }
 
 #[tokio::test]
