@@ -4,13 +4,14 @@
 //! - Every file is readable by someone, in a channel that can be restored, or still an upload. Other files are removed
 //!   immediately.
 //! - An attached file is complete and belongs to exactly one message.
-//! - `bytes` and `used` are the sums over all files.
+//! - `bytes` and `used` are the sums over all files, and `link_images` has those over the images of shown link previews.
 
 pub(crate) mod apply;
 pub(crate) mod checkpoint;
 mod chunk_list;
 pub(crate) mod command;
 pub(crate) mod images;
+mod link_images;
 pub(crate) mod query;
 
 use alloc::{string::String, sync::Arc};
@@ -61,6 +62,7 @@ pub(crate) struct Files {
     /// Storage use of each account that has files.
     used: Map<AccountId, StorageUse>,
     bytes: u64,
+    link_images: link_images::LinkImages,
     pub(crate) limits: FileLimits,
 }
 
@@ -248,6 +250,7 @@ impl Files {
     pub(crate) fn remove(&mut self, id: FileId) -> bool {
         let Some(file) = self.all.remove(&id) else { return false };
         self.uploads.remove(&(file.by, id));
+        self.link_images.remove(id, &file);
         self.count(file.by, Some(file.stored_bytes()), None);
         true
     }

@@ -62,6 +62,7 @@ impl State {
         }
         if level >= LEVEL_17 {
             self.undo.begin_counting_uptime(self.time_us());
+            self.evict_link_images();
         }
         // Outcomes forgotten before this level raised no floor, so the floor is raised now. In the log's first
         // entries nothing was forgotten yet.

@@ -170,6 +170,7 @@ pub const LEVEL_15: u16 = 15;
 /// Unlinked guests keep their passwords, an address has one invited role, and bots' blocks are stored.
 pub const LEVEL_16: u16 = 16;
 /// The level of release 0.7.0. Periods count the cluster's uptime, and a list of changes applies whole or not at all.
+/// The images of link previews have their own storage budget.
 pub const LEVEL_17: u16 = 17;
 /// The newest feature level, and so the one that a node of this build understands.
 pub const NEWEST_LEVEL: u16 = LEVEL_17;

@@ -6,7 +6,8 @@
 //!
 //! Invariants:
 //! - Only a message that can still be read or restored has previews, or is queued.
-//! - A shown image is a file of the message's author. It is removed with its preview, and may expire earlier.
+//! - A shown image is a file of the message's author. It is removed with its preview, and may expire or be
+//!   evicted earlier.
 
 pub(crate) mod checkpoint;
 
@@ -19,7 +20,7 @@ use crate::{
     apply::{Entry, ExecResult},
     command::Command,
     conversations::Kind,
-    files::{FileChunk, ImageFormat, NewFile},
+    files::{File, FileChunk, ImageFormat, NewFile},
     id::{AccountId, ConversationId, FileId, MessageId, SessionId},
     limits::{self, shrinkable},
     messages::MessageMeta,
@@ -236,12 +237,13 @@ impl State {
                     bytes: bytes.into(),
                     size: None,
                 };
-                let begun = self.begin_file(entry, queued.author, &file, "")?;
+                self.check_link_image(queued.author, file.bytes)?;
+                let begun = self.add_upload(entry, queued.author, &file, "");
                 self.dequeue_links(queued.at);
                 self.link_previews
                     .queue
                     .insert(queued.at, QueuedLinks { image: Some(FileId(entry.index)), ..queued });
-                Ok(begun)
+                Ok((begun, None))
             }
             (PreviewStep::BeginImage(..), None) => Err(Rejection::NoSuchMessage),
             (PreviewStep::Fetched(previews), queued) => {
@@ -263,8 +265,9 @@ impl State {
         fetched: &[LinkPreview],
     ) -> Option<Event> {
         let (at @ (conversation, seq), before) = (queued.at, self.stored_previews(queued.at));
-        let uploaded =
-            queued.image.filter(|file| self.check_uploads(queued.author, &[*file]).is_ok());
+        let is_ready =
+            |it: &File| it.by == queued.author && it.attached_to.is_none() && it.is_complete();
+        let uploaded = queued.image.filter(|file| self.files.get(*file).is_some_and(is_ready));
         let mut image = uploaded.or_else(|| before.iter().find_map(|it| it.image));
         let mut previews: Vec<_> =
             fetched.iter().filter(|it| it.is_valid()).take(LINKS_MAX).cloned().collect();
@@ -361,5 +364,9 @@ impl State {
         }
         self.link_previews.by_age.insert(new.message, at);
         self.link_previews.shown.insert(at, new);
+        if let Some(file) = kept {
+            self.files.mark_link_image(file);
+            self.evict_link_images();
+        }
     }
 }

@@ -73,7 +73,7 @@ impl State {
                 members.unwrap_or(0),
                 ALL_MEMBERS_MAX,
             ),
-            of("files", self.files.len(), self.files_max()),
+            of("files", self.counted_files(None).files, self.files_max()),
             of("messages", usize::try_from(messages).unwrap_or(usize::MAX), MESSAGES_SUPPORTED),
         ]
     }

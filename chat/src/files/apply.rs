@@ -46,6 +46,17 @@ impl State {
     ) -> ExecResult {
         limits::file(file)?;
         self.check_file_limits(account, file.bytes)?;
+        Ok((self.add_upload(entry, account, file, metadata), None))
+    }
+
+    /// Begins an upload whose limits have been checked.
+    pub(crate) fn add_upload(
+        &mut self,
+        entry: Entry,
+        account: AccountId,
+        file: &NewFile,
+        metadata: &str,
+    ) -> CommandResponse {
         let id = FileId(entry.index);
         let file = File {
             by: account,
@@ -62,7 +73,7 @@ impl State {
         };
         let is_new = self.files.add(id, file);
         assert!(is_new, "entry indexes are unique");
-        Ok((CommandResponse::FileBegun { file: id }, None))
+        CommandResponse::FileBegun { file: id }
     }
 
     /// The limit of the number of files.
@@ -71,18 +82,24 @@ impl State {
     }
 
     /// Checks a new file of this size against the team's and the account's limits.
-    fn check_file_limits(&self, account: AccountId, bytes: u64) -> Result<(), Rejection> {
+    pub(super) fn check_file_limits(
+        &self,
+        account: AccountId,
+        bytes: u64,
+    ) -> Result<(), Rejection> {
         let limits = &self.files.limits;
         if bytes > limits.file_bytes {
             return Err(Rejection::FileTooLarge);
         }
-        if self.files.uploads_of(account).count() >= UPLOADS_MAX {
+        let images = self.pending_link_images().filter(|(_, file)| file.by == account).count();
+        if self.files.uploads_of(account).count() >= UPLOADS_MAX + images {
             return Err(Rejection::TooManyUploads);
         }
-        if self.files.len() >= self.files_max() || self.files.bytes() + bytes > limits.all_bytes {
+        let (team, own) = (self.counted_files(None), self.counted_files(Some(account)));
+        if team.files >= self.files_max() || team.bytes + bytes > limits.all_bytes {
             return Err(Rejection::FilesFull);
         }
-        let is_over = self.files.used_by(account).bytes + bytes > limits.all_bytes / FILE_SHARES;
+        let is_over = own.bytes + bytes > limits.all_bytes / FILE_SHARES;
         if is_over && !self.is_importing(account) {
             return Err(Rejection::FileQuota);
         }
@@ -210,7 +227,10 @@ impl State {
         for (at, id) in files.iter().enumerate() {
             let file = self.files.get(*id).filter(|file| file.by == account);
             let file = file.ok_or(Rejection::NoSuchFile)?;
-            if file.attached_to.is_some() || files.iter().take(at).any(|other| other == id) {
+            // No quota was checked for a preview's image, so it must not become an attachment.
+            let is_taken =
+                file.attached_to.is_some() || self.pending_link_images().any(|it| it.0 == *id);
+            if is_taken || files.iter().take(at).any(|other| other == id) {
                 return Err(Rejection::FileSent);
             }
             if !file.is_complete() {
@@ -255,6 +275,7 @@ impl State {
             }
             None => {}
         }
+        self.evict_link_images();
         self.audit(entry, by, AuditAction::FileLimitsSet { limits });
         Ok((CommandResponse::SettingChanged, None))
     }

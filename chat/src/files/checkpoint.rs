@@ -85,7 +85,7 @@ pub(crate) const FILES: Section = Section {
         state.files.load(id, file).then_some(())
     },
     check: |state, policy| {
-        policy.limit(state.files.len(), FILES_MAX);
+        policy.limit(state.counted_files(None).files, FILES_MAX);
         for (id, file) in state.files.iter() {
             let is_chunk = |it: Preview| (1..=CHUNK_BYTES_MAX as u64).contains(&it.bytes.into());
             let mut require = policy.about(id);

@@ -60,6 +60,8 @@ pub struct FileUsage {
     pub files_max: usize,
     /// Their total size.
     pub bytes: u64,
+    /// The number of further files, which are in the budget of link previews.
+    pub link_images: usize,
 }
 
 /// A file among the largest.
@@ -154,12 +156,14 @@ impl State {
 
     /// The team's file storage use.
     #[must_use]
-    pub const fn file_usage(&self) -> FileUsage {
+    pub fn file_usage(&self) -> FileUsage {
+        let counted = self.counted_files(None);
         FileUsage {
             limits: self.files.limits,
-            files: self.files.len(),
+            files: counted.files,
             files_max: self.files_max(),
-            bytes: self.files.bytes(),
+            bytes: counted.bytes,
+            link_images: self.files.len() - counted.files,
         }
     }
 
@@ -170,8 +174,8 @@ impl State {
     /// # Errors
     /// [`Rejection::FileQuota`].
     pub fn may_begin_file(&self, account: AccountId, request: RequestId) -> Result<(), Rejection> {
-        let has_capacity =
-            (self.files.used_by(account).files as u64) < self.files_max() as u64 / FILE_SHARES;
+        let has_capacity = (self.counted_files(Some(account)).files as u64)
+            < self.files_max() as u64 / FILE_SHARES;
         if has_capacity || self.is_importing(account) || self.remembers(account, request) {
             Ok(())
         } else {
@@ -191,7 +195,7 @@ impl State {
         self.check_permission(reader, Permission::SetFileLimits)?;
         let limit = limits::page(limit)?;
         let mut largest = BinaryHeap::with_capacity(limit);
-        for (id, file) in self.files.iter() {
+        for (id, file) in self.files.iter().filter(|(id, _)| !self.is_link_image(*id)) {
             let rank = (Reverse(file.stored_bytes()), id);
             if largest.len() < limit {
                 largest.push(rank);

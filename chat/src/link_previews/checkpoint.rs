@@ -51,12 +51,14 @@ pub(crate) const SHOWN: Section = Section {
         for file in shown.previews.iter().filter_map(|it| it.image) {
             state.files.get(file).is_none_or(|it| it.attached_to.is_none()).then_some(())?;
             state.files.change(file, |file| file.attached_to = Some(at));
+            state.files.mark_link_image(file);
         }
         state.link_previews.by_age.insert(shown.message, at).is_none().then_some(())?;
         state.link_previews.shown.push(at, shown).ok()
     },
     check: |state, policy| {
         policy.limit(state.link_previews.shown.len(), MESSAGES_MAX);
+        policy.require((), "over_budget", !state.exceeds_link_image_budget());
         for (&at, Shown { message, previews }) in state.link_previews.shown.iter() {
             let mut require = policy.about(message.0);
             require("missing_message", body_at(state, at).is_some());

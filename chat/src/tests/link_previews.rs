@@ -7,8 +7,10 @@ use super::{
     kit::{World, create, join},
 };
 use crate::{
-    Action, Body, Bytes, ChunkPosition, FileChunk, FileId, ImageFormat, MessageId, Outcome,
-    Rejection, Role, Setting, SystemAction, TeamAction, limits::NEWEST_LEVEL, link_previews::*,
+    Action, Body, Bytes, ChunkPosition, FileAction, FileChunk, FileId, ImageFormat, MessageId,
+    NewFile, Outcome, Rejection, Role, SetFileLimits, Setting, SystemAction, TeamAction,
+    limits::{LEVEL_16, LEVEL_17, NEWEST_LEVEL},
+    link_previews::*,
 };
 
 const URL: &str = "https://a.test/page";
@@ -18,8 +20,12 @@ const fn set(scope: PreviewScope) -> Action {
 }
 
 fn team() -> World {
+    team_at(NEWEST_LEVEL)
+}
+
+fn team_at(level: u16) -> World {
     let mut world = new_team();
-    raise(&mut world.state, NEWEST_LEVEL);
+    raise(&mut world.state, level);
     must(&mut world, "olga", set(PreviewScope::Public));
     must(&mut world, "olga", create("links"));
     must(&mut world, "mia", join("links"));
@@ -93,7 +99,7 @@ fn a_preview_and_its_image_go_with_the_message_or_the_link() {
         must(&mut world, actor, action);
         fetched(&mut world, id.0, Some(file));
         assert!(!format!("{:?}", world.state.link_previews).contains("a.test"));
-        assert_eq!((world.state.file_usage().files, world.state.queued_links().count()), (0, 0));
+        assert_eq!((world.state.files.len(), world.state.queued_links().count()), (0, 0));
         assert!(world.state.checkpoint_due_us().is_some());
         assert_round_trip(&world.state);
     }
@@ -140,7 +146,7 @@ fn only_the_links_of_members_within_the_scope_are_queued() {
 }
 
 #[test]
-fn an_image_needs_quota_and_must_be_complete_and_its_own() {
+fn an_image_needs_room_and_must_be_complete_and_its_own() {
     let mut world = team();
     let (_, other) = post(&mut world);
     for is_own in [true, false] {
@@ -148,11 +154,52 @@ fn an_image_needs_quota_and_must_be_complete_and_its_own() {
         assert_eq!(begin_image(&mut world, id, IMAGE_BYTES_MAX + 1), Err(Rejection::FileInvalid));
         let own = begin_image(&mut world, id, IMAGE_BYTES_MAX).unwrap();
         fetched(&mut world, id.0, Some(if is_own { own } else { other }));
-        assert_eq!((shown(&world, id)[0].image, world.state.file_usage().files), (None, 1));
+        assert_eq!((shown(&world, id)[0].image, world.state.files.len()), (None, 1));
     }
     world.state.files.limits.all_bytes = 40;
     let id = message_id(world.send("mia", "#links", URL));
-    assert_eq!(begin_image(&mut world, id, 10), Err(Rejection::FileQuota));
+    assert_eq!(begin_image(&mut world, id, 10), Err(Rejection::FileTooLarge));
+}
+
+#[test]
+fn from_level_17_images_have_their_own_budget_and_the_oldest_make_room() {
+    let mut world = team_at(LEVEL_16);
+    let limit = |bytes| {
+        let change = SetFileLimits { file_bytes: None, all_bytes: Some(bytes), keep: None };
+        Action::File(FileAction::SetLimits(change))
+    };
+    let upload = |bytes| {
+        let file = NewFile { name: "a".into(), kind: "text/plain".into(), bytes, size: None };
+        Action::File(FileAction::Begin(file))
+    };
+    let show = |world: &mut World| {
+        let (id, file) = post(world);
+        fetched(world, id.0, Some(file));
+        id
+    };
+    must(&mut world, "olga", limit(20));
+    let ids = [(); 5].map(|()| show(&mut world));
+    let with_images = |world: &World| {
+        assert_round_trip(&world.state);
+        ids.map(|id| shown(world, id)[0].image.is_some())
+    };
+    assert_eq!(with_images(&world), [true; 5]);
+    assert_eq!(world.act("mia", upload(1)).outcome, Err(Rejection::FileQuota));
+    let id = message_id(world.send("mia", "#links", URL));
+    assert_eq!(begin_image(&mut world, id, 1), Err(Rejection::FileQuota));
+
+    raise(&mut world.state, LEVEL_17);
+    assert_eq!(with_images(&world), [false, false, false, true, true]);
+    let (_, pending) = post(&mut world);
+    assert_eq!(world.state.check_uploads(world.id("mia"), &[pending]), Err(Rejection::FileSent));
+    must(&mut world, "mia", upload(5));
+    assert_eq!(world.act("mia", upload(1)).outcome, Err(Rejection::FileQuota));
+    let newest = show(&mut world);
+    assert_eq!(with_images(&world), [false, false, false, false, true]);
+    assert_eq!(world.state.file_usage().bytes, 5);
+    must(&mut world, "olga", limit(10));
+    assert_eq!(with_images(&world), [false; 5]);
+    assert!(shown(&world, newest)[0].image.is_some());
 }
 
 #[test]
@@ -178,9 +225,9 @@ fn the_oldest_previews_make_room() {
     let (first, file) = post(&mut world);
     fetched(&mut world, first.0, Some(file));
     for _ in 0..MESSAGES_MAX {
-        assert_eq!(world.state.file_usage().files, 1);
+        assert_eq!(world.state.files.len(), 1);
         let id = message_id(world.send("mia", "#links", URL));
         fetched(&mut world, id.0, None);
     }
-    assert_eq!((shown(&world, first).len(), world.state.file_usage().files), (0, 0));
+    assert_eq!((shown(&world, first).len(), world.state.files.len()), (0, 0));
 }

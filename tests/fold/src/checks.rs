@@ -176,7 +176,7 @@ pub(crate) fn expiry(mut state: State, entries: u64) {
     assert_eq!(state.retention_overdue_us(now_us), 0);
     let files = state.file_usage();
     assert!(
-        files.limits.keep == FileRetention::AsMessages || files.files == 0,
+        files.limits.keep == FileRetention::AsMessages || files.files + files.link_images == 0,
         "a file never expires"
     );
     assert!(

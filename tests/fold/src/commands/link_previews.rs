@@ -1,8 +1,9 @@
 //! Messages with links, and the leader's steps for them.
 
 use chat::{
-    Action, Body, Bytes, ChunkPosition, FileChunk, ImageFormat, Setting, SystemAction, TeamAction,
-    limits::LEVEL_16,
+    Action, Body, Bytes, ChunkPosition, FileAction, FileChunk, ImageFormat, SetFileLimits, Setting,
+    SystemAction, TeamAction,
+    limits::{ALL_FILES_BYTES_DEFAULT, LEVEL_16},
     link_previews::{
         LEADER_SESSION, LINE_BYTES_MAX, LINKS_MAX, LinkPreview, PreviewScope, PreviewStep,
         QueuedLinks,
@@ -55,6 +56,14 @@ impl Draw<'_> {
         let action = if state.preview_scope() == PreviewScope::Off {
             state.check_permission(account, Permission::SetPush).ok()?;
             Action::Team(TeamAction::Set(Setting::LinkPreviews(PreviewScope::All)))
+        } else if state.file_usage().link_images > 0 && self.one_in(4) {
+            // The budget then holds no image, one, or all of them.
+            let all_bytes = Some(self.one_of([9, 10, ALL_FILES_BYTES_DEFAULT]));
+            Action::File(FileAction::SetLimits(SetFileLimits {
+                file_bytes: None,
+                all_bytes,
+                keep: None,
+            }))
         } else if self.one_in(4) {
             Action::Edit { message: self.message(), text }
         } else {

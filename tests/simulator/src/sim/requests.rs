@@ -184,9 +184,10 @@ impl World {
             .ok_or_else(|| Violation(format!("the command at {index} has no stamp")))?;
         let command = Command::decode(&body)
             .map_err(|error| Violation(format!("the command at {index}: {error}")))?;
-        let files = state.file_usage().files;
+        let count = |usage: chat::FileUsage| usage.files + usage.link_images;
+        let files = count(state.file_usage());
         let outcome = state.apply(index, stamp, &command).outcome;
-        let (has_lost_files, time_us) = (state.file_usage().files < files, state.time_us());
+        let (has_lost_files, time_us) = (count(state.file_usage()) < files, state.time_us());
         self.commands.insert(index, (body, outcome));
         self.check_log_time(index, time_us)?;
         self.check_duties(&command, outcome)?;

@@ -152,6 +152,7 @@ impl Files {
             files,
             files_max,
             bytes,
+            link_images: _,
         } = *usage;
         let count_percent = (files * 100 / files_max) as u64;
         let percent = (bytes * 100).checked_div(all_bytes).unwrap_or(100).max(count_percent);
