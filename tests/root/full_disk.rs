@@ -179,9 +179,14 @@ async fn deleting_frees_space_although_the_checkpoint_exceeds_the_configured_res
     };
     fill_until_refused(2 * CONFIGURED, "too full for deleting to help: free 7 MB on its host")
         .await;
+    let cli = Cli::logged_in(&cluster, "owner");
+    eventually("doctor names the same amount", async || {
+        cli.run(&["doctor"]).1.contains("7 MB on the host of node 1")
+    })
+    .await;
     disk.remove_ballast();
     fill_until_refused(8 * CONFIGURED, "an owner can delete content").await;
-    Cli::logged_in(&cluster, "owner").expect(0, &["delete", large["id"].as_str().unwrap()]);
+    cli.expect(0, &["delete", large["id"].as_str().unwrap()]);
     eventually("the file's space returns", async || disk.free_bytes() > 20 << 20).await;
     send(&owner, "writes resume").await;
 }

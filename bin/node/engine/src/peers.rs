@@ -128,6 +128,7 @@ fn node_view(member: &Member, report: Option<&Report>, term: Term, commit: u64) 
             ReportedDiskSpace::None => "none",
         }),
         checkpoint_failure: report.and_then(|report| report.extension.check.failure.clone()),
+        bytes_to_free: report.and_then(|report| report.extension.bytes_to_free),
         checkpoint_warning: report.and_then(|report| report.extension.comparison.warning.clone()),
         lag: commit.saturating_sub(applied),
         copied_bytes: report.and_then(|report| report.extension.storage.activity.copied_bytes),

@@ -175,6 +175,9 @@ pub struct NodeView {
     /// Its free disk space relative to `storage.reserve_bytes`: `enough`; `low` (it does not lead, but accepts
     /// entries from a leader); or `none` (it accepts no new content). Null if unknown.
     pub room: Option<&'static str>,
+    /// The space to free on its host, if deleting content cannot free any. Clients get it in a finding.
+    #[serde(skip)]
+    pub bytes_to_free: Option<u64>,
     /// Present while its checkpoints fail their check. Nothing is lost, but its log grows and erasure waits.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub checkpoint_failure: Option<CheckpointFailure>,

@@ -11,6 +11,7 @@ use crate::{
     clock::FrozenTimestamps,
     peers::{ClusterView, NodeView, health_summary::nodes},
     program_name::PROGRAM,
+    units::format_size,
 };
 
 // The supported range of docs/operations/networks.md, with room for the noise of a measurement.
@@ -112,8 +113,18 @@ fn full_disks(view: &ClusterView) -> Option<NodeFinding> {
         || writable * 2 <= voters().count();
     let effect = if rejects_messages { "nothing can be sent: " } else { "" };
     let detail = format!("{effect}the {disks} of {} {are} full", nodes(&full, "and"));
-    let fix = "free up disk space, on the host or by deleting channels or files; the node resumes automatically once \
-               more than its reserve is left (storage.reserve_bytes)";
+    let on_hosts = Vec::from_iter(view.nodes.iter().filter_map(|node| {
+        Some(format!("{} on the host of node {}", format_size(node.bytes_to_free?), node.id))
+    }));
+    let fix = if on_hosts.is_empty() {
+        "free up disk space, on the host or by deleting channels or files; the node resumes automatically once \
+         more than its reserve is left (storage.reserve_bytes)".to_owned()
+    } else {
+        format!(
+            "free up disk space: {}; too little is left there for deleting content to help",
+            on_hosts.join(", ")
+        )
+    };
     Some(Code::DiskFull.finding(detail, fix).failed_if(rejects_messages))
 }
 
