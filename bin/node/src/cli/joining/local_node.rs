@@ -90,7 +90,7 @@ impl<'a> LocalNode<'a> {
         loop {
             match self.attempt(method, path, body) {
                 Err(NodeError::NotReady(_)) if Instant::now() < deadline => {
-                    sleep(POLL_INTERVAL).await
+                    sleep(POLL_INTERVAL).await;
                 }
                 result => return result,
             }

@@ -98,7 +98,7 @@ impl Pair {
 
     fn assert_refused(&self, request: &Request, exit_code: u8, cause: &str) {
         let error = self.join(30, async {
-            assert!(self.call(request).await.unwrap_err().contains(cause), "{cause}")
+            assert!(self.call(request).await.unwrap_err().contains(cause), "{cause}");
         });
         let error = error.unwrap_err();
         assert!(error.to_string().contains(cause) && error.exit_code() == exit_code, "{error}");
@@ -186,7 +186,7 @@ fn an_interrupted_restore_does_not_give_up_the_seal_key_that_it_was_passed() {
 fn an_unsuitable_host_is_named_on_both_sides_and_stays_unchanged() {
     let pair = Pair::new();
     let refused = |requirements, code, cause: &str| {
-        pair.assert_refused(&Request::Check(requirements), code, cause)
+        pair.assert_refused(&Request::Check(requirements), code, cause);
     };
     let good = || pair.requirements();
     refused(Requirements { level: good().level + 1, ..good() }, 2, "install version 9.0.0");
