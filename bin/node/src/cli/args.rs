@@ -538,7 +538,7 @@ Examples:
   {PROGRAM} wal repair --dry-run chat/node-1/data
   {PROGRAM} wal repair chat/node-1/data
 
-The JSON output is that of `{PROGRAM} wal inspect` after the repair, plus:
+The JSON output is that of `{PROGRAM} wal verify` after the repair, plus:
   dry_run       true with --dry-run
   changes       [{{file, action, first_byte, last_byte}}]. action is \"cut\" (zeroed), \"written\",
                 \"made\" (file created) or \"removed\" (file deleted)
