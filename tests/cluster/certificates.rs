@@ -3,7 +3,7 @@
 mod public;
 #[cfg(target_os = "linux")]
 mod reload;
-pub(crate) mod renewal;
+mod renewal;
 
 use std::path::Path;
 

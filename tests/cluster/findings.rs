@@ -5,11 +5,12 @@ use std::{fs, time::Duration};
 use jiff::Timestamp;
 use serde_json::Value;
 use tests::{
+    certificates::shorten_certificate,
     cluster::Cluster,
     operator_cli::{Cli, status_where},
 };
 
-use crate::{PROGRAMS, certificates::renewal::shorten_certificate, metrics::gauge};
+use crate::{PROGRAMS, metrics::gauge};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_node_lists_the_findings_of_another_until_that_is_down() {

@@ -3,6 +3,8 @@
 #[cfg(feature = "processes")]
 pub mod authenticator;
 #[cfg(feature = "processes")]
+pub mod certificates;
+#[cfg(feature = "processes")]
 pub mod chaos;
 pub mod fuzz;
 #[cfg(feature = "processes")]

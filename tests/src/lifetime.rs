@@ -3,6 +3,7 @@
 //! ```text
 //! site        the nodes, and the operator's commands
 //! procedures  the manual's procedures
+//! unattended  the run without an operator
 //! team        members, a guest, a bot and their admin
 //! model       what must be readable, and what must be gone
 //! ```
@@ -13,11 +14,9 @@ mod model;
 mod procedures;
 mod site;
 mod team;
+mod unattended;
 
-use std::{
-    path::PathBuf,
-    time::{Duration, Instant},
-};
+use std::{path::PathBuf, time::Duration};
 
 use self::{procedures::Procedure, site::Site, team::Team};
 use crate::{cluster::Programs, sim::rng::Rng};
@@ -35,6 +34,10 @@ pub struct Options {
     pub old: Option<Programs>,
     /// The test tool, which is `chatctl`.
     pub tool: Programs,
+    /// Whether the cluster is made by `setup` and `join`, and then has no operator.
+    pub is_unattended: bool,
+    /// Shortens the node certificates of an unattended cluster, as a control that must fail.
+    pub certificate_days: Option<u64>,
     /// The length of the run.
     pub years: u64,
     /// The seed of the procedures, the kills and the team's actions.
@@ -48,24 +51,21 @@ pub struct Options {
 /// # Panics
 /// When a check or a step of the manual fails. The nodes' files are then kept.
 pub async fn run(options: Options, clock: PathBuf) {
-    let (mut rng, began) = (Rng::new(options.seed), Instant::now());
+    if options.is_unattended {
+        return Box::pin(unattended::run(options, clock)).await;
+    }
+    let mut rng = Rng::new(options.seed);
     let mut site = Site::found(options, clock, rng.fork()).await;
     let mut team = Team::set_up(&site, rng.fork()).await;
-    let report = |site: &Site, team: &Team, what: String| {
-        let (seconds, Site { day, members, .. }) = (began.elapsed().as_secs(), site);
-        (options.progress)(&format!(
-            "{seconds:5} s  day {day:4}  nodes {members:?}  {}  {what}",
-            team.model
-        ));
-    };
     let (mut deck, mut upgrade) = (Vec::new(), options.old.map(|_| Procedure::Upgrade));
     for year in 1..=options.years {
         for days in PERIODS {
             for _ in 0..PROCEDURES_PER_PERIOD {
                 let procedure =
                     upgrade.take().unwrap_or_else(|| Procedure::draw(&mut deck, &site, &mut rng));
-                report(&site, &team, format!("{procedure:?}"));
+                site.report(&team, &format!("{procedure:?}"));
                 team.administer(&site).await;
+                team.sign_in(&site).await;
                 let traffic = procedure.keeps_sessions().then(|| team.start_traffic(&site));
                 site.follow(procedure).await;
                 if let Some(traffic) = traffic {
@@ -73,17 +73,13 @@ pub async fn run(options: Options, clock: PathBuf) {
                 }
                 team.check(&site).await;
             }
-            let has_power = days > 31;
-            report(
-                &site,
-                &team,
-                format!("{days} days pass{}", if has_power { "" } else { " without power" }),
-            );
-            site.pass_time(days, has_power).await;
+            let off = if days > 31 { Vec::new() } else { site.members.clone() };
+            site.report(&team, &format!("{days} days pass with hosts {off:?} off"));
+            site.pass_time(days, &off).await;
             team.await_undo_periods(&site, Duration::ZERO).await;
             team.check(&site).await;
         }
-        report(&site, &team, format!("the checks of year {year}"));
+        site.report(&team, &format!("the checks of year {year}"));
         site.restart_all().await;
         team.check(&site).await;
         site.chatctl(&["doctor"]).await;

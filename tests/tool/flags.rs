@@ -1,4 +1,4 @@
-//! The flags of the tools that run real nodes. Each flag has one value.
+//! The flags of the tools that run real nodes.
 
 use std::{
     collections::BTreeMap,
@@ -9,19 +9,31 @@ use std::{
 
 use tests::cluster::Programs;
 
+/// The flags without a value. Every other flag has one.
+const SWITCHES: [&str; 1] = ["--unattended"];
+
 pub(crate) struct Flags(BTreeMap<String, String>);
 
 impl Flags {
     /// Parses the arguments after the tool's name.
     pub(crate) fn parse(known: &[&str]) -> Result<Self, String> {
-        let flag = |pair: &[String]| match pair {
-            [flag, ..] if !known.contains(&flag.as_str()) => {
-                Err(format!("unknown argument {flag:?}"))
+        let (mut words, mut flags) = (env::args().skip(2), BTreeMap::new());
+        while let Some(flag) = words.next() {
+            if !known.contains(&flag.as_str()) {
+                return Err(format!("unknown argument {flag:?}"));
             }
-            [flag, value] => Ok((flag.clone(), value.clone())),
-            _ => Err(format!("{} needs a value", pair.concat())),
-        };
-        Vec::from_iter(env::args().skip(2)).chunks(2).map(flag).collect::<Result<_, _>>().map(Self)
+            let value = if SWITCHES.contains(&flag.as_str()) {
+                String::new()
+            } else {
+                words.next().ok_or_else(|| format!("{flag} needs a value"))?
+            };
+            flags.insert(flag, value);
+        }
+        Ok(Self(flags))
+    }
+
+    pub(crate) fn has(&self, flag: &str) -> bool {
+        self.0.contains_key(flag)
     }
 
     pub(crate) fn number(

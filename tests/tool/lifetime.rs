@@ -18,12 +18,15 @@ const USAGE: &str = "\
 Run a cluster through years of the manual's procedures, with kills in the middle of them, and check that
 everything acknowledged is there unless it was rightly deleted. It needs libfaketime.
 
-  cargo chaos --years N [--seed S] [--node PATH] [--old PATH]
+  cargo chaos --years N [--seed S] [--node PATH] [--old PATH | --unattended [--certificate-days D]]
 
   --years N     1 to 30; a year takes about three minutes
   --seed S      repeat the procedures of an earlier run; the timing varies
   --node PATH   test this `node` program, such as target/release/node, instead of the test build
-  --old PATH    create the cluster with this older `node` program, and upgrade it";
+  --old PATH    create the cluster with this older `node` program, and upgrade it
+  --unattended  create the cluster with `setup` and `join`, and follow no procedure; a year takes a minute
+  --certificate-days D
+                a control: reissue the node certificates for D days, after which the run must fail";
 
 pub(crate) fn main() -> ExitCode {
     let Ok(options) = parse().inspect_err(|problem| eprintln!("chaos: {problem}\n\n{USAGE}"))
@@ -32,7 +35,8 @@ pub(crate) fn main() -> ExitCode {
     };
     let Some(clock) = env::var_os(CLOCK_VARIABLE) else { return run_with_fake_clock() };
     crate::end_with_parent();
-    println!("cargo chaos --years {} --seed {}", options.years, options.seed);
+    let mode = if options.is_unattended { " --unattended" } else { "" };
+    println!("cargo chaos --years {}{mode} --seed {}", options.years, options.seed);
     let runtime = tokio::runtime::Runtime::new().expect("threads can be started");
     runtime.block_on(Box::pin(run(options, clock.into())));
     println!("every check of {} years has passed", options.years);
@@ -54,8 +58,24 @@ fn run_with_fake_clock() -> ExitCode {
 }
 
 fn parse() -> Result<Options, String> {
-    let flags = Flags::parse(&["--years", "--seed", "--node", "--old"])?;
+    let flags = Flags::parse(&[
+        "--years",
+        "--seed",
+        "--node",
+        "--old",
+        "--unattended",
+        "--certificate-days",
+    ])?;
+    let is_unattended = flags.has("--unattended");
+    if is_unattended && flags.has("--old") {
+        return Err("--old and --unattended exclude each other".into());
+    }
+    if !is_unattended && flags.has("--certificate-days") {
+        return Err("--certificate-days needs --unattended".into());
+    }
     Ok(Options {
+        is_unattended,
+        certificate_days: flags.number("--certificate-days", 1..=36_500)?,
         programs: flags.program("--node")?.unwrap_or_else(own_programs),
         old: flags.program("--old")?,
         tool: own_programs(),

@@ -1,16 +1,13 @@
 //! The steps of `docs/operations/node-certificates.md`, on a running cluster.
 
 use std::{
-    fs,
     path::{Path, PathBuf},
     process::Command,
-    time::Duration,
 };
 
-use engine::config::Config;
 use jiff::Timestamp;
-use rcgen::{CertificateParams, DnType, Issuer, KeyPair, SanType};
 use tests::{
+    certificates::shorten_certificate,
     cluster::{Cluster, eventually},
     delivery::{BackgroundSender, check_delivery_guarantees, full_history},
     operator_cli::chatctl_of,
@@ -22,23 +19,6 @@ use crate::{PROGRAMS, metrics::gauge};
 const MANUAL: &str = include_str!("../../../docs/operations/node-certificates.md");
 const EXPIRY: &str = "holdfast_certificate_expiry_timestamp_seconds{certificate=\"node\"}";
 const DAY_S: u64 = 86_400;
-
-/// Replaces a node's certificate with one that expires at this time.
-pub(crate) fn shorten_certificate(cluster: &Cluster, id: u64, expires_s: u64) {
-    let config = Config::read(&cluster.node_dir(id).join("node.toml")).unwrap();
-    let cluster_id = node::certs::check_node_certificate(&config, None).unwrap().cluster;
-    let key = |path: &Path| KeyPair::from_pem(&fs::read_to_string(path).unwrap()).unwrap();
-    let mut ca = CertificateParams::default();
-    ca.distinguished_name.push(DnType::CommonName, format!("Holdfast cluster team {cluster_id}"));
-    let issuer = Issuer::new(ca, key(&cluster.dir().join("ca/ca.key")));
-    let names = [format!("node-{id}.holdfast"), "127.0.0.1".to_owned()];
-    let mut params = CertificateParams::new(names).unwrap();
-    let uri = replication::quic::identity::san_uri(cluster_id.0, config.node.id);
-    params.subject_alt_names.push(SanType::URI(uri.try_into().unwrap()));
-    params.not_after = rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(expires_s);
-    let certificate = params.signed_by(&key(&config.tls.key), &issuer).unwrap();
-    fs::write(&config.tls.cert, certificate.pem()).unwrap();
-}
 
 /// Runs a command of the manual in `dir`. `local` replaces the parts that need a real host.
 fn follow(dir: &Path, documented: &str, local: &[(&str, PathBuf)]) {

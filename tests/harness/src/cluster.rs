@@ -8,6 +8,7 @@
 mod acme;
 mod clocks;
 mod hosts;
+mod joining;
 pub mod load_fault;
 mod moves;
 mod ports;

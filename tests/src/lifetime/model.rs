@@ -84,6 +84,12 @@ impl Model {
         self.gone.insert(number);
     }
 
+    /// Whether a message of this day was acknowledged.
+    pub(super) fn has_message_of(&self, day: u64) -> bool {
+        let mut messages = self.channels.values().flat_map(|it| it.messages.values());
+        messages.any(|sent| sent.day == day && sent.acknowledged.is_some())
+    }
+
     /// Applies a channel's pending action.
     pub(super) fn end_undo_period(&mut self, name: &str) {
         let channel = self.channels.get_mut(name).unwrap();

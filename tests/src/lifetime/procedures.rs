@@ -8,9 +8,6 @@ use chat::limits::NEWEST_LEVEL;
 use super::site::{Site, patiently};
 use crate::{cluster::Cluster, operator_cli::status_where, sim::rng::Rng};
 
-/// The validity of a node's certificate and of the CA, less the month in which `doctor` warns.
-const CERTIFICATE_DAYS: u64 = 365 - 31;
-const CA_DAYS: u64 = 3_650 - 365;
 const NOBODY: u64 = 0;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -94,6 +91,10 @@ impl Site {
                 let owner = self.client(self.token.clone());
                 status_where(&owner, "the level rises", |it| it.level == Some(NEWEST_LEVEL)).await;
                 self.chatctl(&["cluster", "confirm-time"]).await;
+                // The certificates of releases before 0.7.0 last one year.
+                self.certs("renew").await;
+                self.members.iter().for_each(|id| self.cluster.send_sighup(*id));
+                self.maybe_kill(NOBODY);
             }
             Procedure::Restore => {
                 let (restored, owner) = self.restore_backup(3).await;
@@ -112,46 +113,12 @@ impl Site {
         self.settle().await;
     }
 
-    /// Lets days pass, after renewing what would expire meanwhile.
-    pub(super) async fn pass_time(&mut self, days: u64, has_power: bool) {
-        if self.day + days > self.ca_created_on + CA_DAYS {
-            self.replace_ca().await;
-        } else if self.day + days > self.renewed_on + CERTIFICATE_DAYS {
-            self.certs("renew").await;
-            self.renewed_on = self.day;
-            self.members.iter().for_each(|id| self.cluster.send_sighup(*id));
-            self.maybe_kill(NOBODY);
-        }
-        self.settle().await;
-        if has_power {
-            self.advance_clocks(days).await;
-        } else {
-            self.cluster.kill_all(&self.members);
-            self.advance_clocks(days).await;
-            self.start_all().await;
-        }
-        for id in &self.members {
-            let (http, url) = (self.cluster.http(), format!("{}/v1/setup", self.cluster.url(*id)));
-            patiently(async || {
-                let response = http.get(&url).send().await.map_err(|error| format!("{error:?}"))?;
-                let time: jiff::Timestamp =
-                    response.headers()["holdfast-time"].to_str().unwrap().parse().unwrap();
-                let is_right = time.as_second().abs_diff(jiff::Timestamp::now().as_second()) < 10;
-                is_right.then_some(()).ok_or_else(|| format!("the time of node {id} is {time}"))
-            })
-            .await;
-        }
-        self.token = self.sign_in("owner").await.token();
-        self.settle().await;
-    }
-
     fn has_founder(&self) -> bool {
         self.members[0] <= self.last_founder
     }
 
     fn continue_with(&mut self, members: Vec<u64>, cluster: Cluster) {
         (self.last_founder, self.has_aged) = (members[members.len() - 1], false);
-        (self.renewed_on, self.ca_created_on) = (self.day, self.day);
         (self.cluster, self.members) = (cluster, members);
     }
 
@@ -231,7 +198,6 @@ impl Site {
             self.stop(id).await;
         }
         self.certs("replace-ca").await;
-        (self.renewed_on, self.ca_created_on) = (self.day, self.day);
         self.start_all().await;
     }
 

@@ -12,7 +12,7 @@ use reqwest::Method;
 use serde_json::Value;
 use tokio::{process::Command, time::sleep};
 
-use super::Options;
+use super::{Options, team::Team};
 use crate::{
     cluster::{Cluster, PASSWORD},
     sim::rng::Rng,
@@ -37,13 +37,11 @@ pub(super) struct Site {
     /// Whether a disk was replaced after the last founder had left.
     pub(super) has_aged: bool,
     pub(super) day: u64,
-    /// The days on which the oldest node certificate and the CA were issued.
-    pub(super) renewed_on: u64,
-    pub(super) ca_created_on: u64,
     pub(super) rng: Rng,
     /// The owner's session.
     pub(super) token: Option<String>,
     clock: PathBuf,
+    began: Instant,
 }
 
 /// Waits until `attempt` succeeds, and otherwise fails with its last error.
@@ -64,6 +62,11 @@ impl Site {
         let sections = format!("{STORAGE}\n{}", if options.old.is_some() { "" } else { TIMING });
         let cluster =
             Cluster::start_with(options.old.unwrap_or(options.programs), 3, &sections).await;
+        Self::new(options, cluster, clock, rng).await
+    }
+
+    /// Registers the owner of a new, running cluster.
+    pub(super) async fn new(options: Options, cluster: Cluster, clock: PathBuf, rng: Rng) -> Self {
         let (members, token) = (cluster.ids(), cluster.owner().await.token());
         Self {
             options,
@@ -72,12 +75,19 @@ impl Site {
             last_founder: 3,
             has_aged: false,
             day: 0,
-            renewed_on: 0,
-            ca_created_on: 0,
             rng,
             token,
             clock,
+            began: Instant::now(),
         }
+    }
+
+    pub(super) fn report(&self, team: &Team, step: &str) {
+        let (seconds, Self { day, members, .. }) = (self.began.elapsed().as_secs(), self);
+        (self.options.progress)(&format!(
+            "{seconds:5} s  day {day:4}  nodes {members:?}  {}  {step}",
+            team.model
+        ));
     }
 
     pub(super) fn client(&self, token: Option<String>) -> Client {
@@ -159,12 +169,12 @@ impl Site {
         assert_eq!(self.cluster.terminate(id).await, Some(0), "the exit code of node {id}");
     }
 
-    /// Starts a node, with the operator's own sections in its configuration.
+    /// Starts a node, with the operator's own sections in its configuration if there is an operator.
     pub(super) fn start(&mut self, id: u64) {
         let file = self.cluster.node_dir(id).join("node.toml");
         for (key, section) in [("segment_bytes", STORAGE), ("trusted_downtime", TIMING)] {
             let text = fs::read_to_string(&file).unwrap();
-            if !text.contains(key) {
+            if !self.options.is_unattended && !text.contains(key) {
                 fs::write(&file, format!("{text}\n{section}\n")).unwrap();
             }
         }
@@ -200,8 +210,33 @@ impl Site {
         }
     }
 
+    /// Lets days pass, during which the hosts `off` have no power.
+    pub(super) async fn pass_time(&mut self, days: u64, off: &[u64]) {
+        self.cluster.kill_all(off);
+        self.advance_clocks(days).await;
+        for id in off {
+            self.start(*id);
+        }
+        for id in off {
+            self.cluster.ready(*id).await;
+        }
+        for id in &self.members {
+            let (http, url) = (self.cluster.http(), format!("{}/v1/setup", self.cluster.url(*id)));
+            patiently(async || {
+                let response = http.get(&url).send().await.map_err(|error| format!("{error:?}"))?;
+                let time: jiff::Timestamp =
+                    response.headers()["holdfast-time"].to_str().unwrap().parse().unwrap();
+                let is_right = time.as_second().abs_diff(jiff::Timestamp::now().as_second()) < 10;
+                is_right.then_some(()).ok_or_else(|| format!("the time of node {id} is {time}"))
+            })
+            .await;
+        }
+        self.token = self.sign_in("owner").await.token();
+        self.settle().await;
+    }
+
     /// Advances all clocks, and waits until this process has noticed.
-    pub(super) async fn advance_clocks(&mut self, days: u64) {
+    async fn advance_clocks(&mut self, days: u64) {
         self.day += days;
         fs::write(self.clock.with_extension("new"), format!("+{}d", self.day)).unwrap();
         fs::rename(self.clock.with_extension("new"), &self.clock).unwrap();

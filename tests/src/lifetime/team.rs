@@ -66,7 +66,7 @@ impl Team {
         self.model.channels.insert(name, Channel::default());
     }
 
-    /// Changes a role and the channels, and lets those whose session has ended sign in again.
+    /// Changes a role and the channels.
     pub(super) async fn administer(&mut self, site: &Site) {
         self.await_undo_periods(site, UNDO_PERIOD - UNDO_MARGIN).await;
         let role = self.rng.pick(&["guest", "member", "admin"]);
@@ -78,6 +78,10 @@ impl Team {
         for (name, channel) in self.model.channels.iter_mut().filter(|(name, _)| *name != ARCHIVE) {
             change_channel(site, name, channel, &mut self.rng).await;
         }
+    }
+
+    /// Signs in the authors whose session or token has ended.
+    pub(super) async fn sign_in(&mut self, site: &Site) {
         for (name, token) in &mut self.tokens {
             if token.is_some() && site.client(token.clone()).me().await.is_ok() {
                 continue;

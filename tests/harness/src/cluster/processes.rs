@@ -22,8 +22,12 @@ impl Cluster {
     /// # Panics
     /// When the node is already running or cannot be started.
     pub fn spawn(&mut self, id: u64) {
-        let dir = self.node_dir(id);
-        let log = append_to(&dir.join("node.log"));
+        self.spawn_command(id, &["--config"], &self.node_dir(id).join("node.toml"), Stdio::null());
+    }
+
+    /// Starts a command that becomes the node. `path` is its last argument.
+    pub(super) fn spawn_command(&mut self, id: u64, arguments: &[&str], path: &Path, input: Stdio) {
+        let log = append_to(&self.node_dir(id).join("node.log"));
         let programs = self.programs;
         let process = self.process(id);
         assert!(process.child.is_none(), "node {id} is already running");
@@ -33,9 +37,9 @@ impl Cluster {
             .envs(level)
             .envs(self.clock(id))
             .envs(self.load_fault())
-            .arg("--config")
-            .arg(dir.join("node.toml"))
-            .stdin(Stdio::null())
+            .args(arguments)
+            .arg(path)
+            .stdin(input)
             .stdout(Stdio::null())
             .stderr(log);
         // Several tests may share a cluster, so the node must outlive the thread that starts it.
