@@ -98,13 +98,13 @@ impl Directory {
         })?;
         let (name, id, node) = (&genesis.cluster_name, genesis.cluster.0 >> 96, config.node.id.0);
         let is_shared = shares_space(&path, data_dir).map_err(FileError::io("open", &path))?;
-        let (_, total_bytes) = measure(data_dir)?;
+        let (free_bytes, total_bytes) = measure(data_dir)?;
         let directory = Self {
             path,
             prefix: format!("{name}-{id:08x}-node{node}-{:08x}-", store.0 >> 96),
             keep: size(config.backup.keep),
             floor_bytes: if is_shared {
-                data_disk_floor(&config.storage, total_bytes)
+                data_disk_floor(&config.storage, free_bytes, total_bytes)
             } else {
                 FREE_BYTES_MIN
             },
@@ -255,10 +255,14 @@ pub(super) fn sync_directory(path: &Path) -> Result<(), FileError> {
 
 /// The free space that backups leave on the data disk. The log can still grow by a whole reserve and a segment before
 /// the accounts get daily quotas.
-pub(super) fn data_disk_floor(storage: &Storage, total_bytes: u64) -> u64 {
+pub(super) fn data_disk_floor(storage: &Storage, free_bytes: u64, total_bytes: u64) -> u64 {
     let Storage { reserve_bytes, segment_bytes, .. } = *storage;
-    let pressure_bytes = FreeSpace { free_bytes: 0, total_bytes, reserve_bytes }.pressure_bytes();
-    (pressure_bytes + reserve_bytes + segment_bytes).max(FREE_BYTES_MIN)
+    let mut space = FreeSpace { free_bytes, total_bytes, reserve_bytes };
+    // If other files have started the quotas on a large disk, going without backups would not end them.
+    if space.is_under_pressure() {
+        space.total_bytes = 0;
+    }
+    (space.pressure_bytes() + reserve_bytes + segment_bytes).max(FREE_BYTES_MIN)
 }
 
 /// The free and the total bytes of a directory's file system.

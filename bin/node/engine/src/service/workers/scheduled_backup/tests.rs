@@ -134,7 +134,7 @@ fn lowering_keep_frees_space_on_a_full_disk() {
 
 #[test]
 fn the_floor_on_the_data_disk_is_above_the_start_of_quotas() {
-    let floor = |reserve_bytes, segment_bytes, total_bytes| {
+    let floor = |reserve_bytes, segment_bytes, free_bytes, total_bytes| {
         let storage = Storage {
             segment_bytes,
             spare_segments: 2,
@@ -143,11 +143,16 @@ fn the_floor_on_the_data_disk_is_above_the_start_of_quotas() {
             checkpoint_bytes: 0,
             verify_checkpoints: true,
         };
-        data_disk_floor(&storage, total_bytes)
+        data_disk_floor(&storage, free_bytes, total_bytes)
     };
-    assert_eq!(floor(256 << 20, 64 << 20, 5 << 30), (1_024 + 320) << 20);
-    assert_eq!(floor(256 << 20, 64 << 20, 50 << 30), (5_120 + 320) << 20);
-    assert_eq!(floor(0, 1 << 20, 50 << 30), FREE_BYTES_MIN);
+    assert_eq!(floor(256 << 20, 64 << 20, 5 << 30, 5 << 30), (1_024 + 320) << 20);
+    assert_eq!(floor(256 << 20, 64 << 20, 5 << 30, 50 << 30), (5_120 + 320) << 20);
+    assert_eq!(
+        floor(256 << 20, 64 << 20, 90 << 30, 1 << 40),
+        (1_024 + 320) << 20,
+        "quotas already apply"
+    );
+    assert_eq!(floor(0, 1 << 20, 5 << 30, 50 << 30), FREE_BYTES_MIN);
 }
 
 #[test]
