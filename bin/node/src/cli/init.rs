@@ -122,7 +122,7 @@ pub(crate) fn command(args: &InitArgs) -> Result<String, NodeError> {
 /// Returns the instructions for starting a new cluster.
 pub(crate) fn start_instructions(dir: &Path, plan: &Plan) -> String {
     let first = plan.nodes.first().map_or("", |node| node.peer.host.as_str());
-    let public = plan.public().map(Public::instructions).unwrap_or_default();
+    let public = plan.public().map(|it| it.instructions("each host")).unwrap_or_default();
     format!(
         "{public}Copy each node to its host:     scp -r {}/node-1 {first}:\n\
          Start it there:                 {PROGRAM} --config node-1/node.toml\n\

@@ -101,7 +101,10 @@ impl PlatformArgs {
                 kubernetes::write(layout, plan, image, self.namespace.as_deref())?
             }
         };
-        Ok(Some(format!("{}{steps}", plan.public().map(Public::instructions).unwrap_or_default())))
+        Ok(Some(format!(
+            "{}{steps}",
+            plan.public().map(|it| it.instructions("each host")).unwrap_or_default()
+        )))
     }
 }
 

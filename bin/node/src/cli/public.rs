@@ -156,12 +156,12 @@ impl Public {
     }
 
     /// The operator's remaining steps, as a paragraph.
-    pub(crate) fn instructions(&self) -> String {
+    pub(crate) fn instructions(&self, hosts: &str) -> String {
         let (host, port) = (&self.url.at.host, self.url.at.port);
         let target = if self.is_forwarded {
             "the address that forwards to the nodes"
         } else {
-            "the address of each host"
+            &format!("the address of {hosts}")
         };
         let dns = format!("Add an A or AAAA record for {host} with {target}.");
         match &self.tls {

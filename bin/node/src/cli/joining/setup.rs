@@ -25,7 +25,7 @@ use crate::{
         manifests::PlatformArgs,
         node_files,
         output::print,
-        public::{PUBLIC_CERT, PUBLIC_KEY, Public, PublicArgs, PublicTls},
+        public::{PUBLIC_CERT, PUBLIC_KEY, PublicArgs, PublicTls},
         restore::{self, RestoreOptions},
     },
     run::Gateways,
@@ -152,7 +152,11 @@ fn create(args: &SetupArgs) -> Result<String, NodeError> {
         durable_fs::link_file(&args.host.etc().join(name), &node_dir.join(name))?;
     }
     staging.install(&node_dir, owner_token.as_deref())?;
-    let public = node.public.as_ref().filter(|_| !has_own_certificate).map(Public::instructions);
+    let public = node
+        .public
+        .as_ref()
+        .filter(|_| !has_own_certificate)
+        .map(|it| it.instructions("this host"));
     Ok(format!(
         "Created cluster \"{}\" in {}.\n\n{notices}{}Each node keeps its last 48 hourly backups in {}, so deleted \
          messages stay there for two days.\n",
