@@ -200,7 +200,8 @@ async fn a_lossy_loader_adopts_no_transferred_checkpoint() {
     let (root, directories, _) = cluster(1);
     let leader = with_note(&directories[0]).await;
     let (log, directory) = join::<Lossy>(root.path(), &leader).await;
-    assert!(failure(&log).await.contains(LOSSY));
+    let reason = failure(&log).await;
+    assert!(reason.contains(LOSSY), "{reason}");
     assert!(matches!(log.close().await, Stopped::Closed));
     assert!(transferred(open(&directory).await, &directory).await.index.is_some());
     leader.close().await;

@@ -39,7 +39,7 @@ impl CheckpointSchedule {
 }
 
 impl<H: Host> Node<H> {
-    /// Requests a checkpoint if one is due, and reports log purges to the core.
+    /// Requests a checkpoint if one is due.
     pub(super) fn schedule_checkpoint(&mut self) {
         let (now, last) = (self.shared.clock.monotonic(), self.shared.store.reader.bounds().1);
         let urgency = self.shared.applier.urgency();
@@ -54,6 +54,10 @@ impl<H: Host> Node<H> {
             (self.checkpoints.requested, self.checkpoints.upto) = (Some((urgency.last, now)), last);
             self.push_input(Input::Checkpoint);
         }
+    }
+
+    /// Reports a new start of the log to the core.
+    pub(super) fn report_purge(&mut self) {
         let first = self.shared.store.reader.bounds().0;
         if first > self.checkpoints.first
             && let Some(term) = self.shared.store.reader.term_of(first - 1)

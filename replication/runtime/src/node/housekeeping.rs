@@ -47,6 +47,7 @@ impl<H: Host> Node<H> {
         self.check_corruption()?;
         self.compare_hashes()?;
         self.schedule_checkpoint();
+        self.report_purge();
         self.renew_entropy();
         self.record_forks();
         self.check_guest_links();

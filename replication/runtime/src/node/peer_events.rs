@@ -104,6 +104,8 @@ impl<H: Host> Node<H> {
                 if let Some(greeting) = self.watermarks.greeting(voter) {
                     self.host.send(voter, Lane::Control, Packet::Core(greeting));
                 }
+                // The core would otherwise send entries from its cache that were purged a moment ago.
+                self.report_purge();
                 self.shared.reports.connected(voter);
                 self.seen_peers.insert(peer);
                 self.host.find_lock(voter);
