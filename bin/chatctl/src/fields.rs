@@ -112,25 +112,5 @@ views! {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn has_key(document: &Value, schema: &Value, key: &str) -> bool {
-        let target = schema["$ref"].as_str().and_then(|it| document.pointer(it.strip_prefix('#')?));
-        let parts = ["allOf", "oneOf"].into_iter().filter_map(|it| schema[it].as_array()).flatten();
-        schema["properties"].get(key).is_some()
-            || parts.chain(target).any(|part| has_key(document, part, key))
-    }
-
-    #[test]
-    fn every_field_is_in_its_schema() {
-        let document = include_str!("../../node/http/src/openapi/document.json");
-        let document: Value = serde_json::from_str(document).unwrap();
-        for (name, keys) in KEYS {
-            for key in *keys {
-                let schema = &document["components"]["schemas"][name];
-                assert!(has_key(&document, schema, key), "{name} has no {key}");
-            }
-        }
-    }
-}
+#[path = "../client/src/fields/tests.rs"]
+mod tests;

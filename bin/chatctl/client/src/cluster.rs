@@ -4,7 +4,12 @@ use reqwest::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use crate::{Client, ClientError, client::call::IdempotencyKey, decimal};
+use crate::{
+    Client, ClientError,
+    client::call::IdempotencyKey,
+    decimal,
+    fields::{NodeFields, StatusFields},
+};
 
 /// The cluster as one of its nodes sees it.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
@@ -148,31 +153,31 @@ impl ClusterStatus {
     /// The faults whose cause the responding node knows.
     #[must_use]
     pub fn problems(&self) -> Vec<NodeProblem> {
-        self.more.get("problems").and_then(|all| Vec::deserialize(all).ok()).unwrap_or_default()
+        StatusFields(&self.more).problems()
     }
 
     /// The responding node's scheduled backups, if it takes any.
     #[must_use]
     pub fn backup(&self) -> Option<BackupStatus> {
-        BackupStatus::deserialize(self.more.get("backup")?).ok()
+        StatusFields(&self.more).backup()
     }
 
     /// The state of ACME issuance, if the responding node uses ACME.
     #[must_use]
     pub fn acme(&self) -> Option<AcmeStatus> {
-        AcmeStatus::deserialize(self.more.get("acme")?).ok()
+        StatusFields(&self.more).acme()
     }
 
     /// The id of the seal key that the cluster's secrets are encrypted with, if there are secrets.
     #[must_use]
     pub fn sealed_with(&self) -> Option<&str> {
-        self.more.get("sealed_with")?.as_str()
+        StatusFields(&self.more).sealed_with()
     }
 
     /// The ids of all seal keys that the cluster's secrets need. A node before 0.4.0 names only one.
     #[must_use]
     pub fn seal_keys(&self) -> Vec<&str> {
-        let all = self.more.get("seal_keys").and_then(|keys| Vec::deserialize(keys).ok());
+        let all = StatusFields(&self.more).seal_keys();
         all.unwrap_or_else(|| self.sealed_with().into_iter().collect())
     }
 }
@@ -181,19 +186,19 @@ impl NodeStatus {
     /// The node's links to the others, if it is reachable and reports them.
     #[must_use]
     pub fn links(&self) -> Vec<LinkStatus> {
-        self.more.get("links").and_then(|all| Vec::deserialize(all).ok()).unwrap_or_default()
+        NodeFields(&self.more).links()
     }
 
     /// The median time of the node's recent fsyncs.
     #[must_use]
     pub fn fsync_ms(&self) -> Option<f64> {
-        self.more.get("fsync_ms")?.as_f64()
+        NodeFields(&self.more).fsync_ms()
     }
 
     /// The id of the node's seal key, if it has one and is reachable.
     #[must_use]
     pub fn seal_key(&self) -> Option<&str> {
-        self.more.get("seal_key")?.as_str()
+        NodeFields(&self.more).seal_key()
     }
 }
 

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use crate::{Client, ClientError, ClusterStatus};
+use crate::{Client, ClientError, ClusterStatus, fields::StatusFields};
 
 /// A condition that needs an operator.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq)]
@@ -30,7 +30,7 @@ impl ClusterStatus {
     /// The findings of all nodes. `None` if the responding node is older than 0.7.0.
     #[must_use]
     pub fn findings(&self) -> Option<Vec<NodeFinding>> {
-        Vec::deserialize(self.more.get("findings")?).ok()
+        StatusFields(&self.more).findings()
     }
 }
 

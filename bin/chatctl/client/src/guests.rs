@@ -7,7 +7,7 @@ use std::{
 
 use serde_json::Value;
 
-use crate::{Client, Message};
+use crate::{Client, Message, fields::MessageFields};
 
 /// The authors who were guests when a client last received one of their messages. Clones share the list.
 #[derive(Clone, Debug, Default)]
@@ -37,10 +37,12 @@ impl GuestAuthors {
 
 /// The parser limits the depth of `value`.
 fn record_authors(value: &Value, names: &mut BTreeSet<String>) {
-    if let Some(author) = value["author"].as_str() {
-        if value["guest"] == true {
+    if let Some(message) = value.as_object().map(MessageFields)
+        && let Some(author) = message.author()
+    {
+        if message.guest() {
             names.insert(author.to_owned());
-        } else if value["deleted"] != true {
+        } else if !message.deleted() {
             names.remove(author);
         }
     } else if let Some(items) = value.as_array() {

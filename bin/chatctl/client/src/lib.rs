@@ -60,6 +60,7 @@ mod emoji;
 mod error;
 mod events;
 mod export;
+mod fields;
 mod file_quota;
 mod files;
 mod findings;

@@ -4,7 +4,10 @@ use reqwest::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::{Client, ClientError, Page, client::call::IdempotencyKey, pagination::page_query};
+use crate::{
+    Client, ClientError, Page, client::call::IdempotencyKey, fields::UserFields,
+    pagination::page_query,
+};
 
 /// An account as others see it.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
@@ -35,7 +38,7 @@ impl Person {
     /// Whether the account is a bot.
     #[must_use]
     pub fn is_bot(&self) -> bool {
-        self.more.get("bot") == Some(&Value::Bool(true))
+        UserFields(&self.more).bot()
     }
 
     /// Whether the account is a guest.
@@ -47,7 +50,7 @@ impl Person {
     /// Whether the account is suspended.
     #[must_use]
     pub fn is_suspended(&self) -> bool {
-        self.more.get("suspended") == Some(&Value::Bool(true))
+        UserFields(&self.more).suspended()
     }
 }
 
