@@ -38,6 +38,7 @@ mod last_append;
 mod link;
 mod peer;
 
+pub use endpoint::bind_udp;
 pub use error::{DialFailure, StartError, TlsError};
 pub use peer::GUESTS_MAX;
 

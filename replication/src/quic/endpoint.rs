@@ -74,19 +74,26 @@ const _: () = assert!(LANE_WINDOW_BYTES * STREAMS_MAX < CONNECTION_WINDOW_BYTES)
 
 /// Binds the UDP socket for peers. A wildcard address covers both address families if the host has them, because the
 /// same socket dials the peers.
-pub(super) fn bind(listen: SocketAddr) -> io::Result<Arc<dyn AsyncUdpSocket>> {
+///
+/// # Errors
+/// The address is in use or not local.
+pub fn bind_udp(listen: SocketAddr) -> io::Result<UdpSocket> {
     let dual_stack = || -> io::Result<UdpSocket> {
         let socket = Socket::new(Domain::IPV6, Type::DGRAM, None)?;
         socket.set_only_v6(false)?;
         socket.bind(&SocketAddr::from((Ipv6Addr::UNSPECIFIED, listen.port())).into())?;
         Ok(socket.into())
     };
-    let socket = if listen.ip().is_unspecified() {
+    if listen.ip().is_unspecified() {
         dual_stack().or_else(|_| UdpSocket::bind((Ipv4Addr::UNSPECIFIED, listen.port())))
     } else {
         UdpSocket::bind(listen)
-    };
-    let socket = socket?;
+    }
+}
+
+/// Binds the transport's socket.
+pub(super) fn bind(listen: SocketAddr) -> io::Result<Arc<dyn AsyncUdpSocket>> {
+    let socket = bind_udp(listen)?;
     if let Err(error) = SockRef::from(&socket).set_recv_buffer_size(RECEIVE_BUFFER_BYTES) {
         debug!(%error, "the socket keeps its default receive buffer");
     }

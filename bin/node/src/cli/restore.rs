@@ -19,7 +19,6 @@ use std::{
     io::{self, IsTerminal as _, Write as _},
     os::fd::AsFd as _,
     path::{Path, PathBuf},
-    time::UNIX_EPOCH,
 };
 
 use chat::State;
@@ -29,6 +28,7 @@ use engine::{
         contents::{Contents, is_lossy, read_state},
         parts::PartsWriter,
     },
+    clock::host_us,
     config::{CLUSTER_NAME_ALLOWED, is_cluster_name},
     feature_level,
     file_error::FileError,
@@ -220,9 +220,7 @@ pub(crate) fn retention_notice(state: &State, is_removed: bool) -> String {
     if is_removed {
         return "All retention periods are removed, so nothing expires until you set them again.\n\n".to_owned();
     }
-    let now_us =
-        u64::try_from(UNIX_EPOCH.elapsed().unwrap_or_default().as_micros()).unwrap_or(u64::MAX);
-    let (messages, files) = state.expired_at(now_us.max(state.time_us()));
+    let (messages, files) = state.expired_at(host_us().max(state.time_us()));
     format!(
         "Warning: retention resumes in the new cluster, and permanently deletes expired content. The time since this \
          data was saved counts only after `chatctl cluster confirm-time`, or within `timing.trusted_downtime` (messages \

@@ -1,9 +1,9 @@
 //! The notice of `node restore` and `node recover` about the access that older data brings back or ends.
 
-use std::{collections::BTreeMap, time::SystemTime};
+use std::collections::BTreeMap;
 
 use chat::{InviteView, bots::incoming::HookView, limits::SECOND_US};
-use engine::{backup::contents::Contents, program_name::PROGRAM};
+use engine::{backup::contents::Contents, clock::host_us, program_name::PROGRAM};
 
 use crate::certs::format_time;
 
@@ -14,8 +14,8 @@ pub(crate) fn notice(contents: &Contents) -> String {
          memberships are back as they were then.\n\n",
         time(contents.head.time_us)
     );
-    let now_us = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_micros();
-    let valid = contents.invites.iter().filter(|invite| u128::from(invite.expires_us) > now_us);
+    let now_us = host_us();
+    let valid = contents.invites.iter().filter(|invite| invite.expires_us > now_us);
     let invites: String = valid.map(invite_line).collect();
     if !invites.is_empty() {
         text.push_str(&format!(

@@ -9,10 +9,12 @@ use std::{
     os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
     sync::Arc,
-    time::{Duration, UNIX_EPOCH},
+    time::Duration,
 };
 
+use chat::limits::SECOND_US;
 use engine::{
+    clock::host_us,
     config::{Config, LogLevel, TlsClient},
     file_error::chain,
     genesis::Genesis,
@@ -170,7 +172,7 @@ impl Reload {
 }
 
 fn today() -> u64 {
-    UNIX_EPOCH.elapsed().unwrap_or_default().as_secs() / certs::DAY_SECONDS
+    host_us() / SECOND_US / certs::DAY_SECONDS
 }
 
 /// Watched files, with the metadata that reveals a change.

@@ -5,7 +5,7 @@
 
 use std::{
     io,
-    net::{Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket},
+    net::{Ipv4Addr, SocketAddr, UdpSocket},
     sync::Arc,
     time::Duration,
 };
@@ -25,9 +25,9 @@ use quinn::{
     crypto::rustls::{QuicClientConfig, QuicServerConfig},
 };
 use rcgen::{CertificateParams, KeyPair};
+use replication::quic::bind_udp;
 use rustls::{RootCertStore, client::Resumption, server::WebPkiClientVerifier, version::TLS13};
 use rustls_pki_types::PrivateKeyDer;
-use socket2::{Domain, Socket, Type};
 use tokio::{net::lookup_host, runtime::Builder, time::timeout};
 
 use crate::NodeError;
@@ -64,20 +64,9 @@ pub(super) fn block_on<T>(
     runtime.map_err(|source| NodeError::System { action: "start a thread", source })?.block_on(work)
 }
 
-/// Binds a UDP port as a node does: a wildcard covers IPv6 if the host has it.
+/// Binds a UDP port as a node does.
 pub(super) fn bind(address: SocketAddr) -> Result<UdpSocket, NodeError> {
-    let wildcard = || -> io::Result<UdpSocket> {
-        let socket = Socket::new(Domain::IPV6, Type::DGRAM, None)?;
-        socket.set_only_v6(false)?;
-        socket.bind(&SocketAddr::from((Ipv6Addr::UNSPECIFIED, address.port())).into())?;
-        Ok(socket.into())
-    };
-    let bound = if address.ip().is_unspecified() {
-        wildcard().or_else(|_| UdpSocket::bind((Ipv4Addr::UNSPECIFIED, address.port())))
-    } else {
-        UdpSocket::bind(address)
-    };
-    bound.map_err(|source| NodeError::Listen { what: "peers", address, source })
+    bind_udp(address).map_err(|source| NodeError::Listen { what: "peers", address, source })
 }
 
 /// Opens an endpoint that dials with this token. With `listen`, it also accepts connections there.

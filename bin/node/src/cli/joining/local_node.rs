@@ -1,9 +1,11 @@
 //! The requests of `invite` to the node on its own host.
 
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
+use chat::limits::SECOND_US;
 use election::NodeId;
 use engine::{
+    clock::host_us,
     config::{ClusterNode, Config, HostPort},
     joining::signature::{RequestKey, SignedRequest},
 };
@@ -101,7 +103,7 @@ impl<'a> LocalNode<'a> {
         let not_ready = |reason: &str| {
             NodeError::NotReady(format!("this host's node cannot admit another: {reason}"))
         };
-        let now_s = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+        let now_s = host_us() / SECOND_US;
         let signature = self.key.sign(SignedRequest { method, path, body: body.as_bytes() }, now_s);
         let head = format!(
             "{method} {path} HTTP/1.1\r\nAuthorization: {signature}\r\nContent-Type: application/json"
