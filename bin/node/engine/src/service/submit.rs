@@ -206,6 +206,10 @@ impl Service {
             }
             // Leadership may change before the pause ends. The box keeps the usual future small.
             drop(Box::pin(timeout(RETRY_PAUSE, proposal.core.changed())).await);
+            // On a busy host, the pause can last much longer.
+            if Instant::now() + ATTEMPT_MIN >= deadline {
+                return Err(or_unknown(error));
+            }
             proposal = self
                 .enqueue(body, Pace::Now)
                 .map_err(|down| or_unknown(SubmitError::Down(down)))?;

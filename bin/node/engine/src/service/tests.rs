@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use election::{Index, NodeId, Term};
+use futures_util::FutureExt as _;
 use replicated_log::{
     ProposeFailure,
     peers::{CoreStatus, Reports},
@@ -52,7 +53,8 @@ fn service_at_level(level: u16) -> (Service, mpsc::Receiver<Request>, TempDir) {
     let metrics = Metrics::new();
     let (requests, inbox) = mpsc::channel(4);
     let fold = Arc::new(test_log::fold_at(chat::State::new(chat::Genesis::default())));
-    let (status, store) = (watch::channel(status).1, test_log::store(dir.path(), &log));
+    let ((publisher, status), store) = (watch::channel(status), test_log::store(dir.path(), &log));
+    tokio::spawn(async move { publisher.closed().await });
     let reports = Arc::new(Reports::new(NodeId(1), FEATURE_LEVEL, clock.log_clock()));
     let service = Service::new(Parts {
         log: ReplicatedLog::with_fake_core(
@@ -114,6 +116,19 @@ async fn command_past_its_deadline_is_not_proposed() {
     let (service, mut inbox, _dir) = service();
     let outcome = service.submit(&command(), Instant::now()).await;
     assert_eq!(outcome.unwrap_err(), SubmitError::Unavailable);
+    inbox.try_recv().unwrap_err();
+}
+
+#[tokio::test]
+async fn a_retry_that_stalls_past_its_deadline_is_not_proposed() {
+    let (service, mut inbox, _dir) = service();
+    let _queued = [(); 4].map(|()| service.submit(&command(), soon()));
+    let deadline = Instant::now() + Duration::from_secs(1);
+    let mut refused = Box::pin(service.submit(&command(), deadline));
+    assert!(refused.as_mut().now_or_never().is_none(), "it pauses before the retry");
+    while inbox.try_recv().is_ok() {}
+    tokio::time::sleep_until(deadline).await;
+    assert_eq!(refused.await.unwrap_err(), SubmitError::Busy);
     inbox.try_recv().unwrap_err();
 }
 
