@@ -1,6 +1,9 @@
 //! The table at the end of a run.
 
-use benches::{Threshold, median_of, median_ratio, report_line, report_target, wal::Figures};
+use benches::{
+    Threshold, median_of, median_ratio, report_line, report_target,
+    wal::{Figures, format_amplification},
+};
 
 #[derive(Default)]
 pub(crate) struct Table {
@@ -36,8 +39,9 @@ impl Table {
     ) {
         let rate = format!("{} {unit}/s", thousands(median_of(ours, |it| it.per_second)));
         let latencies = [median_of(ours, |it| it.p50_us), median_of(ours, |it| it.p99_us)];
-        let latencies = latencies.map(|us| format!("{:.2} ms", us / 1e3));
-        self.row(name, &rate, &latencies, median_ratio(ours, raw, |it| it.per_second), target);
+        let [p50, p99] = latencies.map(|us| format!("{:.2} ms", us / 1e3));
+        let costs = [p50, p99, format_amplification(ours)];
+        self.row(name, &rate, &costs, median_ratio(ours, raw, |it| it.per_second), target);
     }
 
     /// Adds a rate of reading.
@@ -55,17 +59,20 @@ impl Table {
         &mut self,
         name: &str,
         rate: &str,
-        [p50, p99]: &[String; 2],
+        [p50, p99, written]: &[String; 3],
         ratio: f64,
         target: Option<f64>,
     ) {
-        self.lines.push(line(name, rate, p50, p99, &format!("{ratio:.2}")));
+        self.lines.push(line(name, rate, p50, p99, written, &format!("{ratio:.2}")));
         self.targets.extend(target.map(|target| (name.to_owned(), ratio, target)));
     }
 
     pub(crate) fn print(&self) {
         if !self.lines.is_empty() {
-            report_line(&format!("\n{}", line("", "rate", "p50", "p99", "/ baseline")));
+            report_line(&format!(
+                "\n{}",
+                line("", "rate", "p50", "p99", "written/byte", "/ baseline")
+            ));
             report_line(self.lines.join("\n").trim_start());
         }
     }
@@ -78,8 +85,8 @@ impl Table {
     }
 }
 
-fn line(name: &str, rate: &str, p50: &str, p99: &str, ratio: &str) -> String {
-    format!("  {name:<28} {rate:>19} {p50:>9} {p99:>9} {ratio:>11}")
+fn line(name: &str, rate: &str, p50: &str, p99: &str, written: &str, ratio: &str) -> String {
+    format!("  {name:<28} {rate:>19} {p50:>9} {p99:>9} {written:>12} {ratio:>11}")
 }
 
 /// Rounds to three digits, since rounds differ by more, and separates the thousands.

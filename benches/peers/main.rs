@@ -5,9 +5,9 @@
 //! differ, so that compression gains nothing. `writers` are blocking threads. `tickets` are as many concurrent
 //! appends from one thread, which only this log supports.
 //!
-//! `cargo bench --manifest-path benches/peers/Cargo.toml`, with `-- append`, `-- stored` or `-- replicated` for one
-//! part, or with a part of a workload's name. `--rounds=N` and `--baseline=PROGRAM` apply to the replicated log; the
-//! program is this one from another commit.
+//! `cargo bench --manifest-path benches/peers/Cargo.toml`, with `-- append`, `-- burst`, `-- stored` or
+//! `-- replicated` for one part, or with a part of a workload's name. `--rounds=N` and `--baseline=PROGRAM` apply to
+//! the replicated log; the program is this one from another commit.
 
 mod holdfast_adapter;
 mod namespaces;
@@ -23,13 +23,14 @@ use std::{
     fs::{self, File},
     io,
     path::Path,
+    time::Duration,
 };
 
 use anyhow::Result;
 use benches::{
     filled_log::Fill,
     interleave, is_full_run, median_of, median_ratio, report_line,
-    wal::{Figures, Limit, RawLoop, WORKLOADS, Workload},
+    wal::{Figures, Limit, RawLoop, WORKLOADS, Workload, format_amplification, run_after_burst},
 };
 
 use crate::{
@@ -40,6 +41,8 @@ use crate::{
 
 /// Rounds per workload. The median is reported.
 const ROUNDS: usize = 9;
+/// The time for which one writer is measured after a burst.
+const AFTER_BURST: Duration = Duration::from_secs(5);
 /// An in-memory file system, on which an append costs only CPU time.
 const TMPFS: &str = "/dev/shm";
 
@@ -111,6 +114,11 @@ fn main() -> Result<()> {
         report_line("\non tmpfs, where nothing is flushed");
         appends(in_memory.path(), WORKLOADS[0], limit)?;
     }
+    if is_selected("burst") {
+        report_heading("1 writer after a burst");
+        let limit = Limit { span: AFTER_BURST, ..limit };
+        report_figures("holdfast", &[run_after_burst(dir.path(), WORKLOADS[0], limit)?]);
+    }
     if is_selected("stored") {
         reads::compare(dir.path(), &stored, rounds)?;
     }
@@ -140,16 +148,17 @@ fn appends(dir: &Path, workload: Workload, limit: Limit) -> Result<()> {
 }
 
 fn report_heading(name: &str) {
-    report_line(&format!("\n{name:<26} entries/s   p50/p99 us   CPU us/entry"));
+    report_line(&format!("\n{name:<26} entries/s   p50/p99 us   CPU us/entry   written/byte"));
 }
 
 fn report_figures(name: &str, rounds: &[Figures]) {
     report_line(&format!(
-        "{name:<26} {:>9.0} {:>6.0}/{:<6.0} {:>12.2}",
+        "{name:<26} {:>9.0} {:>6.0}/{:<6.0} {:>12.2} {:>14}",
         median_of(rounds, |it| it.per_second),
         median_of(rounds, |it| it.p50_us),
         median_of(rounds, |it| it.p99_us),
         median_of(rounds, |it| it.cpu_us),
+        format_amplification(rounds),
     ));
 }
 

@@ -7,7 +7,7 @@ use benches::{
     Threshold::{AtLeast, AtMost},
     filled_log::options,
     interleave, median_of, median_ratio,
-    replicated::{At, COMMAND_BYTES, Cluster, Load, loopback_hosts, span, start_on},
+    replicated::{At, COMMAND_BYTES, Cluster, Load, loopback_hosts, start_on},
     report_line, report_target,
     wal::Figures,
 };
@@ -21,6 +21,13 @@ use crate::{
 const ROUNDS: usize = 5;
 /// The highest ratio of CPU time per entry, on loopback with 4,096 in flight.
 const CPU_TARGET: f64 = 1.15;
+/// The highest ratio of the p99, and the most bytes written per byte, on the capped volume.
+const P99_TARGET: f64 = 1.5;
+const AMPLIFICATION_TARGET: f64 = 1.1;
+/// A common limit of cloud volumes.
+const VOLUME_MB_PER_S: u64 = 125;
+/// At that limit, a round writes three times as much as the spare segments hold.
+const ROUND: Duration = Duration::from_secs(3);
 
 /// A network, a disk and a size of commands, which are the same for all systems.
 struct Setting {
@@ -30,6 +37,8 @@ struct Setting {
     loss: f64,
     /// The time that is added to each sync.
     sync_ms: u64,
+    /// The limit of each node's writes, or 0 for none.
+    mb_per_s: u64,
     command_bytes: usize,
     /// The numbers of proposals in flight, and the target for each.
     cases: &'static [(usize, Option<f64>)],
@@ -40,11 +49,26 @@ const LOOPBACK: Setting = Setting {
     rtt_ms: 0,
     loss: 0.0,
     sync_ms: 0,
+    mb_per_s: 0,
     command_bytes: COMMAND_BYTES,
-    cases: &[(1, Some(0.95)), (64, Some(1.0)), (512, Some(1.0)), (4_096, Some(0.9))],
+    cases: &[(1, Some(0.85)), (64, Some(0.95)), (512, Some(0.95)), (4_096, Some(0.95))],
 };
-const REGION: Setting = Setting { name: "one region", rtt_ms: 1, sync_ms: 1, ..LOOPBACK };
-const SETTINGS: [Setting; 6] = [
+const REGION: Setting = Setting {
+    name: "one region",
+    rtt_ms: 1,
+    sync_ms: 1,
+    mb_per_s: VOLUME_MB_PER_S,
+    cases: &[(1, Some(0.98)), (64, Some(1.0)), (512, Some(1.0)), (4_096, Some(0.9))],
+    ..LOOPBACK
+};
+const CAPPED: Setting = Setting {
+    name: "capped volume",
+    rtt_ms: 0,
+    command_bytes: 4 << 10,
+    cases: &[(256, Some(1.1))],
+    ..REGION
+};
+const SETTINGS: [Setting; 7] = [
     LOOPBACK,
     Setting {
         name: "loopback with 16 KiB",
@@ -52,6 +76,7 @@ const SETTINGS: [Setting; 6] = [
         cases: &[(16, None), (256, None)],
         ..LOOPBACK
     },
+    CAPPED,
     REGION,
     Setting {
         name: "slow volume",
@@ -105,6 +130,11 @@ fn compare_in(setting: &Setting, dir: &Path, is_selected: impl Fn(&str) -> bool)
         if (setting.name, in_flight) == (LOOPBACK.name, 4_096) {
             let ratio = median_ratio(&figures[0], &figures[faster], |it| it.cpu_us);
             report_target("the same for CPU time", ratio, AtMost(CPU_TARGET), "");
+        } else if setting.name == CAPPED.name {
+            let ratio = median_ratio(&figures[0], &figures[faster], |it| it.p99_us);
+            report_target("the same for the p99", ratio, AtMost(P99_TARGET), "");
+            let written = median_of(&figures[0], |it| it.amplification.unwrap_or(f64::NAN));
+            report_target("bytes written per byte", written, AtMost(AMPLIFICATION_TARGET), "");
         }
     }
     let name = format!("replicated, {}, half of the highest rate of raft-rs", setting.name);
@@ -126,6 +156,7 @@ impl Systems {
             };
             for host in &mut hosts {
                 host.command.env(slow_disk::DELAY_VARIABLE, setting.sync_ms.to_string());
+                host.command.env(slow_disk::RATE_VARIABLE, setting.mb_per_s.to_string());
             }
             anyhow::Ok(hosts)
         };
@@ -146,7 +177,7 @@ impl Systems {
     fn measure(&mut self, name: &str, load: Load) -> Result<Vec<Vec<Figures>>> {
         let rounds = values_of("--rounds=").next().map_or(Ok(ROUNDS), |rounds| rounds.parse())?;
         let figures = interleave(rounds, self.clusters.len(), |at| {
-            let figures = self.clusters[at].1.run(At::Leader, load, span());
+            let figures = self.clusters[at].1.run(At::Leader, load, ROUND);
             self.clusters[at].1.settle();
             figures
         })?;

@@ -116,6 +116,14 @@ pub fn memory_bytes(process: &str, field: &str) -> Result<f64> {
     Ok(kib.context("a process has memory")?.parse::<f64>()? * 1_024.0)
 }
 
+/// The bytes that a process has written to disks, or NaN where the system does not count them.
+#[must_use]
+pub fn written_bytes(process: &str) -> f64 {
+    let counters = fs::read_to_string(format!("/proc/{process}/io")).unwrap_or_default();
+    let bytes = counters.lines().find_map(|line| line.strip_prefix("write_bytes: ")?.parse().ok());
+    bytes.unwrap_or(f64::NAN)
+}
+
 /// Returns the total size of the files in `dir` whose names begin with one of `prefixes`.
 ///
 /// # Errors

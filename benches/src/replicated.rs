@@ -29,6 +29,7 @@ pub use self::{
 use crate::{
     files_bytes, is_full_run,
     wal::{Figures, Workload},
+    written_bytes,
 };
 
 /// The number of nodes.
@@ -157,12 +158,11 @@ impl Cluster {
         let leader = self.leader()?;
         let proposing = if at == At::Leader { leader..leader + 1 } else { 0..NODES };
         let command = format!("run {} {load}", span.as_millis());
-        let before = self.cpu_seconds()?;
+        let (before, written) = (self.cpu_seconds()?, self.written_bytes());
         for process in &mut self.processes[proposing.clone()] {
             process.send(&command)?;
         }
-        let mut sum =
-            Figures { per_second: 0.0, p50_us: 0.0, p99_us: 0.0, cpu_us: 0.0, appends: 0 };
+        let mut sum = Figures::default();
         for process in &mut self.processes[proposing] {
             let [per_second, p50_us, p99_us, appends] = process.receive()?;
             sum.per_second += per_second.parse::<f64>()?;
@@ -170,7 +170,12 @@ impl Cluster {
             sum.p99_us = sum.p99_us.max(p99_us.parse()?);
             sum.appends += appends.parse::<u64>()?;
         }
-        Ok(Figures { cpu_us: (self.cpu_seconds()? - before) * 1e6 / sum.appends as f64, ..sum })
+        sum.cpu_us = (self.cpu_seconds()? - before) * 1e6 / sum.appends as f64;
+        Ok(sum.with_written((self.written_bytes() - written) / NODES as f64, load.payload_bytes()))
+    }
+
+    fn written_bytes(&self) -> f64 {
+        self.processes.iter().map(|process| written_bytes(&process.child.id().to_string())).sum()
     }
 
     fn leader(&mut self) -> Result<usize> {

@@ -4,7 +4,7 @@
 //! - an append counts once it is durable;
 //! - all writers start together, and timing ends when the last one finishes;
 //! - CPU time is that of the whole process, user and system;
-//! - all writes go to one preallocated file, so preallocation is never measured.
+//! - all writes go to one preallocated file, so only [`run_after_burst`] measures preallocation.
 
 mod holdfast;
 
@@ -24,8 +24,8 @@ use rustix::time::{ClockId, clock_gettime};
 use tempfile::TempDir;
 use wal::{File, Io as _, RealIo};
 
-pub use self::holdfast::{Shape, run_log};
-use crate::{payload, percentile};
+pub use self::holdfast::{Shape, run_after_burst, run_log};
+use crate::{median, payload, percentile, written_bytes};
 
 /// An append workload.
 #[derive(Clone, Copy, Debug)]
@@ -105,7 +105,7 @@ pub trait Append: Sync {
 }
 
 /// The results of a run.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Figures {
     /// Entries per second.
     pub per_second: f64,
@@ -117,6 +117,8 @@ pub struct Figures {
     pub cpu_us: f64,
     /// The number of appends.
     pub appends: u64,
+    /// The bytes that a node writes to its disk for each byte of payload, if they were counted.
+    pub amplification: Option<f64>,
 }
 
 impl Figures {
@@ -130,8 +132,23 @@ impl Figures {
             p99_us: percentile(samples, 990),
             cpu_us: cpu.as_secs_f64() * 1e6 / entries,
             appends: samples.len() as u64,
+            amplification: None,
         }
     }
+
+    /// Adds the bytes that were written for appends with this much payload each.
+    #[must_use]
+    pub fn with_written(self, bytes: f64, payload_bytes: usize) -> Self {
+        let ratio = bytes / (self.appends as f64 * payload_bytes as f64);
+        Self { amplification: Some(ratio).filter(|ratio| ratio.is_normal()), ..self }
+    }
+}
+
+/// Formats the median amplification of some rounds. It is empty if none has one.
+#[must_use]
+pub fn format_amplification(rounds: &[Figures]) -> String {
+    let counted: Vec<f64> = rounds.iter().filter_map(|round| round.amplification).collect();
+    if counted.is_empty() { String::new() } else { format!("{:.2}", median(&counted)) }
 }
 
 /// Runs a workload on a log.
@@ -144,7 +161,7 @@ pub fn run(workload: Workload, limit: Limit, log: &impl Append) -> Result<Figure
         (2..).take(workload.batch).map(|n| Bytes::from(payload(n, workload.entry_bytes))).collect();
     let left = AtomicU64::new(limit.appends_max(workload));
     let start = Barrier::new(workload.writers + 1);
-    let mut started = (Instant::now(), Duration::ZERO);
+    let (mut started, written) = ((Instant::now(), Duration::ZERO), written_bytes("self"));
     let samples = thread::scope(|scope| {
         let (payloads, left, start) = (&payloads, &left, &start);
         let work = |writer| {
@@ -170,7 +187,8 @@ pub fn run(workload: Workload, limit: Limit, log: &impl Append) -> Result<Figure
         anyhow::Ok(samples)
     })?;
     let (took, cpu) = (started.0.elapsed(), cpu_time().saturating_sub(started.1));
-    Ok(Figures::new(workload, &samples, took, cpu))
+    let figures = Figures::new(workload, &samples, took, cpu);
+    Ok(figures.with_written(written_bytes("self") - written, workload.batch * workload.entry_bytes))
 }
 
 fn take_one(left: &AtomicU64) -> bool {

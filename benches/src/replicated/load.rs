@@ -64,6 +64,16 @@ impl Load {
         Self::Proposals(count, COMMAND_BYTES)
     }
 
+    /// The bytes of all commands in one request.
+    pub(super) const fn payload_bytes(self) -> usize {
+        match self {
+            Self::Proposals(_, bytes) => bytes,
+            Self::Batches(_, size) => size * COMMAND_BYTES,
+            Self::Paced(_) => COMMAND_BYTES,
+            Self::Reads(_) => 0,
+        }
+    }
+
     fn parse(words: &[&str]) -> Result<Self> {
         Ok(match *words {
             ["proposals", count, bytes] => Self::Proposals(count.parse()?, bytes.parse()?),

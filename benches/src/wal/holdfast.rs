@@ -7,7 +7,7 @@ use bytes::Bytes;
 use wal::{Journal, Options};
 
 use super::{Append, Figures, Limit, Workload, cpu_time, run};
-use crate::payload;
+use crate::{filled_log, payload, written_bytes};
 
 /// The way in which a workload's writers append.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -39,6 +39,20 @@ pub fn run_log(dir: &Path, workload: Workload, shape: Shape, limit: Limit) -> Re
     }
 }
 
+/// Runs a workload right after large batches have filled several segments of a journal with spares.
+///
+/// # Errors
+/// The journal fails.
+pub fn run_after_burst(dir: &Path, workload: Workload, limit: Limit) -> Result<Figures> {
+    let (dir, options) = (tempfile::tempdir_in(dir)?, filled_log::options());
+    let (batch, batches) = (vec![payload(1, 4 << 10); 64], 4 * options.segment_bytes / (256 << 10));
+    let journal = Journal::open_with(dir.path(), options)?;
+    for _ in 0..batches {
+        journal.append_all(&batch)?;
+    }
+    run(workload, limit, &journal)
+}
+
 impl Append for Journal {
     fn append(&self, _writer: usize, payloads: &[Bytes]) -> Result<()> {
         self.append_all(payloads)?;
@@ -51,7 +65,7 @@ fn run_tickets(journal: &Journal, workload: Workload, limit: Limit) -> Result<Fi
     let group = Workload { writers: 1, batch: workload.writers, ..workload };
     let record = payload(2, workload.entry_bytes);
     let (mut tickets, mut samples) = (Vec::new(), Vec::with_capacity(1 << 14));
-    let (start, cpu) = (Instant::now(), cpu_time());
+    let (written, start, cpu) = (written_bytes("self"), Instant::now(), cpu_time());
     for _ in 0..limit.appends_max(group) {
         let started = Instant::now();
         for _ in 0..group.batch {
@@ -65,5 +79,6 @@ fn run_tickets(journal: &Journal, workload: Workload, limit: Limit) -> Result<Fi
             break;
         }
     }
-    Ok(Figures::new(group, &samples, start.elapsed(), cpu_time().saturating_sub(cpu)))
+    let figures = Figures::new(group, &samples, start.elapsed(), cpu_time().saturating_sub(cpu));
+    Ok(figures.with_written(written_bytes("self") - written, group.batch * group.entry_bytes))
 }
