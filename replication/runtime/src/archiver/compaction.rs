@@ -7,6 +7,9 @@ use wal::{IndexSet, RetainFilter, Store};
 use super::{Step, Work, Worker, warn_of_full_disk};
 use crate::{datadir::free_space::FreeSpace, error::StateError, history::PendingCheckpoint};
 
+/// The time between the purges of two nodes. Discarding a segment's blocks takes up to about this long.
+const PURGE_TURN: Micros = Micros::from_millis(100);
+
 /// The entries that are live as of the newest checkpoint, and the erasure deadline.
 #[derive(Debug)]
 pub(super) struct CompactionPlan {
@@ -123,10 +126,35 @@ impl Worker {
         let history = self.store.archive.upto();
         // Purging the part that was moved makes room for the rest.
         if history >= upto || compacted == Compacted::OutOfSpace {
+            if !erases && history >= self.store.reader.bounds().0 {
+                self.wait_for_turn_to_purge().await;
+            }
             let first = self.context.purge(history).await?;
             tracing::debug!(upto, first, "the log is purged");
         }
         Ok(compacted)
+    }
+
+    /// Deleting a segment can stall a disk, which a quorum hides only if the nodes take turns. A full disk and the
+    /// next checkpoint do not wait.
+    async fn wait_for_turn_to_purge(&self) {
+        let context = &self.context;
+        if context.host.free_space().is_some_and(FreeSpace::is_under_pressure) {
+            return;
+        }
+        let before = context
+            .reports
+            .connected_peers()
+            .iter()
+            .filter(|peer| peer.node < context.node)
+            .count();
+        let until = context.now().plus(PURGE_TURN.times(before as u64));
+        while context.now() < until
+            && !context.is_stopping()
+            && context.history.queue().states.len() <= 1
+        {
+            context.pause(Step::Wait(until)).await;
+        }
     }
 
     async fn rewrite_history(&mut self, upto: u64, erases: bool) -> Result<Compacted, StateError> {

@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, future::poll_fn, rc::Rc, sync::Arc, task::Poll};
 
-use election::Micros;
+use election::{Micros, NodeId};
 use replication::Transfer;
 
 use super::{ArchiverHost, Step};
@@ -25,6 +25,7 @@ pub(super) struct Mailbox {
 }
 
 pub(super) struct Context {
+    pub(super) node: NodeId,
     pub(super) mailbox: Rc<Mailbox>,
     pub(super) history: History,
     pub(super) reports: Arc<Reports>,
@@ -56,6 +57,7 @@ impl Context {
             Ok(None)
         };
         Self {
+            node: setup.node,
             mailbox: Rc::default(),
             history,
             reports,
