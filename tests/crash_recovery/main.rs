@@ -7,6 +7,7 @@
 mod archive_corruption;
 mod archive_crash;
 mod archive_golden;
+mod wal_bursts;
 mod wal_crash;
 mod wal_damage;
 mod wal_exhaustive_states;

@@ -20,6 +20,7 @@ fn every_crash_state_is_recovered_or_reported() {
         "clean shutdown",
         "torn tail truncated",
         "... with a purged prefix",
+        "... with an allocated segment",
     ] {
         assert!(verdicts.get(verdict).is_some_and(|&count| count > 20), "{verdict}: {verdicts:?}");
     }

@@ -39,7 +39,7 @@ fn entry(index: u64) -> Entry {
 }
 
 fn io(dir: &Path) -> Arc<dyn Io> {
-    Arc::new(RealIo::new(dir).unwrap())
+    Arc::new(RealIo::new(dir).unwrap().with_reserve(SEGMENT_BYTES))
 }
 
 /// Opens the log, creating it if necessary, and verifies every entry. Returns the log and its last index.
@@ -198,5 +198,32 @@ fn until(what: &str, condition: impl Fn() -> bool) {
     while !condition() {
         assert!(Instant::now() < deadline, "not within {TIMEOUT:?}: {what}");
         std::thread::yield_now();
+    }
+}
+
+/// F20, F21: a burst allocates its segments only while there is much space, and loses nothing when that runs out.
+#[test]
+fn a_disk_may_fill_up_under_allocated_segments() {
+    for is_sudden in [true, false] {
+        let disk = SmallDisk::mount(DISK_BYTES / 2);
+        let dir = disk.path().join("log");
+        let (mut log, mut last) = open(&dir);
+        for ticket in 1.. {
+            log.stage(ticket, Op::Append((last + 1..=last + 32).map(entry).collect()));
+            if let Err(error) = log.write().and_then(|()| log.sync()).and_then(|_| log.upkeep()) {
+                assert!(error.is_full(), "{error}");
+                break;
+            }
+            last += 32;
+            if is_sudden && ticket == 16 {
+                disk.fill_up_to(0);
+            }
+        }
+        drop(log);
+        let files = segments(&dir).into_iter().map(|path| fs::read(path).unwrap());
+        let spares = files.filter(|file| file.len() as u64 == SEGMENT_BYTES);
+        let is_allocated: Vec<_> = spares.map(|file| file[84] == 1).collect();
+        assert!(is_allocated[2] && is_allocated.ends_with(&[is_sudden; 3]), "{is_allocated:?}");
+        assert!(open(&dir).1 >= last);
     }
 }

@@ -11,6 +11,7 @@ pub(crate) mod anchor;
 pub(crate) mod maintenance;
 mod purge;
 mod rebase;
+mod spares;
 pub(crate) mod terms;
 mod unrecorded_damage;
 mod written_state;
@@ -18,22 +19,20 @@ mod written_state;
 use std::{collections::VecDeque, io::ErrorKind, path::PathBuf, sync::Arc};
 
 use self::{
-    active::{Active, CLEAN_BYTES},
-    maintenance::{FooterJob, Spare, SpareJob},
-    unrecorded_damage::Unlisted,
+    active::Active, maintenance::FooterJob, spares::Burst, unrecorded_damage::Unlisted,
     written_state::Written,
 };
 use crate::{
     Entry, Error, HardState, Identity, Io, Lock, Op, Options, Reader, Recovery, RepairError,
     TailVerdict,
     format::{
-        batch::{BatchKind, Encoder, HeaderFields, Record, batch_bytes},
+        batch::{BatchKind, Encoder, HeaderFields, Record},
         cursor::len_u64,
         directory::{holds_log, list},
-        manifest::{DROPPED, Listed, MANIFEST, Manifest, ManifestFile, SEGMENTS_MAX},
+        manifest::{DROPPED, Listed, MANIFEST, Manifest, ManifestFile},
         seal_footer::FooterData,
         segment,
-        segment::{DATA_OFFSET, START_BYTES_MAX, Segment},
+        segment::{DATA_OFFSET, Segment},
         vote::{VOTE, VoteFile, VoteState},
     },
     log::anchor::Anchor,
@@ -71,6 +70,7 @@ pub struct Log {
     is_job_running: bool,
     /// Paces and cancels the filling of spares.
     pace: Arc<Pace>,
+    burst: Burst,
     /// Bytes written since the log was opened.
     written_bytes: u64,
     /// Bytes to write before the next spare is requested.
@@ -215,6 +215,7 @@ impl Log {
             dropped,
             is_job_running: false,
             pace: Arc::default(),
+            burst: Burst::default(),
             written_bytes: 0,
             spare_wait_bytes: 0,
             durable_seq: written.seq,
@@ -389,9 +390,10 @@ impl Log {
         Ok(())
     }
 
-    /// Bytes available for frames in the active segment's next batch; 0 after a checkpoint.
+    /// Bytes available for frames in the active segment's next batch; 0 if the next batch starts a segment.
     fn free_bytes(&self) -> usize {
         let active = self.active.as_ref().filter(|_| self.unlisted.is_none());
+        let active = active.filter(|active| !self.prefers_spare_to(active));
         active.map_or(0, |active| active.free_bytes(self.written.seq))
     }
 
@@ -449,48 +451,6 @@ impl Log {
         Ok(())
     }
 
-    /// Ensures that the next spare can hold a frame of this size.
-    fn prepare_spare(&mut self, frame_bytes: usize) -> Result<(), Error> {
-        let needed =
-            DATA_OFFSET + len_u64(START_BYTES_MAX + batch_bytes(frame_bytes)) + CLEAN_BYTES;
-        if self.ready.front().is_none_or(|spare| spare.data_end < needed) {
-            if self.manifest.segments.len() >= SEGMENTS_MAX {
-                let path = self.io.path(MANIFEST.name);
-                return Err(Error::TooManySegments { path, limit: SEGMENTS_MAX });
-            }
-            let Spare { listed, made } = self.make_small_segment();
-            self.enlist(listed, made?)?;
-            self.ready.rotate_right(1);
-        } else if self.is_quiet() {
-            match self.make_small_segment() {
-                Spare { made: Err(error), .. } if error.is_full() => {}
-                Spare { listed, made } => {
-                    self.enlist(listed, made?)?;
-                    self.ready.rotate_right(1);
-                }
-            }
-        }
-        let has_space = self.ready.front().is_some_and(|spare| spare.data_end >= needed);
-        assert!(has_space, "options keep an entry below a small segment");
-        Ok(())
-    }
-
-    fn make_small_segment(&mut self) -> Spare {
-        // The log waits for this segment, so it is neither paced nor cancelled.
-        SpareJob { pace: Arc::default(), ..self.spare_job(self.options.small()) }.run()
-    }
-
-    /// Whether a checkpoint has ended a segment that was barely used. The next one is then small too: replacing a
-    /// spare would write a whole segment of zeros for every checkpoint.
-    fn is_quiet(&self) -> bool {
-        let small = self.options.small();
-        let is_barely_used =
-            |active: &Active| active.footer_data.ends_with_checkpoint && active.end <= small / 2;
-        self.active.as_ref().is_some_and(is_barely_used)
-            && self.ready.front().is_some_and(|spare| spare.data_end > small)
-            && self.manifest.segments.len() < SEGMENTS_MAX / 2
-    }
-
     /// Switches to a new segment that can hold a frame of this size.
     fn rotate(&mut self, frame_bytes: usize) -> Result<(), Error> {
         // Sync the old segment first, so that a segment in use proves that all earlier ones are durable.
@@ -523,6 +483,7 @@ impl Log {
             segment.file.sync_data().map_err(Error::io("sync", &segment.path))?;
             active.is_dirty = false;
             self.durable_seq = self.written.seq;
+            self.track_burst();
         }
         Ok(())
     }
@@ -533,6 +494,7 @@ impl Log {
         if (self.voted.hard_state, self.voted.bindings) != known {
             self.store_vote()?;
         }
+        self.drop_allocated_spares()?;
         self.durable_ticket = self.written.ticket;
         Ok(self.durable_ticket)
     }

@@ -26,7 +26,7 @@ pub struct Options {
     /// Size in bytes of a segment created on the commit path: the first of a new log, or one needed when no spare
     /// is ready. A multiple of 4 KiB, at least 64 KiB, and capped at `segment_bytes`. Default 1 MiB.
     pub small_segment_bytes: u64,
-    /// Zeroed segments kept ready; 0 to 8. With 0, each rotation creates its segment on demand. Default 2.
+    /// Empty segments kept ready; 0 to 8. With 0, each rotation creates its segment on demand. Default 2.
     pub spare_segments: usize,
     /// Largest payload of an entry in bytes; at least 1. It must fit in a small segment, which reserves about 40
     /// KiB plus a footer area (1/128 of its size, plus 4 KiB). Default 512 KiB.

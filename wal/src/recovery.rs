@@ -23,6 +23,7 @@ pub(crate) mod verdict;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    ops::Range,
     path::PathBuf,
     sync::Arc,
 };
@@ -299,7 +300,15 @@ impl TornRange {
     fn apply(&self) -> Result<(), Error> {
         let Self { segment, from, to } = self;
         let failed = Error::io("truncate the torn tail of", &segment.path);
-        segment.file.write_at(&vec![0; to_usize(to - from)], *from).map_err(&failed)?;
+        // A sector of zeros may never have been written, and then its first write would need space.
+        let mut runs: Vec<Range<u64>> = Vec::new();
+        visit_sectors(&mut Chunks::new(segment), *from, *to, &mut |offset, sector| {
+            let start = runs.pop_if(|run| run.end == offset).map_or(offset, |run| run.start);
+            runs.push(start..offset + len_u64(sector.len()));
+        })?;
+        for Range { start, end } in runs {
+            segment.file.write_at(&vec![0; to_usize(end - start)], start).map_err(&failed)?;
+        }
         segment.file.sync_data().map_err(&failed)
     }
 }

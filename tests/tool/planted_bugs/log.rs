@@ -252,6 +252,24 @@ pub(super) const MUTANTS: &[Mutant] = &[
     },
     Mutant {
         trap: None,
+        name: "zeroing-needs-space",
+        removed: "the rule that recovery writes no sector that is already zero",
+        caught: Crashes("wal_bursts"),
+        changes: &[("wal", "run.end == offset", "true")],
+    },
+    Mutant {
+        trap: None,
+        name: "unrecorded-spare-removal",
+        removed: "the manifest's write before an allocated spare is removed",
+        caught: Crashes("wal_bursts"),
+        changes: &[(
+            "wal",
+            "«self.manifest_file.store(&*self.io, &self.manifest)?;» self.ready.retain(",
+            "",
+        )],
+    },
+    Mutant {
+        trap: None,
         name: "segment-sync",
         removed: "the sync of a segment before it is listed",
         caught: Crashes("wal_io_order"),

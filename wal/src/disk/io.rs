@@ -38,6 +38,11 @@ const PREFAULT_BYTES: usize = 64 * 1024;
 /// Read-ahead for sequential reads of a map.
 const AHEAD_BYTES: usize = 1024 * 1024;
 
+/// The default of [`RealIo::with_reserve`].
+const RESERVE_BYTES: u64 = 256 << 20;
+/// An allocation must leave this many times the reserve free, and as many times its own size.
+const RESERVES_MIN: u64 = 4;
+
 /// One directory.
 pub trait Io: fmt::Debug + Send + Sync {
     /// The path of `name`, for error messages.
@@ -95,6 +100,14 @@ pub trait File: fmt::Debug + Send + Sync {
     }
     /// Sets the length in bytes. Added bytes read as zero.
     fn set_len(&self, len: u64) -> io::Result<()>;
+    /// Extends the file to `len` and reserves its space, without writing it. Added bytes read as zero. Their first
+    /// write also changes metadata, so it takes longer and can fail on a full disk.
+    ///
+    /// Returns false if that is unsupported or free space is short. The log then writes zeros.
+    fn allocate(&self, len: u64) -> io::Result<bool> {
+        let _ = len;
+        Ok(false)
+    }
     /// Hints that clean cached pages of this range be dropped, so that the next read goes to the disk (F2). May
     /// drop more than the range.
     fn drop_cache(&self, range: Range<u64>) -> io::Result<()>;
@@ -114,6 +127,7 @@ pub struct RealIo {
     read_only: bool,
     /// Direct I/O is disabled for writes.
     buffered: bool,
+    reserve_bytes: u64,
     huge_page: Arc<SharedHugePage>,
 }
 
@@ -129,10 +143,7 @@ impl RealIo {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
             Err(error) => return Err(error),
         }
-        if !fs::metadata(&dir)?.is_dir() {
-            return Err(io::ErrorKind::NotADirectory.into());
-        }
-        Ok(Self { dir, read_only: false, buffered: false, huge_page: Arc::default() })
+        Ok(Self { read_only: false, buffered: false, ..Self::read_only(dir)? })
     }
 
     /// Opens `dir` read-only. It may be on a read-only file system.
@@ -144,7 +155,13 @@ impl RealIo {
         if !fs::metadata(&dir)?.is_dir() {
             return Err(io::ErrorKind::NotADirectory.into());
         }
-        Ok(Self { dir, read_only: true, buffered: true, huge_page: Arc::default() })
+        Ok(Self {
+            dir,
+            read_only: true,
+            buffered: true,
+            reserve_bytes: RESERVE_BYTES,
+            huge_page: Arc::default(),
+        })
     }
 
     /// Writes through the page cache only.
@@ -153,10 +170,25 @@ impl RealIo {
         Self { buffered: true, ..self }
     }
 
+    /// Sets the free space that the application tries to keep, 256 MiB by default. With less than four times as much,
+    /// segments are always filled with zeros, so that appending to them needs no space.
+    #[must_use]
+    pub fn with_reserve(self, reserve_bytes: u64) -> Self {
+        Self { reserve_bytes, ..self }
+    }
+
     fn real_file(&self, file: fs::File, name: &str) -> Box<dyn File> {
-        let (path, buffered) = (self.path(name), self.buffered);
+        let (path, buffered, reserve_bytes) = (self.path(name), self.buffered, self.reserve_bytes);
         let (direct, huge_page) = (Mutex::new(None), Arc::clone(&self.huge_page));
-        Box::new(RealFile { file, path, buffered, direct, huge_page, map: OnceLock::new() })
+        Box::new(RealFile {
+            file,
+            path,
+            buffered,
+            reserve_bytes,
+            direct,
+            huge_page,
+            map: OnceLock::new(),
+        })
     }
 
     #[cfg(test)]
@@ -252,6 +284,7 @@ struct RealFile {
     path: PathBuf,
     /// The file is written through the page cache only.
     buffered: bool,
+    reserve_bytes: u64,
     direct: Mutex<Option<Direct>>,
     huge_page: Arc<SharedHugePage>,
     map: OnceLock<Mapped>,
@@ -391,6 +424,13 @@ impl File for RealFile {
 
     fn set_len(&self, len: u64) -> io::Result<()> {
         self.file.set_len(len)
+    }
+
+    fn allocate(&self, len: u64) -> io::Result<bool> {
+        let needed = self.reserve_bytes.max(len).saturating_mul(RESERVES_MIN).saturating_add(len);
+        let has_space = rustix::fs::fstatvfs(&self.file)
+            .is_ok_and(|found| found.f_bavail.saturating_mul(found.f_frsize) >= needed);
+        Ok(has_space && platform::allocate(&self.file, len)?)
     }
 
     fn drop_cache(&self, range: Range<u64>) -> io::Result<()> {

@@ -1,7 +1,7 @@
 //! Wrappers around directories and files, used to time, count, record or fail calls.
 //!
 //! Invariant: a call that a layer does not override is forwarded unchanged, even if [`File`] has a default
-//! implementation for it.
+//! implementation for it. The exception is [`FileLayer::allocate`].
 
 use std::{fmt, io, ops::Range, path::PathBuf};
 
@@ -102,6 +102,12 @@ pub trait FileLayer: fmt::Debug + Send + Sync {
     fn set_len(&self, len: u64) -> io::Result<()> {
         self.below().set_len(len)
     }
+    /// As [`File::allocate`]. The default declines, because a layer that encrypts or counts its bytes must see the
+    /// zeros.
+    fn allocate(&self, len: u64) -> io::Result<bool> {
+        let _ = len;
+        Ok(false)
+    }
     /// As [`File::drop_cache`].
     fn drop_cache(&self, range: Range<u64>) -> io::Result<()> {
         self.below().drop_cache(range)
@@ -147,6 +153,10 @@ impl<T: FileLayer> File for T {
 
     fn set_len(&self, len: u64) -> io::Result<()> {
         FileLayer::set_len(self, len)
+    }
+
+    fn allocate(&self, len: u64) -> io::Result<bool> {
+        FileLayer::allocate(self, len)
     }
 
     fn drop_cache(&self, range: Range<u64>) -> io::Result<()> {

@@ -18,8 +18,8 @@ mod linux {
 
     use memmap2::{Mmap, MmapMut};
     use rustix::{
-        fs::{Advice, AtFlags, OFlags, StatxFlags, fadvise, statx},
-        io::Errno,
+        fs::{Advice, AtFlags, FallocateFlags, OFlags, StatxFlags, fadvise, fallocate, statx},
+        io::{Errno, retry_on_intr},
         thread::futex,
     };
 
@@ -44,6 +44,15 @@ mod linux {
         let memory = usize::try_from(found.stx_dio_mem_align).ok()?;
         let sector = usize::try_from(found.stx_dio_offset_align).ok()?;
         (memory > 0 && sector > 0).then_some((memory, sector))
+    }
+
+    /// Returns false if the file system or a sandbox does not allow it.
+    pub(crate) fn allocate(file: &File, len: u64) -> io::Result<bool> {
+        match retry_on_intr(|| fallocate(file, FallocateFlags::empty(), 0, len)) {
+            Ok(()) => Ok(true),
+            Err(Errno::OPNOTSUPP | Errno::NOSYS | Errno::INVAL | Errno::PERM) => Ok(false),
+            Err(error) => Err(error.into()),
+        }
     }
 
     pub(crate) fn drop_cache(file: &File, start: u64, len: Option<NonZeroU64>) -> io::Result<()> {
@@ -112,6 +121,11 @@ mod portable {
         _len: Option<NonZeroU64>,
     ) -> io::Result<()> {
         Ok(())
+    }
+
+    #[expect(clippy::unnecessary_wraps, reason = "it can fail on Linux")]
+    pub(crate) const fn allocate(_file: &File, _len: u64) -> io::Result<bool> {
+        Ok(false)
     }
 
     pub(crate) const fn huge_pages(_len: usize) -> Option<MmapMut> {

@@ -5,7 +5,7 @@
 //! ```
 //!
 //! Invariants:
-//! - a segment is zero-filled to its full size and synced with its header before the manifest lists it (F10, F23);
+//! - a segment has its full size, reads as zeros and is synced with its header before the manifest lists it (F10, F23);
 //! - it is written once, sequentially, and never after it is sealed;
 //! - its number is never reused within an epoch.
 
@@ -57,6 +57,9 @@ const ZERO_SYNC_BYTES: u64 = 4 * 1024 * 1024;
 
 /// The footer area is a multiple of this many bytes.
 const FOOTER_ALIGN: u64 = 4096;
+/// Header offset of the flags that a reader may ignore, and the flag of [`Fill::Allocated`].
+const HINTS_AT: usize = 84;
+const HINT_ALLOCATED: u8 = 1;
 /// Header offset of the footer area's size.
 const FOOTER_AT: usize = 92;
 /// The smallest valid end of the data area, which must hold the largest start batch.
@@ -72,6 +75,15 @@ pub(crate) const fn footer_bytes(capacity: u64) -> u64 {
     (capacity / 128).next_multiple_of(FOOTER_ALIGN).saturating_add(FOOTER_ALIGN)
 }
 
+/// The way in which a segment has received its space.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Fill {
+    /// It was written with zeros, so a sync writes no metadata.
+    Zeroed,
+    /// See [`File::allocate`].
+    Allocated,
+}
+
 /// An open segment.
 #[derive(Debug)]
 pub(crate) struct Segment {
@@ -80,6 +92,7 @@ pub(crate) struct Segment {
     pub(crate) capacity: u64,
     /// End of the data area and start of the footer area.
     pub(crate) data_end: u64,
+    pub(crate) fill: Fill,
     pub(crate) seed: Seed,
     pub(crate) file: Box<dyn File>,
     pub(crate) path: PathBuf,
@@ -102,7 +115,7 @@ pub(crate) fn id_of(name: &str) -> Option<u64> {
     (digits.len() == 20).then(|| digits.parse().ok())?
 }
 
-/// Creates a zero-filled segment and syncs it and its directory entry. Returns `None` if cancelled.
+/// Creates an empty segment and syncs it and its directory entry. Returns `None` if cancelled.
 pub(crate) fn make(
     io: &dyn Io,
     identity: &Identity,
@@ -113,13 +126,14 @@ pub(crate) fn make(
     let path = io.path(&name);
     let file = io.create(&name).map_err(Error::io("create", &path))?;
     file.write_directly(true);
-    let filled = fill(&*file, &encode_header(identity, listed), listed.capacity, pace);
-    if !filled.map_err(Error::io("prepare", &path))? {
+    let Some(fill) =
+        prepare(&*file, identity, listed, pace).map_err(Error::io("prepare", &path))?
+    else {
         return Ok(None);
-    }
+    };
     io.sync_dir().map_err(Error::io("sync the directory of", &path))?;
     let data_end = listed.capacity.saturating_sub(footer_bytes(listed.capacity));
-    Ok(Some(Segment::new(identity, listed, data_end, file, path)))
+    Ok(Some(Segment { fill, ..Segment::new(identity, listed, data_end, file, path) }))
 }
 
 /// Opens a segment using only its own header; `None` if that is invalid.
@@ -185,13 +199,29 @@ pub(crate) fn remove(io: &dyn Io, id: u64) -> Result<(), Error> {
     io.sync_dir().map_err(Error::io("sync the directory of", &path))
 }
 
-fn fill(file: &dyn File, header: &[u8], capacity: u64, pace: &Pace) -> std::io::Result<bool> {
+fn prepare(
+    file: &dyn File,
+    identity: &Identity,
+    listed: &Listed,
+    pace: &Pace,
+) -> std::io::Result<Option<Fill>> {
+    let Some(fill) = fill(file, listed.capacity, pace)? else { return Ok(None) };
+    file.write_at(&encode_header(identity, listed, fill), 0)?;
+    file.sync_all()?;
+    Ok(Some(fill))
+}
+
+/// Writes zeros, but allocates the rest as soon as the log is in a burst.
+fn fill(file: &dyn File, capacity: u64, pace: &Pace) -> std::io::Result<Option<Fill>> {
     let zeros = Aligned::zeros(to_usize(STEP_BYTES_MAX.min(capacity)));
     let mut offset = 0;
     let mut unsynced = 0;
     pace.begin_spare();
     while offset < capacity {
-        let Some(step) = pace.next_step() else { return Ok(false) };
+        if pace.is_burst() && file.allocate(capacity)? {
+            return Ok(Some(Fill::Allocated));
+        }
+        let Some(step) = pace.next_step() else { return Ok(None) };
         let step = capacity.saturating_sub(offset).min(step);
         file.write_at(zeros.as_slice().get(..to_usize(step)).unwrap_or_default(), offset)?;
         offset = offset.saturating_add(step);
@@ -201,9 +231,7 @@ fn fill(file: &dyn File, header: &[u8], capacity: u64, pace: &Pace) -> std::io::
             unsynced = 0;
         }
     }
-    file.write_at(header, 0)?;
-    file.sync_all()?;
-    Ok(true)
+    Ok(Some(Fill::Zeroed))
 }
 
 impl Segment {
@@ -218,6 +246,7 @@ impl Segment {
             id: listed.id,
             capacity: listed.capacity,
             data_end,
+            fill: Fill::Zeroed,
             seed: seed_of(identity, listed),
             file,
             path,
@@ -246,8 +275,10 @@ impl Segment {
         }
         let mut header = [0; HEADER_BYTES];
         file.read_at(&mut header, 0).map_err(Error::io("read", &path))?;
+        let fill =
+            if header[HINTS_AT] & HINT_ALLOCATED == 0 { Fill::Zeroed } else { Fill::Allocated };
         match check_header(&header, identity, listed) {
-            Ok(data_end) => Ok(Self::new(identity, listed, data_end, file, path)),
+            Ok(data_end) => Ok(Self { fill, ..Self::new(identity, listed, data_end, file, path) }),
             Err(HeaderFault::Damage(damage)) => Err(damaged(0, damage)),
             Err(HeaderFault::Version(found)) => {
                 Err(Error::Version { path, found, supported: FORMAT_MAJOR })
@@ -390,7 +421,7 @@ fn seed_of(identity: &Identity, listed: &Listed) -> Seed {
     Seed(hasher.finalize())
 }
 
-fn encode_header(identity: &Identity, listed: &Listed) -> Vec<u8> {
+fn encode_header(identity: &Identity, listed: &Listed, fill: Fill) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(HEADER_BYTES);
     bytes.extend_from_slice(&MAGIC);
     bytes.extend_from_slice(&FORMAT_MAJOR.to_le_bytes());
@@ -404,7 +435,8 @@ fn encode_header(identity: &Identity, listed: &Listed) -> Vec<u8> {
     bytes.extend_from_slice(&CHECKSUM_KIND.to_le_bytes());
     bytes.extend_from_slice(&listed.capacity.to_le_bytes());
     // Flags. A reader rejects unknown bits in the first four bytes, and ignores those in the last four.
-    bytes.extend_from_slice(&[0; 8]);
+    let hints = if fill == Fill::Allocated { HINT_ALLOCATED } else { 0 };
+    bytes.extend_from_slice(&[0, 0, 0, 0, hints, 0, 0, 0]);
     bytes.extend_from_slice(&listed.epoch.to_le_bytes());
     let footer = u32::try_from(footer_bytes(listed.capacity)).expect("a segment is at most 1 GiB");
     bytes.extend_from_slice(&footer.to_le_bytes());
@@ -453,7 +485,7 @@ fn check_header(
     }
     // The bytes up to the flags must match, except for the minor version. A later minor version may also differ
     // after the flags.
-    let expected = encode_header(identity, listed);
+    let expected = encode_header(identity, listed, Fill::Zeroed);
     let same = |range: Range<usize>| covered.get(range.clone()) == expected.get(range);
     if !same(72..80) || !same(16..72) || !same(88..92) {
         return Err(HeaderFault::Damage(Damage::Misplaced));

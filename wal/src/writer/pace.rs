@@ -33,6 +33,7 @@ pub(crate) struct Pace {
 #[derive(Debug, Default)]
 struct State {
     is_cancelled: bool,
+    is_burst: bool,
     is_round_running: bool,
     is_waiting: bool,
     /// The pauses that are left until the log counts as idle.
@@ -57,6 +58,15 @@ impl Pace {
             drop(state);
             self.changed.notify_one();
         }
+    }
+
+    pub(crate) fn set_burst(&self, is_burst: bool) {
+        self.lock().is_burst = is_burst;
+    }
+
+    /// Whether the log's syncs are so large that zeros cost more than they save.
+    pub(crate) fn is_burst(&self) -> bool {
+        self.lock().is_burst
     }
 
     /// Ends the filling of this spare and of all later ones.

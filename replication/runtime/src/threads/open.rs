@@ -58,6 +58,7 @@ impl Opened {
             path: path.clone(),
             source,
         })?;
+        let real = real.with_reserve(deployment.reserve_bytes);
         let (sync_times, started) =
             (SyncTimes::new(Arc::clone(&deployment.monitor)), Instant::now());
         let disk =

@@ -124,6 +124,11 @@ impl FileLayer for TimedFile {
         self.file.write_at(bytes, offset)
     }
 
+    fn allocate(&self, len: u64) -> io::Result<bool> {
+        self.len.fetch_max(len, Ordering::Relaxed);
+        self.file.allocate(len)
+    }
+
     fn sync_data(&self) -> io::Result<()> {
         let started = Instant::now();
         self.file.sync_data()?;

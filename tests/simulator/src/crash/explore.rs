@@ -172,6 +172,9 @@ impl<'a> Explorer<'a> {
         if found.contents().is_some_and(|contents| contents.base.0 > 0) {
             *self.verdicts.entry("... with a purged prefix").or_insert(0) += 1;
         }
+        if disk.allocated_segments().1 > 0 {
+            *self.verdicts.entry("... with an allocated segment").or_insert(0) += 1;
+        }
         if found.repair(self.history, disk, allowed, path)? {
             *self.verdicts.entry("... and repaired").or_insert(0) += 1;
         }

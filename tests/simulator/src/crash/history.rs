@@ -13,6 +13,8 @@ const PAYLOAD_MAX: u64 = 1500;
 /// Size of an all-zero payload. Such entries fill a segment quickly but change few sectors, which keeps the number
 /// of crash states small.
 const ZEROS_BYTES: usize = 7 * 1024;
+/// This many of those entries in one sync start a burst.
+const BURST_ENTRIES: u64 = 6;
 /// The logical sector size of a 4Kn disk.
 const LARGE_SECTOR_BYTES: usize = 4096;
 
@@ -124,10 +126,17 @@ impl History {
         model.recover(Contents::try_of(&log, &recovery).ok()?);
         if random.below(2) == 0 {
             let (last, term) = model.last();
-            let zeros = (1..=random.below(8)).map(|i| {
+            let count = random.below(8);
+            let zeros = (1..=count).map(|i| {
                 Entry::new(last + i, term, EntryKind::Command, vec![0; ZEROS_BYTES].into())
             });
             model.submit(&mut log, Op::Append(zeros.collect()));
+            if count >= BURST_ENTRIES {
+                // New spares are now allocated, and the checkpoint moves on to the next spare.
+                model.submit(&mut log, model.checkpoint());
+                settle(&mut log, model)?;
+                log.upkeep().ok()?;
+            }
         }
         for _ in 0..=random.below(5) {
             work(&mut log, model, random)?;

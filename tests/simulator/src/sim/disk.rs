@@ -4,6 +4,7 @@
 //! - a synced sector survives a crash, and an unsynced sector keeps any one of its versions since the last sync;
 //! - creating or removing a file is durable only after a directory sync, even if the file itself was synced;
 //! - a file's length, like a sector, is durable only after a sync;
+//! - the first write to a sector that was only allocated fails on a full disk;
 //! - the same seed and calls produce the same disk;
 //! - calls through the handles of a dead process fail.
 //!
@@ -244,6 +245,19 @@ impl SimDisk {
     #[must_use]
     pub fn names(&self) -> Vec<String> {
         self.lock().names.keys().map(ToString::to_string).collect()
+    }
+
+    /// The numbers of allocated segments that are still empty, and that hold durable data after their header.
+    #[must_use]
+    pub fn allocated_segments(&self) -> (usize, usize) {
+        let disk = self.lock();
+        let files = disk
+            .names
+            .keys()
+            .filter_map(|name| disk.named(name))
+            .filter(|file| file.is_preallocated);
+        let used = files.clone().filter(|file| file.used_sectors().len() > 1).count();
+        (files.count() - used, used)
     }
 
     /// The length of the largest file in bytes.

@@ -53,6 +53,8 @@ pub(super) struct Inode {
     unsynced_lens: Vec<u64>,
     /// The highest offset ever written, which counts against the disk's capacity.
     pub(super) allocated: u64,
+    /// The file has received space without a write. Each of its sectors of zeros counts as unwritten.
+    pub(super) is_preallocated: bool,
     /// A hash of all durable sectors, updated incrementally.
     hash: u64,
 }
@@ -154,6 +156,17 @@ impl Inode {
             self.unsynced.remove(&sector);
             self.cache_only.insert(sector, new);
         }
+    }
+
+    pub(super) fn preallocate(&mut self, len: u64) {
+        self.grow(len);
+        self.is_preallocated = true;
+    }
+
+    /// Whether a write of this range converts unwritten sectors, which needs space for metadata.
+    pub(super) fn needs_conversion(&self, range: Range<u64>) -> bool {
+        let mut sectors = range.start / SECTOR..range.end.div_ceil(SECTOR);
+        self.is_preallocated && sectors.any(|sector| self.current(sector).is_none())
     }
 
     /// Extends the file to at least `end`.

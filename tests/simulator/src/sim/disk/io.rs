@@ -148,6 +148,9 @@ impl File for SimFile {
         if end > allocated && !disk.has_space(Some(self.inode), end) {
             return Err(ErrorKind::StorageFull.into());
         }
+        if disk.file(self.inode)?.needs_conversion(offset..end) && !disk.has_space(None, 1) {
+            return Err(ErrorKind::StorageFull.into());
+        }
         let span = disk.sector_span;
         let file = disk.file_mut(self.inode)?;
         match outcome {
@@ -194,6 +197,16 @@ impl File for SimFile {
             disk.file_mut(self.inode)?.set_len(len);
         }
         outcome.into_result()
+    }
+
+    fn allocate(&self, len: u64) -> io::Result<bool> {
+        let (mut disk, outcome) = self.io.enter(Call::Write)?;
+        // A real file also declines unless four times its size stays free.
+        let has_space = disk.has_space(Some(self.inode), 5 * len);
+        if has_space && outcome != CallOutcome::Fails(Fault::Full) {
+            disk.file_mut(self.inode)?.preallocate(len);
+        }
+        outcome.into_result().map(|()| has_space)
     }
 
     fn drop_cache(&self, range: Range<u64>) -> io::Result<()> {
