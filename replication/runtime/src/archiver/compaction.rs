@@ -48,8 +48,11 @@ impl Worker {
         let within =
             Micros(state.times().erase_within_us / 4).min(self.context.tuning.erase_delay_max);
         let before = self.plan.as_ref().and_then(|plan| plan.erase_at);
-        let erase_at = Some(earliest(before, self.context.now().plus(within)));
-        self.plan = Some(CompactionPlan { filter, erase_at });
+        let erase_at = earliest(before, self.context.now().plus(within));
+        if filter.upto >= reader.bounds().0 {
+            self.wait_for_turn_to_purge(erase_at).await;
+        }
+        self.plan = Some(CompactionPlan { filter, erase_at: Some(erase_at) });
         self.compact_again().await
     }
 
@@ -126,18 +129,15 @@ impl Worker {
         let history = self.store.archive.upto();
         // Purging the part that was moved makes room for the rest.
         if history >= upto || compacted == Compacted::OutOfSpace {
-            if !erases && history >= self.store.reader.bounds().0 {
-                self.wait_for_turn_to_purge().await;
-            }
             let first = self.context.purge(history).await?;
             tracing::debug!(upto, first, "the log is purged");
         }
         Ok(compacted)
     }
 
-    /// Deleting a segment can stall a disk, which a quorum hides only if the nodes take turns. A full disk and the
-    /// next checkpoint do not wait.
-    async fn wait_for_turn_to_purge(&self) {
+    /// Deleting a segment can stall a disk, which a quorum hides only if the nodes take turns. Erasure, a full
+    /// disk and the next checkpoint do not wait.
+    async fn wait_for_turn_to_purge(&self, erase_at: Micros) {
         let context = &self.context;
         if context.host.free_space().is_some_and(FreeSpace::is_under_pressure) {
             return;
@@ -148,11 +148,12 @@ impl Worker {
             .iter()
             .filter(|peer| peer.node < context.node)
             .count();
-        let until = context.now().plus(PURGE_TURN.times(before as u64));
-        while context.now() < until
-            && !context.is_stopping()
-            && context.history.queue().states.len() <= 1
-        {
+        let until = context.now().plus(PURGE_TURN.times(before as u64)).min(erase_at);
+        let may_wait = || {
+            let queue = context.history.queue();
+            !queue.is_stopping && queue.states.len() <= 1 && queue.compact_at.is_none()
+        };
+        while context.now() < until && may_wait() {
             context.pause(Step::Wait(until)).await;
         }
     }
