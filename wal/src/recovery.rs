@@ -42,7 +42,7 @@ use crate::{
         cursor::{len_u64, to_usize},
         manifest::{MANIFEST, Manifest},
         segment,
-        segment::{DATA_OFFSET, Segment},
+        segment::{DATA_OFFSET, Fill, Segment},
         vote::VOTE,
     },
     log::maintenance::FooterJob,
@@ -59,7 +59,7 @@ pub enum TailVerdict {
     CleanEnd,
     /// A crash during an unacknowledged write, which was truncated.
     Torn {
-        /// Bytes zeroed, in whole sectors; 0 if there is corruption elsewhere, or if the write shares a disk sector
+        /// Bytes cut, in whole sectors; 0 if there is corruption elsewhere, or if the write shares a disk sector
         /// with earlier batches.
         cut_bytes: u64,
     },
@@ -297,16 +297,27 @@ impl TornRange {
         self.from.is_multiple_of(len_u64(self.segment.sector_bytes()))
     }
 
+    /// The parts to overwrite. In an allocated segment, a sector of zeros may be unwritten, and would need space.
+    fn written_parts(&self) -> Result<Vec<Range<u64>>, Error> {
+        let Self { ref segment, from, to } = *self;
+        let mut runs = Vec::new();
+        match segment.fill {
+            Fill::Zeroed => runs.push(from..to),
+            Fill::Allocated => {
+                visit_sectors(&mut Chunks::new(segment), from, to, &mut |offset, sector| {
+                    let start =
+                        runs.pop_if(|run| run.end == offset).map_or(offset, |run| run.start);
+                    runs.push(start..offset + len_u64(sector.len()));
+                })?
+            }
+        }
+        Ok(runs)
+    }
+
     fn apply(&self) -> Result<(), Error> {
-        let Self { segment, from, to } = self;
+        let segment = &self.segment;
         let failed = Error::io("truncate the torn tail of", &segment.path);
-        // A sector of zeros may never have been written, and then its first write would need space.
-        let mut runs: Vec<Range<u64>> = Vec::new();
-        visit_sectors(&mut Chunks::new(segment), *from, *to, &mut |offset, sector| {
-            let start = runs.pop_if(|run| run.end == offset).map_or(offset, |run| run.start);
-            runs.push(start..offset + len_u64(sector.len()));
-        })?;
-        for Range { start, end } in runs {
+        for Range { start, end } in self.written_parts()? {
             segment.file.write_at(&vec![0; to_usize(end - start)], start).map_err(&failed)?;
         }
         segment.file.sync_data().map_err(&failed)
