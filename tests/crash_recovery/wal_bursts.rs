@@ -88,11 +88,10 @@ fn after_a_burst_or_a_restart_appends_need_no_space_again() {
 
 #[test]
 fn the_power_may_fail_at_every_step_of_replacing_the_spares() {
-    let before = Run::in_burst();
     for call in 0.. {
-        let mut run = before.fork(call);
+        let mut run = Run::in_burst();
         run.disk.cut_power_after(call);
-        let is_done = run.commit(1).and_then(|()| run.commit(1)).is_ok();
+        let is_done = (0..6).all(|_| run.commit(1).is_ok());
         let mut run = run.crash();
         run.commit(1).unwrap();
         assert_eq!(run.disk.allocated_segments(), (0, 1));
@@ -104,13 +103,13 @@ fn the_power_may_fail_at_every_step_of_replacing_the_spares() {
 
 /// F1, F21.
 #[test]
-fn a_failed_conversion_stops_the_log_and_loses_nothing() {
+fn a_failed_conversion_stops_the_log_until_a_restart() {
     let mut run = Run::in_burst();
     run.disk.set_free_bytes(0);
     assert!(run.commit(1).unwrap_err().is_full());
     assert!(matches!(run.log.sync(), Err(Error::Poisoned)));
     let mut run = run.crash();
-    run.disk.set_capacity(None);
+    run.log.upkeep().unwrap();
     run.commit(1).unwrap();
 }
 

@@ -161,7 +161,10 @@ impl Log {
     /// # Errors
     /// If the log is missing, locked or unrecoverable or the options are invalid, or on an I/O error.
     pub fn open(io: Arc<dyn Io>, options: Options) -> Result<(Self, Recovery), Error> {
-        Self::open_with(io, options, Footers::Used)
+        let (mut log, recovery) = Self::open_with(io, options, Footers::Used)?;
+        // If a full disk has stopped the log in an allocated segment, their space lets it continue.
+        log.drop_allocated_spares()?;
+        Ok((log, recovery))
     }
 
     /// Opens the log, using either the footers or a full scan.
