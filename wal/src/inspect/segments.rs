@@ -62,7 +62,7 @@ pub enum SegmentState {
     Missing,
     /// Its header is unreadable or belongs to another segment.
     Unreadable,
-    /// Purged; its file awaits removal.
+    /// Purged or replaced; its file awaits removal.
     Dropped,
     /// Preallocated and not yet used.
     Spare,
