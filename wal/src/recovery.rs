@@ -308,7 +308,7 @@ impl TornRange {
                     let start =
                         runs.pop_if(|run| run.end == offset).map_or(offset, |run| run.start);
                     runs.push(start..offset + len_u64(sector.len()));
-                })?
+                })?;
             }
         }
         Ok(runs)
