@@ -219,6 +219,12 @@ fn fill(file: &dyn File, capacity: u64, pace: &Pace) -> std::io::Result<Option<F
     pace.begin_spare();
     while offset < capacity {
         if pace.is_burst() && file.allocate(capacity)? {
+            // Sealing must need no space, or a full disk would stop the log again after every restart.
+            let footer = footer_bytes(capacity);
+            file.write_at(
+                Aligned::zeros(to_usize(footer)).as_slice(),
+                capacity.saturating_sub(footer),
+            )?;
             return Ok(Some(Fill::Allocated));
         }
         let Some(step) = pace.next_step() else { return Ok(None) };

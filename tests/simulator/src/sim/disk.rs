@@ -255,7 +255,7 @@ impl SimDisk {
             .names
             .keys()
             .filter_map(|name| disk.named(name))
-            .filter(|file| file.is_preallocated);
+            .filter(|file| file.unwritten_end.is_some());
         let used = files.clone().filter(|file| file.used_sectors().len() > 1).count();
         (files.count() - used, used)
     }

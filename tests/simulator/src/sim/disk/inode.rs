@@ -53,8 +53,8 @@ pub(super) struct Inode {
     unsynced_lens: Vec<u64>,
     /// The highest offset ever written, which counts against the disk's capacity.
     pub(super) allocated: u64,
-    /// The file has received space without a write. Each of its sectors of zeros counts as unwritten.
-    pub(super) is_preallocated: bool,
+    /// If the file has received space without a write, its sectors of zeros below this offset count as unwritten.
+    pub(super) unwritten_end: Option<u64>,
     /// A hash of all durable sectors, updated incrementally.
     hash: u64,
 }
@@ -121,6 +121,9 @@ impl Inode {
     /// Writes to a disk whose logical sectors consist of `span` sectors each.
     pub(super) fn write(&mut self, bytes: &[u8], offset: u64, span: u64) {
         self.grow(offset + bytes.len() as u64);
+        if self.unwritten_end == Some(offset + bytes.len() as u64) {
+            self.unwritten_end = Some(offset);
+        }
         if is_zero(bytes) && self.is_hole(offset, bytes.len()) {
             return;
         }
@@ -160,13 +163,13 @@ impl Inode {
 
     pub(super) fn preallocate(&mut self, len: u64) {
         self.grow(len);
-        self.is_preallocated = true;
+        self.unwritten_end = Some(len);
     }
 
     /// Whether a write of this range converts unwritten sectors, which needs space for metadata.
     pub(super) fn needs_conversion(&self, range: Range<u64>) -> bool {
-        let mut sectors = range.start / SECTOR..range.end.div_ceil(SECTOR);
-        self.is_preallocated && sectors.any(|sector| self.current(sector).is_none())
+        let end = range.end.min(self.unwritten_end.unwrap_or(0));
+        (range.start / SECTOR..end.div_ceil(SECTOR)).any(|sector| self.current(sector).is_none())
     }
 
     /// Extends the file to at least `end`.
