@@ -87,7 +87,7 @@ async fn the_keys_work_whenever_the_job_comes_to_the_foreground() {
     let home = tempfile::tempdir().unwrap();
     let script = r#"set -m; "$0" dev --nodes 1 --base-port "$1" & read; fg; bg; echo waiting; read; jobs; fg"#;
     let arguments = ["-c", script, PROGRAMS.node, &free_base_port().to_string()];
-    let (mut dev, terminal) = Dev::program_in_terminal("bash", &arguments, home.path());
+    let (mut dev, terminal) = Dev::program_in_terminal("/bin/bash", &arguments, home.path());
     dev.read_until("#setup=");
     assert!(terminal.is_restored());
     dev.type_line("");
