@@ -223,7 +223,7 @@ fn a_disk_may_fill_up_under_allocated_segments() {
         let files = segments(&dir).into_iter().map(|path| fs::read(path).unwrap());
         let spares = files.filter(|file| file.len() as u64 == SEGMENT_BYTES);
         let is_allocated: Vec<_> = spares.map(|file| file[84] == 1).collect();
-        assert!(is_allocated[2] && is_allocated.ends_with(&[is_sudden; 3]), "{is_allocated:?}");
+        assert!(is_allocated[3] && is_allocated.ends_with(&[is_sudden; 3]), "{is_allocated:?}");
         assert!(open(&dir).1 >= last);
     }
 }
