@@ -11,6 +11,9 @@ use serde_json::Value;
 
 use super::{all_sources, root, tables};
 
+/// The tiers that need an idle machine, or do not fit into the time of `.ci/run`.
+const SLOW_TIERS: [&str; 5] = ["benchmarks", "long", "portable", "slow-links", "transport"];
+
 fn cargo(arguments: &str) -> String {
     let mut cargo = Command::new(env!("CARGO"));
     let output =
@@ -25,8 +28,8 @@ fn tiers() -> Vec<String> {
     aliases.retain(|alias| alias.starts_with("test-"));
     for alias in &aliases {
         let command = format!("cargo {}", alias.split(' ').next().unwrap());
-        // That tier needs an idle machine.
-        let script = if command == "cargo test-slow-links" { ".ci/extended" } else { ".ci/run" };
+        let is_slow = SLOW_TIERS.iter().any(|tier| command == format!("cargo test-{tier}"));
+        let script = if is_slow { ".ci/extended" } else { ".ci/run" };
         let ci = fs::read_to_string(root().join(script)).unwrap();
         assert!(
             ci.lines().any(|line| line.ends_with(&command) && !line.contains('#')),
