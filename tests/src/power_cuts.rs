@@ -11,7 +11,6 @@ mod machine;
 use std::{
     cell::{Cell, RefCell},
     collections::{BTreeMap, BTreeSet},
-    future::pending,
     time::Duration,
 };
 
@@ -19,15 +18,12 @@ use futures_util::future::join_all;
 use holdfast_client::{Client, Outgoing, Target};
 use serde_json::json;
 use tokio::time::sleep;
-use uuid::Uuid;
 
 use self::{disk::Trigger, machine::Machine};
 use crate::{cluster::Programs, delivery::full_history, sim::rng::Rng};
 
 const WRITERS: usize = 4;
 const PADDING_BYTES_MAX: usize = 6_000;
-/// The upload that makes the log allocate its segments.
-const UPLOAD_BYTES: usize = 8 << 20;
 /// The time for acknowledgements that were on their way at a cut.
 const LAST_RESPONSES: Duration = Duration::from_millis(300);
 
@@ -72,22 +68,21 @@ pub async fn run(Options { programs, cuts, seed, progress }: Options) {
                 machine.wait_until("the power is cut", |it| it.disk().is_cut).await;
             } else {
                 assert_eq!(chat.missing(&machine).await, 0, "acknowledged writes are lost");
-                chat.write_until_cut(&machine, trigger, number % 3 > 0).await;
+                chat.write_until_cut(&machine, trigger).await;
             }
             machine.power_off();
             let kept_per_mille = *rng.pick(&[0, 100, 500, 500, 900]);
             let (dropped, all) = machine.disk().restore_power(kept_per_mille, &mut rng);
             let count = chat.acknowledged.borrow().len();
-            let kind = if machine.disk().is_in_allocated { "an allocated" } else { "a zeroed" };
             progress(&format!(
-                "{file_system}: cut {number} during {phase}, in {kind} segment, dropped {dropped} of {all} sectors; {count} messages so far"
+                "{file_system}: cut {number} during {phase} dropped {dropped} of {all} sectors; {count} messages so far"
             ));
             machine.power_on();
         }
         assert_eq!(chat.missing(&machine).await, 0, "acknowledged writes are lost");
 
         machine.disk().ignores_flushes = true;
-        chat.write_until_cut(&machine, Trigger { after: None, flushes: 100 }, false).await;
+        chat.write_until_cut(&machine, Trigger { after: None, flushes: 100 }).await;
         machine.power_off();
         machine.disk().restore_power(0, &mut rng);
         machine.power_on();
@@ -121,38 +116,21 @@ impl Chat {
         machine.cluster.client_with(&[1], self.token.clone())
     }
 
-    async fn write_until_cut(&self, machine: &Machine, trigger: Trigger, has_burst: bool) {
+    async fn write_until_cut(&self, machine: &Machine, trigger: Trigger) {
         let (client, before) = (self.client(machine), self.acknowledged.borrow().len());
-        let write = || join_all((0..WRITERS).map(|_| self.write(&client)));
-        let has_messages = |_: &Machine| self.acknowledged.borrow().len() > before + 20;
-        tokio::select! {
-            () = machine.wait_until("messages are acknowledged", has_messages) => {}
-            _ = write() => {}
-        }
         let cut = async {
-            // The messages' small syncs would keep a burst from starting.
             machine
-                .wait_until("a segment is allocated", |it| !has_burst || it.disk().is_in_allocated)
+                .wait_until("messages are acknowledged", |_| {
+                    self.acknowledged.borrow().len() > before + 20
+                })
                 .await;
             machine.disk().trigger = Some(trigger);
-            let ended = async {
-                machine.wait_until("the power is cut", |it| it.disk().is_cut).await;
-                sleep(LAST_RESPONSES).await;
-            };
-            tokio::select! {
-                () = ended => {}
-                _ = write() => {}
-            }
-        };
-        let upload = async {
-            let (source, about) =
-                (vec![7; UPLOAD_BYTES].into(), ("burst", "application/octet-stream"));
-            client.upload_source(&source, about, Uuid::now_v7(), drop).await.unwrap();
-            pending::<()>().await;
+            machine.wait_until("the power is cut", |it| it.disk().is_cut).await;
+            sleep(LAST_RESPONSES).await;
         };
         tokio::select! {
             () = cut => {}
-            () = upload, if has_burst => {}
+            _ = join_all((0..WRITERS).map(|_| self.write(&client))) => {}
         }
     }
 

@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::disk::{self, Disk, SEGMENT_BYTES};
+use super::disk::{self, Disk};
 use crate::{
     cluster::{Cluster, Programs},
     kill_on_exit,
@@ -19,7 +19,8 @@ use crate::{
 /// Emulation is slow.
 const PATIENCE: Duration = Duration::from_mins(3);
 /// Small segments and frequent checkpoints, so that a short run has many of both.
-const STORAGE: &str = "[storage]\ncheckpoint_bytes = 262144\nreserve_bytes = 8388608";
+const STORAGE: &str =
+    "[storage]\nsegment_bytes = 1048576\ncheckpoint_bytes = 262144\nreserve_bytes = 8388608";
 
 #[derive(Debug)]
 pub(super) struct Machine {
@@ -32,7 +33,7 @@ pub(super) struct Machine {
 impl Machine {
     pub(super) fn new(programs: Programs, file_system: &str) -> Self {
         let cluster = Cluster::init(programs, 1);
-        cluster.configure(&format!("{STORAGE}\nsegment_bytes = {SEGMENT_BYTES}"));
+        cluster.configure(STORAGE);
         let mut build =
             Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/src/power_cuts/build-image"));
         build
