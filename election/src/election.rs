@@ -479,8 +479,8 @@ impl Election {
         assert!(self.electable, "only an electable node becomes a candidate");
         self.persist(HardState { term: self.term().next(), voted_for: Some(self.me) }, effects);
         let resend_at = now.plus(self.timer.resend_delay());
-        let timeout_at =
-            now.plus(self.timer.randomized_timeout(0)).plus(self.timer.timing().quorum_timeout);
+        // The round starts when the own vote is durable. The vote of another term would only queue behind it.
+        let timeout_at = NEVER;
         let granted = BTreeSet::new();
         self.state = State::Candidate(Candidate { granted, transfer, resend_at, timeout_at });
         self.send_requests(effects);

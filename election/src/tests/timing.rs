@@ -271,6 +271,22 @@ fn vote_slower_than_a_round_eventually_elects() {
     }
 }
 
+#[test]
+fn a_candidate_waits_for_its_own_slow_disk() {
+    for voters in [1, 3] {
+        let mut node = Node::new(voters, 1, at(1, 3));
+        node.wake();
+        let durable_at = node.now.plus(Micros::from_millis(900));
+        while node.now < durable_at {
+            node.receive(2, pre_vote_response(node.election.term().0 + 1, true));
+            node.wake();
+        }
+        node.receive(2, vote_response(2, true));
+        node.input(Input::HardStateDurable);
+        assert_eq!((node.election.role(), node.election.term()), (Role::Leader, Term(2)));
+    }
+}
+
 /// A voter with a slow disk grants its vote after the round has timed out. It still wins the term.
 #[test]
 fn a_vote_that_comes_late_still_elects() {
