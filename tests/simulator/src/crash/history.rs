@@ -126,12 +126,13 @@ impl History {
         model.recover(Contents::try_of(&log, &recovery).ok()?);
         if random.below(2) == 0 {
             let (last, term) = model.last();
-            let count = random.below(8);
+            let is_burst = random.below(4) == 0;
+            let count = if is_burst { BURST_ENTRIES + random.below(2) } else { random.below(8) };
             let zeros = (1..=count).map(|i| {
                 Entry::new(last + i, term, EntryKind::Command, vec![0; ZEROS_BYTES].into())
             });
             model.submit(&mut log, Op::Append(zeros.collect()));
-            if count >= BURST_ENTRIES {
+            if is_burst {
                 // New spares are now allocated, and the checkpoint moves on to the next spare.
                 model.submit(&mut log, model.checkpoint());
                 settle(&mut log, model)?;
