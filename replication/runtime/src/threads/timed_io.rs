@@ -125,7 +125,6 @@ impl FileLayer for TimedFile {
     }
 
     fn allocate(&self, len: u64) -> io::Result<bool> {
-        self.len.fetch_max(len, Ordering::Relaxed);
         self.file.allocate(len)
     }
 
