@@ -22,6 +22,9 @@ use tokio::time::sleep;
 use self::{disk::Trigger, machine::Machine};
 use crate::{cluster::Programs, delivery::full_history, sim::rng::Rng};
 
+/// With this environment variable, the test build of the node treats every load as a burst.
+pub const ALLOCATED_VAR: &str = "HOLDFAST_TEST_ALLOCATED";
+
 const WRITERS: usize = 4;
 const PADDING_BYTES_MAX: usize = 6_000;
 /// The time for acknowledgements that were on their way at a cut.
@@ -45,6 +48,8 @@ pub struct Options {
     pub programs: Programs,
     /// The number of cuts, without the controls.
     pub cuts: u64,
+    /// Whether each cut waits until the log appends to an allocated segment.
+    pub is_allocated: bool,
     /// The seed of the moments and the dropped sectors.
     pub seed: u64,
     /// Receives a line for each cut.
@@ -55,10 +60,10 @@ pub struct Options {
 ///
 /// # Panics
 /// When a guarantee is violated, or a control loses nothing.
-pub async fn run(Options { programs, cuts, seed, progress }: Options) {
+pub async fn run(Options { programs, cuts, is_allocated, seed, progress }: Options) {
     let mut rng = Rng::new(seed);
     for (file_system, cuts) in [("ext4", cuts / 2), ("xfs", cuts.div_ceil(2))] {
-        let mut machine = Machine::new(programs, file_system);
+        let mut machine = Machine::new(programs, file_system, is_allocated);
         machine.power_on();
         let chat = Chat::set_up(&machine).await;
         for (number, (phase, after, flushes_max)) in (1..=cuts).zip(PHASES.into_iter().cycle()) {
@@ -74,8 +79,10 @@ pub async fn run(Options { programs, cuts, seed, progress }: Options) {
             let kept_per_mille = *rng.pick(&[0, 100, 500, 500, 900]);
             let (dropped, all) = machine.disk().restore_power(kept_per_mille, &mut rng);
             let count = chat.acknowledged.borrow().len();
+            let kind = if machine.disk().is_in_allocated { "an allocated" } else { "a zeroed" };
             progress(&format!(
-                "{file_system}: cut {number} during {phase} dropped {dropped} of {all} sectors; {count} messages so far"
+                "{file_system}: cut {number} during {phase}, in {kind} segment, dropped {dropped} of {all} sectors; \
+                 {count} messages so far"
             ));
             machine.power_on();
         }
@@ -124,6 +131,9 @@ impl Chat {
                     self.acknowledged.borrow().len() > before + 20
                 })
                 .await;
+            if machine.is_allocated {
+                machine.wait_until("a segment is allocated", |it| it.disk().is_in_allocated).await;
+            }
             machine.disk().trigger = Some(trigger);
             machine.wait_until("the power is cut", |it| it.disk().is_cut).await;
             sleep(LAST_RESPONSES).await;

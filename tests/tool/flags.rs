@@ -10,7 +10,7 @@ use std::{
 use tests::cluster::Programs;
 
 /// The flags without a value. Every other flag has one.
-const SWITCHES: [&str; 1] = ["--unattended"];
+const SWITCHES: [&str; 2] = ["--allocated", "--unattended"];
 
 pub(crate) struct Flags(BTreeMap<String, String>);
 

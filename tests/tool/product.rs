@@ -16,6 +16,7 @@ use rustix::thread::{CapabilitySet, CapabilitySets, set_capabilities};
 use tests::{
     cluster::{FATAL_NAME, FEATURE_LEVEL_VAR, load_fault::LOAD_FAULT_VAR},
     line_gateway,
+    power_cuts::ALLOCATED_VAR,
 };
 
 pub(crate) fn main() -> ExitCode {
@@ -25,6 +26,9 @@ pub(crate) fn main() -> ExitCode {
     }
     engine::fold::inject_fault_for_test(panic_at_fatal_name);
     engine::fold::inject_load_fault_for_test(load_with_fault);
+    if env::var_os(ALLOCATED_VAR).is_some() {
+        wal::set_break_even_for_test(0);
+    }
     let invoked_as = env::args_os().next().unwrap_or_default();
     match Path::new(&invoked_as).file_name().and_then(|name| name.to_str()) {
         Some("chatctl") => chatctl::main(),

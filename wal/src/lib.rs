@@ -45,7 +45,7 @@ pub use inspect::{
     ArchiveView, Inspection, SegmentState, SegmentView, SlotFile, SlotState, inspect, verify,
 };
 pub use journal::{Journal, JournalError, Ticket};
-pub use log::{BINDINGS_MAX, Log};
+pub use log::{BINDINGS_MAX, Log, spares::set_break_even_for_test};
 pub use op::{HardState, Identity, Op, Vote};
 pub use options::{Options, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN};
 pub use reader::{Reader, Stats};

@@ -11,7 +11,7 @@ pub(crate) mod anchor;
 pub(crate) mod maintenance;
 mod purge;
 mod rebase;
-mod spares;
+pub(crate) mod spares;
 pub(crate) mod terms;
 mod unrecorded_damage;
 mod written_state;

@@ -1,6 +1,7 @@
 //! A disk with a volatile write cache, served to QEMU by the NBD protocol on a Unix socket.
 
 use std::{
+    collections::BTreeSet,
     io::{self, Read as _, Write as _},
     os::unix::net::UnixStream,
     sync::Mutex,
@@ -11,6 +12,10 @@ use bytes::{Buf as _, BufMut as _};
 use crate::sim::rng::Rng;
 
 const SECTOR_BYTES: usize = 512;
+/// The size of the node's segments.
+pub(super) const SEGMENT_BYTES: usize = 1 << 20;
+/// The byte of a segment's header that marks it as allocated.
+const HINTS_AT: usize = 84;
 const OLD_STYLE_MAGIC: u64 = 0x0000_4202_8186_1253;
 const REPLY_MAGIC: u32 = 0x6744_6698;
 /// `HAS_FLAGS` and `SEND_FLUSH`. Without the others, QEMU sends only the three commands below.
@@ -34,6 +39,10 @@ pub(super) struct Disk {
     visible: Vec<u8>,
     durable: Vec<u8>,
     unflushed: Vec<(usize, Vec<u8>)>,
+    /// The offsets at which headers of segments were written.
+    segments: BTreeSet<usize>,
+    /// Whether the last batch went to an allocated segment. It assumes that those are contiguous.
+    pub(super) is_in_allocated: bool,
     pub(super) trigger: Option<Trigger>,
     pub(super) is_cut: bool,
     pub(super) ignores_flushes: bool,
@@ -46,6 +55,8 @@ impl Disk {
             visible,
             durable,
             unflushed: Vec::new(),
+            segments: BTreeSet::new(),
+            is_in_allocated: false,
             trigger: None,
             is_cut: false,
             ignores_flushes: false,
@@ -55,6 +66,15 @@ impl Disk {
     fn write(&mut self, offset: usize, data: Vec<u8>) {
         if let Some(Trigger { after, .. }) = &mut self.trigger {
             after.take_if(|magic| data.windows(magic.len()).any(|it| it == *magic));
+        }
+        if data.starts_with(b"HFWALSEG") {
+            self.segments.insert(offset);
+        } else if data.starts_with(b"WBAT") {
+            let header =
+                self.segments.range(offset.saturating_sub(SEGMENT_BYTES)..offset).next_back();
+            let header = header.map(|at| &self.visible[*at..]);
+            self.is_in_allocated =
+                header.is_some_and(|it| it.starts_with(b"HFWALSEG") && it[HINTS_AT] == 1);
         }
         self.visible[offset..][..data.len()].copy_from_slice(&data);
         self.unflushed.push((offset, data));

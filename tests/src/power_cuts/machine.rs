@@ -9,7 +9,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::disk::{self, Disk};
+use super::{
+    ALLOCATED_VAR,
+    disk::{self, Disk, SEGMENT_BYTES},
+};
 use crate::{
     cluster::{Cluster, Programs},
     kill_on_exit,
@@ -18,22 +21,22 @@ use crate::{
 
 /// Emulation is slow.
 const PATIENCE: Duration = Duration::from_mins(3);
-/// Small segments and frequent checkpoints, so that a short run has many of both.
-const STORAGE: &str =
-    "[storage]\nsegment_bytes = 1048576\ncheckpoint_bytes = 262144\nreserve_bytes = 8388608";
+/// Frequent checkpoints, so that a short run has many of them, and many segments.
+const STORAGE: &str = "[storage]\ncheckpoint_bytes = 262144\nreserve_bytes = 8388608";
 
 #[derive(Debug)]
 pub(super) struct Machine {
     /// The node's files and addresses. No process of it runs on the host.
     pub(super) cluster: Cluster,
+    pub(super) is_allocated: bool,
     disk: Arc<Mutex<Disk>>,
     running: Option<(Child, thread::JoinHandle<()>)>,
 }
 
 impl Machine {
-    pub(super) fn new(programs: Programs, file_system: &str) -> Self {
+    pub(super) fn new(programs: Programs, file_system: &str, is_allocated: bool) -> Self {
         let cluster = Cluster::init(programs, 1);
-        cluster.configure(STORAGE);
+        cluster.configure(&format!("{STORAGE}\nsegment_bytes = {SEGMENT_BYTES}"));
         let mut build =
             Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/src/power_cuts/build-image"));
         build
@@ -45,7 +48,7 @@ impl Machine {
             "see `cargo power-cuts --help` for the prerequisites"
         );
         let disk = Disk::new(fs::read(cluster.dir().join("disk")).unwrap());
-        Self { cluster, disk: Arc::new(Mutex::new(disk)), running: None }
+        Self { cluster, is_allocated, disk: Arc::new(Mutex::new(disk)), running: None }
     }
 
     pub(super) fn disk(&self) -> MutexGuard<'_, Disk> {
@@ -66,7 +69,10 @@ impl Machine {
             "-accel tcg -cpu Westmere -m 1024 -nodefaults -display none -no-reboot".split(' '),
         );
         qemu.args(["-kernel", "kernel", "-initrd", "initrd", "-serial", "file:node-1/node.log"]);
-        qemu.args(["-append", "console=ttyS0 quiet mitigations=off no_timer_check"]);
+        // The kernel passes unknown settings on as environment variables.
+        let mode = if self.is_allocated { format!("{ALLOCATED_VAR}=1") } else { String::new() };
+        qemu.arg("-append")
+            .arg(format!("console=ttyS0 quiet mitigations=off no_timer_check {mode}"));
         qemu.args(["-drive", "if=none,id=disk,format=raw,cache=writeback,file=nbd:unix:nbd"]);
         qemu.args(["-device", "virtio-blk-pci,drive=disk"]);
         qemu.args(["-device", "virtio-net-pci,netdev=net,romfile=", "-netdev"]);

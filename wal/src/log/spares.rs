@@ -7,7 +7,7 @@
 //! - a listed spare is never written before the log starts it, so an allocated one is replaced and not filled;
 //! - its file is removed only after the manifest durably records that.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use super::{
     Log,
@@ -27,6 +27,14 @@ use crate::{
 /// The bytes per sync at which both kinds of segment cost about the same. `docs/benchmarks.md` has the measurement.
 const BREAK_EVEN_BYTES: u64 = 64 * 1024;
 
+static BREAK_EVEN_BYTES_FOR_TEST: OnceLock<u64> = OnceLock::new();
+
+/// Lowers the break-even point, for a test whose emulated CPU is too slow for a real burst.
+#[doc(hidden)]
+pub fn set_break_even_for_test(bytes: u64) {
+    BREAK_EVEN_BYTES_FOR_TEST.get_or_init(|| bytes);
+}
+
 /// Detects bursts. One begins when allocating would have saved an eighth of a segment, and ends when small syncs have
 /// used up the savings, of which at most half a segment counts.
 #[derive(Debug, Default)]
@@ -43,8 +51,9 @@ impl Log {
         let (Burst { is_on, saved_bytes, synced_bytes }, segment_bytes) =
             (&mut self.burst, self.options.segment_bytes);
         let bytes = self.written_bytes - std::mem::replace(synced_bytes, self.written_bytes);
+        let cost = BREAK_EVEN_BYTES_FOR_TEST.get().copied().unwrap_or(BREAK_EVEN_BYTES);
         // A sync never covers more than one segment.
-        let cost = BREAK_EVEN_BYTES.min(segment_bytes / 2);
+        let cost = cost.min(segment_bytes / 2);
         *saved_bytes = (*saved_bytes + bytes).saturating_sub(cost).min(segment_bytes / 2);
         let threshold = if *is_on { 0 } else { segment_bytes / 8 };
         if *is_on != (*saved_bytes > threshold) {
