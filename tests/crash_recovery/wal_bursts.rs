@@ -4,7 +4,7 @@ use simulator::{
     crash::{Contents, Model, open, small},
     sim::disk::SimDisk,
 };
-use wal::{Entry, EntryKind, Error, Log, Op, Options};
+use wal::{Entry, EntryKind, Error, Io as _, Log, Op, Options};
 
 /// The entries of one large sync.
 const LARGE: u64 = 16;
@@ -99,6 +99,24 @@ fn the_power_may_fail_at_every_step_of_replacing_the_spares() {
             break;
         }
     }
+}
+
+#[test]
+fn spares_shrink_to_the_distance_between_checkpoints_and_grow_again() {
+    let mut run = Run::open(SimDisk::new(1), Model::new());
+    let newest_kib = |run: &Run| {
+        let io = run.disk.io();
+        let name = io.list().unwrap().into_iter().filter(|name| name.contains(".wal")).max();
+        io.open(&name.unwrap()).unwrap().len().unwrap() >> 10
+    };
+    for _ in 0..5 {
+        (0..8).for_each(|_| run.commit(6).unwrap());
+        run.model.submit(&mut run.log, run.model.checkpoint());
+    }
+    assert!((400..450).contains(&newest_kib(&run)), "{}", newest_kib(&run));
+    (0..12).for_each(|_| run.commit(6).unwrap());
+    assert_eq!(newest_kib(&run), 512);
+    run.crash();
 }
 
 /// F1, F21.

@@ -71,6 +71,8 @@ pub struct Log {
     /// Paces and cancels the filling of spares.
     pace: Arc<Pace>,
     burst: Burst,
+    /// The size of the next spare.
+    spare_bytes: u64,
     /// Bytes written since the log was opened.
     written_bytes: u64,
     /// Bytes to write before the next spare is requested.
@@ -206,6 +208,7 @@ impl Log {
         view.spares = ready.len();
         let mut log = Self {
             io,
+            spare_bytes: options.segment_bytes,
             options,
             shared: Arc::new(Shared::new(view)),
             manifest_file,
@@ -459,6 +462,7 @@ impl Log {
         // Sync the old segment first, so that a segment in use proves that all earlier ones are durable.
         self.sync_active()?;
         self.prepare_spare(frame_bytes)?;
+        self.fit_spares();
         let segment = self.ready.pop_front().expect("a spare is ready");
         if let Some(listed) = self.manifest.segments.iter_mut().find(|one| one.id == segment.id) {
             listed.first_seq = self.written.seq + 1;

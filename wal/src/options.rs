@@ -21,7 +21,8 @@ pub const SEGMENT_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 /// The log's configuration.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Options {
-    /// Size of a segment file in bytes; a multiple of 4 KiB from 64 KiB to 1 GiB. Default 64 MiB.
+    /// Size of a segment file in bytes; a multiple of 4 KiB from 64 KiB to 1 GiB. Files are smaller while checkpoints
+    /// end them early. Default 64 MiB.
     pub segment_bytes: u64,
     /// Size in bytes of a segment created on the commit path: the first of a new log, or one needed when no spare
     /// is ready. A multiple of 4 KiB, at least 64 KiB, and capped at `segment_bytes`. Default 1 MiB.

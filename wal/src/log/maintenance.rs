@@ -114,7 +114,7 @@ impl Log {
         let job = match (self.removal_job(), footer) {
             (Some(removal), _) => Job::Removal(removal),
             (None, Some(footer)) => Job::Footer(Arc::clone(footer), Arc::clone(&self.lock)),
-            (None, None) if wants_spare => Job::Spare(self.spare_job(self.options.segment_bytes)),
+            (None, None) if wants_spare => Job::Spare(self.spare_job(self.spare_bytes)),
             (None, None) => return None,
         };
         self.is_job_running = true;

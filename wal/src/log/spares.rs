@@ -89,6 +89,16 @@ impl Log {
             && self.ready.front().is_some_and(|spare| spare.fill == Fill::Zeroed)
     }
 
+    /// Fits later spares to the active segment, which is ending. If a checkpoint has ended it in its second half, the
+    /// next ones will probably end there too, and zeros far beyond that point would never be used.
+    pub(super) fn fit_spares(&mut self) {
+        let full = self.options.segment_bytes;
+        let ended = self.active.as_ref().filter(|active| active.footer_data.ends_with_checkpoint);
+        let used = ended.map(|active| active.end).filter(|end| *end > full / 2).unwrap_or(full);
+        self.spare_bytes =
+            (used + used / 8).next_multiple_of(4096).clamp(self.options.small(), full);
+    }
+
     /// Ensures that the next spare can hold a frame of this size.
     pub(super) fn prepare_spare(&mut self, frame_bytes: usize) -> Result<(), Error> {
         let needed =
