@@ -38,7 +38,7 @@ use crate::{
     log::anchor::Anchor,
     recovery,
     recovery::{Footers, Metadata, Recovered},
-    shared_view::{Pending, Shared, View, ViewLimits},
+    shared_view::{Content, Pending, Shared, View, ViewLimits},
     writer::pace::Pace,
 };
 
@@ -383,14 +383,16 @@ impl Log {
         let mut taken = std::mem::take(&mut self.taken);
         while left > 0 {
             let bytes_max = self.options.batch_bytes_max;
-            let fits = self.shared.lock().take(self.free_bytes(), bytes_max, left, &mut taken);
-            if let Err(frame_bytes) = fits {
-                self.rotate(frame_bytes)?;
-                continue;
+            let fits =
+                self.shared.lock().queue.take(self.free_bytes(), bytes_max, left, &mut taken);
+            match fits {
+                Err(frame_bytes) => self.rotate(frame_bytes)?,
+                Ok(count) => {
+                    left -= count;
+                    self.write_batch(BatchKind::Data, taken.make_contiguous())?;
+                    taken.clear();
+                }
             }
-            left -= taken.len();
-            self.write_batch(BatchKind::Data, taken.make_contiguous())?;
-            taken.clear();
         }
         self.taken = taken;
         Ok(())
@@ -404,12 +406,13 @@ impl Log {
     }
 
     fn write_batch(&mut self, kind: BatchKind, records: &[Pending]) -> Result<(), Error> {
-        if kind != BatchKind::Data || records.iter().any(|pending| pending.record.is_some()) {
+        if kind != BatchKind::Data
+            || records.iter().any(|it| !matches!(it.content, Content::Nothing))
+        {
             self.write_records(kind, records)?;
         }
-        if let Some(last) = records.last() {
-            self.written.ticket = self.written.ticket.max(last.ticket);
-        }
+        self.written.ticket =
+            records.iter().map(|it| it.ticket).fold(self.written.ticket, u64::max);
         Ok(())
     }
 
@@ -419,12 +422,24 @@ impl Log {
         let mut first_index = self.written.terms.last.0 + 1;
         self.encoder.begin();
         self.offsets.clear();
-        for record in records.iter().filter_map(|pending| pending.record.as_ref()) {
-            let offset = self.encoder.push(record, segment.seed, start);
-            self.offsets.push(offset);
-            self.written.apply(record, offset, &mut active.footer_data);
-            if let Record::TruncateAfter(index) = record {
-                first_index = first_index.min(index + 1);
+        for Pending { content, .. } in records {
+            match content {
+                Content::Nothing => {}
+                Content::Entries(entries) => {
+                    for entry in entries.iter() {
+                        let offset = self.encoder.push_entry(entry, segment.seed, start);
+                        self.offsets.push(offset);
+                        self.written.append(entry, offset, &mut active.footer_data);
+                    }
+                }
+                Content::Record(record) => {
+                    let offset = self.encoder.push(record, segment.seed, start);
+                    self.offsets.push(offset);
+                    self.written.apply(record, offset, &mut active.footer_data);
+                    if let Record::TruncateAfter(index) = record {
+                        first_index = first_index.min(index + 1);
+                    }
+                }
             }
         }
         self.encoder.pad(active.sector_bytes, segment.seed, start);

@@ -7,16 +7,24 @@
 //! - everything read under one lock is consistent;
 //! - the lock is never held during I/O.
 
+mod entries;
+mod queue;
+mod tail;
+
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::BTreeMap,
     sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError},
 };
 
 use bytes::{Bytes, BytesMut};
 
+pub(crate) use self::{
+    entries::Entries,
+    queue::{Content, Pending},
+};
+use self::{queue::Queue, tail::Tail};
 use crate::{
-    Entry, EntryKind, Error, FAULTY_RANGES_MAX, FaultyKind, FaultyRange, HardState, Op, Options,
-    RepairError,
+    Entry, Error, FAULTY_RANGES_MAX, FaultyKind, FaultyRange, HardState, Op, Options, RepairError,
     faulty::Faulty,
     format::{
         batch::{FRAME_HEADER_BYTES, Record},
@@ -64,25 +72,6 @@ pub(crate) fn may_follow(old: HardState, new: HardState) -> bool {
         || (new.term == old.term && (old.voted_for.is_none() || new.voted_for == old.voted_for))
 }
 
-/// A queued operation.
-#[derive(Debug)]
-pub(crate) struct Pending {
-    /// The newest ticket that is complete once this is written.
-    pub(crate) ticket: u64,
-    /// The record to write, if any.
-    pub(crate) record: Option<Record>,
-}
-
-impl Pending {
-    fn frame_bytes(&self) -> usize {
-        self.record.as_ref().map_or(0, Record::frame_bytes)
-    }
-
-    fn is_checkpoint(&self) -> bool {
-        matches!(&self.record, Some(Record::Entry(entry)) if entry.kind == EntryKind::Checkpoint)
-    }
-}
-
 #[derive(Debug)]
 struct Cached {
     entry: Entry,
@@ -123,18 +112,14 @@ pub(crate) struct View {
     pub(crate) dropped: usize,
     /// Number of spare segments.
     pub(crate) spares: usize,
-    tail: VecDeque<Cached>,
-    tail_bytes: usize,
+    tail: Tail,
     /// The memory for the next payloads that are pushed.
     payloads: BytesMut,
     /// Faulty entries found by readers and not yet passed to the writer.
     found: Faulty,
     /// Repaired entries that are not yet written.
     repairs: BTreeMap<u64, Cached>,
-    pending: VecDeque<Pending>,
-    pending_bytes: usize,
-    /// Number of queued checkpoints.
-    pending_checkpoints: usize,
+    pub(crate) queue: Queue,
     last_ticket: u64,
     /// Number of write rounds started, wrapping.
     round: u32,
@@ -168,14 +153,11 @@ impl View {
             used: Vec::new(),
             dropped: 0,
             spares: 0,
-            tail: VecDeque::new(),
-            tail_bytes: 0,
+            tail: Tail::default(),
             payloads: BytesMut::new(),
             found: Faulty::default(),
             repairs: BTreeMap::new(),
-            pending: VecDeque::new(),
-            pending_bytes: 0,
-            pending_checkpoints: 0,
+            queue: Queue::default(),
             last_ticket: 0,
             round: 0,
             staged: 0,
@@ -189,16 +171,13 @@ impl View {
             self.take_ticket(ticket);
         }
         match op {
-            Op::Append(entries) => self.stage_entries(ticket, entries.into_iter()),
+            Op::Append(entries) => self.stage_entries(ticket, entries.into()),
             Op::TruncateAfter(index) => {
                 assert!(index >= self.terms.base.0, "purged entries cannot be truncated");
                 self.terms.truncate_after(index);
                 self.found.truncate_after(index);
                 self.repairs.split_off(&index.saturating_add(1));
-                while self.tail.back().is_some_and(|cached| cached.entry.index > index) {
-                    let cached = self.tail.pop_back().expect("there is a last one");
-                    self.tail_bytes -= entry_bytes(&cached.entry);
-                }
+                self.tail.truncate_after(index);
                 self.push(ticket, Record::TruncateAfter(index));
             }
             Op::HardState(state) => {
@@ -212,7 +191,7 @@ impl View {
             }
             Op::Bind { node, store } => self.push(ticket, Record::Bind { node, store }),
             Op::Repair(entry) if !self.needs_repair(&entry) => {
-                self.pending.push_back(Pending { ticket, record: None });
+                self.queue.push(ticket, Content::Nothing);
             }
             Op::Repair(entry) => {
                 let admitted = self.can_repair(&entry);
@@ -246,28 +225,27 @@ impl View {
     }
 
     /// [`Op::Append`].
-    pub(crate) fn stage_entries(
-        &mut self,
-        ticket: u64,
-        entries: impl ExactSizeIterator<Item = Entry>,
-    ) {
-        let before = self.take_ticket(ticket);
-        let last = entries.len().checked_sub(1);
-        if last.is_none() {
-            self.pending.push_back(Pending { ticket, record: None });
+    pub(crate) fn stage_entries(&mut self, ticket: u64, entries: Entries) {
+        self.take_ticket(ticket);
+        if entries.is_empty() {
+            return self.queue.push(ticket, Content::Nothing);
         }
-        for (i, entry) in entries.enumerate() {
-            self.append(entry, if Some(i) == last { ticket } else { before });
+        let mut last = self.terms.last;
+        for entry in entries.iter() {
+            self.assert_follows(entry, last);
+            last = (entry.index, entry.term);
         }
+        entries.iter().for_each(|entry| self.terms.push(entry.index, entry.term));
+        self.staged += len_u64(entries.len());
+        self.tail.push(entries.clone(), self.staged);
+        self.queue.push(ticket, Content::Entries(entries));
     }
 
-    /// Advances to this ticket and returns the previous one.
-    fn take_ticket(&mut self, ticket: u64) -> u64 {
+    fn take_ticket(&mut self, ticket: u64) {
         let before = self.last_ticket;
         assert!(ticket > 0, "tickets count from 1");
         assert!(before == 0 || ticket == before + 1, "ticket {ticket} is out of order");
         self.last_ticket = ticket;
-        before
     }
 
     /// Whether this entry is still lost, and not purged or readable with this term.
@@ -283,17 +261,9 @@ impl View {
         self.found.purge(base.0);
         self.repairs = self.repairs.split_off(&base.0.saturating_add(1));
         self.positions.purge(base.0);
-        while self.tail.front().is_some_and(|cached| cached.entry.index <= base.0) {
-            self.forget_first();
-        }
+        self.tail.purge(base.0);
         self.used.drain(..count);
         self.dropped += count;
-    }
-
-    /// Evicts the oldest cached entry, which is on disk.
-    fn forget_first(&mut self) {
-        let cached = self.tail.pop_front().expect("there is a first one");
-        self.tail_bytes -= entry_bytes(&cached.entry);
     }
 
     /// Checks that this entry may replace a lost one.
@@ -309,7 +279,7 @@ impl View {
     /// Marks the entry at `index`, read from `extent`, as faulty. Returns `None` if it was replaced meanwhile or the
     /// range limit is reached.
     pub(crate) fn found_faulty(&mut self, index: u64, extent: &Extent) -> Option<FaultyRange> {
-        let is_older = self.tail.front().is_none_or(|cached| index < cached.entry.index);
+        let is_older = index < self.tail.first();
         let in_force =
             is_older && !self.repairs.contains_key(&index) && self.positions.is_in(index, extent);
         let term = self.terms.term_of(index)?;
@@ -332,7 +302,7 @@ impl View {
         last: u64,
     ) -> Option<(u64, u64)> {
         // Entries that are still in memory are not lost.
-        let on_disk = self.tail.front().map_or(u64::MAX, |cached| cached.entry.index - 1);
+        let on_disk = self.tail.first() - 1;
         let last = last.min(self.terms.last.0).min(on_disk);
         let mut lost: Option<(u64, u64)> = None;
         for (first, last) in self.positions.in_segment(segment, first, last) {
@@ -380,8 +350,7 @@ impl View {
         if found.is_empty() {
             return found;
         }
-        let is_repair = |pending: &&Pending| matches!(pending.record, Some(Record::Repaired(_)));
-        let repairs = self.pending.iter().filter(is_repair).count();
+        let repairs = self.queue.repairs();
         if listed + repairs + found.len() > FAULTY_RANGES_MAX {
             return Vec::new();
         }
@@ -389,31 +358,21 @@ impl View {
         found
     }
 
-    fn append(&mut self, entry: Entry, ticket: u64) {
-        assert!(
-            self.terms.admits(entry.index, entry.term),
-            "entry {} of term {} cannot follow {:?}",
-            entry.index,
-            entry.term,
-            self.terms.last
-        );
+    fn assert_follows(&self, entry: &Entry, last: (u64, u64)) {
+        let Entry { index, term, .. } = *entry;
+        let follows = index == last.0 + 1 && term >= last.1;
+        assert!(follows, "entry {index} of term {term} cannot follow {last:?}");
         assert!(
             entry.payload.len() <= self.bounds.entry_bytes_max,
             "an entry exceeds the size limit"
         );
         // The checksum was computed when the entry was created, or verified when it was received: see `Op`.
         debug_assert!(entry.is_intact(), "entry {} fails its checksum", entry.index);
-        self.terms.push(entry.index, entry.term);
-        self.tail_bytes += entry_bytes(&entry);
-        self.tail.push_back(Cached { entry: entry.clone(), number: self.staged + 1 });
-        self.pending_checkpoints += usize::from(entry.kind == EntryKind::Checkpoint);
-        self.push(ticket, Record::Entry(entry));
     }
 
     fn push(&mut self, ticket: u64, record: Record) {
         self.staged += 1;
-        self.pending_bytes += record.frame_bytes();
-        self.pending.push_back(Pending { ticket, record: Some(record) });
+        self.queue.push(ticket, Content::Record(record));
     }
 
     /// A write or sync failed, so nothing is written any more.
@@ -443,101 +402,55 @@ impl View {
     }
 
     /// Starts a round with everything queued, and returns the number of operations.
-    pub(crate) fn begin_round(&mut self) -> usize {
+    pub(crate) const fn begin_round(&mut self) -> usize {
         self.round = self.next_round();
-        self.pending.len()
+        self.queue.size().count
     }
 
     /// Whether the writer thread has work.
     pub(crate) fn has_work(&self) -> bool {
-        (!self.pending.is_empty() && !self.signals.is_deferred)
+        (self.pending_count() > 0 && !self.signals.is_deferred)
             || self.signals.end.is_some()
             || !self.signals.tasks.is_empty()
     }
 
     pub(crate) const fn pending_bytes(&self) -> usize {
-        self.pending_bytes
+        self.queue.size().bytes
     }
 
-    pub(crate) fn pending_count(&self) -> usize {
-        self.pending.len()
+    pub(crate) const fn pending_count(&self) -> usize {
+        self.queue.size().count
     }
 
-    /// The size of the next queued frame; 0 when there is none, or the operation writes nothing.
-    fn next_frame_bytes(&self) -> usize {
-        self.pending.front().map_or(0, Pending::frame_bytes)
-    }
-
-    /// Moves operations from the queue to `taken`, which must be empty. Stops at the byte or count limit or the
-    /// next checkpoint, but takes at least one. If the first does not fit in `free_bytes`, returns its frame size
-    /// as the error.
-    pub(crate) fn take(
-        &mut self,
-        free_bytes: usize,
-        bytes_max: usize,
-        count_max: usize,
-        taken: &mut VecDeque<Pending>,
-    ) -> Result<(), usize> {
-        let first = self.next_frame_bytes();
-        if first > free_bytes {
-            return Err(first);
-        }
-        let bytes_max = bytes_max.min(free_bytes);
-        let count_max = count_max.min(self.count_to_checkpoint());
-        if self.pending.len() <= count_max && self.pending_bytes <= bytes_max {
-            self.pending_bytes = 0;
-            self.pending_checkpoints = 0;
-            std::mem::swap(&mut self.pending, taken);
-            return Ok(());
-        }
-        let mut bytes = 0;
-        let fits = |pending: &&Pending| {
-            bytes += pending.frame_bytes();
-            bytes <= bytes_max
-        };
-        let count = self.pending.iter().take(count_max).take_while(fits).count().max(1);
-        taken.extend(self.pending.drain(..count));
-        self.pending_bytes -= taken.iter().map(Pending::frame_bytes).sum::<usize>();
-        self.pending_checkpoints -= usize::from(taken.back().is_some_and(Pending::is_checkpoint));
-        Ok(())
-    }
-
-    /// Number of queued operations up to the next checkpoint, which ends its batch.
-    fn count_to_checkpoint(&self) -> usize {
-        if self.pending_checkpoints == 0 {
-            return usize::MAX;
-        }
-        let before = self.pending.iter().position(Pending::is_checkpoint);
-        before.map_or(usize::MAX, |before| before + 1)
-    }
-
-    /// Records that a batch was written to `segment` at these offsets.
-    pub(crate) fn written(&mut self, records: &[Pending], offsets: &[u64], segment: &Arc<Segment>) {
-        let records = records.iter().filter_map(|pending| pending.record.as_ref());
-        for (record, &offset) in records.zip(offsets) {
-            self.written += 1;
-            match record {
-                Record::Entry(entry) => self.positions.push(segment, entry.index, offset),
-                Record::TruncateAfter(index) => self.positions.truncate_after(*index),
-                // The entry may have been purged while its repair was queued.
-                Record::Repaired(entry) if entry.index <= self.terms.base.0 => {}
-                Record::Repaired(entry) => {
-                    self.positions.repair(segment, entry.index, offset);
-                    let in_memory = self.repairs.get(&entry.index);
-                    if in_memory.is_some_and(|cached| cached.number == self.written) {
-                        self.repairs.remove(&entry.index);
-                    }
+    /// Records that a batch was written to `segment`, with its frames at these offsets.
+    pub(crate) fn written(&mut self, batch: &[Pending], offsets: &[u64], segment: &Arc<Segment>) {
+        let before = self.written;
+        for Pending { content, .. } in batch {
+            let offsets = &offsets[to_usize(self.written - before)..];
+            match content {
+                Content::Nothing => {}
+                Content::Record(record) => self.record_written(record, offsets[0], segment),
+                Content::Entries(entries) => {
+                    self.written += len_u64(entries.len());
+                    self.positions.extend(segment, entries[0].index, &offsets[..entries.len()]);
                 }
-                Record::HardState(_)
-                | Record::Bind { .. }
-                | Record::Faulty(_)
-                | Record::Settled => {}
             }
         }
-        while self.tail_bytes > self.bounds.tail_cache_bytes
-            && self.tail.front().is_some_and(|cached| cached.number <= self.written)
+        self.tail.evict(self.bounds.tail_cache_bytes, self.written);
+    }
+
+    fn record_written(&mut self, record: &Record, offset: u64, segment: &Arc<Segment>) {
+        self.written += 1;
+        if let Record::TruncateAfter(index) = record {
+            self.positions.truncate_after(*index);
+        } else if let Record::Repaired(entry) = record
+            // The entry may have been purged while its repair was queued.
+            && entry.index > self.terms.base.0
         {
-            self.forget_first();
+            self.positions.repair(segment, entry.index, offset);
+            if self.repairs.get(&entry.index).is_some_and(|cached| cached.number == self.written) {
+                self.repairs.remove(&entry.index);
+            }
         }
     }
 
@@ -569,16 +482,15 @@ impl View {
             }
             last = index - 1;
         }
-        let tail_first = self.tail.front().map_or(u64::MAX, |cached| cached.entry.index);
+        let tail_first = self.tail.first();
         if first < tail_first {
             let last = last.min(tail_first - 1);
             plan.on_disk = self.positions.extents(first, last);
         }
         if last >= tail_first {
-            let skipped = to_usize(first.max(tail_first) - tail_first);
             let wanted = to_usize(last - first.max(tail_first) + 1);
             let mut bytes = 0;
-            for Cached { entry, .. } in self.tail.range(skipped..).take(wanted) {
+            for entry in self.tail.after(first - 1).take(wanted) {
                 plan.in_memory.push(entry.clone());
                 bytes += entry_bytes(entry);
                 if bytes >= bytes_max {

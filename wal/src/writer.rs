@@ -12,7 +12,6 @@ pub(crate) mod group_commit;
 pub(crate) mod pace;
 
 use std::{
-    iter,
     sync::{
         Arc, MutexGuard,
         mpsc::{Receiver, sync_channel},
@@ -26,7 +25,7 @@ use crate::{
     Entry, EntryKind, Error, Log, Op, Reader,
     format::batch::{FRAME_HEADER_BYTES, frame_bytes},
     log::maintenance::Job,
-    shared_view::{Shared, View},
+    shared_view::{Entries, Shared, View},
     writer::{
         group_commit::{Commit, End, Purge, Pushed},
         pace::Pace,
@@ -137,13 +136,15 @@ impl Writer {
         let mut view = self.lock_with_space(size)?;
         let ticket = view.last_ticket() + 1;
         let mut last = view.terms.last.0;
-        view.stage_entries(
-            ticket,
-            payloads.iter().map(|payload| {
-                last += 1;
-                Entry::new(last, term, kind, payload.clone())
-            }),
-        );
+        let mut next = |payload: &Bytes| {
+            last += 1;
+            Entry::new(last, term, kind, payload.clone())
+        };
+        let entries = match payloads {
+            [payload] => Entries::One(next(payload)),
+            _ => payloads.iter().map(next).collect::<Vec<_>>().into(),
+        };
+        view.stage_entries(ticket, entries);
         let round = view.next_round();
         self.commit.complete(view, Pushed { ticket, round })?;
         Ok(last)
@@ -159,7 +160,7 @@ impl Writer {
         view.signals.is_deferred |= view.pending_count() == 0;
         view.stage_entries(
             ticket,
-            iter::once(Entry::new(index, term, EntryKind::Command, payload)),
+            Entries::One(Entry::new(index, term, EntryKind::Command, payload)),
         );
         if !std::mem::replace(&mut view.signals.is_watching, true) {
             drop(view);

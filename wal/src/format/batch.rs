@@ -14,11 +14,13 @@
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
+mod frame_head;
 pub(crate) mod padding;
 pub(crate) mod verified;
 
 use bytes::Bytes;
 
+use self::frame_head::FrameHead;
 use crate::{
     Entry, EntryKind, FaultyRange, HardState, Vote,
     disk::aligned::Aligned,
@@ -230,49 +232,29 @@ impl Record {
 
     /// Appends the frame to `buffer`, whose end is at file offset `offset`. Both are 8-byte aligned.
     pub(crate) fn encode(&self, buffer: &mut Aligned, seed: Seed, offset: u64) {
-        // Reuse the entry's checksum, which was computed or verified when it arrived.
-        let (kind, subkind, checksum, index, term) = match self {
+        let mut other = |frame_type, index, term, payload: &[u8]| {
+            let checksum = content_checksum(0, index, term, payload);
+            FrameHead { types: [frame_type, 0], checksum, index, term }
+                .encode(payload, buffer, seed, offset);
+        };
+        match self {
+            Self::HardState(HardState { term, voted_for }) => {
+                let vote = voted_for.map(|voted| encode_vote(voted.node, voted.store));
+                other(TYPE_HARD_STATE, 0, *term, vote.as_ref().map_or(&[], |vote| vote));
+            }
+            Self::TruncateAfter(index) => other(TYPE_TRUNCATE_AFTER, *index, 0, &[]),
+            Self::Bind { node, store } => other(TYPE_BIND, 0, 0, &encode_vote(*node, *store)),
+            Self::Faulty(range) => {
+                other(TYPE_FAULTY, range.first, range.term_min, &encode_faulty(range))
+            }
+            Self::Settled => other(TYPE_SETTLED, 0, 0, &[]),
             Self::Entry(entry) => {
-                (TYPE_ENTRY, entry.kind as u8, Some(entry.checksum), entry.index, entry.term)
+                FrameHead::of(TYPE_ENTRY, entry).encode(&entry.payload, buffer, seed, offset)
             }
-            Self::HardState(state) => (TYPE_HARD_STATE, 0, None, 0, state.term),
-            Self::TruncateAfter(index) => (TYPE_TRUNCATE_AFTER, 0, None, *index, 0),
-            Self::Bind { .. } => (TYPE_BIND, 0, None, 0, 0),
             Self::Repaired(entry) => {
-                (TYPE_REPAIRED, entry.kind as u8, Some(entry.checksum), entry.index, entry.term)
+                FrameHead::of(TYPE_REPAIRED, entry).encode(&entry.payload, buffer, seed, offset)
             }
-            Self::Faulty(range) => (TYPE_FAULTY, 0, None, range.first, range.term_min),
-            Self::Settled => (TYPE_SETTLED, 0, None, 0, 0),
-        };
-        let fixed = match self {
-            Self::HardState(HardState { voted_for: Some(voted), .. }) => {
-                Some(encode_vote(voted.node, voted.store))
-            }
-            Self::Bind { node, store } => Some(encode_vote(*node, *store)),
-            Self::Faulty(range) => Some(encode_faulty(range)),
-            Self::Entry(_)
-            | Self::HardState(_)
-            | Self::TruncateAfter(_)
-            | Self::Repaired(_)
-            | Self::Settled => None,
-        };
-        let payload: &[u8] = match (self, &fixed) {
-            (Self::Entry(entry) | Self::Repaired(entry), _) => &entry.payload,
-            (_, Some(fixed)) => fixed,
-            (_, None) => &[],
-        };
-        let checksum = checksum.unwrap_or_else(|| content_checksum(subkind, index, term, payload));
-        let mut head = [0; FRAME_HEADER_BYTES];
-        put(&mut head, 0, &len_u32(payload.len()).to_le_bytes());
-        put(&mut head, 8, &[kind, subkind, 0, 0]);
-        put(&mut head, 12, &checksum.to_le_bytes());
-        put(&mut head, 16, &index.to_le_bytes());
-        put(&mut head, 24, &term.to_le_bytes());
-        let crc = head.first_chunk().map_or(0, |head| seed.frame_crc(offset, head));
-        put(&mut head, 4, &crc.to_le_bytes());
-        buffer.extend(&head);
-        buffer.extend(payload);
-        buffer.resize(buffer.len().next_multiple_of(FRAME_ALIGN), 0);
+        }
     }
 }
 
@@ -391,12 +373,23 @@ impl Encoder {
     }
 
     /// Adds a frame to the batch at `batch_offset`; returns the frame's offset in the segment.
-    #[expect(clippy::arithmetic_side_effects, reason = "limited by the segment size")]
     pub(crate) fn push(&mut self, record: &Record, seed: Seed, batch_offset: u64) -> u64 {
-        let offset = batch_offset + len_u64(self.buffer.len());
+        let offset = self.begin_frame(batch_offset);
         record.encode(&mut self.buffer, seed, offset);
-        self.frame_count += 1;
         offset
+    }
+
+    /// Like [`Encoder::push`], for a borrowed entry.
+    pub(crate) fn push_entry(&mut self, entry: &Entry, seed: Seed, batch_offset: u64) -> u64 {
+        let offset = self.begin_frame(batch_offset);
+        FrameHead::of(TYPE_ENTRY, entry).encode(&entry.payload, &mut self.buffer, seed, offset);
+        offset
+    }
+
+    #[expect(clippy::arithmetic_side_effects, reason = "limited by the segment size")]
+    fn begin_frame(&mut self, batch_offset: u64) -> u64 {
+        self.frame_count += 1;
+        batch_offset + len_u64(self.buffer.len())
     }
 
     /// Finishes the batch at `offset`; returns its bytes and its header's checksum.

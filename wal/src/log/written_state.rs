@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use super::BINDINGS_MAX;
 use crate::{
-    FAULTY_RANGES_MAX, FaultyKind, HardState,
+    Entry, FAULTY_RANGES_MAX, FaultyKind, HardState,
     format::{
         batch::{Counts, Record, batch_bytes, frame_bytes},
         payload::{FAULTY_BYTES, VOTE_BYTES},
@@ -15,7 +15,7 @@ use crate::{
     },
     log::terms::Terms,
     recovery::{boundaries::Boundaries, replay::Replay},
-    shared_view::Pending,
+    shared_view::{Content, Pending},
 };
 
 const _: () = assert!(
@@ -63,13 +63,15 @@ impl Written {
         Counts { truncations: self.truncations, bindings }
     }
 
+    pub(super) fn append(&mut self, entry: &Entry, offset: u64, footer_data: &mut FooterData) {
+        self.terms.push(entry.index, entry.term);
+        footer_data.entry(entry.kind, entry.index, offset);
+    }
+
     /// Applies a record written at `offset` in the active segment.
     pub(super) fn apply(&mut self, record: &Record, offset: u64, footer_data: &mut FooterData) {
         match record {
-            Record::Entry(entry) => {
-                self.terms.push(entry.index, entry.term);
-                footer_data.entry(entry.kind, entry.index, offset);
-            }
+            Record::Entry(entry) => self.append(entry, offset, footer_data),
             Record::HardState(state) => self.hard_state = *state,
             Record::TruncateAfter(index) => {
                 self.truncations = self.truncations.wrapping_add(1);
@@ -112,6 +114,6 @@ impl Written {
         let bindings = bindings.map(|(&node, &store)| Record::Bind { node, store });
         let faulty = self.terms.faulty.list().into_iter().map(Record::Faulty);
         let records = [state].into_iter().chain(bindings).chain(faulty);
-        records.map(|record| Pending { ticket: 0, record: Some(record) }).collect()
+        records.map(|record| Pending { ticket: 0, content: Content::Record(record) }).collect()
     }
 }

@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use crate::{
     format::{
-        cursor::to_usize,
+        cursor::{len_u64, to_usize},
         seal_footer::{STRIDE_BYTES, Sparse},
         segment::Segment,
     },
@@ -37,9 +37,11 @@ pub(crate) enum FrameIndex {
 }
 
 impl Run {
-    fn of_one(segment: &Arc<Segment>, index: u64, offset: u64) -> Self {
-        let frame_index = FrameIndex::Dense(Arc::new(vec![to_u32(offset)]));
-        Self { segment: Arc::clone(segment), first: index, last: index, frame_index }
+    fn dense(segment: &Arc<Segment>, first: u64, offsets: &[u64]) -> Self {
+        let last = first + len_u64(offsets.len() - 1);
+        let frame_index =
+            FrameIndex::Dense(Arc::new(offsets.iter().copied().map(to_u32).collect()));
+        Self { segment: Arc::clone(segment), first, last, frame_index }
     }
 
     /// A subrange for a reader. Dense offsets are copied, so that the reader does not block appends.
@@ -90,22 +92,22 @@ pub(crate) struct Positions {
 }
 
 impl Positions {
-    /// Records the position of the next entry. Indexes may have gaps.
-    pub(crate) fn push(&mut self, segment: &Arc<Segment>, index: u64, offset: u64) {
+    /// Records the positions of the next entries, which start at `first`. There may be a gap before them.
+    pub(crate) fn extend(&mut self, segment: &Arc<Segment>, first: u64, offsets: &[u64]) {
         if let Some(run) = self.runs.last_mut() {
-            assert!(index > run.last, "positions ascend");
-            if let FrameIndex::Dense(offsets) = &mut run.frame_index
+            assert!(first > run.last, "positions ascend");
+            if let FrameIndex::Dense(dense) = &mut run.frame_index
                 && Arc::ptr_eq(&run.segment, segment)
-                && index == run.last + 1
+                && first == run.last + 1
                 && !self.starts_new_run
             {
-                let offsets = Arc::get_mut(offsets).expect("readers take a copy");
-                offsets.push(to_u32(offset));
-                run.last = index;
+                let dense = Arc::get_mut(dense).expect("readers take a copy");
+                dense.extend(offsets.iter().copied().map(to_u32));
+                run.last += len_u64(offsets.len());
                 return;
             }
         }
-        self.push_run(Run::of_one(segment, index, offset));
+        self.push_run(Run::dense(segment, first, offsets));
         self.starts_new_run = false;
     }
 
@@ -120,7 +122,7 @@ impl Positions {
 
     /// Records the new position of a repaired entry.
     pub(crate) fn repair(&mut self, segment: &Arc<Segment>, index: u64, offset: u64) {
-        self.repaired.insert(index, Run::of_one(segment, index, offset));
+        self.repaired.insert(index, Run::dense(segment, index, &[offset]));
     }
 
     /// Whether the entry at `index` is still at the position that `extent` has.

@@ -338,7 +338,7 @@ impl Replay {
                     return Err(Fault::Contents);
                 }
                 self.terms.push(index, term);
-                self.positions.push(segment, index, offset);
+                self.positions.extend(segment, index, &[offset]);
                 self.footer_data.entry(kind, index, offset);
                 if kind == EntryKind::Config {
                     let payload = Bytes::copy_from_slice(payload);

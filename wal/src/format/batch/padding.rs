@@ -5,8 +5,7 @@
 //! - a batch that already ends in the last 512 bytes of a disk sector gets none.
 
 use super::{
-    Encoder, FILLER, FRAME_HEADER_BYTES, SECTOR_BYTES, SKIPPABLE, Seed, content_checksum, len_u32,
-    len_u64, put,
+    Encoder, FILLER, FRAME_HEADER_BYTES, FrameHead, SECTOR_BYTES, SKIPPABLE, Seed, content_checksum,
 };
 
 /// The largest logical sector that the log pads to. Slots, segment headers and footer areas are aligned to it.
@@ -26,15 +25,9 @@ impl Encoder {
             return;
         }
         let payload = PAYLOAD.get(..missing - FRAME_HEADER_BYTES).expect("less than a sector");
-        let mut head = [0; FRAME_HEADER_BYTES];
-        put(&mut head, 0, &len_u32(payload.len()).to_le_bytes());
-        put(&mut head, 8, &[TYPE_PADDING]);
-        put(&mut head, 12, &content_checksum(0, 0, 0, payload).to_le_bytes());
-        let offset = batch_offset + len_u64(len);
-        let crc = head.first_chunk().map_or(0, |head| seed.frame_crc(offset, head));
-        put(&mut head, 4, &crc.to_le_bytes());
-        self.buffer.extend(&head);
-        self.buffer.extend(payload);
-        self.frame_count += 1;
+        let checksum = content_checksum(0, 0, 0, payload);
+        let head = FrameHead { types: [TYPE_PADDING, 0], checksum, index: 0, term: 0 };
+        let offset = self.begin_frame(batch_offset);
+        head.encode(payload, &mut self.buffer, seed, offset);
     }
 }
