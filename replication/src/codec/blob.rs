@@ -49,7 +49,7 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for ListVisitor<T> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<List<T>, A::Error> {
-        let mut items = Vec::new();
+        let mut items = Vec::with_capacity(list.size_hint().unwrap_or(0).min(APPEND_ENTRIES_MAX));
         while let Some(item) = list.next_element()? {
             if items.len() == APPEND_ENTRIES_MAX {
                 return Err(A::Error::custom("too many elements"));

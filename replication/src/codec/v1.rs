@@ -515,12 +515,13 @@ fn decode_entries(
     body: &Bytes,
 ) -> Result<Vec<wal::Entry>, DecodeError> {
     let mut index = previous.0;
-    let decode_with = |entry: EntryV1<'_>| {
+    let mut decoded = Vec::with_capacity(entries.0.len());
+    for entry in entries.0 {
         let dense = index.checked_add(1).filter(|next| *next == entry.index);
         index = dense.ok_or(DecodeError::Invalid { what: "the index of an entry" })?;
-        decode_entry(entry, body)
-    };
-    entries.0.into_iter().map(decode_with).collect()
+        decoded.push(decode_entry(entry, body)?);
+    }
+    Ok(decoded)
 }
 
 fn decode_entry(entry: EntryV1<'_>, body: &Bytes) -> Result<wal::Entry, DecodeError> {

@@ -179,6 +179,9 @@ impl Core {
         mut entries: Vec<Entry>,
         effects: &mut Effects,
     ) -> (Index, Vec<Entry>) {
+        if previous == self.log.last().index && self.verified == previous && self.log.is_intact() {
+            return (entries.last().map_or(previous, |entry| Index(entry.index)), entries);
+        }
         let (verified, has_space) = (self.verified, self.disk_space != DiskSpace::None);
         let fits: Vec<EntryMatch> =
             entries.iter().map(|entry| self.log.fit(entry, verified, has_space)).collect();
