@@ -4,7 +4,7 @@ use simulator::{
     crash::{Contents, Model, open, small},
     sim::disk::SimDisk,
 };
-use wal::{Entry, EntryKind, Error, Io as _, Log, Op, Options};
+use wal::{Entry, EntryKind, Error, Log, Op, Options};
 
 /// The entries of one large sync.
 const LARGE: u64 = 16;
@@ -105,9 +105,8 @@ fn the_power_may_fail_at_every_step_of_replacing_the_spares() {
 fn spares_shrink_to_the_distance_between_checkpoints_and_grow_again() {
     let mut run = Run::open(SimDisk::new(1), Model::new());
     let newest_kib = |run: &Run| {
-        let io = run.disk.io();
-        let name = io.list().unwrap().into_iter().filter(|name| name.contains(".wal")).max();
-        io.open(&name.unwrap()).unwrap().len().unwrap() >> 10
+        let name = run.disk.names().into_iter().filter(|name| name.starts_with("seg-")).max();
+        run.disk.bytes(&name.unwrap()).len() >> 10
     };
     for _ in 0..5 {
         (0..8).for_each(|_| run.commit(6).unwrap());
