@@ -258,3 +258,6 @@ impl Worker {
 fn warn_of_full_disk(error: &(dyn std::error::Error + 'static)) {
     tracing::warn!(error, "no disk space for checkpoints and history; retrying later");
 }
+
+#[cfg(test)]
+mod tests;

@@ -283,35 +283,10 @@ fn newest_stamp_us(log: &wal::Reader) -> Option<u64> {
 mod tests {
     use std::{fs, os::unix::fs::FileExt};
 
-    use replication::{Limits, Settings, Timing};
     use wal::{Entry, EntryKind, Op, RealIo};
 
     use super::*;
-    use crate::{
-        setup::Tuning,
-        testkit::{self, Weights, member},
-    };
-
-    fn setup() -> Setup {
-        Setup {
-            node: NodeId(1),
-            cluster: 1,
-            genesis: ClusterConfig::genesis((1..=3).map(member).collect(), Settings::default()),
-            genesis_bytes: bytes::Bytes::new(),
-            joined: false,
-            seeds: Vec::new(),
-            addresses: Vec::new(),
-            level: 1,
-            restored_level: 0,
-            timing: Timing::default(),
-            limits: Limits::default(),
-            log: testkit::options(),
-            checkpoint_bytes: 1 << 20,
-            check_memory: None,
-            fence_timeout_ms: None,
-            tuning: Tuning::default(),
-        }
-    }
+    use crate::testkit::{self, Weights, setup};
 
     #[test]
     fn the_core_learns_of_damage_that_is_found_after_the_log_has_opened() {

@@ -14,7 +14,7 @@
 mod gap;
 mod restart;
 #[cfg(test)]
-mod test_host;
+pub(crate) mod test_host;
 
 use std::{
     fmt,

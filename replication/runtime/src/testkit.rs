@@ -3,11 +3,14 @@
 use std::{path::Path, sync::Arc};
 
 use election::NodeId;
-use replication::Member;
+use replication::{ClusterConfig, Limits, Member, Settings, Timing};
 use wal::{Identity, Io, Log, Options, RealIo};
 
 use crate::{
-    Applied, CheckpointError, Chunks, Sink, StateMachine, Unsupported, clock::Clock, peers::Reports,
+    Applied, CheckpointError, Chunks, Sink, StateMachine, Unsupported,
+    clock::Clock,
+    peers::Reports,
+    setup::{Setup, Tuning},
 };
 
 /// A state machine without a state, whose commands weigh ten times their first byte.
@@ -59,4 +62,26 @@ pub(crate) fn log(dir: &Path) -> Log {
     let io: Arc<dyn Io> = Arc::new(RealIo::new(dir).unwrap());
     Log::create(&io, Identity { cluster: 1, node: 1, store: 1 }, &options).unwrap();
     Log::open(io, options).unwrap().0
+}
+
+/// The parameters of node 1 of 3.
+pub(crate) fn setup() -> Setup {
+    Setup {
+        node: NodeId(1),
+        cluster: 1,
+        genesis: ClusterConfig::genesis((1..=3).map(member).collect(), Settings::default()),
+        genesis_bytes: bytes::Bytes::new(),
+        joined: false,
+        seeds: Vec::new(),
+        addresses: Vec::new(),
+        level: 1,
+        restored_level: 0,
+        timing: Timing::default(),
+        limits: Limits::default(),
+        log: options(),
+        checkpoint_bytes: 1 << 20,
+        check_memory: None,
+        fence_timeout_ms: None,
+        tuning: Tuning::default(),
+    }
 }

@@ -16,7 +16,7 @@ pub(super) const LOG_US: u64 = 20_000 * DAY_US;
 pub(super) const UPTIME_US: u64 = 500 * SECOND_US;
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Host {
+pub(crate) struct Host {
     wall_us: Arc<AtomicU64>,
     elapsed_us: Arc<AtomicU64>,
 }
@@ -56,7 +56,7 @@ impl Host {
         self.wall_us.store(wall_us, Relaxed);
     }
 
-    pub(super) fn run_for(&self, us: u64) {
+    pub(crate) fn run_for(&self, us: u64) {
         self.wall_us.fetch_add(us, Relaxed);
         self.elapsed_us.fetch_add(us, Relaxed);
     }
