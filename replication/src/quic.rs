@@ -183,18 +183,27 @@ impl Transport {
     /// # Errors
     /// If the port cannot be bound or the certificates are not valid for this node.
     pub fn start(options: Options) -> Result<Self, StartError> {
-        Self::start_on(options, endpoint::bind)
+        Self::start_with_idle_timeout(options, Micros(0))
+    }
+
+    /// Like [`Self::start`], but keeps a silent link for at least this long, if the peer does too.
+    ///
+    /// # Errors
+    /// As `start`.
+    pub fn start_with_idle_timeout(options: Options, idle: Micros) -> Result<Self, StartError> {
+        Self::start_on(options, u32::try_from(idle.0 / 1_000).unwrap_or(u32::MAX), endpoint::bind)
     }
 
     /// Starts on the socket that `bind` returns.
     fn start_on(
         options: Options,
+        idle_ms: u32,
         bind: impl FnOnce(SocketAddr) -> io::Result<Arc<dyn AsyncUdpSocket>>,
     ) -> Result<Self, StartError> {
         let runtime = Handle::try_current()?;
         let credentials = Credentials::load(&options.tls, options.cluster, options.me.node)?;
-        let (endpoint, local) = endpoint::listen(options.listen, bind, &credentials)?;
-        let node = Arc::new(Node::new(options, endpoint, local, credentials, runtime));
+        let (endpoint, local) = endpoint::listen(options.listen, bind, &credentials, idle_ms)?;
+        let node = Arc::new(Node::new(options, endpoint, local, credentials, runtime, idle_ms));
         node.runtime.spawn(endpoint::accept(Arc::clone(&node)));
         Ok(Self { node })
     }
@@ -232,7 +241,9 @@ impl Transport {
     /// If they are not valid for this node. The old ones then stay in use.
     pub fn set_tls(&self, tls: &TlsOptions) -> Result<(), StartError> {
         let credentials = Credentials::load(tls, self.node.cluster, self.node.me.node)?;
-        self.node.endpoint.set_server_config(Some(endpoint::server_config(&credentials)?));
+        self.node
+            .endpoint
+            .set_server_config(Some(endpoint::server_config(&credentials, self.node.idle_ms)?));
         self.node.set_credentials(credentials);
         Ok(())
     }

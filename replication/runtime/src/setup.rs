@@ -92,7 +92,7 @@ impl Default for Tuning {
 }
 
 /// Derives the timers from the two settings. The quorum timeout always spans several heartbeats, however slow they
-/// are.
+/// are, and no other timer gives up on a leader before the election timeout does.
 #[must_use]
 pub fn timing(heartbeat_ms: u64, election_ms: u64) -> Timing {
     let default = Timing::default();
@@ -101,6 +101,8 @@ pub fn timing(heartbeat_ms: u64, election_ms: u64) -> Timing {
         heartbeat: Micros::from_millis(heartbeat_ms),
         election_timeout,
         quorum_timeout: default.quorum_timeout.max(election_timeout.plus(election_timeout)),
+        request_timeout: default.request_timeout.max(election_timeout.times(2)),
+        disk_stall: default.disk_stall.max(election_timeout),
         ..default
     }
 }
@@ -116,6 +118,7 @@ mod tests {
             let timing = timing(heartbeat_ms, election_ms);
             assert!(timing.quorum_timeout >= Micros::from_millis(4 * heartbeat_ms));
             assert!(timing.quorum_timeout > timing.election_timeout);
+            assert!(timing.request_timeout.min(timing.disk_stall) >= timing.election_timeout);
         }
     }
 }

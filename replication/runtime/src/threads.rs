@@ -33,7 +33,7 @@ use std::{
     time::Duration,
 };
 
-use election::{NodeId, VoterId};
+use election::{Micros, NodeId, VoterId};
 use replication::{
     Replica,
     quic::{self, QueueLimits, TlsOptions, Transport},
@@ -135,7 +135,10 @@ impl<S: StateMachine> Running<S> {
             booted;
         let Deployment { data_dir, monitor, .. } = &deployment;
         let (me, boot) = (loaded.me(), loaded.boot(watermarks.committed, random_u128()));
-        let (transport, peer_events) = deployment.listen(me, loaded.setup.cluster, boot.run)?;
+        // A lost link starts an election, so it must not come before the election timeout.
+        let idle = boot.timing.election_timeout;
+        let (transport, peer_events) =
+            deployment.listen(me, loaded.setup.cluster, boot.run, idle)?;
         peer_addresses::restore_and_track(data_dir, &transport);
         // Read the clock now: a sole voter's wait for other nodes starts once they can reach it, however long startup
         // took.
@@ -265,6 +268,7 @@ impl Deployment {
         me: VoterId,
         cluster: u128,
         epoch: u64,
+        idle: Micros,
     ) -> Result<(Arc<Transport>, mpsc::Receiver<quic::Event>), StartError> {
         let (events, peer_events) = mpsc::channel(quic::EVENTS_MAX);
         let options = quic::Options {
@@ -276,7 +280,7 @@ impl Deployment {
             events,
             queues: QUEUES,
         };
-        Ok((Arc::new(Transport::start(options)?), peer_events))
+        Ok((Arc::new(Transport::start_with_idle_timeout(options, idle)?), peer_events))
     }
 
     /// Connects to these peers without taking part in the cluster. They may all have been removed, so it also accepts
@@ -292,7 +296,7 @@ impl Deployment {
     ) -> Result<(Arc<Transport>, mpsc::Receiver<quic::Event>), StartError> {
         let me = VoterId { node, store: election::StoreId(random_u128()) };
         // Epoch 0 is lower than any log's epoch, so the node's later connections replace these.
-        let (transport, peer_events) = self.listen(me, cluster, 0)?;
+        let (transport, peer_events) = self.listen(me, cluster, 0, Micros(0))?;
         transport.set_peers(peers);
         Ok((transport, peer_events))
     }

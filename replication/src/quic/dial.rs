@@ -220,7 +220,7 @@ async fn connect(
     delay: Duration,
 ) -> Result<Connection, LinkError> {
     sleep(delay).await;
-    let config = endpoint::client_config(node.credentials().client(peer)?);
+    let config = endpoint::client_config(node.credentials().client(peer)?, node.idle_ms);
     let mut connecting = node.endpoint.connect_with(config, remote, &server_name(peer))?;
     let timed_out = |_elapsed| ConnectionError::TimedOut;
     timeout(FIRST_RESPONSE_TIMEOUT, connecting.handshake_data()).await.map_err(timed_out)??;

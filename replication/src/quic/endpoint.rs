@@ -105,12 +105,13 @@ pub(super) fn listen(
     listen: SocketAddr,
     bind: impl FnOnce(SocketAddr) -> io::Result<Arc<dyn AsyncUdpSocket>>,
     credentials: &Credentials,
+    idle_ms: u32,
 ) -> Result<(Endpoint, SocketAddr), StartError> {
     let failed = |source| StartError::Bind { listen, source };
     let mut config = EndpointConfig::new(Arc::new(credentials.reset_key()));
     config.cid_generator(|| Box::new(RandomIds(SystemRandom::new())));
     config.max_udp_payload_size(DATAGRAM_BYTES_MAX).expect("above QUIC's minimum of 1,200 bytes");
-    let server = Some(server_config(credentials)?);
+    let server = Some(server_config(credentials, idle_ms)?);
     let socket = bind(listen).map_err(failed)?;
     let runtime = Arc::new(TokioRuntime);
     let endpoint = Endpoint::new_with_abstract_socket(config, server, socket, runtime);
@@ -120,7 +121,10 @@ pub(super) fn listen(
 }
 
 /// The configuration for accepting peers.
-pub(super) fn server_config(credentials: &Credentials) -> Result<ServerConfig, StartError> {
+pub(super) fn server_config(
+    credentials: &Credentials,
+    idle_ms: u32,
+) -> Result<ServerConfig, StartError> {
     let tls_error =
         |error| StartError::Tls { what: "node certificate", source: TlsError::Rustls(error) };
     let tls = credentials.server().map_err(tls_error)?;
@@ -128,7 +132,7 @@ pub(super) fn server_config(credentials: &Credentials) -> Result<ServerConfig, S
         QuicServerConfig::try_from(tls).expect("the ring provider has QUIC's initial cipher suite");
     let mut config = ServerConfig::with_crypto(Arc::new(tls));
     config
-        .transport_config(Arc::new(transport_config()))
+        .transport_config(Arc::new(transport_config(idle_ms)))
         .migration(false)
         .max_incoming(HALF_OPEN_MAX)
         .incoming_buffer_size(INCOMING_BYTES_MAX / HALF_OPEN_MAX as u64)
@@ -137,16 +141,16 @@ pub(super) fn server_config(credentials: &Credentials) -> Result<ServerConfig, S
 }
 
 /// The configuration for dialling one peer.
-pub(super) fn client_config(tls: rustls::ClientConfig) -> quinn::ClientConfig {
+pub(super) fn client_config(tls: rustls::ClientConfig, idle_ms: u32) -> quinn::ClientConfig {
     let tls =
         QuicClientConfig::try_from(tls).expect("the ring provider has QUIC's initial cipher suite");
     let mut config = quinn::ClientConfig::new(Arc::new(tls));
-    config.transport_config(Arc::new(transport_config()));
+    config.transport_config(Arc::new(transport_config(idle_ms)));
     config
 }
 
-fn transport_config() -> TransportConfig {
-    let idle = IdleTimeout::from(VarInt::from_u32(IDLE_TIMEOUT_MS));
+fn transport_config(idle_ms: u32) -> TransportConfig {
+    let idle = IdleTimeout::from(VarInt::from_u32(idle_ms.max(IDLE_TIMEOUT_MS)));
     let mut acks = AckFrequencyConfig::default();
     acks.ack_eliciting_threshold(VarInt::from_u32(UNACKNOWLEDGED_MAX))
         .max_ack_delay(Some(Duration::from_millis(UNACKNOWLEDGED_MAX_MS)));

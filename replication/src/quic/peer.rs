@@ -52,6 +52,8 @@ pub(super) struct Node {
     pub(super) epoch: u64,
     pub(super) local: SocketAddr,
     pub(super) queues: QueueLimits,
+    /// The idle timeout, if it is longer than the default.
+    pub(super) idle_ms: u32,
     pub(super) endpoint: Endpoint,
     pub(super) runtime: Handle,
     pub(super) addresses: watch::Sender<Addresses>,
@@ -126,6 +128,7 @@ impl Node {
         local: SocketAddr,
         credentials: Credentials,
         runtime: Handle,
+        idle_ms: u32,
     ) -> Self {
         let super::Options { me, cluster, epoch, events, queues, .. } = options;
         Self {
@@ -134,6 +137,7 @@ impl Node {
             epoch,
             local,
             queues,
+            idle_ms,
             endpoint,
             runtime,
             addresses: watch::Sender::default(),

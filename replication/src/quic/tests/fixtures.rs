@@ -234,7 +234,7 @@ impl RawClient {
         let endpoint = Endpoint::client(SocketAddr::from(([127, 0, 0, 1], 0))).unwrap();
         let name = server_name(to.transport.node.me.node);
         let address = to.transport.local_addr();
-        let connecting = endpoint.connect_with(client_config(config), address, &name).unwrap();
+        let connecting = endpoint.connect_with(client_config(config, 0), address, &name).unwrap();
         let connection = within_deadline("a handshake", connecting).await?;
         let control = within_deadline("a stream", connection.open_uni()).await?;
         Ok(Self { connection, control, _endpoint: endpoint })

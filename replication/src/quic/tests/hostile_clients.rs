@@ -28,7 +28,7 @@ async fn first_datagram(ca: &Ca) -> Vec<u8> {
     let config = Credentials::load(&ca.node(3), CLUSTER, NodeId(3)).unwrap().client(NodeId(1));
     let to = listener.local_addr().unwrap();
     let name = server_name(NodeId(1));
-    let _dialling = endpoint.connect_with(client_config(config.unwrap()), to, &name).unwrap();
+    let _dialling = endpoint.connect_with(client_config(config.unwrap(), 0), to, &name).unwrap();
     let mut datagram = vec![0; 2048];
     let bytes = within_deadline("a datagram", listener.recv(&mut datagram)).await.unwrap();
     datagram.truncate(bytes);
@@ -80,7 +80,7 @@ async fn early_data_is_not_offered() {
     let mut config = credentials.client(NodeId(1)).unwrap();
     config.resumption = Resumption::in_memory_sessions(8);
     config.enable_early_data = true;
-    let config = client_config(config);
+    let config = client_config(config, 0);
     let endpoint = Endpoint::client(SocketAddr::from(([127, 0, 0, 1], 0))).unwrap();
     for _ in 0..2 {
         let (to, name) = (one.transport.local_addr(), server_name(NodeId(1)));

@@ -285,7 +285,7 @@ async fn run_process(me: Rc<Process>, peers: Vec<u64>) -> turmoil::Result {
         queues: QUEUES,
     };
     let socket = Socket::bind(options.listen, Arc::clone(&me.faults)).await?;
-    let transport = Transport::start_on(options, |_| Ok(Arc::new(socket)))?;
+    let transport = Transport::start_on(options, 0, |_| Ok(Arc::new(socket)))?;
     let address = |peer| (NodeId(peer), format!("{}:{PORT}", turmoil::lookup(name(peer))));
     transport.set_peers(peers.into_iter().map(address).collect());
     loop {
