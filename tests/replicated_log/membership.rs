@@ -232,7 +232,7 @@ async fn all_nodes_move_through_their_seeds_and_then_need_none() {
             assert!(cluster.logs[&node].read(Consistency::Stale).await.unwrap().0.contains(&kept));
         }
     }
-    for (node, address) in [(4, "host:1"), (1, ""), (1, "host")] {
+    for (node, address) in [(4, "host:1"), (1, ""), (1, "host"), (1, moved[1].1.as_str())] {
         cluster.logs[&1].set_address(NodeId(node), address, PATIENCE).await.unwrap_err();
     }
     cluster.close(1..=3).await;

@@ -96,7 +96,8 @@ impl<S: StateMachine> ReplicatedLog<S> {
     ///
     /// # Errors
     /// As [`change`](Self::change). The reason is [`ProposeError::Unsupported`] if the address is invalid, or a member
-    /// runs a version of this library before 0.6.
+    /// runs a version of this library before 0.6. It is [`ProposeError::AlreadyMember`] if another member has the
+    /// address, so two nodes swap theirs by way of a third.
     pub async fn set_address(
         &self,
         node: NodeId,
@@ -110,16 +111,16 @@ impl<S: StateMachine> ReplicatedLog<S> {
     fn check_change(&self, change: &Change) -> Result<(), ProposeError> {
         let Change::Add(new) = change else { return Ok(()) };
         let config = Arc::clone(&self.inner.core.borrow().config);
-        if change.sets_address() {
-            let is_supported = self.inner.reports.runtime_level(&config) >= ADDRESSES_LEVEL;
-            return is_supported.then_some(()).ok_or(ProposeError::Unsupported);
+        if change.sets_address() && self.inner.reports.runtime_level(&config) < ADDRESSES_LEVEL {
+            return Err(ProposeError::Unsupported);
         }
         // The server has its own rules for addresses.
         if self.directory.is_none() {
             return Ok(());
         }
-        identity::check_node(new.node.0, &new.peer)
-            .map_err(|_invalid| ProposeError::Unsupported)?;
+        if !change.sets_address() && identity::check_node(new.node.0, &new.peer).is_err() {
+            return Err(ProposeError::Unsupported);
+        }
         let mut members = config.voters.iter().chain(&config.learners).chain(&config.known);
         let is_taken = members.any(|member| member.node != new.node && member.peer == new.peer);
         if is_taken { Err(ProposeError::AlreadyMember) } else { Ok(()) }
