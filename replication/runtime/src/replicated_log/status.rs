@@ -10,7 +10,11 @@ use replication::Role;
 use tokio::time::timeout;
 
 use super::{RETRY_PAUSE, ReadError, ReplicatedLog};
-use crate::{CheckpointFailure, StateMachine, addresses::differences, peers::CoreStatus};
+use crate::{
+    CheckpointFailure, StateMachine,
+    addresses::differences,
+    peers::{CoreStatus, links::Cause, problems::NodeProblem},
+};
 
 /// The cluster as one node sees it.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -108,7 +112,12 @@ impl<S: StateMachine> ReplicatedLog<S> {
                     .filter(|_| !is_stopped)
                     .map(|report| core.commit.0.saturating_sub(report.applied)),
             });
-        let health = self.inner.reports.health(&core);
+        let view = self.inner.reports.voters(&core);
+        let health = view.health();
+        let certificate_expires = SystemTime::UNIX_EPOCH
+            .checked_add(Duration::from_secs(expires_s))
+            .filter(|_| expires_s > 0);
+        let refusal = || refusal(certificate_expires, &view.problems);
         let (mut voters, learners) = core.voters_and_learners();
         // Until a new disk has caught up, its log names the lost one.
         voters.retain(|node| *node != self.inner.me || core.role != Role::Learner);
@@ -138,11 +147,9 @@ impl<S: StateMachine> ReplicatedLog<S> {
             leads: core.leads(self.inner.me, applied),
             members: members.collect(),
             free_bytes: directory.map_or(0, |it| it.counters.free_bytes.load(Ordering::Relaxed)),
-            outage: outage(&core, is_stopped),
+            outage: outage(&core, is_stopped, refusal),
             is_level_held: self.inner.reports.newest_hold().is_held,
-            certificate_expires: SystemTime::UNIX_EPOCH
-                .checked_add(Duration::from_secs(expires_s))
-                .filter(|_| expires_s > 0),
+            certificate_expires,
         }
     }
 
@@ -178,7 +185,24 @@ impl<S: StateMachine> ReplicatedLog<S> {
     }
 }
 
-fn outage(core: &CoreStatus, is_stopped: bool) -> Option<String> {
+/// Describes the handshakes that fail. The peers may be running, so advice to start them would mislead.
+fn refusal(certificate_expires: Option<SystemTime>, problems: &[NodeProblem]) -> Option<String> {
+    let refused = problems.iter().filter(|problem| problem.cause == Cause::Refused);
+    let mut parts = Vec::from_iter(refused.map(|it| format!("{}: {}", it.detail, it.fix)));
+    if certificate_expires.is_some_and(|end| end < SystemTime::now()) {
+        parts.push(
+            "this node's certificate has expired: call `renew_node`, then `reload_identity`"
+                .to_owned(),
+        );
+    }
+    (!parts.is_empty()).then(|| parts.join("; "))
+}
+
+fn outage(
+    core: &CoreStatus,
+    is_stopped: bool,
+    refusal: impl Fn() -> Option<String>,
+) -> Option<String> {
     let is_new = core.config.voters.iter().all(|voter| voter.store.is_none());
     let text = match core.leader {
         _ if is_stopped => "this node has stopped",
@@ -189,7 +213,27 @@ fn outage(core: &CoreStatus, is_stopped: bool) -> Option<String> {
             "the cluster starts once all its founders run: their directories must come from one call of \
              `create_cluster` or `restore_cluster`"
         }
+        _ if core.down.is_some()
+            && let Some(text) = refusal() =>
+        {
+            return Some(text);
+        }
         _ => return core.outage().as_deref().map(str::to_owned),
     };
     Some(text.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_outage_names_a_refused_handshake_and_an_expired_certificate() {
+        let problem =
+            |cause| NodeProblem { node: 2, seen_by: 1, cause, detail: "link".into(), fix: "fix" };
+        let valid = Some(SystemTime::now() + Duration::from_hours(1));
+        assert_eq!(refusal(valid, &[problem(Cause::Host)]), None);
+        assert_eq!(refusal(valid, &[problem(Cause::Refused)]).unwrap(), "link: fix");
+        assert!(refusal(Some(SystemTime::UNIX_EPOCH), &[]).unwrap().contains("has expired"));
+    }
 }
