@@ -3,7 +3,8 @@
 use std::{collections::HashMap, thread, time::UNIX_EPOCH};
 
 use replicated_log::{
-    Applied, CheckpointError, Chunks, IndexSet, LogError, Sink, StateMachine, Unsupported, testing,
+    Applied, CheckpointError, Chunks, IndexSet, LogError, Marker, Sink, StateMachine, Unsupported,
+    testing,
 };
 use serde::{Deserialize, Serialize};
 
@@ -13,6 +14,8 @@ struct Sloppy {
     map: HashMap<u64, u64>,
     sum: u64,
     live: Vec<u64>,
+    last_us: u64,
+    counts_markers: bool,
     #[serde(skip)]
     forgotten: u64,
 }
@@ -34,10 +37,18 @@ impl StateMachine for Sloppy {
             b"clock" => self.sum = UNIX_EPOCH.elapsed().unwrap().as_secs(),
             b"field" => self.forgotten += 1,
             b"revive" => self.live.push(index - 1),
+            b"elapsed" => self.sum = time_us.checked_sub(self.last_us).unwrap(),
+            b"rate" => self.sum /= time_us.abs_diff(self.last_us),
+            b"markers" => self.counts_markers = true,
             b"panic" => panic!("a bug"),
             _ => return Err(Unsupported("a typo".to_owned())),
         }
+        self.last_us = time_us;
         Ok(Applied::new(self.forgotten))
+    }
+
+    fn pass(&mut self, _: u64, _: Marker) {
+        self.forgotten += u64::from(self.counts_markers);
     }
 
     fn write_checkpoint(&self, out: &mut Sink<'_>) -> Result<(), LogError> {
@@ -64,6 +75,9 @@ fn each_mistake_is_found_at_its_command() {
             ("field", 2, "the outcome, 1 and 0: look for a missing field"),
             ("revive", 1, "`live` has gained the index 2"),
             ("panic", 1, "panicked"),
+            ("elapsed", 1, "with falling times"),
+            ("rate", 1, "with equal times"),
+            ("markers", 2, "look for a missing field"),
             ("other", 1, "a typo"),
         ] {
             scope.spawn(move || {

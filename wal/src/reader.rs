@@ -210,6 +210,14 @@ impl Reader {
         }
     }
 
+    /// A few ascending indexes that include the last one of each segment. A checkpoint entry ends its segment, so this
+    /// finds those entries without a scan.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn segment_ends(&self) -> Vec<u64> {
+        self.shared.lock().positions.run_ends()
+    }
+
     /// First and last index; the last is one below the first when the log is empty.
     #[must_use]
     pub fn bounds(&self) -> (u64, u64) {

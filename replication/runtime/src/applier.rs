@@ -9,8 +9,10 @@
 //! - entries are applied only after they are committed, exactly once and in index order, starting after the initial
 //!   checkpoint;
 //! - the observer sees an entry after the state reflects it, and before its index or outcome is published;
+//! - a state on disk is flushed before it is cloned or unlocked, and is closed if a batch fails;
 //! - a thread that needs both locks takes the state before the progress.
 
+mod database;
 mod entry;
 mod observer;
 #[cfg(feature = "tokio")]
@@ -33,6 +35,7 @@ use replication::{CheckpointHeader, ProposeError};
 use tokio::sync::{oneshot, watch};
 use wal::{Entry, EntryKind, Reader};
 
+pub(crate) use self::entry::default_weight;
 pub use self::{
     entry::{AppliedEntry, apply_entry},
     observer::{Batch, Observer},
@@ -40,6 +43,7 @@ pub use self::{
 use crate::{
     StateMachine,
     clock::Clock,
+    database::Directory,
     error::StateError,
     history::History,
     peers::HASH_SAMPLES_MAX,
@@ -109,7 +113,7 @@ impl<S> Deref for StateGuard<'_, S> {
     type Target = S;
 
     fn deref(&self) -> &S {
-        &self.0.state
+        self.0.state.as_ref().expect("no guard is given out for a closed database")
     }
 }
 
@@ -117,7 +121,8 @@ impl<S> Deref for StateGuard<'_, S> {
 struct Current<S> {
     index: u64,
     level: u16,
-    state: S,
+    /// `None` once the database of a state on disk is closed.
+    state: Option<S>,
 }
 
 /// The state machine, and the proposals that wait for it.
@@ -132,6 +137,7 @@ pub struct Applier<S: StateMachine> {
     readers_served: Condvar,
     applied: watch::Sender<u64>,
     restored_level: u16,
+    directory: Directory,
     inline_entries_max: u64,
     reader: Reader,
     history: History,
@@ -200,14 +206,14 @@ impl<O> Progress<O> {
 impl<S: StateMachine> Applier<S> {
     /// Resumes from a checkpoint.
     pub fn new(
-        start: &Start<S>,
+        start: Start<S>,
         reader: Reader,
         history: History,
         clock: Arc<Clock>,
         observer: Arc<dyn Observer<S>>,
         tuning: &Tuning,
     ) -> Self {
-        let (state, index, times) = (start.state.clone(), start.at.index.0, start.state.times());
+        let (level, index, times) = (start.level(), start.at.index.0, start.state.times());
         let progress = Progress {
             commit: index,
             applied: index,
@@ -218,7 +224,7 @@ impl<S: StateMachine> Applier<S> {
             inline_from: Micros(0),
             waiting_readers: 0,
             responders: VecDeque::new(),
-            hash: state.hash().unwrap_or(0),
+            hash: start.state.hash().unwrap_or(0),
             hash_samples: VecDeque::new(),
             urgency: CheckpointUrgency {
                 last: index,
@@ -227,19 +233,26 @@ impl<S: StateMachine> Applier<S> {
             },
         };
         Self {
-            state: RwLock::new(Current { index, level: start.level(), state }),
+            state: RwLock::new(Current { index, level, state: Some(start.state) }),
             progress: Mutex::new(progress),
-            head: Mutex::new(start.head.clone()),
+            head: Mutex::new(start.head),
             committed: Condvar::new(),
             readers_served: Condvar::new(),
             restored_level: start.restored_level,
+            directory: start.directory,
             applied: watch::Sender::new(index),
-            inline_entries_max: tuning.inline_entries_max,
+            inline_entries_max: if S::IS_ON_DISK { 0 } else { tuning.inline_entries_max },
             reader,
             history,
             clock,
             observer,
         }
+    }
+
+    /// Continues the schedule of checkpoints, for a state that is not at one.
+    pub(crate) fn resume_schedule(&self, passed: CheckpointUrgency) {
+        let urgency = &mut self.progress().urgency;
+        (urgency.last, urgency.log_bytes) = (passed.last, passed.log_bytes);
     }
 
     /// Marks everything up to `index` as committed and readable. Each of `responders` receives its entry's outcome
@@ -350,13 +363,6 @@ impl<S: StateMachine> Applier<S> {
         self.progress().urgency
     }
 
-    /// Returns a clone of the state, with its index and feature level.
-    #[cfg(feature = "tokio")]
-    pub(crate) fn snapshot(&self) -> (u64, S, u16) {
-        let StateGuard(current) = self.state();
-        (current.index, current.state.clone(), current.level)
-    }
-
     /// Locks the state for reading.
     pub fn state(&self) -> StateGuard<'_, S> {
         StateGuard(self.state.read().unwrap_or_else(PoisonError::into_inner))
@@ -399,46 +405,17 @@ impl<S: StateMachine> Applier<S> {
         head: &mut CheckpointHeader,
         entries_per_time_check: usize,
     ) -> Result<usize, StateError> {
-        let entries = &entries[..entries.len().min(APPLY_ENTRIES_MAX)];
-        let mut results = Vec::with_capacity(entries.len());
-        let mut urgency = self.urgency();
-        let started = self.clock.monotonic();
-        for entry in entries {
-            let result = match apply_entry(&mut current.state, entry, self.restored_level) {
-                // The write lock is still held, so no reader sees the half-changed state.
-                Err(error @ StateError::Panicked { .. }) => self.observer.panicked(&error),
-                result => result?,
-            };
-            current.index = entry.index;
-            urgency.log_bytes += result.weight as u64;
-            results.push(result);
-            match entry.kind {
-                EntryKind::Command => {}
-                EntryKind::NoOp => head.record(entry),
-                EntryKind::Config => {
-                    head.record(entry);
-                    current.level = current.level.max(level_of(entry));
-                }
-                EntryKind::Checkpoint => {
-                    urgency =
-                        CheckpointUrgency { last: entry.index, ..CheckpointUrgency::default() };
-                    let at = EntryId { index: Index(entry.index), term: Term(entry.term) };
-                    self.history.queue_checkpoint(Start {
-                        at,
-                        state: current.state.clone(),
-                        head: head.clone(),
-                        restored_level: self.restored_level,
-                    });
-                }
-            }
-            if results.len().is_multiple_of(entries_per_time_check)
-                && self.clock.monotonic().since(started) > APPLY_TIME_MAX
-            {
-                break;
-            }
-        }
-        let times = current.state.times();
-        urgency.due_us = times.checkpoint_due_us;
+        let (started, mut urgency) = (self.clock.monotonic(), self.urgency());
+        let (entries_max, time_max) =
+            if S::IS_ON_DISK { database::BATCH_MAX } else { (APPLY_ENTRIES_MAX, APPLY_TIME_MAX) };
+        let is_late = |count: usize| {
+            count.is_multiple_of(entries_per_time_check)
+                && self.clock.monotonic().since(started) > time_max
+        };
+        let entries = &entries[..entries.len().min(entries_max)];
+        let mut results = self
+            .apply_until(&mut current, entries, head, &mut urgency, is_late)
+            .inspect_err(|error| self.on_failure(&mut current, error))?;
         let took = self.clock.monotonic().since(started);
         drop(current);
         if took > APPLY_TIME_MAX {
@@ -448,6 +425,58 @@ impl<S: StateMachine> Applier<S> {
         self.observer.applied(Batch { state: &self.state(), entries, results: &mut results, took });
         self.publish(results, urgency);
         Ok(entries.len())
+    }
+
+    fn apply_until(
+        &self,
+        Current { index, level, state }: &mut Current<S>,
+        entries: &[Entry],
+        head: &mut CheckpointHeader,
+        urgency: &mut CheckpointUrgency,
+        is_late: impl Fn(usize) -> bool,
+    ) -> Result<Vec<AppliedEntry<S>>, StateError> {
+        let state = state.as_mut().expect("nothing is applied after a failure");
+        let mut results = Vec::with_capacity(entries.len());
+        for entry in entries {
+            let result = apply_entry(state, entry, self.restored_level)?;
+            *index = entry.index;
+            urgency.log_bytes += result.weight as u64;
+            results.push(result);
+            match entry.kind {
+                EntryKind::Command => {}
+                EntryKind::NoOp => head.record(entry),
+                EntryKind::Config => {
+                    head.record(entry);
+                    *level = level_of(entry).max(*level);
+                }
+                EntryKind::Checkpoint => {
+                    *urgency =
+                        CheckpointUrgency { last: entry.index, ..CheckpointUrgency::default() };
+                    self.flush(state, entry.index)?;
+                    self.history.queue_checkpoint(Start {
+                        at: EntryId { index: Index(entry.index), term: Term(entry.term) },
+                        head: head.clone(),
+                        restored_level: self.restored_level,
+                        ..Start::new(state.clone())
+                    });
+                }
+            }
+            if is_late(results.len()) {
+                break;
+            }
+        }
+        self.flush(state, *index)?;
+        urgency.due_us = state.times().checkpoint_due_us;
+        Ok(results)
+    }
+
+    /// The write lock is still held, so no reader sees the half-changed state.
+    fn on_failure(&self, current: &mut Current<S>, error: &StateError) {
+        self.rebuild_after(error);
+        if let StateError::Panicked { .. } = error {
+            self.observer.panicked(error);
+        }
+        current.state.take_if(|_| S::IS_ON_DISK);
     }
 
     fn publish(&self, results: Vec<AppliedEntry<S>>, urgency: CheckpointUrgency) {

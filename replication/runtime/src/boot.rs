@@ -13,6 +13,7 @@ use crate::{
     applier::Applier,
     check::StateCheck,
     clock::Clock,
+    database::{self, Databases, Directories, Origin, Scratch},
     error::{StartError, StateError},
     file_error::FileError,
     history::History,
@@ -30,6 +31,8 @@ pub struct Disk {
     pub io: Arc<dyn Io>,
     pub log: Log,
     pub recovery: Recovery,
+    /// The place for the databases of a state on disk.
+    pub directories: Arc<dyn Directories>,
     setup: Arc<Setup>,
 }
 
@@ -42,6 +45,8 @@ pub struct Loaded<S> {
     /// The log's contents, once it continues the checkpoint.
     pub recovery: Recovery,
     pub start: Start<S>,
+    origin: Origin,
+    databases: Option<Arc<Databases>>,
     io: Arc<dyn Io>,
     lineage: Lineage,
     configs: Vec<(Index, ClusterConfig)>,
@@ -79,7 +84,16 @@ impl Disk {
                 expected: format!("node {node} of cluster {cluster:032x}"),
             }));
         }
-        Ok(Self { io, log, recovery, setup })
+        let directories = Arc::new(io.path(database::DIRECTORY));
+        Ok(Self { io, log, recovery, directories, setup })
+    }
+
+    /// Returns the databases, if the state is on disk.
+    pub(crate) fn databases(&self, is_on_disk: bool) -> Result<Option<Arc<Databases>>, wal::Error> {
+        let (io, directories) = (Arc::clone(&self.io), Arc::clone(&self.directories));
+        is_on_disk
+            .then(|| Databases::new(io, directories, self.recovery.epoch).map(Arc::new))
+            .transpose()
     }
 
     /// Opens the archive.
@@ -110,9 +124,20 @@ impl Disk {
         archive: Archive,
         initial: S,
     ) -> Result<Loaded<S>, StartError> {
-        let Self { io, log, recovery, setup } = self;
-        let start =
-            Start::read(&archive, recovery.first_index..=recovery.last.0, initial, setup.levels())?;
+        let databases = self.databases(S::IS_ON_DISK)?;
+        let Self { io, log, recovery, setup, .. } = self;
+        let (mut start, origin) = if S::IS_ON_DISK
+            && let Some(databases) = &databases
+        {
+            let store = Store { archive: archive.clone(), reader: log.reader() };
+            databases.open(&store, &recovery, initial, setup.levels())?
+        } else {
+            let held = recovery.first_index..=recovery.last.0;
+            (
+                Start::read(&archive, held, initial, setup.levels(), &Scratch::default())?,
+                Origin::Loaded,
+            )
+        };
         let (held, base) = (recovery.last.0, (start.at.index.0, start.at.term.0));
         let sole_voter_config = sole_voter_config(&setup, &recovery, &start);
         // A sole voter needs an intact log if no other node can repair it, or if the checkpoint is about to replace
@@ -140,7 +165,8 @@ impl Disk {
             index,
             reason: error.to_string(),
         })?;
-        Ok(Loaded { setup, log, archive, recovery, start, io, lineage, configs })
+        databases.iter().try_for_each(|it| it.adopt(&mut start.directory, &origin))?;
+        Ok(Loaded { setup, log, archive, recovery, start, origin, databases, io, lineage, configs })
     }
 }
 
@@ -207,7 +233,7 @@ impl<S: StateMachine> Loaded<S> {
         reports: Reports,
         observer: Arc<dyn Observer<S>>,
     ) -> (Shared<S>, Log) {
-        let Self { setup, log, archive, start, io, .. } = self;
+        let Self { setup, log, archive, start, origin, databases, io, .. } = self;
         let check = setup
             .check_memory
             .clone()
@@ -215,15 +241,17 @@ impl<S: StateMachine> Loaded<S> {
         let history = History::default();
         history.queue().checkpoint_bytes =
             archive.checkpoints().first().map_or(0, |checkpoint| checkpoint.bytes);
+        history.queue().databases = databases;
+        let urgency = history.queue_start(start.snapshot(), origin, &archive);
         let applier = Applier::new(
-            &start,
+            start,
             log.reader(),
             history.clone(),
             Arc::clone(&clock),
             observer,
             &setup.tuning,
         );
-        history.queue_start(start, &archive);
+        applier.resume_schedule(urgency);
         let store = Store { archive, reader: log.reader() };
         (
             Shared {

@@ -105,6 +105,8 @@ pub enum CheckError {
          `verify_checkpoints = false`, and otherwise report this bug"
     )]
     Crashed(u64),
+    #[error("a copy of the database cannot be written ({0}); check the disk and its free space")]
+    Database(String),
     #[error("the disk returns other bytes than were written; replace it")]
     Disk,
 }

@@ -9,13 +9,15 @@ use std::{
 };
 
 use bytes::Bytes;
-use election::{EntryId, Micros, NodeId, VoterId};
+use election::{EntryId, Index, Micros, NodeId, Term, VoterId};
 use replication::{Committed, Fork, TransferRequest, TransferResponse};
 use wal::{CheckpointId, CheckpointWriter, Entry, IndexSet, RottenPart, Store};
 
 use crate::{
     CheckpointFailure, Sink, StateMachine, Times,
+    applier::CheckpointUrgency,
     check::{CheckError, Encoding, Findings, difference},
+    database::{Databases, Origin, Scratch},
     error::StateError,
     peers::storage::{CheckReport, ComparisonReport, HistoryActivity},
     start::{Levels, Start},
@@ -23,6 +25,8 @@ use crate::{
 
 /// Maximum states queued for checkpointing. Erasing a dead entry needs two of them, however long the disk stays full.
 const STATES_MAX: usize = 4;
+/// The same for a state on disk, where each snapshot keeps old pages alive.
+const SNAPSHOTS_MAX: usize = 2;
 /// Maximum corrupt parts queued for repair.
 const CORRUPT_PARTS_MAX: usize = 64;
 
@@ -47,6 +51,10 @@ pub(crate) struct JobQueue {
     /// The state that the node has started from and its checkpoint, until the two have been compared.
     unchecked_start: Option<(Arc<dyn PendingCheckpoint>, CheckpointId)>,
     pub(crate) findings: Findings,
+    /// `None` for a state in memory.
+    pub(crate) databases: Option<Arc<Databases>>,
+    /// The last checkpoint entry that the state had passed when the node started.
+    pub(crate) passed_checkpoint: u64,
     /// The time at which to compact again without a new checkpoint.
     pub(crate) compact_at: Option<Micros>,
     pub(crate) is_compacting: bool,
@@ -78,7 +86,12 @@ pub(crate) trait PendingCheckpoint: Send + Sync {
     /// The number of bytes that `write` would write.
     fn measure(&self) -> Result<u64, wal::Error>;
     /// Loads a checkpoint as a restart would, and compares it with this state.
-    fn compare(&self, id: CheckpointId, read: ReadCheckpoint<'_>) -> Result<Encoding, CheckError>;
+    fn compare(
+        &self,
+        id: CheckpointId,
+        scratch: &Scratch,
+        read: ReadCheckpoint<'_>,
+    ) -> Result<Encoding, CheckError>;
     /// Compares this state with the checkpoint that it was loaded from.
     fn compare_encoding(&self, stored: CheckpointId) -> Result<Encoding, CheckError>;
     fn is_canonical(&self) -> bool;
@@ -105,12 +118,22 @@ impl<S: StateMachine> PendingCheckpoint for Start<S> {
         Ok(total)
     }
 
-    fn compare(&self, id: CheckpointId, read: ReadCheckpoint<'_>) -> Result<Encoding, CheckError> {
+    fn compare(
+        &self,
+        id: CheckpointId,
+        scratch: &Scratch,
+        read: ReadCheckpoint<'_>,
+    ) -> Result<Encoding, CheckError> {
         let loaded = match Self::load(
             id,
             Levels { restored: self.restored_level, supported: u16::MAX },
+            scratch,
             read,
         ) {
+            Err(StateError::LoaderPanicked { .. }) => return Err(CheckError::Panicked),
+            Err(StateError::Database { source, .. }) => {
+                return Err(CheckError::Database(source.to_string()));
+            }
             Err(
                 StateError::InvalidCheckpoint(reason) | StateError::UnreadableCheckpoint(reason),
             ) => Err(reason),
@@ -155,12 +178,48 @@ pub struct LiveEntries {
 }
 
 impl History {
-    /// Queues the state that the node starts from. Startup does not wait for its comparison with its checkpoint.
-    pub(crate) fn queue_start<S: StateMachine>(&self, start: Start<S>, archive: &wal::Archive) {
-        let source = start.source(archive);
+    /// Queues the state that the node starts from, and returns its distance from the last checkpoint entry. Startup does
+    /// not wait for the comparison of a state in memory with its checkpoint.
+    pub(crate) fn queue_start<S: StateMachine>(
+        &self,
+        mut start: Start<S>,
+        origin: Origin,
+        archive: &wal::Archive,
+    ) -> CheckpointUrgency {
+        let mut passed =
+            CheckpointUrgency { last: start.at.index.0, ..CheckpointUrgency::default() };
+        let compared = match origin {
+            Origin::Loaded => None,
+            Origin::Rebuilt(compared) => Some(compared),
+            // The archiver never writes its first state, but only completes the compaction for that checkpoint. With no
+            // live entries, a newer state does as well.
+            Origin::Reopened { checkpoint, head, urgency } => {
+                let at =
+                    checkpoint.map(|id| EntryId { term: Term(id.term), index: Index(id.index) });
+                (start.at, start.head, passed) = (at.unwrap_or_default(), head, urgency);
+                Some(Ok(Encoding::Same))
+            }
+        };
+        let (source, is_canonical) = (start.source(archive), start.is_canonical());
         self.queue_checkpoint(start);
         let mut queue = self.queue();
-        queue.unchecked_start = queue.states.front().cloned().zip(source);
+        queue.passed_checkpoint = passed.last;
+        match source.zip(compared) {
+            Some((id, compared)) => queue.findings.on_start(id, is_canonical, &compared),
+            None => queue.unchecked_start = queue.states.front().cloned().zip(source),
+        }
+        passed
+    }
+
+    /// The place for a checked copy of a state on disk.
+    pub(crate) fn scratch(&self) -> Scratch {
+        self.queue().databases.as_ref().map(|it| it.scratch.clone()).unwrap_or_default()
+    }
+
+    /// Makes the next start rebuild the database, if there is one.
+    pub(crate) fn distrust_database(&self) -> Result<(), wal::Error> {
+        let databases = self.queue().databases.clone();
+        databases.map_or(Ok(()), |databases| databases.unmark())
     }
 
     /// Fails if this node's state is known to be wrong. Until the state that it has started from is compared with its
@@ -171,11 +230,7 @@ impl History {
             let (compared, is_canonical) = (start.compare_encoding(id), start.is_canonical());
             let mut queue = self.queue();
             if queue.unchecked_start.take().is_some() {
-                queue.findings.on_checkpoint(id, is_canonical);
-                match compared {
-                    Ok(encoding) => queue.findings.on_load(id.index, encoding),
-                    Err(_) => queue.findings.on_lossy_start(id.index),
-                }
+                queue.findings.on_start(id, is_canonical, &compared);
             }
         }
         self.queue().findings.fault().map_or(Ok(()), |(_, error)| Err(error))
@@ -198,7 +253,7 @@ impl History {
         // Freeing a large state is slow, so it happens outside the lock, which the consensus thread takes too.
         let mut skipped = None;
         self.change(|queue| {
-            if queue.states.len() == STATES_MAX
+            if queue.states.len() == if S::IS_ON_DISK { SNAPSHOTS_MAX } else { STATES_MAX }
                 // The first state may be in progress. Of the rest, keep the newest, which drive erasure.
                 && let Some(older) = queue.states.remove(1)
             {
@@ -396,7 +451,7 @@ mod tests {
         let history = History::default();
         for index in 1..=9 {
             let mut state = Start::new(Weights);
-            state.at.index = election::Index(index);
+            state.at.index = Index(index);
             history.queue_checkpoint(state);
         }
         let waiting: Vec<u64> =

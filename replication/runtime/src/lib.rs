@@ -30,6 +30,8 @@ pub mod check;
 #[doc(hidden)]
 pub mod clock;
 #[doc(hidden)]
+pub mod database;
+#[doc(hidden)]
 pub mod error;
 #[doc(hidden)]
 pub mod history;

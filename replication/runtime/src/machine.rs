@@ -2,7 +2,7 @@
 
 mod checkpoint_io;
 
-use std::fmt;
+use std::{fmt, io, path::Path};
 
 use wal::IndexSet;
 
@@ -20,6 +20,13 @@ pub trait StateMachine: Clone + Send + Sync + 'static {
     /// A description of a command's effect, for the [`Observer`](crate::Observer). Use `()` if you have none.
     type Event: Send;
 
+    /// Whether the state is a database in [`Chunks::directory`], instead of a value in memory. The crate's section
+    /// [A state on disk](crate#a-state-on-disk) has the rules.
+    ///
+    /// Such a state implements [`flush`](Self::flush) and [`reopen`](Self::reopen), and has no [`live`](Self::live)
+    /// commands. Its clones are read-only snapshots as of the last `flush`, which other threads read meanwhile.
+    const IS_ON_DISK: bool = false;
+
     /// Applies a committed command. `time_us` is the leader's estimate of the time, in microseconds since 1970.
     ///
     /// # Errors
@@ -32,7 +39,8 @@ pub trait StateMachine: Clone + Send + Sync + 'static {
         command: &[u8],
     ) -> Result<Applied<Self>, Unsupported>;
 
-    /// Writes the whole state. This runs on a clone, on a background thread.
+    /// Writes the whole state, and not a reference to a file: other nodes and backups get only these bytes. This usually
+    /// runs on a clone, on a background thread.
     ///
     /// # Errors
     /// Any error from `out`, or a serializer's error as [`Sink::error`].
@@ -44,6 +52,29 @@ pub trait StateMachine: Clone + Send + Sync + 'static {
     /// # Errors
     /// Any error from `chunks`, or bytes that are not a state.
     fn read_checkpoint(chunks: Chunks<'_>, level: u16) -> Result<Self, CheckpointError>;
+
+    /// Ends a batch of a [state on disk](Self::IS_ON_DISK): commits its changes and `index` in one transaction. It is
+    /// also called after `read_checkpoint`, and may be called without changes, or with the same index again.
+    ///
+    /// A crash may lose the last batches, but not a part of one. To avoid a rebuild after a crash, sync in the first
+    /// call after `read_checkpoint` or [`Marker::Checkpoint`]. Dropping the state closes the database, which should sync
+    /// the flushed batches, and must discard any other changes.
+    ///
+    /// # Errors
+    /// An I/O error, also one that `apply` has saved. The node stops before any outcome of the batch is sent. Its next
+    /// start rebuilds the database, unless the error's kind is `StorageFull`.
+    fn flush(&mut self, _index: u64) -> io::Result<()> {
+        Ok(())
+    }
+
+    /// Opens the database that `read_checkpoint` has created in `directory`, and returns it with the index that `flush`
+    /// has stored. After `None`, for example for another schema, the node rebuilds it from a checkpoint and the log.
+    ///
+    /// # Errors
+    /// The database does not open. The node logs that, and rebuilds it.
+    fn reopen(_directory: &Path) -> io::Result<Option<(Self, u64)>> {
+        Ok(None)
+    }
 
     /// Names a part of the state in which `loaded` differs, or returns `None` if the two are the same.
     ///

@@ -393,8 +393,13 @@ impl<H: Host> Node<H> {
         }
         // While operations are in the overflow queue, log readers may miss an entry or see one that was
         // overwritten.
-        let readable_commit =
+        let mut readable_commit =
             if self.wal_queue.is_drained() { self.view.commit } else { self.notified_commit };
+        // A quorum need not include this node's fsync, but a database that is ahead of its log cannot be reopened.
+        if H::Machine::IS_ON_DISK {
+            readable_commit =
+                readable_commit.min(self.replica.watermark().held.index).max(self.notified_commit);
+        }
         if readable_commit > self.notified_commit || !self.committed.is_empty() {
             self.notified_commit = readable_commit;
             let oldest = self.proposals.oldest().map(|after| after.0);

@@ -100,7 +100,8 @@ impl<S: StateMachine> ReplicatedLog<S> {
         observer: Arc<dyn Observer<S>>,
     ) -> Result<Self, Error> {
         let counters = Arc::<Counters>::default();
-        let (setup, deployment, identity) = options.resolve(Arc::clone(&counters))?;
+        let (setup, deployment, identity) =
+            options.resolve(Arc::clone(&counters), S::IS_ON_DISK)?;
         let path = deployment.data_dir.clone();
         let directory = Directory {
             path: path.clone(),

@@ -1,6 +1,6 @@
 //! Loads the initial state from the newest readable checkpoint.
 
-use std::ops::RangeInclusive;
+use std::{iter, ops::RangeInclusive};
 
 use bytes::Bytes;
 use election::{EntryId, Index, Term};
@@ -8,9 +8,11 @@ use replication::{CheckpointHeader, ClusterConfig, read_chunks};
 use wal::{Archive, CheckpointId, Entry};
 
 use crate::{
-    CheckpointError, Chunks, StateMachine,
-    check::{CheckError, Encoding, compare_encoding},
+    CheckpointError, Chunks, Sink, StateMachine,
+    check::{CheckError, Encoding, catch_panic, compare_encoding, difference},
+    database::{Directory, Scratch},
     error::StateError,
+    file_error::chain,
 };
 
 /// A starting point for applying: a state and the log metadata up to it.
@@ -22,6 +24,8 @@ pub struct Start<S> {
     /// The configurations and the lineage up to that entry.
     pub head: CheckpointHeader,
     pub(crate) restored_level: u16,
+    /// The place of a state on disk. This field is dropped after the state.
+    pub(crate) directory: Directory,
 }
 
 /// The feature levels that a state can have.
@@ -52,10 +56,11 @@ impl<S: StateMachine> Start<S> {
         log: RangeInclusive<u64>,
         initial: S,
         levels: Levels,
+        scratch: &Scratch,
     ) -> Result<Self, StateError> {
         let mut failure = StateError::NoState;
         for id in archive.checkpoints_before(*log.start()) {
-            match Self::from_checkpoint(archive, id, levels) {
+            match Self::load(id, levels, scratch, reader(archive, id)) {
                 Ok(start) => {
                     tracing::info!(index = id.index, "checkpoint read");
                     return Ok(start);
@@ -76,12 +81,37 @@ impl<S: StateMachine> Start<S> {
             return Err(failure);
         }
         archive.drop_checkpoints()?;
-        Ok(Self::new(initial))
+        if S::IS_ON_DISK { Self::copy_of(&initial, scratch) } else { Ok(Self::new(initial)) }
+    }
+
+    /// Copies the initial state into a database.
+    fn copy_of(initial: &S, scratch: &Scratch) -> Result<Self, StateError> {
+        let invalid = |what| StateError::InvalidCheckpoint(format!("the initial state: {what}"));
+        let bytes = Sink::collect(initial).map_err(|error| invalid(chain(&error)))?;
+        let directory = scratch.create::<S>()?;
+        let state = read_state(&mut iter::once(Ok(bytes.clone())), 0, true, &directory, 0)?;
+        let is_lossy = initial.is_canonical(0) && Sink::collect(&state).ok() != Some(bytes);
+        match difference(initial, &state).or_else(|| is_lossy.then(|| "its bytes".to_owned())) {
+            Some(part) => Err(invalid(format!("its copy differs in {part}"))),
+            None => Ok(Self { directory, ..Self::new(state) }),
+        }
+    }
+
+    /// Returns a clone, which does not own the directory.
+    pub(crate) fn snapshot(&self) -> Self {
+        let (at, head, restored_level) = (self.at, self.head.clone(), self.restored_level);
+        Self { at, head, restored_level, ..Self::new(self.state.clone()) }
     }
 
     /// Starts before the first entry.
     pub fn new(state: S) -> Self {
-        Self { at: EntryId::default(), state, head: CheckpointHeader::default(), restored_level: 0 }
+        Self {
+            at: EntryId::default(),
+            state,
+            head: CheckpointHeader::default(),
+            restored_level: 0,
+            directory: Directory::default(),
+        }
     }
 
     pub(crate) fn level(&self) -> u16 {
@@ -114,50 +144,65 @@ impl<S: StateMachine> Start<S> {
         id: CheckpointId,
         levels: Levels,
     ) -> Result<Self, StateError> {
-        Self::load(id, levels, |offset, bytes_max| {
-            let read = archive.read_checkpoint(&id, offset, bytes_max);
-            read.map(Option::unwrap_or_default)
-        })
+        Self::load(id, levels, &Scratch::default(), reader(archive, id))
     }
 
-    /// Loads a checkpoint through `read`, as [`read_state`] does.
+    /// Loads a checkpoint. `read` returns its bytes from an offset, and no bytes at the end.
     pub(crate) fn load(
         id: CheckpointId,
         levels: Levels,
+        scratch: &Scratch,
         read: impl Fn(u64, usize) -> Result<Bytes, wal::Error> + Copy,
     ) -> Result<Self, StateError> {
-        let (head, state) = read_state(levels, read)?;
+        let (head, state_at) = read_header(read)?;
+        let level = head.configs.last().map_or(0, level_of).max(levels.restored);
+        let (mut chunks, directory) = (read_chunks(read, state_at), scratch.create::<S>()?);
         Ok(Self {
             at: EntryId { term: Term(id.term), index: Index(id.index) },
-            state,
+            state: read_state(&mut chunks, level, level <= levels.supported, &directory, id.index)?,
             head,
             restored_level: levels.restored,
+            directory,
         })
     }
 }
 
-/// Decodes a checkpoint. `read` returns its bytes from an offset, and no bytes at the end.
-///
-/// # Errors
-/// `read` fails, or the bytes are not a checkpoint that this version supports.
-fn read_state<S: StateMachine>(
-    levels: Levels,
-    read: impl Fn(u64, usize) -> Result<Bytes, wal::Error> + Copy,
-) -> Result<(CheckpointHeader, S), StateError> {
-    let (head, state_at) = CheckpointHeader::read(read)?
-        .map_err(|error| StateError::UnreadableCheckpoint(error.to_string()))?;
-    let level = head.configs.last().map_or(0, level_of).max(levels.restored);
-    match Chunks::load(&mut read_chunks(read, state_at), level) {
-        Ok(state) => Ok((head, state)),
-        Err(CheckpointError::Read(error)) => Err(error.into()),
-        // A newer version's values look malformed too.
-        Err(CheckpointError::Malformed(reason)) if level <= levels.supported => {
-            Err(StateError::InvalidCheckpoint(reason))
-        }
-        Err(CheckpointError::Malformed(reason) | CheckpointError::Unsupported(reason)) => {
-            Err(StateError::UnreadableCheckpoint(reason))
-        }
+pub(crate) fn reader(
+    archive: &Archive,
+    id: CheckpointId,
+) -> impl Fn(u64, usize) -> Result<Bytes, wal::Error> + Copy {
+    move |offset, bytes_max| {
+        Ok(archive.read_checkpoint(&id, offset, bytes_max)?.unwrap_or_default())
     }
+}
+
+/// Returns a checkpoint's header, and the offset of its state.
+pub(crate) fn read_header(
+    read: impl Fn(u64, usize) -> Result<Bytes, wal::Error>,
+) -> Result<(CheckpointHeader, u64), StateError> {
+    CheckpointHeader::read(read)?
+        .map_err(|error| StateError::UnreadableCheckpoint(error.to_string()))
+}
+
+fn read_state<S: StateMachine>(
+    chunks: &mut dyn Iterator<Item = Result<Bytes, wal::Error>>,
+    level: u16,
+    is_level_supported: bool,
+    directory: &Directory,
+    index: u64,
+) -> Result<S, StateError> {
+    let loaded = catch_panic(|| Chunks::load(chunks, level, &directory.path, index));
+    loaded.or(Err(StateError::LoaderPanicked { index }))?.map_err(|error| match error {
+        CheckpointError::Read(error) => error.into(),
+        CheckpointError::Database(error) => directory.error(error),
+        // A newer version's values look malformed too.
+        CheckpointError::Malformed(reason) if is_level_supported => {
+            StateError::InvalidCheckpoint(reason)
+        }
+        CheckpointError::Malformed(reason) | CheckpointError::Unsupported(reason) => {
+            StateError::UnreadableCheckpoint(reason)
+        }
+    })
 }
 
 /// Returns the feature level of a configuration entry. A version that cannot decode it has already halted.

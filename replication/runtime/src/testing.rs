@@ -1,22 +1,18 @@
 //! Finds a state machine's mistakes in a unit test, without a cluster.
 
+mod subject;
+
 use std::{fmt, thread, time::Duration};
 
-use bytes::Bytes;
 use replication::LINEAGE_LEVEL;
 
-use crate::{
-    Chunks, IndexSet, Marker, Sink, StateMachine, Times,
-    check::{catch_panic, difference},
-    file_error::chain,
-};
+use self::subject::{Subject, encode, lost_in_checkpoint};
+use crate::{IndexSet, Marker, StateMachine, Times, check::catch_panic};
 
 /// The time of the first command, which is the start of 2026. Each is a second after the previous one.
 const START_US: u64 = 1_767_225_600_000_000;
 /// The pause between the two runs, in which even a clock of whole seconds moves.
 const PAUSE: Duration = Duration::from_secs(1);
-/// Chunks are this small, so that a loader fails if it expects them to end where the writes did.
-const CHUNK_BYTES: usize = 7;
 const SHOWN_BYTES_MAX: usize = 80;
 
 /// A mistake in a state machine. Its `Debug` form is its text, so that `unwrap` prints it readably.
@@ -45,7 +41,11 @@ struct Observed<O> {
 /// [`difference`](StateMachine::difference), or a missing field shows only once it changes an outcome.
 ///
 /// The first command has index 2, and [`time_us`] returns the time of each. Assert on the final state, to be sure that
-/// the commands were not all refused.
+/// the commands were not all refused. Further runs have other indexes, times that fall or stay equal, and a
+/// [`Marker::NoOp`] or [`Marker::Checkpoint`] after each command.
+///
+/// A [state on disk](StateMachine::IS_ON_DISK) is also reopened in the middle of each command, and its clones must not
+/// change. Its copies are in the temporary directory. The result is then a clone whose files are already unlinked.
 ///
 /// # Errors
 /// The first mistake, with its command.
@@ -76,51 +76,115 @@ where
     S: StateMachine<Outcome: PartialEq + fmt::Debug>,
 {
     let commands = Vec::from_iter(commands);
-    let commands = commands.iter().map(|command| Some(command.as_ref()));
-    let steps = (1..).zip([None].into_iter().chain(commands)).map(|(index, command)| Step {
-        index,
-        command,
-        level,
-    });
-    let (mut later, mut reloaded, mut first) = (initial.clone(), initial.clone(), initial);
-    let expected = steps.clone().map(|step| step.blame::<S, _>(|| step.observe(&mut first)));
-    let expected = expected.collect::<Result<Vec<_>, _>>()?;
-    #[expect(clippy::disallowed_methods, reason = "real time must pass")]
-    thread::sleep(PAUSE);
-    let mut live = IndexSet::default();
-    for (step, expected) in steps.zip(expected) {
-        step.blame::<S, _>(|| {
-            expected.compare(&step.observe(&mut later)?).map_err(|part| {
-                format!("two runs differ in {part}: look for a clock, a random value, a `HashMap`, or data that clones share")
-            })?;
-            expected.compare(&step.observe(&mut reloaded)?).map_err(lost_in_checkpoint)?;
-            reloaded = reload(&reloaded, level)?;
-            let revived = expected.live.range(0, u64::MAX).find(|index| *index != step.index && !live.contains(*index));
-            revived.map_or(Ok(()), |index| Err(format!("`live` has gained the index {index}, which may already be erased")))
-        })?;
-        live = expected.live;
+    let commands = Vec::from_iter(commands.iter().map(AsRef::as_ref));
+    let falling = |position| START_US.saturating_sub(position * 1_000_000);
+    let mut state = None;
+    for run in [
+        Run { level, time_us, marker: None, name: "" },
+        Run {
+            level,
+            time_us: falling,
+            marker: Some(Marker::NoOp),
+            name: " with falling times and `NoOp`",
+        },
+        Run {
+            level,
+            time_us: |_| START_US,
+            marker: Some(Marker::Checkpoint),
+            name: " with equal times and `Checkpoint`",
+        },
+    ] {
+        state.get_or_insert(run.check(&initial, &commands)?);
     }
-    Ok(first)
+    Ok(state.unwrap_or(initial))
 }
 
-/// A command, or the entry before the first one, which sets the level.
-struct Step<'a> {
-    index: u64,
-    command: Option<&'a [u8]>,
+/// One way to turn the commands into a log.
+struct Run {
     level: u16,
+    time_us: fn(u64) -> u64,
+    /// The entry after each command, and before the first.
+    marker: Option<Marker>,
+    name: &'static str,
+}
+
+impl Run {
+    fn check<S>(&self, initial: &S, commands: &[&[u8]]) -> Result<S, Mistake>
+    where
+        S: StateMachine<Outcome: PartialEq + fmt::Debug>,
+    {
+        let steps = self.steps(commands);
+        let copy = || steps[0].blame::<S, _>(|| Subject::new(initial));
+        let (mut later, mut reloaded, mut first) = (copy()?, copy()?, copy()?);
+        let expected =
+            steps.iter().map(|step| step.blame::<S, _>(|| step.observe(&mut first.state)));
+        let expected = expected.collect::<Result<Vec<_>, _>>()?;
+        if self.marker.is_none() {
+            #[expect(clippy::disallowed_methods, reason = "real time must pass")]
+            thread::sleep(PAUSE);
+        }
+        let mut live = IndexSet::default();
+        for (step, expected) in steps.iter().zip(expected) {
+            if S::IS_ON_DISK {
+                later =
+                    step.blame::<S, _>(|| later.reopen(step.index - 1, |it| drop(step.apply(it))))?;
+            }
+            step.blame::<S, _>(|| {
+                expected.compare(&step.observe(&mut later.state)?).map_err(|part| {
+                    format!("two runs differ in {part}: look for a clock, a random value, a `HashMap`, or data that clones share")
+                })?;
+                expected.compare(&step.observe(&mut reloaded.state)?).map_err(|it| lost_in_checkpoint(&it))?;
+                reloaded = Subject::reload(&reloaded.state, self.level, step.index)?;
+                let revived = expected.live.range(0, u64::MAX).find(|index| *index != step.index && !live.contains(*index));
+                revived.map_or(Ok(()), |index| Err(format!("`live` has gained the index {index}, which may already be erased")))
+            })?;
+            live = expected.live;
+        }
+        Ok(if S::IS_ON_DISK { first.state.clone() } else { first.state })
+    }
+
+    fn steps<'a>(&'a self, commands: &[&'a [u8]]) -> Vec<Step<'a>> {
+        let mut entries = Vec::new();
+        for command in [None].into_iter().chain(commands.iter().copied().enumerate().map(Some)) {
+            entries.push((command, command.is_none().then_some(Marker::Level(self.level))));
+            entries.extend(self.marker.map(|marker| (command, Some(marker))));
+        }
+        let step = |(index, (command, marker))| Step { run: self, index, command, marker };
+        (1..).zip(entries).map(step).collect()
+    }
+}
+
+/// One entry: a marker, or else a command.
+struct Step<'a> {
+    run: &'a Run,
+    index: u64,
+    /// The last command up to here, and its position.
+    command: Option<(usize, &'a [u8])>,
+    marker: Option<Marker>,
 }
 
 impl Step<'_> {
+    fn apply<S: StateMachine>(&self, state: &mut S) -> Result<Option<S::Outcome>, String> {
+        let (None, Some((position, bytes))) = (self.marker, self.command) else {
+            self.marker.into_iter().for_each(|marker| state.pass(self.index, marker));
+            return Ok(None);
+        };
+        let applied = state.apply(self.index, (self.run.time_us)(position as u64), bytes);
+        applied
+            .map(|it| Some(it.outcome))
+            .map_err(|error| format!("it is unsupported, which stops every node: {error}"))
+    }
+
     fn observe<S: StateMachine>(&self, state: &mut S) -> Result<Observed<S::Outcome>, String> {
-        if self.command.is_none() {
-            state.pass(self.index, Marker::Level(self.level));
+        let snapshot = S::IS_ON_DISK.then(|| (state.clone(), encode(state)));
+        let outcome = self.apply(state)?;
+        if let Some((snapshot, before)) = snapshot {
+            state.flush(self.index).map_err(|error| format!("`flush` fails: {error}"))?;
+            if encode(&snapshot)? != before? {
+                return Err("a clone is no snapshot of the state at the time of `clone`".to_owned());
+            }
         }
-        let applied =
-            self.command.map(|bytes| state.apply(self.index, time_us(self.index - 2), bytes));
-        let applied = applied
-            .transpose()
-            .map_err(|error| format!("it is unsupported, which stops every node: {error}"))?;
-        let (outcome, checksum) = (applied.map(|it| it.outcome), crc32fast::hash(&encode(state)?));
+        let checksum = crc32fast::hash(&encode(state)?);
         Ok(Observed {
             outcome,
             hash: state.hash(),
@@ -135,23 +199,19 @@ impl Step<'_> {
         &self,
         work: impl FnOnce() -> Result<T, String>,
     ) -> Result<T, Mistake> {
-        catch_panic(work)
-            .unwrap_or_else(|_panic| Err("the state machine panicked".to_owned()))
-            .map_err(|problem| {
-                let command =
-                    self.index.checked_sub(2).and_then(|position| usize::try_from(position).ok());
-                let text = match command.zip(self.command) {
-                    Some((position, bytes)) => {
-                        let shown = bytes[..bytes.len().min(SHOWN_BYTES_MAX)].escape_ascii();
-                        format!(
-                            "command {position} ({}, \"{shown}\"): {problem}",
-                            S::describe(bytes)
-                        )
-                    }
-                    None => format!("the initial state: {problem}"),
-                };
-                Mistake { command, text }
-            })
+        let done =
+            catch_panic(work).unwrap_or_else(|_panic| Err("the state machine panicked".to_owned()));
+        done.map_err(|problem| {
+            let place = match self.command {
+                Some((position, bytes)) => {
+                    let shown = bytes[..bytes.len().min(SHOWN_BYTES_MAX)].escape_ascii();
+                    format!("command {position} ({}, \"{shown}\")", S::describe(bytes))
+                }
+                None => "the initial state".to_owned(),
+            };
+            let text = format!("{place}{}: {problem}", self.run.name);
+            Mistake { command: self.command.map(|(position, _)| position), text }
+        })
     }
 }
 
@@ -170,33 +230,6 @@ impl<O: PartialEq + fmt::Debug> Observed<O> {
         ];
         parts.into_iter().find(|part| part.0).map_or(Ok(()), |part| Err(part.1.to_owned()))
     }
-}
-
-fn encode(state: &impl StateMachine) -> Result<Vec<u8>, String> {
-    let mut bytes = Vec::new();
-    let written = Sink::fill(state, &mut |more| {
-        bytes.extend_from_slice(more);
-        Ok(())
-    });
-    written.map(|()| bytes).map_err(|error| chain(&error))
-}
-
-fn reload<S: StateMachine>(state: &S, level: u16) -> Result<S, String> {
-    let bytes = Bytes::from(encode(state)?);
-    let loaded =
-        Chunks::load(&mut bytes.chunks(CHUNK_BYTES).map(|chunk| Ok(bytes.slice_ref(chunk))), level);
-    let loaded: S = loaded.map_err(|error| format!("the checkpoint does not load: {error}"))?;
-    match difference(state, &loaded) {
-        Some(part) => Err(lost_in_checkpoint(part)),
-        None if encode(&loaded)? != bytes => Err(lost_in_checkpoint("the checkpoint's bytes")),
-        None => Ok(loaded),
-    }
-}
-
-fn lost_in_checkpoint(part: impl fmt::Display) -> String {
-    format!(
-        "a state that was loaded from its checkpoint differs in {part}: look for a missing field, or a `HashMap`"
-    )
 }
 
 impl fmt::Debug for Mistake {

@@ -57,6 +57,7 @@ use self::{
     watermark_writer::WatermarkWriter,
 };
 pub(crate) use self::{
+    disk_space::DatabaseSpace,
     open::{Booted, Opened},
     tasks::Ended,
 };
@@ -241,7 +242,13 @@ impl<S: StateMachine> Running<S> {
         // The send fails only if the node has already exited.
         drop(self.requests.send(Request::Stop).await);
         self.shared.applier.stop();
-        self.tasks.join().await
+        let joined = self.tasks.join().await;
+        // Handles may outlive the node, but the next start needs the database.
+        if S::IS_ON_DISK {
+            drop(std::mem::take(&mut self.shared.history.queue().states));
+            self.shared.applier.close_database();
+        }
+        joined
     }
 }
 

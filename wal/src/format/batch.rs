@@ -245,14 +245,14 @@ impl Record {
             Self::TruncateAfter(index) => other(TYPE_TRUNCATE_AFTER, *index, 0, &[]),
             Self::Bind { node, store } => other(TYPE_BIND, 0, 0, &encode_vote(*node, *store)),
             Self::Faulty(range) => {
-                other(TYPE_FAULTY, range.first, range.term_min, &encode_faulty(range))
+                other(TYPE_FAULTY, range.first, range.term_min, &encode_faulty(range));
             }
             Self::Settled => other(TYPE_SETTLED, 0, 0, &[]),
             Self::Entry(entry) => {
-                FrameHead::of(TYPE_ENTRY, entry).encode(&entry.payload, buffer, seed, offset)
+                FrameHead::of(TYPE_ENTRY, entry).encode(&entry.payload, buffer, seed, offset);
             }
             Self::Repaired(entry) => {
-                FrameHead::of(TYPE_REPAIRED, entry).encode(&entry.payload, buffer, seed, offset)
+                FrameHead::of(TYPE_REPAIRED, entry).encode(&entry.payload, buffer, seed, offset);
             }
         }
     }

@@ -92,6 +92,11 @@ pub(crate) struct Positions {
 }
 
 impl Positions {
+    /// The last index of each run, ascending.
+    pub(crate) fn run_ends(&self) -> Vec<u64> {
+        self.runs.iter().map(|run| run.last).collect()
+    }
+
     /// Records the positions of the next entries, which start at `first`. There may be a gap before them.
     pub(crate) fn extend(&mut self, segment: &Arc<Segment>, first: u64, offsets: &[u64]) {
         if let Some(run) = self.runs.last_mut() {

@@ -48,7 +48,7 @@ pub(crate) fn fold(
     start.at.index = election::Index(start.state.applied());
     let observer = Arc::clone(&publisher);
     let applier = Applier::new(
-        &start,
+        start,
         reader,
         History::default(),
         clock.log_clock(),

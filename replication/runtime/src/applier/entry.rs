@@ -57,12 +57,16 @@ pub fn apply_entry<S: StateMachine>(
     }
 }
 
+pub(crate) fn default_weight(entry: &Entry) -> usize {
+    (entry.payload.len() + ENTRY_OVERHEAD_BYTES).max(WEIGHT_MIN)
+}
+
 fn apply<S: StateMachine>(
     state: &mut S,
     entry: &Entry,
     level_min: u16,
 ) -> Result<AppliedEntry<S>, Unsupported> {
-    let size = entry.payload.len() + ENTRY_OVERHEAD_BYTES;
+    let size = default_weight(entry);
     let marker = match entry.kind {
         EntryKind::NoOp => Marker::NoOp,
         EntryKind::Config => Marker::Level(level_of(entry).max(level_min)),
@@ -77,12 +81,7 @@ fn apply<S: StateMachine>(
         }
     };
     state.pass(entry.index, marker);
-    Ok(AppliedEntry {
-        outcome: None,
-        event: None,
-        hash: state.hash(),
-        weight: size.max(WEIGHT_MIN),
-    })
+    Ok(AppliedEntry { outcome: None, event: None, hash: state.hash(), weight: size })
 }
 
 #[cfg(test)]

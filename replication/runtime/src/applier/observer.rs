@@ -9,7 +9,8 @@ use super::AppliedEntry;
 use crate::StateMachine;
 
 /// Receives every applied entry on this node, in order. After a restart it receives the entries after the newest
-/// checkpoint again. Its methods can run on the thread that sends heartbeats, so they must not block.
+/// checkpoint again, or for a state on disk those after its stored index.
+/// Its methods can run on the thread that sends heartbeats, so they must not block.
 pub trait Observer<S: StateMachine>: Send + Sync + 'static {
     /// Receives a batch before its proposers get their outcomes.
     fn applied(&self, batch: Batch<'_, S>);

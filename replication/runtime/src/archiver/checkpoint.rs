@@ -45,10 +45,12 @@ impl Checkpoints {
     pub(super) fn new(context: &Context) -> Self {
         let loaded = context.history.queue().states.front().map_or(0, |state| state.at().index.0);
         let is_behind = context.check.as_ref().is_some_and(|check| check.is_behind());
+        // A reopened database may have passed checkpoints that a crash has kept from being written.
+        let handled = context.history.queue().passed_checkpoint;
         Self {
             loaded,
-            handled: loaded,
-            owed: if is_behind { CHECKPOINTS_PER_ERASURE } else { 0 },
+            handled,
+            owed: if is_behind || handled > loaded { CHECKPOINTS_PER_ERASURE } else { 0 },
             retry_at: Micros(0),
             backoff: context.tuning.check_backoff.0,
             request_at: None,
@@ -83,7 +85,7 @@ impl Worker {
             self.plan_compaction(state).await?;
         }
         let Checkpoints { handled, request_at, owed, retry_at, .. } = &mut self.checkpoints;
-        (*handled, *request_at) = (index, (*owed > 0).then_some(*retry_at));
+        (*handled, *request_at) = (index.max(*handled), (*owed > 0).then_some(*retry_at));
         self.context.history.queue().states.pop_front();
         Ok(())
     }
@@ -135,6 +137,9 @@ impl Worker {
                 Work::Checkpoint(checkpoint)
             }
             Err(error) => {
+                if matches!(error, CheckError::Unwritable(_)) {
+                    self.context.history.distrust_database()?;
+                }
                 self.record_failure(index, &error);
                 Work::CheckFailed
             }
@@ -178,16 +183,27 @@ impl Worker {
         let Some(check) = &self.context.check else { return Ok(Ok(())) };
         // The application's loader may turn an error of the disk into one of its own, so the real one is kept here.
         let disk_error = Cell::new(None);
+        let read = |offset, bytes_max| {
+            // Copying a database can take an hour, for which closing the node must not wait.
+            let is_cancelled = self.context.is_on_disk && self.context.is_stopping();
+            if is_cancelled { Err(wal::Error::Poisoned) } else { file.read(offset, bytes_max) }
+        };
         let checked = check.run(file.id().bytes, |watch| {
-            let encoding = state.compare(file.id(), &|offset, bytes_max| {
-                let chunk =
-                    file.read(offset, bytes_max).map_err(|error| disk_error.set(Some(error)));
-                chunk.ok().filter(|chunk| watch.admits(chunk.len())).ok_or_else(|| wal::Error::Io {
-                    action: "load",
-                    path: PathBuf::from("the new checkpoint"),
-                    source: ErrorKind::Other.into(),
-                })
-            })?;
+            let encoding = state.compare(
+                file.id(),
+                &self.context.history.scratch(),
+                &|offset, bytes_max| {
+                    let chunk =
+                        read(offset, bytes_max).map_err(|error| disk_error.set(Some(error)));
+                    chunk.ok().filter(|chunk| watch.admits(chunk.len())).ok_or_else(|| {
+                        wal::Error::Io {
+                            action: "load",
+                            path: PathBuf::from("the new checkpoint"),
+                            source: ErrorKind::Other.into(),
+                        }
+                    })
+                },
+            )?;
             self.context.history.queue().findings.on_load(file.id().index, encoding);
             Ok(())
         });

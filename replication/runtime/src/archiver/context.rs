@@ -7,14 +7,15 @@ use replication::Transfer;
 
 use super::{ArchiverHost, Step};
 use crate::{
-    CheckpointFailure, StateMachine,
+    CheckpointFailure, IndexSet, StateMachine,
     check::StateCheck,
     clock::Clock,
+    database::Scratch,
     error::StateError,
     history::History,
     peers::Reports,
     setup::{Setup, Tuning},
-    start::{Levels, Start},
+    start::{Levels, Start, read_header},
 };
 
 /// The values that pass between a paused job and the caller of [`Archiver::step`](super::Archiver::step).
@@ -32,6 +33,7 @@ pub(super) struct Context {
     pub(super) host: Box<dyn ArchiverHost>,
     pub(super) tuning: Tuning,
     pub(super) check: Option<Arc<StateCheck>>,
+    pub(super) is_on_disk: bool,
     clock: Arc<Clock>,
     levels: Levels,
     scan: fn(&mut Transfer, Levels) -> Result<Option<CheckpointFailure>, StateError>,
@@ -47,9 +49,13 @@ impl Context {
     ) -> Self {
         let scan = |transfer: &mut Transfer, levels| {
             let Some(id) = transfer.checkpoint_id() else { return Ok(None) };
-            let received = Start::<S>::load(id, levels, |offset, bytes_max| {
-                transfer.checkpoint(offset, bytes_max)
-            })?;
+            let read = |offset, bytes_max| transfer.checkpoint(offset, bytes_max);
+            // It has no live entries, and the restart compares it when it builds the database.
+            if S::IS_ON_DISK {
+                transfer.scanned(&read_header(read)?.0, IndexSet::default());
+                return Ok(None);
+            }
+            let received = Start::<S>::load(id, levels, &Scratch::default(), read)?;
             if let Err(error) = received.compare_with(id) {
                 return Ok(Some(CheckpointFailure::new(id.index, &error)));
             }
@@ -64,6 +70,7 @@ impl Context {
             host,
             tuning: setup.tuning,
             check: None,
+            is_on_disk: S::IS_ON_DISK,
             clock,
             levels: setup.levels(),
             scan,
@@ -84,6 +91,7 @@ impl Context {
         &self,
         transfer: &mut Transfer,
     ) -> Result<Option<CheckpointFailure>, StateError> {
+        self.history.distrust_database()?;
         let mut scan = || (self.scan)(transfer, self.levels);
         if let Some(check) = &self.check { check.exclusively(scan) } else { scan() }
     }

@@ -70,6 +70,7 @@ impl Archiver {
 }
 
 async fn resync(context: Context, disk: Disk) -> Result<Step, StateError> {
+    context.history.queue().databases = disk.databases(context.is_on_disk)?;
     let reader = disk.log.reader();
     let (mut peer, mut store) = (None, None);
     while let Some(source) = find_source(&context, peer, reader.bounds().0).await {

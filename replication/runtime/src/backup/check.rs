@@ -12,8 +12,9 @@ use std::{
 
 use super::CHUNK_BYTES;
 use crate::{
-    Chunks, Sink, StateMachine,
+    CheckpointError, Chunks, Sink, StateMachine,
     check::{CheckError, Digest, StateCheck, difference},
+    database::Scratch,
     file_error::chain,
     history::History,
 };
@@ -44,7 +45,7 @@ pub fn check_state(
     }
     let Some(check) = check else { return Verdict::Unchecked };
     let checked = check.run(history.checkpoint_bytes(), |watch| {
-        compare_reloaded(state, level, |bytes| watch.admits(bytes))
+        compare_reloaded(state, level, &history.scratch(), |bytes| watch.admits(bytes))
     });
     checked.map_or_else(Verdict::Failed, |()| Verdict::Loads)
 }
@@ -53,16 +54,21 @@ pub fn check_state(
 pub(crate) fn compare_reloaded<S: StateMachine>(
     state: &S,
     level: u16,
+    scratch: &Scratch,
     admits: impl Fn(usize) -> bool,
 ) -> Result<(), CheckError> {
+    let directory = scratch.create::<S>().map_err(|error| CheckError::Database(chain(&error)))?;
     let mut written = Digest::default();
     let loaded = with_chunks(state, |chunks| {
         let chunks = chunks.take_while(|chunk| admits(chunk.len()));
         let mut chunks =
             chunks.inspect(|chunk| written.update(chunk)).map(|chunk| Ok(chunk.into()));
         // The chunks that a loader leaves unread count too.
-        Chunks::load(&mut chunks, level).inspect(|_| chunks.for_each(drop))
+        Chunks::load(&mut chunks, level, &directory.path, 0).inspect(|_| chunks.for_each(drop))
     })?;
+    if let Err(CheckpointError::Database(error)) = loaded {
+        return Err(CheckError::Database(error.to_string()));
+    }
     let loaded = loaded.map_err(|error| CheckError::Unloadable(error.to_string()))?;
     difference(state, &loaded).map_or(Ok(()), |part| Err(CheckError::Differs(part)))?;
     Digest::default().compare(&loaded, level, written.finish()).map(drop)

@@ -29,7 +29,7 @@ pub fn import(
     disk: &Disk,
     archive: &Archive,
     origin: &str,
-    read: impl FnOnce(&Path) -> Result<Option<Seed>, FileError>,
+    read: impl FnOnce(&Path) -> Result<Option<Seed>, StartError>,
 ) -> Result<(), StartError> {
     if disk.recovery.last.0 == 0 && archive.checkpoints().is_empty() {
         tracing::info!("importing the backup");

@@ -6,6 +6,7 @@ use wal::{Archive, Damage, Entry, FaultyKind, Io, Log, Options, Overlay, Recover
 
 use crate::{
     StateMachine,
+    database::Scratch,
     error::StateError,
     start::{Levels, Start},
 };
@@ -45,6 +46,7 @@ impl StoppedLog {
             self.recovery.first_index..=self.recovery.last.0,
             initial,
             levels,
+            &Scratch::default(),
         )
     }
 

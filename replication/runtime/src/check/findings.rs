@@ -32,7 +32,21 @@ impl Findings {
         self.checkpoints.truncate(CHECKSUMS_MAX);
     }
 
-    pub(crate) fn on_lossy_start(&mut self, index: u64) {
+    /// Records the comparison of the state that the node has started from with its checkpoint.
+    pub(crate) fn on_start(
+        &mut self,
+        id: CheckpointId,
+        is_canonical: bool,
+        compared: &Result<Encoding, CheckError>,
+    ) {
+        self.on_checkpoint(id, is_canonical);
+        match compared {
+            Ok(encoding) => self.on_load(id.index, *encoding),
+            Err(_) => self.on_lossy_start(id.index),
+        }
+    }
+
+    fn on_lossy_start(&mut self, index: u64) {
         self.lossy_start = Some(index);
         tracing::error!(
             index,

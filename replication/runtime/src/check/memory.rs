@@ -13,11 +13,16 @@ const HEADROOM_PER_BYTE: u64 = 16;
 /// The least memory that a byte takes while it is loaded, because a loader may collect all bytes before it decodes any.
 const MEMORY_PER_BYTE_MIN: u64 = 2;
 
-/// The memory of a host.
+/// The memory of a host, or for a state on disk its free disk space.
 pub trait Memory: fmt::Debug + Send + Sync {
     /// The bytes that this process can still allocate, if that is known.
     fn available(&self) -> Option<u64> {
         None
+    }
+
+    /// The error for a copy that does not fit.
+    fn shortage(&self, needed: u64, available: u64) -> CheckError {
+        CheckError::NoMemory { needed, available }
     }
 
     /// Returns the memory of a dropped copy to the operating system.
@@ -71,6 +76,6 @@ impl<'a> MemoryWatch<'a> {
     }
 
     pub(super) fn shortage(&self) -> Option<CheckError> {
-        Some(CheckError::NoMemory { needed: self.needed.get()?, available: self.available_before })
+        Some(self.memory.shortage(self.needed.get()?, self.available_before))
     }
 }

@@ -1,5 +1,7 @@
 //! Errors in rebuilding the state from the log, history and checkpoints.
 
+use std::{io, path::PathBuf};
+
 /// A fatal error in building the state. The node must not respond to anything after one.
 #[derive(Debug, thiserror::Error)]
 pub enum StateError {
@@ -33,6 +35,26 @@ pub enum StateError {
         "a checkpoint fails validation ({0}): keep the data directory, and report this as a bug"
     )]
     InvalidCheckpoint(String),
+    /// A bug in the loader.
+    #[error(
+        "the state machine panicked while it loaded the checkpoint at index {index}; no data was changed. Run a version \
+         that fixes the bug"
+    )]
+    LoaderPanicked {
+        /// The checkpoint's index.
+        index: u64,
+    },
+    /// The database of a state on disk cannot be read or written.
+    #[error(
+        "the database in {} has failed; no command is lost. Check the disk and its free space, then open the node again",
+        path.display()
+    )]
+    Database {
+        /// Its directory.
+        path: PathBuf,
+        /// The application's error.
+        source: io::Error,
+    },
     /// A checkpoint with valid checksums that this version cannot decode.
     #[error("a checkpoint cannot be read ({0}): run the version that the other nodes run")]
     UnreadableCheckpoint(String),

@@ -3,7 +3,7 @@
 //! A serializer turns an `io::Error` into an error of its own, or drops it. Both streams therefore keep the disk's real
 //! error, which decides whether the node retries or repairs.
 
-use std::{fmt, io, iter, mem};
+use std::{fmt, io, iter, mem, path::Path};
 
 use bytes::{Buf as _, Bytes};
 
@@ -21,13 +21,26 @@ pub struct Sink<'a> {
 }
 
 impl Sink<'_> {
-    pub(crate) fn fill(
-        state: &impl StateMachine,
+    pub(crate) fn fill<S: StateMachine>(
+        state: &S,
         destination: Destination<'_>,
     ) -> Result<(), wal::Error> {
+        if S::IS_ON_DISK && state.live().next(0).is_some() {
+            return Err(Self::error("a state on disk must have no `live` commands"));
+        }
         let mut failure = None;
         let written = state.write_checkpoint(&mut Sink { destination, failure: &mut failure });
         failure.map_or(written, Err)
+    }
+
+    /// Encodes a small state in memory.
+    pub(crate) fn collect(state: &impl StateMachine) -> Result<Bytes, wal::Error> {
+        let mut bytes = Vec::new();
+        Sink::fill(state, &mut |more| {
+            bytes.extend_from_slice(more);
+            Ok(())
+        })?;
+        Ok(bytes.into())
     }
 
     /// Appends bytes to the checkpoint.
@@ -76,18 +89,33 @@ pub struct Chunks<'a> {
     source: &'a mut dyn Iterator<Item = Result<Bytes, wal::Error>>,
     /// The part of a chunk that `read` has not returned yet.
     rest: Bytes,
+    directory: &'a Path,
     failure: &'a mut Option<wal::Error>,
 }
 
-impl Chunks<'_> {
+impl<'a> Chunks<'a> {
+    /// Loads a state. One on disk goes into `directory`, and stores `index`.
     pub(crate) fn load<S: StateMachine>(
         source: &mut dyn Iterator<Item = Result<Bytes, wal::Error>>,
         level: u16,
+        directory: &Path,
+        index: u64,
     ) -> Result<S, CheckpointError> {
         let mut failure = None;
-        let loaded =
-            S::read_checkpoint(Chunks { source, rest: Bytes::new(), failure: &mut failure }, level);
-        failure.map_or(loaded, |error| Err(error.into()))
+        let chunks = Chunks { source, rest: Bytes::new(), directory, failure: &mut failure };
+        let loaded = S::read_checkpoint(chunks, level);
+        let mut loaded = failure.map_or(loaded, |error| Err(error.into()))?;
+        if S::IS_ON_DISK {
+            loaded.flush(index).map_err(CheckpointError::Database)?;
+        }
+        Ok(loaded)
+    }
+
+    /// Returns an empty directory, in which a [state on disk](StateMachine::IS_ON_DISK) creates its database. The
+    /// library deletes it when it is no longer needed. For a state in memory, the path is empty.
+    #[must_use]
+    pub const fn directory(&self) -> &'a Path {
+        self.directory
     }
 
     /// Reads all remaining chunks into memory.
@@ -164,9 +192,17 @@ pub enum CheckpointError {
     /// The bytes are not a valid state. The node tries its older checkpoint.
     #[error("{0}")]
     Malformed(String),
+    /// The database of a state on disk cannot be written, for example because the disk is full.
+    #[error("the database cannot be written: {0}")]
+    Database(io::Error),
 }
 
 impl CheckpointError {
+    /// Converts a database's error, as in `transaction.commit().map_err(CheckpointError::database)`.
+    pub fn database(error: impl fmt::Display) -> Self {
+        Self::Database(io::Error::other(error.to_string()))
+    }
+
     /// Converts a deserializer's error, as in `serde_json::from_reader(chunks).map_err(CheckpointError::malformed)`.
     pub fn malformed(error: impl fmt::Display) -> Self {
         Self::Malformed(error.to_string())
@@ -206,13 +242,18 @@ mod tests {
     fn the_error_of_the_disk_survives_a_serializer() {
         let written = Sink::fill(&Careless(vec![1]), &mut |_| Err(wal::Error::Poisoned));
         assert!(matches!(written, Err(wal::Error::Poisoned)), "{written:?}");
-        let loaded = Chunks::load::<Careless>(&mut iter::once(Err(wal::Error::Poisoned)), 0);
+        let loaded = Chunks::load::<Careless>(
+            &mut iter::once(Err(wal::Error::Poisoned)),
+            0,
+            Path::new(""),
+            0,
+        );
         assert!(matches!(loaded, Err(CheckpointError::Read(wal::Error::Poisoned))), "{loaded:?}");
     }
 
     #[test]
     fn iterating_continues_where_reading_has_stopped() {
         let mut source = ["ab", "", "cde", "f"].into_iter().map(|chunk| Ok(chunk.into()));
-        assert_eq!(Chunks::load::<Careless>(&mut source, 0).unwrap().0, b"def");
+        assert_eq!(Chunks::load::<Careless>(&mut source, 0, Path::new(""), 0).unwrap().0, b"def");
     }
 }

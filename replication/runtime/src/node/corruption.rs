@@ -112,16 +112,24 @@ impl<H: Host> Node<H> {
         if let Some(comparison) = self.shared.reports.compare_checkpoints(&voters) {
             self.shared.history.queue().findings.on_comparison(comparison);
         }
-        match self.shared.reports.compare_hashes(&self.shared.applier.hash_samples(), &voters) {
-            HashComparison::Agrees => self.logged.split = None,
-            HashComparison::Diverged { index } => return Err(CoreError::DivergedState { index }),
+        let hashes =
+            self.shared.reports.compare_hashes(&self.shared.applier.hash_samples(), &voters);
+        let compared = match hashes {
+            HashComparison::Agrees => {
+                self.logged.split = None;
+                Ok(())
+            }
+            HashComparison::Diverged { index } => Err(CoreError::DivergedState { index }),
             HashComparison::Split { index } => {
                 let now = self.shared.clock.monotonic();
-                if now.since(*self.logged.split.get_or_insert(now)) >= SPLIT_MAX {
-                    return Err(CoreError::SplitState { index });
-                }
+                let has_lasted = now.since(*self.logged.split.get_or_insert(now)) >= SPLIT_MAX;
+                if has_lasted { Err(CoreError::SplitState { index }) } else { Ok(()) }
             }
+        };
+        let is_outvoted = self.shared.history.queue().findings.outvoted.is_some();
+        if is_outvoted || compared.is_err() {
+            self.shared.history.distrust_database()?;
         }
-        Ok(())
+        compared
     }
 }

@@ -16,6 +16,7 @@ use crate::{
         check_state, compare_reloaded, with_chunks,
     },
     check::{CheckError, Encoding},
+    database::Scratch,
     datadir::peer_watermarks,
     error::StateError,
     file_error::{FileError, chain},
@@ -61,6 +62,7 @@ impl<S: StateMachine> ReplicatedLog<S> {
     }
 
     /// Like [`backup`](Self::backup), but passes the copy of the state through `transform`, which can remove secrets.
+    /// For a state on disk, that copy is a read-only snapshot.
     ///
     /// # Errors
     /// As `backup`.
@@ -71,13 +73,16 @@ impl<S: StateMachine> ReplicatedLog<S> {
     ) -> Result<BackupInfo, Error> {
         let confirmed = self.read_index(Pace::Now).await.ok();
         let applied = self.wait_until_applied(confirmed.unwrap_or(0)).await;
-        applied
-            .map_err(|_stopped| Error::invalid("the node has stopped: use `backup_directory`"))?;
+        applied.map_err(|_stopped| stopped())?;
         let inner = Arc::clone(&self.inner);
         let written = spawn_blocking(move || backup_running(&inner, writer, transform)).await;
         let info = written.map_err(|_panic| unreliable(CheckError::Panicked))??;
         Ok(BackupInfo { is_current: confirmed.is_some(), ..info })
     }
+}
+
+fn stopped() -> Error {
+    Error::invalid("the node has stopped: use `backup_directory`")
 }
 
 fn backup_running<S: StateMachine>(
@@ -96,10 +101,12 @@ fn backup_running<S: StateMachine>(
     };
     let take = || {
         let (index, state, level) = node.applier.snapshot();
-        (index, (transform(state), level))
+        (index, (state.map(&transform), level))
     };
     let ((state, level), mut live) =
-        LiveReader::pin(&node.store, 0, take, |it| it.0.live()).map_err(unreadable)?;
+        LiveReader::pin(&node.store, 0, take, |it| it.0.as_ref().map(S::live).unwrap_or_default())
+            .map_err(unreadable)?;
+    let state = state.ok_or_else(stopped)?;
     if let Verdict::Failed(error) = check_state(&node.history, node.check.as_deref(), &state, level)
     {
         return Err(unreliable(error));
@@ -120,6 +127,8 @@ fn backup_running<S: StateMachine>(
 /// The whole log is applied, committed or not, because the nodes that knew may be gone. Commands that only other nodes
 /// had are lost, even if they were acknowledged. `initial` is the state that you pass to `open`; no peer is there to
 /// notice another one. Use a version of the application that could open the node.
+///
+/// A state on disk is rebuilt in the temporary directory (`TMPDIR`), which needs room for two databases.
 ///
 /// # Errors
 /// The node is running, it has no readable state, the state fails the checkpoint check, or `writer` has failed.
@@ -164,7 +173,7 @@ fn backup_stopped<S: StateMachine>(
     require(end.check_load(&log.store.archive).map(warn_of_encoding))?;
     let committed = peer_watermarks::read_stopped(directory).committed.index.max(end.at.index);
     let damaged_from = apply_rest(&log, &mut end).map_err(Error::of)?;
-    require(compare_reloaded(&end.state, end.level(), |_| true))?;
+    require(compare_reloaded(&end.state, end.level(), &Scratch::default(), |_| true))?;
     let (live, mut lost) = (end.state.live(), Vec::new());
     let mut indexes = live.range(0, end.at.index.0);
     let entries = || {
@@ -199,6 +208,9 @@ fn apply_rest<S: StateMachine>(
             apply_entry(&mut end.state, entry, end.restored_level)?;
             end.head.record(entry);
             end.at = EntryId { term: Term(entry.term), index: Index(entry.index) };
+        }
+        if S::IS_ON_DISK {
+            end.state.flush(end.at.index.0).map_err(|error| end.directory.error(error))?;
         }
     }
     Ok(log.damaged_tail())
@@ -252,6 +264,9 @@ fn warn_of_encoding(encoding: Encoding) {
 
 #[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
 fn unreliable(error: CheckError) -> Error {
-    let is_host = matches!(error, CheckError::NoMemory { .. } | CheckError::Crashed(_));
+    let is_host = matches!(
+        error,
+        CheckError::NoMemory { .. } | CheckError::Crashed(_) | CheckError::Database(_)
+    );
     Error::new(if is_host { ErrorKind::Io } else { ErrorKind::StateMachine }, chain(&error))
 }

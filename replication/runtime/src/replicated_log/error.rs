@@ -124,10 +124,16 @@ const fn kind_of_core(error: &CoreError) -> ErrorKind {
             StateError::UnreadableCommand { .. } | StateError::UnreadableCheckpoint(_),
         ) => ErrorKind::TooOld,
         CoreError::State(StateError::NoState) => ErrorKind::Damaged,
-        CoreError::State(StateError::Panicked { .. } | StateError::InvalidCheckpoint(_))
+        CoreError::State(
+            StateError::Panicked { .. }
+            | StateError::LoaderPanicked { .. }
+            | StateError::InvalidCheckpoint(_),
+        )
         | CoreError::DivergedState { .. }
         | CoreError::SplitState { .. } => ErrorKind::StateMachine,
-        CoreError::LogFailed(_) | CoreError::Ended(_) => ErrorKind::Io,
+        CoreError::State(StateError::Database { .. })
+        | CoreError::LogFailed(_)
+        | CoreError::Ended(_) => ErrorKind::Io,
         CoreError::Halted { halt, .. } => match halt {
             Halt::BoundElsewhere { .. } | Halt::Removed => ErrorKind::NotMember,
             Halt::TooOld { .. } => ErrorKind::TooOld,

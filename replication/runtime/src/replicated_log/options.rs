@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     setup::{Setup, Tuning, timing},
-    threads::{Deployment, memory::HostMemory},
+    threads::{DatabaseSpace, Deployment, memory::HostMemory},
 };
 
 /// The lowest feature level. The levels below it lack fork detection.
@@ -52,10 +52,11 @@ pub struct Options {
     /// The bytes of log between two checkpoints. The default is 48 MiB. A larger state is written less often.
     pub checkpoint_bytes: u64,
     /// Whether each new checkpoint is loaded and compared with the state before the log is compacted. That briefly takes
-    /// the memory of another state. The default is true.
+    /// the memory or the disk space of another state. The default is true.
     pub verify_checkpoints: bool,
     /// Whether a few commands at a time are applied on the thread that sends heartbeats, which lowers the latency. That
     /// pauses by itself after a slow command. Turn it off if a single one can take about 100 ms. The default is true.
+    /// A state on disk is never applied there.
     pub apply_inline: bool,
     /// The size of a log file. The default is 64 MiB.
     pub segment_bytes: u64,
@@ -134,6 +135,7 @@ impl Options {
     pub(super) fn resolve(
         self,
         counters: Arc<Counters>,
+        is_on_disk: bool,
     ) -> Result<(Arc<Setup>, Deployment, Identity), Error> {
         let [heartbeat_ms, election_ms] = [self.heartbeat, self.election_timeout]
             .map(|span| u64::try_from(span.as_millis()).unwrap_or(u64::MAX));
@@ -168,7 +170,13 @@ impl Options {
                 ..log
             },
             checkpoint_bytes: self.checkpoint_bytes,
-            check_memory: self.verify_checkpoints.then(|| Arc::new(HostMemory) as _),
+            check_memory: self.verify_checkpoints.then(|| {
+                if is_on_disk {
+                    Arc::new(DatabaseSpace(self.directory.clone())) as _
+                } else {
+                    Arc::new(HostMemory) as _
+                }
+            }),
             fence_timeout_ms: None,
             tuning: if self.apply_inline {
                 Tuning::default()

@@ -14,16 +14,17 @@ use super::{
     identity::{self, Identity, Origin},
 };
 use crate::{
-    Chunks, StateMachine,
+    CheckpointError, Chunks, IndexSet, StateMachine,
     backup::{
         self, Head, Seed, Source, StateSink,
         parts::{self, PartsWriter},
         with_chunks,
     },
     boot::Disk,
-    check::compare_encoding,
-    error::StartError,
-    file_error::FileError,
+    check::{catch_panic, compare_encoding},
+    database::Scratch,
+    error::{StartError, StateError},
+    file_error::{FileError, chain},
 };
 
 /// Like [`create_cluster`](super::create_cluster), but the new cluster begins with the state and the live commands in
@@ -93,7 +94,9 @@ fn copy<S: StateMachine>(
     let (mut source, mut again) = (Source::open(backup)?, Source::open(backup)?);
     let level =
         source.reader.level().ok_or_else(|| wrong("this is a backup of the Holdfast server"))?;
-    let (state, seed) = read_seed::<S>(&mut source, level)?;
+    let database =
+        Scratch::within(directory).create::<S>().map_err(|error| wrong(&chain(&error)))?;
+    let (state, seed) = read_seed::<S>(&mut source, level, &database.path)?;
     source.is_lossy =
         compare_encoding(&CheckpointHeader::default(), &state, level, seed.id).is_err();
     if source.is_lossy && !accepts_loss {
@@ -115,8 +118,17 @@ fn copy<S: StateMachine>(
     Ok(Some(Origin { digest: hex::encode(Source::open(&point)?.finish()?), level }))
 }
 
-fn read_seed<S: StateMachine>(source: &mut Source, level: u16) -> Result<(S, Seed), FileError> {
-    let (state, id) = source.read_state(|chunks| Chunks::load::<S>(chunks, level))?;
+fn read_seed<S: StateMachine>(
+    source: &mut Source,
+    level: u16,
+    directory: &Path,
+) -> Result<(S, Seed), FileError> {
+    let index = source.head().index;
+    let (state, id) =
+        source.read_state(|chunks| Chunks::load::<S>(chunks, level, directory, index))?;
+    if let Err(CheckpointError::Database(error)) = state {
+        return Err(FileError::io("write a database in", directory)(error));
+    }
     let state = state.map_err(|error| FileError::Other {
         path: source.path.clone(),
         problem: format!("its state does not load ({error}): use the application that wrote it, at feature level {level} or above"),
@@ -137,7 +149,13 @@ pub(super) fn import<S: StateMachine>(
     };
     backup::import(directory, disk, archive, "restore_cluster", |path| {
         let mut source = Source::open(path)?;
-        let (_, seed) = read_seed::<S>(&mut source, origin.level)?;
+        let (index, level) = (source.head().index, origin.level);
+        let seed = if S::IS_ON_DISK {
+            Seed { id: source.read_state(|_| ())?.1, live: IndexSet::default(), level }
+        } else {
+            let read = catch_panic(|| read_seed::<S>(&mut source, level, Path::new("")));
+            read.or(Err(StateError::LoaderPanicked { index }))??.1
+        };
         source.check_listing(&seed.live)?;
         Ok((hex::encode(source.finish()?) == origin.digest).then_some(seed))
     })

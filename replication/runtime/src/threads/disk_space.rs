@@ -10,6 +10,7 @@ use tokio::{
 
 use super::Monitor;
 use crate::{
+    check::{CheckError, Memory},
     datadir::free_space::{FreeSpace, reserve_in_effect},
     history::History,
     notice::Notice,
@@ -41,6 +42,21 @@ impl DataDisk {
             total_bytes: found.f_blocks.saturating_mul(found.f_frsize),
             reserve_bytes: reserve_in_effect(self.reserve_bytes, self.history.checkpoint_bytes()),
         })
+    }
+}
+
+/// The room for a copy of a state on disk: the free space in this directory.
+#[derive(Debug)]
+pub(crate) struct DatabaseSpace(pub(crate) PathBuf);
+
+impl Memory for DatabaseSpace {
+    fn available(&self) -> Option<u64> {
+        rustix::fs::statvfs(&self.0).ok().map(|it| it.f_bavail.saturating_mul(it.f_frsize))
+    }
+
+    fn shortage(&self, needed: u64, available: u64) -> CheckError {
+        let (needed, available) = (needed.div_ceil(1_000_000), available / 1_000_000);
+        CheckError::Database(format!("it needs about {needed} MB, and {available} MB are free"))
     }
 }
 
