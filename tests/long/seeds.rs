@@ -157,6 +157,9 @@ const REQUIRED_COUNTERS: &[&str] = &[
     "a fence command lied",
     "a checkpoint was transferred in the fork scenario",
     "a forked node stopped",
+    "a database was reopened",
+    "the power failed under a database",
+    "a command of a batch succeeded",
     "the start of a fork was found exactly",
     "a node kept serving despite a fork",
     // History.

@@ -9,6 +9,7 @@
 //! - with no mutant enabled, the first seeds and all tests must pass.
 
 mod consensus;
+mod database;
 mod duties;
 mod fold;
 mod forks;
@@ -102,6 +103,7 @@ fn all() -> impl Iterator<Item = &'static Mutant> {
         .chain(wan::MUTANTS)
         .chain(runtime::MUTANTS)
         .chain(states::MUTANTS)
+        .chain(database::MUTANTS)
         .chain(duties::MUTANTS)
         .chain(regressions::MUTANTS)
         .chain(fold::MUTANTS)
@@ -165,6 +167,7 @@ fn run(chosen: &[&Mutant]) -> Result<usize, String> {
             By::Seeds(seeds) => simulator.run_mutant(mutant.name, seeds)?,
             By::Duties(seeds) => simulator.only("--duties").run_mutant(mutant.name, seeds)?,
             By::Clocks(seeds) => simulator.only("--clocks").run_mutant(mutant.name, seeds)?,
+            By::Database(seeds) => simulator.only("--database").run_mutant(mutant.name, seeds)?,
             By::Crashes(tests) => crashes.run(mutant.name, tests),
             By::Bursts(seeds) => generator.as_ref().ok_or(NOT_BUILT)?.run(mutant.name, seeds)?,
             By::Scenario(test) => scenarios.as_ref().ok_or(NOT_BUILT)?.run(mutant.name, test)?,

@@ -20,6 +20,7 @@ Run the deterministic simulator: 1 to 5 real nodes on a virtual clock, network a
   --without A,B      disable these faults; --without help lists them
   --storm-ms N       stop injecting faults after N virtual milliseconds
   --forks            run only the fork scenario: restored disks and false fence results
+  --database         run only the scenario of a state on disk, which otherwise one seed in 4 has
   --duties           run only the scenario of the leader's duties, which otherwise one seed in 16 has
   --clocks           run only the scenario in which every clock is wrong, which otherwise one seed in 4 has
   --wan              run only the scenario of slow links, which checks liveness
@@ -103,6 +104,7 @@ fn parse(mut arguments: impl Iterator<Item = String>) -> Result<Option<Task>, St
             "--duties" => batch.options.only_duties = true,
             "--clocks" => batch.options.only_clocks = true,
             "--wan" => batch.options.only_wan = true,
+            "--database" => batch.options.only_database = true,
             "--forks" => batch.options.only_forks = true,
             "--until-violation" => batch.stops_early = true,
             "--trace" => batch.options.print_events = true,

@@ -77,6 +77,8 @@ pub struct Options {
     pub storm_ms: Option<u64>,
     /// Run only the fork scenario.
     pub only_forks: bool,
+    /// Run only the scenario of a state on disk, for every seed.
+    pub only_database: bool,
     /// Run only the scenario of slow links.
     pub only_wan: bool,
     /// Run only the scenario of duties, for every seed.
@@ -112,12 +114,15 @@ pub struct Report {
     pub flags: String,
 }
 
-/// Runs one seed: first the main scenario, then those of forks and slow links, and for some seeds those of duties
-/// and of wrong clocks. All but the first are skipped if an option overrides any of the seed's parameters.
+/// Runs one seed: first the main scenario, then those of forks and slow links, and for some seeds those of duties,
+/// wrong clocks and a database. All but the first are skipped if an option overrides any of the seed's parameters.
 #[must_use]
 pub fn run_seed(seed: u64, options: &Options) -> Report {
     if options.only_forks {
-        return forks::run(seed, options);
+        return forks::run::<false>(seed, options);
+    }
+    if options.only_database {
+        return forks::run::<true>(seed, options);
     }
     if options.only_wan {
         return wan::run(seed, options);
@@ -132,7 +137,7 @@ pub fn run_seed(seed: u64, options: &Options) -> Report {
     if report.violation.is_some() || !report.flags.is_empty() {
         return report;
     }
-    for scenario in [forks::run, wan::run] {
+    for scenario in [forks::run::<false>, wan::run] {
         let other = scenario(seed, options);
         if other.violation.is_some() {
             return other;
@@ -140,8 +145,11 @@ pub fn run_seed(seed: u64, options: &Options) -> Report {
         report.hash = report.hash.rotate_left(1) ^ other.hash;
         report.counters.extend(other.counters);
     }
-    let rarer =
-        [duties::run, wrong_clocks::run].into_iter().zip([duties::EVERY, wrong_clocks::EVERY]);
+    let rarer = [duties::run, wrong_clocks::run, forks::run::<true>].into_iter().zip([
+        duties::EVERY,
+        wrong_clocks::EVERY,
+        forks::DATABASE_EVERY,
+    ]);
     for (scenario, _) in rarer.filter(|(_, every)| seed.is_multiple_of(*every)) {
         let mut other = scenario(seed, options);
         if other.violation.is_some() {

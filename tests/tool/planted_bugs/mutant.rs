@@ -32,6 +32,7 @@ impl Mutant {
             By::Seeds(_)
             | By::Duties(_)
             | By::Clocks(_)
+            | By::Database(_)
             | By::Bursts(_)
             | By::Scenario(_)
             | By::Library(_) => None,
@@ -79,6 +80,8 @@ pub(super) enum By {
     Duties(u64),
     /// The same for `cargo sim --clocks`.
     Clocks(u64),
+    /// The same for `cargo sim --database`.
+    Database(u64),
     /// At least one of the first N seeds of `cargo fold --bursts` must fail.
     Bursts(u64),
     /// This `replication` test fails. Used for conditions too rare for the seeds to reach.

@@ -9,8 +9,14 @@
 //!
 //! The nodes run the production code of the replicated log. The state is a running hash and the
 //! list of live entries, because a chat client could not follow two histories.
+//!
+//! A second run keeps that hash in a database (`forks/on_disk.rs`), and sends batches. The database must always have the
+//! value of the node's own history, and equal histories must have equal checkpoints.
 
+mod batches;
+mod database;
 mod histories;
+mod on_disk;
 mod process;
 mod state;
 
@@ -38,6 +44,8 @@ use super::{
     trace::{self, Trace},
 };
 
+/// One seed in this many also runs with a database.
+pub(super) const DATABASE_EVERY: u64 = 4;
 /// Duration of the fault-injection phase.
 const STORM_US: u64 = 25_000_000;
 /// Duration of the fault-free phase, in which nodes reconnect and compare their histories.
@@ -75,21 +83,25 @@ struct DataDir {
 }
 
 #[derive(Debug)]
-struct Machine {
+struct Machine<const IS_ON_DISK: bool> {
     data: DataDir,
     snapshot: Option<DataDir>,
     incarnation: u64,
     /// The machine is not started before this time.
     off_until: Micros,
-    process: Option<Process>,
+    /// An I/O error is the power cut that was scheduled.
+    is_power_failing: bool,
+    /// The log of the last process, which may have installed a checkpoint just before such a cut.
+    last_tips: BTreeMap<u64, Tip>,
+    process: Option<Process<IS_ON_DISK>>,
 }
 
 #[derive(Debug)]
-struct ForkWorld {
+struct ForkWorld<const IS_ON_DISK: bool> {
     queue: Queue<Event>,
     rng: Rng,
     setup: Setup,
-    machines: BTreeMap<NodeId, Machine>,
+    machines: BTreeMap<NodeId, Machine<IS_ON_DISK>>,
     network: Network,
     histories: Histories,
     /// The end of the history in each checkpoint, by its index and checksum.
@@ -104,8 +116,9 @@ struct ForkWorld {
 }
 
 /// Runs the fork scenario of one seed. A panic counts as a violation.
-pub(super) fn run(seed: u64, options: &Options) -> Report {
-    let mut world = ForkWorld::new(seed, options);
+pub(super) fn run<const IS_ON_DISK: bool>(seed: u64, options: &Options) -> Report {
+    let flag = if IS_ON_DISK { " --database" } else { " --forks" };
+    let mut world = ForkWorld::<IS_ON_DISK>::new(seed, options);
     let violation = match panics::caught(|| world.run()) {
         Ok(Ok(())) => None,
         Ok(Err(Violation(reason))) | Err(reason) => Some(reason),
@@ -113,7 +126,7 @@ pub(super) fn run(seed: u64, options: &Options) -> Report {
     Report {
         nodes: world.machines.len() as u64,
         faults: world.faults,
-        ..Report::of_scenario(seed, " --forks", &world.trace, world.queue.now(), violation)
+        ..Report::of_scenario(seed, flag, &world.trace, world.queue.now(), violation)
     }
 }
 
@@ -123,7 +136,7 @@ impl DataDir {
     }
 }
 
-impl ForkWorld {
+impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
     fn new(seed: u64, options: &Options) -> Self {
         let mut rng = Rng::new(!seed);
         let ids: Vec<NodeId> = (1..=*rng.pick(&[2, 3, 3, 3, 4])).map(NodeId).collect();
@@ -141,6 +154,8 @@ impl ForkWorld {
                     snapshot: None,
                     incarnation: 0,
                     off_until: Micros(0),
+                    is_power_failing: false,
+                    last_tips: BTreeMap::new(),
                     process: None,
                 },
             )
@@ -190,7 +205,7 @@ impl ForkWorld {
                 Event::Process { node, incarnation, event } => {
                     self.process_event(node, incarnation, event)?;
                 }
-                Event::Fault => self.inject_fault(),
+                Event::Fault => self.inject_fault()?,
                 Event::Reconnect(node) => self.partition(node, false),
             }
         }
@@ -201,7 +216,7 @@ impl ForkWorld {
         self.machines.keys().copied().collect()
     }
 
-    fn machine(&mut self, node: NodeId) -> &mut Machine {
+    fn machine(&mut self, node: NodeId) -> &mut Machine<IS_ON_DISK> {
         self.machines.get_mut(&node).expect("machines are never removed")
     }
 
@@ -209,10 +224,10 @@ impl ForkWorld {
         self.trace.event(self.queue.now(), trace::Event { what, node: node.0, first, second });
     }
 
-    fn inject_fault(&mut self) {
+    fn inject_fault(&mut self) -> Checked {
         let left_us = STORM_US.saturating_sub(self.queue.now().0);
         if left_us == 0 {
-            return;
+            return Ok(());
         }
         let ids = self.ids();
         let node = *self.rng.pick(&ids);
@@ -227,8 +242,13 @@ impl ForkWorld {
             5..8 => self.take_snapshots(),
             _ => self.restore(node, lasts_us),
         }
+        if IS_ON_DISK {
+            let node = *self.rng.pick(&ids);
+            self.inject_database_fault(node)?;
+        }
         let next_us = self.rng.within(200_000, 2_000_000);
         self.queue.after(next_us, Event::Fault);
+        Ok(())
     }
 
     fn partition(&mut self, node: NodeId, blocks: bool) {
@@ -246,7 +266,7 @@ impl ForkWorld {
     /// Snapshots the disk of every node in a cluster with at most two voters, since such a node may elect itself
     /// after a restore. Other nodes are snapshotted at random.
     fn take_snapshots(&mut self) {
-        for machine in self.machines.values_mut() {
+        for machine in self.machines.values_mut().filter(|it| !it.is_power_failing) {
             let Some(process) = &machine.process else { continue };
             if process.runtime.replica().status().config.voters.len() <= 2 || self.rng.chance(200) {
                 machine.snapshot = Some(machine.data.copy(&mut self.rng));

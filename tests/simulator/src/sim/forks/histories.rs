@@ -6,8 +6,10 @@
 use std::collections::BTreeMap;
 
 use election::{NodeId, Term};
-use wal::Entry;
+use replication::STAMP_BYTES;
+use wal::{Entry, EntryKind};
 
+use super::state::next_hash;
 use crate::sim::{
     invariants::{Checked, violated},
     trace::hash_bytes,
@@ -18,6 +20,8 @@ use crate::sim::{
 pub(super) struct Tip {
     pub(super) index: u64,
     pub(super) hash: u64,
+    /// The value of the state machine there.
+    pub(super) state: u64,
 }
 
 impl Tip {
@@ -25,7 +29,9 @@ impl Tip {
     pub(super) fn then(self, entry: &Entry) -> Self {
         let bytes =
             [&self.hash.to_le_bytes()[..], &entry.term.to_le_bytes(), &entry.payload].concat();
-        Self { index: entry.index, hash: hash_bytes(&bytes) }
+        let command = entry.payload.get(STAMP_BYTES..).filter(|_| entry.kind == EntryKind::Command);
+        let state = next_hash(self.state, command.unwrap_or_default());
+        Self { index: entry.index, hash: hash_bytes(&bytes), state }
     }
 }
 

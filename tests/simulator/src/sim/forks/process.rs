@@ -1,7 +1,7 @@
 //! A process of the fork scenario: checks its outputs against the tree of histories, and simulates the files `SEEN` and
 //! `FORKED`.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, fmt::Debug, sync::Arc};
 
 use bytes::Bytes;
 use chat::limits::NEWEST_LEVEL;
@@ -15,9 +15,9 @@ use replicated_log::{
 };
 use replication::{Effect, FenceMethod, Halt, Input, LinkEvent, Role, codec};
 use tokio::sync::oneshot;
-use wal::Op;
+use wal::{Entry, Op, Store};
 
-use super::{Event, ForkWorld, histories::Tip, state::State};
+use super::{Event, ForkWorld, batches::Batches, database::Files, histories::Tip, state::State};
 use crate::sim::{
     clock::Clocks,
     invariants::{Checked, Violation, violated},
@@ -40,17 +40,21 @@ pub(super) enum ProcessEvent {
 
 /// A running node, and what its outputs have shown so far.
 #[derive(Debug)]
-pub(super) struct Process {
-    pub(super) runtime: Runtime<State>,
+pub(super) struct Process<const IS_ON_DISK: bool> {
+    pub(super) runtime: Runtime<State<IS_ON_DISK>>,
     /// The end of the history that it has applied.
     pub(super) applied: Tip,
     /// The running hash of the log at each index, starting at the checkpoint.
     tips: BTreeMap<u64, Tip>,
     role: Role,
     term: Term,
+    batches: Batches,
+    pub(super) is_on_apply_thread: bool,
+    pub(super) has_begun_transfer: bool,
+    pub(super) has_doubted_log: bool,
 }
 
-impl Process {
+impl<const IS_ON_DISK: bool> Process<IS_ON_DISK> {
     fn log_tip(&self) -> Tip {
         self.tips.values().next_back().copied().unwrap_or_default()
     }
@@ -62,8 +66,8 @@ impl From<wal::Error> for Violation {
     }
 }
 
-impl ForkWorld {
-    fn running(&mut self, node: NodeId) -> &mut Process {
+impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
+    pub(super) fn running(&mut self, node: NodeId) -> &mut Process<IS_ON_DISK> {
         self.machine(node).process.as_mut().expect("only a running process has effects")
     }
 
@@ -83,20 +87,40 @@ impl ForkWorld {
         }
         let setup = Arc::new(self.setup.of_node(node, NEWEST_LEVEL));
         let loaded =
-            Disk::open(machine.data.disk.io(), setup, self.rng.next_u128()).and_then(|disk| {
+            Disk::open(machine.data.disk.io(), setup, self.rng.next_u128()).and_then(|mut disk| {
+                disk.directories = Arc::new(Files(machine.data.disk.io()));
                 let archive = disk.archive()?;
-                disk.load(archive, State::default())
+                disk.load(archive, State::<IS_ON_DISK>::default())
             });
         // A sole voter whose restored log is in doubt does not let a checkpoint replace it. It needs an operator.
         if matches!(loaded, Err(StartError::Log(wal::Error::Faulty { .. }))) {
             self.trace.count("a restored sole voter refused to start");
             return Ok(());
         }
-        let loaded =
-            loaded.map_err(|error| Violation(format!("node {node} does not start: {error:?}")))?;
-        let newest = loaded.archive.checkpoints().first().map(|id| (id.index, id.checksum));
-        let applied = newest.map_or_else(Tip::default, |id| self.checkpoints[&id]);
-        let (last, term) = (loaded.recovery.last.0, Term(loaded.recovery.hard_state.term));
+        let loaded = loaded.and_then(|loaded| {
+            let newest = loaded.archive.checkpoints().first().map(|id| (id.index, id.checksum));
+            let indexes = newest.map_or(0, |id| id.0) + 1..=loaded.recovery.last.0;
+            let store = Store { archive: loaded.archive.clone(), reader: loaded.log.reader() };
+            Ok((newest, store.pick(&Vec::from_iter(indexes))?, loaded))
+        });
+        let (newest, entries, loaded) = match loaded {
+            Ok(loaded) => loaded,
+            Err(error) => return self.failed(node, &error),
+        };
+        let mut tip = newest.map_or_else(Tip::default, |id| {
+            *self.checkpoints.entry(id).or_insert_with(|| machine.last_tips[&id.0])
+        });
+        self.trace.add("a database was reopened", u64::from(loaded.start.at.index.0 > tip.index));
+        let mut tips = BTreeMap::from([(tip.index, tip)]);
+        for entry in entries {
+            tip = tip.then(&entry);
+            tips.insert(entry.index, tip);
+        }
+        let applied = tips.get(&loaded.start.at.index.0).copied();
+        let applied =
+            applied.ok_or_else(|| Violation(format!("node {node} starts outside its log")))?;
+        let (term, has_doubted_log) =
+            (Term(loaded.recovery.hard_state.term), !loaded.recovery.faulty.is_empty());
         let files = (&machine.data.disk, machine.data.watermarks.clone());
         let mut runtime = Runtime::start(loaded, files, self.setup.threads, &now, self.rng.fork());
         let methods = self
@@ -105,18 +129,32 @@ impl ForkWorld {
             .filter(|_| self.fence_lies)
             .map(|peer| (peer, FenceMethod::Command));
         runtime.node.host.fence_methods = methods.collect();
-        let (mut tip, mut tips) = (applied, BTreeMap::from([(applied.index, applied)]));
-        for entry in runtime.store().pick(&Vec::from_iter(applied.index + 1..=last))? {
-            tip = tip.then(&entry);
-            tips.insert(entry.index, tip);
-        }
         self.machine(node).incarnation += 1;
-        self.machine(node).process =
-            Some(Process { runtime, applied, tips, role: Role::Follower, term });
+        self.machine(node).process = Some(Process {
+            runtime,
+            applied,
+            tips,
+            role: Role::Follower,
+            term,
+            batches: Batches::default(),
+            is_on_apply_thread: false,
+            has_begun_transfer: false,
+            has_doubted_log,
+        });
         self.trace_event("start", node, tip.index, 0);
         self.schedule(node, now.at.plus(Micros(TICK_US)), ProcessEvent::Tick);
+        self.check_no_copy_is_left(node)?;
         self.handle_outputs(node)?;
         self.check_reads(node)
+    }
+
+    fn failed(&mut self, node: NodeId, error: &dyn Debug) -> Checked {
+        if !self.machine(node).is_power_failing {
+            return violated(format!("node {node} fails: {error:?}"));
+        }
+        self.trace.count("the power failed under a database");
+        self.stop(node, 1_000);
+        Ok(())
     }
 
     /// Switches a machine off, and on again after `off_us`.
@@ -124,12 +162,19 @@ impl ForkWorld {
         self.trace_event("stop", node, off_us, 0);
         self.machine(node).off_until = self.queue.now().plus(Micros(off_us));
         self.queue.after(off_us, Event::Start(node));
-        if let Some(process) = self.machine(node).process.take() {
-            self.histories.remember(node, process.log_tip());
-            drop(process);
+        let was_failing = std::mem::take(&mut self.machine(node).is_power_failing);
+        if self.end_process(node) || was_failing {
             self.machine(node).data.disk.crash();
-            self.network.node_down(node, &mut self.queue);
         }
+    }
+
+    /// Returns whether there was one.
+    pub(super) fn end_process(&mut self, node: NodeId) -> bool {
+        let Some(process) = self.machine(node).process.take() else { return false };
+        self.histories.remember(node, process.log_tip());
+        self.machine(node).last_tips = process.tips;
+        self.network.node_down(node, &mut self.queue);
+        true
     }
 
     pub(super) fn link_up(&mut self, node: NodeId, peer: NodeId, epoch: u64) -> Checked {
@@ -162,9 +207,16 @@ impl ForkWorld {
             return Ok(());
         }
         match event {
-            ProcessEvent::Timer(timer) => self.running(node).runtime.on_timer(&now, timer),
+            ProcessEvent::Timer(timer) => {
+                self.running(node).is_on_apply_thread = matches!(timer, Timer::Apply);
+                self.running(node).runtime.on_timer(&now, timer);
+            }
             ProcessEvent::Tick => {
                 self.schedule(node, now.at.plus(Micros(TICK_US)), ProcessEvent::Tick);
+                if IS_ON_DISK && self.rng.chance(100) {
+                    let (mut rng, process) = (self.rng.fork(), self.running(node));
+                    process.runtime.on_request(&now, process.batches.draw(&mut rng));
+                }
                 let (body, responder) = (
                     Bytes::copy_from_slice(&self.rng.next_u64().to_le_bytes()),
                     oneshot::channel().0,
@@ -206,17 +258,16 @@ impl ForkWorld {
                     self.network.send(Route { from, to, lane }, bytes, &mut self.queue);
                 }
                 Output::Effect(effect) => self.record_effect(node, &effect),
-                Output::Applied { entry, .. } => {
-                    let process = self.running(node);
-                    process.applied = process.applied.then(&entry);
-                    let (tip, term) = (process.applied, process.term);
-                    self.histories.commit(tip, term);
-                    self.trace_event("commit", node, tip.index, tip.hash);
-                    self.histories.check_state(node, tip)?;
-                }
+                Output::Applied { entry, outcome, .. } => self.on_applied(node, &entry, outcome)?,
                 Output::Archived(Work::Checkpoint(id)) => {
                     let tip = self.running(node).tips[&id.index];
                     self.checkpoints.insert((id.index, id.checksum), tip);
+                    if self.checkpoints.values().filter(|other| **other == tip).count() > 1 {
+                        return violated(format!(
+                            "one history has two checkpoints at {}",
+                            id.index
+                        ));
+                    }
                 }
                 Output::Purged(_) => self.check_reads(node)?,
                 Output::Transferred => {
@@ -234,9 +285,7 @@ impl ForkWorld {
                     );
                 }
                 Output::Failed(CoreError::Halted { halt, .. }) => self.halted(node, &halt)?,
-                Output::Failed(_) | Output::Unreadable => {
-                    return violated(format!("node {node} fails: {output:?}"));
-                }
+                Output::Failed(_) | Output::Unreadable => self.failed(node, &output)?,
                 Output::Durable(_)
                 | Output::Peers(_)
                 | Output::Archived(_)
@@ -245,13 +294,38 @@ impl ForkWorld {
                 | Output::Count(_) => {}
             }
         }
-        Ok(())
+        let Some(process) = self.machines.get_mut(&node).and_then(|it| it.process.as_mut()) else {
+            return Ok(());
+        };
+        process.is_on_apply_thread = false;
+        if process.runtime.state().committed != process.applied.state {
+            return violated(format!(
+                "node {node} shows a wrong state at {}",
+                process.applied.index
+            ));
+        }
+        process.batches.check_responses(&mut self.trace)
+    }
+
+    fn on_applied(&mut self, node: NodeId, entry: &Entry, outcome: Option<u64>) -> Checked {
+        if IS_ON_DISK {
+            self.check_applied_to_database(node, entry.index)?;
+            outcome.map_or(Ok(()), |it| self.running(node).batches.on_applied(entry.index, it))?;
+        }
+        let process = self.running(node);
+        process.applied = process.applied.then(entry);
+        let (tip, term) = (process.applied, process.term);
+        self.histories.commit(tip, term);
+        self.trace_event("commit", node, tip.index, tip.hash);
+        self.histories.check_state(node, tip)
     }
 
     fn record_effect(&mut self, node: NodeId, effect: &Effect) {
         self.trace.detail(&(node, effect));
         let machine = self.machines.get_mut(&node).expect("machines are never removed");
         let process = machine.process.as_mut().expect("only a running process has effects");
+        process.has_begun_transfer |= matches!(effect, Effect::Transfer { .. });
+        process.has_doubted_log |= matches!(effect, Effect::Persist { op: Op::Doubt, .. });
         if let Effect::Persist { op: Op::Append(entries), .. } = effect {
             for entry in entries {
                 let (parent, tip) = (process.log_tip(), process.log_tip().then(entry));

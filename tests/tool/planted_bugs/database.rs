@@ -1,0 +1,135 @@
+//! Mutation tests of the rules for a state on disk.
+
+use super::{
+    mutant::{
+        By::{Database, Library},
+        Mutant,
+    },
+    runtime::RUNTIME,
+};
+
+pub(super) const MUTANTS: &[Mutant] = &[
+    Mutant {
+        trap: None,
+        name: "database-never-reopened",
+        removed: "reopening a database that is up to date",
+        caught: Database(200),
+        changes: &[(RUNTIME, "self.mark(directory)", "Ok(())")],
+    },
+    Mutant {
+        trap: None,
+        name: "database-before-checkpoint",
+        removed: "rebuilding a database that is older than the newest checkpoint",
+        caught: Database(200),
+        changes: &[(RUNTIME, "if «index < base»", "false")],
+    },
+    Mutant {
+        trap: None,
+        name: "database-beyond-log",
+        removed: "rebuilding a database whose entries the log has lost",
+        caught: Database(200),
+        changes: &[(
+            RUNTIME,
+            "reader.term_of(index).filter(|_| is_whole)",
+            "reader.term_of(index).or(Some(recovery.last.1))",
+        )],
+    },
+    Mutant {
+        trap: None,
+        name: "database-without-configs",
+        removed: "recording the configurations and epochs up to a reopened database",
+        caught: Database(200),
+        changes: &[(RUNTIME, "head.record(&entry)", "()")],
+    },
+    Mutant {
+        trap: None,
+        name: "database-copy-kept",
+        removed: "deleting the copies that a crash has left",
+        caught: Database(200),
+        changes: &[(RUNTIME, "left.into_iter().for_each(|name| databases.delete(name))", "()")],
+    },
+    Mutant {
+        trap: None,
+        name: "database-ahead-of-fsync",
+        removed: "applying to a database only what this node's log has on disk",
+        caught: Database(200),
+        changes: &[(RUNTIME, "if «H::Machine::IS_ON_DISK»", "false")],
+    },
+    Mutant {
+        trap: None,
+        name: "database-inline",
+        removed: "never writing a database on the consensus thread",
+        caught: Database(200),
+        changes: &[(RUNTIME, "inline_entries_max: if «S::IS_ON_DISK»", "false")],
+    },
+    Mutant {
+        trap: None,
+        name: "database-clone-applied",
+        removed: "applying to the loaded state instead of its snapshot",
+        caught: Database(200),
+        changes: &[(RUNTIME, "Some(start.state)", "Some(start.state.clone())")],
+    },
+    Mutant {
+        trap: None,
+        name: "clone-before-flush",
+        removed: "flushing before the clone for a checkpoint",
+        caught: Database(200),
+        changes: &[(RUNTIME, "self.flush(state, entry.index)", "Ok(())")],
+    },
+    Mutant {
+        trap: None,
+        name: "unlock-before-flush",
+        removed: "flushing before the state is unlocked",
+        caught: Database(200),
+        changes: &[(RUNTIME, "self.flush(state, *index)", "Ok(())")],
+    },
+    Mutant {
+        trap: None,
+        name: "flush-error-ignored",
+        removed: "stopping after a failed flush",
+        caught: Database(200),
+        changes: &[(RUNTIME, "flushed.map_err(|error| self.directory.error(error))", "Ok(())")],
+    },
+    Mutant {
+        trap: None,
+        name: "database-after-transfer",
+        removed: "removing the mark before a transferred checkpoint is adopted",
+        caught: Library("a_new_voter_and_a_restored_cluster_read_every_row"),
+        changes: &[(RUNTIME, "«self.history.distrust_database()»?; let mut scan", "Ok(())")],
+    },
+    Mutant {
+        trap: None,
+        name: "lossy-database-marked",
+        removed: "marking a database only after its comparison",
+        caught: Library("a_lossy_load_is_never_reopened"),
+        changes: &[(RUNTIME, "if «compared.is_ok()»", "true")],
+    },
+    Mutant {
+        trap: None,
+        name: "outvoted-database-reopened",
+        removed: "never reopening an outvoted database",
+        caught: Library("an_outvoted_database_is_never_reopened"),
+        changes: &[(RUNTIME, "«is_outvoted» || compared.is_err()", "false")],
+    },
+    Mutant {
+        trap: None,
+        name: "failed-database-reopened",
+        removed: "rebuilding a database that has failed",
+        caught: Library("a_failed_flush_stops_the_node_before_the_outcome"),
+        changes: &[(RUNTIME, "if «may_be_damaged» &&", "false")],
+    },
+    Mutant {
+        trap: None,
+        name: "restart-postpones-checkpoint",
+        removed: "counting the log before a restart toward the next checkpoint",
+        caught: Library("restarts_neither_postpone_nor_lose_a_checkpoint"),
+        changes: &[(RUNTIME, "weight(reader, last, index)", "Ok(0)")],
+    },
+    Mutant {
+        trap: None,
+        name: "passed-checkpoint-lost",
+        removed: "making up for a checkpoint that a reopened database has passed",
+        caught: Library("restarts_neither_postpone_nor_lose_a_checkpoint"),
+        changes: &[(RUNTIME, "is_behind || «handled > loaded»", "false")],
+    },
+];
