@@ -9,6 +9,7 @@ mod interface;
 mod key_value;
 mod linearizability;
 mod membership;
+mod on_disk;
 mod test_kit;
 mod versions;
 

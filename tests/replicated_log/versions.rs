@@ -63,16 +63,16 @@ impl<const DROPS: bool, const IS_CANONICAL: bool> StateMachine for Note<DROPS, I
     }
 }
 
-async fn open<S: StateMachine + Default>(directory: &Path) -> ReplicatedLog<S> {
+pub(super) async fn open<S: StateMachine + Default>(directory: &Path) -> ReplicatedLog<S> {
     ReplicatedLog::open(options(directory), S::default()).await.unwrap()
 }
 
-async fn commit<S: StateMachine>(log: &ReplicatedLog<S>, command: &[u8]) -> u64 {
+pub(super) async fn commit<S: StateMachine>(log: &ReplicatedLog<S>, command: &[u8]) -> u64 {
     until("a commit", async || log.propose(command.to_vec(), Pace::Now).await.ok()).await.index
 }
 
 /// Takes checkpoints until the first node has purged everything that it has now.
-async fn compact<S: StateMachine>(logs: &[&ReplicatedLog<S>]) {
+pub(super) async fn compact<S: StateMachine>(logs: &[&ReplicatedLog<S>]) {
     let index = commit(logs[0], b"").await;
     until("a compaction", async || {
         commit(logs[0], b"").await;
@@ -84,7 +84,7 @@ async fn compact<S: StateMachine>(logs: &[&ReplicatedLog<S>]) {
     .await;
 }
 
-async fn failure<S: StateMachine>(log: &ReplicatedLog<S>) -> String {
+pub(super) async fn failure<S: StateMachine>(log: &ReplicatedLog<S>) -> String {
     until("the report", async || log.status().checkpoint_failure).await.reason
 }
 
