@@ -73,6 +73,8 @@ pub struct Log {
     burst: Burst,
     /// The size of the next spare.
     spare_bytes: u64,
+    /// The value of `written_bytes` after the last checkpoint entry.
+    checkpoint_at: Option<u64>,
     /// Bytes written since the log was opened.
     written_bytes: u64,
     /// Bytes to write before the next spare is requested.
@@ -222,6 +224,7 @@ impl Log {
             is_job_running: false,
             pace: Arc::default(),
             burst: Burst::default(),
+            checkpoint_at: None,
             written_bytes: 0,
             spare_wait_bytes: 0,
             durable_seq: written.seq,

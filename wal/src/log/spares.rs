@@ -89,12 +89,17 @@ impl Log {
             && self.ready.front().is_some_and(|spare| spare.fill == Fill::Zeroed)
     }
 
-    /// Fits later spares to the active segment, which is ending. If a checkpoint has ended it in its second half, the
-    /// next ones will probably end there too, and zeros far beyond that point would never be used.
+    /// Fits later spares to the distance between checkpoints, if that is over half a segment. Each ends its segment, so
+    /// zeros far beyond it would never be used.
     pub(super) fn fit_spares(&mut self) {
         let full = self.options.segment_bytes;
-        let ended = self.active.as_ref().filter(|active| active.footer_data.ends_with_checkpoint);
-        let used = ended.map(|active| active.end).filter(|end| *end > full / 2).unwrap_or(full);
+        let distance = self.checkpoint_at.map(|at| DATA_OFFSET + self.written_bytes - at);
+        let is_checkpoint =
+            self.active.as_ref().is_some_and(|it| it.footer_data.ends_with_checkpoint);
+        if is_checkpoint {
+            self.checkpoint_at = Some(self.written_bytes);
+        }
+        let used = distance.filter(|bytes| is_checkpoint && *bytes > full / 2).unwrap_or(full);
         self.spare_bytes =
             (used + used / 8).next_multiple_of(4096).clamp(self.options.small(), full);
     }
