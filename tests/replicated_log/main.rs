@@ -11,6 +11,7 @@ mod linearizability;
 mod membership;
 mod on_disk;
 mod test_kit;
+mod timeouts;
 mod versions;
 
 use std::{

@@ -136,8 +136,10 @@ impl<S: StateMachine> Running<S> {
             booted;
         let Deployment { data_dir, monitor, .. } = &deployment;
         let (me, boot) = (loaded.me(), loaded.boot(watermarks.committed, random_u128()));
-        // A lost link starts an election, so it must not come before the election timeout.
-        let idle = boot.timing.election_timeout;
+        // A lost link starts an election, so it must not come before the election timeout. But the margin
+        // between fencing turns assumes the default.
+        let idle =
+            if deployment.fence.is_some() { Micros(0) } else { boot.timing.election_timeout };
         let (transport, peer_events) =
             deployment.listen(me, loaded.setup.cluster, boot.run, idle)?;
         peer_addresses::restore_and_track(data_dir, &transport);
