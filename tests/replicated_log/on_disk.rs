@@ -109,6 +109,13 @@ fn count_files(directory: &Path, prefix: &str) -> usize {
     names.filter(|name| name.to_string_lossy().starts_with(prefix)).count()
 }
 
+fn has_valid_mark(directory: &Path) -> bool {
+    let mut files = fs::read_dir(directory).unwrap().map(Result::unwrap);
+    files.any(|it| {
+        it.file_name().to_string_lossy().starts_with("STATE-") && it.metadata().unwrap().len() == 0
+    })
+}
+
 /// Opens a node, reads its current state, and closes it.
 async fn state_of(directory: &Path) -> Rows {
     let log: Log = open(directory).await;
@@ -151,7 +158,9 @@ async fn a_restart_loads_no_row_unless_the_database_is_lost() {
 #[tokio::test]
 async fn a_node_that_cannot_start_keeps_its_database() {
     let (_root, nodes, _) = cluster(1);
-    with_rows(&nodes[0]).await.close().await;
+    let (log, _disk) = (with_rows(&nodes[0]).await, fault(&nodes[0], "broken"));
+    log.propose(Vec::new(), Pace::Now).await.unwrap_err();
+    log.stopped().await;
     destroy_checkpoints(&nodes[0]);
     for _ in 0..2 {
         let error = Log::open(options(&nodes[0]), Rows::default()).await.unwrap_err();
@@ -171,7 +180,7 @@ async fn a_new_voter_and_a_restored_cluster_read_every_row() {
     let new: Log = open(&second).await;
     log.change(Change::Add(member(2, &address)), PATIENCE).await.unwrap();
     assert!(matches!(timeout(PATIENCE, new.stopped()).await.unwrap(), Stopped::Transferred));
-    assert_eq!(count_files(&second, "STATE-"), 0);
+    assert!(!has_valid_mark(&second));
     log.backup(File::create(path("running")).unwrap()).await.unwrap();
     assert_eq!(state_of(&second).await.rows, b"ab");
     log.close().await;
@@ -228,7 +237,7 @@ async fn an_outvoted_database_is_never_reopened() {
     })
     .await;
     logs[2].close().await;
-    assert_eq!(count_files(&nodes[2], "STATE-"), 0);
+    assert!(has_valid_mark(&nodes[0]) && !has_valid_mark(&nodes[2]));
     for log in logs {
         log.close().await;
     }

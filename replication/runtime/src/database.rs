@@ -1,18 +1,19 @@
 //! A node's databases, for a state machine on disk. They are copies: checkpoints and the log remain the truth.
 //!
-//! Each has a directory `state/NAME`. The empty file `STATE-NAME` marks the one that the next start may reopen.
+//! Each has a directory `state/NAME`. The file `STATE-NAME` marks the one in use. The next start may reopen it while
+//! that file is empty. A length of 1 revokes the mark, which needs no space.
 //!
 //! Invariants:
 //! - a database is marked only after a complete load that has passed the comparison with its checkpoint;
-//! - the mark is removed before a transferred checkpoint is adopted, and when the state is found to be wrong;
+//! - the mark is revoked before a transferred checkpoint is adopted, and when the state is found to be wrong;
 //! - an entry is applied only once it is durable in this node's log, so the log has everything that the database has.
 
 mod directories;
 mod open;
 
 use std::{
-    io::ErrorKind,
-    sync::{Arc, Mutex, PoisonError},
+    io::{self, ErrorKind},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 use wal::Io;
@@ -29,7 +30,13 @@ const MARK_PREFIX: &str = "STATE-";
 pub(crate) struct Databases {
     pub(crate) scratch: Scratch,
     io: Arc<dyn Io>,
-    marked: Mutex<Option<String>>,
+    marked: Mutex<Option<Mark>>,
+}
+
+#[derive(Clone, Debug)]
+struct Mark {
+    name: String,
+    is_revoked: bool,
 }
 
 impl Databases {
@@ -42,12 +49,17 @@ impl Databases {
         let failed = |path, source| wal::Error::Io { action: "list", path, source };
         let files = io.list().map_err(|error| failed(io.path(""), error))?;
         let names = directories.list().map_err(|error| failed(directories.path(""), error))?;
-        let marked =
-            files.iter().find_map(|file| file.strip_prefix(MARK_PREFIX)).map(str::to_owned);
+        let mark = files.iter().find_map(|file| {
+            let name = file.strip_prefix(MARK_PREFIX)?.to_owned();
+            Some(Mark {
+                name,
+                is_revoked: !io.open(file).and_then(|it| it.is_empty()).unwrap_or(false),
+            })
+        });
+        let is_marked = |name: &String| mark.as_ref().is_some_and(|mark| mark.name == *name);
+        let (kept, left): (Vec<_>, _) = names.into_iter().partition(is_marked);
         let scratch = Scratch::new(directories, epoch.to_string());
-        let databases = Self { scratch, io, marked: Mutex::new(marked.clone()) };
-        let (kept, left): (Vec<_>, _) =
-            names.into_iter().partition(|it| Some(it) == marked.as_ref());
+        let databases = Self { scratch, io, marked: Mutex::new(mark) };
         left.into_iter().for_each(|name| databases.delete(name));
         if kept.is_empty() {
             databases.unmark()?;
@@ -55,36 +67,51 @@ impl Databases {
         Ok(databases)
     }
 
-    /// Makes the next start rebuild the database.
-    pub(crate) fn unmark(&self) -> Result<(), wal::Error> {
-        let mut marked = self.marked.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(file) = marked.as_ref().map(|name| format!("{MARK_PREFIX}{name}")) {
-            let removed = match self.io.remove(&file) {
-                Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
-                Ok(()) | Err(_) => self.io.sync_dir(),
-            };
-            let path = self.io.path(&file);
-            removed.map_err(|source| wal::Error::Io { action: "remove", path, source })?;
+    /// Makes the next start rebuild the database. The old one stays until that has succeeded.
+    pub(crate) fn revoke(&self) -> Result<(), wal::Error> {
+        if let Some(mark) = self.marked().as_mut().filter(|mark| !mark.is_revoked) {
+            self.update(mark, |name| match self.io.open(name) {
+                Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+                opened => opened.and_then(|file| file.set_len(1).and_then(|()| file.sync_data())),
+            })?;
+            mark.is_revoked = true;
         }
-        *marked = None;
         Ok(())
+    }
+
+    /// Removes the mark, and returns the name of its directory.
+    fn unmark(&self) -> Result<Option<String>, wal::Error> {
+        let Some(mark) = self.marked().take() else { return Ok(None) };
+        self.update(&mark, |file| self.io.remove(file))?;
+        Ok(Some(mark.name))
     }
 
     fn mark(&self, Directory { name, .. }: &Directory) -> Result<(), wal::Error> {
-        let file = format!("{MARK_PREFIX}{name}");
-        let synced = self.scratch.directories.sync(name);
-        let marked = synced.and_then(|()| self.io.create(&file)).and_then(|_| self.io.sync_dir());
-        marked.map_err(|source| wal::Error::Io {
-            action: "create",
-            path: self.io.path(&file),
-            source,
+        let mark = Mark { name: name.clone(), is_revoked: false };
+        self.update(&mark, |file| {
+            self.scratch.directories.sync(name)?;
+            self.io.create(file)?.sync_all()
         })?;
-        *self.marked.lock().unwrap_or_else(PoisonError::into_inner) = Some(name.clone());
+        *self.marked() = Some(mark);
         Ok(())
     }
 
-    fn marked(&self) -> Option<String> {
-        self.marked.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    fn update(
+        &self,
+        mark: &Mark,
+        change: impl FnOnce(&str) -> io::Result<()>,
+    ) -> Result<(), wal::Error> {
+        let file = format!("{MARK_PREFIX}{}", mark.name);
+        let changed = change(&file).and_then(|()| self.io.sync_dir());
+        changed.map_err(|source| wal::Error::Io {
+            action: "update",
+            path: self.io.path(&file),
+            source,
+        })
+    }
+
+    fn marked(&self) -> MutexGuard<'_, Option<Mark>> {
+        self.marked.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn delete(&self, name: String) {

@@ -219,7 +219,7 @@ impl History {
     /// Makes the next start rebuild the database, if there is one.
     pub(crate) fn distrust_database(&self) -> Result<(), wal::Error> {
         let databases = self.queue().databases.clone();
-        databases.map_or(Ok(()), |databases| databases.unmark())
+        databases.map_or(Ok(()), |databases| databases.revoke())
     }
 
     /// Fails if this node's state is known to be wrong. Until the state that it has started from is compared with its

@@ -93,7 +93,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: None,
         name: "database-after-transfer",
-        removed: "removing the mark before a transferred checkpoint is adopted",
+        removed: "revoking the mark before a transferred checkpoint is adopted",
         caught: Library("a_new_voter_and_a_restored_cluster_read_every_row"),
         changes: &[(RUNTIME, "«self.history.distrust_database()»?; let mut scan", "Ok(())")],
     },

@@ -44,7 +44,8 @@ impl Databases {
         initial: S,
         levels: Levels,
     ) -> Result<(Start<S>, Origin), StateError> {
-        match self.marked().map(|name| self.reopen(name, store, recovery, levels)) {
+        let mark = self.marked().clone().filter(|mark| !mark.is_revoked);
+        match mark.map(|mark| self.reopen(mark.name, store, recovery, levels)) {
             Some(Ok(reopened)) => return Ok(reopened),
             Some(Err(reason)) => tracing::warn!(%reason, "rebuilding the database"),
             None => tracing::info!("building the database"),
@@ -63,9 +64,7 @@ impl Databases {
         origin: &Origin,
     ) -> Result<(), wal::Error> {
         let Origin::Rebuilt(compared) = origin else { return Ok(()) };
-        let old = self.marked();
-        self.unmark()?;
-        old.into_iter().for_each(|name| self.delete(name));
+        self.unmark()?.into_iter().for_each(|name| self.delete(name));
         directory.owner = None;
         if compared.is_ok() { self.mark(directory) } else { Ok(()) }
     }
