@@ -224,6 +224,17 @@ async fn a_lossy_load_is_never_reopened() {
 }
 
 #[tokio::test]
+async fn a_database_whose_checkpoint_fails_its_check_is_rebuilt() {
+    let (_root, nodes, _) = cluster(1);
+    let (log, bug) = (with_rows(&nodes[0]).await, fault(&nodes[0], "panic"));
+    log.checkpoint().await;
+    assert!(failure(&log).await.contains("panicked"));
+    log.close().await;
+    drop(bug);
+    assert!(!state_of(&nodes[0]).await.is_reopened);
+}
+
+#[tokio::test]
 async fn an_outvoted_database_is_never_reopened() {
     let (_root, nodes, _) = cluster(3);
     let _damage = fault(&nodes[2], "odd");

@@ -111,6 +111,13 @@ pub enum CheckError {
     Disk,
 }
 
+impl CheckError {
+    /// Whether the cause is the host's memory or disk, and not the state.
+    pub(crate) const fn is_of_host(&self) -> bool {
+        matches!(self, Self::NoMemory { .. } | Self::Crashed(_) | Self::Database(_) | Self::Disk)
+    }
+}
+
 /// Names a part in which a loaded state differs from the one that was written.
 pub(crate) fn difference<S: StateMachine>(state: &S, loaded: &S) -> Option<String> {
     let part = |differs: bool, name: &str| differs.then(|| name.to_owned());

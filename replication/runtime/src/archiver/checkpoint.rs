@@ -137,7 +137,8 @@ impl Worker {
                 Work::Checkpoint(checkpoint)
             }
             Err(error) => {
-                if matches!(error, CheckError::Unwritable(_)) {
+                // A damaged database would fail every check, and so never be outvoted.
+                if !error.is_of_host() {
                     self.context.history.distrust_database()?;
                 }
                 self.record_failure(index, &error);

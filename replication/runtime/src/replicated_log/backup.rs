@@ -264,9 +264,8 @@ fn warn_of_encoding(encoding: Encoding) {
 
 #[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
 fn unreliable(error: CheckError) -> Error {
-    let is_host = matches!(
-        error,
-        CheckError::NoMemory { .. } | CheckError::Crashed(_) | CheckError::Database(_)
-    );
-    Error::new(if is_host { ErrorKind::Io } else { ErrorKind::StateMachine }, chain(&error))
+    Error::new(
+        if error.is_of_host() { ErrorKind::Io } else { ErrorKind::StateMachine },
+        chain(&error),
+    )
 }
