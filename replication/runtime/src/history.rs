@@ -250,10 +250,14 @@ impl History {
 
     /// Queues a state for checkpointing. It must be newer than all earlier ones.
     pub(crate) fn queue_checkpoint<S: StateMachine>(&self, state: Start<S>) {
+        self.queue_state(Arc::new(state), if S::IS_ON_DISK { SNAPSHOTS_MAX } else { STATES_MAX });
+    }
+
+    fn queue_state(&self, state: Arc<dyn PendingCheckpoint>, states_max: usize) {
         // Freeing a large state is slow, so it happens outside the lock, which the consensus thread takes too.
         let mut skipped = None;
         self.change(|queue| {
-            if queue.states.len() == if S::IS_ON_DISK { SNAPSHOTS_MAX } else { STATES_MAX }
+            if queue.states.len() == states_max
                 // The first state may be in progress. Of the rest, keep the newest, which drive erasure.
                 && let Some(older) = queue.states.remove(1)
             {
@@ -261,7 +265,7 @@ impl History {
                 tracing::warn!(%index, "skipping a checkpoint because the disk is too slow");
                 skipped = Some(older);
             }
-            queue.states.push_back(Arc::new(state));
+            queue.states.push_back(state);
         });
     }
 
@@ -393,6 +397,18 @@ impl History {
         self.queue().checkpoint_bytes
     }
 
+    /// The size of a checkpoint for the disk reserve. A database counts twice, for the copy that its check builds. While
+    /// that runs, the space is being used as intended, so commands must not be refused for it.
+    #[must_use]
+    pub fn reserved_checkpoint_bytes(&self) -> u64 {
+        let queue = self.queue();
+        match (&queue.databases, queue.awaited_bytes) {
+            (None, _) => queue.checkpoint_bytes,
+            (Some(_), Some(0)) => 0,
+            (Some(_), _) => queue.checkpoint_bytes.saturating_mul(2),
+        }
+    }
+
     /// Estimates the free space that the next checkpoint needs.
     pub(crate) fn next_checkpoint_bytes(&self) -> u64 {
         let queue = self.queue();
@@ -445,17 +461,32 @@ mod tests {
         }
     }
 
+    #[test]
+    fn the_reserve_has_room_for_the_check_of_a_database_until_that_begins() {
+        let (history, dir) = (History::default(), tempfile::tempdir().unwrap());
+        let io = Arc::new(wal::RealIo::new(dir.path()).unwrap());
+        history.queue().checkpoint_bytes = 10;
+        assert_eq!(history.reserved_checkpoint_bytes(), 10);
+        history.queue().databases =
+            Some(Databases::new(io, Arc::new(dir.path().to_owned()), 1).unwrap().into());
+        assert_eq!(history.reserved_checkpoint_bytes(), 20);
+        history.queue().awaited_bytes = Some(0);
+        assert_eq!(history.reserved_checkpoint_bytes(), 0);
+    }
+
     /// The first state may be in progress, and erasure needs the newest two.
     #[test]
     fn full_queue_keeps_the_first_and_the_newest_states() {
-        let history = History::default();
-        for index in 1..=9 {
-            let mut state = Start::new(Weights);
-            state.at.index = Index(index);
-            history.queue_checkpoint(state);
+        for (states_max, expected) in [(STATES_MAX, &[1, 7, 8, 9][..]), (SNAPSHOTS_MAX, &[1, 9])] {
+            let history = History::default();
+            for index in 1..=9 {
+                let mut state = Start::new(Weights);
+                state.at.index = Index(index);
+                history.queue_state(Arc::new(state), states_max);
+            }
+            let waiting: Vec<u64> =
+                history.queue().states.iter().map(|state| state.at().index.0).collect();
+            assert_eq!(waiting, expected);
         }
-        let waiting: Vec<u64> =
-            history.queue().states.iter().map(|state| state.at().index.0).collect();
-        assert_eq!(waiting, [1, 7, 8, 9]);
     }
 }

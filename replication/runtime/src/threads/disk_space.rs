@@ -36,11 +36,12 @@ impl DataDisk {
 
     /// Measures the free space. This blocks on a hung disk.
     pub(super) fn measure(&self) -> io::Result<FreeSpace> {
+        let checkpoint_bytes = self.history.reserved_checkpoint_bytes();
         let found = rustix::fs::statvfs(&self.directory)?;
         Ok(FreeSpace {
             free_bytes: found.f_bavail.saturating_mul(found.f_frsize),
             total_bytes: found.f_blocks.saturating_mul(found.f_frsize),
-            reserve_bytes: reserve_in_effect(self.reserve_bytes, self.history.checkpoint_bytes()),
+            reserve_bytes: reserve_in_effect(self.reserve_bytes, checkpoint_bytes),
         })
     }
 }
