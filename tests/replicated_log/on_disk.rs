@@ -49,6 +49,8 @@ impl StateMachine for Rows {
         self.applied += 1;
         if command == b"autocommit" {
             self.flush(index - 1).unwrap();
+        } else if command == b"stale read" {
+            self.rows = Self::reopen(&self.directory).unwrap().unwrap().0.rows;
         }
         Ok(Applied::new(()))
     }
@@ -280,6 +282,8 @@ async fn restarts_neither_postpone_nor_lose_a_checkpoint() {
 fn the_test_kit_checks_a_database() {
     let check = |command| testing::check(Rows::default(), [command, "b"]);
     assert_eq!(check("a").unwrap().rows, b"ab");
+    let mistake = testing::check(Rows::default(), ["a", "stale read"]).unwrap_err();
+    assert!(mistake.to_string().contains("share one `flush`"), "{mistake}");
     for (command, text) in [("autocommit", "committed before `flush`"), ("live", "no `live`")] {
         let mistake = check(command).unwrap_err();
         assert!(mistake.command == Some(0) && mistake.to_string().contains(text), "{mistake}");

@@ -44,8 +44,9 @@ struct Observed<O> {
 /// the commands were not all refused. Further runs have other indexes, times that fall or stay equal, and a
 /// [`Marker::NoOp`] or [`Marker::Checkpoint`] after each command.
 ///
-/// A [state on disk](StateMachine::IS_ON_DISK) is also reopened in the middle of each command, and its clones must not
-/// change. Its copies are in the temporary directory. The result is then a clone whose files are already unlinked.
+/// A [state on disk](StateMachine::IS_ON_DISK) also runs the commands as one batch, and is reopened in the middle of
+/// each. Its clones must not change. Its copies are in the temporary directory.
+/// The result is then a clone whose files are already unlinked.
 ///
 /// # Errors
 /// The first mistake, with its command.
@@ -123,8 +124,8 @@ impl Run {
             #[expect(clippy::disallowed_methods, reason = "real time must pass")]
             thread::sleep(PAUSE);
         }
-        let mut live = IndexSet::default();
-        for (step, expected) in steps.iter().zip(expected) {
+        let mut live = &IndexSet::default();
+        for (step, expected) in steps.iter().zip(&expected) {
             if S::IS_ON_DISK {
                 later =
                     step.blame::<S, _>(|| later.reopen(step.index - 1, |it| drop(step.apply(it))))?;
@@ -138,7 +139,10 @@ impl Run {
                 let revived = expected.live.range(0, u64::MAX).find(|index| *index != step.index && !live.contains(*index));
                 revived.map_or(Ok(()), |index| Err(format!("`live` has gained the index {index}, which may already be erased")))
             })?;
-            live = expected.live;
+            live = &expected.live;
+        }
+        if S::IS_ON_DISK {
+            check_as_one_batch(copy()?, &steps, &expected)?;
         }
         Ok(if S::IS_ON_DISK { first.state.clone() } else { first.state })
     }
@@ -152,6 +156,30 @@ impl Run {
         let step = |(index, (command, marker))| Step { run: self, index, command, marker };
         (1..).zip(entries).map(step).collect()
     }
+}
+
+/// Batches end at other entries on each node, which must change nothing.
+fn check_as_one_batch<S>(
+    mut copy: Subject<S>,
+    steps: &[Step<'_>],
+    expected: &[Observed<S::Outcome>],
+) -> Result<(), Mistake>
+where
+    S: StateMachine<Outcome: PartialEq + fmt::Debug>,
+{
+    let state = &mut copy.state;
+    steps.iter().zip(expected).try_for_each(|(step, expected)| {
+        step.blame::<S, _>(|| {
+            let mut is_same = step.apply(state)? == expected.outcome && state.hash() == expected.hash;
+            if step.index == steps.len() as u64 || step.marker == Some(Marker::Checkpoint) {
+                step.flush(state)?;
+                is_same &= crc32fast::hash(&encode(state)?) == expected.checksum;
+            }
+            is_same.then_some(()).ok_or_else(|| {
+                "the result differs if the commands share one `flush`: each must see the earlier ones".to_owned()
+            })
+        })
+    })
 }
 
 /// One entry: a marker, or else a command.
@@ -175,11 +203,15 @@ impl Step<'_> {
             .map_err(|error| format!("it is unsupported, which stops every node: {error}"))
     }
 
+    fn flush(&self, state: &mut impl StateMachine) -> Result<(), String> {
+        state.flush(self.index).map_err(|error| format!("`flush` fails: {error}"))
+    }
+
     fn observe<S: StateMachine>(&self, state: &mut S) -> Result<Observed<S::Outcome>, String> {
         let snapshot = S::IS_ON_DISK.then(|| (state.clone(), encode(state)));
         let outcome = self.apply(state)?;
         if let Some((snapshot, before)) = snapshot {
-            state.flush(self.index).map_err(|error| format!("`flush` fails: {error}"))?;
+            self.flush(state)?;
             if encode(&snapshot)? != before? {
                 return Err("a clone is no snapshot of the state at the time of `clone`".to_owned());
             }
