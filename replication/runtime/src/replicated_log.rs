@@ -164,6 +164,8 @@ impl<S: StateMachine> ReplicatedLog<S> {
     }
 
     /// Closes the node at once. Its directory and its port are free when this returns.
+    ///
+    /// Drop every [`StateGuard`](crate::StateGuard) first, because the node may wait for them.
     pub async fn close(&self) -> Stopped {
         self.leave(Duration::ZERO).await
     }
