@@ -136,12 +136,8 @@ impl<S: StateMachine> Running<S> {
             booted;
         let Deployment { data_dir, monitor, .. } = &deployment;
         let (me, boot) = (loaded.me(), loaded.boot(watermarks.committed, random_u128()));
-        // A lost link starts an election, so it must not come before the election timeout. But the margin
-        // between fencing turns assumes the default.
-        let idle =
-            if deployment.fence.is_some() { Micros(0) } else { boot.timing.election_timeout };
         let (transport, peer_events) =
-            deployment.listen(me, loaded.setup.cluster, boot.run, idle)?;
+            deployment.listen(me, loaded.setup.cluster, boot.run, boot.timing.election_timeout)?;
         peer_addresses::restore_and_track(data_dir, &transport);
         // Read the clock now: a sole voter's wait for other nodes starts once they can reach it, however long startup
         // took.
@@ -277,7 +273,7 @@ impl Deployment {
         me: VoterId,
         cluster: u128,
         epoch: u64,
-        idle: Micros,
+        election_timeout: Micros,
     ) -> Result<(Arc<Transport>, mpsc::Receiver<quic::Event>), StartError> {
         let (events, peer_events) = mpsc::channel(quic::EVENTS_MAX);
         let options = quic::Options {
@@ -289,6 +285,9 @@ impl Deployment {
             events,
             queues: QUEUES,
         };
+        // A lost link starts an election, so it must not come before the election timeout. But the margin between
+        // fencing turns assumes the default.
+        let idle = if self.fence.is_some() { Micros(0) } else { election_timeout };
         Ok((Arc::new(Transport::start_with_idle_timeout(options, idle)?), peer_events))
     }
 
