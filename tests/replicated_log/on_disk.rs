@@ -230,7 +230,8 @@ async fn a_database_whose_checkpoint_fails_its_check_is_rebuilt() {
     let (_root, nodes, _) = cluster(1);
     let (log, bug) = (with_rows(&nodes[0]).await, fault(&nodes[0], "panic"));
     log.checkpoint().await;
-    assert!(failure(&log).await.contains("panicked"));
+    let reason = failure(&log).await;
+    assert!(reason.contains("panicked") && reason.contains("restart the node"), "{reason}");
     log.close().await;
     drop(bug);
     assert!(!state_of(&nodes[0]).await.is_reopened);

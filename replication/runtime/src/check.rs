@@ -57,7 +57,7 @@ pub struct CheckpointFailure {
 }
 
 impl CheckpointFailure {
-    pub(crate) fn new(index: u64, error: &CheckError) -> Self {
+    pub(crate) fn new(index: u64, error: &impl ToString) -> Self {
         let mut reason = error.to_string();
         reason.truncate(reason.floor_char_boundary(REASON_BYTES_MAX));
         Self { index, reason }

@@ -40,7 +40,7 @@ struct Observed<O> {
 /// after every command, which shows a missing field or the order of a `HashMap`. Implement
 /// [`difference`](StateMachine::difference), or a missing field shows only once it changes an outcome.
 ///
-/// The first command has index 2, and [`time_us`] returns the time of each. Assert on the final state, to be sure that
+/// The first command has index 2, and the time [`time_us(0)`](time_us). Assert on the final state, to be sure that
 /// the commands were not all refused. Further runs have other indexes, times that fall or stay equal, and a
 /// [`Marker::NoOp`] or [`Marker::Checkpoint`] after each command.
 ///

@@ -227,7 +227,13 @@ impl Worker {
         let Checkpoints { owed, retry_at, backoff, .. } = &mut self.checkpoints;
         (*owed, *retry_at) = (CHECKPOINTS_PER_ERASURE, self.context.now().plus(*backoff));
         *backoff = self.context.tuning.check_backoff.1.min(backoff.times(2));
-        self.context.history.queue().check.failure = Some(CheckpointFailure::new(index, error));
+        let advice = if self.context.is_on_disk && !error.is_of_host() {
+            "the database may be damaged, so restart the node to rebuild it. Otherwise, "
+        } else {
+            ""
+        };
+        let error = format!("{advice}{error}");
+        self.context.history.queue().check.failure = Some(CheckpointFailure::new(index, &error));
         tracing::error!(
             index,
             "a checkpoint failed its check: {error}. Nothing is lost, but until one passes, the log grows and deleted \

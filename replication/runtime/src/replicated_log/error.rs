@@ -110,6 +110,8 @@ impl Error {
                 "the {what} cannot be used ({}): move this node's `certificate.toml` from `renew_node` into its directory",
                 chain(source)
             )
+        } else if let StartError::Log(wal::Error::Options { name: "entry_bytes_max", .. }) = error {
+            "`segment_bytes` is too small: use at least 1 MiB".to_owned()
         } else {
             chain(&error)
         };

@@ -58,7 +58,7 @@ pub struct Options {
     /// pauses by itself after a slow command. Turn it off if a single one can take about 100 ms. The default is true.
     /// A state on disk is never applied there.
     pub apply_inline: bool,
-    /// The size of a log file. The default is 64 MiB.
+    /// The largest size of a log file: a multiple of 4 KiB, from 1 MiB to 1 GiB. The default is 64 MiB.
     pub segment_bytes: u64,
     /// The free disk space below which commands are refused. The default is 256 MiB.
     pub reserve_bytes: u64,
