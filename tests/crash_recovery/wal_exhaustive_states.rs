@@ -9,7 +9,8 @@ const STATES: u64 = 40_000;
 /// combination of old and new sectors, lengths and names. Some histories also get garbage or corruption.
 #[test]
 fn every_crash_state_is_recovered_or_reported() {
-    let batch = Batch { first_seed: 0, states: STATES, jobs: 2 };
+    // These few histories include several bursts.
+    let batch = Batch { first_seed: 40, states: STATES, jobs: 2 };
     let Totals { states, verdicts, violations, .. } = batch.run(&|_| {});
     let violations: Vec<_> = violations.iter().map(ToString::to_string).collect();
     assert!(violations.is_empty(), "{}", violations.join("\n\n"));
