@@ -1,4 +1,4 @@
-//! The tail cache: the newest entries, which are kept and evicted as whole appends.
+//! The tail cache: the newest entries, which are kept as whole appends.
 //!
 //! Invariant: the indexes are contiguous, and no append is empty.
 
@@ -72,6 +72,22 @@ impl Tail {
             && let Some(append) = self.appends.pop_front_if(|it| it.number <= written)
         {
             self.bytes -= append.bytes;
+            if self.appends.is_empty() {
+                self.keep_end_of(&append, bytes_max);
+            }
+        }
+    }
+
+    /// Keeps the newest entries of an append that is larger than the cache. A new list frees the others.
+    fn keep_end_of(&mut self, Append { entries, number, .. }: &Append, bytes_max: usize) {
+        let mut bytes = 0;
+        let last_evicted = entries.iter().rposition(|entry| {
+            bytes += entry_bytes(entry);
+            bytes > bytes_max
+        });
+        let kept = &entries[last_evicted.map_or(0, |at| at + 1)..];
+        if !kept.is_empty() {
+            self.push(kept.to_vec().into(), *number);
         }
     }
 }
