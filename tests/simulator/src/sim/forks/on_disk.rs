@@ -33,7 +33,7 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
                 5 => files.remove(&name),
                 6 => database.0.write_at(b"garbage", 0),
                 // This stands for a log that has lost its end.
-                _ => database.commit(1 << 40, 0),
+                _ => database.commit(100_000, 0),
             }
         };
         let damaged = files.list().and_then(|names| names.into_iter().try_for_each(damage));
