@@ -102,7 +102,8 @@ pub enum CheckError {
     NoMemory { needed: u64, available: u64 },
     #[error(
         "the process ended {0} times while it loaded a copy of the state; if it ran out of memory, add some or set \
-         `verify_checkpoints = false`, and otherwise report this bug"
+         `verify_checkpoints = false`, and otherwise report this bug. Checks are paused for now; a clean restart resumes \
+         them"
     )]
     Crashed(u64),
     #[error("a copy of the database cannot be written ({0}); check the disk and its free space")]

@@ -44,11 +44,17 @@ impl Databases {
         initial: S,
         levels: Levels,
     ) -> Result<(Start<S>, Origin), StateError> {
-        let mark = self.marked().clone().filter(|mark| !mark.is_revoked);
-        match mark.map(|mark| self.reopen(mark.name, store, recovery, levels)) {
+        let mark = self.marked().clone();
+        let reopened = mark.map(|mark| {
+            if mark.is_revoked {
+                return Err("the last run found a fault in it, or received a newer state".into());
+            }
+            self.reopen(mark.name, store, recovery, levels)
+        });
+        match reopened {
             Some(Ok(reopened)) => return Ok(reopened),
             Some(Err(reason)) => tracing::warn!(%reason, "rebuilding the database"),
-            None => tracing::info!("building the database"),
+            None => tracing::info!("building the database, because there is none"),
         }
         let log = recovery.first_index..=recovery.last.0;
         let start = Start::read(&store.archive, log, initial, levels, &self.scratch)?;

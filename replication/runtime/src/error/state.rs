@@ -46,7 +46,8 @@ pub enum StateError {
     },
     /// The database of a state on disk cannot be read or written.
     #[error(
-        "the database in {} has failed; no command is lost. Check the disk and its free space, then open the node again",
+        "the database in {} has failed; no command is lost. Check the disk and its free space, then open the node \
+         again, which rebuilds a corrupted database",
         path.display()
     )]
     Database {

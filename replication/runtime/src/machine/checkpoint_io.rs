@@ -112,7 +112,8 @@ impl<'a> Chunks<'a> {
     }
 
     /// Returns an empty directory, in which a [state on disk](StateMachine::IS_ON_DISK) creates its database. The
-    /// library deletes it when it is no longer needed. For a state in memory, the path is empty.
+    /// path never changes, so `clone` can open the database again. The library deletes the directory when it is no
+    /// longer needed. For a state in memory, the path is empty.
     #[must_use]
     pub const fn directory(&self) -> &'a Path {
         self.directory
