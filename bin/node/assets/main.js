@@ -3,6 +3,7 @@
 import { App } from './app.js';
 import { receiveDrafts } from './draft_handover.js';
 import { offerFresh } from './fresh.js';
+import { watchDate } from './midnight.js';
 import { pollUnjoinedChannel } from './unjoined.js';
 import { closePanelsOnBack } from './view/back.js';
 import { noticeSurvivedFailures } from './view/failure_notice.js';
@@ -28,6 +29,7 @@ noticeSurvivedFailures(app);
 pollUnjoinedChannel(app);
 closePanelsOnBack(app);
 followVisualViewport();
+watchDate(() => (app.dispatch({ type: 'new_day' }), app.tell()));
 app.push.startAfterFirstRender();
 // These are the newest browser features that the web client needs. Without them, uploads would hang and no menu would open.
 if (globalThis.AbortSignal?.any && document.body.showPopover) app.start();

@@ -2,14 +2,13 @@
 // reading stopped; `place` keeps that in sight.
 
 import { mayDelete } from '../deletion.js';
-import { h, icon, iconButton, reconcile, say, set, show } from '../dom.js';
+import { h, icon, iconButton, say, set, show } from '../dom.js';
 import { placeOf } from '../route.js';
 import { visible } from '../text.js';
 import { rowsInUse, trimMessages } from '../trimming.js';
 import { markRead } from '../unread.js';
 import { t } from '../words.js';
 import { acts, rights } from './acts.js';
-import { Actions } from './actions.js';
 import { avatar } from './avatar.js';
 import { botTag, guestTag } from './bot_tag.js';
 import { startCall } from './calls.js';
@@ -18,7 +17,8 @@ import { Composer } from './composer.js';
 import { openPins } from './found.js';
 import { GuestNote } from './guests.js';
 import { leaveChannel } from './membership.js';
-import { make, rows, update } from './message.js';
+import { rows } from './message.js';
+import { MessageList } from './message_list.js';
 import { NotNotified } from './not_notified.js';
 import { openFileList, openJumpToDate } from './older.js';
 import { Place } from './place.js';
@@ -29,11 +29,9 @@ import { EphemeralList } from './private_reply.js';
 import { openProfile } from './profile_card.js';
 import { ScheduledBar } from './scheduled_bar.js';
 import { openSectionChoice } from './section_dialogs.js';
-import { Steps } from './steps.js';
 import { ThreadView } from './thread.js';
 import { TopicLine } from './topic.js';
 import { PendingNote } from './undo.js';
-import { copied } from './written.js';
 
 /** Nearer to the end of what is loaded than this, more is. */
 const NEAR_PX = 500;
@@ -50,9 +48,9 @@ export class ConversationView {
     this.composer = new Composer(app, {
       send: (message) => this.send(message),
       last: () => this.lastOwn(),
-      up: () => this.steps.enter(),
+      up: () => this.log.steps.enter(),
     });
-    this.on = { ...acts(app, this.composer, (message) => (message.thread_only ? (location.hash = placeOf(message)) : this.lead(message.seq))), pick: () => this.actions.react() };
+    const on = { ...acts(app, this.composer, (message) => (message.thread_only ? (location.hash = placeOf(message)) : this.lead(message.seq))), leave: () => this.composer.input.focus() };
     this.sign = h('span', { class: 'title-avatar' });
     this.title = h('button', { type: 'button', class: 'title', 'data-testid': 'conversation-title', 'aria-haspopup': 'dialog', onclick: () => this.openDetails() });
     this.tag = botTag();
@@ -74,16 +72,11 @@ export class ConversationView {
     // All that is needed seldom, or has no room on a narrow screen.
     this.rest = iconButton('more', t('more'), { class: 'icon-button rest', 'data-testid': 'rest', 'aria-haspopup': 'menu', onclick: () => this.openRest(own()) });
     this.top = h('p', { class: 'top muted' });
-    this.list = h('ol', { class: 'items', oncopy: (event) => this.copy(event) });
-    this.actions = new Actions(this.list, this.on, () => rights(app, this.label ?? ''), () => app.people);
-    this.scroller = h(
-      'div',
-      // What comes while somebody listens is told apart, without all that is loaded.
-      { class: 'messages', 'data-testid': 'messages', role: 'log', 'aria-live': 'off', 'aria-label': t('talk.log'), tabindex: '0' },
-      this.top,
-      this.list,
-    );
-    this.steps = new Steps(this.scroller, this.list, { ...this.on, leave: () => this.composer.input.focus() });
+    const attributes = { class: 'messages', 'data-testid': 'messages', 'aria-label': t('talk.log') };
+    this.log = new MessageList(app, { label: () => this.label ?? '', composer: this.composer, on, attributes });
+    this.list = this.log.list;
+    this.scroller = this.log.element;
+    this.scroller.prepend(this.top);
     this.ephemeral = new EphemeralList(app, this.composer, this.scroller);
     this.jump = h('button', { type: 'button', class: 'jump', hidden: true, 'data-testid': 'jump-newest', onclick: () => this.toEnd() }, icon('down', 18), h('span', {}));
     this.foot = h('div', { class: 'closed' });
@@ -153,18 +146,13 @@ export class ConversationView {
     this.topic.show('');
     this.label = null;
     this.reset();
-    this.clear();
+    this.log.clear();
     for (const part of [this.title, this.top]) say(part, '');
     this.sign.replaceChildren();
     delete this.sign.dataset.sign;
     this.foot.replaceChildren();
     delete this.foot.dataset.state;
     set(this.pane, 'data-conversation', null);
-  }
-
-  clear() {
-    this.list.held = new Map();
-    this.list.replaceChildren();
   }
 
   update() {
@@ -224,7 +212,7 @@ export class ConversationView {
     this.label = label;
     this.app.store.conversation(label).is_left = false;
     this.reset();
-    this.clear();
+    this.log.clear();
     this.app.histories.open(label);
     this.app.activity.opened(label);
     this.composer.use(label);
@@ -348,11 +336,8 @@ export class ConversationView {
 
   draw(label, one) {
     const me = this.app.store.me?.name ?? '';
-    const is_held_up = this.app.pulse.state !== 'connected';
-    const original = (id) => this.app.talk.original(label, id);
-    const how = { app: this.app, me, on: this.on, people: this.app.people, target: this.target, editing: this.composer.editing?.id ?? null, is_held_up, original, isCall: (message) => this.app.store.isCall(message) };
     const found = rows(one, this.app.store.unsent(label).filter((item) => !item.thread_only || item.state === 'failed'), { me, marker: this.marker ?? null, notices: one.is_loaded ? this.app.channelNotices.of(label) : [] });
-    reconcile(this.list, found, (row) => row.key, make, (element, row) => update(element, row, how) && this.actions.renewed(element));
+    this.log.draw(found, this.target);
     set(this.scroller, 'data-first', one.messages[0]?.seq);
     set(this.scroller, 'data-last', one.messages[one.messages.length - 1]?.seq);
     set(this.scroller, 'data-more-before', String(!one.is_loaded || one.more_before));
@@ -410,14 +395,6 @@ export class ConversationView {
     if (label === null) return;
     this.place.toEnd();
     if (this.app.store.conversation(label).more_after) this.app.histories.newest(label);
-  }
-
-  /** What is copied out is what was typed. */
-  copy(event) {
-    const text = copied(getSelection(), this.list);
-    if (text === null) return;
-    event.clipboardData.setData('text/plain', text);
-    event.preventDefault();
   }
 
   // ---- doing ---------------------------------------------------------------------------------

@@ -16,8 +16,8 @@ const PAGE = 30;
 /** The most that a reload fetches, so it is also the most that stays listed. */
 const RELOAD_MAX = 200;
 const RELOAD_MS = 300;
-/** After these frames, a listed message may be read, or no longer readable. */
-const OUTDATING = ['read', 'read_all', 'thread', 'expired', 'channel_deleted', 'renamed', 'account', 'preference', 'resync', 'ready'];
+/** After these frames, a listed message may be read, no longer readable, or from yesterday. */
+const OUTDATING = ['read', 'read_all', 'thread', 'expired', 'channel_deleted', 'renamed', 'account', 'preference', 'resync', 'ready', 'new_day'];
 
 export class Feed {
   /**

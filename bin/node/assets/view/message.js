@@ -107,6 +107,7 @@ export function make(row) {
  * @typedef {object} How
  * @property {import('../app.js').App} app
  * @property {string} me
+ * @property {string} day today's date
  * @property {any} on
  * @property {import('../people.js').People} people
  * @property {string | null} editing
@@ -123,6 +124,7 @@ export function make(row) {
  */
 export function update(element, row, how) {
   if (row.kind === 'notices') say(element, noticeText(row.notices, (name) => how.people.called(name)));
+  if (row.kind === 'date') say(element.firstChild, row.text);
   if (row.kind !== 'message') return false;
   const { message, item } = row;
   element.row = row;
@@ -136,6 +138,7 @@ export function update(element, row, how) {
   const buttons = messageButtons(how.app, element, message);
   const signature = JSON.stringify([
     buttons?.ids,
+    (has_summary || previews.length > 0) && how.day,
     message?.previews,
     previews.map(({ id, text }) => [id, text]),
     uploads.map(({ sent }) => sent),

@@ -21,7 +21,7 @@ export class Steps {
   /** Goes to the last message in sight. @returns {boolean} whether there is one */
   enter() {
     this.is_clicked = false;
-    const { bottom } = this.scroller.getBoundingClientRect();
+    const bottom = Math.min(this.scroller.getBoundingClientRect().bottom, innerHeight);
     const lines = [...this.list.querySelectorAll('.message')];
     const seen = lines.reverse().find((one) => one.getBoundingClientRect().top < bottom - 20);
     seen?.focus({ preventScroll: true });

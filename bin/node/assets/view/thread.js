@@ -1,20 +1,18 @@
 // A thread beside its conversation; where there is little room, in its place.
 
-import { h, icon, iconButton, reconcile, say, set, show } from '../dom.js';
+import { h, icon, iconButton, say, set, show } from '../dom.js';
 import { hasFollowLevel } from '../levels.js';
 import { path } from '../route.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { acts, rights } from './acts.js';
-import { Actions } from './actions.js';
 import { Composer } from './composer.js';
 import { GuestNote } from './guests.js';
-import { make, rows, update } from './message.js';
+import { rows } from './message.js';
+import { MessageList } from './message_list.js';
 import { NotNotified } from './not_notified.js';
 import { Place } from './place.js';
 import { EphemeralList } from './private_reply.js';
-import { Steps } from './steps.js';
-import { copied } from './written.js';
 
 export class ThreadView {
   /** @param {import('../app.js').App} app */
@@ -25,7 +23,7 @@ export class ThreadView {
     this.composer = new Composer(app, {
       send: (message) => this.send(message),
       last: () => this.thread?.messages.filter((one) => one.author === app.store.me?.name && !one.deleted).pop(),
-      up: () => this.steps.enter(),
+      up: () => this.log.steps.enter(),
       place: () => ({ reply_to: this.parent(), thread_only: this.is_thread_only }),
     });
     this.also = h('input', { type: 'checkbox', 'data-testid': 'also-send' });
@@ -36,15 +34,13 @@ export class ThreadView {
     this.guests = new GuestNote(app);
     this.follow = iconButton('bell', t('thread.follow'), { 'data-testid': 'follow-thread', onclick: () => this.on.follow(this.thread?.root) });
     this.on = {
-      ...acts(app, this.composer, (message) => this.list.querySelector(`[data-seq="${message.seq}"]`)?.scrollIntoView({ block: 'center' })),
-      pick: () => this.actions.react(),
+      ...acts(app, this.composer, (message) => this.scroller.querySelector(`[data-seq="${message.seq}"]`)?.scrollIntoView({ block: 'center' })),
       leave: () => this.composer.input.focus(),
     };
-    this.list = h('ol', { class: 'items', oncopy: (event) => this.copy(event) });
-    this.actions = new Actions(this.list, this.on, () => ({ ...rights(app, this.thread?.label ?? ''), is_thread: true }), () => app.people);
-    this.scroller = h('div', { class: 'messages', role: 'log', 'aria-live': 'off', 'aria-label': t('thread.title'), tabindex: '0' }, this.list);
-    this.steps = new Steps(this.scroller, this.list, this.on);
-    this.place = new Place(this.scroller, this.list, () => this.see());
+    const attributes = { class: 'messages', 'aria-label': t('thread.title') };
+    this.log = new MessageList(app, { label: () => this.thread?.label ?? '', composer: this.composer, on: this.on, attributes, is_thread: true });
+    this.scroller = this.log.element;
+    this.place = new Place(this.scroller, this.log.list, () => this.see());
     this.ephemeral = new EphemeralList(app, this.composer, this.scroller);
     this.under = h('p', { class: 'topic' });
     this.close = h('a', { class: 'icon-button', 'data-testid': 'close-thread', 'aria-label': t('close'), title: t('close') }, icon('close'));
@@ -66,8 +62,7 @@ export class ThreadView {
       this.composer.leave();
       this.thread = thread;
       this.element.replaceChildren(...this.parts);
-      this.list.held = new Map();
-      this.list.replaceChildren();
+      this.log.clear();
       this.place.reset();
       if (this.composer.draft !== `${label}/${seq}`) this.also.checked = false;
       this.composer.use(label, seq);
@@ -93,13 +88,9 @@ export class ThreadView {
     const me = app.store.me?.name ?? '';
     const ids = new Set(thread.messages.map(({ id }) => id));
     const unsent = app.store.unsent(label).filter((item) => ids.has(item.reply_to ?? ''));
-    const how = {
-      app, me, on: this.on, people: app.people, target: app.route.reply ?? null, root: root?.id ?? '', editing: this.composer.editing?.id ?? null,
-      is_held_up: app.pulse.state !== 'connected', original: (id) => app.talk.original(label, id), isCall: (message) => app.store.isCall(message),
-    };
     const anchor = this.place.anchor();
     const shown = rows({ messages: thread.messages, more_before: false, more_after: false }, unsent, { me, marker: null, may_group: false });
-    reconcile(this.list, shown, (row) => row.key, make, (element, row) => update(element, row, how) && this.actions.renewed(element));
+    this.log.draw(shown, app.route.reply ?? null, root?.id ?? '');
     set(this.scroller, 'aria-busy', String(!thread.is_loaded));
     this.place.settle(anchor);
     if (appears) this.composer.focus();
@@ -131,8 +122,7 @@ export class ThreadView {
     this.composer.forget();
     this.ephemeral.update(null);
     this.also.checked = false;
-    this.list.held = new Map();
-    this.list.replaceChildren();
+    this.log.clear();
     this.element.replaceChildren();
   }
 
@@ -143,13 +133,6 @@ export class ThreadView {
     this.also.checked = false;
     this.place.toEnd();
     return true;
-  }
-
-  copy(event) {
-    const text = copied(getSelection(), this.list);
-    if (text === null) return;
-    event.clipboardData.setData('text/plain', text);
-    event.preventDefault();
   }
 
   /** Esc closes it, unless something in it took that. */

@@ -1,6 +1,6 @@
 // The Unreads view: the new messages of every conversation. Reading them here marks nothing as read until the user says so.
 
-import { h, icon, reconcile, say, show } from '../dom.js';
+import { h, icon, reconcile, say, set, show } from '../dom.js';
 import { address } from '../histories.js';
 import { invalidatedBy } from '../invalidation.js';
 import { followedByEvents } from '../known_index.js';
@@ -8,10 +8,10 @@ import { path, placeOf } from '../route.js';
 import { visible } from '../text.js';
 import { hasNews, markAllRead, urgentIn } from '../unread.js';
 import { reason, t } from '../words.js';
-import { Actions } from './actions.js';
 import { acts, rights } from './acts.js';
 import { button } from './forms.js';
-import { make, rows, update } from './message.js';
+import { rows } from './message.js';
+import { MessageList } from './message_list.js';
 import { UnreadReply } from './unread_reply.js';
 
 /** @typedef {import('../conversation.js').Conversation} Conversation */
@@ -100,22 +100,24 @@ export class UnreadsView {
   makeCard(label) {
     const header = h('header', { class: 'feed-place' }, h('a', { href: path(label) }), h('span', { class: 'unread' }), readButton('mark-read', t('read.one'), () => this.markRead(label)));
     const { app, reply } = this;
-    const list = h('ol', { class: 'unread-messages' });
     const write = h('button', { type: 'button', class: 'feed-reply', 'data-testid': 'unread-reply', onclick: () => reply.open(card, label) }, t('feed.unreads.reply'));
-    const card = h('li', { class: 'card unread-group', tabindex: '-1', 'data-testid': 'unread-group', 'data-conversation': label }, header, list, h('p', { class: 'muted' }), write);
-    const on = acts(app, reply.composer, (message) => (location.hash = placeOf(message)));
+    const card = h('li', { class: 'card unread-group', tabindex: '-1', 'data-testid': 'unread-group', 'data-conversation': label }, header, h('p', { class: 'muted' }), write);
+    const usual = acts(app, reply.composer, (message) => (location.hash = placeOf(message)));
     const inBox = (/** @type {(message: any) => unknown} */ act) => (/** @type {any} */ message) => (reply.open(card, label), act(message));
-    card.on = { ...on, reply: (/** @type {any} */ message) => reply.open(card, label, message), quote: inBox(on.quote), edit: inBox(on.edit), rewrite: inBox(on.rewrite) };
-    card.actions = new Actions(list, card.on, () => rights(app, label), () => app.people);
+    const on = { ...usual, reply: (/** @type {any} */ message) => reply.open(card, label, message), quote: inBox(usual.quote), edit: inBox(usual.edit), rewrite: inBox(usual.rewrite), leave: () => card.focus() };
+    card.log = new MessageList(app, { label: () => label, composer: reply.composer, on, attributes: { class: 'unread-messages' } });
+    header.after(card.log.element);
     return card;
   }
 
   /** @param {any} card @param {string} label @param {Group} group */
   fill(card, label, { items, hasMore, error }) {
     const { app } = this;
-    const [header, list, foot, write] = card.children;
+    const [header, log, foot, write] = card.children;
     const conversation = app.store.conversation(label);
-    say(header.children[0], visible(app.placeName(label)));
+    const name = visible(app.placeName(label));
+    say(header.children[0], name);
+    set(log, 'aria-label', t('talk.label', { name }));
     say(header.children[1], t('talk.jump', { n: conversation.unread }));
     say(foot, error || (hasMore ? t('feed.unreads.more') : ''));
     show(foot, foot.textContent !== '');
@@ -123,17 +125,11 @@ export class UnreadsView {
     const { composer, place } = this.reply;
     show(write, may_write && may_start && (composer.label !== label || place.thread_only === true));
     const me = app.store.me?.name ?? '';
-    /** @type {import('./message.js').How} */
-    const how = {
-      app, me, on: card.on, people: app.people, editing: composer.editing?.id ?? null, is_held_up: app.pulse.state !== 'connected',
-      target: (composer.label === label && items.find(({ id }) => id === place.reply_to)?.seq) || null,
-      original: (id) => app.talk.original(label, id), isCall: (message) => app.store.isCall(message),
-    };
     // Sending does not move the read marker, so the range can begin with the user's own messages.
     const first = items.findIndex((message) => message.author !== me);
     const all = rows({ messages: items.slice(Math.max(0, first)) }, app.store.unsent(label), { me, marker: null, may_group: false });
     const shown = all.filter((row, index) => index > 0 || row.text !== t('day.today'));
-    reconcile(list, shown, (row) => row.key, make, (element, row) => update(element, row, how) && card.actions.renewed(element));
+    card.log.draw(shown, (composer.label === label && items.find(({ id }) => id === place.reply_to)?.seq) || null);
   }
 
   /** Marks only what is shown as read. @param {string} label */
@@ -147,7 +143,8 @@ export class UnreadsView {
   onKey(event) {
     const { key, target } = event;
     const card = target instanceof Element && !target.closest('.composer, .popover') ? target.closest('.unread-group') : null;
-    if (!(card instanceof HTMLElement) || event.ctrlKey || event.metaKey || event.altKey) return;
+    // The keys of a selected message come first.
+    if (!(card instanceof HTMLElement) || event.defaultPrevented || event.ctrlKey || event.metaKey || event.altKey) return;
     const label = card.dataset.conversation ?? '';
     if (key in MOVES) this.focus(Math.max(0, [...this.list.children].indexOf(card) + MOVES[key]));
     else if (key.toLowerCase() === 'r') this.markRead(label);

@@ -1,0 +1,62 @@
+// The list of messages in a conversation, a thread or a card of Unreads: its rows, their toolbar, its keys and copying.
+
+import { h, reconcile } from '../dom.js';
+import { Actions } from './actions.js';
+import { rights } from './acts.js';
+import { make, update } from './message.js';
+import { Steps } from './steps.js';
+import { copied } from './written.js';
+
+/**
+ * @typedef {object} Options
+ * @property {() => string} label returns the conversation that the list shows
+ * @property {import('./composer.js').Composer} composer the message box in which its messages are edited
+ * @property {Record<string, any>} on the actions on a message, and `leave`, which takes the focus out of the list
+ * @property {Record<string, string>} attributes
+ * @property {boolean} [is_thread]
+ */
+
+export class MessageList {
+  /** @param {import('../app.js').App} app @param {Options} options */
+  constructor(app, { label, composer, on, attributes, is_thread = false }) {
+    this.app = app;
+    this.label = label;
+    this.composer = composer;
+    /** @type {Record<string, any>} */
+    this.on = { ...on, pick: () => this.actions.react() };
+    this.list = h('ol', { class: 'items', oncopy: (/** @type {ClipboardEvent} */ event) => this.copy(event) });
+    // New messages are announced separately, so that a screen reader does not read every loaded page.
+    this.element = h('div', { role: 'log', 'aria-live': 'off', tabindex: '0', ...attributes }, this.list);
+    /** @type {Actions} */
+    this.actions = new Actions(this.list, this.on, () => ({ ...rights(app, label()), is_thread }), () => app.people);
+    this.steps = new Steps(this.element, this.list, this.on);
+  }
+
+  /**
+   * @param {import('./message.js').Row[]} rows
+   * @param {number | null} target the seq of the highlighted message
+   * @param {string} [root] the id of the thread's root, in a thread
+   */
+  draw(rows, target, root) {
+    const { app } = this;
+    /** @type {import('./message.js').How} */
+    const how = {
+      app, target, root, on: this.on, people: app.people, me: app.store.me?.name ?? '', day: new Date().toDateString(),
+      editing: this.composer.editing?.id ?? null, is_held_up: app.pulse.state !== 'connected',
+      original: (id) => app.talk.original(this.label(), id), isCall: (message) => app.store.isCall(message),
+    };
+    reconcile(this.list, rows, (row) => row.key, make, (element, row) => update(element, row, how) && this.actions.renewed(element));
+  }
+
+  clear() {
+    this.draw([], null);
+  }
+
+  /** Copies the selection as it was typed. @param {ClipboardEvent} event */
+  copy(event) {
+    const text = copied(getSelection(), this.list);
+    if (text === null) return;
+    event.clipboardData?.setData('text/plain', text);
+    event.preventDefault();
+  }
+}
