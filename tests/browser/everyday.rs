@@ -87,6 +87,11 @@ async fn a_long_conversation_is_trimmed_around_the_reader() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn scrolling_marks_only_the_messages_that_were_reached() {
+    run_scenario(&mut Cluster::start(PROGRAMS, 1).await, "scrolling", Value::Null).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn links_get_previews_and_people_have_calls_and_profiles() {
     let mut cluster = Cluster::start_with(PROGRAMS, 1, "[previews]\nallow = ['127.0.0.1']").await;
     run_scenario(&mut cluster, "sharing", Value::Null).await;

@@ -56,6 +56,14 @@ export function newConversation(label) {
 }
 
 /**
+ * Forgets the loaded messages, so that the conversation is loaded again when it is opened.
+ * @param {Conversation} conversation
+ */
+export function dropMessages(conversation) {
+  Object.assign(conversation, { messages: [], is_loaded: false, is_stale: false, more_before: false, more_after: false });
+}
+
+/**
  * Whether it is a direct conversation or a group DM.
  * @param {Conversation} conversation
  */
@@ -86,8 +94,9 @@ export function indexOfSeq(messages, seq = 0) {
  * @param {'fresh' | 'before' | 'after'} how
  * @param {number} [from]
  */
-export function continues({ messages }, items, how, from) {
-  if (how === 'fresh' || messages.length === 0 || items.length === 0) return true;
+export function continues({ messages, is_loaded }, items, how, from) {
+  if (how === 'fresh') return true;
+  if (messages.length === 0 || items.length === 0) return is_loaded;
   const [edge, step] = how === 'before' ? [messages[0].seq, -1] : [messages[messages.length - 1].seq, 1];
   return from === edge || items.some(({ seq }) => seq === edge + step);
 }

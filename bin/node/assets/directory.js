@@ -1,5 +1,6 @@
 // Applies changes of channels, members and users to what the app has cached.
 
+import { dropMessages } from './conversation.js';
 import { dropIfReplaced } from './deletion.js';
 import { path, threadPath } from './route.js';
 import { t } from './words.js';
@@ -121,8 +122,7 @@ export function onMember(app, { conversation, user, change }) {
  * @param {string} label
  */
 function hideMessages(app, label) {
-  const empty = { messages: [], last: null, is_loaded: false, is_stale: false, more_before: false, more_after: false };
-  Object.assign(app.store.conversation(label), empty);
+  dropMessages(Object.assign(app.store.conversation(label), { last: null }));
   app.closed.set(label, t('talk.hidden'));
   app.talk.forget(label);
   if (app.route.label === label && app.route.thread) app.entry.replace(path(label));

@@ -23,6 +23,8 @@ export class Histories {
     this.loading = new Map();
     /** Conversations as a node without a quorum knew them. @type {Set<string>} */
     this.behind = new Set();
+    /** Set by the view: the seq at its top, unless it shows the end. @type {(label: string) => number | undefined} */
+    this.firstVisible = () => undefined;
   }
 
   /** Forgets what is under way. */
@@ -138,8 +140,9 @@ export class Histories {
         one.is_stale = false;
       }
       // What was edited or deleted meanwhile stands in what is loaded afresh.
-      if (one.more_after) return this.load(label, `around=${one.messages[one.messages.length >> 1].seq}`, 'fresh');
-      return this.load(label, '', 'fresh');
+      const first = this.firstVisible(label);
+      const seq = first === undefined ? one.more_after && one.messages[one.messages.length >> 1].seq : Math.min(first + PAGE / 2 - BEFORE_NEW, one.loaded_upto);
+      return this.load(label, seq ? `around=${seq}` : '', 'fresh');
     });
   }
 

@@ -1,6 +1,7 @@
 // A conversation: its history, which loads as one scrolls, and where one writes. It opens where
 // reading stopped; `place` keeps that in sight.
 
+import { dropMessages } from '../conversation.js';
 import { mayDelete } from '../deletion.js';
 import { h, icon, iconButton, say, set, show } from '../dom.js';
 import { placeOf } from '../route.js';
@@ -109,6 +110,7 @@ export class ConversationView {
     this.thread = new ThreadView(app);
     this.element = h('div', { class: 'talk' }, this.pane, this.thread.element);
     this.place = new Place(this.scroller, this.list, () => this.after());
+    app.histories.firstVisible = (label) => (label === this.label ? this.place.anchor()?.element.row.message?.seq : undefined);
     this.composer.tray.catch(this.pane);
     this.reset();
     new ResizeObserver(() => this.resized()).observe(this.scroller);
@@ -125,6 +127,8 @@ export class ConversationView {
     this.sought = -1;
     /** The place of the message that a link leads to. @type {number | null} */
     this.target = null;
+    /** The seq at which the loaded messages last reached the end of the conversation. */
+    this.end_seq = Infinity;
     this.place.reset();
     show(this.jump, false);
   }
@@ -179,6 +183,7 @@ export class ConversationView {
     const center = this.center(anchor);
     // Every new message costs time for each row, so a reader at the end gets little more than a window of them.
     trimMessages(one, center, () => rowsInUse(this.list), center === undefined ? Math.ceil((this.height + 2 * NEAR_PX) / ROW_PX) : undefined);
+    this.trackEnd(label, one);
     this.draw(label, one);
     this.place.settle(anchor);
     this.after();
@@ -186,6 +191,14 @@ export class ConversationView {
     const was_in_thread = this.thread.thread !== null && app.route.thread === undefined;
     if (is_other || was_in_thread) this.composer.focus();
     this.thread.update(app.talk.open(label, app.route.thread));
+  }
+
+  /** A reader at the end follows a burst page by page, but never follows older history. */
+  trackEnd(label, one) {
+    this.place.has_more = one.more_after;
+    if (one.is_loaded && !one.more_after) this.end_seq = one.loaded_upto;
+    const is_in_history = one.more_after && one.loaded_upto < this.end_seq;
+    if (is_in_history && this.marker !== undefined && !this.app.histories.isLoading(`newest ${label}`)) this.place.is_at_end = false;
   }
 
   /** The seq of the message that must stay in sight, unless that is the newest. */
@@ -210,7 +223,10 @@ export class ConversationView {
 
   begin(label) {
     this.label = label;
-    this.app.store.conversation(label).is_left = false;
+    const one = this.app.store.conversation(label);
+    one.is_left = false;
+    // It opens at the first unread message or at its end, which these messages may not include.
+    if (one.more_after) dropMessages(one);
     this.reset();
     this.log.clear();
     this.app.histories.open(label);
@@ -369,7 +385,7 @@ export class ConversationView {
     if (label === null || this.marker === undefined || app.histories.isLoading(`unread ${label}`)) return;
     const one = app.store.conversation(label);
     if (scroller.scrollTop < NEAR_PX) app.histories.before(label);
-    if (place.distance() < NEAR_PX) app.histories.after(label);
+    if (place.distance() < NEAR_PX && !app.histories.isLoading(`newest ${label}`)) app.histories.after(label);
     const is_away = !place.is_at_end || one.more_after;
     show(this.jump, is_away);
     say(this.jump.lastElementChild, one.unread > 0 ? t('talk.jump', { n: one.unread }) : t('talk.newest'));
@@ -410,8 +426,8 @@ export class ConversationView {
 
   lastOwn() {
     const { me, conversations } = this.app.store;
-    const messages = conversations.get(this.label ?? '')?.messages ?? [];
-    return [...messages].reverse().find((it) => it.author === me?.name && !it.deleted);
+    const one = conversations.get(this.label ?? '');
+    return one?.more_after ? undefined : one?.messages.findLast((it) => it.author === me?.name && !it.deleted);
   }
 
   async quit() {

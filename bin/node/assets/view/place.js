@@ -6,6 +6,7 @@
 //   leads to.
 // - Otherwise what one looks at stays where it is, whatever is loaded above or below; whoever looks at
 //   the end stays at the end.
+// - The end of the loaded rows is not the end while later messages exist.
 
 const END_PX = 40;
 /** Above the "new" line so much of the window shows what was read before. */
@@ -28,6 +29,8 @@ export class Place {
   /** For another conversation: its end, until something new is found. */
   reset() {
     this.is_at_end = true;
+    /** Whether later messages exist than those in the list. */
+    this.has_more = false;
     /** What is kept in sight: the first new message, or that of a link. @type {string | null} */
     this.held = null;
     /** Where the page itself has scrolled to last. */
@@ -37,6 +40,10 @@ export class Place {
   distance() {
     const { scrollHeight, scrollTop, clientHeight } = this.scroller;
     return scrollHeight - scrollTop - clientHeight;
+  }
+
+  showsEnd() {
+    return !this.has_more && this.distance() < END_PX;
   }
 
   /**
@@ -83,7 +90,7 @@ export class Place {
     const top = scroller.getBoundingClientRect().top;
     if (marker) {
       this.put(scroller.scrollTop + marker.getBoundingClientRect().top - top - scroller.clientHeight * BEFORE);
-      this.is_at_end = this.distance() < END_PX;
+      this.is_at_end = this.showsEnd();
       // No part of the last line is left below.
       if (this.is_at_end) this.put(scroller.scrollHeight);
     } else if (this.is_at_end) {
@@ -91,6 +98,7 @@ export class Place {
     } else if (anchor?.element.isConnected) {
       const moved = anchor.element.getBoundingClientRect().bottom - top - anchor.at;
       if (Math.abs(moved) >= 1) this.put(scroller.scrollTop + moved);
+      this.is_at_end = this.showsEnd();
     }
   }
 
@@ -105,7 +113,7 @@ export class Place {
       this.put_at = -1;
     }
     // The event of the page's own scroll may come after a keyboard has made the list shorter.
-    this.is_at_end = (this.is_at_end && this.put_at >= 0) || this.distance() < END_PX;
+    this.is_at_end = (this.is_at_end && this.put_at >= 0) || this.showsEnd();
     onScroll();
   }
 }
