@@ -106,6 +106,10 @@ export function onMember(app, { conversation, user, change }) {
     if (groups.length > 0) app.store.is_dirty = true;
     return;
   }
+  // Only members get the events that keep messages current.
+  const one = app.store.conversation(conversation);
+  if (app.route.label !== conversation) dropMessages(one);
+  else if (hasJoined && one.is_loaded) one.is_stale = true;
   if (!hasJoined && (channel?.private || app.team.is_guest)) hideMessages(app, conversation);
   if (app.team.is_guest) {
     // A guest knows only their own channels.
@@ -113,7 +117,7 @@ export function onMember(app, { conversation, user, change }) {
     if (hasJoined) app.histories.learnChannel(conversation);
     else app.channels.delete(conversation);
   }
-  if (hasJoined && app.closed.delete(conversation)) app.store.conversation(conversation).is_stale = true;
+  if (hasJoined && app.closed.delete(conversation)) one.is_stale = true;
 }
 
 /**

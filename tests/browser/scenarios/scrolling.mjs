@@ -61,6 +61,7 @@ export async function play(stage) {
   assert.deepEqual(pages, [], "the history is not played forward");
 
   await keysInUnreads(ann, ben);
+  await deletionWhileAway(ann, api, ben);
   await newDay(ann);
 }
 
@@ -83,8 +84,20 @@ async function keysInUnreads(ann, ben) {
   await ann.unread("#general", 0);
 }
 
-async function newDay(ann) {
+async function deletionWhileAway(ann, api, ben) {
   await ann.open("#general");
+  const secret = await ben.send("#general", "a password");
+  await ann.sees("a password");
+  await ann.open("#other");
+  await api.must("POST", "/v1/channels/general/leave");
+  await ann.row("#general").waitFor({ state: "detached" });
+  await ben.must("DELETE", `/v1/messages/${secret.id}`);
+  await api.must("POST", "/v1/channels/general/join");
+  await ann.open("#general");
+  assert.equal(await ann.page.locator(`[data-testid="message"][data-id="${secret.id}"]`).getAttribute("data-deleted"), "true");
+}
+
+async function newDay(ann) {
   const separator = ann.at("date-separator").last();
   await separator.getByText(/Today|Yesterday/).waitFor();
   const before = await separator.textContent();
