@@ -27,6 +27,24 @@ export function escapeLineStart(line) {
   return line.replace(/^\s*(?=>|(?:[-+]|#+|\d+[.)])(?:\s|$)|\[[ x]\](?!\()|[|:=-][|:= -]*$)/i, `$&${ESCAPE}`);
 }
 
+/**
+ * Adds the line breaks that keep a list, table, quote, heading or code block apart from the text around it.
+ * @param {string} before
+ * @param {string} markdown
+ * @param {string} after
+ */
+export function separated(before, markdown, after) {
+  const lines = markdown.split('\n');
+  // A list, a quote and a table continue until an empty line.
+  const breaksOf = (line = '') => (/^ *(?:[-|>]|\d+\.) /.test(line) ? 2 : /^(?:#+ |\x60{3})/.test(line) ? 1 : 0);
+  const missing = (/** @type {string} */ text, /** @type {RegExp} */ edge, /** @type {number} */ breaks) => {
+    const present = (edge.exec(text)?.[0] ?? '').split('\n').length - 1;
+    return text.trim() === '' ? '' : '\n'.repeat(Math.max(0, breaks - present));
+  };
+  const last = lines.findLast((line) => !/^ +\S/.test(line));
+  return missing(before, /\n*$/, breaksOf(lines[0])) + markdown + missing(after, /^\n*/, breaksOf(last));
+}
+
 /** Writes one line. @param {Run[]} runs */
 export function inlineMarkdown(runs) {
   const parts = groups(runs, ({ address = '' }) => address).flatMap(linked);

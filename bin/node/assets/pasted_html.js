@@ -13,6 +13,9 @@ const IGNORED = /^(?:head|noscript|script|style|template|title)$/;
 export const HTML_CHARS_MAX = 1 << 20;
 const DEPTH_MAX = 100;
 const CELLS_MAX = 500;
+const SCRIPTS = { plain: '0123456789+-\u2212', sup: '⁰¹²³⁴⁵⁶⁷⁸⁹⁺⁻⁻', sub: '₀₁₂₃₄₅₆₇₈₉₊₋₋' };
+/** Raised text that reads the same on the line: a footnote, an ordinal's ending or a sign. */
+const NO_EXPONENT = /^(?:\[.*|st|nd|rd|th|[^\p{L}\p{N}]*)$/su;
 
 /** @type {{createHTML: (html: string) => string} | undefined} */
 let policy;
@@ -111,6 +114,7 @@ class Converter {
     if (name === 'br') return this.endLine(true);
     if (name === 'img') return this.text(element.getAttribute('alt') ?? '', style);
     if (element.matches('input[type="checkbox"]')) return this.checkbox(element.hasAttribute('checked'), style);
+    if ((name === 'sup' || name === 'sub') && !NO_EXPONENT.test(element.textContent?.trim() ?? '')) return this.script(name, element.textContent?.trim() ?? '', style);
     const isBlock = display ? /^(?:block|flex|grid|list-item|table|table-row)$/.test(display) : BLOCKS.test(name);
     if (isBlock) this.endLine();
     if (isBlock && this.target !== 'code') this.block(element, style);
@@ -166,6 +170,13 @@ class Converter {
     if (number !== null) this.numbers[this.numbers.length - 1] = number + 1;
     const marker = number === null ? '- ' : `${number}. `;
     this.marked(item, style, marker, ' '.repeat(marker.length));
+  }
+
+  /** Markdown has no exponents or indexes, and the plain text would turn 10⁶ into 106. @param {'sup' | 'sub'} name @param {string} text @param {Style} style */
+  script(name, text, style) {
+    const digits = [...text].map((char) => SCRIPTS[name][SCRIPTS.plain.indexOf(char)]);
+    this.hasMarkup = true;
+    this.text(digits.every(Boolean) ? digits.join('') : `${name === 'sup' ? '^' : '_'}${text.length > 1 ? `(${text})` : text}`, style);
   }
 
   /** @param {boolean} isChecked @param {Style} style */

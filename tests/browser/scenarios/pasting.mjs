@@ -58,10 +58,12 @@ function contentOf(parent) {
 export async function play(stage) {
   const { ann } = await pair(stage);
   const source = await ann.page.context().newPage();
-  const paste = async (html) => {
+  const paste = async (html, before = "", after = "") => {
     await source.setContent(html);
     await source.keyboard.press("Control+a");
     await source.keyboard.press("Control+c");
+    await ann.at("composer").fill(before + after);
+    await ann.at("composer").evaluate((it, at) => it.setSelectionRange(at, at), before.length);
     await ann.at("composer").press("Control+v");
     return ann.at("composer").inputValue();
   };
@@ -75,6 +77,14 @@ export async function play(stage) {
     if (actual !== expected) failures.push([html, markdown, actual, expected].join("\n"));
   }
   assert.ok(failures.length === 0, failures.join("\n\n"));
+
+  const blocks = [["<ul><li>a<li>b</ul>", "- a\n- b", "\n\n"], ["<table><tr><td>a<td>b<tr><td>c<td>d</table>", "| a | b |\n| --- | --- |\n| c | d |", "\n\n"], ["<b>a</b> b", "**a** b", ""]];
+  for (const [html, markdown, gap] of blocks) {
+    assert.equal(await paste(html, "Typed: ", " more"), `Typed: ${gap}${markdown}${gap} more`);
+    if (gap) assert.equal(await paste(html, "Typed:\n", "\n\nmore"), `Typed:${gap}${markdown}${gap}more`);
+  }
+  assert.equal(await paste("<b>10<sup>6</sup></b>"), "**10⁶**");
+  assert.equal(await paste("H<sub>2</sub>O, 2<sup>n+1</sup>, 1<sup>st</sup>"), "H₂O, 2^(n+1), 1st");
 
   const rows = ["if a:", "    b()"].map((line, index) => `<tr><td>${index}<td style="white-space: pre">${line}`);
   assert.match(await paste(`<table>${rows.join("")}</table>`), /^0\tif a:\n1\t {4}b\(\)/);

@@ -1,6 +1,6 @@
 // Help with Markdown in the message box: pasting rich text and links, and continuing lists.
 
-import { linkTo } from '../markdown_writer.js';
+import { linkTo, separated } from '../markdown_writer.js';
 import { markdownOf } from '../pasted_html.js';
 import { isInAnyCode, isInCode, lineBefore, put } from './field.js';
 
@@ -21,8 +21,9 @@ export function pasteFormatted(input, event) {
   // A URL that is pasted over another one, or over a link's address, replaces it.
   const isWords = words !== undefined && !/:\/\/|www\./i.test(words) && !/\]\([^)\s]*$/.test(lineBefore(input));
   const link = isWords && linkTo(words, event.clipboardData.getData('text/plain').trim());
-  const text = link ? before + link + after : markdownOf(event.clipboardData.getData('text/html'));
-  if (text === null) return null;
+  const markdown = link ? before + link + after : markdownOf(event.clipboardData.getData('text/html'));
+  if (markdown === null) return null;
+  const text = separated(value.slice(0, start), markdown, value.slice(end));
   event.preventDefault();
   put(input, start, end, text);
   return text;
