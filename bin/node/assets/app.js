@@ -7,6 +7,7 @@ import { Auth } from './auth.js';
 import { ChannelMembers } from './channel_members.js';
 import { ChannelNames } from './channel_names.js';
 import { ChannelNotices } from './channel_notices.js';
+import { dropMessages } from './conversation.js';
 import { onJoined, onMember } from './directory.js';
 import { Drafts } from './drafts.js';
 import { Email } from './email.js';
@@ -575,8 +576,9 @@ export class App {
   }
 
   async quit(label) {
+    await this.marks.hurry();
     await this.api.post(`/v1/channels/${label.slice(1)}/leave`);
-    this.store.setMember(label, false).is_loaded = false;
+    dropMessages(this.store.setMember(label, false));
     this.channels.delete(label);
     if (this.route.label === label) this.go(null);
     this.tell();

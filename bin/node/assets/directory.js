@@ -108,6 +108,8 @@ export function onMember(app, { conversation, user, change }) {
   }
   // Only members get the events that keep messages current.
   const one = app.store.conversation(conversation);
+  if (!hasJoined) app.marks.forget(conversation);
+  app.talk.forget(conversation);
   if (app.route.label !== conversation) dropMessages(one);
   else if (hasJoined && one.is_loaded) one.is_stale = true;
   if (!hasJoined && (channel?.private || app.team.is_guest)) hideMessages(app, conversation);
@@ -128,6 +130,5 @@ export function onMember(app, { conversation, user, change }) {
 function hideMessages(app, label) {
   dropMessages(Object.assign(app.store.conversation(label), { last: null }));
   app.closed.set(label, t('talk.hidden'));
-  app.talk.forget(label);
   if (app.route.label === label && app.route.thread) app.entry.replace(path(label));
 }

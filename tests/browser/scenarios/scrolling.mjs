@@ -61,7 +61,7 @@ export async function play(stage) {
   assert.deepEqual(pages, [], "the history is not played forward");
 
   await keysInUnreads(ann, ben);
-  await deletionWhileAway(ann, api, ben);
+  await deletionWhileAway(ann, api, ben, counts);
   await newDay(ann);
 }
 
@@ -84,11 +84,13 @@ async function keysInUnreads(ann, ben) {
   await ann.unread("#general", 0);
 }
 
-async function deletionWhileAway(ann, api, ben) {
+async function deletionWhileAway(ann, api, ben, counts) {
   await ann.open("#general");
   const secret = await ben.send("#general", "a password");
   await ann.sees("a password");
   await ann.open("#other");
+  // A read marker that is in flight when she leaves elsewhere would be refused.
+  await eventually("it is read", async () => (await counts()).read_upto === secret.seq);
   await api.must("POST", "/v1/channels/general/leave");
   await ann.row("#general").waitFor({ state: "detached" });
   await ben.must("DELETE", `/v1/messages/${secret.id}`);
