@@ -4,6 +4,7 @@
 import { h, iconButton, reconcile, say, set, show } from '../dom.js';
 import { SearchResults } from '../search_results.js';
 import { searchError } from '../seek.js';
+import { dayName } from '../text.js';
 import { t } from '../words.js';
 import { hitContent, hitPath } from './hits.js';
 import { SearchBox } from './search_box.js';
@@ -104,8 +105,8 @@ export class SearchPanel {
   draw() {
     const { results, app } = this;
     const hits = results?.hits ?? [];
-    // A row is rebuilt when a refresh, or a new name, changes what it shows.
-    const key = (/** @type {any} */ hit) => [hit.id, app.placeName(hit.conversation), app.people.called(hit.author), hit.files?.length, ...hit.excerpt].join('\n');
+    // A row is rebuilt when a refresh, a new name or a new day changes what it shows.
+    const key = (/** @type {any} */ hit) => [hit.id, app.placeName(hit.conversation), app.people.called(hit.author), dayName(new Date(hit.time)), hit.files?.length, ...hit.excerpt].join('\n');
     reconcile(this.list, hits, key, (hit) => this.makeRow(hit), (row, hit) => set(row.firstChild, 'aria-current', hit.id === this.openHit && 'true'));
     say(this.status, results ? statusOf(results) : '');
     show(this.older, results?.hasMore ?? false);
