@@ -35,7 +35,7 @@ export class Activity {
     });
   }
 
-  /** @param {any} frame */
+  /** @param {import('../types/frames.js').Frame} frame */
   receive({ type, user, key, conversation }) {
     const { store, followed } = this.app;
     const isRenamed = type === 'renamed' && this.additions.some((it) => it.conversation === conversation);

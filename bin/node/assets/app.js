@@ -148,7 +148,7 @@ export class App {
     this.watchers = [];
     this.pacer = new FramePacer(() => this.tell());
     this.is_telling = false;
-    /** @type {Set<(frame: any) => void>} */
+    /** @type {Set<(frame: import('../types/frames.js').Frame) => void>} */
     this.frame_listeners = new Set();
     /** Set by the page. @type {any} */
     this.searchPanel = null;
@@ -178,7 +178,7 @@ export class App {
     this.not_notified = [];
   }
 
-  /** Calls the listener for every frame. @param {(frame: any) => void} listener @returns {() => void} unsubscribes */
+  /** Calls the listener for every frame. @param {(frame: import('../types/frames.js').Frame) => void} listener @returns {() => void} unsubscribes */
   onFrame(listener) {
     this.frame_listeners.add(listener);
     return () => void this.frame_listeners.delete(listener);
@@ -357,6 +357,7 @@ export class App {
       this.store = this.store.afresh();
       this.api.index = 0;
       this.drop();
+      this.talk.forget(this.route.label);
       this.scheduled.receive({ type: 'resync' });
       this.followed.reload();
     } else {
@@ -388,10 +389,7 @@ export class App {
     }
     if (frame.type === 'sent' || was?.state === 'failed') this.outbox.pump();
     applyTeamFrame(this, frame);
-    if (frame.message) {
-      this.people.hear([frame.message]);
-      this.talk.told(frame.message);
-    }
+    if (frame.message) this.people.hear([frame.message]);
     this.talk.heard(frame);
     this.dispatch(frame);
     if (frame.type === 'message') this.notices.hear(frame.message);
@@ -534,23 +532,12 @@ export class App {
 
   // ---- messages ------------------------------------------------------------------------------
 
-  async edit(id, text) {
-    this.changed(await this.api.call('PATCH', `/v1/messages/${id}`, { text: wellFormed(text) }));
+  edit(id, text) {
+    return this.talk.write('PATCH', `/v1/messages/${id}`, { text: wellFormed(text) });
   }
 
-  async remove(id) {
-    this.changed(await this.api.call('DELETE', `/v1/messages/${id}`));
-  }
-
-  /** A message is different by what was done here. */
-  changed(message) {
-    // The response to a write has no tree.
-    const known = this.store.find(message.conversation, message.seq) ?? this.talk.thread?.held.get(message.seq);
-    if (known?.rich && known.id === message.id && known.text === message.text) Object.assign(message, { rich: known.rich }, known.cards && { cards: known.cards });
-    this.store.changed(message);
-    this.talk.told(message);
-    this.settle();
-    this.tell();
+  remove(id) {
+    return this.talk.write('DELETE', `/v1/messages/${id}`);
   }
 
   // ---- channels ------------------------------------------------------------------------------

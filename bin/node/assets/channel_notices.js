@@ -48,7 +48,7 @@ export class ChannelNotices {
     }
   }
 
-  /** @param {any} frame */
+  /** @param {import('../types/frames.js').Frame} frame */
   receive(frame) {
     const { app } = this;
     if (frame.type === 'discarded' || frame.type === 'renamed') this.cache.delete(frame.conversation);
@@ -64,7 +64,7 @@ export class ChannelNotices {
   }
 
   /**
-   * @param {any} frame
+   * @param {import('../types/frames.js').Frame} frame
    * @param {string} label
    */
   affects({ type, conversation, channel }, label) {

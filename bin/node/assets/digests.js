@@ -25,18 +25,13 @@ export function withReactions(message, { given, removed }, me) {
 }
 
 /**
- * Applies a `reactions`, `members` or `people` frame.
+ * Applies a `members` or `people` frame.
  * @param {App} app
- * @param {any} frame
+ * @param {import('../types/frames.js').Frame} frame
  */
 export function onDigest(app, frame) {
-  if (frame.type === 'reactions') {
-    app.talk.alter(frame.conversation, frame.seq, (/** @type {any} */ message) => withReactions(message, frame, app.store.me?.name));
-  } else if (frame.type === 'members') {
-    onMembers(app, frame);
-  } else if (frame.type === 'people') {
-    onPeople(app, frame);
-  }
+  if (frame.type === 'members') onMembers(app, frame);
+  else if (frame.type === 'people') onPeople(app, frame);
 }
 
 /**

@@ -3,10 +3,10 @@
 /**
  * @typedef {object} Ephemeral
  * @property {number} number increases with each message that this page receives
- * @property {string} [id] by which its bot can replace or delete it
+ * @property {string | null} [id] by which its bot can replace or delete it
  * @property {import('./view/buttons.js').Button[]} [buttons]
  * @property {string} conversation
- * @property {number} [thread] the seq of the thread's root
+ * @property {number | null} [thread] the seq of the thread's root
  * @property {string} bot
  * @property {string} text
  * @property {import('./rich.js').RichNode[]} rich
@@ -38,7 +38,7 @@ export class EphemeralMessages {
   }
 
   /**
-   * @param {any} frame
+   * @param {import('../types/frames.js').Frame} frame
    * @param {string | undefined} me the signed-in user
    */
   receive(frame, me) {
@@ -49,7 +49,7 @@ export class EphemeralMessages {
     } else if (type === 'ephemeral' && known) {
       this.all[this.all.indexOf(known)] = { ...frame, thread: known.thread, number: (this.received += 1) };
     } else if (type === 'ephemeral') {
-      this.dismiss(this.in(conversation, frame.thread).at(-EPHEMERAL_PER_PLACE_MAX));
+      this.dismiss(this.in(conversation, frame.thread ?? undefined).at(-EPHEMERAL_PER_PLACE_MAX));
       this.all = [...this.all, { ...frame, number: (this.received += 1) }].slice(-EPHEMERAL_MAX);
     } else if (type === 'renamed') {
       for (const message of this.all) if (message.conversation === conversation) message.conversation = frame.label;

@@ -86,7 +86,7 @@ export class Followed {
     this.app.tell();
   }
 
-  /** @param {any} frame */
+  /** @param {import('../types/frames.js').Frame} frame */
   receive(frame) {
     const { type, message } = frame;
     if (type === 'thread' || (type === 'message' && message.thread)) {
@@ -98,7 +98,7 @@ export class Followed {
     }
   }
 
-  /** @param {any} frame */
+  /** @param {import('../types/frames.js').Frame} frame */
   isOutdatedBy({ type, message, conversation, user }) {
     if (type === 'deleted') return this.get(message.conversation, message.thread ?? message.seq) !== undefined;
     if (type === 'resync') return true;

@@ -66,7 +66,7 @@ export class Guests {
     if (app.store.me && wasGuest !== app.team.is_guest) app.toast(t(wasGuest ? 'guest.promoted' : 'guest.demoted'));
   }
 
-  /** Called before the app applies a frame. @param {any} frame */
+  /** Called before the app applies a frame. @param {import('../types/frames.js').Frame} frame */
   receive(frame) {
     const { histories, people, route, team } = this.app;
     const { type, conversation } = frame;

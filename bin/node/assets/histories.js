@@ -164,7 +164,10 @@ export class Histories {
   }
 
   ask(label, query) {
-    const asked = this.app.api.get(`${address(label)}/messages?limit=${PAGE}${query && `&${query}`}${this.app.api.is_rich ? '&collapsed=true' : ''}`);
+    const { api, store: { cache } } = this.app;
+    const { generation } = cache;
+    const request = api.get(`${address(label)}/messages?limit=${PAGE}${query && `&${query}`}${api.is_rich ? '&collapsed=true' : ''}`);
+    const asked = cache.loadPage(request).then((page) => ({ ...page, generation }));
     // The caller that awaits the answer gets the error.
     asked.catch(() => {});
     return asked;
@@ -178,6 +181,7 @@ export class Histories {
       if (store !== this.app.store) return;
       this.app.people.hear(page.items);
       store.history(label, page, how, Number(new URLSearchParams(query).get(how)));
+      if (page.generation !== store.cache.generation) store.conversation(label).is_stale = true;
       this.app.closed.delete(label);
       this.app.settle();
     } catch (error) {

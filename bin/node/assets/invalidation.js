@@ -4,7 +4,7 @@
 
 /**
  * Returns a test for the affected messages, or null if the frame affects none.
- * @param {any} frame
+ * @param {import('../types/frames.js').Frame} frame
  * @param {string | undefined} me the signed-in user
  * @returns {((message: MessageRef) => boolean) | null}
  */

@@ -98,7 +98,7 @@ export class MessagePreviews {
     this.label = this.app.route.label;
   }
 
-  /** @param {any} frame */
+  /** @param {import('../types/frames.js').Frame} frame */
   receive(frame) {
     const me = this.app.store.me?.name;
     if (frame.type === 'resync' || frame.type === 'renamed' || (frame.type === 'member' && frame.user === me)) this.cache.clear();

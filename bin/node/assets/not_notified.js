@@ -8,7 +8,7 @@ export const NOTES_MAX = 1_000;
 /**
  * Returns the notes after a frame.
  * @param {Missed[]} notes
- * @param {any} frame
+ * @param {import('../types/frames.js').Frame} frame
  * @returns {Missed[]}
  */
 export function notesAfter(notes, frame) {
@@ -17,7 +17,7 @@ export function notesAfter(notes, frame) {
   }
   if (frame.type !== 'sent' || !frame.not_notified) return notes;
   const { conversation, thread, thread_only } = frame.message;
-  return withNotes(notes, { conversation, thread: thread_only ? thread : undefined }, frame.not_notified);
+  return withNotes(notes, { conversation, thread: (thread_only && thread) || undefined }, frame.not_notified);
 }
 
 /**

@@ -35,7 +35,7 @@ export class PendingActions {
     return this.loaded;
   }
 
-  /** @param {any} frame */
+  /** @param {import('../types/frames.js').Frame} frame */
   receive({ type, channel }) {
     if (type === 'resync' || type === 'channel_deleted' || (type === 'channel' && (channel.member || this.app.team.is_mine))) this.load();
   }

@@ -84,7 +84,7 @@ export class Presence {
     return [...this.typists].filter(([, at]) => at.conversation === conversation && at.thread === thread).map(([name]) => name);
   }
 
-  /** @param {any} frame */
+  /** @param {import('../types/frames.js').Frame} frame */
   receive(frame) {
     this.ephemeral.receive(frame, this.app.store.me?.name);
     if (frame.type === 'ready') {
@@ -92,13 +92,13 @@ export class Presence {
       // Ephemeral messages are lost until the node has `viewing`, and a background tab's timers can be a minute late.
       this.sync();
     } else if (frame.type === 'presence') {
-      for (const [name, status] of Object.entries(frame.users)) this.statuses.set(name, status);
+      for (const [name, status] of Object.entries(frame.users)) this.statuses.set(name, /** @type {Status} */ (status));
     } else if (frame.type === 'typing') {
       const { user, conversation, thread } = frame;
       this.stopTyping(user);
-      this.typists.set(user, { conversation, thread, timer: setTimeout(() => this.stopTyping(user), TYPING_SHOWN_MS) });
+      this.typists.set(user, { conversation, thread: thread ?? undefined, timer: setTimeout(() => this.stopTyping(user), TYPING_SHOWN_MS) });
     } else if (frame.type === 'message') {
-      this.stopTyping(frame.message.author);
+      this.stopTyping(frame.message.author ?? '');
     }
   }
 

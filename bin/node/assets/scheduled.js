@@ -45,7 +45,7 @@ export class Scheduled {
     this.refresh();
   }
 
-  /** @param {any} frame */
+  /** @param {import('../types/frames.js').Frame} frame */
   receive({ type, message }) {
     const mayBePosted = type === 'message' && message.author === this.app.store.me?.name && (this.isLoading || this.items.some(({ at, ended }) => !ended && at <= message.time));
     const mayBeRenamed = type === 'renamed' && this.items.length > 0;

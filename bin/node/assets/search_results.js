@@ -67,7 +67,7 @@ export class SearchResults {
     this.unsubscribe();
   }
 
-  /** @param {any} frame */
+  /** @param {import('../types/frames.js').Frame} frame */
   onFrame(frame) {
     const isInvalid = invalidatedBy(frame, this.app.store.me?.name);
     if (isInvalid && this.invalidations) {

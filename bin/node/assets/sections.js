@@ -84,7 +84,7 @@ export class Sections {
     return kept.putAll([...others, [MEMBER + id, section]]);
   }
 
-  /** An account has few preferences, so a conversation that the user has left gives up its own. @param {any} frame */
+  /** An account has few preferences, so a conversation that the user has left gives up its own. @param {import('../types/frames.js').Frame} frame */
   async receive({ type, user, change, conversation }) {
     const { store, kept, pending } = this.app;
     const left = type === 'member' && user === store.me?.name && change !== 'joined' && store.conversations.get(conversation);

@@ -9,7 +9,7 @@
 // - A list of conversations undoes no joining or leaving that was learnt after it was asked for.
 
 import { continues, indexOfSeq, newConversation } from './conversation.js';
-import { answered, isCounted, pinned, reacted, without } from './extras.js';
+import { MessageCache, withoutAccount } from './message_cache.js';
 
 /** After so many tries that left its fate open, whoever wrote a message is told why it waits. */
 const TRIES_SILENT = 3;
@@ -36,6 +36,8 @@ const IN_FLIGHT_MAX = 32;
  * @property {boolean} [pinned]
  * @property {boolean} [imported]
  * @property {any[]} [files]
+ * @property {any[]} [cards]
+ * @property {any[]} [previews]
  * @property {string} [request_id] of messages sent from this page
  * @property {boolean} [thread_only] a reply that is shown only in its thread
  *
@@ -68,6 +70,7 @@ export class Store {
     this.me = null;
     /** @type {Map<string, Conversation>} */
     this.conversations = new Map();
+    this.cache = new MessageCache();
     /** @type {Outgoing[]} */
     this.outbox = [];
     /** Everything at or below this log index has been taken in. @type {string | null} */
@@ -114,13 +117,13 @@ export class Store {
 
   /** A channel has another name. @param {string} old @param {string} label */
   rename(old, label) {
+    this.cache.rename(old, label);
     const one = this.conversations.get(old);
     if (!one) return;
     this.conversations.delete(old);
     this.conversations.set(label, one);
     one.label = label;
     for (const name of [old, label]) this.learnt.set(name, this.tick());
-    for (const message of one.messages) message.conversation = label;
     for (const item of this.outbox) if (item.to === old) item.to = label;
   }
 
@@ -212,9 +215,10 @@ export class Store {
   history(label, page, how, from) {
     const one = this.conversation(label);
     if (!continues(one, page.items, how, from)) return;
-    for (const item of page.items) this.adopt(item);
+    const items = page.items.map((item) => this.cache.put(item));
+    for (const item of items) this.adopt(item);
     if (how === 'fresh' || one.messages.length === 0) {
-      one.messages = page.items.slice();
+      one.messages = items;
       one.begun.clear();
       one.more_before = page.more_before;
       one.more_after = page.more_after;
@@ -223,11 +227,11 @@ export class Store {
     } else if (how === 'before') {
       const first = one.messages[0].seq;
       one.begun.add(first);
-      one.messages = [...page.items.filter((it) => it.seq < first), ...one.messages];
+      one.messages = [...items.filter((it) => it.seq < first), ...one.messages];
       one.more_before = page.more_before;
     } else {
       const last = one.messages[one.messages.length - 1].seq;
-      one.messages = [...one.messages, ...page.items.filter((it) => it.seq > last)];
+      one.messages = [...one.messages, ...items.filter((it) => it.seq > last)];
       one.more_after = page.more_after;
       // Newer messages do not repair an edit or a deletion that was missed meanwhile.
       if (one.is_stale === 'behind') one.is_stale = false;
@@ -269,8 +273,9 @@ export class Store {
         return;
       default:
     }
+    if (frame.cursor !== undefined && this.cursor !== null && compareIds(frame.cursor, this.cursor) < 0) return;
+    this.cache.receive(frame, this.me?.name);
     if (frame.cursor === undefined) return;
-    if (this.cursor !== null && compareIds(frame.cursor, this.cursor) < 0) return;
     this.cursor = frame.cursor;
     switch (frame.type) {
       case 'message':
@@ -279,12 +284,6 @@ export class Store {
       case 'edited':
       case 'deleted':
         this.changed(frame.message);
-        break;
-      case 'reaction':
-        this.alter(frame.conversation, frame.seq, (message) => reacted(message, frame));
-        break;
-      case 'pins':
-        for (const { seq } of this.conversation(frame.conversation).messages) this.alter(frame.conversation, seq, (message) => pinned(message, frame.pins));
         break;
       case 'read':
         this.read(frame.conversation, frame.upto, frame);
@@ -312,9 +311,11 @@ export class Store {
     }
   }
 
-  /** @param {Message} message */
-  message(message) {
-    const one = this.conversation(message.conversation);
+  /** @param {Message} given */
+  message(given) {
+    const one = this.conversation(given.conversation);
+    const known = this.cache.get(one.label, given.seq);
+    const message = known?.id === given.id ? known : this.cache.put(given);
     if (!one.is_member) this.is_dirty = true;
     this.setMember(one.label, true);
     this.adopt(message);
@@ -326,25 +327,16 @@ export class Store {
         if (this.isCall(message)) one.mentions += 1;
       }
       this.isLast(one, message);
-      const root = this.find(one.label, message.thread);
-      if (root && !message.deleted && !isCounted(root, message)) this.replace(one, answered(root, 1, message));
     }
-    if (!one.is_loaded || one.more_after) return;
-    if (message.seq <= one.loaded_upto) this.replace(one, message);
-    else if (message.seq > one.loaded_upto + 1) one.is_stale = true;
+    if (!one.is_loaded || one.more_after || message.seq <= one.loaded_upto) return;
+    if (message.seq > one.loaded_upto + 1) one.is_stale = true;
     else if (!message.thread_only) one.messages.push(message);
     if (message.seq === one.loaded_upto + 1) one.loaded_upto = message.seq;
   }
 
   /** One's own message is the one on its way, if they say the same: it is shown once. */
   adopt(message) {
-    this.attribute(message);
-    if (message.author !== this.me?.name || message.request_id) return;
-    const known = this.find(message.conversation, message.seq);
-    if (known) {
-      if (known.request_id) message.request_id = known.request_id;
-      return;
-    }
+    if (message.author !== this.me?.name || message.request_id || this.find(message.conversation, message.seq)) return;
     if (message.thread_only && message.seq <= this.conversation(message.conversation).last_seq) return;
     const taken = new Set(this.conversation(message.conversation).messages.map((it) => it.request_id));
     const alike = this.outbox.filter(
@@ -358,41 +350,17 @@ export class Store {
     if (mine.state === 'failed') this.discard(mine.request_id);
   }
 
-  /** A node of the first release tells neither author nor time of a deleted message: what was seen is still known. */
-  attribute(message) {
-    if (!message.deleted || message.time) return;
-    const { author, time } = this.find(message.conversation, message.seq) ?? {};
-    if (author) Object.assign(message, { author, time });
-  }
-
   find(label, seq) {
     const messages = this.conversations.get(label)?.messages ?? [];
     return messages[indexOfSeq(messages, seq)];
-  }
-
-  /** A message that is held is different now. */
-  alter(label, seq, change) {
-    const message = this.find(label, seq);
-    if (message && !message.deleted) this.replace(this.conversation(label), change(message));
   }
 
   /** A message has another text, or none. */
   changed(message) {
     const one = this.conversations.get(message.conversation);
     if (!one) return;
-    this.attribute(message);
-    const known = this.find(message.conversation, message.seq);
-    if (message.deleted && known && !known.deleted) this.alter(one.label, message.thread ?? known.thread, (root) => answered(root, -1));
-    if (one.last?.seq === message.seq) one.last = message;
+    if (one.last?.seq === message.seq) one.last = this.cache.get(one.label, message.seq) ?? message;
     if (message.deleted && message.seq > one.read_upto) this.is_dirty = true;
-    this.replace(one, message);
-  }
-
-  replace(one, message) {
-    const at = indexOfSeq(one.messages, message.seq);
-    if (at < 0) return;
-    const { request_id } = one.messages[at];
-    one.messages[at] = request_id && !message.request_id ? { ...message, request_id } : message;
   }
 
   /** @param {{unread?: number, mentions?: number}} [told] as a node counts them: the mark may go back, too */
@@ -419,17 +387,9 @@ export class Store {
     }
   }
 
-  account({ user, erased }) {
-    const rewrite = (it) => {
-      if (it?.author !== user) return without(it, user);
-      if (!erased && !it.deleted) return { ...it, author: 'deleted user' };
-      const thread = it.replies > 0 && { replies: it.replies, last_reply: it.last_reply };
-      return { id: it.id, conversation: it.conversation, seq: it.seq, time: it.time, deleted: true, text: null, ...thread };
-    };
-    for (const one of this.conversations.values()) {
-      one.messages = one.messages.map(rewrite);
-      one.last = rewrite(one.last);
-    }
+  account(frame) {
+    // A list's last messages are not in the cache.
+    for (const one of this.conversations.values()) one.last = withoutAccount(one.last, frame);
     this.is_dirty = true;
   }
 
@@ -515,9 +475,9 @@ export class Store {
     for (const it of one.messages) {
       if (it.request_id === request_id && it.seq !== message.seq) delete it.request_id;
     }
-    const known = this.find(message.conversation, message.seq);
+    const known = this.cache.get(message.conversation, message.seq);
     if (known) known.request_id = request_id;
-    else this.message({ ...message, request_id });
+    if (!this.find(message.conversation, message.seq)) this.message({ ...message, request_id });
   }
 
   failed(request_id, error, may_retry) {

@@ -1,8 +1,6 @@
 // What people do with messages beside writing them: they react, answer, and hand on where one is.
 
-import { pinned, reacted } from './extras.js';
 import { Faces } from './faces.js';
-import { address } from './histories.js';
 import { loadPages } from './pagination.js';
 import { placeOf } from './route.js';
 import { Thread } from './thread.js';
@@ -27,6 +25,7 @@ export class Talk {
     /** The ids of what somebody has saved for later. @type {Set<string>} */
     this.saved = new Set();
     this.faces = new Faces(app);
+    this.generation = 0;
   }
 
   /** Can the nodes do it? @param {string} what */
@@ -38,22 +37,27 @@ export class Talk {
   async react({ id, conversation, seq, reactions }, emoji) {
     const { app } = this;
     const user = app.store.me?.name ?? '';
-    const known = app.store.find(conversation, seq) ?? this.thread?.held.get(seq) ?? { reactions };
-    const given = !known?.reactions?.[emoji]?.includes(user);
-    const show = (is_given) => (this.alter(conversation, seq, (message) => reacted(message, { user, emoji, given: is_given })), app.tell());
+    const given = !reactions?.[emoji]?.includes(user);
+    const show = (is_given) => (app.store.cache.receive({ type: 'reaction', conversation, seq, user, emoji, given: is_given }), app.tell());
     show(given);
     try {
-      app.changed(await app.api.call(given ? 'PUT' : 'DELETE', `/v1/messages/${id}/reactions/${encodeURIComponent(emoji)}`));
+      await this.write(given ? 'PUT' : 'DELETE', `/v1/messages/${id}/reactions/${encodeURIComponent(emoji)}`);
     } catch (error) {
       show(!given);
       app.toast(error);
     }
   }
 
-  /** Everywhere that it is held. */
-  alter(label, seq, change) {
-    this.app.store.alter(label, seq, change);
-    if (this.thread?.label === label) this.thread.alter(seq, change);
+  /** Sends a request that changes a message, and shows the result. @param {string} method @param {string} path @param {object} [body] */
+  async write(method, path, body) {
+    const { app } = this;
+    await app.store.cache.loadOne(app.api.call(method, path, body));
+    app.tell();
+  }
+
+  /** @param {string} id */
+  load(id) {
+    return this.app.store.cache.loadOne(this.app.get(`/v1/messages/${id}`));
   }
 
   /** The thread that is to be seen. @param {string} label @param {number | undefined} seq */
@@ -65,12 +69,7 @@ export class Talk {
 
   /** It is found in the list of what is pinned, or no more. */
   async pin({ id, pinned: is_pinned }) {
-    this.app.changed(await this.app.api.call(is_pinned ? 'DELETE' : 'PUT', `/v1/messages/${id}/pin`));
-  }
-
-  /** All that is pinned in a conversation. @param {string} label */
-  async pins(label) {
-    return (await this.app.get(`${address(label)}/pins`)).items;
+    await this.write(is_pinned ? 'DELETE' : 'PUT', `/v1/messages/${id}/pin`);
   }
 
   /** For oneself alone. */
@@ -99,7 +98,7 @@ export class Talk {
     const near = this.app.store.conversations.get(label)?.messages.find(isIt) ?? this.thread?.messages.find(isIt);
     if (near || this.held.has(id)) return near ?? this.held.get(id);
     this.hold(id, undefined);
-    this.app.get(`/v1/messages/${id}`).then(
+    this.load(id).then(
       (message) => this.hold(id, message),
       (error) => (error.status === 404 ? this.hold(id, null) : this.held.delete(id)),
     ).then(() => this.app.tell());
@@ -117,36 +116,19 @@ export class Talk {
     if (this.held.size > HELD_MAX) this.held.delete(this.held.keys().next().value ?? id);
   }
 
-  /** A message was written, or is different now. */
-  told(message) {
-    if (this.held.has(message.id)) this.hold(message.id, message);
-    this.thread?.told(message);
-  }
-
-  /** Something else became of messages. */
+  /** Something became of messages. */
   heard(frame) {
+    const { cache } = this.app.store;
+    const { type, message } = frame;
     this.faces.heard(frame);
-    if (frame.type === 'saved') this.heardSaved(frame.id, frame.saved);
-    if (frame.type === 'previews') this.alter(frame.conversation, frame.seq, (message) => ({ ...message, previews: frame.previews }));
-    if (frame.type === 'deleted') this.refreshRoot(frame.message);
-    if (['resync', 'account', 'expired'].includes(frame.type)) this.held.clear();
-    const is_expired = frame.type === 'expired' && frame.conversation === this.thread?.label;
-    const has_failed = frame.type === 'ready' && this.thread?.has_failed;
-    if (frame.type === 'resync' || frame.type === 'account' || is_expired || has_failed) this.thread?.load();
-    if (this.thread?.label !== frame.conversation) return;
-    if (frame.type === 'reaction') this.thread?.alter(frame.seq, (message) => reacted(message, frame));
-    if (frame.type === 'pins') for (const seq of this.thread?.held.keys() ?? []) this.thread?.alter(seq, (message) => pinned(message, frame.pins));
-  }
-
-  /** After a reply was deleted, only a node knows the thread's latest repliers. */
-  async refreshRoot({ conversation, thread }) {
-    const root = this.app.store.find(conversation, thread);
-    const fresh = root && (await this.app.get(`/v1/messages/${root.id}`).catch(() => null));
-    // Its text may be older than what a frame has brought meanwhile.
-    const known = fresh && this.app.store.find(conversation, thread);
-    // A reply that has arrived meanwhile may be missing from the response.
-    if (known && known.last_reply_seq !== root.last_reply_seq) this.refreshRoot({ conversation, thread });
-    else if (known) this.app.changed({ ...known, replies: fresh.replies, repliers: fresh.repliers, last_reply: fresh.last_reply, last_reply_seq: fresh.last_reply_seq });
+    if (type === 'saved') this.heardSaved(frame.id, frame.saved);
+    if (type === 'message' || type === 'sent') this.thread?.add(cache.get(message.conversation, message.seq));
+    // After a reply was deleted, only a node knows the thread's latest repliers.
+    if (type === 'deleted' && message.thread) cache.change(message.conversation, message.thread, (root) => (this.load(root.id).then(() => this.app.tell(), () => {}), root));
+    const is_outdated = this.generation !== cache.generation;
+    this.generation = cache.generation;
+    if (is_outdated) this.held.clear();
+    if (is_outdated || (type === 'ready' && this.thread?.has_failed)) this.thread?.load();
   }
 
   /** Goes to a message, wherever it is. @param {string} id */

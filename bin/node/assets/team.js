@@ -189,6 +189,6 @@ export class Team {
 
   /** Deletes a message of somebody else for everyone. */
   async removeForAll(id) {
-    this.app.changed(await this.app.api.post(`/v1/messages/${id}/remove`));
+    await this.app.talk.write('POST', `/v1/messages/${id}/remove`);
   }
 }

@@ -5,7 +5,7 @@ import { onDigest } from './digests.js';
 import { onChannel, onPerson, onResync } from './directory.js';
 import { trimMessages } from './trimming.js';
 
-/** @param {import('./app.js').App} app @param {any} frame */
+/** @param {import('./app.js').App} app @param {import('../types/frames.js').Frame} frame */
 export function applyTeamFrame(app, frame) {
   if (frame.type === 'channel') onChannel(app, frame.channel);
   if (frame.type === 'channel_deleted') onChannelDeleted(app, frame);

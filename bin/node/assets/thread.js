@@ -24,15 +24,17 @@ export class Thread {
     try {
       let before = '';
       // A reload replaces what was held, but not what arrives meanwhile.
-      const outdated = new Map(this.held);
+      const outdated = new Set(this.held.keys());
       for (let page = 0; page < PAGES_MAX && before !== null; page += 1) {
-        const { items, more_before } = await app.get(`${address(label)}/messages?thread=${seq}&limit=${PAGE}${before}`);
+        const { items, more_before } = await app.store.cache.loadPage(app.get(`${address(label)}/messages?thread=${seq}&limit=${PAGE}${before}`));
         app.people.hear(items);
-        // What came meanwhile is newer.
-        for (const item of items) if (this.held.get(item.seq) === outdated.get(item.seq)) this.held.set(item.seq, item);
+        for (const item of items) {
+          this.held.set(item.seq, item);
+          outdated.delete(item.seq);
+        }
         before = more_before && items.length > 0 ? `&before=${items[0].seq}` : null;
       }
-      for (const [at, message] of outdated) if (this.held.get(at) === message) this.held.delete(at);
+      for (const at of outdated) this.held.delete(at);
       this.is_loaded = true;
     } catch (error) {
       this.has_failed = true;
@@ -52,14 +54,8 @@ export class Thread {
     return all.sort((one, other) => one.seq - other.seq);
   }
 
-  /** A message was written, or is different now. */
-  told(message) {
-    if (message.conversation !== this.label) return;
-    if (message.thread === this.seq || this.held.has(message.seq)) this.held.set(message.seq, message);
-  }
-
-  alter(seq, change) {
-    const message = this.held.get(seq);
-    if (message && !message.deleted) this.held.set(seq, change(message));
+  /** A message was written. */
+  add(message) {
+    if (message?.conversation === this.label && message.thread === this.seq) this.held.set(message.seq, message);
   }
 }

@@ -28,10 +28,9 @@ export async function pollUnjoinedChannel(app) {
 async function refresh(app, label) {
   const { store } = app;
   const one = store.conversation(label);
-  const page = await app.api.get(`${address(label)}/messages?limit=50${app.api.is_rich ? '&collapsed=true' : ''}`, followedByEvents(app));
+  const page = await store.cache.loadPage(app.api.get(`${address(label)}/messages?limit=50${app.api.is_rich ? '&collapsed=true' : ''}`, followedByEvents(app)));
   if (app.store.conversations.get(label) !== one || one.is_member || !one.is_loaded) return;
   app.people.hear(page.items);
-  for (const message of page.items) store.replace(one, message);
   const [last, hasNews] = [one.messages.at(-1)?.seq ?? 0, (page.last_seq ?? page.last) > one.last_seq];
   // After a gap, the view loads the rest page by page.
   if (page.more_before && page.first > last) one.more_after = true;

@@ -58,7 +58,7 @@ async function catchesUp(ann, api, ben) {
   await ann.at("feed-reply").click();
   await ann.page.keyboard.type("my ");
   await reply("fourth");
-  await eventually("every unread reply is shown", async () => (await ann.at("feed-item").getByTestId("message-text").count()) === 4);
+  await eventually("the root and every unread reply are shown", async () => (await ann.at("feed-item").getByTestId("message-text").count()) === 5);
   await ann.page.keyboard.type("answer");
   await inspect(ann, "threads");
   await ann.page.keyboard.press("Enter");

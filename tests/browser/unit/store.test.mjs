@@ -385,7 +385,7 @@ test("answers are counted where their thread began, once each", () => {
   for (const seq of [2, 3, 3]) store.receive(told(answer(seq)));
   assert.equal(replies(), 2);
   const gone = { id: "102", conversation: LABEL, seq: 2, author: "cleo", time: "2026-01-31T12:00:00Z", deleted: true, text: null };
-  store.changed(gone);
+  store.receive({ type: "deleted", cursor: "120", message: gone });
   store.receive({ type: "deleted", cursor: "120", message: gone });
   assert.equal(replies(), 1);
 });

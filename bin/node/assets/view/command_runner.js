@@ -97,7 +97,7 @@ export class CommandRunner {
       const { received } = this.app.presence.ephemeral;
       const { last_seq } = this.app.store.conversation(to);
       const reply = await this.commands.run(to, invocation);
-      if (reply.id) this.app.presence.ephemeral.receive({ ...reply, type: 'ephemeral', conversation: to, thread, bot: this.commands.matching(name).find((it) => it.name === name)?.bot }, undefined);
+      if (reply.id) this.app.presence.ephemeral.receive(/** @type {any} */ ({ ...reply, type: 'ephemeral', conversation: to, thread, bot: this.commands.matching(name).find((it) => it.name === name)?.bot }), undefined);
       if (reply.posted || reply.id) return { hasRun: true, note: null };
       const context = { app: this.app, me: this.app.store.me?.name ?? '' };
       const body = reply.text ? messageBody({ ...reply, id: this.app.ids.next() }, context) : h('p', {}, t('command.done', { name }));

@@ -23,7 +23,8 @@ export class Feed {
   /**
    * @param {App} app
    * @param {'threads' | 'activity'} name
-   * @param {{path: string, messages: (item: any) => any[], isNews: (message: any) => boolean}} kind
+   * @param {{path: string, messages: (item: any) => any[], isNews: (message: any) => boolean, adopt?: (item: any, own: (message: any) => any) => any}} kind
+   *   `adopt` replaces an item's messages with their cached copies
    */
   constructor(app, name, kind) {
     this.app = app;
@@ -78,12 +79,13 @@ export class Feed {
     this.hidden();
   }
 
-  /** @param {any} frame */
+  /** @param {import('../../types/frames.js').Frame} frame */
   receive({ type, message, user }) {
-    if (!this.isShown) return;
-    const isListed = () => this.listedMessages().some(({ id }) => id === message.id);
-    const isChanged = message && (this.kind.isNews(message) || isListed());
-    if (!isChanged && !OUTDATING.includes(type) && !(type === 'member' && user === this.app.store.me?.name)) return;
+    const isChanged = () => message && (this.kind.isNews(message) || this.listedMessages().some(({ id }) => id === message.id));
+    if (this.isShown && (isChanged() || OUTDATING.includes(type) || (type === 'member' && user === this.app.store.me?.name))) this.reload();
+  }
+
+  reload() {
     this.timer ??= setTimeout(async () => {
       // On a slow link, each reload would otherwise discard the one before it.
       await this.loading;
@@ -97,7 +99,8 @@ export class Feed {
     const request = (this.request += 1);
     const query = after ? `limit=${PAGE}&after=${encodeURIComponent(after)}` : `limit=${Math.min(Math.max(PAGE, this.items.length), RELOAD_MAX)}`;
     try {
-      const { items, next } = await this.app.get(`${this.kind.path}?${query}`);
+      const { path, adopt = (item) => item } = this.kind;
+      const { items, next } = await this.app.store.cache.load(this.app.get(`${path}?${query}`), (page, own) => ({ ...page, items: page.items.map((/** @type {any} */ item) => adopt(item, own)) }));
       await this.complete(items);
       if (request !== this.request) return;
       this.app.people.hear(items.flatMap(this.kind.messages));
@@ -139,13 +142,11 @@ export class Feed {
 /**
  * @param {App} app
  * @param {any} message
- * @param {HTMLElement} [body] replaces the excerpt of its text
  * @returns {HTMLElement}
  */
-export function feedMessage(app, message, body) {
+export function feedMessage(app, message) {
   if (message.deleted) return h('p', { class: 'muted' }, t('message.deleted'));
   const called = message.sender_name ?? app.people.called(message.author);
   const head = h('span', { class: 'head' }, h('b', { 'data-profile': message.author }, visible(called)), authorTag(message), h('time', { class: 'stamp', datetime: message.time }, shortTime(message.time)), tagIfImported(message));
-  const text = body ?? gist(app, message);
-  return h('div', { class: 'feed-message' }, h('span', { 'data-profile': message.author }, avatar(message.author, { called })), h('div', { class: 'card-text' }, head, text));
+  return h('div', { class: 'feed-message' }, h('span', { 'data-profile': message.author }, avatar(message.author, { called })), h('div', { class: 'card-text' }, head, gist(app, message)));
 }

@@ -1,9 +1,10 @@
-// The list of messages in a conversation, a thread or a card of Unreads: its rows, their toolbar, its keys and copying.
+// The list of messages in a conversation, a thread, or a card of Unreads or Threads: its rows, their toolbar, its keys and copying.
 
 import { h, reconcile } from '../dom.js';
+import { t } from '../words.js';
 import { Actions } from './actions.js';
 import { rights } from './acts.js';
-import { make, update } from './message.js';
+import { make, rows, update } from './message.js';
 import { Steps } from './steps.js';
 import { copied } from './written.js';
 
@@ -33,11 +34,11 @@ export class MessageList {
   }
 
   /**
-   * @param {import('./message.js').Row[]} rows
+   * @param {import('./message.js').Row[]} shown
    * @param {number | null} target the seq of the highlighted message
    * @param {string} [root] the id of the thread's root, in a thread
    */
-  draw(rows, target, root) {
+  draw(shown, target, root) {
     const { app } = this;
     /** @type {import('./message.js').How} */
     const how = {
@@ -45,7 +46,19 @@ export class MessageList {
       editing: this.composer.editing?.id ?? null, is_held_up: app.pulse.state !== 'connected',
       original: (id) => app.talk.original(this.label(), id), isCall: (message) => app.store.isCall(message),
     };
-    reconcile(this.list, rows, (row) => row.key, make, (element, row) => update(element, row, how) && this.actions.renewed(element));
+    reconcile(this.list, shown, (row) => row.key, make, (element, row) => update(element, row, how) && this.actions.renewed(element));
+  }
+
+  /**
+   * Draws the few messages of a card, which needs no separator if all are from today.
+   * @param {import('../store.js').Message[]} messages
+   * @param {import('../store.js').Outgoing[]} unsent
+   * @param {number | null} target
+   * @param {string} [root]
+   */
+  drawCard(messages, unsent, target, root) {
+    const all = rows({ messages }, unsent, { me: this.app.store.me?.name ?? '', marker: null, may_group: false });
+    this.draw(all.filter((row, index) => index > 0 || row.text !== t('day.today')), target, root);
   }
 
   clear() {

@@ -102,7 +102,7 @@ export class ArrivalBanner {
     this.timer = setTimeout(() => this.close(), BANNER_MS);
   }
 
-  /** It must not outlive its message. @param {any} frame */
+  /** It must not outlive its message. @param {import('../../types/frames.js').Frame} frame */
   receive(frame) {
     if (this.message && invalidatedBy(frame, this.app.store.me?.name)?.(this.message)) this.close();
   }

@@ -3,15 +3,14 @@
 import { h, reconcile, say, set, show } from '../dom.js';
 import { address } from '../histories.js';
 import { followedByEvents } from '../known_index.js';
-import { threadPath } from '../route.js';
+import { placeOf, threadPath } from '../route.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
-import { rights } from './acts.js';
-import { messageBody } from './cards.js';
+import { acts, rights } from './acts.js';
 import { Composer } from './composer.js';
-import { Feed, feedMessage } from './feeds.js';
-import { shown } from './files.js';
+import { Feed } from './feeds.js';
 import { GuestNote } from './guests.js';
+import { MessageList } from './message_list.js';
 
 /** One page of history. The thread itself has the rest. */
 const REPLIES_MAX = 200;
@@ -20,10 +19,11 @@ export class ThreadsView extends Feed {
   /** @param {import('../app.js').App} app */
   constructor(app) {
     const isNews = (/** @type {any} */ reply) => reply.thread !== undefined && (app.followed.get(reply.conversation, reply.thread) !== undefined || app.followed.mayStartFollowing(reply));
-    super(app, 'threads', { path: '/v1/threads', messages: ({ root, replies }) => [root, ...replies], isNews });
+    super(app, 'threads', { path: '/v1/threads', messages: ({ root, replies }) => [root, ...replies], isNews, adopt: (thread, own) => ({ ...thread, root: own(thread.root), last: thread.last && own(thread.last) }) });
     /** The id of the thread that has the one composer. The others have a button in its place. */
     this.replyingTo = '';
     const place = () => ({ reply_to: this.items.filter(({ id }) => id === this.replyingTo).map(parentOf)[0], thread_only: true });
+    /** @type {Composer} */
     this.composer = new Composer(app, { send: (message) => this.reply(message), last: () => null, up: () => false, place });
     this.guests = new GuestNote(app);
     this.composer.element.prepend(this.guests.element);
@@ -42,20 +42,23 @@ export class ThreadsView extends Feed {
     super.hidden();
   }
 
-  /** @param {any} frame */
+  /** A new reply is shown at once, so that the user's own does not vanish until the list is reloaded. @param {import('../../types/frames.js').Frame} frame */
   receive(frame) {
-    if (['edited', 'deleted', 'expired', 'account', 'resync'].includes(frame.type)) for (const thread of this.items) thread.isOutdated = true;
+    const reply = (frame.type === 'message' || frame.type === 'sent') && this.app.store.cache.get(frame.message.conversation, frame.message.seq);
+    const replies = reply && this.items.find(({ conversation, seq }) => conversation === reply.conversation && seq === reply.thread)?.replies;
+    if (reply && replies?.length < REPLIES_MAX && reply.seq > (replies.at(-1)?.seq ?? 0)) replies.push(reply);
     super.receive(frame);
   }
 
   /** @param {any[]} threads */
   async complete(threads) {
-    const load = async (/** @type {any} */ { id, conversation, seq, unread, read_upto, last_seq, last }) => {
+    const { api, store: { cache } } = this.app;
+    const load = async (/** @type {any} */ { conversation, seq, unread, read_upto, last, key }) => {
       if (unread <= 1) return last ? [last] : [];
-      const known = this.items.find((it) => it.id === id && it.read_upto === read_upto && it.last_seq === last_seq && !it.isOutdated);
       const path = `${address(conversation)}/messages?thread=${seq}&after=${read_upto}&limit=${REPLIES_MAX}`;
-      return known?.replies ?? (await this.app.api.get(path, followedByEvents(this.app))).items;
+      return this.items.find((it) => it.key === key)?.replies ?? (await cache.loadPage(api.get(path, followedByEvents(this.app)))).items;
     };
+    for (const thread of threads) thread.key = `${thread.id} ${thread.read_upto} ${thread.last_seq} ${thread.unread} ${cache.generation}`;
     await Promise.all(threads.map(async (thread) => (thread.replies = await load(thread))));
   }
 
@@ -64,10 +67,10 @@ export class ThreadsView extends Feed {
     for (const { conversation, seq, last_seq } of followed.threads.values()) followed.markRead(conversation, seq, last_seq);
   }
 
-  /** @param {{text: string, uploads: any[]}} message */
+  /** @param {{text: string, reply_to?: string, uploads: any[]}} message */
   reply(message) {
     const thread = this.items.find(({ id }) => id === this.replyingTo);
-    return Boolean(thread) && this.app.outbox.add({ ...message, to: thread.conversation, reply_to: parentOf(thread), thread_only: true });
+    return Boolean(thread) && this.app.outbox.add({ ...message, to: thread.conversation, reply_to: message.reply_to ?? parentOf(thread), thread_only: true });
   }
 
   draw() {
@@ -79,23 +82,23 @@ export class ThreadsView extends Feed {
   }
 
   makeCard() {
-    const onclick = () => {
+    const { app, composer } = this;
+    const open = () => {
       const { id, conversation, seq } = card.thread;
       this.replyingTo = id;
-      this.composer.use(conversation, seq);
-      card.append(this.composer.element);
+      composer.use(conversation, seq);
+      card.append(composer.element);
       this.update();
-      this.composer.input.focus();
+      composer.input.focus();
     };
-    const card = h(
-      'li',
-      { class: 'card', 'data-testid': 'feed-item' },
-      h('a', { class: 'feed-root', 'data-testid': 'feed-open' }),
-      h('div', { class: 'feed-replies' }),
-      h('p', { class: 'fate', role: 'status' }),
-      h('button', { type: 'button', class: 'feed-reply', 'data-testid': 'feed-reply', onclick }, t('write.thread')),
-    );
-    return card;
+    const usual = acts(app, composer, (message) => (location.hash = placeOf(message)));
+    const inBox = (/** @type {(message: any) => unknown} */ act) => (/** @type {any} */ message) => (open(), act(message));
+    const on = { ...usual, reply: inBox(usual.quote), edit: inBox(usual.edit), rewrite: inBox(usual.rewrite), leave: () => card.querySelector('textarea, .feed-reply:not([hidden])')?.focus() };
+    const log = new MessageList(app, { label: () => card.thread.conversation, composer, on, attributes: { class: 'card-messages' }, is_thread: true });
+    const header = h('header', { class: 'feed-place' }, h('a', { 'data-testid': 'feed-open' }, h('bdi'), h('span')), h('span', { class: 'unread' }));
+    const write = h('button', { type: 'button', class: 'feed-reply', 'data-testid': 'feed-reply', onclick: open }, t('write.thread'));
+    const card = h('li', { class: 'card', 'data-testid': 'feed-item' }, header, log.element, write);
+    return Object.assign(card, { log });
   }
 
   /**
@@ -105,24 +108,20 @@ export class ThreadsView extends Feed {
   fill(card, thread) {
     const { app } = this;
     const { id, conversation, seq, unread, root, replies } = (card.thread = thread);
-    const [link, list, status, button] = card.children;
-    const unsent = app.store.outbox.find(({ reply_to }) => reply_to === parentOf(thread));
-    say(status, unsent ? t(unsent.state === 'failed' ? 'message.unsent' : 'message.waits') : '');
-    show(button, !card.contains(this.composer.element) && rights(app, conversation).may_write);
-    if (card.drawn === thread) return;
-    card.drawn = thread;
+    const [header, log, write] = card.children;
+    const [link, count] = header.children;
+    const name = visible(app.placeName(conversation));
     set(card, 'data-id', id);
     set(card, 'data-unread', unread);
     set(link, 'href', threadPath(conversation, seq));
-    link.replaceChildren(
-      h('p', { class: 'feed-place' }, h('bdi', {}, visible(app.placeName(conversation)))),
-      feedMessage(app, root),
-      h('p', { class: 'feed-foot' }, t('message.replies', { n: root.replies ?? 0 }), unread > 0 && h('span', { class: 'unread' }, t('talk.jump', { n: unread }))),
-    );
-    const context = { app, me: app.store.me?.name ?? '' };
-    const make = (/** @type {any} */ reply) => feedMessage(app, reply, h('div', {}, messageBody(reply, context), reply.files && shown(reply.files, app)));
-    // An unchanged reply keeps its element, so that its video plays on.
-    reconcile(list, replies, (/** @type {any} */ reply) => JSON.stringify([reply.id, reply.author, reply.text, reply.cards, reply.files_gone]), make, () => {});
+    say(link.firstChild, name);
+    say(link.lastChild, ` \u00b7 ${t('message.replies', { n: root.replies ?? 0 })}`);
+    say(count, t('talk.jump', { n: unread }));
+    show(count, unread > 0);
+    set(log, 'aria-label', t('feed.in_thread', { name }));
+    show(write, !card.contains(this.composer.element) && rights(app, conversation).may_write);
+    const messages = [root, ...replies.filter((/** @type {any} */ reply) => !reply.deleted)];
+    card.log.drawCard(messages, app.store.unsent(conversation).filter(({ reply_to }) => messages.some((it) => it.id === reply_to)), null, id);
   }
 }
 

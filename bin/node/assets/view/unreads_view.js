@@ -2,7 +2,6 @@
 
 import { h, icon, reconcile, say, set, show } from '../dom.js';
 import { address } from '../histories.js';
-import { invalidatedBy } from '../invalidation.js';
 import { followedByEvents } from '../known_index.js';
 import { path, placeOf } from '../route.js';
 import { visible } from '../text.js';
@@ -10,7 +9,6 @@ import { hasNews, markAllRead, urgentIn } from '../unread.js';
 import { reason, t } from '../words.js';
 import { acts, rights } from './acts.js';
 import { button } from './forms.js';
-import { rows } from './message.js';
 import { MessageList } from './message_list.js';
 import { UnreadReply } from './unread_reply.js';
 
@@ -69,16 +67,15 @@ export class UnreadsView {
     const { app } = this;
     const group = this.groups.get(label) ?? { key: '', items: [], upto: 0, hasMore: false, isLoading: false, error: '' };
     this.groups.set(label, group);
-    group.items = group.items.filter(({ seq }) => seq > read_upto);
-    const key = `${read_upto} ${last_seq}`;
+    group.items = group.items.filter(({ seq, deleted }) => seq > read_upto && !deleted);
+    const key = `${read_upto} ${last_seq} ${app.store.cache.generation}`;
     if (group.key === key || group.isLoading) return;
     Object.assign(group, { key, isLoading: true });
     try {
-      const page = await app.api.get(`${address(label)}/messages?after=${read_upto}&limit=${MESSAGES_MAX}${app.api.is_rich ? '&collapsed=true' : ''}`, followedByEvents(app));
+      const page = await app.store.cache.loadPage(app.api.get(`${address(label)}/messages?after=${read_upto}&limit=${MESSAGES_MAX}${app.api.is_rich ? '&collapsed=true' : ''}`, followedByEvents(app)));
       app.people.hear(page.items);
       const upto = page.more_after ? page.items.at(-1).seq : Math.max(last_seq, page.items.at(-1)?.seq ?? 0);
-      // A frame has changed one of the messages meanwhile if the key is gone.
-      if (group.key === key) Object.assign(group, { items: page.items.filter((/** @type {any} */ it) => !it.deleted), upto, hasMore: page.more_after, error: '' });
+      Object.assign(group, { items: page.items, upto, hasMore: page.more_after, error: '' });
     } catch (error) {
       group.error = reason(error);
     }
@@ -86,14 +83,9 @@ export class UnreadsView {
     app.tell();
   }
 
-  /** @param {any} frame */
-  receive(frame) {
-    const isInvalid = invalidatedBy(frame, this.app.store.me?.name);
-    for (const [label, group] of this.groups) {
-      if (['reaction', 'pins', 'previews'].includes(frame.type) && frame.conversation === label) group.key = '';
-      if (frame.type === 'resync' || (frame.type === 'ready' && group.error) || (isInvalid && (group.isLoading || group.items.some(isInvalid)))) group.key = '';
-      if (isInvalid && frame.type !== 'edited') group.items = group.items.filter((message) => !isInvalid(message));
-    }
+  /** A request that has failed is repeated on the next connection. @param {import('../../types/frames.js').Frame} frame */
+  receive({ type }) {
+    if (type === 'ready') for (const group of this.groups.values()) if (group.error) group.key = '';
   }
 
   /** @param {string} label */
@@ -105,7 +97,7 @@ export class UnreadsView {
     const usual = acts(app, reply.composer, (message) => (location.hash = placeOf(message)));
     const inBox = (/** @type {(message: any) => unknown} */ act) => (/** @type {any} */ message) => (reply.open(card, label), act(message));
     const on = { ...usual, reply: (/** @type {any} */ message) => reply.open(card, label, message), quote: inBox(usual.quote), edit: inBox(usual.edit), rewrite: inBox(usual.rewrite), leave: () => card.focus() };
-    card.log = new MessageList(app, { label: () => label, composer: reply.composer, on, attributes: { class: 'unread-messages' } });
+    card.log = new MessageList(app, { label: () => label, composer: reply.composer, on, attributes: { class: 'card-messages' } });
     header.after(card.log.element);
     return card;
   }
@@ -124,12 +116,9 @@ export class UnreadsView {
     const { may_write, may_start } = rights(app, label);
     const { composer, place } = this.reply;
     show(write, may_write && may_start && (composer.label !== label || place.thread_only === true));
-    const me = app.store.me?.name ?? '';
     // Sending does not move the read marker, so the range can begin with the user's own messages.
-    const first = items.findIndex((message) => message.author !== me);
-    const all = rows({ messages: items.slice(Math.max(0, first)) }, app.store.unsent(label), { me, marker: null, may_group: false });
-    const shown = all.filter((row, index) => index > 0 || row.text !== t('day.today'));
-    card.log.draw(shown, (composer.label === label && items.find(({ id }) => id === place.reply_to)?.seq) || null);
+    const first = items.findIndex((message) => message.author !== app.store.me?.name);
+    card.log.drawCard(items.slice(Math.max(0, first)), app.store.unsent(label), (composer.label === label && items.find(({ id }) => id === place.reply_to)?.seq) || null);
   }
 
   /** Marks only what is shown as read. @param {string} label */
