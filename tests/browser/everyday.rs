@@ -1,6 +1,6 @@
 //! Browser scenarios for the outbox, touch screens, other browsers, and what a team uses in its first week.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use tests::{
     browser::run_scenario,
     cluster::Cluster,
@@ -89,6 +89,12 @@ async fn a_long_conversation_is_trimmed_around_the_reader() {
 #[tokio::test(flavor = "multi_thread")]
 async fn scrolling_marks_only_the_messages_that_were_reached() {
     run_scenario(&mut Cluster::start(PROGRAMS, 1).await, "scrolling", Value::Null).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn live_pages_equal_new_ones_and_move_only_on_input() {
+    let settings = json!({"secondsMax": 400});
+    run_scenario(&mut Cluster::start(PROGRAMS, 3).await, "live_pages", settings).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

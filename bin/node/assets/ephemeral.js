@@ -3,10 +3,10 @@
 /**
  * @typedef {object} Ephemeral
  * @property {number} number increases with each message that this page receives
- * @property {string | null} [id] by which its bot can replace or delete it
+ * @property {string} [id] by which its bot can replace or delete it
  * @property {import('./view/buttons.js').Button[]} [buttons]
  * @property {string} conversation
- * @property {number | null} [thread] the seq of the thread's root
+ * @property {number} [thread] the seq of the thread's root
  * @property {string} bot
  * @property {string} text
  * @property {import('./rich.js').RichNode[]} rich
@@ -43,16 +43,18 @@ export class EphemeralMessages {
    */
   receive(frame, me) {
     const { type, conversation } = frame;
+    // The document allows null for the keys that nodes omit.
+    const message = /** @type {Omit<Ephemeral, 'number'>} */ (frame);
     const known = this.all.find(({ id }) => id !== undefined && id === frame.id);
     if (type === 'ephemeral_deleted') {
       this.dismiss(known);
     } else if (type === 'ephemeral' && known) {
-      this.all[this.all.indexOf(known)] = { ...frame, thread: known.thread, number: (this.received += 1) };
+      this.all[this.all.indexOf(known)] = { ...message, thread: known.thread, number: (this.received += 1) };
     } else if (type === 'ephemeral') {
-      this.dismiss(this.in(conversation, frame.thread ?? undefined).at(-EPHEMERAL_PER_PLACE_MAX));
-      this.all = [...this.all, { ...frame, number: (this.received += 1) }].slice(-EPHEMERAL_MAX);
+      this.dismiss(this.in(conversation, message.thread).at(-EPHEMERAL_PER_PLACE_MAX));
+      this.all = [...this.all, { ...message, number: (this.received += 1) }].slice(-EPHEMERAL_MAX);
     } else if (type === 'renamed') {
-      for (const message of this.all) if (message.conversation === conversation) message.conversation = frame.label;
+      for (const it of this.all) if (it.conversation === conversation) it.conversation = frame.label;
     } else if (type === 'discarded' || (type === 'member' && frame.user === me && frame.change !== 'joined')) {
       this.all = this.all.filter((it) => it.conversation !== conversation);
     }

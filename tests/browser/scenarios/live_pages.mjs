@@ -1,0 +1,297 @@
+// Two users move around at random while others write, with delayed responses and a failover. After each round:
+//
+// - a live page shows the same as a new one;
+// - a view has not moved without input, unless it showed the real end of its conversation;
+// - no message is marked as read that its reader has not reached.
+//
+// `HOLDFAST_SEED` chooses another sequence, and `HOLDFAST_ROUNDS` its length.
+
+import assert from "node:assert/strict";
+import { isDeepStrictEqual } from "node:util";
+
+import { times } from "../stage/crowd.mjs";
+import { navigate } from "../stage/screen.mjs";
+import { eventually, pause } from "../stage/wait.mjs";
+
+const SEED = Number(process.env.HOLDFAST_SEED ?? 1);
+const ROUNDS = Number(process.env.HOLDFAST_ROUNDS ?? 16);
+const CHANNELS = ["large", "small"];
+/** Nodes coalesce the reactions in a channel of more than 100 members. */
+const BYSTANDERS = 100;
+/** More than two pages. */
+const BURST = 120;
+const DELAY_MAX_MS = 200;
+/** A page that moves by itself does so within this time. */
+const WATCH_MS = 300;
+const EMOJI = ["\u{1f44d}", "\u{1f389}"];
+
+let state = SEED * 7_919;
+const below = (limit) => ((state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0) >>> 12) % limit;
+const pick = (items) => items[below(items.length)];
+
+/** Returns the items one by one in a random order, again and again, so that a short run has them all. */
+function deck(items) {
+  let rest = [];
+  return () => (rest = rest.length > 0 ? rest : [...items]).splice(below(rest.length), 1)[0];
+}
+
+export async function play(stage) {
+  const { director } = stage;
+  const writer = await stage.account("writer").register(director.ownerToken);
+  for (const name of CHANNELS) await writer.must("POST", "/v1/channels", { name });
+  await writer.must("PATCH", "/v1/channels/large", { newcomers: true });
+  await times(BYSTANDERS, (number) => stage.account(`person${number}`).register());
+  const team = new Team(writer);
+  const users = [await User.open(stage, "ann", 1), await User.open(stage, "ben", 2)];
+  for (const channel of CHANNELS) await team.reply(channel, await team.post(channel, users[0].api));
+  for (const channel of CHANNELS) await team.reply(channel, await team.post(channel, users[1].api));
+  stage.nodesMayDie();
+  // A read marker may be in flight when its user leaves on another device.
+  stage.mayBeRefused(403);
+
+  const failures = [];
+  const nextInput = deck(Object.keys(INPUTS));
+  for (let round = 1; round <= ROUNDS; round += 1) {
+    const [user, input, channel] = [pick(users), nextInput(), pick(CHANNELS)];
+    for (const each of users) await each.remember();
+    await INPUTS[input]({ user, team, channel });
+    if (round === ROUNDS >> 1) {
+      const leader = await writer.leader();
+      await director.kill(leader);
+      await team.disturb();
+      await director.start(leader);
+    }
+    await team.disturb();
+    await pause(WATCH_MS);
+    const problems = [...(await Promise.all(users.map((each) => each.checkView()))), await user.compare(stage)];
+    failures.push(...problems.filter(Boolean).map((problem) => `seed ${SEED}, round ${round}, ${input} by ${user.name}: ${problem}`));
+  }
+  assert.ok(failures.length === 0, failures.join("\n"));
+}
+
+const INPUTS = {
+  /** Loading the following page must leave the view where it is. */
+  async catchUp({ user, team, channel }) {
+    await user.go("#/activity");
+    await times(BURST, () => team.post(channel));
+    await user.go(`#/c/${channel}`);
+    await user.scroll(1e6);
+  },
+  async scroll({ user, channel }) {
+    if (!user.anchor) await user.go(`#/c/${channel}`);
+    await user.scroll(pick([-1e6, -700, -200, 300, 900]));
+  },
+  /** The page has the channel's messages, but gets none of its frames for a while. */
+  async leaveAndJoin({ user, team, channel }) {
+    await user.readAll();
+    await user.go(`#/c/${channel}`);
+    if (below(4) > 0) await user.go("#/activity");
+    await user.api.must("POST", `/v1/channels/${channel}/leave`);
+    for (const change of ["edit", "react", "remove"]) await team[change](channel);
+    user.mayHaveRead(channel, (await user.api.must("POST", `/v1/channels/${channel}/join`)).last_seq);
+    await user.go(`#/c/${channel}`);
+  },
+  async unreads({ user, team }) {
+    await user.readAll();
+    for (const channel of CHANNELS) await times(3, () => team.post(channel));
+    await user.go("#/unreads");
+    // A new message would make the view load its messages again, and so hide a change that it has missed.
+    team.isQuiet = true;
+    for (const channel of CHANNELS) await team.react(channel);
+  },
+  async threads({ user, team, channel }) {
+    const root = await team.post(channel, user.api);
+    await user.go("#/threads");
+    await times(2, () => team.reply(channel, root));
+  },
+  async thread({ user, team, channel }) {
+    const { thread } = await team.reply(channel);
+    await navigate(user.person, `#/c/${channel}/${thread}/thread`);
+    user.anchor = null;
+  },
+  /** The changes of this round race with the page's requests. */
+  async open({ user, channel }) {
+    await navigate(user.person, `#/c/${channel}`);
+    user.anchor = null;
+  },
+  async write({ user, channel }) {
+    await user.go(`#/c/${channel}`);
+    await user.person.say(`from the page ${below(1_000)}`);
+    user.anchor = null;
+  },
+};
+
+/** The others, who change the latest messages. */
+class Team {
+  constructor(writer) {
+    Object.assign(this, { writer, count: 0, isQuiet: false, messages: new Map(CHANNELS.map((name) => [name, []])) });
+  }
+
+  async disturb() {
+    const kinds = ["post", "reply", "reply", "edit", "react", "pin", "remove"];
+    for (let count = this.isQuiet ? 0 : 2 + below(5); count > 0; count -= 1) await this[pick(kinds)](pick(CHANNELS));
+    this.isQuiet = false;
+  }
+
+  async post(channel, by = this.writer, more = {}) {
+    const message = { ...(await by.send(`#${channel}`, `message ${(this.count += 1)}`, more)), by };
+    if (by === this.writer) this.messages.get(channel).push(message);
+    return message;
+  }
+
+  async target(channel) {
+    const messages = this.messages.get(channel);
+    return messages.at(-1 - below(Math.min(3, messages.length) || 1)) ?? this.post(channel);
+  }
+
+  async reply(channel, root) {
+    return this.post(channel, this.writer, { reply_to: (root ?? (await this.target(channel))).id, thread_only: below(4) > 0 });
+  }
+
+  async change(channel, method, path, body) {
+    return this.writer.must(method, `/v1/messages/${(await this.target(channel)).id}${path}`, body);
+  }
+
+  edit(channel) {
+    return this.change(channel, "PATCH", "", { text: `edit ${(this.count += 1)}${"\nmore".repeat(below(3))}` });
+  }
+
+  react(channel) {
+    return this.change(channel, below(4) > 0 ? "PUT" : "DELETE", `/reactions/${encodeURIComponent(pick(EMOJI))}`);
+  }
+
+  pin(channel) {
+    return this.change(channel, pick(["PUT", "DELETE"]), "/pin");
+  }
+
+  async remove(channel) {
+    const { id } = await this.change(channel, "DELETE", "");
+    this.messages.set(channel, this.messages.get(channel).filter((message) => message.id !== id));
+  }
+}
+
+class User {
+  static async open(stage, name, node) {
+    const api = await stage.account(name).register();
+    await api.must("POST", "/v1/channels/small/join");
+    const person = await stage.person(node);
+    await person.page.addInitScript(watchPage, { seed: SEED + node, delayMaxMs: DELAY_MAX_MS });
+    await person.page.reload();
+    await person.signIn(name, stage.director.password);
+    return Object.assign(new User(), { name, node, api, person, read: new Map(), anchor: null });
+  }
+
+  /** Marks everything as read on another device. */
+  async readAll() {
+    await this.api.must("POST", "/v1/read-all");
+    for (const [channel, upto] of await this.markers()) this.mayHaveRead(channel, upto);
+  }
+
+  mayHaveRead(channel, upto) {
+    this.read.set(channel, Math.max(upto, this.read.get(channel) ?? 0));
+  }
+
+  async markers() {
+    return (await this.api.must("GET", "/v1/conversations")).items.map(({ conversation, read_upto }) => [conversation.slice(1), read_upto]);
+  }
+
+  isIdle() {
+    return eventually(`${this.name}'s page is idle`, () => this.person.page.evaluate(() => globalThis.watched.isIdle()));
+  }
+
+  async go(hash) {
+    await navigate(this.person, hash);
+    await this.isIdle();
+    this.anchor = null;
+  }
+
+  /** Records the rows in view, after scrolling by `by` pixels. */
+  async scroll(by) {
+    await this.isIdle();
+    const anchor = await this.person.page.evaluate((pixels) => globalThis.watched.scroll(pixels), by);
+    const last = anchor && (await this.api.must("GET", `/v1/channels/${anchor.channel}/messages?limit=1&collapsed=true`)).items[0];
+    this.anchor = anchor && { ...anchor, isAtEnd: anchor.rows.some(({ seq }) => seq >= last.seq) };
+  }
+
+  remember() {
+    return this.scroll(0);
+  }
+
+  async checkView() {
+    await this.isIdle();
+    const markers = await this.markers();
+    const { now, reached } = await this.person.page.evaluate(() => ({ now: globalThis.watched.scroll(0), reached: globalThis.watched.reached }));
+    const unseen = markers.find(([channel, upto]) => upto > Math.max(reached[channel] ?? 0, this.read.get(channel) ?? 0));
+    if (unseen) return `${this.name} has read ${unseen}, but reached only ${JSON.stringify(reached)}`;
+    if (!this.anchor || this.anchor.isAtEnd) return null;
+    // Rows change their heights, so the view has moved only if every row has.
+    const isInPlace = (row) => now?.rows.some(({ seq, top, bottom }) => seq === row.seq && Math.min(Math.abs(top - row.top), Math.abs(bottom - row.bottom)) <= 2);
+    return this.anchor.rows.some(isInPlace) ? null : `${this.name}'s view has moved from ${JSON.stringify(this.anchor.rows[0])} to ${JSON.stringify(now?.rows[0])}`;
+  }
+
+  async compare(stage) {
+    const { page } = this.person;
+    const [{ hash }, view] = [new URL(page.url()), await page.evaluate(() => globalThis.watched.scroll(0))];
+    const fresh = await stage.tab(page.context(), this.node, "assets/icon.svg");
+    await fresh.page.route(/\/read$/, (route) => route.fulfill({ status: 204 }));
+    const isThread = hash.endsWith("/thread");
+    await fresh.page.goto(`${fresh.url}/${view?.rows.length > 0 && !isThread ? `#/c/${view.channel}/${view.rows[view.rows.length >> 1].seq}` : hash}`);
+    await fresh.isIn(this.name);
+    const seqs = view && !isThread ? view.rows.map(({ seq }) => seq) : null;
+    const both = () => Promise.all([page, fresh.page].map((it) => it.evaluate(shown, { seqs, parent: isThread ? ".thread" : ".main > :not([hidden])" })));
+    let pages;
+    await eventually("both show the same", async () => isDeepStrictEqual(...(pages = await both()))).catch(() => {});
+    await fresh.page.close();
+    stage.people.pop();
+    const [live, expected] = pages.map((rows, index) => rows.filter((row) => !pages[1 - index].includes(row)));
+    return isDeepStrictEqual(...pages) ? null : `${hash} shows ${live}, and a new page ${expected}`;
+  }
+}
+
+/** Runs in the page: what each message shows. */
+function shown({ seqs, parent }) {
+  const rows = [...document.querySelectorAll(`${parent} .message`)].filter(({ dataset }) => seqs?.includes(Number(dataset.seq)) ?? true);
+  // Unreads keeps its cards in the order in which they appeared.
+  const cardOf = (row) => row.closest(".unread-group")?.dataset.conversation ?? "";
+  rows.sort((one, other) => cardOf(one).localeCompare(cardOf(other)));
+  const part = (row, testid) => row.querySelector(`[data-testid="${testid}"]`);
+  const reactions = (row) => [...row.querySelectorAll(".reaction")].map(({ dataset }) => dataset.emoji + dataset.count).sort();
+  return rows.map((row) => JSON.stringify([row.dataset.id, part(row, "message-text").textContent, row.dataset.edited, part(row, "pinned") !== null, part(row, "replies")?.dataset.count, reactions(row)]));
+}
+
+/** Runs in the page: delays its responses, and records the last message that has been in view in each channel. */
+function watchPage({ seed, delayMaxMs }) {
+  let [state, running] = [seed, 0];
+  const { fetch } = globalThis;
+  globalThis.fetch = async (url, options) => {
+    const isCounted = /\/v1\/(channels|conversations|messages|threads)/.test(url);
+    running += Number(isCounted);
+    try {
+      const response = await fetch(url, options);
+      const body = await response.arrayBuffer();
+      await new Promise((resolve) => setTimeout(resolve, ((state = (state * 75 + 74) % 65_537) % 4) * (delayMaxMs / 3)));
+      return new Response(body.byteLength > 0 ? body : null, response);
+    } finally {
+      running -= Number(isCounted);
+    }
+  };
+  const reached = {};
+  const scroll = (pixels) => {
+    const log = document.querySelector('[data-testid="messages"]');
+    if (!log?.checkVisibility()) return null;
+    if (pixels !== 0) log.scrollTop += pixels;
+    const [box, channel] = [log.getBoundingClientRect(), log.closest("[data-conversation]").dataset.conversation.slice(1)];
+    const all = [...log.querySelectorAll("[data-seq]")].map((row) => ({ seq: Number(row.dataset.seq), ...row.getBoundingClientRect().toJSON() }));
+    const rows = all.filter(({ top, bottom }) => bottom > box.top && top < box.bottom).map(({ seq, top, bottom }) => ({ seq, top, bottom }));
+    reached[channel] = Math.max(reached[channel] ?? 0, ...rows.map(({ seq }) => seq));
+    return { channel, rows };
+  };
+  new MutationObserver(() => scroll(0)).observe(document, { childList: true, subtree: true, attributeFilter: ["hidden"] });
+  addEventListener("scroll", () => scroll(0), true);
+  const isIdleNow = () => running === 0 && !document.querySelector('[aria-busy="true"]') && document.querySelector('[data-testid="banner"][data-state="connected"]');
+  const isIdle = async () => {
+    for (let frames = 0; frames < 4; frames += 1) if (!(await new Promise(requestAnimationFrame).then(isIdleNow))) return false;
+    return true;
+  };
+  globalThis.watched = { reached, scroll, isIdle };
+}
