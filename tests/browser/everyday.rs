@@ -98,6 +98,11 @@ async fn live_pages_equal_new_ones_and_move_only_on_input() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn people_tidy_up_vote_and_keep_things_at_hand() {
+    run_scenario(&mut Cluster::start(PROGRAMS, 1).await, "at_hand", Value::Null).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn links_get_previews_and_people_have_calls_and_profiles() {
     let mut cluster = Cluster::start_with(PROGRAMS, 1, "[previews]\nallow = ['127.0.0.1']").await;
     run_scenario(&mut cluster, "sharing", Value::Null).await;

@@ -32,6 +32,7 @@ import { Pulse } from './pulse.js';
 import { notesAfter } from './not_notified.js';
 import { Notices } from './notices.js';
 import { People } from './people.js';
+import { Pins } from './pins.js';
 import { Presence } from './presence.js';
 import { Push } from './push.js';
 import { resumeSession } from './resume.js';
@@ -68,6 +69,7 @@ export class App {
   /** @type {UserGroups} */ userGroups;
   /** @type {ChannelNotices} */ channelNotices;
   /** @type {MessagePreviews} */ previews;
+  /** @type {Pins} */ pins;
   /** @type {Sections} */ sections;
   /** @type {Guests} */ guests;
   /** @type {Email} */ email;
@@ -152,6 +154,8 @@ export class App {
     this.frame_listeners = new Set();
     /** Set by the page. @type {any} */
     this.searchPanel = null;
+    /** Set by the page. @type {any} */
+    this.listPanel = null;
   }
 
   /** Creates the parts that belong to one signed-in user. A new one goes here, so that each sign-in resets it. */
@@ -169,6 +173,7 @@ export class App {
     this.userGroups = new UserGroups(this);
     this.channelNotices = new ChannelNotices(this);
     this.previews = new MessagePreviews(this);
+    this.pins = new Pins(this);
     this.sections = new Sections(this);
     this.guests = new Guests(this);
     this.email = new Email(this);
@@ -408,6 +413,7 @@ export class App {
     this.channelNotices.receive(frame);
     this.previews.receive(frame);
     this.pending.receive(frame);
+    this.pins.receive(frame);
     this.sections.receive(frame);
     this.not_notified = notesAfter(this.not_notified, frame);
     for (const listener of this.frame_listeners) listener(frame);

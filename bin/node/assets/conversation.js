@@ -18,6 +18,8 @@
  * @property {number} place its position in the list that a node returned
  * @property {boolean} is_left marked as unread; it stays unread until it is opened again
  * @property {number} unread_tick the store's tick when it was last marked as unread; older lists must not undo that
+ * @property {boolean} is_closed a direct conversation that the user has hidden until its next message
+ * @property {number} closed_tick the store's tick when a frame last changed that
  * @property {boolean} is_member
  * @property {boolean} is_loaded
  * @property {boolean | 'behind'} is_stale an event was missed, so it must be reloaded; or only newer messages are missing
@@ -45,6 +47,8 @@ export function newConversation(label) {
     place: 0,
     is_left: false,
     unread_tick: 0,
+    is_closed: false,
+    closed_tick: 0,
     is_member: false,
     is_loaded: false,
     is_stale: false,

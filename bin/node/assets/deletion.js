@@ -60,7 +60,8 @@ export function onChannelDeleted(app, { conversation: label, id }) {
   if ((cachedId(app, label) ?? id) !== id) return;
   if (app.route.label === label) {
     const is_group = Boolean(app.channels.get(label)?.people);
-    app.toast(t('channel.deleted', { name: visible(is_group ? app.called(label) : label) }), label);
+    // Non-members get the same frame when a channel is made private.
+    app.toast(t(app.channels.get(label)?.member === false ? 'channel.unavailable' : 'channel.deleted', { name: visible(is_group ? app.called(label) : label) }), label);
     for (const dialog of document.querySelectorAll('dialog')) dialog.close();
     app.go(null);
     app.follow();

@@ -1,7 +1,7 @@
 // What somebody sets for themselves: favourites, and what conversations may call them for. The cluster keeps
 // it, so it is the same on every device, and does not go with a node.
 
-import { hasBatchLevel } from './levels.js';
+import { hasLevel17 } from './levels.js';
 
 const FAVOURITE = 'favourite';
 const NOTIFY = 'notify';
@@ -47,7 +47,17 @@ export class Kept {
   /** What somebody is called for: all messages, mentions, or none. Whoever writes directly means one. */
   notifies(one) {
     const is_direct = one.label.startsWith('@') || one.people.length > 0;
-    return this.items.get(`${NOTIFY}:${one.id}`) ?? (is_direct ? 'all' : 'mentions');
+    return this.items.get(`${NOTIFY}:${one.id}`) ?? (is_direct ? 'all' : this.defaultLevel);
+  }
+
+  /** The notification level of the channels that have none of their own. */
+  get defaultLevel() {
+    return ['all', 'none'].find((level) => level === this.items.get(NOTIFY)) ?? 'mentions';
+  }
+
+  /** @param {import('./store.js').Conversation} one */
+  hasOwnLevel(one) {
+    return this.items.has(`${NOTIFY}:${one.id}`);
   }
 
   /** @param {import('./store.js').Conversation} one @param {'all' | 'mentions' | 'none'} kind */
@@ -98,7 +108,7 @@ export class Kept {
 
   /** Like `put`, for up to 32 keys: all or none, once every node supports that. @param {string[][]} items keys with their values */
   async putAll(items) {
-    if (items.length < 2 || !hasBatchLevel(this.app)) {
+    if (items.length < 2 || !hasLevel17(this.app)) {
       for (const [key, value] of items) await this.put(key, value);
       return;
     }

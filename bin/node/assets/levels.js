@@ -17,7 +17,10 @@ const LEVEL_14 = 14;
 const LEVEL_15 = 15;
 /** Job titles and time zones. */
 const LEVEL_16 = 16;
-/** Changing several preferences, or a whole user group, with one request. */
+/**
+ * Changing several preferences or a whole user group with one request, closed DMs, the default notification level, the
+ * list of reactions, and making a channel private.
+ */
 const LEVEL_17 = 17;
 
 /** @param {import('./app.js').App} app */
@@ -81,6 +84,6 @@ export function hasProfileLevel(app) {
 }
 
 /** @param {import('./app.js').App} app */
-export function hasBatchLevel(app) {
+export function hasLevel17(app) {
   return (app.pulse.cluster?.level ?? 0) >= LEVEL_17;
 }

@@ -7,6 +7,7 @@
 
 import { pause } from './api.js';
 import { hasKeyword } from './keywords.js';
+import { isSoundOn, playTone } from './sound.js';
 import { visible } from './text.js';
 import { t } from './words.js';
 import { inLine } from './rich.js';
@@ -90,17 +91,19 @@ export class Notices {
     const is_open = app.route.label === one.label && (!message.thread_only || app.route.thread === message.thread);
     if (isSeen()) {
       if (is_open || is_wanted) this.onSay(`${is_open ? from : title}: ${text}`);
-      if (is_wanted && !is_open && !this.isPaused()) this.onArrival(message, title, text);
+      if (!is_wanted || is_open || this.isPaused()) return;
+      this.onArrival(message, title, text);
+      playTone();
       return;
     }
-    if (!is_wanted || this.isSilent()) return;
+    if (!is_wanted || this.isPaused() || !(this.is_on || isSoundOn())) return;
     let is_deleted = false;
     const unsubscribe = app.onFrame((frame) => (is_deleted ||= frame.type === 'deleted' && frame.message.id === message.id));
     await pause(WAIT_MS);
     unsubscribe();
     if (app.store.me !== me || isSeen() || isRead() || is_deleted || app.store.find(one.label, message.seq)?.deleted) return;
     // The permission may have been withdrawn since it was last read.
-    await once(message.id, () => showNotification({ title, body: text, tag: one.label, message: message.id }).catch(() => this.look()));
+    await once(message.id, () => (playTone(), this.is_on && showNotification({ title, body: text, tag: one.label, message: message.id }).catch(() => this.look())));
   }
 
   isSilent() {

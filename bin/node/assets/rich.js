@@ -17,7 +17,7 @@ const SUMMARY_CHARS_MAX = 200;
 const LARGE_EMOJI_MAX = 3;
 const EMOJI = /^\s*(?:(?:\p{RI}{2}|[0-9#*]\ufe0f?\u20e3|(?:\p{Emoji_Presentation}|\p{Extended_Pictographic}(?=\ufe0f|\p{EMod}))(?:\ufe0f|\p{EMod})?(?:[\u{e0020}-\u{e007f}]+|(?:\u200d\p{Extended_Pictographic}(?:\ufe0f|\p{EMod})?)*))\s*){1,3}$/u;
 /** The routes that accept `format=rich` and whose messages the web client shows. */
-const MESSAGE_ROUTES = /^\/v1\/(?:(?:channels|direct)\/[^/]+\/(?:messages|pins)|messages\/\d+|me\/saved|search|threads|mentions|keyword-matches)(?:\?|$)/;
+const MESSAGE_ROUTES = /^\/v1\/(?:(?:channels|direct)\/[^/]+\/(?:messages|pins)|messages\/\d+|me\/(?:saved|reactions)|search|threads|mentions|keyword-matches)(?:\?|$)/;
 
 /**
  * Adds `format=rich` to the path of a request for messages.

@@ -1,13 +1,13 @@
 // Where in the page one is: the part of the address after `#`. It comes from outside, so anything
 // may stand there.
 
-const VIEWS = new Map([['cluster', 'cluster'], ['account', 'account'], ['channels', 'channels'], ['team', 'team'], ['threads', 'threads'], ['activity', 'activity'], ['scheduled', 'scheduled'], ['unreads', 'unreads'], ['dms', 'dms']]);
+const VIEWS = new Map([['cluster', 'cluster'], ['account', 'account'], ['channels', 'channels'], ['team', 'team'], ['threads', 'threads'], ['activity', 'activity'], ['scheduled', 'scheduled'], ['drafts', 'drafts'], ['unreads', 'unreads'], ['dms', 'dms']]);
 const SIGNS = new Map([['c', '#'], ['d', '@']]);
 const NUMBER = /^[1-9]\d{0,15}$/;
 
 /**
  * @typedef {object} Route
- * @property {'list' | 'conversation' | 'cluster' | 'account' | 'channels' | 'team' | 'threads' | 'activity' | 'scheduled' | 'unreads' | 'dms' | 'approve'} view
+ * @property {'list' | 'conversation' | 'cluster' | 'account' | 'channels' | 'team' | 'threads' | 'activity' | 'scheduled' | 'drafts' | 'unreads' | 'dms' | 'approve'} view
  * @property {string | null} label
  * @property {number} [seq] of the message that is looked for
  * @property {number} [thread] the place of what began the thread that is open beside the conversation

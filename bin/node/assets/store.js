@@ -153,6 +153,7 @@ export class Store {
       one.people = item.people ?? [];
       one.title = item.title;
       one.place = place;
+      if (asked > one.closed_tick) one.is_closed = item.closed === true;
       if (asked > one.unread_tick) one.read_upto = Math.max(one.read_upto, item.read_upto);
       if (last_seq < one.last_seq || asked < one.unread_tick) {
         // The answer is older than what has come in since.
@@ -288,6 +289,9 @@ export class Store {
       case 'read':
         this.read(frame.conversation, frame.upto, frame);
         break;
+      case 'closed':
+        Object.assign(this.conversation(frame.conversation), { is_closed: frame.closed, closed_tick: this.tick() });
+        break;
       case 'read_all':
         // Newer messages may be known already, from a list or a page.
         this.is_dirty = true;
@@ -317,7 +321,7 @@ export class Store {
     const known = this.cache.get(one.label, given.seq);
     const message = known?.id === given.id ? known : this.cache.put(given);
     if (!one.is_member) this.is_dirty = true;
-    this.setMember(one.label, true);
+    Object.assign(this.setMember(one.label, true), { is_closed: false, closed_tick: this.tick() });
     this.adopt(message);
     // One's own may come before another's that it follows: how many are unread, a node will say.
     if (message.seq > one.last_seq + 1) this.is_dirty = true;

@@ -162,7 +162,7 @@ export class Team {
     return this.app.api.call('PATCH', '/v1/admin/settings', settings);
   }
 
-  /** @param {{display_name?: string, status?: string, status_until?: string}} profile */
+  /** @param {{display_name?: string, status?: string, status_until?: string, time_zone?: string}} profile */
   async introduce(profile) {
     this.app.people.learn(await this.app.api.call('PATCH', '/v1/me', profile));
     this.app.tell();
@@ -176,6 +176,12 @@ export class Team {
     onChannel(this.app, channel);
     this.app.tell();
     return channel;
+  }
+
+  /** @param {string} label */
+  async makePrivate(label) {
+    onChannel(this.app, await this.app.api.post(`/v1/channels/${label.slice(1)}/private`));
+    this.app.tell();
   }
 
   putOut(label, user) {

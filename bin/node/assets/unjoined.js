@@ -2,6 +2,7 @@
 // this polls.
 
 import { pause } from './api.js';
+import { onChannelDeleted } from './deletion.js';
 import { address } from './histories.js';
 import { followedByEvents } from './known_index.js';
 
@@ -16,9 +17,21 @@ export async function pollUnjoinedChannel(app) {
     const label = app.route.label ?? '';
     const isShown = app.is_connected && !document.hidden && !app.closed.has(label);
     // A failure is retried by the next poll.
-    if (isShown && app.channels.get(label)?.member === false) await refresh(app, label).catch(() => {});
+    if (isShown && app.channels.get(label)?.member === false) await refresh(app, label).catch((error) => (error.code === 'no_such_channel' ? drop(app, label) : undefined));
     if (isShown && polls % POLLS_PER_PREVIEW === 0) await app.previews.refreshUnjoined();
   }
+}
+
+/**
+ * Drops a channel that was made private while the page was disconnected, for which no frame comes.
+ * @param {import('./app.js').App} app
+ * @param {string} label
+ */
+async function drop(app, label) {
+  const channel = app.channels.get(label);
+  // The frame of a rename may still be on its way.
+  await pause(POLL_MS);
+  if (channel && app.channels.get(label) === channel) onChannelDeleted(app, { conversation: label, id: channel.id });
 }
 
 /**

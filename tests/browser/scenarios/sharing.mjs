@@ -41,6 +41,9 @@ async function calls(ann, api) {
   }
   const rooms = (await api.history("#general")).map(({ text }) => /call\/([0-9a-f]{32})$/.exec(text)[1]);
   assert.notEqual(...rooms);
+  const link = ann.at("call-link").nth(1);
+  assert.deepEqual([await link.innerText(), await link.getAttribute("href")], ["Join call", `${ann.url}/call/${rooms[1]}`]);
+  await inspect(ann, "call-link");
 }
 
 /** The stage fails if the browser itself contacts the site. */
@@ -69,15 +72,17 @@ async function oldThings(ann, ben) {
   await times(60, (number) => ben.send("#general", `line ${number}`));
   await ann.at("rest").click();
   await ann.at("rest-files").click();
-  await ann.at("files-dialog").getByTestId("file").nth(2).waitFor();
+  await ann.at("files").getByTestId("file").nth(2).waitFor();
+  await eventually("the thumbnail is shown", () => ann.at("thumbnail").last().evaluate((it) => it.naturalWidth > 0));
   await inspect(ann, "file-list");
   await ann.at("list-filter").fill("HEIC");
-  await eventually("one file matches", async () => (await ann.at("files-dialog").getByTestId("file").count()) === 1);
-  await ann.at("files-dialog").getByTestId("file").click();
+  await eventually("one file matches", async () => (await ann.at("files").getByTestId("file").count()) === 1);
+  await ann.at("files").getByTestId("file").click();
   await ann.at("picture-dialog").locator("img").last().waitFor();
   await ann.page.keyboard.press("Escape");
-  await ann.at("files-dialog").getByRole("link").click();
+  await ann.at("files").getByRole("link").click();
   await ann.page.locator(".message.target").getByText("about IMG_1").waitFor();
+  await ann.at("list-close").click();
 
   await ann.at("rest").click();
   await ann.at("rest-date").click();

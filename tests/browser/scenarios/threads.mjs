@@ -116,8 +116,9 @@ async function pins(ann, ben) {
   await ben.message("Who brings the cake?").getByTestId("pinned").waitFor();
   await ben.at("open-pins").click();
   await ben.at("found").getByText("Who brings the cake?").click();
-  await ben.at("pins").waitFor({ state: "detached" });
   await ben.act("Who brings the cake?", "pin");
+  await ben.at("pins").getByText("No pinned messages").waitFor();
+  await ben.at("list-close").click();
   await ann.message("Who brings the cake?").getByTestId("pinned").waitFor({ state: "detached" });
 }
 
@@ -132,7 +133,6 @@ async function saves(stage, ann) {
   await other.at("found").click();
   await other.isAt("#plans");
   await ann.act("Who brings the cake?", "save");
-  await other.at("open-saved").click();
   await other.at("saved").getByText("No saved messages").waitFor();
 }
 

@@ -57,7 +57,7 @@ export class Stage {
   }
 
   /** A person at a screen, with the page of `node` open, by a link that ends in `hash` it may be. */
-  async person(node, { phone = false, dark = false, scale = 1, locale = ENGLISH, hash = "" } = {}) {
+  async person(node, { phone = false, dark = false, scale = 1, locale = ENGLISH, hash = "", timezoneId = "UTC" } = {}) {
     const page = await this.page({
       viewport: phone ? PHONE : WIDE,
       hasTouch: phone,
@@ -65,6 +65,7 @@ export class Stage {
       deviceScaleFactor: scale,
       colorScheme: dark ? "dark" : "light",
       locale,
+      timezoneId,
     });
     const person = new Person(page, this.director.url(node));
     person.hasTouch = phone;
@@ -107,8 +108,8 @@ export class Stage {
   async page(look) {
     const context = await this.browser.newContext({
       locale: ENGLISH,
-      ...look,
       timezoneId: "UTC",
+      ...look,
       reducedMotion: "reduce",
     });
     context.setDefaultTimeout(PATIENCE_MS);

@@ -1,12 +1,13 @@
-// The Activity view: mentions of the user, keyword matches, additions to channels, reminders, unsent scheduled messages,
+// The Activity view: mentions of the user, keyword matches, reactions, additions to channels, reminders, unsent scheduled messages,
 // and actions that can still be undone.
 
 import { h, icon, set, show } from '../dom.js';
 import { hasKeyword } from '../keywords.js';
-import { hasRepeatLevel } from '../levels.js';
+import { hasLevel17, hasRepeatLevel } from '../levels.js';
 import { path, placeOf, threadPath } from '../route.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
+import { ownEmoji } from './faces.js';
 import { Feed, feedMessage } from './feeds.js';
 import { button } from './forms.js';
 import { keywordsFor } from './marking.js';
@@ -15,8 +16,12 @@ import { PendingList } from './undo.js';
 
 const MENTIONS = '/v1/mentions';
 const KEYWORD_MATCHES = '/v1/keyword-matches';
+/** @type {Record<string, {path: string, isOffered?: (app: import('../app.js').App) => boolean}>} */
+const FILTERS = { all: { path: MENTIONS }, mentions: { path: MENTIONS }, keywords: { path: KEYWORD_MATCHES, isOffered: hasRepeatLevel }, reactions: { path: '/v1/me/reactions', isOffered: hasLevel17 } };
 /** The newest matches are listed among the mentions. Their filter has all of them. */
 const MIXED_MATCHES_MAX = 30;
+/** The names that are shown for one emoji. */
+const REACTORS_MAX = 5;
 
 export class ActivityView extends Feed {
   /** @param {import('../app.js').App} app */
@@ -26,7 +31,7 @@ export class ActivityView extends Feed {
     this.filter = 'all';
     /** @type {any[]} */
     this.matches = [];
-    this.filters = ['all', 'mentions', 'keywords'].map((name) => ({ name, element: button(`filter-${name}`, t(`feed.filter.${name}`), () => this.choose(name)) }));
+    this.filters = Object.keys(FILTERS).map((name) => ({ name, element: button(`filter-${name}`, t(`feed.filter.${name}`), () => this.choose(name)) }));
     this.alerts = h('ul', { class: 'cards' });
     this.pending = new PendingList(app);
     this.note.before(h('div', { class: 'filters', role: 'group', 'aria-label': t('feed.filter') }, ...this.filters.map(({ element }) => element)), this.pending.element, this.alerts);
@@ -36,8 +41,17 @@ export class ActivityView extends Feed {
   choose(filter) {
     super.hidden();
     this.filter = filter;
-    this.kind.path = filter === 'keywords' ? KEYWORD_MATCHES : MENTIONS;
+    this.kind.path = FILTERS[filter].path;
     this.update();
+  }
+
+  /** @param {import('../../types/frames.js').Frame} frame */
+  receive(frame) {
+    const isReaction = frame.type === 'reaction' || frame.type === 'reactions';
+    if (!isReaction || !this.isShown || this.filter !== 'reactions') return super.receive(frame);
+    const { cache, me } = this.app.store;
+    // A message that is not cached may be the user's.
+    if ((cache.get(frame.conversation, frame.seq)?.author ?? me?.name) === me?.name) this.reload();
   }
 
   listedMessages() {
@@ -45,7 +59,7 @@ export class ActivityView extends Feed {
   }
 
   noneText() {
-    return t(this.filter === 'keywords' ? 'feed.keywords.none' : 'feed.activity.none');
+    return t(`feed.${this.kind.path === MENTIONS ? 'activity' : this.filter}.none`);
   }
 
   hidden() {
@@ -58,7 +72,7 @@ export class ActivityView extends Feed {
     super.update();
     for (const { name, element } of this.filters) {
       set(element, 'aria-pressed', String(name === this.filter));
-      show(element, name !== 'keywords' || hasRepeatLevel(this.app));
+      show(element, FILTERS[name].isOffered?.(this.app) ?? true);
     }
     this.drawAlerts();
   }
@@ -79,7 +93,7 @@ export class ActivityView extends Feed {
   }
 
   markRead() {
-    this.app.activity.markRead(this.filter === 'keywords' ? undefined : this.items[0]?.id);
+    this.app.activity.markRead(this.kind.path === MENTIONS ? this.items[0]?.id : undefined);
   }
 
   draw() {
@@ -104,7 +118,18 @@ export class ActivityView extends Feed {
     const { id, href, conversation, thread_only, unread = false } = item;
     const name = visible(this.app.placeName(conversation));
     const title = h('p', { class: 'feed-place' }, h('bdi', {}, thread_only ? t('feed.in_thread', { name }) : name), unread && h('span', { class: 'unread' }, t('feed.new')));
-    return h('a', { class: 'card', href, 'data-testid': 'feed-item', 'data-id': id, 'data-unread': Number(unread) }, title, feedMessage(this.app, item));
+    return h('a', { class: 'card', href, 'data-testid': 'feed-item', 'data-id': id, 'data-unread': Number(unread) }, title, feedMessage(this.app, item), this.filter === 'reactions' && this.reactors(item));
+  }
+
+  /** The other people who have reacted, by emoji. @param {{reactions?: Record<string, string[]>}} message */
+  reactors({ reactions = {} }) {
+    const { people, store } = this.app;
+    const rows = Object.entries(reactions).map(([emoji, users]) => {
+      const names = users.filter((name) => name !== store.me?.name).map((name) => visible(people.called(name)));
+      const more = names.length - REACTORS_MAX;
+      return names.length > 0 && h('p', { 'data-testid': 'reactors' }, ownEmoji(emoji) ?? emoji, ' ', h('bdi', {}, names.slice(0, REACTORS_MAX).join(', ')), more > 0 && ` +${more}`);
+    });
+    return h('div', { class: 'reactors' }, ...rows);
   }
 }
 

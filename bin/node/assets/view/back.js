@@ -1,8 +1,9 @@
-// On a touch screen, Back closes the topmost menu, dialog or search panel instead of leaving the view under it.
+// On a touch screen, Back closes the topmost menu, dialog or side panel instead of leaving the view under it.
 //
 // Panels get no history entries: removing one is asynchronous, and would race with the navigation that often follows.
 // Instead each entry is numbered, and a step back that has closed a panel is undone.
 
+import { frontPanel } from './side_panel.js';
 import { isTouchScreen } from './touch.js';
 
 /** @param {import('../app.js').App} app */
@@ -21,7 +22,7 @@ export function closePanelsOnBack(app) {
   addEventListener('popstate', ({ state }) => {
     if (state === null) return history.replaceState({ position: (position += 1) }, '');
     const [isBack, isSameUrl] = [state.position < position, location.href === url];
-    if (isBack && closeTopmost(app)) {
+    if (isBack && closeTopmost()) {
       if (!isSameUrl) ignored += 2;
       return history.forward();
     }
@@ -30,18 +31,15 @@ export function closePanelsOnBack(app) {
   });
 }
 
-/**
- * Returns whether a panel was open.
- * @param {import('../app.js').App} app
- */
-function closeTopmost({ searchPanel }) {
+/** Returns whether a panel was open. */
+function closeTopmost() {
   const top = [...document.querySelectorAll('dialog[open], .popover')].at(-1);
   if (top instanceof HTMLDialogElement) {
     if (!top.hasAttribute('closedby')) top.close();
   } else if (top instanceof HTMLElement) {
     top.hidePopover();
-  } else if (searchPanel.element.matches(':not([hidden], .behind)')) {
-    searchPanel.close();
+  } else if (frontPanel()) {
+    frontPanel()?.close();
   } else {
     return false;
   }

@@ -2,11 +2,13 @@
 
 import { ApiError } from '../api.js';
 import { address } from '../histories.js';
+import { pollText } from '../poll.js';
+import { confirmBroadcast } from './broadcast.js';
 import { addPeople, leaveChannel } from './membership.js';
 import { remind } from './schedule_dialog.js';
 
 /** @typedef {import('../app.js').App} App */
-/** Resolves to false if the user cancels. @typedef {(app: App, label: string, text: string, uploads: import('../files.js').Upload[]) => Promise<unknown>} BuiltIn */
+/** Resolves to false if the user cancels. @typedef {(app: App, label: string, text: string, composer: import('./composer.js').Composer) => Promise<unknown>} BuiltIn */
 
 /** @type {Map<string, BuiltIn>} */
 const BUILT_IN = new Map([
@@ -15,6 +17,7 @@ const BUILT_IN = new Map([
   ['topic', async (app, label, text) => app.team.setChannel(channel(label), { topic: required(text) })],
   ['status', (app, _label, status) => app.team.introduce({ status })],
   ['remind', (app, _label, text) => remind(app, text)],
+  ['poll', sendPoll],
   ['leave', async (app, label) => leaveChannel(app, channel(label))],
 ]);
 const NOT_FOR_GUESTS = ['invite', 'topic'];
@@ -25,7 +28,8 @@ export function builtInCommands({ team }) {
 }
 
 /** @type {BuiltIn} */
-async function sendDirect(app, _label, text, uploads) {
+async function sendDirect(app, _label, text, composer) {
+  const { uploads } = composer.tray;
   const [, user, message] = /^(@\S+)\s*(.*)$/s.exec(text) ?? [];
   const to = `@${username(required(user))}`;
   // This fails for an unknown user, so that the text stays where it can be corrected.
@@ -33,6 +37,13 @@ async function sendDirect(app, _label, text, uploads) {
   if ((message !== '' || uploads.length > 0) && !app.outbox.add({ to, text: message, uploads })) return false;
   app.go(to);
   return true;
+}
+
+/** @type {BuiltIn} */
+async function sendPoll(_app, _label, typed, composer) {
+  const [text, { draft }] = [pollText(typed), composer];
+  if ((await confirmBroadcast(composer, text)) === false || composer.draft !== draft) return false;
+  return composer.on.send({ text, uploads: composer.tray.uploads });
 }
 
 /** @param {string} text */

@@ -2,7 +2,7 @@
 
 import { deleteChannel, mayDelete, supportsDeletion } from '../deletion.js';
 import { h, iconButton, reconcile, say, show } from '../dom.js';
-import { hasNoticesLevel, hasScheduleLevel } from '../levels.js';
+import { hasLevel17, hasNoticesLevel, hasScheduleLevel } from '../levels.js';
 import { matchesPerson } from '../people_search.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
@@ -55,7 +55,7 @@ class ChannelDialog {
       this.may_run && !is_group && this.settings(),
       this.may_run && this.keeping(),
       this.may_run && supportsDeletion(app) && app.team.role !== 'owner' && h('small', { class: 'muted' }, t('keeping.capped')),
-      (this.may_run || mayDelete(app, label)) && h('div', { class: 'dialog-foot' }, this.may_run && this.ending(), mayDelete(app, label) && this.deleteButton()),
+      (this.may_run || mayDelete(app, label)) && h('div', { class: 'dialog-foot' }, this.privateButton(), this.may_run && this.ending(), mayDelete(app, label) && this.deleteButton()),
     ];
     const tabs = [{ name: 'members', text: t('talk.members'), content: members }, { name: 'settings', text: t('team.rules'), content: settings }];
     this.element = dialog('members-dialog', visible(app.placeName(label)), this.error, ...(settings.some(Boolean) ? new Tabs(label, tabs).elements : members));
@@ -134,6 +134,17 @@ class ChannelDialog {
       if (is_sure) await this.act(async () => (await app.team.setChannel(this.label, { archived: !is_archived }), this.element.close()));
     };
     return h('button', { type: 'button', 'data-testid': 'channel-archive', onclick: act }, t(key));
+  }
+
+  /** The button with which an owner makes a public channel private. @returns {HTMLElement | false} */
+  privateButton() {
+    const { app } = this;
+    const channel = app.channels.get(this.label);
+    const convert = async () => {
+      const question = { title: t('channel.convert.ask', { name: visible(this.label) }), text: t('channel.convert.text'), act: t('channel.convert') };
+      if (await confirm(question)) await this.act(async () => (await app.team.makePrivate(this.label), this.element.close()));
+    };
+    return hasLevel17(app) && app.team.role === 'owner' && channel.member && !channel.private && button('channel-convert', t('channel.convert'), convert);
   }
 
   /** The button that deletes the channel after a confirmation. @returns {HTMLElement} */

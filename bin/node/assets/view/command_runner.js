@@ -85,13 +85,14 @@ export class CommandRunner {
    */
   async execute(to, invocation) {
     const { name } = invocation;
-    const { uploads } = this.composer.tray;
+    const { draft } = this.composer;
     const thread = this.composer.element.closest('.conversation') ? undefined : this.app.route.thread;
     let isSent = false;
     try {
       if (!this.commands.isSupported || !(await this.commands.exists(name))) {
         const run = builtInCommands(this.app).get(name);
-        return run ? { hasRun: (await run(this.app, to, invocation.text, uploads)) !== false, note: null } : null;
+        // The composer may show another conversation by now, with other attachments.
+        return run ? { hasRun: draft === this.composer.draft && (await run(this.app, to, invocation.text, this.composer)) !== false, note: null } : null;
       }
       isSent = true;
       const { received } = this.app.presence.ephemeral;

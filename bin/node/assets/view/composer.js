@@ -7,6 +7,7 @@ import { hasFollowLevel, hasScheduleLevel } from '../levels.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { inLine } from '../rich.js';
+import { confirmBroadcast } from './broadcast.js';
 import { CommandRunner } from './command_runner.js';
 import { DraftPreview } from './draft_preview.js';
 import { continueList, pasteFormatted } from './editing.js';
@@ -326,9 +327,11 @@ export class Composer {
   }
 
   /** Sends the text as a message, or saves the edit. */
-  sendText() {
+  sendText(is_confirmed = false) {
     const text = this.input.value;
-    const { editing } = this;
+    const { editing, draft } = this;
+    const asked = !editing && !is_confirmed && confirmBroadcast(this, text);
+    if (asked) return void asked.then((is_sure) => is_sure && this.runner.isShown(draft, text) && this.sendText(true));
     this.preview.sent();
     if (editing) {
       this.save(editing, text);

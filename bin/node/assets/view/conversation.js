@@ -1,6 +1,7 @@
 // A conversation: its history, which loads as one scrolls, and where one writes. It opens where
 // reading stopped; `place` keeps that in sight.
 
+import { closeConversation, mayClose } from '../closing.js';
 import { dropMessages } from '../conversation.js';
 import { mayDelete } from '../deletion.js';
 import { h, icon, iconButton, say, set, show } from '../dom.js';
@@ -15,13 +16,14 @@ import { botTag, guestTag } from './bot_tag.js';
 import { startCall } from './calls.js';
 import { openMembers } from './channel.js';
 import { Composer } from './composer.js';
-import { openPins } from './found.js';
 import { GuestNote } from './guests.js';
 import { leaveChannel } from './membership.js';
 import { rows } from './message.js';
 import { MessageList } from './message_list.js';
 import { NotNotified } from './not_notified.js';
 import { openFileList, openJumpToDate } from './older.js';
+import { PinnedLinks } from './pinned_links.js';
+import { openPins } from './pins_and_saved.js';
 import { Place } from './place.js';
 import { menu } from './popover.js';
 import { presenceText } from './presence.js';
@@ -30,6 +32,7 @@ import { EphemeralList } from './private_reply.js';
 import { openProfile } from './profile_card.js';
 import { ScheduledBar } from './scheduled_bar.js';
 import { openSectionChoice } from './section_dialogs.js';
+import { StickyDate } from './sticky_date.js';
 import { ThreadView } from './thread.js';
 import { TopicLine } from './topic.js';
 import { PendingNote } from './undo.js';
@@ -80,6 +83,8 @@ export class ConversationView {
     this.scroller.prepend(this.top);
     this.ephemeral = new EphemeralList(app, this.composer, this.scroller);
     this.jump = h('button', { type: 'button', class: 'jump', hidden: true, 'data-testid': 'jump-newest', onclick: () => this.toEnd() }, icon('down', 18), h('span', {}));
+    this.date = new StickyDate(this.scroller, () => this.openDate());
+    this.links = new PinnedLinks(app);
     this.foot = h('div', { class: 'closed' });
     this.pane = h(
       'section',
@@ -98,9 +103,10 @@ export class ConversationView {
         this.leave,
         this.rest,
       ),
+      this.links.element,
       this.guests.element,
       this.pending.element,
-      h('div', { class: 'stage' }, this.scroller, this.jump),
+      h('div', { class: 'stage' }, this.scroller, this.date.element, this.jump),
       this.ephemeral.element,
       this.missed.element,
       this.scheduled.element,
@@ -131,6 +137,7 @@ export class ConversationView {
     this.end_seq = Infinity;
     this.place.reset();
     show(this.jump, false);
+    show(this.date.element, false);
   }
 
   hidden() {
@@ -147,6 +154,7 @@ export class ConversationView {
     this.ephemeral.update(null);
     this.missed.update(null);
     this.scheduled.update(null);
+    this.links.update(null);
     this.topic.show('');
     this.label = null;
     this.reset();
@@ -176,6 +184,7 @@ export class ConversationView {
     this.missed.update(label);
     this.scheduled.update(label);
     this.guests.update(label);
+    this.links.update(one.is_loaded ? label : null);
     this.pending.update(label);
     this.back.update(label);
     if (one.is_loaded && app.listing.is_loaded) this.mark(label, one);
@@ -305,7 +314,8 @@ export class ConversationView {
   notifying(one) {
     const { kept } = this.app;
     const kinds = /** @type {const} */ (['all', 'mentions', 'none']);
-    return kinds.map((kind) => ({ sign: { all: 'bell', mentions: 'at', none: 'mute' }[kind], text: t(`notify.${kind}`), testid: `notify-${kind}`, is_on: kept.notifies(one) === kind, act: () => kept.setNotifies(one, kind) }));
+    const usual = kept.hasOwnLevel(one) ? [{ sign: 'close', text: t('notify.reset'), testid: 'notify-reset', act: () => kept.setNotifies(one, '') }] : [];
+    return [...kinds.map((kind) => ({ sign: { all: 'bell', mentions: 'at', none: 'mute' }[kind], text: t(`notify.${kind}`), testid: `notify-${kind}`, is_on: kept.notifies(one) === kind, act: () => kept.setNotifies(one, kind) })), ...usual];
   }
 
   openRest(one) {
@@ -316,8 +326,13 @@ export class ConversationView {
     const section = { sign: 'list', text: t('sections.move'), testid: 'move-to-section', act: () => openSectionChoice(this.app, one) };
     const read = { sign: 'check', text: t('read.one'), testid: 'rest-read', act: () => this.markRead() };
     const files = { sign: 'file', text: t('older.files'), testid: 'rest-files', act: () => openFileList(this.app, one.label) };
-    const date = { sign: 'clock', text: t('older.date'), testid: 'rest-date', act: () => openJumpToDate(this.app, one.label, (seq) => this.lead(seq)) };
-    menu(this.rest, t('more'), [...(one.unread > 0 ? [read] : []), ...(this.star.hidden ? [] : [...this.notifying(one), favourite, section]), ...(this.pins.hidden ? [] : [pins]), files, date, ...(this.leave.hidden ? [] : [leave])]);
+    const date = { sign: 'clock', text: t('older.date'), testid: 'rest-date', act: () => this.openDate() };
+    const close = { sign: 'close', text: t('talk.close'), testid: 'rest-close', act: () => closeConversation(this.app, one.label) };
+    menu(this.rest, t('more'), [...(one.unread > 0 ? [read] : []), ...(this.star.hidden ? [] : [...this.notifying(one), favourite, section]), ...(this.pins.hidden ? [] : [pins]), files, date, ...(mayClose(this.app, one) ? [close] : []), ...(this.leave.hidden ? [] : [leave])]);
+  }
+
+  openDate() {
+    openJumpToDate(this.app, this.label ?? '', (seq) => this.lead(seq));
   }
 
   /** The line about the other person of a direct conversation: name and status. */
@@ -373,8 +388,12 @@ export class ConversationView {
   // ---- scrolling -----------------------------------------------------------------------------
 
   resized() {
+    const [before, top] = [this.top_px, this.scroller.parentElement.offsetTop - this.pane.firstChild.offsetTop];
     this.height = this.scroller.clientHeight;
+    this.top_px = this.height > 0 ? top : undefined;
     if (this.label === null) return;
+    // A bar that appears above the messages must not push them down.
+    if (before !== undefined && top !== before) this.place.put(this.scroller.scrollTop + top - before);
     this.place.settle(null);
     this.after();
   }
@@ -386,6 +405,7 @@ export class ConversationView {
     const one = app.store.conversation(label);
     if (scroller.scrollTop < NEAR_PX) app.histories.before(label);
     if (place.distance() < NEAR_PX && !app.histories.isLoading(`newest ${label}`)) app.histories.after(label);
+    this.date.update();
     const is_away = !place.is_at_end || one.more_after;
     show(this.jump, is_away);
     say(this.jump.lastElementChild, one.unread > 0 ? t('talk.jump', { n: one.unread }) : t('talk.newest'));

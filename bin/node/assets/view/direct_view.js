@@ -1,5 +1,6 @@
 // The direct messages and group DMs, latest first, each with its last message.
 
+import { isHidden } from '../closing.js';
 import { isDirect } from '../conversation.js';
 import { h, iconButton, reconcile, say, show } from '../dom.js';
 import { inLine } from '../rich.js';
@@ -33,7 +34,7 @@ export class DirectView {
 
   update() {
     const { app } = this;
-    const conversations = app.store.list().filter(isDirect).slice(0, ROWS_MAX);
+    const conversations = app.store.list().filter((it) => isDirect(it) && !isHidden(app, it)).slice(0, ROWS_MAX);
     if (!this.isChecked && app.listing.is_loaded) {
       this.isChecked = true;
       // The list has trees only if it was loaded while this view was open. Until then, texts are shown as typed.

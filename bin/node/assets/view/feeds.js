@@ -100,7 +100,7 @@ export class Feed {
     const query = after ? `limit=${PAGE}&after=${encodeURIComponent(after)}` : `limit=${Math.min(Math.max(PAGE, this.items.length), RELOAD_MAX)}`;
     try {
       const { path, adopt = (item) => item } = this.kind;
-      const { items, next } = await this.app.store.cache.load(this.app.get(`${path}?${query}`), (page, own) => ({ ...page, items: page.items.map((/** @type {any} */ item) => adopt(item, own)) }));
+      const { items, next = null } = await this.app.store.cache.load(this.app.get(`${path}?${query}`), (page, own) => ({ ...page, items: page.items.map((/** @type {any} */ item) => adopt(item, own)) }));
       await this.complete(items);
       if (request !== this.request) return;
       this.app.people.hear(items.flatMap(this.kind.messages));

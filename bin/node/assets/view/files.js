@@ -29,9 +29,22 @@ export function loadWhenSeen(image, path, app) {
   seen?.observe(image);
 }
 
+const isShown = ({ type, preview, bytes }) => (preview ? PICTURES.has(type) || APPLE_PICTURES.has(type) : PICTURES.has(type) && bytes <= WHOLE_BYTES_MAX);
+
+/** The cards of a file list, in which an image has a thumbnail for its icon. @param {any[]} files @param {import('../app.js').App} app */
+export function thumbnails(files, app) {
+  return files.map((file) => {
+    const card = fileCard(file, app, false);
+    if (!isShown(file)) return card;
+    const [sign, image] = [card.firstChild, h('img', { class: 'thumbnail', alt: '', 'data-testid': 'thumbnail', onerror: () => image.replaceWith(sign) })];
+    loadWhenSeen(image, file.preview ?? `/v1/files/${file.id}`, app);
+    sign.replaceWith(image);
+    return card;
+  });
+}
+
 /** @param {any[]} files @param {import('../app.js').App} app */
 export function shown(files, app) {
-  const isShown = ({ type, preview, bytes }) => (preview ? PICTURES.has(type) || APPLE_PICTURES.has(type) : PICTURES.has(type) && bytes <= WHOLE_BYTES_MAX);
   const pictures = files.filter(isShown).map((file) => picture(file, app));
   const grid = pictures.length > 1 ? [h('div', { class: 'photo-grid', 'data-testid': 'photo-grid', 'data-count': pictures.length }, ...pictures)] : pictures;
   return h('div', { class: 'files' }, ...grid, ...files.filter((file) => !isShown(file)).map((file) => fileCard(file, app)));

@@ -17,6 +17,7 @@ import { keywordsFor, markKeywords } from './marking.js';
 import { uploadProgress } from './media.js';
 import { hideForwardedLink, messagePreview } from './message_preview.js';
 import { noticeText } from './notice_line.js';
+import { poll } from './poll.js';
 import { threadSummary } from './thread_summary.js';
 
 const GROUP_MS = 5 * 60_000;
@@ -141,6 +142,7 @@ export function update(element, row, how) {
     buttons?.ids,
     (has_summary || previews.length > 0) && how.day,
     message?.previews,
+    message?.text?.includes('://') && how.app.team.call_url,
     previews.map(({ id, text }) => [id, text]),
     uploads.map(({ sent }) => sent),
     message && keywordsFor(how.app, message),
@@ -182,17 +184,18 @@ export function update(element, row, how) {
   }
   const time = new Date(message ? message.time : item.time_ms);
   const focused = element.contains(document.activeElement) ? document.activeElement : null;
+  const votes = message && poll(message, how, (emoji, users) => reaction(message, emoji, users, how));
   const parts = [
     !row.is_grouped && head(author, time, row.is_mine, how.people, message ?? {}),
     reply_to && !is_deleted && answered(original, how),
-    note || text(message, item, how, files, buttons),
+    note || text(message, item, how, files, votes?.element ?? messageBody(message ?? item, how, buttons?.rows)),
     files,
     ...gone,
     uploads.length > 0 && uploadProgress(uploads),
     buttons?.rows.get(undefined),
     ...previews.map((linked) => messagePreview(how.app, linked)),
     ...(message ? linkPreviews(how.app, message) : []),
-    reactions(message, how),
+    reactions(message, how, votes?.emoji),
     summary,
     fate(item, how),
   ];
@@ -202,7 +205,8 @@ export function update(element, row, how) {
   );
   if (previews.length > 0) hideForwardedLink(element, message, previews);
   // An element loses the focus when it moves. If it is gone, its line gets the focus.
-  if (focused) (element.contains(focused) ? focused : element).focus({ preventScroll: true });
+  const same = focused?.dataset.emoji && [...element.querySelectorAll('.reaction')].find(({ dataset }) => dataset.emoji === focused.dataset.emoji);
+  if (focused) (element.contains(focused) ? focused : same || element).focus({ preventScroll: true });
   return true;
 }
 
@@ -217,8 +221,8 @@ function brought(element, { files = [], files_gone = 0 }, { on }) {
 }
 
 /** What is said, and behind it in the same line what became of it: so nothing moves when that comes. */
-function text(message, item, how, files, buttons) {
-  const element = markKeywords(messageBody(message ?? item, how, buttons?.rows), keywordsFor(how.app, message ?? {}));
+function text(message, item, how, files, body) {
+  const element = markKeywords(body, keywordsFor(how.app, message ?? {}));
   const { pinned = false } = message ?? {};
   const marks = [pinned && h('span', { class: 'pinned', role: 'img', 'aria-label': t('message.pinned'), title: t('message.pinned'), 'data-testid': 'pinned' }, icon('pin', 14))].filter(Boolean);
   const note = message?.edited ? t('message.edited') : item?.state === 'pending' && !how.is_held_up && held(item) === null ? t('message.sending') : '';
@@ -228,8 +232,8 @@ function text(message, item, how, files, buttons) {
   return element;
 }
 
-function reactions(message, how) {
-  const all = Object.entries(message?.reactions ?? {});
+function reactions(message, how, votes = []) {
+  const all = Object.entries(message?.reactions ?? {}).filter(([emoji]) => !votes.includes(emoji));
   return all.length > 0 && h('div', { class: 'reactions' }, ...all.map(([emoji, users]) => reaction(message, emoji, users, how)));
 }
 

@@ -1,10 +1,11 @@
-// The account page's controls for pausing notifications, quiet hours by weekday, and keywords.
+// The account page's controls for the default notification level, the sound, pauses, quiet hours by weekday, and keywords.
 
 import { ApiError } from '../api.js';
 import { h, say, show } from '../dom.js';
 import { DAYS } from '../kept.js';
-import { hasScheduleLevel } from '../levels.js';
+import { hasLevel17, hasScheduleLevel } from '../levels.js';
 import { MINUTE_MS, daysLater, fullTime } from '../local_time.js';
+import { isSoundOn, playTone, setSound } from '../sound.js';
 import { visible } from '../text.js';
 import { locale, t } from '../words.js';
 import { button, field, input, openForm, select } from './forms.js';
@@ -32,13 +33,19 @@ export class NotificationControls {
     };
     /** It is shown with the other quiet hours. */
     this.daysRow = row('days', this.days, openDays);
-    this.element = h('div', { class: 'panel notification-controls' }, row('pause', this.pause, openPause), row('keywords', this.keywords, openKeywords));
+    const levels = ['all', 'mentions', 'none'].map((value) => h('option', { value }, t(`notify.${value}`)));
+    this.level = h('select', { 'data-testid': 'default-level', onchange: () => app.kept.set('notify', this.level.value) }, ...levels);
+    this.sound = h('input', { type: 'checkbox', 'data-testid': 'sound', onchange: () => (setSound(this.sound.checked), playTone()) });
+    const choice = (/** @type {string} */ name, /** @type {HTMLElement} */ control) => h('label', { class: 'choice' }, h('span', {}, h('b', {}, t(`controls.${name}`)), h('small', { class: 'muted' }, t(`controls.${name}.text`))), control);
+    this.element = h('div', { class: 'panel notification-controls' }, choice('level', this.level), choice('sound', this.sound), row('pause', this.pause, openPause), row('keywords', this.keywords, openKeywords));
   }
 
   update() {
     const { app } = this;
     const { items, is_there } = app.kept;
     for (const element of [this.element, this.daysRow]) show(element, is_there && hasScheduleLevel(app));
+    show(this.level.parentElement, hasLevel17(app));
+    [this.level.value, this.sound.checked] = [app.kept.defaultLevel, isSoundOn()];
     const days = WEEK.flatMap((day) => {
       const value = items.get(`quiet:${DAYS[day]}`);
       return value ? `${dayName(day)}: ${DAY_MODES[value] ? t(`controls.day.${DAY_MODES[value]}`) : visible(value)}` : [];

@@ -8,8 +8,7 @@ import { placeOf } from '../route.js';
 import { seek } from '../seek.js';
 import { datedTime, visible } from '../text.js';
 import { t } from '../words.js';
-import { dialog } from './dialogs.js';
-import { fileCard } from './files.js';
+import { thumbnails } from './files.js';
 import { field, input, openForm } from './forms.js';
 import { PagedList } from './paged_list.js';
 
@@ -19,16 +18,16 @@ import { PagedList } from './paged_list.js';
 export function openFileList(app, label) {
   const row = (/** @type {any} */ message) => {
     const about = `${visible(message.author_name ?? message.author)} \u00b7 ${datedTime(new Date(message.time))}`;
-    const cards = (message.files ?? []).map((/** @type {any} */ file) => fileCard(file, app, false));
-    const link = h('a', { href: placeOf(message), onclick: () => element.close() }, about);
+    const cards = thumbnails(message.files ?? [], app);
+    const link = h('a', { href: placeOf(message) }, about);
     return Object.assign(h('li', { class: 'file-row', hidden: cards.length === 0 }, ...cards, link), { message });
   };
   const files = new PagedList(t('older.files.filter'), (query, next, isWanted) => seek(app, `in:${label} has:file ${query}`, next, isWanted), row);
-  const element = dialog('files-dialog', t('older.files'), files.element);
-  element.addEventListener('close', app.onFrame((frame) => {
+  const receive = (/** @type {import('../../types/frames.js').Frame} */ frame) => {
     const isGone = frame.type !== 'edited' && invalidatedBy(frame, app.store.me?.name);
     for (const item of [...files.list.children]) if (isGone && isGone(item.message)) item.remove();
-  }));
+  };
+  app.listPanel.open({ name: 'files', title: t('older.files'), label, element: files.element, receive });
 }
 
 /**

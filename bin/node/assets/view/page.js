@@ -15,9 +15,11 @@ import { ClusterView } from './cluster.js';
 import { ConversationView } from './conversation.js';
 import { closeAll } from './dialogs.js';
 import { DirectView } from './direct_view.js';
+import { DraftsView } from './drafts_view.js';
 import { MailLinkDialog } from './email.js';
 import { beginFaces } from './faces.js';
 import { globalKey } from './keys.js';
+import { ListPanel } from './list_panel.js';
 import { ArrivalBanner, TabBar } from './phone_navigation.js';
 import { showPresence } from './presence.js';
 import { announceElsewhere } from './private_reply.js';
@@ -59,13 +61,14 @@ export class Page {
       threads: new ThreadsView(app),
       activity: new ActivityView(app),
       scheduled: new ScheduledView(app),
+      drafts: new DraftsView(app),
       unreads: new UnreadsView(app),
       dms: new DirectView(app),
       approve: new ApproveView(app),
     };
     this.main = h('div', { class: 'main' }, ...Object.values(this.views).map((view) => view.element));
-    app.searchPanel = new SearchPanel(app);
-    this.frame = h('main', { class: 'frame' }, this.banner.frame, this.sidebar.element, this.main, app.searchPanel.element, this.tabs.element);
+    this.panels = [(app.searchPanel = new SearchPanel(app)), (app.listPanel = new ListPanel(app))];
+    this.frame = h('main', { class: 'frame' }, this.banner.frame, this.sidebar.element, this.main, ...this.panels.map(({ element }) => element), this.tabs.element);
     // New messages, for whoever has the page read out.
     const told = h('div', { class: 'unseen', 'aria-live': 'polite', 'data-testid': 'told' });
     this.told = told;
@@ -89,7 +92,7 @@ export class Page {
 
   receive(frame) {
     const { conversation, threads, activity, unreads } = this.views;
-    for (const view of [threads, activity, unreads, this.arrival]) view.receive(frame);
+    for (const view of [threads, activity, unreads, this.arrival, this.app.listPanel]) view.receive(frame);
     if (frame.type === 'ephemeral') announceElsewhere(this.app, frame);
     for (const { composer } of [conversation, conversation.thread, threads, unreads.reply]) {
       if (frame.type === 'renamed') composer.rename(frame.conversation, frame.label);
@@ -101,7 +104,7 @@ export class Page {
   remove() {
     closeAll();
     for (const view of Object.values(this.views)) view.hidden();
-    this.app.searchPanel.forget();
+    for (const panel of this.panels) panel.forget();
     for (const end of this.ends) end();
     this.element.remove();
   }
@@ -125,7 +128,7 @@ export class Page {
     this.sidebar.follow(app.route.label);
     this.tabs.update();
     this.views.conversation.back.remember(app.route.view);
-    app.searchPanel.update();
+    for (const panel of this.panels) panel.update();
     for (const [name, view] of Object.entries(this.views)) {
       show(view.element, name === app.route.view);
       if (name === app.route.view) view.update();
@@ -142,7 +145,7 @@ export class Page {
     closeAll();
     for (const popover of document.querySelectorAll('.popover')) popover.remove();
     for (const view of Object.values(this.views)) view.forget?.();
-    this.app.searchPanel.forget();
+    for (const panel of this.panels) panel.forget();
     this.sidebar.update();
     this.told.replaceChildren();
     this.arrival.close();

@@ -71,7 +71,7 @@ export class BackLink {
 
   /** @param {string} view the view that is shown now */
   remember(view) {
-    if (view !== 'conversation') set(this.element, 'href', ['dms', 'activity', 'unreads'].includes(view) ? `#/${view}` : '#/');
+    if (view !== 'conversation') set(this.element, 'href', ['dms', 'activity', 'unreads', 'drafts'].includes(view) ? `#/${view}` : '#/');
   }
 
   /** @param {string} label the open conversation */

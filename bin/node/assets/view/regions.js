@@ -1,6 +1,6 @@
 // F6 moves the focus between the sidebar, the messages, the message box and the open panels.
 
-const REGIONS = '.sidebar, .messages, .talk .composer, .page-view, .welcome, .search-panel';
+const REGIONS = '.sidebar, .messages, .talk .composer, .page-view, .welcome, .side-panel';
 /** In order of preference. */
 const TARGETS = ['textarea', '.row-link[aria-current]', '.row-link', 'input', 'button'];
 

@@ -9,6 +9,7 @@ import { isOnlyEmoji, treeOf } from '../rich.js';
 import { path } from '../route.js';
 import { harmless, visible } from '../text.js';
 import { t } from '../words.js';
+import { isCallLink } from './calls.js';
 import { ownEmoji, teamEmoji } from './faces.js';
 import { toClipboard } from './written.js';
 
@@ -164,7 +165,9 @@ function link({ text = '', value = '', children }, context) {
   if (url === null) return h('span', {}, ...label, children ? drawn('host', `(${harmless(value)})`) : null);
   const fragment = ownFragment(context.app, url.href);
   if (fragment) return h('a', { href: fragment }, ...label);
-  const anchor = h('a', { href: url.href, rel: 'noreferrer noopener', target: '_blank' }, ...label);
+  const target = { href: url.href, rel: 'noreferrer noopener', target: '_blank' };
+  if (!children && isCallLink(context.app, value)) return h('a', { ...target, class: 'button call-link', title: url.href, 'data-testid': 'call-link' }, markup(text), icon('call', 16), drawn('', t('call.link')));
+  const anchor = h('a', target, ...label);
   if (!children) return anchor;
   // The browser's own reading of the URL, so that the label cannot disguise where a click leads.
   const host = url.protocol === 'mailto:' ? url.pathname : url.host;

@@ -7,6 +7,7 @@ import { MINUTE_MS, daysLater, fieldsOf, firstOccurrence, localTime, zoneName } 
 import { parseReminder } from '../reminder_text.js';
 import { parseInvocation } from '../slash_commands.js';
 import { t } from '../words.js';
+import { confirmBroadcast } from './broadcast.js';
 import { field, input, openForm, select } from './forms.js';
 
 /** @typedef {import('../app.js').App} App */
@@ -63,6 +64,7 @@ export async function sendLater(composer) {
   const { app, draft, label, answering, input: { value: text } } = composer;
   if (composer.tray.uploads.length > 0) return app.toast(new ApiError(400, 'scheduled_files'));
   if (parseInvocation(text)) return app.toast(new ApiError(400, 'scheduled_command'));
+  if ((await confirmBroadcast(composer, text)) === false) return;
   const { reply_to, thread_only } = composer.on.place?.() ?? {};
   if (!label || !(await openSchedule(app, { to: label, text, message: answering ?? reply_to, thread_only }))) return;
   if (composer.draft === draft) composer.answer(null);

@@ -1,26 +1,22 @@
-// The search panel beside the main view. It keeps its query and results while a hit is open. On a phone it covers
-// the screen, gives way to a hit, and returns when the user goes back.
+// The search panel. It keeps its query and results while a hit is open.
 
-import { h, iconButton, reconcile, say, set, show } from '../dom.js';
+import { h, reconcile, say, set, show } from '../dom.js';
 import { SearchResults } from '../search_results.js';
 import { searchError } from '../seek.js';
 import { dayName } from '../text.js';
 import { t } from '../words.js';
 import { hitContent, hitPath } from './hits.js';
 import { SearchBox } from './search_box.js';
+import { SidePanel } from './side_panel.js';
 
-export class SearchPanel {
+export class SearchPanel extends SidePanel {
   /** @param {import('../app.js').App} app */
   constructor(app) {
-    this.app = app;
+    super(app, 'search', t('search.close'));
     /** @type {SearchResults | null} */
     this.results = null;
     /** The id of the hit that was opened last. @type {string | null} */
     this.openHit = null;
-    /** The location at which the panel was opened. @type {string | null} */
-    this.origin = null;
-    /** The element that gets the focus back. @type {Element | null} */
-    this.opener = null;
     this.box = new SearchBox(app, { submit: (query) => this.search(query), down: () => this.links()[0]?.focus() });
     this.status = h('p', { class: 'muted search-status', role: 'status', 'data-testid': 'search-status' });
     this.list = h('ul', { class: 'search-hits', 'aria-label': t('find.list'), onkeydown: (/** @type {KeyboardEvent} */ event) => this.onListKey(event) });
@@ -28,13 +24,10 @@ export class SearchPanel {
     this.limit = h('p', { class: 'muted search-status' }, t('search.limit'));
     this.help = this.makeHelp();
     this.body = h('div', { class: 'search-body' }, this.help, this.status, this.list, this.older, this.limit);
-    this.element = h(
-      'section',
-      { class: 'search-panel', role: 'search', tabindex: '-1', 'aria-label': t('search.title'), 'data-testid': 'search-panel', hidden: true, onkeydown: (/** @type {KeyboardEvent} */ event) => this.onKey(event) },
-      h('div', { class: 'pane-head' }, h('div', { class: 'titles' }, h('h1', {}, t('search.title'))), iconButton('close', t('search.close'), { 'data-testid': 'search-close', onclick: () => this.close() })),
-      this.box.element,
-      this.body,
-    );
+    say(this.title, t('search.title'));
+    set(this.element, 'role', 'search');
+    set(this.element, 'aria-label', t('search.title'));
+    this.element.append(this.box.element, this.body);
   }
 
   makeHelp() {
@@ -53,9 +46,7 @@ export class SearchPanel {
   open(query) {
     if (document.querySelector('dialog[open]')) return;
     const { input } = this.box;
-    if (!this.element.contains(document.activeElement)) this.opener = document.activeElement;
-    this.origin = location.hash;
-    show(this.element, true);
+    this.show();
     if (query !== undefined) input.value = query;
     if (query !== undefined || !this.results) this.search(input.value.trim());
     this.update();
@@ -67,17 +58,13 @@ export class SearchPanel {
 
   close() {
     this.search('');
-    show(this.element, false);
-    if (this.opener instanceof HTMLElement) this.opener.focus();
-    this.opener = null;
+    super.close();
   }
 
-  /** Called when the user has signed out, and before the page is rebuilt in another language. */
   forget() {
-    this.opener = null;
     this.box.input.value = '';
     this.box.dismiss();
-    this.close();
+    super.forget();
   }
 
   /** @param {string} query */
@@ -87,18 +74,6 @@ export class SearchPanel {
     this.openHit = null;
     this.help.open = query === '';
     this.body.scrollTop = 0;
-    this.draw();
-  }
-
-  /** Called whenever the app's state has changed. */
-  update() {
-    if (this.element.hidden) return;
-    const { view, message } = this.app.route;
-    const isInFront = location.hash === this.origin || (view === 'list' && !message);
-    const hasReturned = isInFront && this.element.classList.contains('behind');
-    this.element.classList.toggle('behind', !isInFront);
-    // On a phone, the view that had the focus is now covered.
-    if (hasReturned && matchMedia('(max-width: 759px)').matches) this.list.querySelector('[aria-current]')?.focus({ preventScroll: true });
     this.draw();
   }
 
@@ -118,7 +93,6 @@ export class SearchPanel {
     const href = hitPath(hit);
     const open = () => {
       this.openHit = hit.id;
-      if (this.origin === href) this.origin = null;
       this.update();
     };
     return h('li', {}, h('a', { class: 'search-hit', href, 'data-testid': 'search-hit', 'data-id': hit.id, onclick: open }, ...hitContent(this.app, hit, true)));
@@ -144,16 +118,6 @@ export class SearchPanel {
     event.preventDefault();
     const stops = [this.box.input, ...this.links(), this.older];
     stops[stops.indexOf(event.target) + step]?.focus();
-  }
-
-  /** @param {KeyboardEvent} event */
-  onKey(event) {
-    if (event.key !== 'Escape' || event.shiftKey) return;
-    // Outside the panel, Esc marks the conversation as read.
-    event.stopPropagation();
-    if (event.defaultPrevented || event.isComposing || event.keyCode === 229) return;
-    event.preventDefault();
-    this.close();
   }
 }
 

@@ -2,6 +2,7 @@
 // keeps its place by its name. If the user groups by unread, it stands above, and stays there while it is open.
 
 import { ambiguousTitles } from '../channel_names.js';
+import { closeConversation, isHidden, mayClose } from '../closing.js';
 import { h, icon, iconButton, reconcile, say, set, show } from '../dom.js';
 import { labelOf } from '../drafts.js';
 import { hasFollowLevel, hasScheduleLevel } from '../levels.js';
@@ -12,21 +13,24 @@ import { activityCount, hasNews, markAllRead, markRead, threadCounts, urgentIn }
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
 import { botTag, guestTag } from './bot_tag.js';
+import { draftKeys } from './drafts_view.js';
 import { openFinder } from './finder.js';
-import { openSaved } from './found.js';
 import { time } from './invite.js';
 import { leaveChannel } from './membership.js';
 import { openChannelDialog } from './new_channel.js';
 import { openPause, pauseText } from './notification_controls.js';
 import { openDirectory } from './people_directory.js';
+import { openSaved } from './pins_and_saved.js';
 import { menu } from './popover.js';
 import { presenceText } from './presence.js';
 import { openNewSection, openSectionChoice, openSectionMenu } from './section_dialogs.js';
 import { SidebarScroller, collapsedSections, toggleSection } from './sidebar_navigation.js';
 import { Beginnings } from './start.js';
+import { ZoneOffer } from './zone_offer.js';
 
 /** Conversations of a section that are shown at first: the latest. */
 const ROWS_MAX = 200;
+const DIRECT_ROWS_MAX = 20;
 const COUNT_MAX = 999;
 /** The type of the data that a dragged row carries. */
 const DRAGGED = 'application/x-holdfast-conversation';
@@ -76,7 +80,7 @@ export class Sidebar {
     this.saved = iconButton('save', t('saved.title'), { 'data-testid': 'open-saved', onclick: () => openSaved(app) });
     this.pause = iconButton('bell', t('controls.pause'), { 'data-testid': 'open-pause', 'aria-haspopup': 'menu', onclick: () => openPause(app, this.pause) });
     this.options = iconButton('more', t('side.options'), { 'data-testid': 'sidebar-menu', 'aria-haspopup': 'menu', onclick: () => this.openOptions() });
-    this.feeds = { unreads: feed('unreads', 'unread'), threads: feed('threads', 'thread'), activity: feed('activity', 'at'), scheduled: feed('scheduled', 'clock') };
+    this.feeds = { unreads: feed('unreads', 'unread'), threads: feed('threads', 'thread'), activity: feed('activity', 'at'), drafts: feed('drafts', 'edit'), scheduled: feed('scheduled', 'clock') };
     /** It leads to a failed message, whose conversation may no longer be listed. */
     this.failed = h('a', { class: 'row-link error', 'data-testid': 'failed-messages', hidden: true });
     /** The conversations with a draft. @type {Set<string>} */
@@ -89,7 +93,8 @@ export class Sidebar {
       h('button', { type: 'button', class: 'primary', 'data-testid': 'notify-on', onclick: () => notices.ask() }, t('notice.on')),
       h('button', { type: 'button', onclick: () => notices.decline() }, t('notice.no')),
     );
-    this.scroller = new SidebarScroller(...Object.values(this.feeds).map(({ link }) => link), this.failed, this.empty, ...this.sectionElements(), this.loading);
+    this.zone = new ZoneOffer(app);
+    this.scroller = new SidebarScroller(Object.values(this.feeds).map(({ link }) => link), this.failed, this.empty, ...this.sectionElements(), this.loading);
     this.element = h(
       'nav',
       { class: 'sidebar', 'data-testid': 'sidebar', 'aria-label': t('side.label') },
@@ -103,6 +108,7 @@ export class Sidebar {
       ),
       this.scroller.element,
       this.offer,
+      this.zone.element,
       this.until,
       h('footer', { class: 'sidebar-foot' }, this.me, this.pause, this.look, this.cluster),
     );
@@ -112,13 +118,14 @@ export class Sidebar {
     const { app } = this;
     // What is archived is found among the channels.
     const is_kept = ({ label, unread }) => unread > 0 || label === app.route.label || !app.channels.get(label)?.archived;
-    const items = app.store.list().filter(is_kept);
+    const items = app.store.list().filter((one) => is_kept(one) && !isHidden(app, one));
     this.follow(app.route.label);
     show(this.empty, items.length === 0 && app.listing.is_loaded);
     show(this.guestHint, app.team.is_guest);
     this.beginnings.update();
     show(this.offer, items.length > 0 && app.notices.is_open);
     show(this.loading, items.length === 0 && !app.listing.is_loaded);
+    this.zone.update();
     this.foot();
     this.showFeeds(items);
     this.drafted = new Set([...app.drafts.labels(), ...app.files.uploads.filter((one) => !one.is_queued).map(({ draft }) => labelOf(draft))]);
@@ -136,7 +143,7 @@ export class Sidebar {
       // The latest come first.
       const all = items.filter((_, at) => places[at] === name);
       const is_collapsed = collapsedSections(app).includes(name);
-      const rows_max = is_collapsed ? 0 : this.whole.has(name) ? Infinity : ROWS_MAX;
+      const rows_max = is_collapsed ? 0 : this.whole.has(name) ? Infinity : name === 'people' ? DIRECT_ROWS_MAX : ROWS_MAX;
       const is_shown = (one, place) => place < rows_max || one.label === app.route.label || hasNews(app, one) || (!is_collapsed && app.channels.get(one.label)?.newcomers);
       const held = this.sorted(all.filter(is_shown));
       set(toggle, 'aria-expanded', String(!is_collapsed));
@@ -186,14 +193,14 @@ export class Sidebar {
     const { app } = this;
     const threads = threadCounts(app);
     const mentions = activityCount(app);
-    for (const [name, unread, urgent] of [['unreads', items.filter((one) => hasNews(app, one)).length, 0], ['threads', threads.unread, threads.urgent], ['activity', mentions, mentions], ['scheduled', 0, 0]]) {
+    for (const [name, unread, urgent] of [['unreads', items.filter((one) => hasNews(app, one)).length, 0], ['threads', threads.unread, threads.urgent], ['activity', mentions, mentions], ['drafts', draftKeys(app).length, 0], ['scheduled', 0, 0]]) {
       const { link, badge } = this.feeds[name];
       // Shown before the level is known, so that the rows below do not move.
-      show(link, (name === 'scheduled' ? hasScheduleLevel : hasFollowLevel)(app) || app.pulse.cluster === null);
+      show(link, name === 'drafts' || (name === 'scheduled' ? hasScheduleLevel : hasFollowLevel)(app) || app.pulse.cluster === null);
       set(link, 'aria-current', app.route.view === name ? 'page' : null);
       set(link, 'data-unread', unread);
       set(link, 'data-called', urgent > 0);
-      link.classList.toggle('has-unread', unread > 0);
+      link.classList.toggle('has-unread', unread > 0 && name !== 'drafts');
       say(badge, counted(urgent || unread));
       show(badge, unread > 0);
     }
@@ -220,6 +227,7 @@ export class Sidebar {
       is_kept && { sign: 'star', text: t('talk.favourite'), testid: 'row-favourite', is_on: kept.isFavourite(one), act: () => kept.setFavourite(one, !kept.isFavourite(one)) },
       is_kept && { sign: 'mute', text: t(kept.isQuiet(one) ? 'side.unmute' : 'side.mute'), testid: 'row-mute', act: () => kept.setNotifies(one, kept.isQuiet(one) ? '' : 'none') },
       is_kept && { sign: 'list', text: t('sections.move'), testid: 'move-to-section', act: () => openSectionChoice(app, one) },
+      mayClose(app, one) && { sign: 'close', text: t('talk.close'), testid: 'row-close', act: () => closeConversation(app, label) },
       label.startsWith('#') && { sign: 'leave', text: t('talk.leave'), testid: 'row-leave', act: () => leaveChannel(app, label).catch((error) => app.toast(error)) },
     ].filter(Boolean);
     if (items.length === 0) return;
@@ -332,6 +340,7 @@ export class Sidebar {
     const state = `${called} ${is_private} ${has_guests} ${one.unread} ${one.mentions} ${kept.isQuiet(one)} ${this.ambiguous.has(one.label)} ${this.drafted.has(one.label)} ${this.app.route.label === one.label}`;
     if (isChannel(one) && element.state === state) return;
     element.state = state;
+    if (mayClose(this.app, one) && !element.parts.close) link.after((element.parts.close = iconButton('close', t('talk.close'), { class: 'icon-button row-close', tabindex: '-1', 'data-testid': 'close-conversation', onclick: () => closeConversation(this.app, one.label) })));
     if (has_guests && !element.parts.eye) name.after((element.parts.eye = h('span', { role: 'img', 'aria-label': t('side.guests'), title: t('side.guests'), 'data-testid': 'row-guests' }, icon('eye', 14))));
     if (element.parts.eye) show(element.parts.eye, has_guests);
     if (sign.dataset.sign !== `${called} ${is_private}`) {

@@ -5,6 +5,7 @@ import { t } from '../words.js';
 
 /** The preference with the names of the collapsed sections. */
 const COLLAPSED = 'collapsed-sections';
+const POINTER_GAP_PX = 4;
 
 /** @param {import('../app.js').App} app */
 export function collapsedSections({ kept }) {
@@ -20,11 +21,12 @@ export function toggleSection(app, name) {
 }
 
 export class SidebarScroller {
-  /** @param {HTMLElement[]} children */
-  constructor(...children) {
+  /** @param {HTMLElement[]} views the links that stay at the top @param {HTMLElement[]} children */
+  constructor(views, ...children) {
+    this.views = h('div', { class: 'sidebar-views' }, ...views);
     /** @type {HTMLElement} */
-    this.body = h('div', { class: 'sidebar-body', onkeydown: (/** @type {KeyboardEvent} */ event) => this.onKey(event), onscroll: () => this.update() }, ...children);
-    this.pointers = /** @type {const} */ (['up', 'down']).map((way) => h('button', { type: 'button', class: `unread-pointer ${way}`, 'data-testid': `unread-${way}`, hidden: true }, icon(way, 14), h('span')));
+    this.body = h('div', { class: 'sidebar-body', onkeydown: (/** @type {KeyboardEvent} */ event) => this.onKey(event), onscroll: () => this.update() }, this.views, ...children);
+    this.pointers = /** @type {const} */ (['up', 'down']).map((way) => h('button', { type: 'button', class: 'unread-pointer', 'data-testid': `unread-${way}`, hidden: true }, icon(way, 14), h('span')));
     this.element = h('div', { class: 'sidebar-scroller' }, this.body, ...this.pointers);
     this.isDue = false;
     new ResizeObserver(() => this.update()).observe(this.body);
@@ -38,13 +40,19 @@ export class SidebarScroller {
 
   point() {
     this.isDue = false;
-    const { top, bottom } = this.body.getBoundingClientRect();
+    const { top: edge, bottom } = this.body.getBoundingClientRect();
+    const top = Math.max(edge, this.views.getBoundingClientRect().bottom);
+    const open = this.body.querySelector('[data-conversation][aria-current]')?.getBoundingClientRect();
     const rows = [...this.body.querySelectorAll('[data-conversation]:is(.has-unread, [data-called])')].map((row) => ({ row, box: row.getBoundingClientRect() }));
     for (const [side, hidden] of [rows.filter(({ box }) => box.bottom < top).reverse(), rows.filter(({ box }) => box.top > bottom)].entries()) {
       const [pointer, urgent] = [this.pointers[side], hidden.find(({ row }) => row.hasAttribute('data-called'))];
       show(pointer, hidden.length > 0);
       set(pointer, 'data-urgent', urgent !== undefined);
       say(pointer.lastChild, t(urgent ? 'side.more_urgent' : 'side.more_unread'));
+      // It makes way for the open conversation's row.
+      const [near, far] = !open ? [0, 0] : side === 0 ? [open.top - top, open.bottom - top] : [bottom - open.bottom, bottom - open.top];
+      const gap = POINTER_GAP_PX + (hidden.length > 0 && far > 0 && near < pointer.offsetHeight + POINTER_GAP_PX ? far : 0);
+      pointer.style[side === 0 ? 'top' : 'bottom'] = `${gap + (side === 0 ? top - edge : 0)}px`;
       pointer.onclick = () => {
         const row = /** @type {HTMLElement} */ ((urgent ?? hidden[0]).row);
         row.focus({ preventScroll: true });

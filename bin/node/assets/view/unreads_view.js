@@ -163,7 +163,7 @@ export class UnreadsView {
   }
 }
 
-/** On a phone it shrinks to its icon, so that the name beside it stays whole. @param {string} testid @param {string} label @param {() => unknown} onclick */
+/** In a card on a phone it shrinks to its icon, so that the name beside it stays whole. @param {string} testid @param {string} label @param {() => unknown} onclick */
 function readButton(testid, label, onclick) {
   return h('button', { type: 'button', class: 'read-button', 'data-testid': testid, 'aria-label': label, onclick }, icon('check', 18), h('span', {}, label));
 }

@@ -1,7 +1,7 @@
 // The team page's list of user groups.
 
 import { h } from '../dom.js';
-import { hasBatchLevel } from '../levels.js';
+import { hasLevel17 } from '../levels.js';
 import { t } from '../words.js';
 import { confirm } from './dialogs.js';
 import { button, field, input, openForm, showRows } from './forms.js';
@@ -47,7 +47,7 @@ export class UserGroupsPanel {
     ];
     openForm({ title: group ? `@${name}` : t('groups.create'), action: t('channel.save') }, fields, async (values) => {
       const users = values.users.split(/[\s,]+/).filter(Boolean);
-      if (hasBatchLevel(this.app)) {
+      if (hasLevel17(this.app)) {
         const change = { ...(users.join() !== group?.users.join() && { users }), ...(values.bot !== (group?.bot ?? '') && { bot: values.bot }) };
         if (!group) await api.post('/v1/usergroups', { name: values.name, ...change });
         else if (Object.keys(change).length > 0) await api.call('PATCH', `/v1/usergroups/${group.name}`, change);

@@ -252,6 +252,12 @@ export const MESSAGES = {
   'call.text': 'Das sendet einen Link zu einem neuen Raum. Alle, die den Link haben, können teilnehmen.',
   'call.post': 'Link senden',
   'call.join': 'Senden und teilnehmen',
-  'call.message': 'Zum Anruf: {url}',
+  'call.message': 'Anruf gestartet: {url}',
   'previews.remove': 'Linkvorschauen entfernen',
+  'call.link': 'Anruf beitreten',
+  'broadcast.ask': '{n} Personen benachrichtigen?',
+  'broadcast.text': 'Diese Nachricht erwähnt alle in {name}.',
+  'builtin.poll': 'Umfrage mit 2 bis 10 Optionen starten: /poll Mittagessen? | Pizza | Salat',
+  'notify.reset': 'Auf Standard zurücksetzen',
+  'change.private': '{by} hat den Kanal privat gemacht.',
 };

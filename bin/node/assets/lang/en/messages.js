@@ -252,6 +252,12 @@ export const MESSAGES = {
   'call.text': 'This posts a link to a new room. Anyone who has the link can join.',
   'call.post': 'Post the link',
   'call.join': 'Post and join',
-  'call.message': 'Join the call: {url}',
+  'call.message': 'Started a call: {url}',
   'previews.remove': 'Remove link previews',
+  'call.link': 'Join call',
+  'broadcast.ask': 'Notify {n} people?',
+  'broadcast.text': 'This message mentions everyone in {name}.',
+  'builtin.poll': 'Start a poll with 2 to 10 options: /poll Lunch? | Pizza | Salad',
+  'notify.reset': 'Reset to default',
+  'change.private': '{by} made the channel private.',
 };

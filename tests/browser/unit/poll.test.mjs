@@ -1,0 +1,49 @@
+// Polls, the question before `@channel`, and pinned links.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { PINNED_CONVERSATIONS_MAX, Pins } from "../../../bin/node/assets/pins.js";
+import { VOTES, pollLines, pollText } from "../../../bin/node/assets/poll.js";
+import { Store } from "../../../bin/node/assets/store.js";
+import { mentionsAll } from "../../../bin/node/assets/view/broadcast.js";
+import { LINKS_MAX, bookmarks } from "../../../bin/node/assets/view/pinned_links.js";
+
+const paragraph = (...children) => [{ type: "paragraph", children: children.map((it) => (it.type ? it : { type: "text", text: it })) }];
+
+test("a poll's parts are between bars, in quotes or on lines", () => {
+  const expected = `\u{1f4ca} Lunch?\n${VOTES[0]} Pizza\n${VOTES[1]} Green salad`;
+  for (const typed of ["Lunch? | Pizza|Green  salad |", '"Lunch?" "Pizza" "Green salad"', "\u201eLunch?\u201c \u201cPizza\u201d \"Green salad\"", "Lunch?\nPizza\n\nGreen salad"]) assert.equal(pollText(typed), expected);
+  assert.equal(pollText('Is "a | b" right?\nYes\nNo').split("\n")[0], '\u{1f4ca} Is "a | b" right?');
+});
+
+test("a poll has 2 to 10 options", () => {
+  const poll = (count) => pollText(`q${"|a".repeat(count)}`);
+  assert.equal(pollLines(paragraph(poll(10))).length, 11);
+  for (const count of [0, 1, 11]) assert.throws(() => poll(count), { code: "command_usage" });
+  assert.throws(() => pollText('Lunch? "Pizza" "Salad"'), { code: "command_usage" });
+});
+
+test("a message with any other line is no poll, so that nothing is hidden", () => {
+  const text = pollText("q|a|b");
+  const bold = { type: "bold", children: [] };
+  assert.deepEqual(pollLines(paragraph(`${text} `, bold)).at(-1), [{ type: "text", text: "b " }, bold]);
+  for (const other of [paragraph(`${text}\nmore`), paragraph(`x ${text}`), paragraph(text.replace(VOTES[1], VOTES[2])), [...paragraph(text), ...paragraph("more")]]) assert.equal(pollLines(other), null);
+});
+
+test("mentions of everyone are found outside code", () => {
+  for (const text of ["@channel", "hi @Here.", "(\uff20all)", "`a` @everyone `b`", "``` @all", "```\nx\n```\n@all", "\\`@all`"]) assert.ok(mentionsAll(text), text);
+  for (const text of ["@all-hands", "me@here.org", "`@all`", "```\n@all\n```", "https://a.test/@all", "@allan"]) assert.ok(!mentionsAll(text), text);
+});
+
+test("pinned links are safe, distinct and few", () => {
+  const link = (value) => ({ rich: paragraph({ type: "link", value, children: [{ type: "text", text: "Docs" }] }) });
+  assert.deepEqual(bookmarks(["javascript:alert(1)", "https://a.test/x", "https://a.test/x"].map(link)).map(({ label, host }) => [label, host]), [["Docs", "a.test"]]);
+  assert.equal(bookmarks(Array.from({ length: LINKS_MAX + 1 }, (_, index) => link(`https://a.test/${index}`))).length, LINKS_MAX);
+});
+
+test("the pins of few conversations are cached", () => {
+  const pins = new Pins({ store: new Store(), api: { get: () => new Promise(() => {}) }, pulse: {} });
+  for (let index = 0; index <= PINNED_CONVERSATIONS_MAX; index += 1) pins.load(`#c${index}`);
+  assert.deepEqual([pins.lists.size, pins.lists.has("#c0")], [PINNED_CONVERSATIONS_MAX, false]);
+});
