@@ -51,6 +51,8 @@ pub(crate) struct Member {
     pub(crate) read_upto: u64,
     /// The index at which the member last marked a message as unread, or 0.
     pub(crate) marked_unread: u64,
+    /// The index at which the member closed the DM, or 0. A later message has reopened it.
+    pub(crate) closed: u64,
     /// Own messages after `read_upto` that are not deleted.
     pub(crate) own_after: u64,
     pub(crate) wrote: Authorship,
@@ -152,7 +154,7 @@ impl Conversation {
         let read_upto = self.posts.last_seq();
         self.members.insert(
             account,
-            Member { joined: index, read_upto, marked_unread: 0, own_after: 0, wrote },
+            Member { joined: index, read_upto, marked_unread: 0, closed: 0, own_after: 0, wrote },
         );
         true
     }

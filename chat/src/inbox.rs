@@ -46,6 +46,8 @@ pub struct InboxItem {
     pub mentions_collapsed: u64,
     /// The read marker.
     pub read_upto: u64,
+    /// Whether the reader has closed this DM since its last message.
+    pub closed: bool,
     /// The last message, deleted or not.
     pub last: Option<MessageMeta>,
     /// The entry by which the inbox is ordered.
@@ -183,6 +185,7 @@ impl State {
             unread_collapsed: unread - self.unread_thread_only(account, membership),
             mentions_collapsed,
             read_upto: member.read_upto,
+            closed: conversation.is_closed(&member),
             last: self.message_at(account, id, conversation.posts.last_seq()),
             activity: conversation.activity(&member),
         })

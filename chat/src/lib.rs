@@ -56,6 +56,7 @@ mod backup;
 pub mod bots;
 pub mod calls;
 pub mod channels;
+mod closed_dms;
 pub mod conversations;
 pub mod delivery;
 pub mod email;

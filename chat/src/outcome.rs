@@ -431,6 +431,17 @@ pub enum Event {
         /// The author.
         account: AccountId,
     },
+    /// An account closed or reopened a DM. Delivered only to its own devices.
+    Closed {
+        /// The log index.
+        index: u64,
+        /// The account.
+        account: AccountId,
+        /// The conversation.
+        conversation: ConversationId,
+        /// True if it was closed, false if it was reopened.
+        closed: bool,
+    },
 }
 
 /// A membership change.
@@ -461,6 +472,7 @@ impl Event {
             | Self::Pins { index, .. }
             | Self::Previews { index, .. }
             | Self::Scheduled { index, .. }
+            | Self::Closed { index, .. }
             | Self::Saved { index, .. }
             | Self::ChannelDeleted { index, .. }
             | Self::Thread { index, .. }
@@ -480,6 +492,7 @@ impl Event {
             | Self::Scheduled { account, .. }
             | Self::Saved { account, .. } => Audience::Account(account),
             Self::Thread { conversation, account, .. }
+            | Self::Closed { conversation, account, .. }
             | Self::Deleted { conversation, only_for: Some(account), .. } => {
                 Audience::Member(conversation, account)
             }
@@ -523,6 +536,7 @@ impl Event {
             | Self::Pins { .. }
             | Self::Previews { .. }
             | Self::Scheduled { .. }
+            | Self::Closed { .. }
             | Self::Saved { .. }
             | Self::ChannelDeleted { .. }
             | Self::Thread { .. }

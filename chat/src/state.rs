@@ -21,6 +21,7 @@ use crate::{
     calls, channels,
     channels::{deletion::Tombstones, quota::Quotas},
     checkpoint::section::Section,
+    closed_dms,
     conversations::Conversation,
     delivery::{self, StreamId},
     email::{self, Email},
@@ -485,4 +486,5 @@ pub(crate) const SECTIONS: &[Section] = &[
     invites::INVITE_TIMES,
     undo::checkpoint::AHEAD_ID,
     email::alerts::LAST_ALERT,
+    closed_dms::CLOSED_DMS,
 ];

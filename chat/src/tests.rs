@@ -13,6 +13,7 @@ mod capacity;
 mod channel_deletion;
 mod checkpoint;
 mod clocks;
+mod closed_dms;
 mod components;
 mod conversations;
 mod email;

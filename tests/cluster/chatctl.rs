@@ -1,6 +1,7 @@
 //! Runs every `chatctl` command against a three-node cluster.
 
 mod bots;
+mod conversations;
 mod guests;
 mod import;
 

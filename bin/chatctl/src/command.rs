@@ -9,6 +9,7 @@ mod backup;
 mod bench;
 mod bots;
 mod channel;
+mod closed_dms;
 mod cluster;
 pub(crate) mod docs;
 mod doctor;
@@ -98,6 +99,11 @@ pub(crate) enum Command {
     /// List conversations with unread and mention counts
     #[command(after_help = "Example:\n  chatctl inbox")]
     Inbox,
+    /// Close a direct conversation or a group DM until its next message
+    #[command(
+        after_help = "Example:\n  chatctl close @bob\n  chatctl close '@bob @carol'\n  chatctl close @bob --undo"
+    )]
+    Close(closed_dms::CloseArgs),
     /// List the messages that mention you, newest first
     #[command(after_help = "Example:\n  chatctl mentions --limit 20")]
     Mentions(mentions::MentionsArgs),
@@ -263,6 +269,7 @@ pub(crate) async fn run(app: &mut App, command: Command) -> Result<(), ClientErr
         Command::Follow(args) => follow::follow(app, args).await,
         Command::Search(args) => search::search(app, args).await,
         Command::Inbox => inbox::inbox(app).await,
+        Command::Close(args) => closed_dms::close(app, args).await,
         Command::Mentions(args) => mentions::list(app, args).await,
         Command::Threads(args) => threads::list(app, args).await,
         Command::Thread(command) => threads::run(app, command).await,

@@ -120,6 +120,7 @@ impl State {
                 joined,
                 read_upto,
                 marked_unread: 0,
+                closed: 0,
                 own_after: 0,
                 wrote: Authorship::default(),
             },

@@ -12,7 +12,7 @@ use crate::{
         class::{Class, GUEST, TOKEN},
     },
     id::{AccountId, FileId, MessageId},
-    limits::{LEVEL_5, LEVEL_9, LEVEL_14, LEVEL_15, LEVEL_16},
+    limits::{LEVEL_5, LEVEL_9, LEVEL_14, LEVEL_15, LEVEL_16, LEVEL_17},
     messages::Posting,
     reactions::ReactionChange,
     state::State,
@@ -124,6 +124,13 @@ pub enum MessageAction {
         /// The new blocks.
         blocks: Box<Blocks>,
     },
+    /// Close a direct conversation or a group DM until its next message, or reopen it. Idempotent.
+    SetClosed {
+        /// The conversation.
+        to: Target,
+        /// True to close, false to reopen.
+        closed: bool,
+    },
 }
 
 impl MessageAction {
@@ -143,6 +150,7 @@ impl MessageAction {
             Self::EditWithLayout { .. } => Class(LEVEL_15, TOKEN),
             Self::PostWithBlocks { .. } => Class(LEVEL_16, TOKEN),
             Self::EditWithBlocks { .. } => Class(LEVEL_16, TOKEN),
+            Self::SetClosed { .. } => Class(LEVEL_17, TOKEN | GUEST),
         }
     }
 
@@ -225,6 +233,7 @@ impl State {
             MessageAction::MarkThread { message, upto } => {
                 self.mark_thread(entry, account, *message, *upto)
             }
+            MessageAction::SetClosed { to, closed } => self.set_closed(entry, account, to, *closed),
             MessageAction::MarkAll => Ok(self.mark_all(entry, account)),
             MessageAction::MarkAsOf { to, upto, as_of } => {
                 self.mark_as_of(entry, account, to, *upto, *as_of)

@@ -579,4 +579,6 @@ rejections! {
     SsoRefused: Forbidden, "sso_refused",
         "the single sign-on provider no longer accepts this account",
         "sign in with single sign-on; if that fails, ask an admin";
+    NotClosable: Conflict, "not_closable",
+        "only direct messages and group DMs can be closed", "leave or mute the channel instead";
 }

@@ -139,7 +139,7 @@ fn source_and_sink_errors_are_returned() {
 /// Sections of an imaginary later build: the names of private channels, and usernames that contain a 'v'.
 const LATER: [Section; 2] = [
     Section {
-        tag: 0x63,
+        tag: 0xf3,
         name: "private_channels",
         check: |_, _| {},
         items: |state| {
@@ -156,7 +156,7 @@ const LATER: [Section; 2] = [
         load: |state, name| state.channels.get(name).map(drop),
     },
     Section {
-        tag: 0x67,
+        tag: 0xf7,
         name: "usernames",
         check: |_, _| {},
         items: |state| {
@@ -183,7 +183,7 @@ fn new_sections_follow_v1_and_require_an_upgrade() {
     let state = populated_world(12).state;
     let old = written(&state);
     let new = written_later(&state);
-    let sections = b"\x63\x01\x03dev\x67\x01\x04dave";
+    let sections = b"\xf3\x01\x03dev\xf7\x01\x04dave";
     assert_eq!(new, [&[1], &old[1..], sections].concat());
     let read_later = |bytes: &[u8]| State::read_with(&LATER, bytes.chunks(9).map(Ok::<_, ()>));
     assert_eq!(read_later(&new).as_ref(), Ok(&state));
@@ -192,11 +192,11 @@ fn new_sections_follow_v1_and_require_an_upgrade() {
 
     for (sections, what) in [
         (&b""[..], "none: that is version 1"),
-        (b"\x63\0", "an empty one"),
-        (b"\x67\x01\x04dave\x63\x01\x03dev", "not ascending"),
-        (b"\x63\x01\x03dev\x63\x01\x03dev", "one twice"),
-        (b"\x63\x01\x03who", "an invalid item"),
-        (b"\x63\x02\x03dev", "a missing item"),
+        (b"\xf3\0", "an empty one"),
+        (b"\xf7\x01\x04dave\xf3\x01\x03dev", "not ascending"),
+        (b"\xf3\x01\x03dev\xf3\x01\x03dev", "one twice"),
+        (b"\xf3\x01\x03who", "an invalid item"),
+        (b"\xf3\x02\x03dev", "a missing item"),
     ] {
         let read = read_later(&[&[1], &old[1..], sections].concat());
         assert!(matches!(read, Err(CheckpointError::Malformed { .. })), "{what}: {read:?}");

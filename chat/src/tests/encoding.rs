@@ -90,12 +90,18 @@ fn samples() -> Vec<(&'static str, Command)> {
     samples.extend(actions.chain(acts_of_level_7()).map(|(name, action)| {
         (name, Body::Act { account: AccountId(5), session: SessionId(200), action })
     }));
-    samples.into_iter().chain(bodies_since_level_9()).chain([batch()]).map(with_request).collect()
+    let later = bodies_since_level_9().chain(acts_of_level_17());
+    samples.into_iter().chain(later).map(with_request).collect()
 }
 
-fn batch() -> (&'static str, Body) {
-    let action = super::batches::sample();
-    ("batch", Body::Act { account: AccountId(5), session: SessionId(200), action })
+fn acts_of_level_17() -> impl Iterator<Item = (&'static str, Body)> {
+    let actions = [
+        ("batch", super::batches::sample()),
+        ("set_closed", super::closed_dms::set_closed("@bob", true)),
+    ];
+    actions.into_iter().map(|(name, action)| {
+        (name, Body::Act { account: AccountId(5), session: SessionId(200), action })
+    })
 }
 
 fn later_actions() -> Vec<(&'static str, Action)> {

@@ -244,6 +244,7 @@ impl Play {
                 format!("{} changed a scheduled item", name(*account))
             }
             Event::Preference { account, .. } => format!("{} changed a preference", name(*account)),
+            Event::Closed { account, .. } => format!("{} closed or reopened a DM", name(*account)),
             Event::Pins { .. } => "pins changed".into(),
             Event::Saved { account, .. } => format!("{} saved something", name(*account)),
             Event::Reaction { seq, .. } => format!("reaction to {seq}"),

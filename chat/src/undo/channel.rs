@@ -211,9 +211,10 @@ impl State {
         let conversation = self.conversation_known_mut(id);
         let own_after =
             conversation.posts.count_by(ordinal, read_upto + 1, conversation.posts.last_seq());
-        conversation
-            .members
-            .insert(account, Member { joined, read_upto, marked_unread: 0, own_after, wrote });
+        conversation.members.insert(
+            account,
+            Member { joined, read_upto, marked_unread: 0, closed: 0, own_after, wrote },
+        );
         let may_moderate = self.level < limits::LEVEL_16 || !self.is_guest(account);
         if is_moderator
             && may_moderate

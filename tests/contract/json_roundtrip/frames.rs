@@ -47,6 +47,9 @@ async fn every_frame_round_trips() {
     owner.mark_read(&general, sent.seq).await.unwrap();
     owner.follow_thread(other.id, true).await.unwrap();
     owner.mark_all_read().await.unwrap();
+    let direct: Target = "@bob".parse().unwrap();
+    owner.send(&outgoing(&direct, "four")).await.unwrap();
+    owner.set_closed(&direct, true).await.unwrap();
     let later = Timestamp::now() + SignedDuration::from_hours(1);
     owner.remind("lunch", &later.to_string(), None).await.unwrap();
     owner.change_team_settings(json!({"name": "Acme"})).await.unwrap();
@@ -163,9 +166,10 @@ impl Subscriber {
 }
 
 /// Frames that only the web client uses. The library parses them as `Other` and takes only their cursor.
-const NOT_KNOWN: [&str; 14] = [
+const NOT_KNOWN: [&str; 15] = [
     "alive",
     "channel_deleted",
+    "closed",
     "emoji",
     "expired",
     "import_ended",
@@ -189,6 +193,7 @@ fn assert_round_trip(name: &str, frame: &Value) {
         "account" => &["deleted"],
         "alive" => &["type", "next_ms", "crowded"],
         "channel_deleted" => &["type", "conversation", "id"],
+        "closed" => &["type", "conversation", "closed"],
         "emoji" => &["type", "name", "file", "by"],
         "expired" => &["type", "conversation", "upto"],
         "person" => &["type", "person"],

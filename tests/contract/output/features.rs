@@ -32,6 +32,8 @@ impl Recorder {
         self.run("alice", "account notify", &["#general", "mentions"]);
         self.run("alice", "account quiet", &["22:00-07:00"]);
         self.run("alice", "group", &["@bob", "@dave"]);
+        assert_eq!(self.run("alice", "close", &["@bob @dave"])["closed"], true);
+        assert_eq!(self.run("alice", "close", &["@bob @dave", "--undo"])["closed"], false);
 
         self.run("alice", "channel create", &["draft"]);
         self.run("alice", "channel rename", &["draft", "project"]);

@@ -2,10 +2,14 @@
 
 use std::{fmt, str::FromStr};
 
+use reqwest::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::{Client, ClientError, Message, Page, pagination::page_query};
+use crate::{
+    Client, ClientError, Message, Page, client::call::IdempotencyKey, fields::ConversationFields,
+    pagination::page_query,
+};
 
 /// A message's recipient: a user or a channel.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -91,6 +95,14 @@ pub struct Conversation {
     pub more: Map<String, Value>,
 }
 
+impl Conversation {
+    /// Whether the user has closed this DM since its last message.
+    #[must_use]
+    pub fn is_closed(&self) -> bool {
+        ConversationFields(&self.more).closed()
+    }
+}
+
 impl Client {
     /// Lists conversations with unread counts, latest first; `after` is the previous page's `next`.
     ///
@@ -101,5 +113,14 @@ impl Client {
         after: Option<&str>,
     ) -> Result<Page<Conversation>, ClientError> {
         self.get(vec!["conversations"], page_query(None, after, None)).await
+    }
+
+    /// Closes a direct conversation or a group DM until its next message, or reopens it. Idempotent.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn set_closed(&self, of: &Target, closed: bool) -> Result<(), ClientError> {
+        let ([kind, name], method) = (of.path(), if closed { Method::PUT } else { Method::DELETE });
+        self.write(method, vec![kind, name, "closed"], None, IdempotencyKey::Fresh).await.map(drop)
     }
 }

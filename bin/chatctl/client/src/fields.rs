@@ -41,6 +41,7 @@ views! {
         fsync_ms: Option<f64>,
         seal_key: Option<&'a str>,
     }
+    ConversationFields of "Conversation" { closed: bool, }
     UserFields of "UserItem" { bot: bool, suspended: bool, }
     MessageFields of "Tombstone" { author: Option<&'a str>, guest: bool, deleted: bool, }
 }

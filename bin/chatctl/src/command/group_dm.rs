@@ -48,6 +48,17 @@ impl Recipients {
     /// Like [`target`](Self::target), but creates no group DM, because its participants would see it at once.
     pub(super) async fn existing_target(&self, app: &App) -> Result<Target, ClientError> {
         let Self::Group(users) = self else { return self.target(app).await };
+        self.find(app).await?.ok_or_else(|| {
+            ClientError::usage_hint(
+                "these people have no group DM yet, and would see a new one before the message is due",
+                format!("to open it now, run: chatctl group {}", users.join(" ")),
+            )
+        })
+    }
+
+    /// Returns the conversation, or `None` if these people have no group DM.
+    pub(super) async fn find(&self, app: &App) -> Result<Option<Target>, ClientError> {
+        let Self::Group(users) = self else { return self.target(app).await.map(Some) };
         let client = app.client()?;
         let me = client.me().await?.name;
         let others = users.iter().map(|user| user.to_ascii_lowercase()).filter(|user| *user != me);
@@ -57,12 +68,7 @@ impl Recipients {
             people.as_ref() == Some(&wanted)
         };
         let group = all_conversations(client).await?.into_iter().find(|it| has_them(&it.more));
-        group.map(|group| group.conversation.parse()).unwrap_or_else(|| {
-            Err(ClientError::usage_hint(
-                "these people have no group DM yet, and would see a new one before the message is due",
-                format!("to open it now, run: chatctl group {}", users.join(" ")),
-            ))
-        })
+        group.map(|group| group.conversation.parse()).transpose()
     }
 }
 

@@ -24,8 +24,9 @@ pub(super) async fn inbox(app: &App) -> Result<(), ClientError> {
     let mut table = Table::new();
     table.load_style(presets::NOTHING).set_header(["conversation", "unread", "mentions", "latest"]);
     for conversation in &all {
+        let closed = if conversation.is_closed() { " (closed)" } else { "" };
         table.add_row([
-            display_label(conversation),
+            display_label(conversation) + closed,
             conversation.unread.to_string(),
             conversation.mentions.to_string(),
             excerpt(app, conversation.last.as_ref()),

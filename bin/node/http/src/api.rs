@@ -11,6 +11,7 @@ pub(crate) mod buttons;
 pub(crate) mod cards;
 pub(crate) mod channels;
 pub(crate) mod claim_links;
+pub(crate) mod closed_dms;
 pub(crate) mod cluster;
 pub(crate) mod commands;
 pub(crate) mod downloads;
@@ -133,6 +134,7 @@ const TABLES: &[Table] = &[
     buttons::TABLE,
     channels::TABLE,
     claim_links::TABLE,
+    closed_dms::TABLE,
     cluster::TABLE,
     commands::TABLE,
     email::TABLE,

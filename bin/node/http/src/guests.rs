@@ -11,6 +11,8 @@ pub(crate) const ROUTES: &[(&str, &str)] = &[
     // Conversations and messages.
     ("GET", "/v1/channels"),
     ("GET", "/v1/channels/{name}"),
+    ("PUT", "/v1/channels/{name}/closed"),
+    ("DELETE", "/v1/channels/{name}/closed"),
     ("GET", "/v1/channels/{name}/members"),
     ("GET", "/v1/channels/{name}/messages"),
     ("GET", "/v1/channels/{name}/notices"),
@@ -18,6 +20,8 @@ pub(crate) const ROUTES: &[(&str, &str)] = &[
     ("POST", "/v1/channels/{name}/leave"),
     ("POST", "/v1/channels/{name}/read"),
     ("GET", "/v1/conversations"),
+    ("PUT", "/v1/direct/{user}/closed"),
+    ("DELETE", "/v1/direct/{user}/closed"),
     ("GET", "/v1/direct/{user}/messages"),
     ("GET", "/v1/direct/{user}/pins"),
     ("POST", "/v1/direct/{user}/read"),

@@ -5,6 +5,7 @@ mod admin;
 mod all_or_nothing;
 mod avatars_and_custom_emoji;
 mod channel_deletion;
+mod closed_dms;
 mod coalescing;
 mod confirm_time;
 mod conformance;

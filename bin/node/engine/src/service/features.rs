@@ -11,6 +11,7 @@ pub(super) mod bots;
 mod buttons;
 pub(super) mod channel;
 pub mod claim_links;
+mod closed_dms;
 pub mod email;
 pub(super) mod emoji;
 pub mod ephemeral;

@@ -166,6 +166,9 @@ pub(crate) struct Conversation {
     pub(crate) last: Option<Message>,
     #[cfg_attr(test, schema(value_type = schema::Seq))]
     pub(crate) read_upto: u64,
+    /// True if you have closed this DM since its last message; otherwise absent.
+    #[serde(skip_serializing_if = "crate::wire::is_false")]
+    closed: bool,
 }
 
 /// A page of a conversation's history.
@@ -205,6 +208,7 @@ impl From<service::Conversation> for Conversation {
             mentions_collapsed: item.mentions_collapsed,
             last: item.last.map(Message::from),
             read_upto: item.read_upto,
+            closed: item.closed,
         }
     }
 }

@@ -239,6 +239,8 @@ pub(super) enum ServerFrame {
     ImportEnded { cursor: String },
     /// Your scheduled messages or reminders changed, so list them again. Posting one sends only `message`.
     Scheduled { cursor: String },
+    /// You closed or reopened a DM, for example on another device. A new message reopens it without this frame.
+    Closed { cursor: String, conversation: String, closed: bool },
     /// Events other than messages may have been missed, so the client should reload its state. The cursor remains
     /// valid.
     Resync { cursor: String },
@@ -298,6 +300,9 @@ impl ServerFrame {
                 mentions_collapsed,
             },
             ClientEvent::Scheduled => Self::Scheduled { cursor },
+            ClientEvent::Closed { conversation, closed } => {
+                Self::Closed { cursor, conversation, closed }
+            }
             ClientEvent::ReadAll => Self::ReadAll { cursor },
             ClientEvent::ImportEnded => Self::ImportEnded { cursor },
             ClientEvent::Thread(status) => Self::thread(cursor, status),

@@ -84,6 +84,8 @@ pub struct Conversation {
     pub mentions_collapsed: u64,
     /// The read marker.
     pub read_upto: u64,
+    /// Whether the user has closed this DM since its last message.
+    pub closed: bool,
     /// The last message.
     pub last: Option<MessageView>,
 }
@@ -385,6 +387,7 @@ impl RequestContext {
             unread_collapsed: item.unread_collapsed,
             mentions_collapsed: item.mentions_collapsed,
             read_upto: item.read_upto,
+            closed: item.closed,
             last: item.last.and_then(|meta| last.next_if(|message| message.id == meta.id)),
         });
         Ok((items.collect(), page.next))

@@ -373,6 +373,7 @@ fn is_same_for_all(
         | Event::Preference { .. }
         | Event::Saved { .. }
         | Event::Scheduled { .. }
+        | Event::Closed { .. }
         | Event::Emoji { .. }
         | Event::Thread { .. }
         | Event::ReadAll { .. }

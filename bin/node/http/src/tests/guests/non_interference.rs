@@ -186,6 +186,7 @@ impl Team {
             .await;
         self.ids.extend([avatar, scheduled["id"].as_str().unwrap().to_owned()]);
         self.post_with_file("secret", "@bob", "secret word").await;
+        self.write("bob", "PUT /v1/direct/secret/closed", Value::Null).await;
     }
 
     /// The secrets that happen while the guest is connected. Returns a socket of somebody hidden.

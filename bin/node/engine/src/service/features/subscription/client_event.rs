@@ -135,6 +135,13 @@ pub enum ClientEvent {
     ImportEnded,
     /// The reader's scheduled messages or reminders changed.
     Scheduled,
+    /// The user closed or reopened a DM.
+    Closed {
+        /// `#channel` or `@user`.
+        conversation: String,
+        /// True if it was closed, false if it was reopened.
+        closed: bool,
+    },
 }
 
 /// Builds the event for `reader`. `message` returns the message that it is about.
@@ -154,6 +161,9 @@ pub(super) fn client_event(
         }
         Event::Read { conversation, upto, .. } => read_marker(state, reader, conversation, upto),
         Event::Scheduled { .. } => Some(ClientEvent::Scheduled),
+        Event::Closed { conversation, closed, .. } => {
+            Some(ClientEvent::Closed { conversation: state.label(reader, conversation)?, closed })
+        }
         Event::ReadAll { .. } => Some(ClientEvent::ReadAll),
         Event::ImportEnded { .. } => Some(ClientEvent::ImportEnded),
         Event::Thread { conversation, seq, .. } => {

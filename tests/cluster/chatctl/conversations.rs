@@ -1,0 +1,36 @@
+//! The `chatctl` commands with which a user organizes their conversations.
+
+use tests::cluster::{Cluster, eventually};
+
+use super::Profiles;
+use crate::PROGRAMS;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn conversations_are_organized() {
+    let cluster = Cluster::start(PROGRAMS, 1).await;
+    let cli = Profiles { cluster: &cluster, home: tempfile::tempdir().unwrap() };
+    cli.stdout("alice", &["register", "alice", "--invite", &cluster.owner_token()]);
+    eventually("the cluster has feature level 17", async || {
+        cli.json("alice", &["cluster", "status"])[0]["level"].as_u64()
+            >= Some(chat::limits::LEVEL_17.into())
+    })
+    .await;
+    for user in ["bob", "carol"] {
+        cli.stdout(user, &["register", user]);
+    }
+    cli.stdout("alice", &["channel", "create", "ops"]);
+    closed_dms(&cli);
+}
+
+fn closed_dms(cli: &Profiles<'_>) {
+    assert_eq!(cli.failure("alice", &["close", "@bob @carol"]).0, 2, "it creates no group DM");
+    assert_eq!(cli.failure("alice", &["close", "#ops"]), (1, "not_closable".to_owned()));
+    for to in ["@bob", "@bob @carol"] {
+        cli.stdout("alice", &["send", to, "hello"]);
+        cli.stdout("alice", &["close", to]);
+        assert!(cli.stdout("alice", &["inbox"]).contains(&format!("{to} (closed)")));
+        assert_eq!(cli.json("alice", &["inbox"])[0]["closed"], true);
+        cli.stdout("alice", &["close", to, "--undo"]);
+        assert!(!cli.stdout("alice", &["inbox"]).contains("(closed)"));
+    }
+}
