@@ -1,6 +1,6 @@
 //! The messages that an e-mail notification announces: unread mentions and direct messages.
 
-use alloc::{format, vec::Vec};
+use alloc::vec::Vec;
 use core::iter;
 
 use crate::{
@@ -21,13 +21,13 @@ impl State {
             && (!self.has_stale_sso(account, now_us) || !self.sessions(account, now_us).is_empty())
     }
 
-    /// The newest unread mention or direct message in `range` of each conversation that the account has not muted,
+    /// The newest unread mention or direct message in `range` of each conversation whose level is not `none`,
     /// newest first. A message that was marked as unread has been read.
     #[must_use]
     pub fn missed_messages(&self, account: AccountId, range: IndexRange) -> Vec<MessageMeta> {
         let newest = self.spans_of(account, range).filter_map(|span| {
             let id = span.conversation;
-            (self.preference(account, format!("notify:{id}")) != Some("none")).then_some(())?;
+            (self.notify_level(account, id) != NotifyLevel::None).then_some(())?;
             let conversation = self.conversation_known(id);
             let after = range.after.max(conversation.members.get(&account)?.marked_unread);
             let direct = self

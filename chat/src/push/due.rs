@@ -1,6 +1,6 @@
 //! The queries from which a leader derives notifications. The rules are those of the web client's `notices.js`.
 
-use alloc::string::String;
+use alloc::{format, string::String};
 use core::{iter, ops::Bound};
 
 use crate::{
@@ -11,6 +11,9 @@ use crate::{
     state::State,
 };
 
+/// The preference with an account's level for the channels that have no `notify:ID`.
+pub const DEFAULT_LEVEL_PREFERENCE: &str = "notify";
+
 /// The messages of a conversation that notify a member.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum NotifyLevel {
@@ -20,6 +23,19 @@ pub enum NotifyLevel {
     Mentions,
     /// No message.
     None,
+}
+
+impl NotifyLevel {
+    /// Parses the value of a `notify` or `notify:ID` preference.
+    #[must_use]
+    pub fn parse(value: &str) -> Option<Self> {
+        match value {
+            "all" => Some(Self::All),
+            "mentions" => Some(Self::Mentions),
+            "none" => Some(Self::None),
+            _ => None,
+        }
+    }
 }
 
 /// The log indexes above `after`, up to and including `upto`.
@@ -122,6 +138,18 @@ impl State {
     #[must_use]
     pub fn preference(&self, account: AccountId, key: String) -> Option<&str> {
         self.preferences.get(&(account, key)).map(String::as_str)
+    }
+
+    /// An account's level for a conversation. An invalid value counts as not set.
+    ///
+    /// A default of `none` does not mute: the unread and mention counts look only at `notify:ID`.
+    #[must_use]
+    pub fn notify_level(&self, account: AccountId, id: ConversationId) -> NotifyLevel {
+        let level = |key| self.preference(account, key).and_then(NotifyLevel::parse);
+        level(format!("notify:{id}"))
+            .or_else(|| self.is_direct_or_group(id).then_some(NotifyLevel::All))
+            .or_else(|| level(DEFAULT_LEVEL_PREFERENCE.into()))
+            .unwrap_or(NotifyLevel::Mentions)
     }
 
     /// The newest message of `span` that notifies an active member at `level`: it is unread, by someone else, and

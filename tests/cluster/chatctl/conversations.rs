@@ -1,6 +1,7 @@
 //! The `chatctl` commands with which a user organizes their conversations.
 
-use tests::cluster::{Cluster, eventually};
+use serde_json::json;
+use tests::cluster::{Cluster, PASSWORD, eventually};
 
 use super::Profiles;
 use crate::PROGRAMS;
@@ -20,6 +21,7 @@ async fn conversations_are_organized() {
     }
     cli.stdout("alice", &["channel", "create", "ops"]);
     closed_dms(&cli);
+    notification_levels(&cli).await;
 }
 
 fn closed_dms(cli: &Profiles<'_>) {
@@ -33,4 +35,14 @@ fn closed_dms(cli: &Profiles<'_>) {
         cli.stdout("alice", &["close", to, "--undo"]);
         assert!(!cli.stdout("alice", &["inbox"]).contains("(closed)"));
     }
+}
+
+async fn notification_levels(cli: &Profiles<'_>) {
+    let alice = cli.cluster.client(&[1]);
+    alice.login("alice", PASSWORD).await.unwrap();
+    cli.stdout("alice", &["account", "notify-default", "none"]);
+    cli.stdout("alice", &["account", "notify", "#ops", "all"]);
+    assert_eq!(alice.preferences().await.unwrap().len(), 2);
+    cli.stdout("alice", &["account", "notify", "#ops", "default"]);
+    assert_eq!(json!(alice.preferences().await.unwrap()), json!({"notify": "none"}));
 }

@@ -30,6 +30,7 @@ impl Recorder {
         self.run("alice", "account status", &["away", "--lasts", "1d"]);
         self.run("alice", "account favourite", &["#general"]);
         self.run("alice", "account notify", &["#general", "mentions"]);
+        self.run("alice", "account notify-default", &["all"]);
         self.run("alice", "account quiet", &["22:00-07:00"]);
         self.run("alice", "group", &["@bob", "@dave"]);
         assert_eq!(self.run("alice", "close", &["@bob @dave"])["closed"], true);

@@ -1,6 +1,7 @@
 //! Fuzz targets for Web Push: subscriptions, and the preferences that the leader reads.
 
-use machine::duties::preferences::{QuietHours, parse_level};
+use chat::push::due::NotifyLevel;
+use machine::duties::preferences::QuietHours;
 use web_push::{ENDPOINT_BYTES_MAX, Subscription};
 
 use super::Target;
@@ -47,7 +48,7 @@ fn subscription(bytes: &[u8]) -> bool {
 
 fn preferences(bytes: &[u8]) -> bool {
     let text = String::from_utf8_lossy(bytes);
-    let Some(hours) = QuietHours::parse(&text) else { return parse_level(&text).is_some() };
+    let Some(hours) = QuietHours::parse(&text) else { return NotifyLevel::parse(&text).is_some() };
     let (from, to) = text.split_once('-').expect("a period has two times");
     let rest = QuietHours::parse(&format!("{to}-{from}")).expect("both times are valid");
     for (time_us, offset) in [(0, i16::MIN), (1_800_000_000_000_000, 0), (u64::MAX, i16::MAX)] {

@@ -43,9 +43,14 @@ pub(crate) enum AccountCommand {
         after_help = "Example:\n  chatctl account favourite '#general'\n  chatctl account favourite @bob --undo"
     )]
     Favourite(preferences::FavoriteArgs),
-    /// Choose which messages in a conversation trigger browser notifications
-    #[command(after_help = "Example:\n  chatctl account notify '#general' mentions")]
+    /// Choose which messages in a conversation notify you
+    #[command(
+        after_help = "Example:\n  chatctl account notify '#general' mentions\n  chatctl account notify '#general' default"
+    )]
     Notify(preferences::NotifyArgs),
+    /// Choose which messages in channels notify you by default
+    #[command(after_help = "Example:\n  chatctl account notify-default all")]
+    NotifyDefault(preferences::NotifyDefaultArgs),
     /// Set quiet hours, during which notifications are paused
     #[command(
         after_help = "Example:\n  chatctl account quiet 22:00-07:00\n  chatctl account quiet all-day --day sat,sun\n  chatctl account quiet off"
@@ -101,6 +106,7 @@ pub(super) async fn run(app: &mut App, command: AccountCommand) -> Result<(), Cl
         AccountCommand::Email(args) => email::run(app, args).await,
         AccountCommand::Favourite(args) => preferences::favorite(app, args).await,
         AccountCommand::Notify(args) => preferences::notify(app, args).await,
+        AccountCommand::NotifyDefault(args) => preferences::notify_default(app, args).await,
         AccountCommand::Quiet(args) => preferences::quiet(app, args).await,
         AccountCommand::Pause { until } => preferences::pause(app, &until).await,
         AccountCommand::Keywords(args) => preferences::keywords(app, args).await,

@@ -1,7 +1,7 @@
 //! Favorites and notification preferences.
 
-use chat::notifications::KEYWORDS_PREFERENCE;
-use clap::{Args, ValueEnum};
+use chat::{notifications::KEYWORDS_PREFERENCE, push::due::DEFAULT_LEVEL_PREFERENCE};
+use clap::Args;
 use jiff::Zoned;
 use serde_json::json;
 
@@ -9,24 +9,6 @@ use crate::{
     ClientError, Target, app::App, args::when, command::inbox::all_conversations,
     fields::ConversationFields, output::visible_line,
 };
-
-/// Notification level of a conversation.
-#[derive(Clone, Copy, Debug, ValueEnum)]
-enum NotifyLevel {
-    All,
-    Mentions,
-    None,
-}
-
-impl NotifyLevel {
-    const fn as_str(self) -> &'static str {
-        match self {
-            Self::All => "all",
-            Self::Mentions => "mentions",
-            Self::None => "none",
-        }
-    }
-}
 
 #[derive(Args, Debug)]
 pub(crate) struct FavoriteArgs {
@@ -50,16 +32,30 @@ pub(super) async fn favorite(app: &App, args: FavoriteArgs) -> Result<(), Client
 pub(crate) struct NotifyArgs {
     /// @user or '#channel'
     to: Target,
-    about: NotifyLevel,
+    /// With default, a channel follows `account notify-default`, and a DM notifies of all messages
+    #[arg(value_parser = ["all", "mentions", "none", "default"])]
+    about: String,
 }
 
 pub(super) async fn notify(app: &App, args: NotifyArgs) -> Result<(), ClientError> {
     let NotifyArgs { to, about } = args;
     let key = format!("notify:{}", conversation_id(app, &to).await?);
-    let about = about.as_str();
-    app.client()?.set_preference(&key, about).await?;
+    app.client()?.set_preference(&key, if about == "default" { "" } else { &about }).await?;
     let object = json!({"conversation": to.to_string(), "notify": about});
     app.output.done(&object, &format!("notifications for {to}: {about}"))
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct NotifyDefaultArgs {
+    /// The level of the channels that have none of their own
+    #[arg(value_parser = ["all", "mentions", "none"])]
+    level: String,
+}
+
+pub(super) async fn notify_default(app: &App, args: NotifyDefaultArgs) -> Result<(), ClientError> {
+    let NotifyDefaultArgs { level } = args;
+    app.client()?.set_preference(DEFAULT_LEVEL_PREFERENCE, &level).await?;
+    app.output.done(&json!({"notify": level}), &format!("default for channels: {level}"))
 }
 
 #[derive(Args, Debug)]

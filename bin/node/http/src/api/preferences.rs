@@ -33,7 +33,7 @@ super::table! {
     /// Set a preference.
     ///
     /// Keys in use: `notify:ID` (`all`, `mentions` or `none`) and `favourite:ID` (`1`), where `ID` is a conversation
-    /// id, and `quiet` (quiet hours, such as `22:00-07:00`).
+    /// id, `notify` (the level of channels without a `notify:ID`), and `quiet` (quiet hours, such as `22:00-07:00`).
     put "/v1/me/preferences/{key}" => set_preference {
         tag = "account", request_body = SetPreference,
         params(("key" = schema::PreferenceKey, Path, description = "The preference key")),

@@ -1,30 +1,11 @@
-//! The preferences `notify:<conversation id>`, `quiet` and `quiet:<day>`, read as the web client's `kept.js` reads them,
-//! and the clock changes that its `clock_change.js` writes.
+//! The preferences `quiet` and `quiet:<day>`, read as the web client's `kept.js` reads them, and the clock changes that
+//! its `clock_change.js` writes.
 
-use chat::{AccountId, ConversationId, State, limits::SECOND_US, push::due::NotifyLevel};
+use chat::{AccountId, State, limits::SECOND_US};
 
 const MINUTES_PER_DAY: i128 = 24 * 60;
 /// The days of the week, from 1970-01-01.
 const DAYS: [&str; 7] = ["thu", "fri", "sat", "sun", "mon", "tue", "wed"];
-
-/// Parses the value of a `notify:` preference.
-#[must_use]
-pub fn parse_level(value: &str) -> Option<NotifyLevel> {
-    match value {
-        "all" => Some(NotifyLevel::All),
-        "mentions" => Some(NotifyLevel::Mentions),
-        "none" => Some(NotifyLevel::None),
-        _ => None,
-    }
-}
-
-/// An account's level for a conversation. An invalid value counts as none set.
-pub(crate) fn level(state: &State, account: AccountId, id: ConversationId) -> NotifyLevel {
-    let chosen = state.preference(account, format!("notify:{id}")).and_then(parse_level);
-    let default =
-        if state.is_direct_or_group(id) { NotifyLevel::All } else { NotifyLevel::Mentions };
-    chosen.unwrap_or(default)
-}
 
 /// Whether the account has paused its notifications, or is in its quiet hours. A day's own hours replace the daily
 /// ones from midnight to midnight.
@@ -148,6 +129,5 @@ mod tests {
         {
             assert_eq!(QuietHours::parse(value), None, "{value}");
         }
-        assert_eq!(parse_level("All"), None);
     }
 }

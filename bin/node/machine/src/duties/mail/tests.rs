@@ -120,6 +120,21 @@ fn a_message_that_is_no_longer_news_causes_none() {
 }
 
 #[test]
+fn the_default_level_applies_to_channels_without_their_own() {
+    for (default, level, is_mailed) in
+        [("none", "", false), ("none", "mentions", true), ("all", "", true), ("all", "none", false)]
+    {
+        let mut it = Mailer::new();
+        it.team.prefer("notify", default);
+        it.team.prefer(&format!("notify:{}", it.team.ops), level);
+        let (direct, mention) = (it.team.direct(), it.post(&[it.team.people[BOB].0], false));
+        it.post(&[], false);
+        let expected = Vec::from_iter(is_mailed.then_some(mention).into_iter().chain([direct]));
+        assert_eq!(it.notified(16), expected, "{level:?} with the default {default:?}");
+    }
+}
+
+#[test]
 fn a_mail_waits_for_the_end_of_pauses_and_quiet_hours_for_up_to_a_week() {
     let mut it = Mailer::new();
     // The test's clock starts at 08:00 UTC.

@@ -36,12 +36,20 @@ fn a_message_is_pushed_after_the_delay_and_later_ones_coalesce() {
 
 #[test]
 fn the_level_selects_the_messages() {
-    for (level, expected) in [
-        ("", [false, true, true, true, false]),
-        ("all", [true, true, true, true, false]),
-        ("none", [false; 5]),
+    let (mentions, all) = ([false, true, true, true, false], [true, true, true, true, false]);
+    for (default, level, expected) in [
+        ("", "", mentions),
+        ("", "all", all),
+        ("", "none", [false; 5]),
+        ("all", "", all),
+        ("none", "", [false; 5]),
+        ("none", "mentions", mentions),
+        ("all", "none", [false; 5]),
+        ("All", "", mentions),
+        ("all", "None", all),
     ] {
         let mut team = Team::new();
+        team.prefer("notify", default);
         team.prefer(&format!("notify:{}", team.ops), level);
         let (own, other) = (team.post(BOB, OPS, &[], None), team.post(ANN, OPS, &[], None));
         team.act(BOB, Action::Mark { to: Target::channel("ops"), upto: 9 });
@@ -56,8 +64,29 @@ fn the_level_selects_the_messages() {
             let id = team.post(ANN, OPS, mentions, thread);
             team.deliver(DELAY) == [id]
         });
-        assert_eq!(pushed, expected, "{level:?}");
+        assert_eq!(pushed, expected, "{level:?} with the default {default:?}");
     }
+}
+
+#[test]
+fn a_default_of_none_spares_dms_and_changes_no_count() {
+    let mut team = Team::new();
+    team.add_member("cat");
+    team.prefer("notify", "none");
+    let direct = team.direct();
+    assert_eq!(team.deliver(DELAY), [direct]);
+    team.act(ANN, Action::Team(TeamAction::OpenGroup { users: vec!["bob".into(), "cat".into()] }));
+    let group = format!("#group-{}", team.state.applied());
+    let in_group = team.post(ANN, &group, &[], None);
+    assert_eq!(team.deliver(DELAY), [in_group]);
+
+    team.facts.is_online = true;
+    for mention in ["bob", "here"] {
+        team.post(ANN, OPS, &[mention], None);
+    }
+    assert_eq!(team.deliver(DELAY), NO_IDS);
+    let item = team.state.inbox_item(team.people[BOB].0, team.ops).unwrap();
+    assert_eq!((item.unread, item.mentions), (2, 2));
 }
 
 #[test]

@@ -8,7 +8,7 @@ use chat::{
     scheduled::ScheduledId,
 };
 
-use super::{Outside, keywords::Keywords, preferences};
+use super::{Outside, keywords::Keywords};
 
 /// The preference with the index up to which an account has seen its alerts.
 const ALERTS_READ: &str = "alerts-read";
@@ -63,12 +63,7 @@ impl Wanted {
         span: &MessageSpan,
     ) -> Option<MessageMeta> {
         let also = self.matches.get(&(account, span.conversation)).map(|(_, seq)| *seq);
-        state.newest_to_notify(
-            account,
-            span,
-            preferences::level(state, account, span.conversation),
-            also,
-        )
+        state.newest_to_notify(account, span, state.notify_level(account, span.conversation), also)
     }
 
     /// The topics that notify the account in `range`, each with its first index there.
