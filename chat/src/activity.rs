@@ -1,11 +1,11 @@
-//! The activity feed: the messages that mention an account, across its conversations.
+//! The activity feed: the messages that mention an account, and its own that have reactions, across its conversations.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 use core::iter;
 
 use crate::{
     id::{AccountId, ConversationId, MessageId},
-    limits,
+    limits::{self, shrinkable},
     messages::history::MessageMeta,
     rejection::Rejection,
     state::State,
@@ -13,6 +13,8 @@ use crate::{
 
 /// The preference that holds the log index up to which mentions count as read, whatever the read markers say.
 pub const READ_PREFERENCE: &str = "activity-read";
+/// Messages with reactions, by any author, that one query for an account's own examines.
+pub const REACTED_SCAN_MAX: usize = shrinkable(4_096);
 
 /// A message that mentions the reader.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -58,6 +60,50 @@ impl State {
         }
         let next = items.last().filter(|_| !newest.is_empty()).map(|item| item.message.id);
         Ok((items, next))
+    }
+
+    /// The recent messages of `account` that it can still read and that somebody else has reacted to, newest first.
+    /// Takes one lookup per conversation in which it has written, and at most [`REACTED_SCAN_MAX`] more.
+    ///
+    /// # Errors
+    /// [`Rejection::LimitInvalid`].
+    pub fn reacted_messages(
+        &self,
+        account: AccountId,
+        limit: usize,
+    ) -> Result<Vec<MessageMeta>, Rejection> {
+        let limit = limits::page(limit)?;
+        let Some(reader) = self.accounts.get(account) else { return Ok(Vec::new()) };
+        let joined = self.memberships(account).map(|it| (it.id, it.member.wrote));
+        let left = reader.wrote.iter().map(|(id, wrote)| (*id, *wrote));
+        let written = joined.chain(left.filter(|(id, _)| self.reads(account, *id)));
+        // The key is the time, because an imported message has a new id but an old time.
+        let reacted_before = |id, first_own: u64, seq| {
+            let conversation = self.conversation_known(id);
+            let seq = conversation.annotations.reactions.last_before(seq);
+            let post = conversation.posts.get(seq.filter(|seq| *seq >= first_own)?)?;
+            Some(((post.time_us, post.index), (id, first_own, post)))
+        };
+        // The newest remaining message with reactions of every conversation that has one.
+        let mut newest: BTreeMap<_, _> = written
+            .filter(|(_, wrote)| wrote.count > 0)
+            .filter_map(|(id, wrote)| reacted_before(id, wrote.first, u64::MAX))
+            .collect();
+        let reacted = iter::from_fn(|| {
+            let (_, (id, first_own, post)) = newest.pop_last()?;
+            newest.extend(reacted_before(id, first_own, post.seq));
+            Some((id, post))
+        });
+        // A message does not show the reactions of deleted accounts.
+        let is_other = |it: u32| it != reader.ordinal && self.accounts.name_of(it).is_some();
+        let own = reacted.take(REACTED_SCAN_MAX).filter(|(id, post)| {
+            let reactions = &self.conversation_known(*id).annotations.reactions;
+            post.author == reader.ordinal && reactions.reactors(post.seq).any(is_other)
+        });
+        Ok(own
+            .filter_map(|(id, post)| self.message_at(account, id, post.seq))
+            .take(limit)
+            .collect())
     }
 
     pub(crate) fn activity_read_upto(&self, account: AccountId) -> u64 {

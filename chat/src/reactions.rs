@@ -81,6 +81,16 @@ impl Reactions {
         self.all.group_from([seq, 0, 0]).map(from_row)
     }
 
+    /// The ordinals of the accounts that have reacted to a message, once for each reaction.
+    pub(crate) fn reactors(&self, seq: u64) -> impl Iterator<Item = u32> {
+        self.all_to(seq).map(|(.., ordinal)| ordinal)
+    }
+
+    /// The `seq` of the last message before `seq` that has a reaction.
+    pub(crate) fn last_before(&self, seq: u64) -> Option<u64> {
+        self.all.last_before([seq, 0, 0]).map(|[seq, ..]| seq)
+    }
+
     /// The numbers of a message's emoji, ascending.
     fn kinds(&self, seq: u64) -> Vec<u32> {
         let mut kinds: Vec<_> = self.all_to(seq).map(|(_, number, _)| number).collect();

@@ -3,6 +3,7 @@
 
 mod access_kit;
 mod access_properties;
+mod activity;
 mod annotations;
 mod api_tokens;
 mod batches;

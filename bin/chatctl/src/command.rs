@@ -107,6 +107,9 @@ pub(crate) enum Command {
     /// List the messages that mention you, newest first
     #[command(after_help = "Example:\n  chatctl mentions --limit 20")]
     Mentions(mentions::MentionsArgs),
+    /// List your recent messages that others have reacted to, newest first
+    #[command(after_help = "Example:\n  chatctl reactions --limit 20")]
+    Reactions(reactions::ReactionsArgs),
     /// List the threads that you follow, most recently active first
     #[command(after_help = "Example:\n  chatctl threads\n  chatctl threads --unread")]
     Threads(threads::ThreadsArgs),
@@ -278,6 +281,7 @@ pub(crate) async fn run(app: &mut App, command: Command) -> Result<(), ClientErr
         Command::Edit(args) => messages::edit(app, args).await,
         Command::Delete(args) => messages::delete(app, args).await,
         Command::React(args) => reactions::react(app, args).await,
+        Command::Reactions(args) => reactions::list(app, args).await,
         Command::Remind(args) => scheduled::remind(app, args).await,
         Command::Scheduled { command } => scheduled::run(app, command).await,
         Command::Usergroup(command) => user_groups::run(app, command).await,

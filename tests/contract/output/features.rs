@@ -74,6 +74,7 @@ impl Recorder {
         self.run("dave", "send", &["#general", "a reply", "--reply-to", id]);
         self.run("dave", "file get", &[text(&sent["files"][0]["id"]), "copy.gif"]);
         self.run("dave", "react", &[id, "\u{1f44d}"]);
+        assert_eq!(self.run("alice", "reactions", &[])["id"], id);
         self.run("dave", "pin", &[id]);
         self.run("dave", "pins", &["#general"]);
         self.run("dave", "save", &[id]);

@@ -1,4 +1,4 @@
-//! The activity feed: the messages that mention the user.
+//! The activity feed: the messages that mention the user, and the user's own that have reactions.
 
 use serde::{Deserialize, Serialize};
 
@@ -27,5 +27,15 @@ impl Client {
         limit: Option<u64>,
     ) -> Result<Page<Mention>, ClientError> {
         self.get(vec!["mentions"], page_query(None, after, limit)).await
+    }
+
+    /// Lists the user's recent messages that somebody else has reacted to, newest first.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn reacted_messages(&self, limit: Option<u64>) -> Result<Vec<Message>, ClientError> {
+        let page: Page<Message> =
+            self.get(vec!["me", "reactions"], page_query(None, None, limit)).await?;
+        Ok(page.items)
     }
 }

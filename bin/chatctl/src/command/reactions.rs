@@ -1,5 +1,6 @@
-//! `react`: adds or removes a reaction.
+//! Reactions: `react` and `reactions`.
 
+use chat::limits::PAGE_MAX;
 use clap::Args;
 
 use crate::{ClientError, app::App, command::messages::with_message_id};
@@ -31,4 +32,16 @@ pub(super) async fn react(app: &App, args: ReactArgs) -> Result<(), ClientError>
     }
     let message = result.map_err(|error| with_message_id(id, error))?;
     if app.output.confirms() { app.output.message(&message) } else { Ok(()) }
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct ReactionsArgs {
+    /// Maximum number of messages
+    #[arg(long, value_name = "N", default_value = "50", value_parser = clap::value_parser!(u64).range(1..=PAGE_MAX as u64))]
+    limit: u64,
+}
+
+pub(super) async fn list(app: &App, args: ReactionsArgs) -> Result<(), ClientError> {
+    let messages = app.client()?.reacted_messages(Some(args.limit)).await?;
+    messages.iter().try_for_each(|message| app.output.message(message))
 }

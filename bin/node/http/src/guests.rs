@@ -95,6 +95,7 @@ pub(crate) const ROUTES: &[(&str, &str)] = &[
     ("POST", "/v1/me/push"),
     ("DELETE", "/v1/me/push/{id}"),
     ("POST", "/v1/me/push/{id}/test"),
+    ("GET", "/v1/me/reactions"),
     ("GET", "/v1/me/saved"),
     ("GET", "/v1/me/security"),
     ("GET", "/v1/me/sessions"),

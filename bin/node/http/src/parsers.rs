@@ -150,6 +150,7 @@ pub const PARSERS: &[Parser] = &[
     query::<api::presence::PresenceQuery>("PresenceQuery"),
     query::<wire::Paging>("Paging"),
     query::<wire::InboxQuery>("InboxQuery"),
+    query::<api::activity::ReactedQuery>("ReactedQuery"),
     query::<wire::EventsQuery>("EventsQuery"),
     query::<api::cluster::HashQuery>("HashQuery"),
     query::<api::cluster::BodiesQuery>("BodiesQuery"),

@@ -64,6 +64,7 @@ fn across_conversations(
     let (upto, after) = (state.applied(), state.applied() / 2);
     let mut messages = state.saved(reader, None, LIMIT)?;
     messages.extend(state.messages_after(reader, after, LIMIT));
+    messages.extend(state.reacted_messages(reader, LIMIT)?);
     messages.extend(state.mentions_of(reader, None, LIMIT)?.0.iter().map(|it| it.message));
     let threads = ThreadFilter { before: None, unread_only: false, limit: LIMIT };
     messages.extend(state.followed_threads(reader, threads)?.0.iter().map(|it| it.root));

@@ -1,18 +1,19 @@
-//! The activity feed: the messages that mention you, or have one of your keywords.
+//! The activity feed: the messages that mention you or have one of your keywords, and the reactions to your own.
 
 use axum::Json;
 use chat::MessageId;
 use engine::service::activity::Mention;
+use serde::Deserialize;
 
 use super::messages::Message;
-#[cfg(test)]
-use crate::request::Fresh;
 use crate::{
     auth::Reader,
     error::ApiError,
     request::Params,
-    wire::{InboxQuery, Page},
+    wire::{Format, InboxQuery, Page, ReactionFormat},
 };
+#[cfg(test)]
+use crate::{request::Fresh, schema};
 
 super::table! {
     /// List the messages that mention you, newest first.
@@ -31,6 +32,15 @@ super::table! {
     get "/v1/keyword-matches" => keyword_matches {
         tag = "message", params(Fresh, InboxQuery),
         responses((status = 200, description = "A page of messages", body = Page<Message>)),
+    }
+
+    /// List your recent messages that somebody else has reacted to, newest first.
+    ///
+    /// Covers the newest 4,096 messages with reactions, by any author, in the conversations that you have written in
+    /// and can still read. There is only one page.
+    get "/v1/me/reactions" => reacted_messages {
+        tag = "message", params(Fresh, ReactedQuery),
+        responses((status = 200, description = "The messages", body = Page<Message>)),
     }
 }
 
@@ -54,4 +64,35 @@ async fn keyword_matches(
     let render = Message::renderer(&call, caller, params.format, params.reactions)?;
     let items = items.into_iter().map(|message| render(message.into())).collect();
     Ok(Json(Page { items, next: next.map(|id| id.to_string()) }))
+}
+
+async fn reacted_messages(
+    Reader { caller, call }: Reader,
+    Params(params): Params<ReactedQuery>,
+) -> Result<Json<Page<Message>>, ApiError> {
+    let items = call.reacted_messages(caller, params.limit).await?;
+    let render = Message::renderer(&call, caller, params.format, params.reactions)?;
+    let items = items.into_iter().map(|message| render(message.into())).collect();
+    Ok(Json(Page { items, next: None }))
+}
+
+/// The query of `GET /v1/me/reactions`.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
+#[serde(deny_unknown_fields)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
+pub(crate) struct ReactedQuery {
+    #[cfg_attr(test, param(value_type = Option<schema::Limit>))]
+    limit: Option<usize>,
+    /// With `rich`, each message also has its parsed Markdown.
+    #[serde(default)]
+    #[cfg_attr(test, param(inline))]
+    format: Format,
+    /// With `summary`, `reactions` has at most three names per emoji, yours first, and `reaction_counts` the totals.
+    #[serde(default)]
+    #[cfg_attr(test, param(inline))]
+    reactions: ReactionFormat,
+    #[serde(rename = "consistency")]
+    #[cfg_attr(test, param(ignore))]
+    _consistency: Option<String>,
 }

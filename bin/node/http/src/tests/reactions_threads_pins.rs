@@ -189,3 +189,22 @@ async fn saved_messages_are_private() {
     let left = node.get("/v1/me/saved", &bob).await.json["items"].as_array().unwrap().len();
     assert_eq!((left, &node.get("/v1/me/saved", &ann).await.json["items"]), (1, &json!([])));
 }
+
+#[tokio::test]
+async fn reactions_to_own_messages_are_listed_while_those_are_readable() {
+    let node = Node::at_newest_level();
+    let (ann, bob) = super::harness::two_users(&node).await;
+    let id = node.send(&ann, "@bob", "**done**").await;
+    node.write(&bob, &format!("PUT /v1/messages/{id}/reactions/%F0%9F%91%8D"), json!(null)).await;
+    let index = node.service.applied_index();
+    for query in ["", "?format=rich"] {
+        let message = node.get(&format!("/v1/messages/{id}{query}"), &ann).await.json;
+        let listed = node.get(&format!("/v1/me/reactions{query}"), &ann).await.json;
+        assert_eq!(listed, json!({"items": [message], "next": null}));
+    }
+    assert_eq!(node.get("/v1/me/reactions", &bob).await.json["items"], json!([]));
+
+    node.write(&ann, &format!("DELETE /v1/messages/{id}"), json!(null)).await;
+    let earlier = node.request(Method::GET, "/v1/me/reactions").header("Holdfast-At-Index", index);
+    assert_eq!(TestResponse::of(earlier.bearer_auth(&ann)).await.json["items"], json!([]));
+}

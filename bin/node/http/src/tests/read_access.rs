@@ -106,6 +106,7 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/me/export", "", Needs::Session),
     ("/v1/me/preferences", "", Needs::Session),
     ("/v1/me/push", "", Needs::Session),
+    ("/v1/me/reactions", "", Needs::Session),
     ("/v1/me/saved", "", Needs::Session),
     ("/v1/me/security", "", Needs::Session),
     ("/v1/me/sessions", "", Needs::Session),

@@ -1,4 +1,4 @@
-//! The activity feed: the messages that mention the caller.
+//! The activity feed: the messages that mention the caller, and the caller's own that have reactions.
 
 use chat::{MessageId, MessageView};
 
@@ -35,5 +35,22 @@ impl RequestContext {
             message.content.is_some().then_some(Mention { message, unread: mention.unread })
         });
         Ok((items.collect(), next))
+    }
+
+    /// Lists the caller's recent messages that somebody else has reacted to, newest first.
+    ///
+    /// # Errors
+    /// `limit` is too large, or this node cannot read its log.
+    pub async fn reacted_messages(
+        &self,
+        caller: Caller,
+        limit: Option<usize>,
+    ) -> Result<Vec<MessageView>, ServiceError> {
+        let limit = page_size(limit)?;
+        let metas = self.read_state(|state| state.reacted_messages(caller.account, limit))?;
+        let mut messages = self.messages(caller.account, &metas).await?;
+        // In a point-in-time read, a message may have been deleted since.
+        messages.retain(|message| message.content.is_some());
+        Ok(messages)
     }
 }

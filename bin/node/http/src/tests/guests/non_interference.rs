@@ -138,6 +138,8 @@ impl Team {
         self.post_with_file("eve", "#project", "word for @gus").await;
         self.write("eve", "POST /v1/channels/project/leave", Value::Null).await;
         let former = self.post_with_file(&gus, "#former", "word").await;
+        self.write("hal", &format!("PUT /v1/messages/{former}/reactions/%F0%9F%91%8D"), Value::Null)
+            .await;
         for action in ["saved", "follow"] {
             self.write(&gus, &format!("PUT /v1/messages/{former}/{action}"), Value::Null).await;
         }
