@@ -44,6 +44,7 @@ impl State {
             Audience::Everyone if self.is_guest(account) => self.guest_sees(account, event),
             Audience::Everyone => {
                 self.accounts.get(account).is_some_and(|account| !account.deleted)
+                    && !self.is_deletion_hidden(account, event)
             }
         }
     }

@@ -17,6 +17,7 @@ use crate::{
     files::FileLimits,
     id::{AccountId, ConversationId, InviteId, MessageId, SessionId},
     limits::{self, LEVEL_7, LEVEL_17, shrinkable},
+    name::Name,
     permissions::Permission,
     rejection::Rejection,
     retention::RetentionPolicy,
@@ -231,6 +232,13 @@ pub enum AuditAction {
     },
     /// The URL for calls was set or removed.
     CallUrlSet,
+    /// An owner made a public channel private.
+    MadePrivate {
+        /// The channel.
+        conversation: ConversationId,
+        /// Its name at that time. Admins must not learn a later one.
+        name: Name,
+    },
 }
 
 /// A change to an import. New variants are appended.
@@ -307,6 +315,7 @@ impl AuditAction {
             Self::ChannelSet { conversation }
             | Self::ChannelRetentionSet { conversation, .. }
             | Self::ChannelDeleted { conversation }
+            | Self::MadePrivate { conversation, .. }
             | Self::MessageRemoved { conversation, .. } => (None, Some(conversation)),
             Self::MemberRemoved { conversation, account } => (Some(account), Some(conversation)),
             Self::InviteMade { .. }
@@ -465,6 +474,17 @@ impl State {
         self.channel_name(id).filter(|_| !is_private)
     }
 
+    /// The channels that were made private, each with the id of that record and its last public name.
+    fn last_public_names(&self) -> BTreeMap<ConversationId, (u64, Name)> {
+        let names = self.audit.iter().filter_map(|(id, audited)| {
+            let AuditAction::MadePrivate { conversation, name } = audited.action else {
+                return None;
+            };
+            Some((conversation, (*id, name)))
+        });
+        names.collect()
+    }
+
     /// The audit log before the entry `before`, newest first.
     ///
     /// # Errors
@@ -478,6 +498,11 @@ impl State {
         self.check_permission(reader, Permission::ViewAuditLog)?;
         let limit = limits::page(limit)?;
         let before = before.unwrap_or(u64::MAX);
+        let public_names = self.last_public_names();
+        let channel_name = |id, index| match public_names.get(&id) {
+            Some((until, name)) if index <= *until => Some(name.as_str().into()),
+            Some(_) | None => self.audited_channel_name(id),
+        };
         let older = self.audit.iter().rev().skip_while(|(index, _)| **index >= before);
         let views = older.take(limit).map(|(&index, audited)| {
             let (account, conversation) = audited.action.affected();
@@ -498,7 +523,7 @@ impl State {
                 user: account.and_then(|account| {
                     self.name(account).or_else(|| self.user_groups.name(account))
                 }),
-                channel: conversation.and_then(|id| self.audited_channel_name(id)),
+                channel: conversation.and_then(|id| channel_name(id, index)),
                 team_name: self.team_names.audited.get(&index).cloned(),
             }
         });

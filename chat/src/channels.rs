@@ -5,6 +5,7 @@ pub(crate) mod capacity;
 pub(crate) mod deletion;
 pub(crate) mod directory;
 pub(crate) mod group_dm;
+mod privacy;
 pub(crate) mod quota;
 pub(crate) mod renames;
 pub(crate) mod settings;

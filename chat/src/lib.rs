@@ -136,6 +136,7 @@ pub use messages::{
     Content, DELETED_USER, Details, History, MessageFilter, MessageMeta, MessageScan, MessageView,
     Posting, ScannedMessage, Window,
 };
+pub use name::Name;
 pub use outcome::{Accepted, AffectedAccounts, Applied, Change, CommandResponse, Event, Outcome};
 pub use password_resets::Reset;
 pub use profiles::{SetProfile, Status};

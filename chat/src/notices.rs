@@ -42,6 +42,8 @@ pub enum NoticeKind {
     Topic,
     /// The channel was archived or unarchived.
     Archived(bool),
+    /// The channel was made private.
+    Private,
 }
 
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]

@@ -442,6 +442,14 @@ pub enum Event {
         /// True if it was closed, false if it was reopened.
         closed: bool,
     },
+    /// A public channel was made private. Members receive it as a change of the channel. Anyone else may receive it
+    /// only on a connection that was open at that time, because it names the channel.
+    MadePrivate {
+        /// The log index.
+        index: u64,
+        /// The channel.
+        conversation: ConversationId,
+    },
 }
 
 /// A membership change.
@@ -473,6 +481,7 @@ impl Event {
             | Self::Previews { index, .. }
             | Self::Scheduled { index, .. }
             | Self::Closed { index, .. }
+            | Self::MadePrivate { index, .. }
             | Self::Saved { index, .. }
             | Self::ChannelDeleted { index, .. }
             | Self::Thread { index, .. }
@@ -509,6 +518,7 @@ impl Event {
             Self::Channel { conversation, .. } => Audience::Viewers(conversation),
             Self::ChannelDeleted { index, private: true, .. } => Audience::FormerMembers(index),
             Self::ChannelDeleted { private: false, .. }
+            | Self::MadePrivate { .. }
             | Self::AccountDeleted { .. }
             | Self::AccountChanged { .. }
             | Self::TeamChanged { .. }
@@ -537,6 +547,7 @@ impl Event {
             | Self::Previews { .. }
             | Self::Scheduled { .. }
             | Self::Closed { .. }
+            | Self::MadePrivate { .. }
             | Self::Saved { .. }
             | Self::ChannelDeleted { .. }
             | Self::Thread { .. }

@@ -88,6 +88,8 @@ pub enum ChannelPermission {
     SetDefaultChannel,
     /// Delete it with its messages and files.
     Delete,
+    /// Make it private. A moderator may not, because removing everybody from a private channel deletes it.
+    MakePrivate,
 }
 
 /// The holders of a channel permission.
@@ -138,7 +140,7 @@ pub const TEAM: [(Permission, [Scope; 3]); 21] = [
 
 /// The holders of each permission in a public and in a private channel. A private channel is invisible to
 /// non-members.
-pub const CHANNEL: [(ChannelPermission, [Holders; 2]); 9] = [
+pub const CHANNEL: [(ChannelPermission, [Holders; 2]); 10] = [
     (ChannelPermission::Read, [Holders::Everyone, Holders::Members]),
     (ChannelPermission::Write, [Holders::Members, Holders::Members]),
     (ChannelPermission::AddMember, [Holders::Members, Holders::Members]),
@@ -148,6 +150,7 @@ pub const CHANNEL: [(ChannelPermission, [Holders; 2]); 9] = [
     (ChannelPermission::RemoveMessage, [Holders::ModeratorsAndAdmins, Holders::Moderators]),
     (ChannelPermission::SetDefaultChannel, [Holders::Admins, Holders::Nobody]),
     (ChannelPermission::Delete, [Holders::Owners, Holders::OwnersWhoAreMembers]),
+    (ChannelPermission::MakePrivate, [Holders::OwnersWhoAreMembers; 2]),
 ];
 
 /// The scope of a permission for a role.

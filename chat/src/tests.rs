@@ -34,6 +34,7 @@ mod offboarding;
 mod packed_messages;
 mod persistent_map;
 mod policy;
+mod privacy;
 mod profiles;
 mod properties;
 mod push;

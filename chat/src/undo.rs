@@ -122,6 +122,10 @@ impl Undo {
         self.is_restored = self.pending.len() > 0;
     }
 
+    pub(crate) fn is_pending(&self, subject: Subject) -> bool {
+        self.pending.contains_key(&subject)
+    }
+
     pub(crate) fn withdraw(&mut self, subject: Subject) {
         self.pending.remove(&subject);
     }

@@ -138,6 +138,14 @@ impl State {
         self.erasure.record_deletion(self.time_us());
     }
 
+    /// Whether `event` deleted a public channel that has been restored and made private since, without `account`.
+    pub(crate) fn is_deletion_hidden(&self, account: AccountId, event: &Event) -> bool {
+        let Event::ChannelDeleted { index, conversation, .. } = *event else { return false };
+        !(self.tombstones.names.contains_key(&conversation)
+            || self.reads(account, conversation)
+            || self.was_member_at_deletion(account, index))
+    }
+
     /// Whether `account` was a member of the channel that the entry at `index` deleted. Only recent deletions are
     /// remembered: see [`TOMBSTONE_MEMBERS_MAX`].
     #[must_use]

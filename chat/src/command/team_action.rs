@@ -12,7 +12,7 @@ use crate::{
     guests::GuestTerms,
     id::{AccountId, InviteId, MessageId, SessionId, TokenHash},
     invites::InviteTerms,
-    limits::{LEVEL_4, LEVEL_7, LEVEL_9, LEVEL_14, LEVEL_15, LEVEL_16},
+    limits::{LEVEL_4, LEVEL_7, LEVEL_9, LEVEL_14, LEVEL_15, LEVEL_16, LEVEL_17},
     moderation::ModeratorChange,
     outcome::CommandResponse,
     profiles::SetProfile,
@@ -202,6 +202,11 @@ pub enum TeamAction {
     SetAbout(crate::profiles::about::SetAbout),
     /// Remove the link previews of one of the caller's messages.
     RemovePreviews(MessageId),
+    /// Make a public channel private, permanently. Idempotent.
+    MakePrivate {
+        /// The channel's name.
+        channel: String,
+    },
 }
 
 impl TeamAction {
@@ -242,6 +247,7 @@ impl TeamAction {
             Self::SetCallUrl(_) => Class(LEVEL_16, ERASES),
             Self::SetAbout(_) => Class(LEVEL_16, TOKEN | GUEST | ERASES),
             Self::RemovePreviews(_) => Class(LEVEL_16, TOKEN | GUEST | RESERVE),
+            Self::MakePrivate { .. } => Class(LEVEL_17, RESERVE),
         }
     }
 
@@ -310,6 +316,7 @@ impl State {
             TeamAction::OpenGroup { users } => self.open_group(entry, by, users),
             TeamAction::RevokeReset { user } => self.revoke_reset(entry, by, user),
             TeamAction::DeleteChannel { channel } => self.delete_channel(entry, by, channel),
+            TeamAction::MakePrivate { channel } => self.make_private(entry, by, channel),
             TeamAction::SetTeamName { name } => self.set_team_name(entry, by, name),
             TeamAction::AcceptInvite { token_hash } => self.accept_invite(entry, by, token_hash),
             TeamAction::DropSecrets { keep } => {

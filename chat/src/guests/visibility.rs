@@ -130,6 +130,8 @@ impl State {
             *event
         {
             self.was_member_at_deletion(guest, index)
+        } else if let Event::MadePrivate { conversation, .. } = *event {
+            self.is_member(guest, conversation)
         } else {
             // An accepted invite is delivered as membership events, which are checked one by one.
             matches!(

@@ -581,4 +581,8 @@ rejections! {
         "sign in with single sign-on; if that fails, ask an admin";
     NotClosable: Conflict, "not_closable",
         "only direct messages and group DMs can be closed", "leave or mute the channel instead";
+    DefaultChannel: Conflict, "default_channel",
+        "a default channel can't be made private", "remove it from the default channels first";
+    UndoPending: Conflict, "undo_pending",
+        "a change of the channel's retention is in its undo period", "undo it, or wait until it takes effect";
 }

@@ -90,14 +90,14 @@ fn samples() -> Vec<(&'static str, Command)> {
     samples.extend(actions.chain(acts_of_level_7()).map(|(name, action)| {
         (name, Body::Act { account: AccountId(5), session: SessionId(200), action })
     }));
-    let later = bodies_since_level_9().chain(acts_of_level_17());
-    samples.into_iter().chain(later).map(with_request).collect()
+    samples.into_iter().chain(bodies_since_level_9()).map(with_request).collect()
 }
 
 fn acts_of_level_17() -> impl Iterator<Item = (&'static str, Body)> {
     let actions = [
         ("batch", super::batches::sample()),
         ("set_closed", super::closed_dms::set_closed("@bob", true)),
+        ("make_private", super::privacy::make_private("ops")),
     ];
     actions.into_iter().map(|(name, action)| {
         (name, Body::Act { account: AccountId(5), session: SessionId(200), action })
@@ -295,6 +295,7 @@ fn bodies_since_level_9() -> impl Iterator<Item = (&'static str, Body)> {
             "alert",
             Body::System(SystemAction::Alert(AlertTime { from_us: 300, to_us: 500 })),
         )])
+        .chain(acts_of_level_17())
 }
 
 fn bodies_of_level_14() -> [(&'static str, Body); 4] {

@@ -204,6 +204,7 @@ fn try_in_channel(
         ChannelPermission::ManageModerators => change_moderator("ops", "max", true),
         ChannelPermission::RemoveMessage => Action::Team(TeamAction::RemoveMessage { message }),
         ChannelPermission::SetDefaultChannel => is_default("ops"),
+        ChannelPermission::MakePrivate => super::privacy::make_private("ops"),
         ChannelPermission::Delete => {
             Action::Team(TeamAction::DeleteChannel { channel: "ops".into() })
         }

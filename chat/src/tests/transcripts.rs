@@ -250,6 +250,7 @@ impl Play {
             Event::Reaction { seq, .. } => format!("reaction to {seq}"),
             Event::AccountChanged { account, .. } => format!("{} changed", name(*account)),
             Event::ChannelDeleted { conversation, .. } => format!("channel {conversation} deleted"),
+            Event::MadePrivate { conversation, .. } => format!("channel {conversation} is private"),
             Event::Thread { seq, .. } => format!("thread {seq} changed"),
             Event::ReadAll { account, .. } => format!("{} read everything", name(*account)),
             Event::TeamChanged { .. } => "team renamed".into(),

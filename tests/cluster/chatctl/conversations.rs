@@ -22,6 +22,7 @@ async fn conversations_are_organized() {
     cli.stdout("alice", &["channel", "create", "ops"]);
     closed_dms(&cli);
     notification_levels(&cli).await;
+    conversion(&cli);
 }
 
 fn closed_dms(cli: &Profiles<'_>) {
@@ -45,4 +46,13 @@ async fn notification_levels(cli: &Profiles<'_>) {
     assert_eq!(alice.preferences().await.unwrap().len(), 2);
     cli.stdout("alice", &["account", "notify", "#ops", "default"]);
     assert_eq!(json!(alice.preferences().await.unwrap()), json!({"notify": "none"}));
+}
+
+fn conversion(cli: &Profiles<'_>) {
+    let private = ["channel", "private", "ops"];
+    cli.stdout("bob", &["channel", "join", "ops"]);
+    assert_eq!(cli.failure("bob", &private), (1, "not_allowed".to_owned()));
+    assert_eq!(cli.stdout("alice", &private), "#ops (private)\n");
+    assert_eq!(cli.failure("carol", &["read", "#ops"]).1, "no_such_channel");
+    assert!(cli.stdout("alice", &["admin", "audit"]).contains("alice make_private channel=ops"));
 }

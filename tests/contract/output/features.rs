@@ -48,6 +48,7 @@ impl Recorder {
         let sent = self.run("bob", "send", &["#project", "off topic"]);
         self.run("alice", "delete --everyone", &[text(&sent["id"])]);
         self.run("alice", "channel kick", &["project", "@bob"]);
+        self.run("alice", "channel private", &["project", "--yes"]);
         self.run("alice", "channel archive", &["project"]);
         self.run("alice", "admin audit", &[]);
     }

@@ -104,6 +104,16 @@ impl Client {
         Ok(())
     }
 
+    /// Makes a public channel private, permanently. Idempotent.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn make_channel_private(&self, channel: &str) -> Result<Channel, ClientError> {
+        self.write(Method::POST, vec!["channels", channel, "private"], None, IdempotencyKey::Fresh)
+            .await?
+            .json()
+    }
+
     /// Joins a channel. Idempotent.
     ///
     /// # Errors

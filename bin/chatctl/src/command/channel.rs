@@ -70,6 +70,14 @@ pub(crate) enum ChannelCommand {
         #[arg(long)]
         undo: bool,
     },
+    /// Make a public channel private, permanently (owners who are members)
+    #[command(after_help = "Example:\n  chatctl channel private board")]
+    Private {
+        name: ChannelName,
+        /// Do not ask for confirmation on a terminal
+        #[arg(long)]
+        yes: bool,
+    },
     /// Delete a channel with its messages and files (owners only)
     #[command(after_help = "Example:\n  chatctl channel delete old-project")]
     Delete {
@@ -134,6 +142,7 @@ pub(super) async fn run(app: &App, command: ChannelCommand) -> Result<(), Client
             change(app, &name.0, json!({"newcomers": !undo})).await
         }
         ChannelCommand::Retention { name, time } => set_retention(app, &name.0, &time).await,
+        ChannelCommand::Private { name, yes } => make_private(app, &name.0, yes).await,
         ChannelCommand::Delete { name, yes } => delete(app, &name.0, yes).await,
         ChannelCommand::Kick { name, user } => kick(app, &name.0, &user.0).await,
         ChannelCommand::Moderator { name, user, undo } => {
@@ -220,6 +229,21 @@ async fn join(app: &App, name: &str) -> Result<(), ClientError> {
 async fn leave(app: &App, name: &str) -> Result<(), ClientError> {
     app.client()?.leave(name).await?;
     app.output.done(&json!({"channel": name, "member": false}), &format!("left #{name}"))
+}
+
+async fn make_private(app: &App, name: &str, yes: bool) -> Result<(), ClientError> {
+    let client = app.client()?;
+    if !yes && !app.no_input && io::stdin().is_terminal() {
+        app.output.note(&format!(
+            "Only its members will see #{name}, and bots whose manager is not a member will leave it. It cannot \
+             be made public again."
+        ));
+        if !confirm_name(name, '#')? {
+            return Err(ClientError::usage("the name does not match; nothing was changed"));
+        }
+    }
+    let channel = client.make_channel_private(name).await?;
+    app.output.done(&channel, &text(&channel))
 }
 
 async fn delete(app: &App, name: &str, yes: bool) -> Result<(), ClientError> {

@@ -36,6 +36,7 @@ mod openapi;
 mod pagination;
 mod point_in_time;
 mod presence;
+mod privacy;
 mod proxies;
 mod reactions_threads_pins;
 mod read_access;

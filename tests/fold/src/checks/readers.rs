@@ -1,5 +1,6 @@
 //! A model of who may read each conversation. It follows the accepted commands. It asks the state to turn names into
-//! ids, and for the public channels that a guest had as a member or got from an import.
+//! ids, for the public channels that a guest had as a member or got from an import, and for the members of a channel
+//! that becomes private.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -207,6 +208,9 @@ impl Readers {
                 self.deleted
                     .insert(pending.map_or_else(|| state.applied(), |it| it.id), conversation);
             }
+            (Action::Team(TeamAction::MakePrivate { channel }), _) => {
+                self.make_private(state, channel_of(channel).expect("its owner is a member"));
+            }
             (Action::Team(TeamAction::Undo { id, .. }), _) => {
                 self.deleted.remove(id);
             }
@@ -216,6 +220,21 @@ impl Readers {
             }
             _ => {}
         }
+    }
+
+    /// Only the members remain as readers, without the bots whose manager is not among them.
+    fn make_private(&mut self, state: &State, id: ConversationId) {
+        if !self.public.remove(&id) {
+            return;
+        }
+        let has_manager = |account: &AccountId| {
+            let manager = state.account(*account).and_then(|it| it.manager);
+            manager.is_none_or(|name| {
+                state.undeleted_account(&name).is_some_and(|it| state.is_member(it, id))
+            })
+        };
+        self.members.retain(|(_, of)| *of != id);
+        self.members.extend(state.member_ids(id).filter(has_manager).map(|it| (it, id)));
     }
 
     /// A continued conversation keeps its readers, and gains only accounts that this import has created.

@@ -80,6 +80,7 @@ recipes!(ACTIONS: TeamAction, |d|
     8 => Set(d.variant(SETTINGS)),
     1 => RevokeReset { user: d.user() },
     3 => DeleteChannel { channel: d.channel() },
+    2 => MakePrivate { channel: d.channel() },
     6 => Undo { id: d.pending_action(), name: d.one_in(3).then(|| d.name()) },
     1 => Discard { id: d.pending_action(), password_generation: d.generation() },
     1 => SetTeamName { name: d.text(TEAM_NAME_BYTES_MAX) },

@@ -71,7 +71,7 @@ pub(crate) struct AuditEntry {
     /// `resume_webhook`, `set_command`, `remove_command`, `remove_second_factor`, `push`, `push_text`,
     /// `require_second_factor`, `password_login`, `sso_signup`, `import_begun`, `import_resumed`, `import_finished`,
     /// `import_abandoned`, `claim_links_issued`, `exported`, `drop_secrets`, `undo_within`, `undo`, `discard`,
-    /// `guest_end`, `sso_refused`, `email`, `email_text`, `link_previews` or `call_url`.
+    /// `guest_end`, `sso_refused`, `email`, `email_text`, `link_previews`, `call_url` or `make_private`.
     act: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
@@ -181,6 +181,7 @@ impl AuditEntry {
             AuditAction::ResetRevoked { .. } => Self { act: "revoke_reset", ..self },
             AuditAction::ChannelDeleted { .. } => Self { act: "delete_channel", ..self },
             AuditAction::CallUrlSet => Self { act: "call_url", ..self },
+            AuditAction::MadePrivate { .. } => Self { act: "make_private", ..self },
             AuditAction::GuestInviteMade { invite } => {
                 Self { role: Some("guest"), ..self.with_invite("invite", invite) }
             }

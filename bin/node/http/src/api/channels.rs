@@ -77,6 +77,17 @@ super::table! {
         responses((status = 204, description = "The channel was deleted and its name can be reused")),
     }
 
+    /// Make a public channel private, permanently.
+    ///
+    /// Only an owner who is a member may. Bots whose manager is not a member leave. A default channel is refused with
+    /// `default_channel`, and one with a pending action with `undo_pending`. Succeeds if the channel is already private.
+    /// Requires feature level 17.
+    post "/v1/channels/{name}/private" => make_private {
+        tag = "channel",
+        params(("name" = schema::Name, Path)),
+        responses((status = 200, description = "The channel", body = Channel)),
+    }
+
     /// Join a channel.
     ///
     /// Members can read the whole history. Joining a channel you are already in succeeds.
@@ -223,6 +234,15 @@ async fn delete_channel(
 ) -> Result<StatusCode, ApiError> {
     call.delete_channel(caller, key.id, &name).await?;
     Ok(StatusCode::NO_CONTENT)
+}
+
+async fn make_private(
+    call: RequestContext,
+    caller: Caller,
+    key: Key,
+    Segment(name): Segment,
+) -> Result<Json<Channel>, ApiError> {
+    Ok(Json(call.make_private(caller, key.id, &name).await?.into()))
 }
 
 async fn remove_member(

@@ -61,7 +61,7 @@ struct Notice {
     time: String,
     /// The user who made the change.
     by: String,
-    /// `joined`, `left`, `added`, `removed`, `renamed`, `title`, `topic`, `archived` or `unarchived`.
+    /// `joined`, `left`, `added`, `removed`, `renamed`, `title`, `topic`, `archived`, `unarchived` or `private`.
     change: &'static str,
     /// The user who was added or removed; otherwise absent.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -96,6 +96,7 @@ impl From<NoticeView> for Notice {
             NoticeKind::Renamed(name) => ("renamed", Some(name)),
             NoticeKind::Title => ("title", None),
             NoticeKind::Topic => ("topic", None),
+            NoticeKind::Private => ("private", None),
             NoticeKind::Archived(true) => ("archived", None),
             NoticeKind::Archived(false) => ("unarchived", None),
         };

@@ -1,6 +1,6 @@
 //! Guests: the routes that refuse them, their invites, and what open connections notice of a change.
 
-mod non_interference;
+pub(super) mod non_interference;
 
 use reqwest::Method;
 use serde_json::{Value, json};

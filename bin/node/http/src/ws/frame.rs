@@ -168,7 +168,8 @@ pub(super) enum ServerFrame {
     /// A channel was created or updated.
     Channel { cursor: String, channel: Channel },
     /// A channel was deleted with its messages and files. Its members first receive a `member` frame with the same
-    /// cursor, which reports that they left.
+    /// cursor, which reports that they left. Non-members who are connected also receive it when a channel is made
+    /// private.
     #[serde(rename = "channel_deleted")]
     ChannelDeleted {
         cursor: String,

@@ -210,6 +210,22 @@ impl RequestContext {
         self.execute_team_action(caller, request, action).await.map(drop)
     }
 
+    /// Makes a public channel private, permanently. Idempotent.
+    ///
+    /// # Errors
+    /// The caller is not an owner who is a member, or it is a default channel, or has a pending action or import.
+    pub async fn make_private(
+        &self,
+        caller: Caller,
+        request: RequestId,
+        channel: &str,
+    ) -> Result<ChannelView, ServiceError> {
+        let channel = lookup_channel_name(channel)?;
+        let action = TeamAction::MakePrivate { channel: channel.clone() };
+        self.execute_team_action(caller, request, action).await?;
+        self.channel(caller, &channel)
+    }
+
     /// Adds a user to a channel.
     ///
     /// # Errors

@@ -55,6 +55,8 @@ pub struct Subscription {
     context: RequestContext,
     caller: Caller,
     subscriber: Subscriber,
+    /// The index at which the subscription was opened.
+    opened: u64,
     /// Events up to this index were handed to the gateway.
     dispatched: u64,
     /// Events up to this index were written to the client or are not visible to it.
@@ -126,6 +128,7 @@ impl RequestContext {
             context: self.clone(),
             caller,
             subscriber,
+            opened: now,
             dispatched: cursor,
             cursor,
             has_unwritten: false,
@@ -222,7 +225,7 @@ impl Subscription {
             events
                 .iter()
                 .filter(is_needed)
-                .map(|it| (it, resolve_event(state, reader, it, &cached)))
+                .map(|it| (it, resolve_event(state, reader, self.opened, it, &cached)))
                 .collect()
         })?;
         let mut deliveries = Vec::with_capacity(resolved.len());
@@ -310,10 +313,14 @@ enum Resolved<T> {
 fn resolve_event<T>(
     state: &State,
     reader: AccountId,
+    opened: u64,
     buffered: &BufferedEvent,
     cached: &impl Fn(u64) -> Option<T>,
 ) -> Resolved<T> {
-    if !state.sees(reader, &buffered.event) {
+    // A non-member who connects after a channel has become private must not learn its name from an old cursor.
+    let is_too_late = matches!(buffered.event, Event::MadePrivate { index, conversation }
+        if index <= opened && !state.reads(reader, conversation));
+    if is_too_late || !state.sees(reader, &buffered.event) {
         return Resolved::Ready(Delivery::Hidden);
     }
     let meta = buffered.event.message().and_then(|(id, seq)| state.message_at(reader, id, seq));
@@ -374,6 +381,7 @@ fn is_same_for_all(
         | Event::Saved { .. }
         | Event::Scheduled { .. }
         | Event::Closed { .. }
+        | Event::MadePrivate { .. }
         | Event::Emoji { .. }
         | Event::Thread { .. }
         | Event::ReadAll { .. }

@@ -138,8 +138,12 @@ impl Team {
         self.post_with_file("eve", "#project", "word for @gus").await;
         self.write("eve", "POST /v1/channels/project/leave", Value::Null).await;
         let former = self.post_with_file(&gus, "#former", "word").await;
-        self.write("hal", &format!("PUT /v1/messages/{former}/reactions/%F0%9F%91%8D"), Value::Null)
-            .await;
+        self.write(
+            "hal",
+            &format!("PUT /v1/messages/{former}/reactions/%F0%9F%91%8D"),
+            Value::Null,
+        )
+        .await;
         for action in ["saved", "follow"] {
             self.write(&gus, &format!("PUT /v1/messages/{former}/{action}"), Value::Null).await;
         }
@@ -217,6 +221,7 @@ impl Team {
         )))
         .await;
         self.write(ann, "PATCH /v1/channels/former", json!({"name": "secret-renamed"})).await;
+        self.write(ann, "POST /v1/channels/secret-renamed/private", Value::Null).await;
         self.write(ann, "POST /v1/channels", json!({"name": "secret-deleted"})).await;
         self.write(ann, "DELETE /v1/channels/secret-deleted", Value::Null).await;
         self.node
@@ -375,7 +380,7 @@ impl Team {
     }
 }
 
-fn tomorrow() -> String {
+pub(in crate::tests) fn tomorrow() -> String {
     // The same in both teams.
     static TIME: std::sync::LazyLock<jiff::Timestamp> =
         std::sync::LazyLock::new(|| jiff::Timestamp::now() + jiff::SignedDuration::from_hours(24));
@@ -461,7 +466,7 @@ fn requests(
 }
 
 /// Blanks times and the values that are random in each team.
-fn normalized(value: Value) -> Value {
+pub(in crate::tests) fn normalized(value: Value) -> Value {
     match value {
         Value::String(text) if text.parse::<jiff::Timestamp>().is_ok() => Value::Null,
         Value::Array(items) => items.into_iter().map(normalized).collect(),
@@ -480,7 +485,7 @@ fn normalized(value: Value) -> Value {
 }
 
 /// The names and contents of an export's files, without digits, which hold its times.
-fn unzipped(mut zip: zip::ZipArchive<impl Read + std::io::Seek>) -> String {
+pub(in crate::tests) fn unzipped(mut zip: zip::ZipArchive<impl Read + std::io::Seek>) -> String {
     let mut bytes = Vec::new();
     for number in 0..zip.len() {
         let mut file = zip.by_index(number).unwrap();

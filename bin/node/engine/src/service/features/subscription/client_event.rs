@@ -61,7 +61,7 @@ pub enum ClientEvent {
     },
     /// A channel was created or changed.
     Channel(ChannelView),
-    /// A channel was deleted with its messages and files.
+    /// A channel was deleted with its messages and files, or was made private without the reader.
     ChannelDeleted {
         /// `#channel`. A new channel may take the name.
         conversation: String,
@@ -184,13 +184,10 @@ pub(super) fn client_event(
             user: state.name(account)?,
             change,
         }),
-        Event::ChannelDeleted { conversation: id, .. } => Some(ClientEvent::ChannelDeleted {
-            conversation: channel_label_from_command(buffered)?,
-            id,
-        }),
-        Event::Channel { conversation, .. } => {
-            let label = state.label(reader, conversation)?;
-            state.channel(reader, label.strip_prefix('#')?).ok().map(ClientEvent::Channel)
+        Event::ChannelDeleted { conversation, .. } => channel_deleted(conversation, buffered),
+        Event::Channel { conversation, .. } => channel(state, reader, conversation),
+        Event::MadePrivate { conversation: id, .. } => {
+            channel(state, reader, id).or_else(|| channel_deleted(id, buffered))
         }
         Event::AccountChanged { account, .. } => {
             state.account_for(reader, account).map(ClientEvent::AccountChanged)
@@ -209,6 +206,16 @@ pub(super) fn client_event(
         Event::Emoji { .. } => emoji(state, reader, buffered),
         Event::Preference { .. } | Event::Saved { .. } => private_event(buffered),
     }
+}
+
+/// The channel as it is now, if the reader can see it.
+fn channel(state: &State, reader: AccountId, id: ConversationId) -> Option<ClientEvent> {
+    let label = state.label(reader, id)?;
+    state.channel(reader, label.strip_prefix('#')?).ok().map(ClientEvent::Channel)
+}
+
+fn channel_deleted(id: ConversationId, buffered: &BufferedEvent) -> Option<ClientEvent> {
+    Some(ClientEvent::ChannelDeleted { conversation: channel_label_from_command(buffered)?, id })
 }
 
 /// The `#channel` that the reader has lost, as it was called then.
@@ -230,14 +237,16 @@ fn lost_label(
     channel_label_from_command(buffered)
 }
 
-/// The `#channel` that the event's command leaves or deletes. The state no longer has the name of a deleted channel.
+/// The `#channel` that the event's command leaves, deletes or makes private, as it was called then.
 fn channel_label_from_command(buffered: &BufferedEvent) -> Option<String> {
     let command = buffered.command();
     let (
         _,
         Action::Leave { channel }
         | Action::Team(
-            TeamAction::RemoveMember { channel, .. } | TeamAction::DeleteChannel { channel },
+            TeamAction::RemoveMember { channel, .. }
+            | TeamAction::DeleteChannel { channel }
+            | TeamAction::MakePrivate { channel },
         ),
     ) = command.body().action()?
     else {
