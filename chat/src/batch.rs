@@ -184,7 +184,7 @@ impl State {
                 self.check_preferences(by, &changes)?;
             }
             (Some(Object::Profile), [_, Part::Team(TeamAction::SetAbout(about))]) => {
-                about.is_valid().then_some(()).ok_or(Rejection::ProfileInvalid)?;
+                self.check_about(about)?;
             }
             (
                 _,

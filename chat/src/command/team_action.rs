@@ -245,7 +245,7 @@ impl TeamAction {
             Self::SetGuestEnd { .. } => Class(LEVEL_15, RESERVE),
             Self::RemoveFromHiddenChannel { .. } => Class(LEVEL_16, RESERVE),
             Self::SetCallUrl(_) => Class(LEVEL_16, ERASES),
-            Self::SetAbout(_) => Class(LEVEL_16, TOKEN | GUEST | ERASES),
+            Self::SetAbout(change) => Class(change.level(), TOKEN | GUEST | ERASES),
             Self::RemovePreviews(_) => Class(LEVEL_16, TOKEN | GUEST | RESERVE),
             Self::MakePrivate { .. } => Class(LEVEL_17, RESERVE),
         }

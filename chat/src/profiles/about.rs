@@ -8,14 +8,16 @@ use crate::{
     apply::{Entry, ExecResult},
     checkpoint::section::{Section, all, item},
     id::AccountId,
-    limits,
+    limits::{self, LEVEL_16, LEVEL_17},
     outcome::{CommandResponse, Event},
     rejection::Rejection,
     state::State,
 };
 
-/// The length of a job title, and of a time zone's name.
+/// The size of a time zone's name, and below [`LEVEL_17`] of a job title.
 pub const ABOUT_BYTES_MAX: usize = 100;
+/// The length of a job title.
+pub const JOB_TITLE_CHARS_MAX: usize = 100;
 
 /// The details of a profile. An empty text is not set.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
@@ -36,25 +38,43 @@ pub struct SetAbout {
 }
 
 impl SetAbout {
-    /// Whether each text is one line within the limit.
+    /// Whether each text is one line within its limit at the newest feature level.
     #[must_use]
     pub fn is_valid(&self) -> bool {
-        self.job_title.iter().chain(&self.time_zone).all(|it| is_line(it))
+        self.job_title.as_deref().is_none_or(is_job_title)
+            && self.time_zone.as_deref().is_none_or(is_time_zone)
+    }
+
+    /// The lowest feature level at which it can be valid.
+    pub(crate) const fn level(&self) -> u16 {
+        match &self.job_title {
+            Some(title) if title.len() > ABOUT_BYTES_MAX => LEVEL_17,
+            Some(_) | None => LEVEL_16,
+        }
     }
 }
 
-fn is_line(text: &str) -> bool {
+fn is_job_title(text: &str) -> bool {
+    text.chars().count() <= JOB_TITLE_CHARS_MAX && limits::line(text, usize::MAX).is_ok()
+}
+
+fn is_time_zone(text: &str) -> bool {
     limits::line(text, ABOUT_BYTES_MAX).is_ok()
 }
 
 impl State {
+    pub(crate) fn check_about(&self, change: &SetAbout) -> Result<(), Rejection> {
+        let is_valid = change.is_valid() && change.level() <= self.level.max(LEVEL_16);
+        is_valid.then_some(()).ok_or(Rejection::ProfileInvalid)
+    }
+
     pub(crate) fn set_about(
         &mut self,
         entry: Entry,
         account: AccountId,
         change: &SetAbout,
     ) -> ExecResult {
-        change.is_valid().then_some(()).ok_or(Rejection::ProfileInvalid)?;
+        self.check_about(change)?;
         let before = self.about(account);
         let about = About {
             job_title: change.job_title.as_ref().unwrap_or(&before.job_title).clone(),
@@ -87,7 +107,10 @@ pub(crate) const ABOUTS: Section = Section {
         for (&account, about) in state.abouts.iter() {
             let mut require = policy.about(account);
             require("deleted_account", state.is_undeleted(account));
-            require("invalid_text", is_line(&about.job_title) && is_line(&about.time_zone));
+            require(
+                "invalid_text",
+                is_job_title(&about.job_title) && is_time_zone(&about.time_zone),
+            );
         }
     },
 };

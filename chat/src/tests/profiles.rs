@@ -4,8 +4,13 @@ use std::{format, string::String, vec::Vec};
 
 use crate::{
     Action, CommandResponse, Rejection, SetProfile, Status, TeamAction,
-    limits::{DAY_US, DISPLAY_NAME_BYTES_MAX, LEVEL_4, PREFERENCES_MAX, SESSION_LIFETIME_US},
+    limits::{
+        DAY_US, DISPLAY_NAME_BYTES_MAX, LEVEL_4, LEVEL_16, LEVEL_17, PREFERENCES_MAX,
+        SESSION_LIFETIME_US,
+    },
+    profiles::about::{ABOUT_BYTES_MAX, JOB_TITLE_CHARS_MAX, SetAbout},
     tests::{
+        access_kit::{assert_round_trip, raise},
         checkpoint::{read, written},
         kit::World,
         team::team,
@@ -123,4 +128,20 @@ fn messages_to_oneself_need_the_team_level() {
     world.act("mia", leave).outcome.unwrap();
     assert_eq!(world.send("max", "@mia", "x"), Err(Rejection::AccountDeleted));
     assert_eq!(read(&written(&world.state), 99).unwrap().at_level(LEVEL_4), world.state);
+}
+
+#[test]
+fn a_job_title_counts_characters_from_level_17() {
+    let about = |title: String| {
+        Action::Team(TeamAction::SetAbout(SetAbout { job_title: Some(title), time_zone: None }))
+    };
+    let mut world = team();
+    for (level, longest) in [(LEVEL_16, ABOUT_BYTES_MAX / 4), (LEVEL_17, JOB_TITLE_CHARS_MAX)] {
+        raise(&mut world.state, level);
+        let too_long = world.act("mia", about("\u{1f680}".repeat(longest + 1)));
+        assert_eq!(too_long.outcome, Err(Rejection::ProfileInvalid), "level {level}");
+        world.act("mia", about("\u{1f680}".repeat(longest))).outcome.unwrap();
+        assert_eq!(world.log.last().unwrap().level(), level);
+        assert_round_trip(&world.state);
+    }
 }

@@ -11,7 +11,7 @@ use chat::{
     link_previews::PreviewScope,
     mentions::HERE,
     notifications::{KEYWORD_BYTES_MAX, KEYWORDS_MAX},
-    profiles::about::{ABOUT_BYTES_MAX, SetAbout},
+    profiles::about::{ABOUT_BYTES_MAX, JOB_TITLE_CHARS_MAX, SetAbout},
     user_groups::{USER_GROUP_MEMBERS_MAX, UserGroupAction},
 };
 
@@ -42,7 +42,10 @@ recipes!(ACTIONS: TeamAction, |d|
     1 => RevokeInvite { invite: d.invite() },
     1 => SetCallUrl(d.one_of(["", "https://meet.test/{room}", "https://meet.test/{room}?a", "{room}"]).into()),
     1 => SetAbout(SetAbout {
-        job_title: d.maybe(|d| d.text(ABOUT_BYTES_MAX)),
+        job_title: d.maybe(|d| {
+            let bytes = d.one_of([ABOUT_BYTES_MAX, 2 * JOB_TITLE_CHARS_MAX]);
+            d.text(bytes)
+        }),
         time_zone: d.maybe(|d| d.text(ABOUT_BYTES_MAX)),
     }),
     1 => RemovePreviews(d.message()),

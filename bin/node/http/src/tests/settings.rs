@@ -118,7 +118,7 @@ async fn the_url_for_calls_and_profile_details_are_validated_and_shown() {
     patch(ann, "/v1/admin/settings", json!({"call_url": longest})).await;
     assert_eq!(node.get("/v1/me", bob).await.json["call_url"], longest);
 
-    let title = "x".repeat(chat::profiles::about::ABOUT_BYTES_MAX);
+    let title = "x".repeat(chat::profiles::about::JOB_TITLE_CHARS_MAX);
     for (key, value) in
         [("job_title", "a\nb"), ("job_title", &format!("{title}x")), ("time_zone", "Mars/Base")]
     {
@@ -133,6 +133,31 @@ async fn the_url_for_calls_and_profile_details_are_validated_and_shown() {
         json!([person["job_title"], person["time_zone"], person["status"]]),
         json!([title, "UTC", null])
     );
+}
+
+#[tokio::test]
+async fn a_job_title_counts_characters_and_each_profile_error_names_only_its_field() {
+    let node = Node::at_newest_level();
+    let bob = node.register("bob").await;
+    let title = "\u{436}".repeat(chat::profiles::about::JOB_TITLE_CHARS_MAX);
+    let me = node.write(&bob, "PATCH /v1/me", json!({"job_title": title})).await;
+    assert_eq!(me["job_title"], title);
+    for (body, message, hint) in [
+        (
+            json!({"time_zone": "Berlin"}),
+            "the time zone is unknown",
+            "use a name such as Europe/Berlin",
+        ),
+        (
+            json!({"job_title": title + "x"}),
+            "a job title must be one line of at most 100 characters",
+            "make it shorter",
+        ),
+    ] {
+        let error = json!({"code": "profile_invalid", "message": message, "hint": hint});
+        let response = node.call(Method::PATCH, "/v1/me", Some(&bob), Some(body)).await;
+        assert_eq!((response.status.as_u16(), &response.json["error"]), (422, &error));
+    }
 }
 
 #[tokio::test]

@@ -3,7 +3,7 @@
 use chat::{
     Rejection, RequestId, SetProfile, Status, TeamAction,
     batch::Part,
-    profiles::about::{ABOUT_BYTES_MAX, SetAbout},
+    profiles::about::{JOB_TITLE_CHARS_MAX, SetAbout},
 };
 
 use crate::{
@@ -38,14 +38,17 @@ impl RequestContext {
     }
 }
 
+/// The rejection's own message is about display names and statuses, so only its code is used.
 fn check_about(about: &SetAbout) -> Result<(), ServiceError> {
-    let problem =
+    let (message, hint) =
         if about.time_zone.as_deref().is_some_and(|it| !it.is_empty() && !is_known_zone(it)) {
-            "the time zone is unknown: use a name such as Europe/Berlin".to_owned()
+            ("the time zone is unknown".to_owned(), "use a name such as Europe/Berlin")
         } else if about.is_valid() {
             return Ok(());
         } else {
-            format!("a job title is one line of at most {ABOUT_BYTES_MAX} bytes")
+            let limit =
+                format!("a job title must be one line of at most {JOB_TITLE_CHARS_MAX} characters");
+            (limit, "make it shorter")
         };
-    Err(ServiceError::from(Rejection::ProfileInvalid).with_detail(Some(problem)))
+    Err(ServiceError { message, hint: hint.to_owned(), ..Rejection::ProfileInvalid.into() })
 }
