@@ -97,6 +97,7 @@ pub struct Follow {
     /// Whether it has ever connected. From then on it reconnects indefinitely.
     has_connected: bool,
     pinged: bool,
+    wants_status: bool,
 }
 
 impl Client {
@@ -109,11 +110,18 @@ impl Client {
             socket: None,
             has_connected: false,
             pinged: false,
+            wants_status: false,
         }
     }
 }
 
 impl Follow {
+    /// Also requests an [`EventKind::Cluster`] event whenever the cluster status changes, from the next connection on.
+    #[must_use]
+    pub fn with_cluster_status(self) -> Self {
+        Self { wants_status: true, ..self }
+    }
+
     /// The cursor from which a later subscription can resume.
     #[must_use]
     pub fn cursor(&self) -> Option<u64> {
@@ -134,14 +142,26 @@ impl Follow {
     /// timeout. Later reconnects never time out.
     pub async fn next(&mut self) -> Result<Event, ClientError> {
         loop {
-            let Some(socket) = &mut self.socket else {
-                return self.connect().await;
-            };
+            if let Some(event) = self.next_or_disconnect().await? {
+                return Ok(event);
+            }
+        }
+    }
+
+    /// Like [`next`](Self::next), but returns `None` when the connection is lost. The next call reconnects.
+    ///
+    /// # Errors
+    /// As [`next`](Self::next).
+    pub async fn next_or_disconnect(&mut self) -> Result<Option<Event>, ClientError> {
+        if self.socket.is_none() {
+            return self.connect().await.map(Some);
+        }
+        while let Some(socket) = &mut self.socket {
             match timeout(socket.idle_timeout(), socket.next_or_keepalive()).await {
                 Ok(Ok(Some(event))) => {
                     self.pinged = false;
                     if self.advance_cursor(&event) {
-                        return Ok(event);
+                        return Ok(Some(event));
                     }
                 }
                 Ok(Ok(None)) => self.pinged = false,
@@ -156,6 +176,7 @@ impl Follow {
                 }
             }
         }
+        Ok(None)
     }
 
     /// Advances the cursor. Returns false for an event that was already delivered.
@@ -184,7 +205,9 @@ impl Follow {
         let mut reasons = Failures::default();
         for round in 0_u32.. {
             for at in self.client.inner.endpoints.order() {
-                match Socket::open(&self.client, at, self.cursor).await {
+                match Socket::open_with_status(&self.client, at, self.cursor, self.wants_status)
+                    .await
+                {
                     Ok(socket) => {
                         self.client.inner.endpoints.prefer(at);
                         let ready = socket.ready.clone();

@@ -51,8 +51,18 @@ impl Socket {
         at: usize,
         after: Option<u64>,
     ) -> Result<Self, SocketError> {
+        Self::open_with_status(client, at, after, false).await
+    }
+
+    /// Like [`Self::open`]. With `wants_status`, the node also sends the cluster status and heartbeats.
+    pub(crate) async fn open_with_status(
+        client: &Client,
+        at: usize,
+        after: Option<u64>,
+        wants_status: bool,
+    ) -> Result<Self, SocketError> {
         let deadline = Instant::now() + client.inner.timeout.max(OPEN_TIMEOUT);
-        let handshake = Box::pin(Self::handshake(client, at, after));
+        let handshake = Box::pin(Self::handshake(client, at, after, wants_status));
         let opened = client.unless_overdue(sleep(OPEN_TIMEOUT), deadline, handshake).await;
         opened.map_err(SocketError::Down).flatten().inspect_err(|_| {
             client.inner.switch_address(at);
@@ -68,6 +78,7 @@ impl Socket {
         client: &Client,
         at: usize,
         after: Option<u64>,
+        wants_status: bool,
     ) -> Result<Self, SocketError> {
         let (endpoint, started) = (client.inner.endpoints.get(at), Instant::now());
         let tcp = client.inner.resolver.connect(endpoint.host(), endpoint.port()).await;
@@ -100,6 +111,9 @@ impl Socket {
         let mut hello = serde_json::json!({"type": "hello", "token": client.token()});
         if let Some(after) = after {
             hello["after"] = after.to_string().into();
+        }
+        if wants_status {
+            hello["cluster"] = true.into();
         }
         socket.feed(hello.to_string()).await?;
         socket.flush().await?;
