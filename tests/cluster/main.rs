@@ -45,6 +45,7 @@
 //! - `slow_links`: load and failures with delay and loss between the nodes
 //! - `startup`: a fresh single node serves at once, and warns if its system is not Linux
 //! - `team`: invites, roles and suspensions during upgrades and failures
+//! - `terminal_chat`: `chatctl chat` in a pseudo-terminal sends each line once, also through a failover
 //! - `upgrade`: a rolling upgrade
 //! - `uploads`: `chatctl` uploads exactly what it reads
 //! - `wal_tools`: `node wal inspect`, `verify` and `repair`
@@ -103,6 +104,7 @@ mod slow_links;
 mod sso;
 mod startup;
 mod team;
+mod terminal_chat;
 mod undo;
 mod upgrade;
 #[cfg(target_os = "linux")]

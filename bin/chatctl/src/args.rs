@@ -23,6 +23,7 @@ Examples:
  chatctl register alice
  chatctl send @bob 'hello'
  chatctl send '#general' 'quote the # in a shell'
+ chatctl chat @bob
  chatctl follow
  HOLDFAST_PROFILE=bob chatctl login bob      # log in as a second user
 

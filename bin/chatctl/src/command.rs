@@ -9,6 +9,7 @@ mod backup;
 mod bench;
 mod bots;
 mod channel;
+mod chat;
 mod closed_dms;
 mod cluster;
 pub(crate) mod docs;
@@ -80,6 +81,8 @@ pub(crate) enum Command {
     /// Show whether users are online, away or offline
     #[command(after_help = "Example:\n  chatctl presence bob carol")]
     Presence(presence::PresenceArgs),
+    /// Chat interactively: read and write in one terminal
+    Chat(chat::ChatArgs),
     /// Send a message
     #[command(after_help = send::HELP)]
     Send(send::SendArgs),
@@ -267,6 +270,7 @@ pub(crate) async fn run(app: &mut App, command: Command) -> Result<(), ClientErr
         Command::Passwd(args) => passwords::passwd(app, &args).await,
         Command::Users(args) => users::list(app, args).await,
         Command::Presence(args) => presence::show(app, args).await,
+        Command::Chat(args) => Box::pin(chat::run(app, args)).await,
         Command::Send(args) => send::send(app, args).await,
         Command::Read(args) => read::read(app, args).await,
         Command::Follow(args) => follow::follow(app, args).await,

@@ -104,6 +104,17 @@ views! {
     }
     ConversationFields of "Conversation" { id: Option<String>, people: Option<Vec<String>>, }
     ReactionFields of "ServerFrame" { id: String, conversation: String, emoji: String, given: bool, }
+    FrameFields of "ServerFrame" {
+        conversation: String,
+        seq: u64,
+        change: String,
+        channel: Option<crate::Channel>,
+        person: Option<crate::User>,
+        node: Option<u64>,
+        leader: Option<u64>,
+        key: String,
+        value: String,
+    }
     ScheduledFields of "ScheduledItem" {
         every: Option<String>,
         message: Option<String>,

@@ -19,6 +19,7 @@ mod reauthentication;
 mod run;
 mod session;
 mod sink;
+mod wrap;
 
 pub use holdfast_client::*;
 pub use run::main;

@@ -141,17 +141,18 @@ impl Output {
         account_name(&message.author, message.bot) + guest_mark(self.guests.wrote(message))
     }
 
-    pub(crate) fn message_text(&self, message: &Message) -> String {
-        let conversation = visible_line(&message.conversation);
-        let mut author = self.bold(&self.author(message));
-        // One imported bot may have relayed the words of several people.
-        if let Some(sender) = message
-            .author_name
-            .as_ref()
-            .filter(|it| message.bot && message.imported && **it != message.author)
-        {
-            author = format!("{author} as {}", visible_line(sender));
+    /// The author in bold. One imported bot may have relayed the words of several people, so it names the sender too.
+    pub(crate) fn byline(&self, message: &Message) -> String {
+        let author = self.bold(&self.author(message));
+        let is_relayed = |it: &&String| message.bot && message.imported && **it != message.author;
+        match message.author_name.as_ref().filter(is_relayed) {
+            Some(sender) => format!("{author} as {}", visible_line(sender)),
+            None => author,
         }
+    }
+
+    pub(crate) fn message_text(&self, message: &Message) -> String {
+        let (conversation, author) = (visible_line(&message.conversation), self.byline(message));
         let time = self.time(&message.time);
         // The mark precedes the body, so that a body cannot spoof it.
         let imported = if message.imported { " (imported)" } else { "" };
@@ -181,7 +182,7 @@ impl Output {
         self.format_time(rfc3339, "%a %F %T %:z")
     }
 
-    fn format_time(&self, rfc3339: &str, format: &str) -> String {
+    pub(crate) fn format_time(&self, rfc3339: &str, format: &str) -> String {
         match rfc3339.parse::<Timestamp>() {
             Ok(time) => time.to_zoned(self.zone.clone()).strftime(format).to_string(),
             Err(_invalid) => visible_line(rfc3339),
@@ -226,7 +227,7 @@ pub(crate) const fn guest_mark(is_guest: bool) -> &'static str {
 }
 
 /// Formats a message's reactions, attachments, thread and pin.
-fn notes(message: &Message) -> String {
+pub(crate) fn notes(message: &Message) -> String {
     let reactions = message.reactions.iter();
     let mut notes: String = reactions
         .map(|(emoji, users)| format!(" [{} {}]", visible_line(emoji), users.len()))

@@ -3,7 +3,10 @@
 use clap::Command;
 
 const GROUPS: [(&str, &str); 8] = [
-    ("Chat", "send read follow inbox search mentions threads thread mark unread remind scheduled"),
+    (
+        "Chat",
+        "chat send read follow inbox search mentions threads thread mark unread remind scheduled",
+    ),
     ("Message", "edit delete react reactions pin pins save saved file previews"),
     ("Channel and people", "channels channel group close users presence usergroups"),
     ("Account", "register login logout whoami passwd reset-password account"),

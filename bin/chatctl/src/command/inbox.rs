@@ -59,10 +59,15 @@ pub(super) fn excerpt(app: &App, message: Option<&Message>) -> String {
     let Some(text) = message.text.as_deref() else {
         return format!("{author} (deleted)").trim_start().to_owned();
     };
+    format!("{author}: {}", short_text(text))
+}
+
+/// The escaped start of a message body, on one line.
+pub(super) fn short_text(text: &str) -> String {
     let mut short = visible(text).replace(['\n', '\t'], " ");
     if let Some((end, _)) = short.char_indices().nth(EXCERPT_CHARS_MAX) {
         short.truncate(end);
         short.push_str("...");
     }
-    format!("{author}: {short}")
+    short
 }

@@ -11,6 +11,7 @@ use chat::normalize;
 use clap::Args;
 use uuid::Uuid;
 
+pub(super) use self::lines::send_lines;
 use super::{files, group_dm::Recipients, scheduled};
 use crate::{
     ClientError, Outgoing,
@@ -64,7 +65,7 @@ pub(crate) struct SendArgs {
 
 pub(super) async fn send(app: &App, args: SendArgs) -> Result<(), ClientError> {
     if args.lines {
-        return lines::send_lines(app, &args).await;
+        return send_lines(app, &args.to, args.request_id).await;
     }
     let client = app.client()?;
     let text = match args.text {

@@ -12,9 +12,12 @@ use std::{
 use chat::normalize;
 use indicatif::{ProgressBar, ProgressStyle};
 use tokio::sync::{mpsc, oneshot};
+use uuid::Uuid;
 
-use super::SendArgs;
-use crate::{ClientError, StreamLine, StreamStart, app::App, output::format_size};
+use crate::{
+    ClientError, StreamLine, StreamStart, app::App, command::group_dm::Recipients,
+    output::format_size,
+};
 
 /// Lines that are read ahead of the network.
 const LINES_AHEAD_MAX: usize = 256;
@@ -22,8 +25,13 @@ const LINES_AHEAD_MAX: usize = 256;
 const OUTPUT_QUEUE_MAX: usize = 256;
 const LINE_BYTES_MAX: usize = chat::limits::TEXT_BYTES_MAX;
 
-pub(super) async fn send_lines(app: &App, args: &SendArgs) -> Result<(), ClientError> {
-    let (client, to) = (app.client()?, &args.to.target(app).await?);
+/// Sends the lines of stdin. `resumed` is the id of an interrupted stream.
+pub(in crate::command) async fn send_lines(
+    app: &App,
+    to: &Recipients,
+    resumed: Option<Uuid>,
+) -> Result<(), ClientError> {
+    let (client, to) = (app.client()?, &to.target(app).await?);
     let (sender, lines) = mpsc::channel(LINES_AHEAD_MAX);
     let (signal_empty, input_is_empty) = oneshot::channel();
     let failure = Arc::new(Mutex::new(None));
@@ -48,9 +56,9 @@ pub(super) async fn send_lines(app: &App, args: &SendArgs) -> Result<(), ClientE
             app.output.note(&format!("0 messages sent to {to}: the input is empty"));
             return input_error().map_or(Ok(()), Err);
         }
-        id = async { match args.request_id { Some(id) => id, None => client.synced_request_id().await } } => id,
+        id = async { match resumed { Some(id) => id, None => client.synced_request_id().await } } => id,
     };
-    if args.request_id.is_none() {
+    if resumed.is_none() {
         app.output.note(&format!(
             "sending with the id {id}; if interrupted, pass it as --request-id to resume"
         ));
@@ -62,7 +70,7 @@ pub(super) async fn send_lines(app: &App, args: &SendArgs) -> Result<(), ClientE
         let (output, progress) = (app.output.clone(), progress.clone());
         thread::spawn(move || report::write(&output, &progress, acknowledged))
     };
-    let start = args.request_id.map_or(StreamStart::New(id), StreamStart::Resume);
+    let start = resumed.map_or(StreamStart::New(id), StreamStart::Resume);
     let end = client.stream_lines(to, start, lines, ack_sender).await;
     let written = writer.join().unwrap_or_default();
     progress.finish_and_clear();

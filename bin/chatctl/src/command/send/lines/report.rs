@@ -119,11 +119,12 @@ fn resume_command(words: impl IntoIterator<Item = OsString>, id: Uuid) -> String
             words.next();
         } else if !word.starts_with("--request-id=") {
             typed.push(quoted(&word));
-            if word == "--lines" {
-                typed.push(format!("--request-id {id}"));
-            }
         }
     }
+    // `chat` has no `--lines`.
+    let find = |wanted| typed.iter().position(|word| word == wanted);
+    let at = find("--lines").map(|at| at + 1).or_else(|| find("--")).unwrap_or(typed.len());
+    typed.insert(at, format!("--request-id {id}"));
     typed.join(" ")
 }
 
@@ -155,5 +156,7 @@ mod tests {
         assert_eq!(again(&[&given[..], &["--ca", "it's"]].concat()), wanted);
         let given = ["chatctl", "send", "@bob", "--lines", "--request-id=x"];
         assert_eq!(again(&given), format!("chatctl send @bob --lines --request-id {id}"));
+        let given = ["chatctl", "chat", "@bob"];
+        assert_eq!(again(&given), format!("chatctl chat @bob --request-id {id}"));
     }
 }

@@ -1,0 +1,186 @@
+//! The response to events: messages and changes in the open conversation, announcements from others, and failovers.
+
+use super::{ChatState, Load};
+use crate::{
+    Channel, Event, EventKind, Message, Target,
+    command::inbox::short_text,
+    fields::{ChannelFields, ConversationFields, FrameFields, ReactionFields},
+    output::notes,
+};
+
+impl ChatState {
+    /// Only the prompt shows a lost connection, so that a failover takes one line.
+    pub(in crate::command::chat) const fn on_disconnect(&mut self) {
+        self.connection.is_lost = true;
+    }
+
+    pub(in crate::command::chat) fn on_reconnect(&mut self, node: &str) {
+        self.transcript.note(&self.connection.on_reconnect(node));
+    }
+
+    pub(in crate::command::chat) fn on_event(&mut self, event: &Event) {
+        let (frame, user) =
+            (FrameFields::from(&event.more), event.user.as_deref().unwrap_or_default());
+        match (event.kind, &event.message) {
+            (EventKind::Message, Some(message)) => self.on_message(message),
+            (EventKind::Edited, Some(message))
+                if self.is_in_view(&message.conversation, message.seq) =>
+            {
+                let (author, text) =
+                    (self.transcript.output.author(message), message.text.as_deref());
+                self.transcript.plain(&format!(
+                    "{author} edited {}: {}",
+                    message.id,
+                    text.unwrap_or_default()
+                ));
+            }
+            (EventKind::Deleted, Some(message))
+                if self.is_in_view(&message.conversation, message.seq) =>
+            {
+                self.transcript.plain(&format!("message {} was deleted", message.id));
+            }
+            (EventKind::Reaction, _) if self.is_in_view(&frame.conversation, frame.seq) => {
+                let ReactionFields { id, emoji, given, .. } = (&event.more).into();
+                let what = if given { "reacted to" } else { "removed a reaction from" };
+                self.transcript.note(&format!("{user} {what} {id}: {emoji}"));
+            }
+            (EventKind::Member, _) => {
+                self.on_member(&frame.conversation, user, frame.change == "joined")
+            }
+            (EventKind::Channel, _) => frame.channel.into_iter().for_each(|it| self.on_channel(it)),
+            (EventKind::Cluster, _) => {
+                let line = self.connection.on_status(frame.node, frame.leader);
+                line.into_iter().for_each(|line| self.transcript.note(&line));
+            }
+            (EventKind::Account, _) => self.names.remove('@', user),
+            (EventKind::Resync, _) => {
+                self.transcript
+                    .note("some edits and deletions may have been missed, but no new messages");
+                (self.directory_load, self.names_load) = (Load::Wanted, Load::Wanted);
+            }
+            (EventKind::Other, _) => {
+                self.directory.set_preference(&frame.key, &frame.value);
+                frame.person.into_iter().for_each(|it| self.names.add('@', &it.name));
+            }
+            _ => {}
+        }
+    }
+
+    fn is_open(&self, label: &str) -> bool {
+        self.open.as_ref().is_some_and(|it| it.is(label))
+    }
+
+    /// Whether a message is in the open conversation, and not newer than the last one shown.
+    pub(super) fn is_in_view(&self, label: &str, seq: u64) -> bool {
+        self.open.as_ref().is_some_and(|it| it.is(label) && seq < it.shown.end)
+    }
+
+    pub(super) fn on_message(&mut self, message: &Message) {
+        self.names.add('@', &message.author);
+        let Some(open) = self.open.as_mut().filter(|it| it.is(&message.conversation)) else {
+            return self.announce(message);
+        };
+        if !open.is_new(message) {
+            return;
+        }
+        if !open.append(message, message.author == self.me) {
+            self.transcript.notice("some messages before this one are not shown; /more shows them");
+        }
+        self.show(message);
+    }
+
+    pub(super) fn show(&mut self, message: &Message) {
+        let mentions_me = self.is_named(message) || self.mentions_everyone(message);
+        self.transcript.message(message, mentions_me);
+    }
+
+    fn is_named(&self, message: &Message) -> bool {
+        message.author != self.me && message.mentions.contains(&self.me)
+    }
+
+    fn mentions_everyone(&self, message: &Message) -> bool {
+        message.author != self.me
+            && !message.thread_only
+            && message.mentions.iter().any(|it| it == "all")
+    }
+
+    /// Announces a message in another conversation. A muted one is announced only for a mention by name.
+    fn announce(&mut self, message: &Message) {
+        let label = &message.conversation;
+        let (author, title) = (self.transcript.output.author(message), self.directory.title(label));
+        let is_muted = self.directory.is_muted(label);
+        let what = if message.author == self.me
+            || message.deleted
+            || (is_muted && !self.is_named(message))
+        {
+            return;
+        } else if label.starts_with('@') {
+            format!("DM from {author}")
+        } else if self.directory.is_direct(label) {
+            format!("DM from {author} in {title}")
+        } else if self.is_named(message) || self.mentions_everyone(message) {
+            format!("{author} mentioned you in {title}")
+        } else if message.thread_author.as_ref() == Some(&self.me) {
+            format!("{author} replied to you in {title}")
+        } else {
+            return;
+        };
+        let text = short_text(message.text.as_deref().unwrap_or_default());
+        self.transcript.notice(&format!("{what}: {text}{}", notes(message)));
+        self.last_announced = label.parse().ok();
+    }
+
+    fn on_member(&mut self, label: &str, user: &str, has_joined: bool) {
+        if user == self.me {
+            self.directory_load = Load::Wanted;
+        }
+        if !self.is_open(label) {
+            return;
+        }
+        let title = self.directory.title(label);
+        match (user == self.me, has_joined) {
+            (true, true) => self.transcript.note(&format!("you have joined {title}")),
+            (true, false) => self.transcript.notice(&format!(
+                "you are no longer a member of {title}, and get no new messages from it"
+            )),
+            (false, true) => self.transcript.note(&format!("{user} joined")),
+            (false, false) => self.transcript.note(&format!("{user} left")),
+        }
+    }
+
+    fn on_channel(&mut self, channel: Channel) {
+        let (fields, label) =
+            (ConversationFields::from(&channel.more), format!("#{}", channel.name));
+        let Some(id) = fields.id else { return };
+        let ChannelFields { member, archived: is_archived, .. } = (&channel.more).into();
+        if let Some(former) = self.directory.rename(&id, &label) {
+            self.names.remove('#', former.trim_start_matches('#'));
+        }
+        // The members of a new channel or group DM get no `member` event.
+        if member == Some(true) && self.directory.find(&label).is_none() {
+            self.directory_load = Load::Wanted;
+        }
+        if fields.people.is_none() {
+            self.names.add('#', &channel.name);
+        }
+        let Some(open) = &mut self.open else { return };
+        let Some(before) =
+            open.channel.take_if(|it| ConversationFields::from(&it.more).id == Some(id))
+        else {
+            return;
+        };
+        if before.name != channel.name {
+            self.transcript.notice(&format!("#{} is now {label}", before.name));
+            open.target = Target::Channel(channel.name.clone());
+        }
+        if before.topic != channel.topic {
+            self.transcript
+                .plain(&format!("new topic: {}", channel.topic.as_deref().unwrap_or_default()));
+        }
+        if is_archived != ChannelFields::from(&before.more).archived {
+            let state = if is_archived { "archived and read-only" } else { "no longer archived" };
+            self.transcript.notice(&format!("{label} is {state}"));
+        }
+        open.channel = Some(channel);
+    }
+}
