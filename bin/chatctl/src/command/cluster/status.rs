@@ -16,11 +16,13 @@ use crate::{
     app::App,
     fields::{NodeFields, StatusFields},
     output::{columns, visible_line},
+    wrap::{terminal_columns, wrap},
 };
 
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 /// Redraws the terminal without flicker: cursor home, then erase below.
 const REDRAW: &str = "\x1b[H\x1b[J";
+const INDENT: &str = "  ";
 
 #[derive(Args, Debug)]
 pub(crate) struct StatusArgs {
@@ -43,7 +45,7 @@ pub(super) async fn status(app: &App, args: StatusArgs) -> Result<(), ClientErro
             let date = client
                 .cluster_time()
                 .map(|it| format!("\ndate: {}", app.output.time_with_offset(&it)));
-            text(&state.status) + &date.unwrap_or_default()
+            text(&state.status, terminal_columns()) + &date.unwrap_or_default()
         };
         app.output.item(&state.status, &text)?;
         return state.check_available();
@@ -63,7 +65,7 @@ pub(super) async fn status(app: &App, args: StatusArgs) -> Result<(), ClientErro
             Ok(status) if app.output.is_json() => app.output.item(&status, "")?,
             Ok(status) => {
                 let before = if app.output.is_terminal() { REDRAW } else { "" };
-                app.output.line(&format!("{before}{}\n", text(&status)))?;
+                app.output.line(&format!("{before}{}\n", text(&status, terminal_columns())))?;
             }
             // These errors are temporary, so keep polling.
             Err(error @ (ClientError::Unavailable { .. } | ClientError::Unknown { .. })) => {
@@ -79,43 +81,56 @@ fn health_summary(status: &ClusterStatus) -> String {
     health::outage(status, &[]).map_or_else(|| survives(status), |outage| outage.what)
 }
 
-fn text(status: &ClusterStatus) -> String {
+/// Formats the status for a terminal of this width. For a pipe, each statement stays on one line.
+fn text(status: &ClusterStatus, width: Option<usize>) -> String {
+    let fit = |line: &str| width.map_or_else(|| line.to_owned(), |width| wrap_clauses(line, width));
     let leader = status.leader.map_or_else(|| "none".to_owned(), |id| format!("node {id}"));
-    let mut text = format!(
-        "cluster {}: leader {leader}, term {}, mode {}{}{}\n{}\n\n",
+    let heading = format!(
+        "cluster {}: leader {leader}, term {}, mode {}{}{}",
         visible_line(&status.cluster),
         status.term,
         visible_line(&status.mode),
         status.level.map_or_else(String::new, |level| format!(", level {level}")),
         copies(status),
-        health_summary(status),
     );
     let mut table = Table::new();
-    let header =
-        ["node", "role", "reachable", "term", "commit", "applied", "durable", "lag", "version"];
+    let header = ["node", "role", "term", "commit", "applied", "durable", "lag", "version"];
     table.load_style(presets::NOTHING).set_header(header);
     for node in &status.nodes {
         table.add_row(row(node, status.term));
     }
-    text.push_str(&columns(&table));
+    let mut text =
+        format!("{}\n{}\n\n{}", fit(&heading), fit(&health_summary(status)), columns(&table));
     let measured =
-        |node: &NodeStatus| Some(format!("\nnode {}: {}", node.id, links::measurements(node)?));
-    let measured: String = status.nodes.iter().filter_map(measured).collect();
+        |node: &NodeStatus| Some(format!("node {}: {}", node.id, links::measurements(node)?));
+    let measured: Vec<String> = status.nodes.iter().filter_map(measured).collect();
     if !measured.is_empty() {
-        text.push_str(&format!("\n{measured}"));
+        text.push('\n');
     }
-    for remark in remarks(status) {
-        text.push_str(&format!("\n{remark}"));
+    for line in measured.into_iter().chain(remarks(status)) {
+        text.push_str(&format!("\n{}", fit(&line)));
     }
     text
+}
+
+/// Wraps a line at its semicolons, and between words only in a clause that is too long by itself.
+fn wrap_clauses(line: &str, width: usize) -> String {
+    let mut clauses = line.split_inclusive("; ").map(str::trim_end);
+    let mut text = clauses.next().unwrap_or_default().to_owned();
+    for clause in clauses {
+        let joined = wrap(&format!("{text} {clause}"), width, INDENT);
+        let fits = joined.lines().count() == wrap(&text, width, INDENT).lines().count();
+        text.extend([if fits { " " } else { "\n" }, clause]);
+    }
+    wrap(&text, width, INDENT)
 }
 
 /// The number of disks that hold each write, if the node reports it.
 fn copies(status: &ClusterStatus) -> String {
     match StatusFields::from(&status.more).copies {
         None => String::new(),
-        Some(1) => ", each write on 1 disk".to_owned(),
-        Some(copies) => format!(", each write on {copies} disks"),
+        Some(1) => "; each write on 1 disk".to_owned(),
+        Some(copies) => format!("; each write on {copies} disks"),
     }
 }
 
@@ -142,13 +157,14 @@ fn progress(node: &NodeStatus) -> Option<String> {
     })
 }
 
-/// The node's role, with its membership and drain state.
+/// The node's role, with its membership and drain state. An unreachable node is absent, whatever its last role.
 fn role(node: &NodeStatus) -> String {
-    let (mut role, fields) = (visible_line(&node.role), NodeFields::from(&node.more));
+    let mut role = visible_line(if node.reachable { &node.role } else { "absent" });
+    let fields = NodeFields::from(&node.more);
     match fields.part.as_deref() {
         None | Some("voter") => {}
         Some("known") => role.push_str(", not voting"),
-        Some(kind) if kind == node.role => {}
+        Some(kind) if kind == role => {}
         Some(kind) => role.push_str(&format!(", {}", visible_line(kind))),
     }
     if fields.draining {
@@ -157,7 +173,7 @@ fn role(node: &NodeStatus) -> String {
     role
 }
 
-fn row(node: &NodeStatus, term: u64) -> [String; 9] {
+fn row(node: &NodeStatus, term: u64) -> [String; 8] {
     let term = NodeFields::from(&node.more).term.unwrap_or(term);
     // The progress of an unreachable node is unknown.
     let reported = |value: Option<u64>| {
@@ -167,7 +183,6 @@ fn row(node: &NodeStatus, term: u64) -> [String; 9] {
     [
         node.id.to_string(),
         role(node),
-        if node.reachable { "yes" } else { "no" }.to_owned(),
         reported(Some(term)),
         reported(node.commit),
         reported(node.applied),
@@ -245,6 +260,8 @@ pub(super) fn join_ids(ids: &[u64], word: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     fn summary_of(sets: &str, nodes: u64, down: u64) -> String {
@@ -297,6 +314,32 @@ mod tests {
         assert!(behind.starts_with("node 3 is a learner, 9 entries behind"), "{behind}");
         assert!(ready.starts_with("node 4 has caught up"), "{ready}");
         assert_eq!(away, "serious: node 5 is down; start it");
+    }
+
+    #[test]
+    fn the_status_fits_80_columns_while_nodes_are_down() {
+        let link = |node| json!({"node": node, "up": false, "cause": "process"});
+        let nodes = (1..=5).map(|id| {
+            let (index, links) = (123_456_789, [2, 3, 4, 5].map(link));
+            json!({
+                "id": id, "role": "follower", "reachable": id < 4, "part": if id < 4 { "voter" } else { "known" },
+                "commit": index, "applied": index, "durable": index, "lag": 1234, "version": "0.7.0", "links": links,
+            })
+        });
+        let fix = "start it; if its host is lost, run `node invite HOST --replace` on another node's host, and \
+                   `node join` on the new one";
+        let status = json!({
+            "cluster": "example-team", "leader": 1, "term": 12, "mode": "majority", "level": 17, "copies": 2,
+            "survives": [[2], [3]], "nodes": Vec::from_iter(nodes),
+            "findings": [{"severity": "serious", "check": "x", "failed": false, "detail": "node 5 is down", "fix": fix}],
+        });
+        let status = serde_json::from_value(status).unwrap();
+        let (fitted, piped) = (text(&status, Some(80)), text(&status, None));
+        assert!(fitted.lines().all(|line| line.len() <= 80), "{fitted}");
+        assert!(fitted.contains("\n4     absent, not voting  -"), "{fitted}");
+        assert!(fitted.contains("(process);\n  to node 4: down (process)"), "{fitted}");
+        assert!(fitted.split_whitespace().eq(piped.split_whitespace()), "{fitted}");
+        assert!(piped.contains(fix), "{piped}");
     }
 
     #[test]
