@@ -196,9 +196,7 @@ impl State {
             previews.retain(|it| it.is_linked_in(text));
             self.store_previews(at, (!previews.is_empty()).then_some(Shown { message, previews }));
         }
-        if !self.is_in_preview_scope(conversation)
-            || !(text.contains("://") || text.contains("www."))
-        {
+        if !self.is_in_preview_scope(conversation) || !self.may_have_link(text) {
             return;
         }
         let Some(MessageMeta { author, .. }) = self.message_at(AccountId(0), conversation, seq)
@@ -215,6 +213,14 @@ impl State {
                 .queue
                 .insert(at, QueuedLinks { at, body: index, author, image: None });
         }
+    }
+
+    fn may_have_link(&self, text: &str) -> bool {
+        // Phones capitalize the first word of a message.
+        let has_capitals = || text.as_bytes().windows(4).any(|it| it.eq_ignore_ascii_case(b"www."));
+        text.contains("://")
+            || text.contains("www.")
+            || (self.reached_level >= Some(limits::LEVEL_17) && has_capitals())
     }
 
     pub(crate) fn apply_preview_step(

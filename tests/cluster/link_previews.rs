@@ -86,7 +86,8 @@ async fn a_link_is_fetched_once_within_the_policy_survives_a_failover_and_is_era
     };
     let mut ids = vec![post("/early").await];
     cli.expect(0, &["admin", "settings", "--link-previews", "public", "--erase-within", "5s"]);
-    ids.extend([post("/loop").await, post("/inward").await]);
+    cli.expect(0, &["admin", "settings", "--call-url", &format!("{site}/call/{{room}}")]);
+    ids.extend([post("/loop").await, post("/inward").await, post("/call/0a").await]);
     for path in ["/with-inward", "/with-svg", "/with-large", "/long"] {
         let id = post(path).await;
         assert_eq!(preview_of(id).await.more.get("image"), None, "{path}");
@@ -99,9 +100,18 @@ async fn a_link_is_fetched_once_within_the_policy_survives_a_failover_and_is_era
         format!("{site}/moved TITLE-MARK")
     );
     assert_eq!(
-        ["/early", "/forbidden", "/loop", "/page", "/image"].map(&requests),
-        [0, 0, 6, 1, 1]
+        ["/early", "/forbidden", "/call/0a", "/loop", "/page", "/image"].map(&requests),
+        [0, 0, 0, 6, 1, 1]
     );
+    // The first page's image is unusable, so the second link gets the message's one image.
+    let picture = post(&format!("/with-svg {}/image", site.replace("http", "Http"))).await;
+    preview_of(picture).await;
+    let shown = owner.link_previews(picture).await.unwrap().remove(1);
+    assert!(shown.title == "image" && shown.more.contains_key("image"), "{shown:?}");
+    ids.push(picture);
+    let log: String = (1..=3).map(|node| cluster.log(node)).collect();
+    let is_refusal = |line: &str| line.contains("127.0.0.1") && line.contains("previews.allow");
+    assert!(log.lines().any(is_refusal) && !log.contains("/forbidden"), "{log}");
     let download =
         cluster.http().get(format!("{}{file}", cluster.url(2))).bearer_auth(owner.token().unwrap());
     assert!(download.send().await.unwrap().bytes().await.unwrap() == image(IMAGE_BYTES_MAX));

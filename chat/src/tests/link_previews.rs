@@ -231,3 +231,12 @@ fn the_oldest_previews_make_room() {
     }
     assert_eq!((shown(&world, first).len(), world.state.files.len()), (0, 0));
 }
+
+#[test]
+fn a_link_without_a_scheme_may_have_capitals_from_level_17_on() {
+    for (level, count) in [(LEVEL_16, 0), (LEVEL_17, 1)] {
+        let mut world = team_at(level);
+        message_id(world.send("mia", "#links", "Www.a.test"));
+        assert_eq!(world.state.queued_links().count(), count);
+    }
+}

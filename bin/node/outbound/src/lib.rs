@@ -74,7 +74,7 @@ pub enum Source {
     Operator,
     /// A team admin. The URL needs HTTPS and a public address, unless [`Options`] exempts it.
     Admin,
-    /// A link in a message. It may use plain HTTP, and a response is cut off after [`LINK_BYTES_MAX`].
+    /// A link in a message. It may use plain HTTP, and its response may be [`Truncated`].
     Link,
     /// Any member. The rules for admins apply, and the host must also be listed.
     Member {
@@ -82,6 +82,11 @@ pub enum Source {
         hosts: Arc<[String]>,
     },
 }
+
+/// The extension of a link's response whose body exceeds [`LINK_BYTES_MAX`], ends early, or is unfinished at the
+/// deadline. The response has the bytes that arrived.
+#[derive(Clone, Copy, Debug)]
+pub struct Truncated;
 
 /// An HTTP client that enforces the address policy. Clones share their connections and limits.
 #[derive(Clone, Debug)]
@@ -144,8 +149,20 @@ impl Client {
         source: &Source,
         request: http::Request<Bytes>,
     ) -> Result<http::Response<Bytes>, Error> {
+        self.send_until(source, request, Instant::now() + REQUEST_TIMEOUT).await
+    }
+
+    /// Like [`send`](Self::send), for one of several requests that share a [`REQUEST_TIMEOUT`].
+    ///
+    /// # Errors
+    /// As [`send`](Self::send).
+    pub async fn send_until(
+        &self,
+        source: &Source,
+        request: http::Request<Bytes>,
+        deadline: Instant,
+    ) -> Result<http::Response<Bytes>, Error> {
         let inner = &*self.inner;
-        let deadline = Instant::now() + REQUEST_TIMEOUT;
         let (parts, body) = request.into_parts();
         let url = policy::parse(&parts.uri.to_string())?;
         inner.routes.reload_if_due(Instant::now().into_std()).await;
@@ -169,39 +186,36 @@ impl Client {
             return Err(Error::Busy { host, limit });
         };
         let request = pool.request(parts.method, url).headers(parts.headers).body(body);
-        match timeout_at(deadline, exchange(request, bytes_max, matches!(source, Source::Link)))
-            .await
-        {
-            Ok(Ok(Ok(response))) => Ok(response),
-            Ok(Ok(Err(status))) => {
-                Err(Error::ResponseTooLarge { host, status: status.as_u16(), bytes_max })
-            }
-            Ok(Err(error)) => Err(Error::from_transport(host, route.policy.has_proxy, error)),
-            Err(_elapsed) => Err(Error::Timeout { host }),
+        let timed_out = |_elapsed| Error::Timeout { host: host.clone() };
+        let failed = |error| Error::from_transport(host.clone(), route.policy.has_proxy, error);
+        let mut incoming =
+            timeout_at(deadline, request.send()).await.map_err(timed_out)?.map_err(failed)?;
+        let (status, mut body) = (incoming.status(), BytesMut::new());
+        let read = timeout_at(deadline, read_body(&mut incoming, &mut body, bytes_max)).await;
+        let mut response = http::Response::new(body.freeze());
+        *response.status_mut() = status;
+        *response.headers_mut() = std::mem::take(incoming.headers_mut());
+        if matches!(source, Source::Link) && !matches!(read, Ok(Ok(true))) {
+            response.extensions_mut().insert(Truncated);
+        } else if !read.map_err(timed_out)?.map_err(failed)? {
+            return Err(Error::ResponseTooLarge { host, status: status.as_u16(), bytes_max });
         }
+        Ok(response)
     }
 }
 
-/// Performs a request. Returns only the status if the response body exceeds `bytes_max`.
-async fn exchange(
-    request: reqwest::RequestBuilder,
+/// Reads at most `bytes_max` of a response into `body`, and returns whether that was all.
+async fn read_body(
+    incoming: &mut reqwest::Response,
+    body: &mut BytesMut,
     bytes_max: usize,
-    may_cut: bool,
-) -> Result<Result<http::Response<Bytes>, http::StatusCode>, reqwest::Error> {
-    let mut incoming = request.send().await?;
-    let mut body = BytesMut::new();
+) -> Result<bool, reqwest::Error> {
     while let Some(chunk) = incoming.chunk().await? {
-        if body.len() + chunk.len() > bytes_max {
-            if !may_cut {
-                return Ok(Err(incoming.status()));
-            }
-            body.extend_from_slice(&chunk.slice(..bytes_max - body.len()));
-            break;
+        let free = bytes_max - body.len();
+        body.extend_from_slice(&chunk[..chunk.len().min(free)]);
+        if chunk.len() > free {
+            return Ok(false);
         }
-        body.extend_from_slice(&chunk);
     }
-    let mut response = http::Response::new(body.freeze());
-    *response.status_mut() = incoming.status();
-    *response.headers_mut() = std::mem::take(incoming.headers_mut());
-    Ok(Ok(response))
+    Ok(true)
 }

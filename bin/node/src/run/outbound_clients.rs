@@ -53,7 +53,7 @@ pub(super) fn install(client: Client, config: &Config, service: &Service) -> Res
     let mut for_links = config.clone();
     for_links.outbound.allowed_networks.clone_from(&config.previews.networks);
     for_links.outbound.allowed_hosts.clone_from(&config.previews.hosts);
-    service.set_preview_client(Arc::new(LinkedSites(build(&for_links, None)?)));
+    service.set_preview_client(Arc::new(LinkedSites::new(build(&for_links, None)?)));
     if let Some(email) = &config.email {
         service.configure_email(email.relay.from.address(), Arc::new(relay(config, email)?));
     }

@@ -17,10 +17,22 @@ use crate::{
     service::{Caller, RequestContext, Service, ServiceError},
 };
 
+/// The image of a preview.
+#[derive(Debug, Eq, PartialEq)]
+pub enum PreviewImage {
+    /// The URL that the page gives.
+    Linked(String),
+    /// The content of a link that is itself an image.
+    Loaded(ImageFormat, Vec<u8>),
+}
+
 /// Fetches from other sites, within a time limit and under the address policy of `[previews]`.
 pub trait PreviewClient: Send + Sync + std::fmt::Debug {
-    /// Returns a page's preview, and the URL of its image.
-    fn page<'a>(&'a self, url: &'a str) -> BoxFuture<'a, Option<(LinkPreview, Option<String>)>>;
+    /// Returns a link's preview and its image.
+    fn page<'a>(
+        &'a self,
+        url: &'a str,
+    ) -> BoxFuture<'a, Option<(LinkPreview, Option<PreviewImage>)>>;
 
     /// Returns an image, if it is small enough and of a supported format.
     fn image<'a>(&'a self, url: &'a str) -> BoxFuture<'a, Option<(ImageFormat, Vec<u8>)>>;
@@ -46,9 +58,12 @@ impl Service {
             .await
             .ok()?
             .pop()?;
-        let mut own = self.clients().to_vec();
-        own.push(self.address());
-        let (urls, known) = (links(&message.content?.text, &own), &message.details.previews);
+        let mut excluded = self.clients().to_vec();
+        excluded.push(self.address());
+        // Opening a call's link may create its room.
+        let call_url = self.inner.fold.state().call_url().to_owned();
+        excluded.extend(call_url.split_once("{room}").map(|(prefix, _)| prefix.to_owned()));
+        let (urls, known) = (links(&message.content?.text, &excluded), &message.details.previews);
         let pages = urls.iter().map(|url| async move {
             match known.iter().find(|it| it.url == *url) {
                 Some(preview) => Some((preview.clone(), None)),
@@ -57,14 +72,8 @@ impl Service {
         });
         let (previews, images): (Vec<_>, Vec<_>) =
             join_all(pages).await.into_iter().flatten().unzip();
-        let first_image =
-            images.into_iter().enumerate().find_map(|(position, url)| Some((position, url?)));
-        let image = match first_image.filter(|_| previews.iter().all(|it| it.image.is_none())) {
-            Some((position, url)) => {
-                client.image(&url).await.map(|(format, bytes)| (position, format, bytes))
-            }
-            None => None,
-        };
+        let has_image = previews.iter().any(|it| it.image.is_some());
+        let image = if has_image { None } else { first_image(&**client, images).await };
         Some(Fetched { previews, image })
     }
 }
@@ -84,25 +93,49 @@ impl RequestContext {
     }
 }
 
-/// The first different web links of a text, without those to the cluster's `own` addresses.
-fn links(text: &str, own: &[String]) -> Vec<String> {
+/// Returns the first usable image, after the position of its preview.
+async fn first_image(
+    client: &dyn PreviewClient,
+    images: Vec<Option<PreviewImage>>,
+) -> Option<(usize, ImageFormat, Vec<u8>)> {
+    for (position, image) in images.into_iter().enumerate() {
+        let loaded = match image {
+            Some(PreviewImage::Linked(url)) => client.image(&url).await,
+            Some(PreviewImage::Loaded(format, bytes)) => Some((format, bytes)),
+            None => None,
+        };
+        if let Some((format, bytes)) = loaded {
+            return Some((position, format, bytes));
+        }
+    }
+    None
+}
+
+/// The first different web links of a text, without those that begin like one of the `excluded` URLs.
+fn links(text: &str, excluded: &[String]) -> Vec<String> {
     let (nodes, mut urls) = (markdown::parse_sent(text, &[]), Vec::new());
     let links = markdown::descendants(&nodes).into_iter().filter(|it| it.kind == Kind::Link);
-    for url in links.filter_map(|it| it.value.as_ref()) {
-        let is_foreign = authority(url).is_some_and(|it| {
-            !own.iter().filter_map(|own| authority(own)).any(|own| own.eq_ignore_ascii_case(it))
+    for (scheme, rest) in links.filter_map(|it| it.value.as_ref()?.split_once("://")) {
+        // The fold accepts only a lowercase scheme.
+        let url = format!("{}://{rest}", scheme.to_ascii_lowercase());
+        let is_wanted = authority_and_path(&url).is_some_and(|(authority, path)| {
+            !excluded.iter().filter_map(|it| authority_and_path(it)).any(|(other, prefix)| {
+                other.eq_ignore_ascii_case(authority) && path.starts_with(prefix)
+            })
         });
-        if is_foreign && url.len() <= URL_BYTES_MAX && urls.len() < LINKS_MAX && !urls.contains(url)
+        if is_wanted && url.len() <= URL_BYTES_MAX && urls.len() < LINKS_MAX && !urls.contains(&url)
         {
-            urls.push(url.clone());
+            urls.push(url);
         }
     }
     urls
 }
 
-fn authority(url: &str) -> Option<&str> {
+/// Splits a web URL into its authority, and everything after the slash that follows it.
+fn authority_and_path(url: &str) -> Option<(&str, &str)> {
     let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"))?;
-    rest.split(['/', '?', '#']).next().map(|it| it.trim_end_matches(":443"))
+    let (authority, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
+    Some((authority.trim_end_matches(":443"), path.trim_start_matches('/')))
 }
 
 #[cfg(test)]
@@ -118,5 +151,18 @@ mod tests {
         );
         let found = links(&text, &["https://chat.test:443".into()]);
         assert_eq!(found, ["https://a.test/", "http://b.test/", "https://www.c.test"]);
+    }
+
+    #[test]
+    fn a_scheme_may_have_capitals() {
+        let found = links("Http://a.test/A [b](HTTPS://b.test/) http://a.test/A Www.c.test", &[]);
+        assert_eq!(found, ["http://a.test/A", "https://b.test/", "https://Www.c.test"]);
+    }
+
+    #[test]
+    fn other_pages_on_the_host_of_the_call_service_count() {
+        let text = "https://Cloud.test/call/0a1b#x https://cloud.test/files https://a.test/call/1";
+        let found = links(text, &["https://cloud.test/call/".into()]);
+        assert_eq!(found, ["https://cloud.test/files", "https://a.test/call/1"]);
     }
 }
