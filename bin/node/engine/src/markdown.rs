@@ -131,12 +131,23 @@ pub fn plain_text(nodes: &[Node]) -> String {
 
 /// Returns the forms of a message in which keywords count: as typed and, if that differs, as a reader sees it.
 pub fn readings(text: &str) -> Vec<String> {
-    let seen = without_markup(&parse_sent(text, &[]), |node| {
-        node.value.as_ref().filter(|_| node.kind == Kind::Emoji).unwrap_or(&node.text)
-    });
-    let mut readings = vec![text.to_owned(), seen];
+    let mut readings = vec![text.to_owned(), as_shown(text)];
     readings.dedup();
     readings
+}
+
+/// Returns a message as it is shown, if it has the shortcode of a standard emoji.
+pub fn with_emoji(text: &str) -> Option<String> {
+    // Search calls this for every message, and few need the parser.
+    let is_shortcode =
+        |(at, _)| slack_format::emoji::typed_shortcode(text.split_at(at).1).is_some();
+    text.match_indices(':').any(is_shortcode).then(|| as_shown(text))
+}
+
+fn as_shown(text: &str) -> String {
+    without_markup(&parse_sent(text, &[]), |node| {
+        node.value.as_ref().filter(|_| node.kind == Kind::Emoji).unwrap_or(&node.text)
+    })
 }
 
 fn without_markup(nodes: &[Node], text_of: impl Fn(&Node) -> &str) -> String {

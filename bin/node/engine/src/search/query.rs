@@ -8,6 +8,7 @@
 //! Invariants:
 //! - a message matches if it contains every word, or one of its `OR` alternatives, and no excluded word;
 //! - each word or phrase may be in the body or in the name of any attachment;
+//! - an emoji and its shortcode match each other;
 //! - a word matches as a prefix, and also as a substring if it has at least `SUBSTRING_CHARS_MIN` letters;
 //! - an invalid query is rejected with a hint on the correct syntax.
 
@@ -245,7 +246,7 @@ impl Query {
 
     /// The query for other people's messages with one of these keywords, in the caller's conversations.
     pub(crate) fn for_keywords(list: &str, from_us: u64) -> Self {
-        // The index has each message as typed, where markup may stand between two words, and a shortcode for an emoji.
+        // The index has each message as typed, where markup may stand between two words.
         let longest_word = |keyword: &str| {
             let plain = Normalized::of(&keyword.replace(chat::normalize::is_pictographic, " "));
             let longest = plain
@@ -397,11 +398,11 @@ impl Words {
         if self.accepts_all() {
             return true;
         }
-        let body = (text, Normalized::of(text));
-        let names: Vec<_> = file_names.iter().map(|name| (*name, Normalized::of(name))).collect();
-        let is_in = |needle: &Needle| {
-            iter::once(&body).chain(&names).any(|(text, normalized)| needle.is_in(text, normalized))
-        };
+        let shown = markdown::with_emoji(text);
+        let texts = iter::once(text).chain(shown.as_deref()).chain(file_names.iter().copied());
+        let texts: Vec<_> = texts.map(|text| (text, Normalized::of(text))).collect();
+        let is_in =
+            |needle: &Needle| texts.iter().any(|(text, normalized)| needle.is_in(text, normalized));
         self.required.iter().all(|needles| needles.iter().any(is_in))
             && !self.excluded.iter().any(is_in)
             && self.has_link.is_none_or(|is_wanted| has_link(text) == is_wanted)
@@ -465,6 +466,9 @@ fn needles(token: &Token<'_>) -> Vec<Needle> {
         && word.starts_with(|c| matches!(c, '\u{621}'..='\u{64a}'))
     {
         all.extend(ARABIC_ARTICLES.map(|article| format!(" {article}{word}")));
+    }
+    if let Some(shown) = markdown::with_emoji(text).filter(|shown| shown != text) {
+        all.extend(Normalized::of(&shown).spellings().filter_map(|text| needle(token, text)));
     }
     all.into_iter().map(|normalized| Needle { normalized, literal: None }).collect()
 }

@@ -38,7 +38,7 @@ use super::{paged_file::PagedFile, postings::take_varint};
 /// The file's magic number.
 const MAGIC: [u8; 8] = *b"HFsearch";
 /// Increment when the layout or the normalization changes. Older segments are rebuilt.
-const VERSION: u32 = 7;
+const VERSION: u32 = 8;
 /// Terms per entry of the lookup table.
 const GROUP_TERMS: usize = 32;
 /// More positions than any segment has. It limits the memory that a query allocates.

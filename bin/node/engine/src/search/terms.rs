@@ -12,6 +12,7 @@ use std::cmp::Reverse;
 use words::{Class, Normalized, class};
 
 use super::Words;
+use crate::markdown;
 
 /// Maximum term length. Longer words are split into terms that overlap by half.
 const TERM_CHARS: usize = 32;
@@ -35,8 +36,10 @@ pub(super) struct Pattern {
 pub(super) type Clause = Vec<Vec<Pattern>>;
 
 /// Calls `each` for every term of the text, in order, with the number of its word. Returns the number of words.
+/// A text with shortcodes is followed by its form with emoji.
 pub(super) fn terms(text: &str, mut each: impl FnMut(u32, &str)) -> u32 {
-    let Normalized { plain, spelled } = Normalized::of(text);
+    let both = markdown::with_emoji(text).map(|shown| format!("{text}\n{shown}"));
+    let Normalized { plain, spelled } = Normalized::of(both.as_deref().unwrap_or(text));
     // Both spellings have the same words in the same order.
     let mut spelled = spelled.iter().flat_map(|text| text.split_ascii_whitespace());
     let mut number = 0;
@@ -147,6 +150,7 @@ mod tests {
     fn terms_are_words_and_bigrams() {
         assert_eq!(term_list("Große 会议室 👍"), "\ngrosse\n会议\n议室\n👍\n");
         assert_eq!(term_list("für"), "\nfur\nfuer\n");
+        assert_eq!(term_list("go :rocket:"), "\ngo\nrocket\ngo\n🚀\n");
         let long = "0123456789abcdef".repeat(4);
         let part = "0123456789abcdef".repeat(2);
         assert_eq!(term_list(&long), format!("\n{part}\n{part}\n{part}\n"));
@@ -156,7 +160,7 @@ mod tests {
         /// Every match is a candidate.
         #[test]
         fn terms_contain_the_patterns_of_every_match(
-            text in "([a-cäüß]{1,3}|[a-c]{30,70}|[会议室]{1,4}|🎉)([ ,-]([a-cäüß]{1,3}|[a-c]{30,70}|[会议室]{1,4})){0,4}",
+            text in "([a-cäüß]{1,3}|[a-c]{30,70}|[会议室]{1,4}|🎉)([ ,-]([a-cäüß]{1,3}|[a-c]{30,70}|[会议室]{1,4}|:tada:)){0,4}",
             start in any::<prop::sample::Index>(),
             length in 1..40_usize,
             quotes in any::<bool>(),

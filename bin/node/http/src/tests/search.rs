@@ -109,6 +109,15 @@ async fn file_names_are_found_with_and_without_the_index() {
 }
 
 #[tokio::test]
+async fn an_emoji_finds_its_shortcode_and_is_marked_in_the_excerpt() {
+    let node = Node::at_newest_level();
+    let (ann, bob) = two_users(&node).await;
+    node.send(&ann, "@bob", "go :rocket:").await;
+    let page = node.get("/v1/search?q=go+🚀", &bob).await;
+    assert_eq!(page.json["items"][0]["excerpt"], json!(["", "go", " ", "🚀", ""]));
+}
+
+#[tokio::test]
 async fn names_of_unreadable_files_are_not_found() {
     let (node, olga) = start_with_owner().await;
     let ann = node.register("ann").await;

@@ -1,5 +1,7 @@
 //! Reads the operators of a query, and refuses the uses that the search would otherwise misread.
 
+use chat::normalize::is_pictographic;
+
 use super::{QueryError, Token, filter_of, is_quote, next_token};
 
 /// A token, and whether it is excluded.
@@ -40,8 +42,8 @@ pub(super) fn terms(mut text: &str) -> Result<Vec<Term<'_>>, QueryError> {
 /// Consumes the next token, and returns whether a `-` excludes it. `-5` and `--force` are ordinary words.
 fn next_term<'a>(text: &mut &'a str) -> Option<Term<'a>> {
     let negated = text.trim_start().strip_prefix('-');
-    let negated =
-        negated.filter(|rest| rest.starts_with(|c: char| c.is_alphabetic() || is_quote(c)));
+    let begins_term = |c: char| c.is_alphabetic() || is_quote(c) || is_pictographic(c);
+    let negated = negated.filter(|rest| rest.starts_with(begins_term));
     *text = negated.unwrap_or(text);
     Some((next_token(text)?, negated.is_some()))
 }

@@ -28,6 +28,24 @@ fn every_emoji_is_searchable() {
 }
 
 #[test]
+fn an_emoji_and_its_shortcode_match_each_other() {
+    for (query, text) in [
+        ("🚀", "go :rocket:"),
+        ("\"go 🚀 now\"", "go :rocket: now"),
+        ("👍", ":+1::skin-tone-4:"),
+        (":rocket:", "go 🚀"),
+        (":rocket:", "go :rocket:"),
+        ("rocket", "go :rocket:"),
+    ] {
+        assert!(finds(query, text), "{query} is in {text}");
+    }
+    for (query, text) in [("🚀", "`:rocket:`"), ("🚀", "a rocket"), ("go -🚀", "go :rocket:")]
+    {
+        assert!(!finds(query, text), "{query} is not in {text}");
+    }
+}
+
+#[test]
 fn term_without_searchable_characters_does_not_extend_or_to_its_neighbour() {
     let query = "now ?! OR coffee";
     assert!(finds(query, "coffee now") && !finds(query, "coffee") && !finds(query, "now"));

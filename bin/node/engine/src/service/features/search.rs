@@ -394,6 +394,11 @@ fn excerpt_of(message: &MessageView, words: &Words, without_markup: bool) -> Opt
     let text = chat::normalize::strip_bom(message.content.as_ref()?.text.clone());
     let names: Vec<&str> = message.details.files.iter().map(|file| file.name.as_str()).collect();
     words.matches(&text, &names).then_some(())?;
+    let has_more_matches =
+        |shown: &String| words.match_ranges(shown).len() > words.match_ranges(&text).len();
+    if let Some(shown) = markdown::with_emoji(&text).filter(has_more_matches) {
+        return Some(excerpt(words, &shown));
+    }
     let is_in_text = words.any_match(&text);
     // Prefer a name that matches the whole query by itself.
     let matching = names.iter().filter(|name| !is_in_text && words.any_match(name));
