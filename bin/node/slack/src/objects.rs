@@ -29,6 +29,7 @@ pub(crate) fn user(account: &AccountView) -> Value {
         "real_name_normalized": real_name,
         "display_name": account.name,
         "display_name_normalized": account.name,
+        "title": account.about.job_title,
         "avatar_hash": "",
         "status_text": account.status.as_ref().map_or("", |it| &it.text),
         "status_emoji": "",
@@ -39,7 +40,7 @@ pub(crate) fn user(account: &AccountView) -> Value {
         (profile["bot_id"], profile["api_app_id"]) =
             (json!(Id::bot(account.id)), json!(app_id(account.id)));
     }
-    json!({
+    let mut user = json!({
         "id": Id::user(account.id),
         "team_id": TEAM,
         "name": account.name,
@@ -53,7 +54,11 @@ pub(crate) fn user(account: &AccountView) -> Value {
         "is_ultra_restricted": false,
         "updated": 0,
         "profile": profile,
-    })
+    });
+    if !account.about.time_zone.is_empty() {
+        user["tz"] = json!(account.about.time_zone);
+    }
+    user
 }
 
 /// Adds the fields of one object to another.

@@ -260,6 +260,8 @@ async fn threads_reactions_pins_and_edits_have_slack_fields() {
     node.write(cat, "DELETE /v1/me", json!({"password": PASSWORD, "erase_messages": false})).await;
     let avatar = upload(node, bob, "me.png", vec![1]).await.json["id"].clone();
     node.write(bob, "PUT /v1/me/picture", json!({"file": avatar})).await;
+    let about = json!({"job_title": "Designer", "time_zone": "Europe/Oslo"});
+    node.write(bob, "PATCH /v1/me", about).await;
 
     let zip = team.download(ann, Some(false)).await;
     let users = zip.items("users.json");
@@ -286,6 +288,9 @@ async fn threads_reactions_pins_and_edits_have_slack_fields() {
 
     let own = team.download(bob, None).await;
     assert_eq!(own.items("general/"), [expected]);
+    for user in [&users[1], &own.items("users.json")[1]] {
+        assert_eq!([&user["profile"]["title"], &user["tz"]], ["Designer", "Europe/Oslo"]);
+    }
     assert_eq!(
         own.0[own.items("users.json")[1]["profile"]["image_original"].as_str().unwrap()],
         [1]

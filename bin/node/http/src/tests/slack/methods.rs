@@ -40,7 +40,11 @@ async fn pins_reactions_and_links_end_with_their_message() {
 async fn a_users_profile_and_visible_conversations_are_returned() {
     let team = Team::start(false).await;
     let (ann, bob) = (team.user_id("ann").await, team.user_id("bob").await);
-    team.node.write(&team.bob, "PATCH /v1/me", json!({"status": "busy"})).await;
+    let profile = json!({"status": "busy", "job_title": "Designer", "time_zone": "Europe/Oslo"});
+    team.node.write(&team.bob, "PATCH /v1/me", profile).await;
+    let users = team.ok("users.list", json!({})).await;
+    let user = users["members"].as_array().unwrap().iter().find(|it| it["id"] == *bob).unwrap();
+    assert_eq!([&user["profile"]["title"], &user["tz"]], ["Designer", "Europe/Oslo"]);
     for (name, private) in [("open", false), ("hidden", true)] {
         team.node
             .write(&team.bob, "POST /v1/channels", json!({"name": name, "private": private}))

@@ -45,7 +45,7 @@ pub(super) fn utc(time_us: u64) -> DateTime {
 /// An item of `users.json`. Slack's `deleted` means that the account cannot log in.
 pub(super) fn user(account: &AccountView, avatar: Option<&FileView>) -> Value {
     let real_name = account.display_name.as_deref().unwrap_or_default();
-    let mut profile = json!({"real_name": real_name, "display_name": real_name});
+    let mut profile = json!({"real_name": real_name, "display_name": real_name, "title": account.about.job_title});
     if let Some(status) = &account.status {
         profile["status_text"] = json!(status.text);
         profile["status_expiration"] = json!(status.until_us.unwrap_or(0) / SECOND_US);
@@ -56,7 +56,7 @@ pub(super) fn user(account: &AccountView, avatar: Option<&FileView>) -> Value {
     if account.is_bot {
         profile["bot_id"] = json!(Id::bot(account.id));
     }
-    json!({
+    let mut user = json!({
         "id": Id::user(account.id),
         "name": account.name,
         "real_name": real_name,
@@ -66,7 +66,11 @@ pub(super) fn user(account: &AccountView, avatar: Option<&FileView>) -> Value {
         "is_owner": account.role == Role::Owner,
         "is_restricted": account.role == Role::Guest,
         "profile": profile,
-    })
+    });
+    if !account.about.time_zone.is_empty() {
+        user["tz"] = json!(account.about.time_zone);
+    }
+    user
 }
 
 /// The user who stands in for all deleted authors.
