@@ -43,13 +43,15 @@ pub struct AccountView {
     pub guest_until_us: Option<u64>,
 }
 
-/// The names of an account.
+/// The texts by which an account is found.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct AccountName<'a> {
     /// The username.
     pub username: &'a str,
     /// The display name; empty if it has none.
     pub display_name: &'a str,
+    /// The job title; empty if it has none.
+    pub job_title: &'a str,
 }
 
 /// Accounts by name.
@@ -104,7 +106,8 @@ impl State {
         let view = |id| {
             let account = self.accounts.get(id)?;
             let display_name = self.profiles.get(&id).map_or("", |it| it.display_name.as_str());
-            matches(id, AccountName { username: &account.name, display_name })
+            let job_title = self.abouts.get(&id).map_or("", |it| it.job_title.as_str());
+            matches(id, AccountName { username: &account.name, display_name, job_title })
                 .then(|| self.known_account_for(reader, id))?
         };
         let (items, next) = page(&self.listed_accounts(reader), &glob, after, limit, view)?;

@@ -43,6 +43,7 @@ async fn users(
     let (glob, after) = (params.glob.as_deref().unwrap_or("*"), params.after.as_deref());
     let filter = service::AccountFilter {
         text: params.q.as_deref(),
+        names_only: params.names_only,
         role: params.role.map(Into::into),
         state: params.state,
     };
@@ -72,10 +73,13 @@ pub(crate) struct UsersQuery {
     #[serde(rename = "match")]
     #[cfg_attr(test, param(value_type = Option<schema::Glob>))]
     glob: Option<String>,
-    /// Return only users whose username, or a word of whose display name, begins with this text. Case and accents
-    /// are ignored. In scripts without spaces, the text may be anywhere in the display name.
+    /// Each word of this text must begin a word of the username, the display name or the job title. Case and accents
+    /// are ignored. In scripts without spaces, a word may be anywhere.
     #[cfg_attr(test, param(value_type = Option<schema::SearchText>))]
     q: Option<String>,
+    /// Do not search job titles for `q`.
+    #[serde(default)]
+    names_only: bool,
     /// Return only users with this role.
     #[cfg_attr(test, param(value_type = Option<schema::Role>))]
     role: Option<RoleName>,

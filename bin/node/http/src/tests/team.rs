@@ -93,15 +93,24 @@ async fn sessions_name_their_device() {
 }
 
 #[tokio::test]
-async fn users_are_found_by_the_beginning_of_either_name() {
+async fn users_are_found_by_the_beginnings_of_their_names_and_job_titles() {
     let node = Node::at_newest_level();
     let (ann, bob) = two_users(&node).await;
-    node.write(&ann, "PATCH /v1/me", json!({"display_name": "Анна Böll"})).await;
+    node.write(
+        &ann,
+        "PATCH /v1/me",
+        json!({"display_name": "Анна Böll", "job_title": "Product designer"}),
+    )
+    .await;
     for (query, expected) in [
         ("q=BO", &["ann", "bob"][..]),
         ("q=bo&after=ann", &["bob"]),
         ("q=ан", &["ann"]),
         ("q=ll", &[]),
+        ("q=designer", &["ann"]),
+        ("q=design+boell", &["ann"]),
+        ("q=designer&names_only=true", &[]),
+        ("q=boell&names_only=true", &["ann"]),
     ] {
         let page = node.get(&format!("/v1/users?{query}"), &bob).await.json;
         let names: Vec<_> = page["items"]

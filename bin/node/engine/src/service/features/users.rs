@@ -55,7 +55,9 @@ impl RequestContext {
             (filter.text.map(NameQuery::new), normalize::name(glob, '@'), page_size(limit)?);
         Ok(self.read_state(|state| {
             state.accounts_where(caller.account, glob, after, limit, |id, name| {
-                query.as_ref().is_none_or(|it| it.matches(name)) && filter.matches(state, id)
+                let job_title = if filter.names_only { "" } else { name.job_title };
+                let texts = [name.username, name.display_name, job_title];
+                query.as_ref().is_none_or(|it| it.matches(&texts)) && filter.matches(state, id)
             })
         })?)
     }

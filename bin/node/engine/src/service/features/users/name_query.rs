@@ -1,81 +1,60 @@
-//! Matches the beginning of a person's name, for autocompletion. Case and accents are ignored.
+//! Finds people by the beginnings of the words in their names and job titles.
+//!
+//! The web client has the same rule in `people_search.js`. Both are tested against `name_query.json`.
 
-use chat::{accounts::AccountName, normalize};
-use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
-use words::is_unspaced;
+use std::collections::BTreeSet;
+
+use chat::normalize;
+use words::{Normalized, is_unspaced};
 
 /// The text that a user has typed so far.
 #[derive(Debug)]
 pub(super) struct NameQuery {
-    folded: String,
-    /// Whether the text may match inside a word, because its script does not separate words.
-    matches_anywhere: bool,
+    /// The spellings of each word, as substrings of a normalized text.
+    words: BTreeSet<[String; 2]>,
+    /// Whether nothing is typed. That matches everybody, whereas punctuation alone matches nobody.
+    is_empty: bool,
 }
 
 impl NameQuery {
     pub(super) fn new(text: &str) -> Self {
-        let folded = fold(normalize::name(text, '@'));
-        Self { matches_anywhere: folded.starts_with(is_unspaced), folded }
-    }
-
-    pub(super) fn matches(&self, AccountName { username, display_name }: AccountName<'_>) -> bool {
-        if username.starts_with(&self.folded) {
-            return true;
-        }
-        let name = fold(display_name);
-        let mut is_in_word = false;
-        name.char_indices().any(|(at, c)| {
-            let is_start = self.matches_anywhere || !is_in_word;
-            is_in_word = c.is_alphanumeric() && !is_unspaced(c);
-            is_start && name.get(at..).is_some_and(|rest| rest.starts_with(&self.folded))
-        })
-    }
-}
-
-/// Lowercases a text and removes its accents.
-fn fold(text: &str) -> String {
-    let mut folded = String::with_capacity(text.len());
-    for c in text.nfkd().flat_map(char::to_lowercase).filter(|c| !is_combining_mark(*c)) {
-        // Unicode does not decompose these letters.
-        match c {
-            'ß' => folded.push_str("ss"),
-            'æ' => folded.push_str("ae"),
-            'œ' => folded.push_str("oe"),
-            'ø' => folded.push('o'),
-            'ł' => folded.push('l'),
-            'đ' => folded.push('d'),
-            'ı' => folded.push('i'),
-            'ς' => folded.push('σ'),
-            _ => folded.push(c),
+        let text = normalize::name(text, '@');
+        let Normalized { plain, spelled } = Normalized::of(text);
+        // In a script without spaces, a word may begin anywhere.
+        let needle = |word: &str| {
+            if word.starts_with(is_unspaced) { word.to_owned() } else { format!(" {word}") }
+        };
+        let spelled = spelled.as_ref().unwrap_or(&plain).split_ascii_whitespace();
+        let words = plain.split_ascii_whitespace().zip(spelled);
+        Self {
+            words: words.map(|(plain, spelled)| [needle(plain), needle(spelled)]).collect(),
+            is_empty: text.trim().is_empty(),
         }
     }
-    folded
+
+    /// Whether each typed word begins a word of one of these texts.
+    pub(super) fn matches(&self, texts: &[&str]) -> bool {
+        if self.words.is_empty() {
+            return self.is_empty;
+        }
+        let texts = Normalized::of(&texts.join(" "));
+        let occurs = |needle: &String| texts.spellings().any(|it| it.contains(needle));
+        self.words.iter().all(|spellings| spellings.iter().any(occurs))
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    /// Each row has the typed text, a username, a display name, and whether they match.
     #[test]
-    fn the_beginning_of_any_word_matches_in_any_script() {
-        for (text, display_name, expected) in [
-            ("@U", "", true),
-            ("mul", "Zoë Müller", true),
-            ("ZOE MÜ", "Zoë Müller", true),
-            ("ller", "Zoë Müller", false),
-            ("luc", "Jean-Luc", true),
-            ("lukasz", "Łukasz", true),
-            ("ива", "Пётр Иванов", true),
-            ("ванов", "Пётр Иванов", false),
-            ("ΝΙΚΟΣ", "Νίκος", true),
-            ("محم", "مُحَمَّد علي", true),
-            ("太郎", "山田太郎", true),
-            ("민수", "김민수", true),
-            ("ชาย", "สมชาย", true),
-            ("花", "山田太郎", false),
-        ] {
-            let name = AccountName { username: "user", display_name };
-            assert_eq!(NameQuery::new(text).matches(name), expected, "{text} in {display_name}");
+    fn names_match_as_in_the_shared_table() {
+        let table: Vec<(String, String, String, bool)> =
+            serde_json::from_str(include_str!("name_query.json")).unwrap();
+        for (text, username, display_name, expected) in table {
+            let is_match = NameQuery::new(&text).matches(&[&username, &display_name]);
+            assert_eq!(is_match, expected, "{text} in {username} {display_name}");
         }
     }
 }

@@ -41,8 +41,10 @@ pub enum AccountState {
 /// The conditions that listed accounts must meet.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct AccountFilter<'a> {
-    /// The beginning of the username, or of a word of the display name.
+    /// The beginnings of words in the username, the display name or the job title.
     pub text: Option<&'a str>,
+    /// Whether job titles are not searched.
+    pub names_only: bool,
     /// The role.
     pub role: Option<Role>,
     /// The state. Only for admins.
