@@ -4,7 +4,7 @@
 import { pause } from '../api.js';
 import { h, icon, reconcile, say, set, show } from '../dom.js';
 import { invalidatedBy } from '../invalidation.js';
-import { findPeople, knownPeople, matchesPerson } from '../people_search.js';
+import { findPeople, knownPeople, matchesName, matchesPerson } from '../people_search.js';
 import { isSearch, searchError, seek } from '../seek.js';
 import { directPartners, knownChannels, matchingViews, recentConversations } from '../switcher.js';
 import { visible } from '../text.js';
@@ -127,7 +127,8 @@ class Finder {
     const people = [...found.values()].filter((it) => !it.deleted && this.isOffered(it.name, me)).map((it) => ({
       label: `@${it.name}`,
       called: it.name === me ? t('talk.notes') : it.display_name,
-      note: it.suspended ? t('find.suspended') : '',
+      note: it.suspended ? t('find.suspended') : matchesName(it, query) ? '' : visible(it.job_title ?? ''),
+      is_title_match: !matchesName(it, query),
       is_suspended: it.suspended,
       is_bot: it.bot,
       is_guest: it.role === 'guest',
@@ -308,7 +309,7 @@ class Finder {
   }
 }
 
-/** An exact match comes first, then the user's own conversations. Suspended users come last. */
+/** An exact match comes first, then the user's own conversations. Job titles and suspended users come last. */
 function rank({ store }, item, text) {
-  return item.label.slice(1) === text ? 0 : item.is_suspended ? 3 : store.conversations.get(item.label)?.is_member ? 1 : 2;
+  return item.label.slice(1) === text ? 0 : item.is_suspended ? 4 : item.is_title_match ? 3 : store.conversations.get(item.label)?.is_member ? 1 : 2;
 }

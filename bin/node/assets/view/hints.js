@@ -3,7 +3,7 @@
 
 import { h, icon, set, show } from '../dom.js';
 import { emojiLike, loadEmoji } from '../emoji.js';
-import { findPeople, knownPeople } from '../people_search.js';
+import { findPeople, knownPeople, matchesName } from '../people_search.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { ALL } from '../rich.js';
@@ -116,7 +116,10 @@ export class Hints {
     const all = label.startsWith('#') && begun !== '' ? ALL.filter((word) => word.startsWith(begun)).slice(0, 1) : [];
     const groups = this.app.userGroups.items.filter(({ name }) => name.startsWith(begun)).slice(0, LIMIT);
     const group = ({ name, users }) => ({ text: `@${name} `, sign: icon('people', 16), name: `@${name}`, note: t('members', { n: users.length }) });
-    return [...found.slice(0, LIMIT).map(make), ...groups.map(group), ...all.map((word) => ({ text: `@${word} `, sign: '', name: `@${word}`, note: t(word === 'here' ? 'write.here' : 'write.all') }))];
+    // `@design` and Enter must choose a user or group of that name, not a designer.
+    const named = new Set(found.filter((name) => matchesName({ ...people.known.get(name), name }, begun)));
+    const titled = found.filter((name) => !named.has(name)).slice(0, Math.max(0, LIMIT - named.size));
+    return [...[...named].slice(0, LIMIT).map(make), ...groups.map(group), ...all.map((word) => ({ text: `@${word} `, sign: '', name: `@${word}`, note: t(word === 'here' ? 'write.here' : 'write.all') })), ...titled.map(make)];
   }
 
   draw() {
