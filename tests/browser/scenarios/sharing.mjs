@@ -9,7 +9,7 @@ import { image } from "../stage/images.mjs";
 import { inspect } from "../stage/screen.mjs";
 import { eventually } from "../stage/wait.mjs";
 
-const PAGE = '<title>&lt;b&gt;Launch&lt;/b&gt; @all</title><meta property="og:site_name" content="Wiki"><meta name="description" content="The plan for the launch."><meta property="og:image" content="/a.jpg">';
+const PAGE = '<title>&lt;b&gt;Launch&lt;/b&gt; @all</title><meta property="og:site_name" content="Wiki"><meta name="description" content="The &rlm;plan for &#x202b;the launch."><meta property="og:image" content="/a.jpg">';
 
 export async function play(stage) {
   const { ann, api, ben } = await pair(stage);
@@ -23,6 +23,7 @@ export async function play(stage) {
   await ann.open("#general");
   await calls(ann, api);
   await previews(ann);
+  await jobTitles(ann, ben);
   await oldThings(ann, ben);
   await profiles(ann);
   await ann.signOut();
@@ -54,11 +55,30 @@ async function previews(ann) {
   const preview = ann.at("link-preview");
   await preview.getByText("<b>Launch</b> @all").waitFor();
   await eventually("the image is shown", () => preview.locator("img").evaluate((it) => it.naturalWidth > 0));
-  site.closeAllConnections();
+  assert.equal(await preview.locator("p").textContent(), "The \u200fplan for the launch.");
   assert.equal(await ann.sent("launch").getAttribute("data-edited"), "false");
   await inspect(ann, "link-preview");
   await ann.at("remove-previews").click();
   await preview.waitFor({ state: "detached" });
+  await ann.say(`http://127.0.0.1:${site.address().port}/a.jpg`);
+  await eventually("a linked image is shown larger", () => preview.locator("img").evaluate((it) => it.naturalWidth > 0 && it.height > 72));
+  site.closeAllConnections();
+  await inspect(ann, "linked-image");
+}
+
+/** A job title finds a person, after everything that has the name. */
+async function jobTitles(ann, ben) {
+  await ben.must("PATCH", "/v1/me", { job_title: "General channel manager" });
+  await ann.page.keyboard.press("Control+k");
+  await ann.at("finder-input").fill("gener");
+  const found = ann.at("finder").getByRole("option");
+  await found.nth(1).getByText("General channel manager").waitFor();
+  await inspect(ann, "finder-title");
+  await ann.page.keyboard.press("Escape");
+  await ann.at("composer").fill("@chann");
+  await ann.at("hint").nth(1).getByText("@ben").waitFor();
+  assert.match(await ann.at("hint").first().textContent(), /^@channel/);
+  await ann.at("composer").fill("");
 }
 
 async function oldThings(ann, ben) {
