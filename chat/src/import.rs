@@ -17,6 +17,7 @@ mod continuation;
 mod conversations;
 mod evidence;
 mod messages;
+mod profiles;
 pub(crate) mod sources;
 
 use alloc::{format, string::String, vec::Vec};
@@ -34,6 +35,7 @@ pub use self::{
     continuation::SEPARATE_SUFFIX,
     conversations::IMPORTED_CONVERSATIONS_MAX,
     evidence::AccountEvidence,
+    profiles::{IMPORTED_PROFILES_MAX, check_profiles},
     sources::{Earlier, Origin, Progress, SOURCES_MAX, SourceId, SourcedStep},
 };
 use crate::{
@@ -139,6 +141,7 @@ impl State {
                 Ok((CommandResponse::SettingChanged, Some(event)))
             }
             ImportAction::IssueClaimLinks { links } => self.issue_claim_links(entry, by, links),
+            ImportAction::SetProfiles { profiles } => self.import_profiles(entry, by, profiles),
             ImportAction::RecordExport { private } => {
                 self.check_permission(by, Permission::Export)?;
                 self.audit(entry, by, AuditAction::Exported { private: *private });

@@ -8,7 +8,8 @@ use crate::{
     bots::cards::Card,
     command::class::{Class, NONE, RESERVE},
     id::{AccountId, ConversationId, FileId, SessionId, TokenHash},
-    limits::{COMMAND_BYTES_MAX, LEVEL_13, REACTIONS_MAX, TOPIC_BYTES_MAX},
+    limits::{COMMAND_BYTES_MAX, LEVEL_13, LEVEL_17, REACTIONS_MAX, TOPIC_BYTES_MAX},
+    profiles::about::SetAbout,
 };
 
 /// Accounts that one step adds as members, or as the people behind a reaction.
@@ -48,6 +49,12 @@ pub enum ImportAction {
         /// Whether it includes other people's private conversations.
         private: bool,
     },
+    /// Set job titles and time zones during an import. Accounts that are not unclaimed are ignored. This is no step,
+    /// so that an unfinished import of an earlier release keeps its step numbers.
+    SetProfiles {
+        /// At most [`IMPORTED_PROFILES_MAX`](crate::import::IMPORTED_PROFILES_MAX).
+        profiles: Vec<(AccountId, SetAbout)>,
+    },
 }
 
 impl ImportAction {
@@ -58,6 +65,7 @@ impl ImportAction {
             Self::IssueClaimLinks { .. } => Class(LEVEL_13, NONE),
             // People save content before they delete it.
             Self::RecordExport { .. } => Class(LEVEL_13, RESERVE),
+            Self::SetProfiles { .. } => Class(LEVEL_17, NONE),
         }
     }
 }

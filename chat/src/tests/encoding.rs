@@ -290,6 +290,7 @@ fn bodies_since_level_9() -> impl Iterator<Item = (&'static str, Body)> {
         .chain(super::undo::samples())
         .chain(super::scheduled::samples())
         .chain(super::uncertain_time::samples())
+        .chain([super::imports::profiles::sample()])
         .chain(super::uptime::samples())
         .chain([(
             "alert",

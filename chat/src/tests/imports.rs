@@ -4,6 +4,7 @@ mod accounts;
 mod claims;
 mod conversations;
 mod messages;
+pub(super) mod profiles;
 mod properties;
 pub(super) mod samples;
 

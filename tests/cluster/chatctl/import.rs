@@ -112,7 +112,8 @@ fn export(cli: &Profiles<'_>, channel: &str, [one, two]: [&str; 2], messages: &[
     let root: PathBuf = cli.home.path().join(format!("{channel}-export"));
     fs::create_dir_all(root.join(channel)).unwrap();
     let write = |path: &str, value: Value| fs::write(root.join(path), value.to_string()).unwrap();
-    write("users.json", json!([{"id": "U1", "name": one}, {"id": "U2", "name": two}]));
+    let user = |id, name| json!({"id": id, "name": name, "tz": "Europe/Oslo", "profile": {"title": "Designer"}});
+    write("users.json", json!([user("U1", one), user("U2", two)]));
     write("channels.json", json!([{"id": "C1", "name": channel, "members": ["U1", "U2"]}]));
     write(&format!("{channel}/2020-09-13.json"), json!(messages));
     root.to_str().unwrap().to_owned()
@@ -191,6 +192,10 @@ fn the_ordinary_case(cli: &Profiles<'_>, host: &FileHost) {
     assert_eq!(cli.run("alice", &["file", "get", file["id"].as_str().unwrap(), "-"]).stdout, GIF);
     assert_eq!(texts(&cli.json("alice", &["read", "#general-old"])), ["testing"]);
     cli.stdout("alice", &["send", "#general", "unlocked"]);
+    let users = cli.json("alice", &["users"]);
+    let designers: Vec<_> = users.iter().filter(|it| it["job_title"] == "Designer").collect();
+    assert_eq!(designers.len(), 1, "the merged owner keeps her profile: {users:?}");
+    assert_eq!([&designers[0]["name"], &designers[0]["time_zone"]], ["bob-2", "Europe/Oslo"]);
 }
 
 fn downloads(cli: &Profiles<'_>, host: &FileHost) {

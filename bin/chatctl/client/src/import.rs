@@ -8,6 +8,7 @@ use chat::{
         AccountEvidence, ArchiveDigest, ConversationKind, Earlier, ImportId, NewAccount,
         NewConversation, NewMessage, Origin, Progress, SourceId, SourcedStep, Step, UPLOAD_MARK,
     },
+    profiles::about::SetAbout,
 };
 use jiff::Timestamp;
 use reqwest::Method;
@@ -63,6 +64,11 @@ struct ImportedItem {
     id: u64,
     #[serde(default)]
     name: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct ProfilesImported {
+    unknown_time_zones: Vec<String>,
 }
 
 #[derive(Deserialize)]
@@ -208,6 +214,26 @@ impl Client {
             }
         }
         Ok(())
+    }
+
+    /// Sets the job titles and time zones of up to [`IMPORTED_PROFILES_MAX`](chat::import::IMPORTED_PROFILES_MAX)
+    /// unclaimed accounts during an import. Returns the time zones that are unknown, and so left out. This needs
+    /// feature level 17.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn import_profiles(
+        &self,
+        profiles: &[(AccountId, SetAbout)],
+    ) -> Result<Vec<String>, ClientError> {
+        let profile = |(account, about): &(AccountId, SetAbout)| {
+            let SetAbout { job_title, time_zone } = about;
+            json!({"account": account.0.to_string(), "job_title": job_title, "time_zone": time_zone})
+        };
+        let body = Some(json!({"profiles": profiles.iter().map(profile).collect::<Value>()}));
+        let path = vec!["import", "profiles"];
+        let response = self.write(Method::POST, path, body, IdempotencyKey::Fresh).await?;
+        Ok(response.json::<ProfilesImported>()?.unknown_time_zones)
     }
 
     /// Returns the id and the final username of each account of the running import, in step order.

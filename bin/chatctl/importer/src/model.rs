@@ -30,6 +30,10 @@ pub struct User {
     pub name: String,
     /// The original full name, or empty.
     pub display_name: String,
+    /// The job title, of any length, or empty.
+    pub job_title: String,
+    /// The IANA name of the time zone, or empty.
+    pub time_zone: String,
     /// The email address, or empty. The mapping shows it, and the cluster gets at most its hash.
     pub email: String,
     /// Whether it is a bot or an integration.

@@ -25,6 +25,7 @@ use chat::{
         ArchiveDigest, Earlier, ImportId, NewAccount, NewConversation, Origin, STEP_ACCOUNTS_MAX,
         SourceId, SourcedStep, Step,
     },
+    profiles::about::SetAbout,
 };
 use sha2::{Digest as _, Sha256};
 
@@ -242,6 +243,19 @@ impl Plan {
             (step, self.origin(import, self.matches.account_keys[at]))
         };
         self.roster.accounts.iter().enumerate().map(step).collect()
+    }
+
+    /// The job titles and time zones, given the results of the first phase. A merged account keeps its profile.
+    #[must_use]
+    pub fn profiles(
+        &self,
+        accounts: &[(AccountId, String)],
+        owner: &str,
+    ) -> Vec<(AccountId, SetAbout)> {
+        let all = self.roster.accounts.iter().zip(accounts);
+        all.filter(|(it, _)| !it.is_merged(owner) && it.about != SetAbout::default())
+            .map(|(it, (id, _))| (*id, it.about.clone()))
+            .collect()
     }
 
     fn origin(&self, import: ImportId, key: [u8; 32]) -> Origin {

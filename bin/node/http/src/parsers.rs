@@ -121,6 +121,7 @@ pub const PARSERS: &[Parser] = &[
         ))
     }),
     body::<api::claim_links::IssueClaimLinks>("IssueClaimLinks"),
+    body::<api::import::ImportProfiles>("ImportProfiles"),
     parser(RequestPart::Body, "BeginImport", |bytes| {
         no_action(request::parse::<api::import::BeginImport>(bytes)?.digest())
     }),

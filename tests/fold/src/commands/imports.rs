@@ -4,10 +4,12 @@ use chat::{
     ConversationId, MessageMeta, Window,
     bots::cards::CARDS_MAX,
     import::{
-        CLAIM_LINKS_PER_COMMAND_MAX, ConversationKind, ImportAction, ImportId, ImportStep,
-        NewAccount, NewConversation, NewMessage, Origin, STEP_ACCOUNTS_MAX, SourceId, Step,
+        CLAIM_LINKS_PER_COMMAND_MAX, ConversationKind, IMPORTED_PROFILES_MAX, ImportAction,
+        ImportId, ImportStep, NewAccount, NewConversation, NewMessage, Origin, STEP_ACCOUNTS_MAX,
+        SourceId, Step,
     },
     limits::{DISPLAY_NAME_BYTES_MAX, MENTIONS_MAX, TEXT_BYTES_MAX, TOPIC_BYTES_MAX},
+    profiles::about::{ABOUT_BYTES_MAX, SetAbout},
 };
 
 use crate::{
@@ -25,6 +27,12 @@ recipes!(ACTIONS: ImportAction, |d|
         }),
     },
     1 => RecordExport { private: d.one_in(2) },
+    2 => SetProfiles {
+        profiles: d.list(IMPORTED_PROFILES_MAX, |d| {
+            let job_title = d.maybe(|d| d.text(ABOUT_BYTES_MAX));
+            (d.account(), SetAbout { job_title, time_zone: d.maybe(|_| "UTC".into()) })
+        }),
+    },
 );
 
 recipes!(STEPS: Step, |d|

@@ -106,6 +106,8 @@ impl Builder {
             key: username.clone(),
             name: username.clone(),
             display_name: display_name.trim().to_owned(),
+            job_title: record.position,
+            time_zone: String::new(),
             email,
             is_bot,
             suspended: is_guest || record.delete_at > 0,

@@ -57,6 +57,9 @@ pub(super) struct User {
     /// A user's nickname, or a bot's display name.
     #[serde(alias = "display_name", deserialize_with = "nullable")]
     pub(super) nickname: String,
+    /// The job title.
+    #[serde(deserialize_with = "nullable")]
+    pub(super) position: String,
     /// Separated by spaces.
     #[serde(deserialize_with = "nullable")]
     pub(super) roles: String,

@@ -427,3 +427,10 @@ fn odd_times_are_read_and_a_lost_thread_is_named() {
     let loss = &parsed.skipped.losses("invalid_record")[0];
     assert_eq!((&*loss.place, loss.messages), ("import.jsonl, line 7", 3));
 }
+
+#[test]
+fn a_position_is_the_job_title() {
+    let user = |name, position| line("user", json!({"username": name, "position": position}));
+    let parsed = parse(&[user("cat", Some("Designer")), user("dan", None)]);
+    assert_eq!(["cat", "dan"].map(|key| &*parsed.user(key).job_title), ["Designer", ""]);
+}

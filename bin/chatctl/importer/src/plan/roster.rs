@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 
 use chat::{
-    channels::titles::TITLE_BYTES_MAX, import::ConversationKind, limits::DISPLAY_NAME_BYTES_MAX,
+    channels::titles::TITLE_BYTES_MAX,
+    import::ConversationKind,
+    limits::DISPLAY_NAME_BYTES_MAX,
+    profiles::about::{ABOUT_BYTES_MAX, SetAbout},
 };
 use serde::Serialize;
 
@@ -48,6 +51,9 @@ pub struct PlannedAccount {
     /// Set for a guest. Its step creates a suspended member, whose role is changed afterwards.
     #[serde(skip)]
     pub guest: Option<Guest>,
+    /// The job title and the time zone, which are set after the account steps.
+    #[serde(skip)]
+    pub(crate) about: SetAbout,
     /// The hash of its email address, unless other users of the export have it too.
     #[serde(skip)]
     pub(crate) address: Option<Part>,
@@ -149,13 +155,17 @@ impl Roster {
         self.conversations.iter().filter(|conversation| conversation.left_out.is_none())
     }
 
-    /// Counts the topics and display names of `directory` that are shortened or left out.
+    /// Counts the topics, display names and job titles of `directory` that are shortened or left out.
     pub(super) fn count_losses(&self, directory: &Directory, skipped: &mut Skipped) {
         let is_shortened =
             |kept: &str, original: &str| !kept.starts_with(&names::one_line(original, usize::MAX));
         for (account, user) in self.accounts.iter().zip(&directory.users) {
-            let is_shortened = is_shortened(&account.display_name, &user.display_name);
-            skipped.add_at("display_name_end", is_shortened.into(), &user.name);
+            let is_name_shortened = is_shortened(&account.display_name, &user.display_name);
+            skipped.add_at("display_name_end", is_name_shortened.into(), &user.name);
+            if let Some(kept) = &account.about.job_title {
+                let is_title_shortened = is_shortened(kept, &user.job_title);
+                skipped.add_at("job_title_end", is_title_shortened.into(), &user.name);
+            }
         }
         let conversations = self.conversations.iter().zip(&directory.conversations);
         for (planned, source) in conversations.filter(|(it, _)| it.left_out.is_none()) {
@@ -269,9 +279,21 @@ fn account(user: &User, name: String, mapping: &Mapping) -> PlannedAccount {
         suspended: user.suspended,
         is_bot: user.is_bot,
         guest: user.guest.filter(|_| !user.is_bot),
+        about: if user.is_bot { SetAbout::default() } else { about(user) },
         address: source_key::hash_address(&user.email),
         decision: mapping.user_decision(&user.key),
     }
+}
+
+/// The time zone, and as much of the job title as is valid.
+fn about(user: &User) -> SetAbout {
+    let line = |text: &str, bytes| Some(names::one_line(text, bytes)).filter(|it| !it.is_empty());
+    let title = names::one_line(&user.job_title, ABOUT_BYTES_MAX * size_of::<char>());
+    let shortened = |bytes| SetAbout {
+        job_title: line(&title, bytes),
+        time_zone: line(&user.time_zone, ABOUT_BYTES_MAX),
+    };
+    (0..=title.len()).rev().map(shortened).find(SetAbout::is_valid).unwrap_or_default()
 }
 
 fn conversation(

@@ -392,3 +392,23 @@ fn a_typographic_quote_in_the_mapping_is_named() {
     let error = mapping("[users.U1]\nname = “anna”").unwrap_err().to_string();
     assert!(error.contains("line 2: character 8 is “"), "{error}");
 }
+
+#[test]
+fn job_titles_and_time_zones_are_planned_without_changing_the_digest() {
+    let mut export = sample(vec![message(1, 10, "hello")]);
+    export.directory.users = vec![user("U1", "owner"), user("U2", "bob"), user("U3", "cat")];
+    export.directory.users.push(User { is_bot: true, ..user("B1", "deploy") });
+    let before = Plan::new(&mut export, &Mapping::default(), OPTIONS).unwrap();
+    for user in &mut export.directory.users {
+        (user.job_title, user.time_zone) = (" Product\ndesigner".into(), "Europe/Oslo".into());
+    }
+    export.directory.users[2].job_title = "x".repeat(1_000);
+    let plan = Plan::new(&mut export, &Mapping::default(), OPTIONS).unwrap();
+    assert_eq!(plan.digest(), before.digest());
+    let accounts = [0, 1, 2, 3].map(|id| (AccountId(id), String::new()));
+    assert_eq!(before.profiles(&accounts, "owner"), []);
+    let [(bob, about), (_, long)] = plan.profiles(&accounts, "owner").try_into().unwrap();
+    assert_eq!((bob, about.job_title.unwrap()), (AccountId(1), "Product designer".into()));
+    assert_eq!(long.job_title.unwrap().len(), 100);
+    assert_eq!(plan.counts(0).skipped.get("job_title_end"), 1);
+}

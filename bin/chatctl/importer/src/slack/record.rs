@@ -68,6 +68,7 @@ pub(super) struct Profile {
     pub(super) name: Text,
     pub(super) real_name: Text,
     pub(super) display_name: Text,
+    pub(super) title: Text,
     pub(super) email: Text,
     pub(super) bot_id: Text,
 }

@@ -23,6 +23,7 @@ struct UserRecord {
     id: Text,
     name: Text,
     real_name: Text,
+    tz: Text,
     profile: Option<Profile>,
     is_bot: Option<bool>,
     is_app_user: Option<bool>,
@@ -103,13 +104,15 @@ impl Users {
     }
 
     fn add_listed(&mut self, record: UserRecord, path: &str) -> Result<(), ImportError> {
-        let Profile { real_name, display_name, email, bot_id, .. } =
+        let Profile { real_name, display_name, title, email, bot_id, .. } =
             record.profile.unwrap_or_default();
         let is_inactive = [record.deleted, record.is_stranger].contains(&Some(true));
         let is_guest = [record.is_restricted, record.is_ultra_restricted].contains(&Some(true));
         let user = User {
             name: first_of([&record.name.0, &display_name.0, &record.id.0]).to_owned(),
             display_name: first_of([&real_name.0, &record.real_name.0, &display_name.0]).to_owned(),
+            job_title: title.0,
+            time_zone: record.tz.0,
             email: email.0,
             is_bot: record.is_bot == Some(true)
                 || record.is_app_user == Some(true)
@@ -145,5 +148,5 @@ fn unlisted(key: String, name: &str, display_name: &str, is_bot: bool) -> User {
     let is_bot = is_bot || key == SLACKBOT;
     let name = first_of([name, if key == SLACKBOT { "slackbot" } else { &key }]).to_owned();
     let display_name = display_name.to_owned();
-    User { key, name, display_name, email: String::new(), is_bot, suspended: !is_bot, guest: None }
+    User { key, name, display_name, is_bot, suspended: !is_bot, ..User::default() }
 }

@@ -32,6 +32,7 @@ const REASONS: &[(&str, &str)] = &[
     ("direct_topic", "headers of direct conversations"),
     ("direct_without_members", "direct conversations and messages that name no members"),
     ("display_name_end", "ends of display names that are too long"),
+    ("job_title_end", "ends of job titles that are too long"),
     ("duplicate_message", "second copies of a message"),
     ("duplicate_record", "users and conversations that are listed twice"),
     ("edit_history", "records of edits and deletions"),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use chat::{
     import::{ConversationKind, free_name},
-    limits::{FILES_MAX, LEVEL_14, LEVEL_15, SECOND_US},
+    limits::{FILES_MAX, LEVEL_14, LEVEL_15, LEVEL_17, SECOND_US},
 };
 use importer::plan::{Plan, PlannedConversation};
 
@@ -26,6 +26,8 @@ pub(super) struct Survey {
     pub(super) has_sources: bool,
     /// Whether it has the feature level for guests.
     pub(super) has_guest_role: bool,
+    /// Whether it has the feature level for job titles and time zones.
+    pub(super) has_profiles: bool,
     pub(super) settings: TeamSettings,
     pub(super) quota: FileQuota,
     /// The channels that an imported one replaces, by name.
@@ -74,6 +76,7 @@ impl Survey {
             owner: owner.to_owned(),
             has_sources: level >= Some(LEVEL_14),
             has_guest_role: level >= Some(LEVEL_15),
+            has_profiles: level >= Some(LEVEL_17),
             quota: client.file_quota().await?,
             replaced,
             usernames: users.into_iter().map(|user| user.name).collect(),

@@ -3,10 +3,10 @@
 //! A blocking thread merges the sorted messages into batches. While one batch is in flight, the files of the next are
 //! uploaded.
 
-use std::{mem, ops::ControlFlow, path::PathBuf, time::Duration};
+use std::{collections::BTreeSet, mem, ops::ControlFlow, path::PathBuf, time::Duration};
 
 use chat::{
-    import::{ImportId, Origin, SourcedStep, Step},
+    import::{IMPORTED_PROFILES_MAX, ImportId, Origin, SourcedStep, Step},
     limits::{FILES_PER_MESSAGE_MAX, UPLOADS_MAX},
 };
 use importer::{
@@ -71,6 +71,9 @@ pub(super) async fn run(app: &App, job: Job, state: &ImportState) -> Result<Outc
     let (assigned, new_guests) = create(&mut sender, &plan, &survey, state).await?;
     if state.next_step == 0 {
         progress.suspend(|| note_unexpected_names(app, &plan, &survey, &assigned));
+    }
+    if let Some(note) = set_profiles(client, &plan, &survey, &assigned).await? {
+        progress.suspend(|| app.output.note(&visible_line(&note)));
     }
     let mut counts = plan.counts(survey.quota.file_bytes);
     let first = (assigned.accounts.len() + assigned.conversations.len()) as u64;
@@ -142,6 +145,27 @@ async fn create(
         Vec::new()
     };
     Ok((Assigned { accounts, conversations, began_us, import: state.id, earlier }, new_guests))
+}
+
+/// Sets the job titles and time zones, which is harmless to repeat. Returns a note about those that are left out.
+async fn set_profiles(
+    client: &Client,
+    plan: &Plan,
+    survey: &Survey,
+    assigned: &Assigned,
+) -> Result<Option<String>, ClientError> {
+    let profiles = plan.profiles(&assigned.accounts, &survey.owner);
+    if !survey.has_profiles {
+        let note =
+            "note: until the upgrade is finished, job titles and time zones are not imported";
+        return Ok((!profiles.is_empty()).then(|| note.to_owned()));
+    }
+    let mut unknown = BTreeSet::new();
+    for batch in profiles.chunks(IMPORTED_PROFILES_MAX) {
+        unknown.extend(retry(async || client.import_profiles(batch).await).await?);
+    }
+    let list = Vec::from_iter(unknown).join(", ");
+    Ok((!list.is_empty()).then(|| format!("note: these unknown time zones are left out: {list}")))
 }
 
 /// Reports the names that differ from those in the confirmation, such as one that a private channel has.

@@ -4,7 +4,11 @@ mod sources;
 mod steps;
 
 use axum::{Json, http::StatusCode};
-use chat::import::{ArchiveDigest, ImportId, SourcedStep};
+use chat::{
+    AccountId,
+    import::{ArchiveDigest, ImportId, SourcedStep},
+    profiles::about::SetAbout,
+};
 use engine::{
     clock::utc::rfc3339,
     service::{
@@ -56,6 +60,14 @@ super::table! {
     post "/v1/import/steps" => import_steps {
         tag = "admin", request_body = ImportSteps,
         responses((status = 204, description = "Every step has been applied")),
+    }
+
+    /// Set the job titles and time zones of accounts while an import is running.
+    ///
+    /// Only imported accounts that nobody has signed in to are changed. This needs feature level 17.
+    post "/v1/import/profiles" => import_profiles {
+        tag = "admin", request_body = ImportProfiles,
+        responses((status = 200, description = "The profiles are set", body = ProfilesImported)),
     }
 
     /// List the id and final username that each account step of the running import gave, in step order.
@@ -118,6 +130,20 @@ async fn import_steps(
     let (import, first, steps) = params.split()?;
     call.import_steps(caller, import, first, steps).await?;
     Ok(StatusCode::NO_CONTENT)
+}
+
+async fn import_profiles(
+    call: RequestContext,
+    caller: Caller,
+    key: Key,
+    Body(params): Body<ImportProfiles>,
+) -> Result<Json<ProfilesImported>, ApiError> {
+    let profile = |Object(ImportedProfile { account, job_title, time_zone })| {
+        (AccountId(account.0), SetAbout { job_title, time_zone })
+    };
+    let profiles = params.profiles.into_iter().map(profile).collect();
+    let unknown_time_zones = call.import_profiles(caller, key.id, profiles).await?;
+    Ok(Json(ProfilesImported { unknown_time_zones }))
 }
 
 async fn imported_accounts(
@@ -202,6 +228,34 @@ impl ImportSteps {
             .collect();
         Ok((ImportId(self.import.0), self.first, steps))
     }
+}
+
+/// The request body of `POST /v1/import/profiles`.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ImportProfiles {
+    #[cfg_attr(test, schema(value_type = Vec<ImportedProfile>, max_items = 32))]
+    profiles: Vec<Object<ImportedProfile>>,
+}
+
+/// The details of an imported account, as in `PATCH /v1/me`. Omitted fields are unchanged.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+struct ImportedProfile {
+    #[cfg_attr(test, schema(value_type = schema::DecimalId))]
+    account: Id,
+    job_title: Option<String>,
+    time_zone: Option<String>,
+}
+
+/// The response of `POST /v1/import/profiles`.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct ProfilesImported {
+    /// The time zones that were left out, because the node does not know them.
+    unknown_time_zones: Vec<String>,
 }
 
 /// Pagination parameters for the accounts and conversations of an import.

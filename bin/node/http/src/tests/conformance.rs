@@ -240,7 +240,7 @@ pub(super) fn body_of(schema: &Value) -> Value {
         "min_copies" => json!(1),
         "file_bytes" | "all_bytes" => json!(1 << 20),
         "uses" | "expires_in" | "status" | "status_until" | "role" => json!(null),
-        "channels" | "files" | "steps" | "origins" => json!([]),
+        "channels" | "files" | "steps" | "origins" | "profiles" => json!([]),
         "import" => json!("1"),
         "first" => json!(0),
         "after" | "as_of" => json!(null),

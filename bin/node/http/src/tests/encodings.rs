@@ -138,6 +138,7 @@ fn objects_of_a_team() -> Vec<(&'static str, Vec<(&'static str, Value)>)> {
         ),
         ("BeginImport", vec![("digest", json!("0a".repeat(32)))]),
         ("ImportSteps", vec![("import", json!("1")), ("first", json!(0)), ("steps", json!([]))]),
+        ("ImportProfiles", vec![("profiles", json!([]))]),
         ("IssueClaimLinks", vec![("after", json!("1"))]),
         ("MailInvites", vec![("to", json!("ann@example.org"))]),
         ("MailClaimLinks", vec![("recipients", json!([]))]),
@@ -207,8 +208,10 @@ fn request_objects_are_not_nested() {
             assert!(!text.contains("\"properties\""), "{name}.{field}");
             for referred in text.split("#/components/schemas/").skip(1) {
                 let referred = referred.split('"').next().unwrap();
-                let is_wrapped =
-                    matches!(referred, "PushKeys" | "ImportStep" | "StepOrigin" | "Claimant");
+                let is_wrapped = matches!(
+                    referred,
+                    "PushKeys" | "ImportStep" | "StepOrigin" | "ImportedProfile" | "Claimant"
+                );
                 assert!(
                     is_wrapped || schemas[referred]["properties"].is_null(),
                     "{name}.{field}: {referred}"

@@ -134,3 +134,19 @@ async fn claim_links_are_paginated_and_a_retry_issues_working_ones() {
     assert_eq!(issue(&fresh_key(), json!({"users": ["nobody"]})).await.code(), "no_such_user");
     assert_eq!(issue(&fresh_key(), json!({"users": ["ann"]})).await.json["items"], json!([]));
 }
+
+#[tokio::test]
+async fn profiles_are_imported_without_unknown_time_zones() {
+    let import = Import::begin().await;
+    import.steps(0, accounts(2)).await;
+    let ids = import.get("/v1/import/accounts").await["items"].clone();
+    let profiles = json!({"profiles": [
+        {"account": ids[0]["id"], "job_title": "Designer", "time_zone": "Asia/Calcutta"},
+        {"account": ids[1]["id"], "job_title": "Web designer", "time_zone": "Mars/Base"},
+    ]});
+    let response = import.node.write(&import.owner, "POST /v1/import/profiles", profiles).await;
+    assert_eq!(response, json!({"unknown_time_zones": ["Mars/Base"]}));
+    let found = import.get("/v1/users?q=designer").await["items"].clone();
+    assert_eq!([&found[0]["time_zone"], &found[1]["job_title"]], ["Asia/Calcutta", "Web designer"]);
+    assert_eq!(found[1]["time_zone"], Value::Null);
+}

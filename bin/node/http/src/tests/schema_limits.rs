@@ -34,6 +34,7 @@ const FIELDS: &[(&str, &str, &str)] = &[
     ("post /v1/admin/claim-links", "users", "{}"),
     ("post /v1/import/steps", "steps", r#"{"import":"1","first":0}"#),
     ("post /v1/import/steps", "origins", r#"{"import":"1","first":0,"steps":[]}"#),
+    ("post /v1/import/profiles", "profiles", "{}"),
     ("post /v1/channels", "name", "{}"),
     ("patch /v1/channels/{name}", "retention", "{}"),
     ("patch /v1/channels/{name}", "topic", "{}"),
@@ -114,6 +115,8 @@ impl Probe {
             return vec![json!({}); count].into();
         } else if field == "recipients" {
             return vec![json!({"user": "ann", "email": "ann@example.org"}); count].into();
+        } else if field == "profiles" {
+            return vec![json!({"account": "1"}); count].into();
         } else if field == "steps" {
             return vec![json!({"type": "finish"}); count].into();
         } else if field == "keywords" || (field == "users" && schema["uniqueItems"] != true) {

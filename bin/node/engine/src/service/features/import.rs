@@ -8,15 +8,17 @@ use chat::{
     AccountId, Action, Body, Command, ConversationId, Rejection, RequestId, State,
     bots::cards,
     import::{
-        ArchiveDigest, Earlier, ImportAction, ImportId, ImportStatus, ImportStep, Origin,
-        STEP_ACCOUNTS_MAX, SourcedStep, Step,
+        ArchiveDigest, Earlier, IMPORTED_PROFILES_MAX, ImportAction, ImportId, ImportStatus,
+        ImportStep, Origin, STEP_ACCOUNTS_MAX, SourcedStep, Step, check_profiles,
     },
     limits,
+    profiles::about::SetAbout,
 };
 use tokio::task::spawn_blocking;
 
 use super::{mentions, mentions::Mentioned};
 use crate::{
+    clock::repeat::is_known_zone,
     config::{Limits, size},
     service::{Caller, Kind, RequestContext, ServiceError, SubmitError, context::page_size},
 };
@@ -84,6 +86,29 @@ impl RequestContext {
         request: RequestId,
     ) -> Result<(), ServiceError> {
         self.execute_import_action(caller, request, ImportAction::Abandon).await
+    }
+
+    /// Sets the job titles and time zones of unclaimed accounts. Returns the time zones that are left out, because
+    /// this node does not know them.
+    ///
+    /// # Errors
+    /// The caller is not an owner, no import is running, or the profiles are too many or invalid.
+    pub async fn import_profiles(
+        &self,
+        caller: Caller,
+        request: RequestId,
+        mut profiles: Vec<(AccountId, SetAbout)>,
+    ) -> Result<Vec<String>, ServiceError> {
+        if profiles.len() > IMPORTED_PROFILES_MAX {
+            let message = format!("a request can have at most {IMPORTED_PROFILES_MAX} profiles");
+            return Err(ServiceError::malformed(message));
+        }
+        check_profiles(&profiles)?;
+        let is_unknown = |zone: &mut String| !zone.is_empty() && !is_known_zone(zone);
+        let unknown = profiles.iter_mut().filter_map(|(_, it)| it.time_zone.take_if(is_unknown));
+        let unknown = unknown.collect();
+        self.execute_import_action(caller, request, ImportAction::SetProfiles { profiles }).await?;
+        Ok(unknown)
     }
 
     /// Lists the ids and usernames of the running import's accounts, after the first `skip`.
