@@ -65,4 +65,5 @@ export const NAVIGATION = {
   'pins.links': 'Angeheftete Links',
   'zone.offer': 'Deine Ortszeit ({zone}) im Profil anzeigen?',
   'zone.accept': 'Anzeigen',
+  'error.not_closable': 'Nur Direkt- und Gruppennachrichten lassen sich schließen.',
 };

@@ -65,4 +65,5 @@ export const NAVIGATION = {
   'pins.links': 'Pinned links',
   'zone.offer': 'Show your local time ({zone}) in your profile?',
   'zone.accept': 'Show',
+  'error.not_closable': 'Only direct messages and group DMs can be closed.',
 };
