@@ -30,7 +30,7 @@ export async function play(stage) {
   await broadcast(ann, api);
   await closing(ann, phone, api, ben);
   await phone.page.context().close();
-  await conversion(stage, ann, api);
+  await conversion(stage, ann, api, ben);
 }
 
 async function polls(ann, phone, api, ben) {
@@ -93,7 +93,7 @@ async function pinnedLinks(ann, phone, ben) {
 
   await ann.at("open-pins").click();
   await ann.at("found").click();
-  await ann.page.locator(".message.target").getByText("runbook").waitFor();
+  await ann.page.locator(".message.target", { hasText: "runbook" }).waitFor();
   await inspect(ann, "pins-panel");
   await phone.at("rest").tap();
   await phone.at("rest-pins").tap();
@@ -199,12 +199,12 @@ async function closing(ann, phone, api, ben) {
   await ann.row("@ben").waitFor({ state: "detached" });
 }
 
-async function conversion(stage, ann, api) {
+async function conversion(stage, ann, api, bensApi) {
   await api.must("POST", "/v1/channels", { name: "plans" });
   const { id } = await api.send("#plans", "the secret plan");
+  for (const [method, path] of [["POST", "channels/plans/join"], ["PUT", `messages/${id}/saved`], ["POST", "channels/plans/leave"]]) await bensApi.must(method, `/v1/${path}`);
   const ben = await stage.person(1, { hash: "#/c/plans" });
   await ben.signIn("ben", stage.director.password);
-  await (await stage.account("ben").login()).must("PUT", `/v1/messages/${id}/saved`);
   await ben.sees("the secret plan");
   await ben.at("open-saved").click();
   await ben.at("found").waitFor();

@@ -144,6 +144,8 @@ export class ConversationView {
     if (this.label === null) return;
     this.composer.leave();
     this.thread.update(null);
+    this.links.update(null);
+    this.log.clear();
     this.label = null;
   }
 
