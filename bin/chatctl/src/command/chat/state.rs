@@ -144,7 +144,7 @@ impl ChatState {
             Keystroke::Tab => self.editor.complete(&self.names, true),
             Keystroke::BackTab => self.editor.complete(&self.names, false),
             Keystroke::Interrupt | Keystroke::EndOfInput if self.editor.text().is_empty() => {
-                self.quit()
+                self.quit();
             }
             Keystroke::Interrupt => self.editor.clear(),
             Keystroke::EndOfInput => self.editor.edit(InputRequest::DeleteNextChar),
@@ -158,7 +158,7 @@ impl ChatState {
             Submitted::Help => action::help().for_each(|line| self.transcript.plain(&line)),
             Submitted::Quit => self.quit(),
             Submitted::Action(action) => {
-                self.queue.push(self.editor.text().to_owned(), action, now)?
+                self.queue.push(self.editor.text().to_owned(), action, now)?;
             }
         }
         Ok(())

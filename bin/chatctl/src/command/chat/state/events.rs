@@ -45,7 +45,7 @@ impl ChatState {
                 self.transcript.note(&format!("{user} {what} {id}: {emoji}"));
             }
             (EventKind::Member, _) => {
-                self.on_member(&frame.conversation, user, frame.change == "joined")
+                self.on_member(&frame.conversation, user, frame.change == "joined");
             }
             (EventKind::Channel, _) => frame.channel.into_iter().for_each(|it| self.on_channel(it)),
             (EventKind::Cluster, _) => {
