@@ -81,6 +81,8 @@ fn objects() -> Vec<(&'static str, Vec<(&'static str, Value)>)> {
 }
 
 fn objects_of_a_team() -> Vec<(&'static str, Vec<(&'static str, Value)>)> {
+    let mut profile = vec![("display_name", json!("Ann")), ("status", json!("away"))];
+    profile.push(("status_until", json!(null)));
     vec![
         ("NewInvite", vec![("uses", json!(1)), ("expires_in", json!(60)), ("channels", json!([]))]),
         ("EphemeralClick", vec![("button", json!("AAAA"))]),
@@ -98,14 +100,7 @@ fn objects_of_a_team() -> Vec<(&'static str, Vec<(&'static str, Value)>)> {
         ("Reschedule", vec![("text", json!("hi")), ("at", json!("2030-01-01T00:00:00Z"))]),
         ("ChangeUser", vec![("role", json!("admin")), ("suspended", json!(false))]),
         ("Reset", vec![("token", json!("AAAA")), ("new_password", json!("correct horse"))]),
-        (
-            "SetProfile",
-            vec![
-                ("display_name", json!("Ann")),
-                ("status", json!("away")),
-                ("status_until", json!(null)),
-            ],
-        ),
+        ("SetProfile", profile),
         (
             "ChangeChannel",
             vec![

@@ -387,6 +387,21 @@ pub(in crate::tests) fn tomorrow() -> String {
     TIME.to_string()
 }
 
+const USER_QUERIES: [&str; 12] = [
+    "",
+    "?limit=1",
+    "?limit=3&after=bob",
+    "?match=s*",
+    "?q=sec",
+    "?q=sec&limit=1",
+    "?q=secret+eve",
+    "?q=sec&names_only=true",
+    "?q=hal",
+    "?role=admin",
+    "?role=member&limit=1",
+    "?state=password_only",
+];
+
 /// The paths and bodies with which to try a route.
 fn requests(
     method: &str,
@@ -402,23 +417,7 @@ fn requests(
     };
     let ids: Vec<_> = ids.iter().map(String::as_str).collect();
     let queries = match (method, path) {
-        ("GET", "/v1/users") => each(
-            &[
-                "",
-                "?limit=1",
-                "?limit=3&after=bob",
-                "?match=s*",
-                "?q=sec",
-                "?q=sec&limit=1",
-                "?q=secret+eve",
-                "?q=sec&names_only=true",
-                "?q=hal",
-                "?role=admin",
-                "?role=member&limit=1",
-                "?state=password_only",
-            ],
-            &str::to_owned,
-        ),
+        ("GET", "/v1/users") => each(&USER_QUERIES, &str::to_owned),
         ("GET", "/v1/channels") => {
             each(&["", "?limit=1", "?match=s*", "?after=project"], &str::to_owned)
         }
