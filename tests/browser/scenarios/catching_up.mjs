@@ -50,8 +50,8 @@ async function sections(stage, ann, account) {
   await other.signIn("ann", stage.director.password);
   await account.must("POST", "/v1/channels", { name: "plans" });
   const show = (expected) => eventually(`the sections are ${expected}`, async () => {
-    const found = await other.at("own-section").evaluateAll((all) => all.map((it) => [it.querySelector("h2").textContent, ...[...it.querySelectorAll("a")].map((row) => row.dataset.conversation)].join(" ")));
-    return String(found) === expected;
+    const found = (person) => person.at("own-section").evaluateAll((all) => all.map((it) => [it.querySelector("h2").textContent, ...[...it.querySelectorAll("a")].map((row) => row.dataset.conversation)].join(" ")));
+    return String(await found(other)) === expected && String(await found(ann)) === expected;
   });
   const submit = async (name) => {
     await ann.at("form-dialog").locator("[name=name]").fill(name);
