@@ -89,15 +89,15 @@ export function onPerson(app, person) {
 /**
  * A user joined or left a channel.
  * @param {App} app
- * @param {{conversation: string, user: string, change: string}} frame
+ * @param {import('../types/frames.js').FrameOf<'member'>} frame
  */
-export function onMember(app, { conversation, user, change }) {
+export function onMember(app, { conversation, user, change, cursor }) {
   app.members_version += 1;
   const channel = app.channels.get(conversation);
   const [isMe, hasJoined] = [user === app.store.me?.name, change === 'joined'];
   if (channel) {
     channel.members += hasJoined ? 1 : -1;
-    if (isMe) channel.member = hasJoined;
+    if (isMe) Object.assign(channel, { member: hasJoined, member_cursor: cursor });
   }
   if (!isMe) {
     const groups = [channel, app.store.conversations.get(conversation)].filter((it) => it?.people?.length > 0);
@@ -108,8 +108,8 @@ export function onMember(app, { conversation, user, change }) {
   }
   // Only members get the events that keep messages current.
   const one = app.store.conversation(conversation);
-  if (!hasJoined) app.marks.forget(conversation);
-  app.talk.forget(conversation);
+  if (hasJoined) app.talk.forget(conversation);
+  else app.marks.forget(conversation);
   if (app.route.label !== conversation) dropMessages(one);
   else if (hasJoined && one.is_loaded) one.is_stale = true;
   if (!hasJoined && (channel?.private || app.team.is_guest)) hideMessages(app, conversation);
@@ -130,5 +130,6 @@ export function onMember(app, { conversation, user, change }) {
 function hideMessages(app, label) {
   dropMessages(Object.assign(app.store.conversation(label), { last: null }));
   app.closed.set(label, t('talk.hidden'));
+  app.talk.forget(label);
   if (app.route.label === label && app.route.thread) app.entry.replace(path(label));
 }

@@ -128,7 +128,8 @@ export class Talk {
     const is_outdated = this.generation !== cache.generation;
     this.generation = cache.generation;
     if (is_outdated) this.held.clear();
-    if (is_outdated || (type === 'ready' && this.thread?.has_failed)) this.thread?.load();
+    // `onMember` handles the thread whose own conversation was joined or left.
+    if ((is_outdated && type !== 'member') || (type === 'ready' && this.thread?.has_failed)) this.thread?.load();
   }
 
   /** Goes to a message, wherever it is. @param {string} id */
