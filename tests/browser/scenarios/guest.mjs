@@ -133,7 +133,7 @@ async function seesOnlyHerPart(gina) {
   await gina.page.keyboard.press("Escape");
   await gina.at("composer").fill("/");
   await gina.at("hint").first().waitFor();
-  assert.deepEqual(await gina.at("hint").locator("bdi").allTextContents(), ["/dm", "/status", "/remind", "/leave"]);
+  assert.deepEqual(await gina.at("hint").locator("bdi").allTextContents(), ["/dm", "/status", "/remind", "/poll", "/leave"]);
   await gina.at("composer").fill("");
   await gina.act("welcome to the project", "react");
   await gina.at("picker").waitFor();

@@ -233,7 +233,7 @@ class User {
     const { page } = this.person;
     const [{ hash }, view] = [new URL(page.url()), await page.evaluate(() => globalThis.watched.scroll(0))];
     const fresh = await stage.tab(page.context(), this.node, "assets/icon.svg");
-    await fresh.page.route(/\/read$/, (route) => route.fulfill({ status: 204 }));
+    await fresh.page.addInitScript(markNothingAsRead);
     const isThread = hash.endsWith("/thread");
     await fresh.page.goto(`${fresh.url}/${view?.rows.length > 0 && !isThread ? `#/c/${view.channel}/${view.rows[view.rows.length >> 1].seq}` : hash}`);
     await fresh.isIn(this.name);
@@ -246,6 +246,12 @@ class User {
     const [live, expected] = pages.map((rows, index) => rows.filter((row) => !pages[1 - index].includes(row)));
     return isDeepStrictEqual(...pages) ? null : `${hash} shows ${live}, and a new page ${expected}`;
   }
+}
+
+/** Runs in the page. A route would miss the request that a page sends as it closes. */
+function markNothingAsRead() {
+  const { fetch } = globalThis;
+  globalThis.fetch = async (url, options) => (url.endsWith("/read") ? new Response(null, { status: 204 }) : fetch(url, options));
 }
 
 /** Runs in the page: what each message shows. */

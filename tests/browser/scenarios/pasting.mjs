@@ -70,8 +70,9 @@ export async function play(stage) {
   const failures = [];
   for (const [index, html] of [...REPORTED, ...Array.from({ length: CASES }, (_, seed) => generate(seed * 7_919))].entries()) {
     // Text without any formatting is pasted as it is, because it may be Markdown.
-    // Every other block is pasted between typed words, which must then read like paragraphs around it.
-    const isBetween = index % 2 === 1 && /^<(ul|ol|table|pre|h2|blockquote)>/.test(html) && /<\/(ul|ol|table|pre|h2|blockquote)>$/.test(html);
+    // Every other block is pasted between typed words, which must then read like paragraphs around it. Of a
+    // lone paragraph or quote, the browser copies only the text.
+    const isBetween = index % 2 === 1 && /^<(ul|ol|table|pre|h2)>/.test(html) && /<\/(ul|ol|table|pre|h2)>$/.test(html);
     const markdown = await (isBetween ? paste(html, "**start**", "stop") : paste(`<p><b>start</b></p>${html}<p>stop</p>`));
     if (isBetween) await source.setContent(`<p>start</p>${html}<p>stop</p>`);
     await ann.at("composer").press("Enter");
