@@ -367,8 +367,8 @@ impl Log {
             return Err(Error::Poisoned);
         }
         let result = step(self);
-        if result.is_err() {
-            self.shared.lock().poisoned = true;
+        if let Err(error) = &result {
+            self.shared.lock().fail(error);
         }
         result
     }
