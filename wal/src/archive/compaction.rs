@@ -318,7 +318,11 @@ impl Compaction {
         let is_worthwhile = dead_bytes.saturating_mul(share) > meta.bytes;
         let is_own = |index| self.context.lane_of(index) == meta.lane;
         let has_repairs = self.context.archive.shared.repaired.any(first..=meta.last, is_own);
-        let is_dirty = has_dead && (is_worthwhile || self.erases);
+        // Without marks, the live entries of the other lane are counted too, and can hide a dead one.
+        let may_hide_dead = !self.context.live.has_marks()
+            && !self.context.archive.files().history[Lane::Bulk].is_empty();
+        let is_dirty =
+            if self.erases { has_dead || may_hide_dead } else { has_dead && is_worthwhile };
         let is_damaged = file.needs_rewrite() && !self.context.keeps_damage;
         Ok((live_bytes, is_dirty || has_repairs || is_damaged))
     }

@@ -116,6 +116,18 @@ fn erasing_rewrites_only_the_files_of_the_dead_entries() {
     }
 }
 
+#[test]
+fn a_live_set_without_marks_erases_in_both_lanes() {
+    const LAST: u64 = 300;
+    for dead in (95..=125).step_by(5) {
+        let dir = tempfile::tempdir().unwrap();
+        let (log, archive, mut live) = filled(dir.path(), LAST);
+        live.remove(&dead);
+        compact(&archive, &log.reader(), filter(live.iter().copied().collect(), LAST, true));
+        assert_eq!(remains(&stored(dir.path()), LAST), live, "after erasing {dead}");
+    }
+}
+
 /// The marks only decide where an entry is stored.
 #[test]
 fn changed_marks_lose_nothing() {
