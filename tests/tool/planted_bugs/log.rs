@@ -147,7 +147,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "poison",
         removed: "the poisoning of the log after a failed write or sync",
         caught: Crashes("wal_faults"),
-        changes: &[("wal", "self.shared.lock().poisoned = true;", "")],
+        changes: &[("wal", "self.shared.lock().fail(error);", "")],
     },
     Mutant {
         trap: None,
