@@ -24,6 +24,8 @@ const KEY_USAGE: &str = "Press k to kill the leader, a number to kill or start t
                          r to start all stopped nodes, or q to quit.\n";
 /// The most bytes that are read from a terminal at once.
 const CHUNK_BYTES_MAX: usize = 4096;
+/// The modes that are off while keys are read.
+const LINE_MODES: LocalModes = LocalModes::ICANON.union(LocalModes::ECHO);
 /// A shell sends no signal when it brings a running job to the foreground, so that is polled.
 const FOREGROUND_POLL_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 200_000_000 };
 
@@ -83,7 +85,7 @@ impl Input {
     pub(super) fn resume(&self) {
         let Some(Ok(current)) = is_foreground().then(|| tcgetattr(io::stdin())) else { return };
         let mut settings = self.original.get_or_init(|| current).clone();
-        settings.local_modes.remove(LocalModes::ICANON | LocalModes::ECHO);
+        settings.local_modes.remove(LINE_MODES);
         settings.special_codes[SpecialCodeIndex::VMIN] = 1;
         settings.special_codes[SpecialCodeIndex::VTIME] = 0;
         apply(&settings);
@@ -106,13 +108,13 @@ impl Drop for Input {
 
 /// Reads the terminal whenever this process is in the foreground, until the terminal or the event queue is closed.
 fn read_keys(events: &mpsc::Sender<Event>) -> Option<()> {
-    let (stdin, mut chunk, mut was_foreground) = (io::stdin(), [0; CHUNK_BYTES_MAX], false);
+    let (stdin, mut chunk) = (io::stdin(), [0; CHUNK_BYTES_MAX]);
     loop {
         let may_read = is_foreground();
-        if may_read && !was_foreground {
+        // The job can leave the foreground and return between two polls, so the terminal's mode decides.
+        if may_read && tcgetattr(&stdin).is_ok_and(|it| it.local_modes.intersects(LINE_MODES)) {
             events.blocking_send(Event::Resume).ok()?;
         }
-        was_foreground = may_read;
         let mut watched = may_read.then(|| PollFd::new(&stdin, PollFlags::IN));
         if poll(watched.as_mut_slice(), Some(&FOREGROUND_POLL_INTERVAL)) == Ok(1) && is_foreground()
         {
