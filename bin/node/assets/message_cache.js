@@ -4,7 +4,7 @@
 // Invariants:
 // - A message is cached for as long as something else refers to it, so the views' limits also bound the cache.
 // - A response never undoes a frame: the changes that arrived during its request are applied to it again.
-// - `generation` rises whenever changes may have been missed. Whoever holds messages then loads them again.
+// - `generation` rises whenever changes may have been missed. The views then reload their messages.
 
 import { withReactions } from './digests.js';
 import { answered, isCounted, pinned, reacted, without } from './extras.js';
