@@ -523,9 +523,9 @@ export class Store {
     this.outbox = this.outbox.filter((it) => it.request_id !== request_id);
   }
 
-  /** What is not yet sent to a conversation, and not shown as sent already. */
-  unsent(label) {
-    const shown = new Set(this.conversations.get(label)?.messages.map((it) => it.request_id));
+  /** What is not yet sent to a conversation, and not among the given messages, which are shown as sent already. */
+  unsent(label, messages = this.conversations.get(label)?.messages ?? []) {
+    const shown = new Set(messages.map((it) => it.request_id));
     return this.outbox.filter((it) => it.to === label && !shown.has(it.request_id) && !it.is_adopted);
   }
 }

@@ -2,7 +2,7 @@
 
 import { hasFollowLevel, hasScheduleLevel } from '../levels.js';
 import { messageLink } from '../message_links.js';
-import { threadPath } from '../route.js';
+import { placeOf, threadPath } from '../route.js';
 import { markUnread } from '../unread.js';
 import { t } from '../words.js';
 import { choose, confirm } from './dialogs.js';
@@ -46,6 +46,18 @@ export function acts(app, composer, lead) {
     save: (message) => tried(app.talk.save(message)),
     files: (files) => shown(files, app),
   };
+}
+
+/**
+ * The actions in a card of Unreads or Threads, where all cards share one message box.
+ * @param {import('../app.js').App} app
+ * @param {import('./composer.js').Composer} composer
+ * @param {() => void} openBox moves the message box into the card
+ */
+export function cardActs(app, composer, openBox) {
+  const usual = acts(app, composer, (message) => (location.hash = placeOf(message)));
+  const inBox = (/** @type {(message: any) => unknown} */ act) => (/** @type {any} */ message) => (openBox(), act(message));
+  return { ...usual, quote: inBox(usual.quote), edit: inBox(usual.edit), rewrite: inBox(usual.rewrite) };
 }
 
 /** @param {import('../app.js').App} app */

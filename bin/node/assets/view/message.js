@@ -88,8 +88,7 @@ export function rows(one, unsent, { me, marker, may_group = true, notices = [] }
     put(message, null, message.author, message.time ? Date.parse(message.time) : 0);
   }
   if (!one.more_after) putNotices({ seq: Infinity });
-  const isUnsent = (item) => !one.messages.some(({ request_id }) => request_id === item.request_id);
-  if (!one.more_after) for (const item of unsent.filter(isUnsent)) put(null, item, me, item.time_ms);
+  if (!one.more_after) for (const item of unsent) put(null, item, me, item.time_ms);
   return found;
 }
 

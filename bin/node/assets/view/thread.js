@@ -87,7 +87,7 @@ export class ThreadView {
     this.guests.update(label);
     const me = app.store.me?.name ?? '';
     const ids = new Set(thread.messages.map(({ id }) => id));
-    const unsent = app.store.unsent(label).filter((item) => ids.has(item.reply_to ?? ''));
+    const unsent = app.store.unsent(label, thread.messages).filter((item) => ids.has(item.reply_to ?? ''));
     const anchor = this.place.anchor();
     const shown = rows({ messages: thread.messages, more_before: false, more_after: false }, unsent, { me, marker: null, may_group: false });
     this.log.draw(shown, app.route.reply ?? null, root?.id ?? '');

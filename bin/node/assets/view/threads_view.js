@@ -3,10 +3,10 @@
 import { h, reconcile, say, set, show } from '../dom.js';
 import { address } from '../histories.js';
 import { followedByEvents } from '../known_index.js';
-import { placeOf, threadPath } from '../route.js';
+import { threadPath } from '../route.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
-import { acts, rights } from './acts.js';
+import { cardActs, rights } from './acts.js';
 import { Composer } from './composer.js';
 import { Feed } from './feeds.js';
 import { GuestNote } from './guests.js';
@@ -91,9 +91,8 @@ export class ThreadsView extends Feed {
       this.update();
       composer.input.focus();
     };
-    const usual = acts(app, composer, (message) => (location.hash = placeOf(message)));
-    const inBox = (/** @type {(message: any) => unknown} */ act) => (/** @type {any} */ message) => (open(), act(message));
-    const on = { ...usual, reply: inBox(usual.quote), edit: inBox(usual.edit), rewrite: inBox(usual.rewrite), leave: () => card.querySelector('textarea, .feed-reply:not([hidden])')?.focus() };
+    const usual = cardActs(app, composer, open);
+    const on = { ...usual, reply: usual.quote, leave: () => card.querySelector('textarea, .feed-reply:not([hidden])')?.focus() };
     const log = new MessageList(app, { label: () => card.thread.conversation, composer, on, attributes: { class: 'card-messages' }, is_thread: true });
     const header = h('header', { class: 'feed-place' }, h('a', { 'data-testid': 'feed-open' }, h('bdi'), h('span')), h('span', { class: 'unread' }));
     const write = h('button', { type: 'button', class: 'feed-reply', 'data-testid': 'feed-reply', onclick: open }, t('write.thread'));
@@ -121,7 +120,7 @@ export class ThreadsView extends Feed {
     set(log, 'aria-label', t('feed.in_thread', { name }));
     show(write, !card.contains(this.composer.element) && rights(app, conversation).may_write);
     const messages = [root, ...replies.filter((/** @type {any} */ reply) => !reply.deleted)];
-    card.log.drawCard(messages, app.store.unsent(conversation).filter(({ reply_to }) => messages.some((it) => it.id === reply_to)), null, id);
+    card.log.drawCard(messages, app.store.unsent(conversation, messages).filter(({ reply_to }) => messages.some((it) => it.id === reply_to)), null, id);
   }
 }
 

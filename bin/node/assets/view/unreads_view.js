@@ -3,11 +3,11 @@
 import { h, icon, reconcile, say, set, show } from '../dom.js';
 import { address } from '../histories.js';
 import { followedByEvents } from '../known_index.js';
-import { path, placeOf } from '../route.js';
+import { path } from '../route.js';
 import { visible } from '../text.js';
 import { hasNews, markAllRead, urgentIn } from '../unread.js';
 import { reason, t } from '../words.js';
-import { acts, rights } from './acts.js';
+import { cardActs, rights } from './acts.js';
 import { button } from './forms.js';
 import { MessageList } from './message_list.js';
 import { UnreadReply } from './unread_reply.js';
@@ -94,9 +94,8 @@ export class UnreadsView {
     const { app, reply } = this;
     const write = h('button', { type: 'button', class: 'feed-reply', 'data-testid': 'unread-reply', onclick: () => reply.open(card, label) }, t('feed.unreads.reply'));
     const card = h('li', { class: 'card unread-group', tabindex: '-1', 'data-testid': 'unread-group', 'data-conversation': label }, header, h('p', { class: 'muted' }), write);
-    const usual = acts(app, reply.composer, (message) => (location.hash = placeOf(message)));
-    const inBox = (/** @type {(message: any) => unknown} */ act) => (/** @type {any} */ message) => (reply.open(card, label), act(message));
-    const on = { ...usual, reply: (/** @type {any} */ message) => reply.open(card, label, message), quote: inBox(usual.quote), edit: inBox(usual.edit), rewrite: inBox(usual.rewrite), leave: () => card.focus() };
+    const usual = cardActs(app, reply.composer, () => reply.open(card, label));
+    const on = { ...usual, reply: (/** @type {any} */ message) => reply.open(card, label, message), leave: () => card.focus() };
     card.log = new MessageList(app, { label: () => label, composer: reply.composer, on, attributes: { class: 'card-messages' } });
     header.after(card.log.element);
     return card;
@@ -118,7 +117,7 @@ export class UnreadsView {
     show(write, may_write && may_start && (composer.label !== label || place.thread_only === true));
     // Sending does not move the read marker, so the range can begin with the user's own messages.
     const first = items.findIndex((message) => message.author !== app.store.me?.name);
-    card.log.drawCard(items.slice(Math.max(0, first)), app.store.unsent(label), (composer.label === label && items.find(({ id }) => id === place.reply_to)?.seq) || null);
+    card.log.drawCard(items.slice(Math.max(0, first)), app.store.unsent(label, items), (composer.label === label && items.find(({ id }) => id === place.reply_to)?.seq) || null);
   }
 
   /** Marks only what is shown as read. @param {string} label */
