@@ -8,9 +8,6 @@ import { t } from './words.js';
 /** The feature level from which channels can be deleted. */
 const DELETION_LEVEL = 7;
 
-/** The id of the channel that the user has asked to delete last. @type {string | undefined} */
-let requested;
-
 /**
  * Whether every node supports channel deletion.
  * @param {App} app
@@ -48,7 +45,7 @@ export function leavingDeletes(app, label) {
  * @returns {Promise<void>}
  */
 export async function deleteChannel(app, label) {
-  const id = (requested = cachedId(app, label));
+  const id = cachedId(app, label);
   await app.api.call('DELETE', `/v1/channels/${label.slice(1)}`);
   onChannelDeleted(app, { conversation: label, id });
 }
@@ -56,16 +53,14 @@ export async function deleteChannel(app, label) {
 /**
  * Handles a `channel_deleted` frame: drops the channel, and navigates away from it if it is open.
  * @param {App} app
- * @param {{conversation: string, id: string | undefined, cursor?: string}} frame
+ * @param {{conversation: string, id: string | undefined, made_private?: boolean}} frame
  */
-export function onChannelDeleted(app, { conversation: label, id, cursor }) {
+export function onChannelDeleted(app, { conversation: label, id, made_private }) {
   // An HTTP response may already have brought a new channel with this name.
   if ((cachedId(app, label) ?? id) !== id) return;
   if (app.route.label === label) {
-    const { people, member, member_cursor } = app.channels.get(label) ?? {};
-    // Non-members get the same frame when a channel is made private. Members leave with the entry that deletes it.
-    const isDeleted = member !== false || id === requested || (cursor !== undefined && cursor === member_cursor);
-    app.toast(t(isDeleted ? 'channel.deleted' : 'channel.unavailable', { name: visible(people ? app.called(label) : label) }), label);
+    const name = visible(app.channels.get(label)?.people ? app.called(label) : label);
+    app.toast(t(made_private ? 'channel.unavailable' : 'channel.deleted', { name }), label);
     for (const dialog of document.querySelectorAll('dialog')) dialog.close();
     app.go(null);
     app.follow();

@@ -91,13 +91,13 @@ export function onPerson(app, person) {
  * @param {App} app
  * @param {import('../types/frames.js').FrameOf<'member'>} frame
  */
-export function onMember(app, { conversation, user, change, cursor }) {
+export function onMember(app, { conversation, user, change }) {
   app.members_version += 1;
   const channel = app.channels.get(conversation);
   const [isMe, hasJoined] = [user === app.store.me?.name, change === 'joined'];
   if (channel) {
     channel.members += hasJoined ? 1 : -1;
-    if (isMe) Object.assign(channel, { member: hasJoined, member_cursor: cursor });
+    if (isMe) channel.member = hasJoined;
   }
   if (!isMe) {
     const groups = [channel, app.store.conversations.get(conversation)].filter((it) => it?.people?.length > 0);

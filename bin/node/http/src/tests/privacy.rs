@@ -411,7 +411,7 @@ async fn members_get_the_channel_and_connected_non_members_lose_it() {
     for (user, mut socket) in sockets {
         let response = node.get("/v1/channels/board", user).await;
         let changed = json!({"type": "channel", "cursor": cursor, "channel": response.json});
-        let deleted = json!({"type": "channel_deleted", "cursor": cursor, "conversation": "#board", "id": channel["id"]});
+        let deleted = json!({"type": "channel_deleted", "cursor": cursor, "conversation": "#board", "id": channel["id"], "made_private": true});
         let (live, resumed) = match user {
             "bob" | "cat" => (vec![changed.clone()], vec![changed]),
             "eve" => (vec![deleted], vec![]),

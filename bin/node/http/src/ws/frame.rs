@@ -177,6 +177,10 @@ pub(super) enum ServerFrame {
         /// The channel id. A new channel may reuse the name, but never the id.
         #[cfg_attr(test, schema(value_type = DecimalId))]
         id: String,
+        /// The channel was made private, and you are not a member. Absent if it was deleted.
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        #[cfg_attr(test, schema(required = false))]
+        made_private: bool,
     },
     /// A user registered, was suspended or unsuspended, or has a new role, display name or status.
     Person { cursor: String, person: UserItem },
@@ -316,8 +320,8 @@ impl ServerFrame {
                 Self::Member { cursor, conversation, user, change }
             }
             ClientEvent::Channel(channel) => Self::Channel { cursor, channel: channel.into() },
-            ClientEvent::ChannelDeleted { conversation, id } => {
-                Self::ChannelDeleted { cursor, conversation, id: id.to_string() }
+            ClientEvent::ChannelDeleted { conversation, id, made_private } => {
+                Self::ChannelDeleted { cursor, conversation, id: id.to_string(), made_private }
             }
             ClientEvent::Expired { conversation, upto } => {
                 Self::Expired { cursor, conversation, upto }

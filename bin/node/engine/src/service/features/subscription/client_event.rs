@@ -67,6 +67,8 @@ pub enum ClientEvent {
         conversation: String,
         /// The channel's id, which is never reused.
         id: ConversationId,
+        /// Whether it was made private.
+        made_private: bool,
     },
     /// An account was created or changed.
     AccountChanged(AccountView),
@@ -215,7 +217,9 @@ fn channel(state: &State, reader: AccountId, id: ConversationId) -> Option<Clien
 }
 
 fn channel_deleted(id: ConversationId, buffered: &BufferedEvent) -> Option<ClientEvent> {
-    Some(ClientEvent::ChannelDeleted { conversation: channel_label_from_command(buffered)?, id })
+    let conversation = channel_label_from_command(buffered)?;
+    let made_private = matches!(buffered.event, Event::MadePrivate { .. });
+    Some(ClientEvent::ChannelDeleted { conversation, id, made_private })
 }
 
 /// The `#channel` that the reader has lost, as it was called then.
