@@ -6,6 +6,7 @@ use chat::{
     AccountId, ConversationId,
     import::{ConversationKind, ImportId, NewAccount, NewConversation, NewMessage, Step},
     limits::{DAY_US, LEVEL_13},
+    profiles::about::SetAbout,
 };
 use chatctl::{Client, ClientError, EventKind, Outgoing, SearchQuery, Target};
 use memchr::memmem;
@@ -159,6 +160,8 @@ async fn an_import_survives_a_failover_and_notifies_nobody() {
         let progress = async || owner.import_status().await.unwrap().unwrap().next_step;
         while progress().await <= Import::FIRST_MESSAGE + 2 {}
         cluster.kill(leader);
+        let about = SetAbout { job_title: Some("Historian".into()), time_zone: None };
+        owner.import_profiles(&[(import.author, about)]).await.unwrap();
     };
     let (sent, ()) = tokio::join!(import.send(&owner, &messages), kill);
     sent.unwrap();
@@ -181,6 +184,8 @@ async fn an_import_survives_a_failover_and_notifies_nobody() {
     let second = &imported[1];
     assert_eq!((&*second.author, &*second.time), ("ada", "2020-01-02T00:00:00.000000Z"));
     assert_eq!(second.mentions, ["member"]);
+    let people = Cli::logged_in(&cluster, "member").expect(0, &["-o", "json", "users", "ada"]);
+    assert!(people.contains("Historian"), "{people}");
 
     cluster.spawn(leader);
     cluster.ready(leader).await;

@@ -73,6 +73,13 @@ async fn a_full_disk_refuses_writes_serves_reads_and_recovers_by_itself() {
     status_where(&owner, "the full disks are reported", |status| disk_states(status) == ["low"; 3])
         .await;
     let refused_at = read(&cluster, 1).await;
+    // Taking access away must not wait for space. Closing a conversation can.
+    assert!(owner.make_channel_private("general").await.unwrap().private);
+    let close = cluster.http().put(format!("{}/v1/direct/owner/closed", cluster.url(1)));
+    assert!(is_disk_full(close.bearer_auth(&token).send().await.unwrap()).await);
+    let profiles = cluster.http().post(format!("{}/v1/import/profiles", cluster.url(1)));
+    let profiles = profiles.json(&json!({"profiles": []})).bearer_auth(&token);
+    assert!(is_disk_full(profiles.send().await.unwrap()).await);
 
     disk.remove_ballast();
     for id in cluster.ids() {

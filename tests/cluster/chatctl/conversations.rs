@@ -1,7 +1,11 @@
 //! The `chatctl` commands with which a user organizes their conversations.
 
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use serde_json::json;
-use tests::cluster::{Cluster, PASSWORD, eventually};
+use tests::{
+    cluster::{Cluster, PASSWORD, eventually},
+    operator_cli::{Cli, status_where},
+};
 
 use super::Profiles;
 use crate::PROGRAMS;
@@ -23,6 +27,36 @@ async fn conversations_are_organized() {
     closed_dms(&cli);
     notification_levels(&cli).await;
     conversion(&cli);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn conversions_and_closing_take_effect_once_if_the_leader_is_killed() {
+    const CHANNELS: usize = 12;
+    let mut cluster = Cluster::start(PROGRAMS, 3).await;
+    let (owner, outsider) = (cluster.owner().await, cluster.client(&cluster.ids()));
+    status_where(&owner, "level 17", |it| it.level >= Some(chat::limits::LEVEL_17)).await;
+    outsider.register("bob", PASSWORD, None).await.unwrap();
+    let cli = Cli::logged_in(&cluster, "owner");
+    cli.expect(0, &["send", "@bob", "hello"]);
+    let names: Vec<_> = (0..CHANNELS).map(|number| format!("team-{number}")).collect();
+    for name in &names {
+        owner.create_channel(name, false, None).await.unwrap();
+    }
+
+    let leader = cluster.leader(&owner).await;
+    let convert = async |name| {
+        owner.make_channel_private(name).await.unwrap();
+        owner.set_closed(&"@bob".parse().unwrap(), true).await.unwrap();
+    };
+    let mut requests: FuturesUnordered<_> = names.iter().map(|name| convert(name)).collect();
+    requests.next().await;
+    cluster.kill(leader);
+    requests.count().await;
+
+    assert_eq!(cli.expect(0, &["admin", "audit"]).matches("make_private").count(), CHANNELS);
+    assert!(cli.expect(0, &["inbox"]).contains("@bob (closed)"));
+    let seen = Cli::logged_in(&cluster, "bob").expect(0, &["channels"]);
+    assert!(!seen.contains("team-"), "{seen}");
 }
 
 fn closed_dms(cli: &Profiles<'_>) {
