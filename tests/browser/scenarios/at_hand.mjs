@@ -24,7 +24,7 @@ export async function play(stage) {
   await reactions(ann, api, ben);
   await pinnedLinks(ann, phone, ben);
   await drafts(ann);
-  await notifications(ann, api, ben);
+  await notifications(ann, phone, api, ben);
   await api.must("PATCH", "/v1/channels/general", { newcomers: true });
   await times(PEOPLE, async (number) => (await stage.account(`person${number}`).register()).send("@ann", "hello"));
   await broadcast(ann, api);
@@ -129,7 +129,7 @@ async function drafts(ann) {
   await ann.at("composer").fill("");
 }
 
-async function notifications(ann, api, ben) {
+async function notifications(ann, phone, api, ben) {
   await ann.page.evaluate(() => {
     const { start } = OscillatorNode.prototype;
     globalThis.notes = 0;
@@ -151,6 +151,19 @@ async function notifications(ann, api, ben) {
   // A tone that follows another too soon is left out.
   await eventually("a message plays the tone", async () => (await ben.send("@ann", "ping")) && (await new Promise((done) => setTimeout(done, 500)).then(notes)) > sample);
   await ann.at("sound").uncheck();
+
+  const levels = async () => Object.values((await api.must("GET", "/v1/me/preferences")).items);
+  await ann.open("#general");
+  await ann.at("notify").click();
+  await ann.at("notify-none").click();
+  await eventually("the channel is muted", async () => (await levels()).includes("none"));
+  await phone.open("#general");
+  await phone.at("rest").tap();
+  await phone.at("notify-reset").waitFor();
+  await inspect(phone, "channel-menu");
+  await phone.at("notify-reset").tap();
+  await navigate(phone, "#/");
+  await eventually("only the default is left", async () => !(await levels()).includes("none"));
 }
 
 async function broadcast(ann, api) {
@@ -195,6 +208,7 @@ async function closing(ann, phone, api, ben) {
   await phone.open("@ben");
   await ann.unread("@ben", 0);
   await phone.at("rest").tap();
+  await inspect(phone, "dm-menu");
   await phone.at("rest-close").tap();
   await ann.row("@ben").waitFor({ state: "detached" });
 }

@@ -78,6 +78,7 @@ async function jobTitles(ann, ben) {
   await ann.at("composer").fill("@chann");
   await ann.at("hint").nth(1).getByText("@ben").waitFor();
   assert.match(await ann.at("hint").first().textContent(), /^@channel/);
+  await inspect(ann, "hint-title");
   await ann.at("composer").fill("");
 }
 
