@@ -143,7 +143,7 @@ export class Page {
   /** Nothing of whoever was here is left for the next. */
   forget() {
     closeAll();
-    for (const popover of document.querySelectorAll('.popover')) popover.remove();
+    for (const popover of document.querySelectorAll('.popover, .popover-region')) popover.remove();
     for (const view of Object.values(this.views)) view.forget?.();
     for (const panel of this.panels) panel.forget();
     this.sidebar.update();

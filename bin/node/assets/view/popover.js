@@ -20,13 +20,15 @@ export function popover(anchor, attributes, ...children) {
   if (last.anchor === anchor && performance.now() - last.at_ms < SAME_CLICK_MS) return null;
   const element = h('div', { popover: 'auto', ...attributes }, ...children);
   element.classList.add('popover');
+  // Unlike a dialog, a menu needs a landmark for screen readers to find it.
+  const outer = attributes.role === 'menu' ? h('div', { class: 'popover-region', role: 'region', 'aria-label': attributes['aria-label'] }, element) : element;
   // Outside an open modal dialog it would be inert.
-  (anchor.closest('dialog') ?? document.body).append(element);
+  (anchor.closest('dialog') ?? document.body).append(outer);
   element.addEventListener('toggle', (event) => {
     if (event.newState !== 'closed') return;
     Object.assign(last, { anchor, at_ms: performance.now() });
     anchor.removeAttribute('aria-expanded');
-    element.remove();
+    outer.remove();
   });
   if (anchor.matches('button, a')) anchor.setAttribute('aria-expanded', 'true');
   element.showPopover();
