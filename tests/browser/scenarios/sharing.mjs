@@ -76,7 +76,7 @@ async function jobTitles(ann, ben) {
   await inspect(ann, "finder-title");
   await ann.page.keyboard.press("Escape");
   await ann.at("composer").fill("@chann");
-  await ann.at("hint").nth(1).getByText("@ben").waitFor();
+  await ann.at("hint").nth(1).getByText("@ben · General channel manager").waitFor();
   assert.match(await ann.at("hint").first().textContent(), /^@channel/);
   await inspect(ann, "hint-title");
   await ann.at("composer").fill("");

@@ -111,13 +111,14 @@ export class Hints {
     const rank = (name) => authors.lastIndexOf(name);
     const found = knownPeople(this.app, begun).map(({ name }) => name).filter((name) => name !== store.me?.name);
     found.sort((one, other) => Number(people.isSuspended(one)) - Number(people.isSuspended(other)) || Number(members.lacks(label, one)) - Number(members.lacks(label, other)) || rank(other) - rank(one));
-    const note = (name) => [`@${name}`, people.isSuspended(name) ? t('team.suspended') : members.lacks(label, name) && t('write.outsider')].filter(Boolean).join(' \u00b7 ');
+    const isNamed = (name) => matchesName({ ...people.known.get(name), name }, begun);
+    const note = (name) => [`@${name}`, !isNamed(name) && visible(people.known.get(name)?.job_title ?? ''), people.isSuspended(name) ? t('team.suspended') : members.lacks(label, name) && t('write.outsider')].filter(Boolean).join(' \u00b7 ');
     const make = (name) => ({ text: `@${name} `, sign: avatar(name, { called: people.called(name), size: 'tiny' }), name: visible(people.called(name)), note: note(name), tag: personTag(people, name) });
     const all = label.startsWith('#') && begun !== '' ? ALL.filter((word) => word.startsWith(begun)).slice(0, 1) : [];
     const groups = this.app.userGroups.items.filter(({ name }) => name.startsWith(begun)).slice(0, LIMIT);
     const group = ({ name, users }) => ({ text: `@${name} `, sign: icon('people', 16), name: `@${name}`, note: t('members', { n: users.length }) });
     // `@design` and Enter must choose a user or group of that name, not a designer.
-    const named = new Set(found.filter((name) => matchesName({ ...people.known.get(name), name }, begun)));
+    const named = new Set(found.filter(isNamed));
     const titled = found.filter((name) => !named.has(name)).slice(0, Math.max(0, LIMIT - named.size));
     return [...[...named].slice(0, LIMIT).map(make), ...groups.map(group), ...all.map((word) => ({ text: `@${word} `, sign: '', name: `@${word}`, note: t(word === 'here' ? 'write.here' : 'write.all') })), ...titled.map(make)];
   }
