@@ -177,6 +177,8 @@ impl Draw<'_> {
             && let Some(body) = self.link_step()
         {
             body
+        } else if luck == 2 && self.one_in(8) {
+            self.body_along(&path_to(self.next_push_kind()))
         } else {
             self.variant(BODIES)
         }
@@ -186,6 +188,19 @@ impl Draw<'_> {
     pub(crate) fn body_along(&mut self, path: &[Kind]) -> Body {
         self.path = path.to_vec();
         self.sign_in_step().unwrap_or_else(|| self.variant(BODIES))
+    }
+
+    /// Ending a push subscription takes four rare commands in this order.
+    fn next_push_kind(&self) -> Kind {
+        if !self.state.settings().push {
+            "Setting::Push"
+        } else if self.state.push_key().is_none() {
+            "SystemAction::PushKey"
+        } else if self.state.subscriptions(self.focus.actor, self.now_us).next().is_none() {
+            "AccountAction::Subscribe"
+        } else {
+            "AccountAction::Unsubscribe"
+        }
     }
 
     fn sign_in_step(&mut self) -> Option<Body> {
