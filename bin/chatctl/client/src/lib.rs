@@ -90,6 +90,7 @@ mod secret;
 mod sessions;
 mod settings;
 mod slash_commands;
+mod socket_mode;
 mod sso;
 mod stream;
 mod threads;
@@ -112,8 +113,8 @@ pub use self::{
     import::*, invites::*, link_previews::*, load::*, messages::*, pagination::*, passwords::*,
     pins::*, preferences::*, presence::*, probe::*, push::*, reactions::*, read_markers::*,
     saved::*, scheduled::*, search::*, second_factor::*, secret::*, sessions::*, settings::*,
-    slash_commands::*, sso::*, stream::*, threads::*, tokens::*, undo::*, usage::*, user_groups::*,
-    users::*,
+    slash_commands::*, socket_mode::*, sso::*, stream::*, threads::*, tokens::*, undo::*, usage::*,
+    user_groups::*, users::*,
 };
 // Former names.
 pub use self::{

@@ -54,8 +54,13 @@ impl Endpoint {
 
     /// The URL of the readiness probe.
     pub(crate) fn readiness(&self) -> Url {
+        self.at_path("/readyz")
+    }
+
+    /// A URL outside `/v1`.
+    pub(crate) fn at_path(&self, path: &str) -> Url {
         let mut url = self.url.clone();
-        url.set_path("/readyz");
+        url.set_path(path);
         url
     }
 

@@ -17,7 +17,7 @@ use super::{Client, call, connect_error};
 use crate::{ClientError, Event, EventKind};
 
 /// Maximum frame size. Easily fits an escaped 16 KiB message with its reactions.
-const FRAME_BYTES_MAX: usize = 1 << 20;
+pub(crate) const FRAME_BYTES_MAX: usize = 1 << 20;
 /// The idle timeout on a fast network.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The time for connecting, the upgrade and the `hello` exchange on a fast network.

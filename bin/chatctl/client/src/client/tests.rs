@@ -13,6 +13,7 @@ use tokio_tungstenite::{accept_async, tungstenite::Message as Frame};
 mod resolver;
 mod slash_commands;
 mod slow_requests;
+mod socket_mode;
 mod streams;
 
 use serde_json::json;
