@@ -3,6 +3,7 @@
 mod bolt;
 mod failover;
 mod fixture;
+mod forward;
 
 use std::net::TcpListener;
 

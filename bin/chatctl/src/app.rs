@@ -36,7 +36,7 @@ pub(crate) struct App {
     pub(crate) timeout: Duration,
     client: Client,
     /// Whether the credential is the API token in `HOLDFAST_TOKEN`. The stored session is then not used.
-    uses_api_token: bool,
+    pub(crate) uses_api_token: bool,
     user: Option<String>,
     /// The cluster's endpoints, as stored in the session.
     nodes: Vec<String>,

@@ -12,6 +12,7 @@ mod confirm;
 mod discovery;
 mod fields;
 mod output;
+mod outside;
 mod partial_file;
 mod password_input;
 mod qr_code;

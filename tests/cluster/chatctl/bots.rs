@@ -1,6 +1,6 @@
 //! The commands for bots, API tokens, webhooks and slash commands.
 
-use std::process::Command;
+use std::{process::Command, sync::mpsc::Receiver};
 
 use axum::{Json, Router, http::StatusCode, routing::post};
 use serde_json::{Value, json};
@@ -30,6 +30,7 @@ pub(super) async fn run(cli: &Profiles<'_>) {
     outgoing_webhook(cli, &receiver).await;
     slash_commands(cli, &receiver);
     slack_settings(cli).await;
+    forward(cli, &receiver).await;
     transfer_and_delete(cli);
     server.abort();
 }
@@ -178,6 +179,47 @@ async fn slack_settings(cli: &Profiles<'_>) {
     assert_eq!(set, "set /build; it goes to the socket of ci\n");
     let silent = cli.failure("bob", &["command", "#general", "/build"]);
     assert_eq!(silent, (1, "bot_silent".to_owned()));
+}
+
+async fn forward(cli: &Profiles<'_>, receiver: &str) {
+    let created =
+        cli.json("alice", &["token", "create", "--label", "app", "--bot", "ci"]).remove(0);
+    let (id, token) = (created["id"].as_str().unwrap(), created["token"].as_str().unwrap());
+    let (events, commands) = (format!("{receiver}/broken"), format!("{receiver}/private"));
+    let words = ["bot", "forward", &events, "--commands", &commands, "--events", "app_mention"];
+    let command = |token: &str, secret: &str| {
+        let mut command = with_token(cli, token, &words);
+        // A request through this proxy would fail.
+        command.env("SLACK_SIGNING_SECRET", secret).env("ALL_PROXY", cli.cluster.url(1));
+        command.env("HOME", cli.home.path());
+        command
+    };
+    let person = secret(cli, &["token", "create", "--label", "not a bot"]);
+    for (token, secret, exit, error) in [
+        ("", "s", 2, "HOLDFAST_TOKEN is not set"),
+        (token, "", 2, "SLACK_SIGNING_SECRET is not set"),
+        (&person, "s", 1, "[not_allowed_token_type]"),
+    ] {
+        let output = command(token, secret).output().unwrap();
+        assert_eq!(output.status.code(), Some(exit), "{output:?}");
+        assert!(String::from_utf8(output.stderr).unwrap().contains(error), "{error}");
+    }
+
+    let mut forwarder = Following::spawn(command(token, "s"));
+    wait_for_line(&forwarder.notes, "forwarding from").await;
+    assert_eq!(cli.stdout("bob", &["command", "#general", "/build"]), "only\\u{202e}you\n");
+    wait_for_line(&forwarder.lines, "/build accepted: HTTP 200").await;
+    cli.stdout("bob", &["send", "#general", "hello @ci"]);
+    for _attempt in 0..2 {
+        wait_for_line(&forwarder.lines, "app_mention will be retried: HTTP 500").await;
+    }
+    cli.stdout("alice", &["token", "revoke", id]);
+    wait_for_line(&forwarder.notes, "the token in HOLDFAST_TOKEN is wrong").await;
+    assert_eq!(forwarder.child.wait().unwrap().code(), Some(1));
+}
+
+async fn wait_for_line(lines: &Receiver<String>, text: &str) {
+    eventually(text, async || lines.try_iter().any(|line| line.contains(text))).await;
 }
 
 fn transfer_and_delete(cli: &Profiles<'_>) {

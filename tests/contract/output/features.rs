@@ -1,10 +1,14 @@
 //! JSON output of the `chatctl` commands for administration, reactions, search, files and cluster changes.
 
-use std::fs;
+use std::{
+    fs,
+    io::{BufRead as _, BufReader},
+};
 
 use serde_json::Value;
+use tests::cluster::Cluster;
 
-use super::Recorder;
+use super::{Recorder, record_types};
 
 impl Recorder {
     /// Runs `chatctl COMMAND ARGUMENTS` and records its output under the command's name.
@@ -113,6 +117,24 @@ impl Recorder {
         }
         self.run("alice", "token revoke", &[text(&token["id"])]);
         self.run("alice", "hook revoke", &[text(&hook["id"])]);
+    }
+
+    /// The app is a node, which responds to the event with 404.
+    pub(super) fn run_forwarding(&mut self, cluster: &Cluster) {
+        let token = self.run("alice", "token create", &["--label", "app", "--bot", "deploy"]);
+        let url = format!("{}/app", cluster.url(1));
+        let mut forward = self.command("alice", &["bot", "forward", &url]);
+        forward.env("HOLDFAST_TOKEN", text(&token["token"])).env("SLACK_SIGNING_SECRET", "secret");
+        let mut forward = forward.env("SSL_CERT_FILE", cluster.ca()).spawn().unwrap();
+        let mut notes = BufReader::new(forward.stderr.take().unwrap()).lines();
+        assert!(notes.any(|note| note.unwrap().starts_with("forwarding from")));
+        self.run("alice", "send", &["@deploy", "hello"]);
+        let mut lines = BufReader::new(forward.stdout.take().unwrap()).lines();
+        let line = lines.next().unwrap().unwrap();
+        forward.kill().unwrap();
+        forward.wait().unwrap();
+        let request = serde_json::from_str(&line).unwrap();
+        record_types("gives chatctl bot forward", &request, &mut self.facts);
     }
 
     pub(super) fn run_scheduling(&mut self) {

@@ -83,7 +83,7 @@ async fn bolt_for_python_with_the_built_in_socket_client() {
     check_click(&team, check_command(&team).await).await;
 }
 
-async fn check_mention(team: &Team, bot: &mut Program) {
+pub(super) async fn check_mention(team: &Team, bot: &mut Program) {
     team.wait_until_connected(bot, &format!("@{BOT}")).await;
     team.send(OPS, "this is not for the bot").await;
     let mention = team.send(OPS, &format!("good morning, @{BOT}")).await;
@@ -94,14 +94,14 @@ async fn check_mention(team: &Team, bot: &mut Program) {
 }
 
 /// Returns the id of the message with the button.
-async fn check_command(team: &Team) -> u64 {
+pub(super) async fn check_command(team: &Team) -> u64 {
     let ops = OPS.parse().unwrap();
     let reply = team.owner.run_slash_command("deploy", &ops, "web & ü").await.unwrap();
     assert_eq!((reply.posted, reply.text), (false, None));
     team.reply(OPS, "Deploy web & ü?").await.id
 }
 
-async fn check_click(team: &Team, question: u64) {
+pub(super) async fn check_click(team: &Team, question: u64) {
     let button = &message_json(team, question).await["buttons"][0];
     assert_eq!(button["label"], "Approve");
     // The bot's socket is on the first node.
@@ -128,7 +128,7 @@ async fn check_upload(team: &Team, program: Program) {
 }
 
 /// Returns a message with the fields that the client library lacks.
-async fn message_json(team: &Team, id: u64) -> Value {
+pub(super) async fn message_json(team: &Team, id: u64) -> Value {
     let (api, path) = (team.api(), format!("/v1/messages/{id}"));
     let response = api.request_with_retry(Method::GET, &path, StatusCode::OK, |it| it).await;
     response.json().await.unwrap()

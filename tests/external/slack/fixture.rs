@@ -26,7 +26,7 @@ use tokio::process::{Child, Command};
 
 use crate::PROGRAMS;
 
-const MANUAL: &str = include_str!("../../../docs/api/slack.md");
+pub(crate) const MANUAL: &str = include_str!("../../../docs/api/slack.md");
 const DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/external/slack");
 const NODE_GUARD: &str = include_str!("guard.cjs");
 pub(crate) const PYTHON_GUARD: &str = include_str!("guard.py");
@@ -147,7 +147,7 @@ impl Team {
 pub(crate) struct Program {
     home: TempDir,
     pub(crate) command: Command,
-    child: Option<Child>,
+    pub(crate) child: Option<Child>,
 }
 
 impl Program {
@@ -170,6 +170,11 @@ impl Program {
         command.kill_on_drop(true);
         let program = Self { home, command, child: None };
         program.file("guard.cjs", NODE_GUARD).file("sitecustomize.py", PYTHON_GUARD)
+    }
+
+    /// Returns what the program has printed so far.
+    pub(crate) fn output(&self) -> String {
+        fs::read_to_string(self.path("output.log")).unwrap_or_default()
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -215,8 +220,7 @@ impl Program {
 impl Drop for Program {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            let output = fs::read_to_string(self.path("output.log")).unwrap_or_default();
-            eprintln!("--- the program's output ---\n{output}");
+            eprintln!("--- the program's output ---\n{}", self.output());
         }
     }
 }

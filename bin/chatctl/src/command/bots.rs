@@ -1,5 +1,7 @@
 //! `bot` and `bots`: bot accounts, with their outgoing webhooks and slash commands.
 
+mod forward;
+
 use std::io::{self, IsTerminal};
 
 use clap::{ArgGroup, Args, Subcommand};
@@ -65,6 +67,9 @@ pub(crate) enum BotCommand {
     /// Give a bot a slash command and print its signing secret, or remove the command
     #[command(after_help = COMMAND_HELP)]
     Command(SlashCommandArgs),
+    /// Post a bot's events, commands and clicks to a Slack app that receives them over HTTP
+    #[command(after_help = forward::HELP)]
+    Forward(forward::ForwardArgs),
 }
 
 #[derive(Args, Debug)]
@@ -122,30 +127,31 @@ fn trigger(text: &str) -> Result<String, String> {
 }
 
 pub(super) async fn run(app: &App, command: BotCommand) -> Result<(), ClientError> {
-    let client = app.client()?;
     match command {
         BotCommand::Create { name: Name(name), display_name } => {
-            let bot = client.create_bot(&name, display_name.as_deref()).await?;
+            let bot = app.client()?.create_bot(&name, display_name.as_deref()).await?;
             app.output.done(&bot, &format!("created bot {name}"))
         }
         BotCommand::Delete { name: Name(name), yes } => delete(app, &name, yes).await,
         BotCommand::Transfer { name: Name(name), user: Name(user) } => {
-            let bot = client.transfer_bot(&name, &user).await?;
+            let bot = app.client()?.transfer_bot(&name, &user).await?;
             app.output.done(&bot, &format!("{user} is the manager of {name}"))
         }
         BotCommand::Webhook(args) => webhook(app, args).await,
         BotCommand::Command(args) => slash_command(app, args).await,
+        BotCommand::Forward(args) => Box::pin(forward::run(app, args)).await,
     }
 }
 
 async fn delete(app: &App, name: &str, is_confirmed: bool) -> Result<(), ClientError> {
+    let client = app.client()?;
     if !is_confirmed && !app.no_input && io::stdin().is_terminal() {
         app.output.note("This revokes the bot's tokens and webhooks. Its name cannot be reused.");
         if !confirm_name(name, '@')? {
             return Err(ClientError::usage("the name does not match; nothing was done"));
         }
     }
-    app.client()?.delete_bot(name).await?;
+    client.delete_bot(name).await?;
     app.output.done(&json!({"name": name, "deleted": true}), &format!("deleted bot {name}"))
 }
 

@@ -4,15 +4,15 @@
 //! - Requests go to exactly one origin, whatever the archive or a redirect names.
 //! - A link can contain a token, so no error contains a URL.
 
-use std::{
-    env, error::Error, io::Write as _, net::IpAddr, str::FromStr, sync::Arc, time::Duration,
-};
+use std::{env, io::Write as _, str::FromStr, time::Duration};
 
 use importer::model::File;
 use reqwest::{Response, StatusCode, Url, header, redirect};
-use rustls::{ClientConfig, RootCertStore, crypto::ring};
 
-use crate::{ClientError, UploadSource};
+use crate::{
+    ClientError, UploadSource,
+    outside::{is_loopback, root_cause, tls_config},
+};
 
 const SLACK_ORIGIN: &str = "https://files.slack.com";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
@@ -59,11 +59,6 @@ impl Origin {
     }
 }
 
-fn is_loopback(url: &Url) -> bool {
-    let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
-    host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
-}
-
 /// The reason why a download failed.
 #[derive(Debug)]
 pub(super) enum Failure {
@@ -79,10 +74,7 @@ pub(super) enum Failure {
 
 impl From<reqwest::Error> for Failure {
     fn from(error: reqwest::Error) -> Self {
-        let error = error.without_url();
-        let causes = std::iter::successors(Some(&error as &dyn Error), |error| (*error).source());
-        let reason = causes.last().map(ToString::to_string).unwrap_or_default();
-        Self::Transient { reason, retry_after: None }
+        Self::Transient { reason: root_cause(error), retry_after: None }
     }
 }
 
@@ -202,16 +194,6 @@ fn check_response(response: &Response, file: &File) -> Result<(), Failure> {
         return Err(Failure::Refused("the server sent a web page instead".to_owned()));
     }
     Ok(())
-}
-
-/// Trusts the system's root certificates. The cluster's own CA has no part in this.
-fn tls_config() -> Result<ClientConfig, ClientError> {
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
-        .with_safe_default_protocol_versions()
-        .map_err(|error| ClientError::usage(format!("cannot configure TLS: {error}")))?;
-    Ok(builder.with_root_certificates(roots).with_no_client_auth())
 }
 
 #[cfg(test)]
