@@ -114,11 +114,22 @@ async fn check(start_app: impl Fn(&Team, u16) -> Program) {
         assert!(output.matches(&format!(" {name} ")).count() <= calls);
     }
     mentions.insert(mention(&team).await);
+    restart_with_a_wrong_secret(&mut team, port).await;
     let _forwarder = start_forwarder(&team, port);
     wait_for_replies(&team, &mentions).await;
     let texts = team.bot_messages(OPS).await.into_iter().filter_map(|message| message.text);
     assert_eq!(Vec::from_iter(texts.filter(|text| text.contains("Deploy"))), [""; 0]);
     team.assert_no_unknown_methods().await;
+}
+
+/// The waiting event must outlast this.
+async fn restart_with_a_wrong_secret(team: &mut Team, port: u16) {
+    let name = "SLACK_SIGNING_SECRET".to_owned();
+    let secret = team.settings.insert(name.clone(), "another secret".to_owned()).unwrap();
+    let mut forwarder = start_forwarder(team, port);
+    eventually("the forwarder gives up", async || forwarder.exit_code().is_some()).await;
+    assert_eq!(forwarder.exit_code(), Some(2), "{}", forwarder.output());
+    team.settings.insert(name, secret);
 }
 
 /// Runs the manual's command line in a shell.

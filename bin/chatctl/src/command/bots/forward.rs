@@ -14,7 +14,7 @@ use std::{env, time::Duration};
 
 use clap::Args;
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
-use reqwest::Url;
+use reqwest::{StatusCode, Url};
 use serde_json::{Value, json};
 use tokio::{
     signal::unix::{Signal, SignalKind, signal},
@@ -65,6 +65,7 @@ fn app_url(text: &str) -> Result<Box<Url>, &'static str> {
 enum End {
     Stopped,
     AppDown,
+    SignatureRefused,
     SocketLost(ClientError),
 }
 
@@ -110,6 +111,12 @@ pub(super) async fn run(app: &App, args: ForwardArgs) -> Result<(), ClientError>
             End::Stopped => {
                 socket.close().await;
                 return Ok(());
+            }
+            End::SignatureRefused => {
+                socket.close().await;
+                let hint =
+                    "give the app the same SLACK_SIGNING_SECRET, and start again; the events wait";
+                return Err(ClientError::usage_hint("the app refuses the signature", hint));
             }
             End::AppDown => socket.close().await,
             End::SocketLost(error) => app.output.note(&format!("reconnecting: {}", detail(&error))),
@@ -175,6 +182,8 @@ impl Forwarder<'_> {
                 Some((outcome, attempt)) = in_flight.next() => {
                     if attempt.request.kind == Kind::Event && outcome.is_app_down() {
                         end.get_or_insert(End::AppDown);
+                    } else if outcome.status() == Some(StatusCode::UNAUTHORIZED) {
+                        end.get_or_insert(End::SignatureRefused);
                     }
                     self.finish(&attempt, outcome)?
                 }

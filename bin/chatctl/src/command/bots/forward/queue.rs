@@ -4,6 +4,7 @@
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
+use reqwest::StatusCode;
 use serde::Serialize;
 use tokio::time::Instant;
 
@@ -120,6 +121,12 @@ impl Queue {
             return if is_accepted { Verdict::Accepted } else { Verdict::Dropped };
         }
         let reason = match outcome {
+            // This was no attempt. The socket is closed, and the next one sends the event again.
+            Outcome::Unreachable(_)
+            | Outcome::Response { status: StatusCode::UNAUTHORIZED, .. } => {
+                self.remove(request);
+                return Verdict::Pending;
+            }
             // Bolt responds with 404 to an event for which it has no listener.
             Outcome::Response { status, .. } if status.as_u16() < 500 => {
                 return self.complete(request, Verdict::Accepted);
@@ -130,11 +137,6 @@ impl Queue {
             Outcome::Response { .. } => "http_error",
             Outcome::Timeout => "http_timeout",
             Outcome::Broken(_) => "connection_failed",
-            // This was no attempt. The socket is closed, and the next one sends the event again.
-            Outcome::Unreachable(_) => {
-                self.remove(request);
-                return Verdict::Pending;
-            }
         };
         let retries = retry.map_or(0, |retry| retry.number);
         let Some(delay) = RETRY_DELAYS.get(retries) else {
@@ -202,8 +204,16 @@ mod tests {
     }
 
     #[test]
-    fn any_status_below_500_accepts_an_event() {
-        for status in [200, 302, 401, 404, 499] {
+    fn a_refused_signature_leaves_the_event_in_the_log() {
+        let (mut queue, now) = (Queue::default(), Instant::now());
+        queue.push(event(1, 1), now);
+        assert_eq!(post(&mut queue, &response(401), now), (None, Verdict::Pending));
+        assert!(queue.entries.is_empty() && queue.push(event(1, 1), now));
+    }
+
+    #[test]
+    fn any_other_status_below_500_accepts_an_event() {
+        for status in [200, 302, 404, 499] {
             let (mut queue, now) = (Queue::default(), Instant::now());
             queue.push(event(1, 1), now);
             assert_eq!(post(&mut queue, &response(status), now), (None, Verdict::Accepted));
