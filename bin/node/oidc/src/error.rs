@@ -14,6 +14,9 @@ pub enum OidcError {
     /// The provider refused the code, or its claims failed a check.
     #[error("{0}")]
     Refused(String),
+    /// The response to a refresh token is lost, so the provider may have used the token up.
+    #[error("{0}")]
+    Lost(String),
 }
 
 impl OidcError {

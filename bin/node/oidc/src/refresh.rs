@@ -12,6 +12,7 @@ use crate::{
     OidcError, Provider, TokenError, Tokens, claims,
     discovery::{Metadata, introspection_url},
     token_error,
+    transport::TransportError,
 };
 
 pub(crate) const OFFLINE_SCOPE: &str = "offline_access";
@@ -98,7 +99,7 @@ impl Provider {
         }
         // Glewlwyd sends an empty response both for an unknown token and for a wrong client secret.
         let is_unexplained =
-            matches!(&result, Err(RequestTokenError::Request(it)) if it.is_empty_bad_request());
+            matches!(&result, Err(RequestTokenError::Request(TransportError::EmptyBadRequest)));
         if has_code(&result, refusal)
             || POLICY_REFUSALS.iter().any(|code| has_code(&result, Extension((*code).to_owned())))
             || (self.settings.quirks == Some(Quirks::Dex) && has_code(&result, InvalidRequest))
@@ -106,7 +107,9 @@ impl Provider {
         {
             return Ok(None);
         }
-        result.map(Some).map_err(|error| token_error(error, "a refresh token"))
+        let is_lost = matches!(&result, Err(RequestTokenError::Request(TransportError::Lost(_))));
+        let result = result.map(Some).map_err(|error| token_error(error, "a refresh token"));
+        result.map_err(|error| if is_lost { OidcError::Lost(error.to_string()) } else { error })
     }
 
     /// Whether token introspection, which authenticates the client, reports that the token is no longer valid.

@@ -28,7 +28,7 @@ struct World {
     patches: BTreeMap<&'static str, Value>,
     /// The status of every response, for an outage.
     outage: Option<StatusCode>,
-    /// The status and body of the next responses, which do not reach the stand-in.
+    /// The status and body of the next responses, which do not reach the stand-in. Status 0 is a lost connection.
     script: VecDeque<(u16, &'static str)>,
     last_token_request: String,
 }
@@ -46,8 +46,8 @@ impl HttpClient for Network {
             world.last_token_request = String::from_utf8(request.body().clone()).unwrap();
         }
         if let Some((status, body)) = world.script.pop_front() {
-            let response = json_response(status.try_into().unwrap(), body.into());
-            return async move { Ok(response) }.boxed();
+            let response = status.try_into().ok().map(|it| json_response(it, body.into()));
+            return async move { response.ok_or_else(|| body.to_owned()) }.boxed();
         }
         let response = world.stand_in.handle(&request, world.now_us / SECOND_US);
         let mut body: Value = serde_json::from_slice(response.body()).unwrap();

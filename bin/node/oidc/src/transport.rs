@@ -14,15 +14,14 @@ pub trait HttpClient: Send + Sync {
 pub type Clock = Box<dyn Fn() -> u64 + Send + Sync>;
 
 #[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub(crate) struct TransportError(String);
-
-const EMPTY_BAD_REQUEST: &str = "HTTP status 400 without a reason";
-
-impl TransportError {
-    pub(crate) fn is_empty_bad_request(&self) -> bool {
-        self.0 == EMPTY_BAD_REQUEST
-    }
+pub(crate) enum TransportError {
+    /// The server may have processed the request.
+    #[error("{0}")]
+    Lost(String),
+    #[error("HTTP status 400 without a reason")]
+    EmptyBadRequest,
+    #[error("{0}")]
+    Status(String),
 }
 
 /// Adapts an [`HttpClient`] to the library. An overloaded or failing server counts as unreachable.
@@ -34,19 +33,23 @@ impl<'c> AsyncHttpClient<'c> for Transport {
 
     fn call(&'c self, request: HttpRequest) -> Self::Future {
         let check = |response: Result<HttpResponse, String>| {
-            let response = response.map_err(TransportError)?;
+            let response = response.map_err(TransportError::Lost)?;
             let status = response.status();
+            // A proxy reports its own timeout or lost connection like this.
+            if [StatusCode::BAD_GATEWAY, StatusCode::GATEWAY_TIMEOUT].contains(&status) {
+                return Err(TransportError::Lost(format!("HTTP status {status}")));
+            }
             if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS {
-                return Err(TransportError(format!("HTTP status {status}")));
+                return Err(TransportError::Status(format!("HTTP status {status}")));
             }
             if status == StatusCode::BAD_REQUEST && response.body().is_empty() {
-                return Err(TransportError(EMPTY_BAD_REQUEST.to_owned()));
+                return Err(TransportError::EmptyBadRequest);
             }
             // Auth0 reports a wrong client secret like this, which must not count as the refusal of a person.
             if status == StatusCode::UNAUTHORIZED
                 && String::from_utf8_lossy(response.body()).contains("access_denied")
             {
-                return Err(TransportError(format!(
+                return Err(TransportError::Status(format!(
                     "HTTP status {status}: check the client secret"
                 )));
             }

@@ -2,6 +2,9 @@
 //!
 //! One response does not show whether a failure is the account's own or an outage. It counts as the account's own only
 //! if the account fails, then another passes, and then the account fails in the same way again.
+//!
+//! A provider may accept each refresh token only once. If its response is lost, so is the next token, and that person
+//! must sign in again. Few requests are therefore in flight, and a lost response pauses all of them.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -9,12 +12,14 @@ use std::{
     time::Duration,
 };
 
-use chat::{AccountId, Body, SystemAction, sealed::Sealed, sso::Rechecked};
+use chat::{AccountId, Body, State, SystemAction, sealed::Sealed, sso::Rechecked};
 
 use crate::duty::{Duty, Effect, Event, Node};
 
 /// Maximum concurrent rechecks. They share the limit on requests to the provider with sign-ins.
 const IN_FLIGHT_MAX: usize = 8;
+/// The accounts per concurrent request that may use up a token.
+const ACCOUNTS_PER_REQUEST: usize = 1_000;
 /// Maximum time between searches for due accounts. A new leader waits this long too, so that a token which its
 /// predecessor has just redeemed is replaced first: a provider may revoke the access of a token that is used twice.
 const POLL_INTERVAL_MAX: Duration = Duration::from_secs(10);
@@ -32,6 +37,8 @@ pub enum Verdict {
     NoGroups,
     /// The check has failed for this reason.
     Failed(String),
+    /// The response is lost for this reason, so the provider may have used up the token.
+    Lost(String),
 }
 
 impl Verdict {
@@ -41,7 +48,7 @@ impl Verdict {
             Self::NoGroups => {
                 Some("the provider sends no groups claim, so its user directory may be down")
             }
-            Self::Failed(reason) => Some(reason),
+            Self::Failed(reason) | Self::Lost(reason) => Some(reason),
         }
     }
 }
@@ -60,7 +67,11 @@ struct Failing {
 #[derive(Debug, Default)]
 pub struct Recheck {
     period: Duration,
+    is_repeatable: bool,
     led_at_last_poll: bool,
+    /// The length of the last pause, or zero if a response has arrived since.
+    pause: Duration,
+    paused_until: Duration,
     /// The time of each account's next recheck.
     next: BTreeMap<AccountId, Duration>,
     due: VecDeque<AccountId>,
@@ -81,9 +92,10 @@ impl Duty for Recheck {
     fn step(&mut self, node: &Node<'_>, event: Event<Self>) -> Vec<Effect<Self>> {
         let mut effects = Vec::new();
         match event {
-            Event::Poll => self.find_due(node),
+            Event::Poll => self.find_due(node.state, node.leads(), node.monotonic),
             Event::Sent(request, response) => {
-                effects.extend(self.on_response(node, request, response));
+                let now = (node.monotonic, node.clock.due_us().unwrap_or(0));
+                effects.extend(self.on_response(node.state, now, request, response));
             }
             // A rejection means that a sign-in has replaced the token meanwhile.
             Event::Proposed(Body::System(SystemAction::Rechecked(result)), _) => {
@@ -93,15 +105,9 @@ impl Duty for Recheck {
         }
         while node.leads()
             && !node.is_stopping
-            && self.in_flight.len() < IN_FLIGHT_MAX
-            && let Some(account) = self.due.pop_front()
+            && let Some(request) = self.start(node.state, node.monotonic)
         {
-            if let Some(token) =
-                node.state.refresh_token(account).filter(|_| !self.in_flight.contains_key(&account))
-            {
-                self.in_flight.insert(account, node.monotonic);
-                effects.push(Effect::Send((account, token.clone())));
-            }
+            effects.push(Effect::Send(request));
         }
         effects
     }
@@ -114,40 +120,68 @@ impl Recheck {
         Self { period, ..Self::default() }
     }
 
+    /// Sets whether a check uses nothing up, like a directory search. More of them then run at once.
+    #[must_use]
+    pub const fn repeatable(mut self, is_repeatable: bool) -> Self {
+        self.is_repeatable = is_repeatable;
+        self
+    }
+
     /// An account whose last recheck failed, with the reason. One account's success does not hide another's failure.
     #[must_use]
     pub fn error(&self) -> Option<(AccountId, &str)> {
         self.errors.iter().find_map(|(account, it)| Some((*account, it.verdict.reason()?)))
     }
 
-    fn find_due(&mut self, node: &Node<'_>) {
-        if !(std::mem::replace(&mut self.led_at_last_poll, node.leads()) && node.leads()) {
+    fn find_due(&mut self, state: &State, leads: bool, now: Duration) {
+        if !(std::mem::replace(&mut self.led_at_last_poll, leads) && leads) {
             (self.next, self.due, self.errors) = Default::default();
-        } else if self.due.is_empty() {
-            let accounts = node.state.rechecked_accounts();
+        } else if self.due.is_empty() && self.paused_until <= now {
+            let accounts = state.rechecked_accounts();
             self.next =
                 accounts.map(|id| (id, self.next.remove(&id).unwrap_or_default())).collect();
             self.errors.retain(|id, _| self.next.contains_key(id));
-            let due = self.next.iter().filter(|(_, at)| **at <= node.monotonic).map(|(id, _)| *id);
+            let due = self.next.iter().filter(|(_, at)| **at <= now).map(|(id, _)| *id);
             self.due = due.filter(|id| !self.in_flight.contains_key(id)).collect();
+            // Failing accounts go last, so that the others do not wait for their timeouts.
+            self.due.make_contiguous().sort_by_key(|id| self.errors.contains_key(id));
         }
+    }
+
+    fn start(&mut self, state: &State, now: Duration) -> Option<(AccountId, Sealed)> {
+        let slots = if self.is_repeatable { IN_FLIGHT_MAX } else { token_slots(self.next.len()) };
+        while self.in_flight.len() < slots && self.paused_until <= now {
+            let account = self.due.pop_front()?;
+            if let Some(token) =
+                state.refresh_token(account).filter(|_| !self.in_flight.contains_key(&account))
+            {
+                self.in_flight.insert(account, now);
+                return Some((account, token.clone()));
+            }
+        }
+        None
     }
 
     fn on_response(
         &mut self,
-        node: &Node<'_>,
+        state: &State,
+        (now, now_us): (Duration, u64),
         (account, token): (AccountId, Sealed),
         (verdict, successor): (Verdict, Option<Sealed>),
     ) -> Vec<Effect<Self>> {
         let Some(&began) = self.in_flight.get(&account) else { return Vec::new() };
+        let retry = RETRY_MAX.min(self.period / 4);
         // The rest of the period is for the poll interval, the queue and the provider's response.
-        let pause = if verdict.reason().is_none() {
-            self.period * 3 / 4
-        } else {
-            RETRY_MAX.min(self.period / 4)
-        };
-        self.next.insert(account, began + pause);
-        let is_certain = self.compare_with_others(account, &verdict, began, node.monotonic);
+        let interval = if verdict.reason().is_none() { self.period * 3 / 4 } else { retry };
+        self.next.insert(account, began + interval);
+        let is_certain = self.compare_with_others(account, &verdict, began, now);
+        // Neither an account's own failure, nor a request that was lost together with another, causes a pause.
+        if !matches!(verdict, Verdict::Lost(_)) {
+            self.pause = Duration::ZERO;
+        } else if !is_certain && self.paused_until <= began {
+            self.pause = (self.pause * 2).clamp(retry, self.period);
+            self.paused_until = now + self.pause;
+        }
         let is_refused = is_certain && matches!(verdict, Verdict::Refused | Verdict::NoGroups);
 
         let mut effects = Vec::new();
@@ -158,10 +192,10 @@ impl Recheck {
         } else {
             self.in_flight.remove(&account);
         }
-        let (failure, now_us) = (verdict.reason(), node.clock.due_us().unwrap_or(0));
+        let failure = verdict.reason();
         if is_certain
             && !is_refused
-            && node.state.is_check_worth_recording(account, failure.is_some(), now_us)
+            && state.is_check_worth_recording(account, failure.is_some(), now_us)
         {
             effects.push(SystemAction::LastCheck(account, failure.map(str::to_owned)).into());
         }
@@ -203,6 +237,10 @@ impl Recheck {
         }
         other_passed.is_some_and(|at| at <= began)
     }
+}
+
+fn token_slots(accounts: usize) -> usize {
+    accounts.div_ceil(ACCOUNTS_PER_REQUEST).clamp(1, IN_FLIGHT_MAX)
 }
 
 #[cfg(test)]

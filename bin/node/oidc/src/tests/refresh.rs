@@ -185,3 +185,14 @@ fn a_policy_refuses_a_person_and_so_does_a_token_that_dex_has_revoked() {
     assert!(fixture.is_refusal(&[INVALID_REQUEST]) && fixture.is_refusal(&[INVALID_GRANT]));
     assert!(!fixture.is_refusal(&[(500, INVALID_REQUEST.1)]));
 }
+
+#[test]
+fn a_lost_response_differs_from_the_providers_own_errors() {
+    let fixture = Fixture::new();
+    let token = fixture.refresh_token();
+    for (status, is_lost) in [(0, true), (502, true), (504, true), (500, false), (503, false)] {
+        fixture.world().script.push_back((status, "timed out"));
+        let error = fixture.refresh(&token).unwrap_err();
+        assert_eq!(matches!(error, OidcError::Lost(_)), is_lost, "{status}: {error}");
+    }
+}

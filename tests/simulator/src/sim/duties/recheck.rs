@@ -80,7 +80,7 @@ impl Simulated for Recheck {
             person.received_in = term.filter(|_| !is_lost);
             if is_lost {
                 (
-                    Verdict::Failed("a timeout".into()),
+                    Verdict::Lost("a timeout".into()),
                     None,
                     "a rotated token was lost with its response",
                 )

@@ -291,7 +291,7 @@ impl RequestContext {
         Err(match error {
             OidcError::Refused(problem) => sso_failed(problem),
             // The details may describe the operator's network.
-            OidcError::Unavailable(_) => {
+            OidcError::Unavailable(_) | OidcError::Lost(_) => {
                 sso_unavailable("the single sign-on provider is unavailable")
             }
         })

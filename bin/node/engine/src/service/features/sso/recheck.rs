@@ -55,11 +55,13 @@ impl Service {
             self.unseal(Purpose::RefreshToken, sealed).map_err(|error| error.to_string())?;
         let token = RefreshToken(String::from_utf8_lossy(&token).into_owned());
         let refreshed = sso.provider.refresh(&token, sso.required_group.is_some()).await;
-        let (verdict, successor) = match refreshed.map_err(|error| error.to_string())? {
-            Some(Refreshed { successor, groups }) => {
+        let (verdict, successor) = match refreshed {
+            Ok(Some(Refreshed { successor, groups })) => {
                 (verdict(sso.required_group.as_ref(), groups), successor)
             }
-            None => (Verdict::Refused, None),
+            Ok(None) => (Verdict::Refused, None),
+            Err(OidcError::Lost(reason)) => (Verdict::Lost(reason), None),
+            Err(error) => return Err(error.to_string()),
         };
         if verdict == Verdict::Refused {
             tracing::info!(
