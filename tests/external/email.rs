@@ -136,6 +136,12 @@ impl Team {
         ]);
         assert_eq!((code, json!(results)), (1, expected), "{stdout}{stderr}");
         assert!(lines[2].1.contains("[email_invalid]") && !stdout.contains("#invite="), "{stdout}");
+        // The relay's code does not show whose fault the refusal is, so it is final only once a later mail is accepted.
+        eventually("the refusal is shown", async || {
+            self.ok("owner", &["admin", "invites"]).contains("550")
+        })
+        .await;
+        self.ok("owner", &["admin", "invite", "--email", &address("next")]);
         self.wait_until_sent().await;
         let invites = self.ok("owner", &["admin", "invites"]);
         for (name, delivery) in [("refused", " refused"), ("ann", " sent"), ("bob", " sent")] {

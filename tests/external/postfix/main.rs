@@ -1,5 +1,5 @@
-//! E-mail against Postfix: a certificate of an authority, a refused sender, an unknown recipient and a rate limit.
-//! `run` starts it.
+//! E-mail against Postfix: a certificate of an authority, a refused sender, an unknown recipient, a rate limit and a
+//! recipient that cannot be verified. `run` starts it.
 
 #![expect(clippy::unwrap_used, reason = "a test fails loudly")]
 #![expect(clippy::print_stdout, reason = "the output explains a failure")]
@@ -22,6 +22,8 @@ const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_test_tool") };
 const MAIL_OWNER: u32 = 1;
 const MAILBOX_OWNER: u32 = 65_534;
 const RATE_LIMIT: &str = "smtpd_client_message_rate_limit = 20\nanvil_rate_time_unit = 5s\n";
+/// The response of `reject_unverified_recipient` for a recipient whose mail server is down.
+const UNVERIFIED: &str = "smtpd_recipient_restrictions = check_recipient_access inline:{ {p99@team.test = 450 4.1.1 unverified address} }\n";
 
 /// The master process, which stops its daemons when it is terminated.
 struct Postfix(Child);
@@ -115,13 +117,14 @@ async fn main() {
     // The sender has no mailbox yet.
     let postfix = Postfix::start(dir, port, "p[0-9]+", "").await;
     shows("doctor", "check email.from").await;
-    shows("admin email --test p0@team.test", "check email.from").await;
+    shows("admin email --test p0@team.test", "Sender address rejected").await;
     cli.expect(0, &["admin", "invite", "--email", "p0@team.test, sender@team.test"]);
     shows("admin invites", "Sender address rejected").await;
     assert_eq!((owner.email_status().await.unwrap().waiting, delivered()), (2, 0));
     drop(postfix);
 
-    let _postfix = Postfix::start(dir, port, "p[0-9]+|chat", RATE_LIMIT).await;
+    let _postfix =
+        Postfix::start(dir, port, "p[0-9]+|chat", &[RATE_LIMIT, UNVERIFIED].concat()).await;
     eventually("the waiting mail arrives", async || delivered() == 1).await;
     shows("doctor", "sender@team.test was not sent: the recipient was refused").await;
     let logged = |part| fs::read_to_string(dir.join("log")).unwrap().matches(part).count();
@@ -139,5 +142,11 @@ async fn main() {
     eventually("each arrives once", async || delivered() == 51).await;
     let (connections, limited) = (logged(": connect from") - before, logged("rate limit exceeded"));
     println!("50 mails took {connections} connections, and {limited} attempts were over the limit");
-    assert!(connections <= 6 && (1..25).contains(&limited));
+    // A connection ends after ten mails, and at each attempt over the limit.
+    assert!((5..=8 + limited).contains(&connections) && (1..25).contains(&limited));
+
+    cli.expect(0, &["admin", "invite", "--email", "p99@team.test"]);
+    shows("admin email", "a mail was deferred by").await;
+    cli.expect(0, &["admin", "invite", "--email", "p51@team.test"]);
+    eventually("a later mail passes the deferred one", async || delivered() == 52).await;
 }

@@ -10,6 +10,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 /// Idle connections that are kept. Microsoft 365 allows three connections.
 const IDLE_MAX: usize = 3;
+/// A connection is closed after this many mails. Exim accepts more, but holds them back until its next queue run.
+const MAILS_MAX: usize = 10;
 /// A connection is closed after it has been idle for once or twice this time.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(45);
 /// Time allowed for a command that sends nothing.
@@ -20,26 +22,30 @@ pub(crate) struct Pool(Arc<Mutex<Idle>>);
 
 #[derive(Default)]
 struct Idle {
-    connections: Vec<(Instant, AsyncSmtpConnection)>,
+    connections: Vec<(Instant, AsyncSmtpConnection, usize)>,
     has_timer: bool,
 }
 
 impl Pool {
-    /// Returns a connection that is ready for a mail. The reset also shows whether the relay has closed it.
-    pub(crate) async fn take(&self) -> Option<AsyncSmtpConnection> {
+    /// Returns a connection that is ready for a mail, and the number of its mails so far. The reset also shows whether
+    /// the relay has closed it.
+    pub(crate) async fn take(&self) -> Option<(AsyncSmtpConnection, usize)> {
         loop {
-            let (_, mut connection) = self.idle().connections.pop()?;
+            let (_, mut connection, mails) = self.idle().connections.pop()?;
             if let Ok(Ok(_)) = timeout(COMMAND_TIMEOUT, connection.command(Rset)).await {
-                return Some(connection);
+                return Some((connection, mails));
             }
         }
     }
 
-    /// Keeps a connection on which no response is outstanding.
-    pub(crate) fn put(&self, connection: AsyncSmtpConnection) {
+    /// Keeps a connection on which no response is outstanding, unless it has carried enough mails.
+    pub(crate) async fn put(&self, connection: AsyncSmtpConnection, mails: usize) {
+        if mails >= MAILS_MAX {
+            return close(connection).await;
+        }
         let mut idle = self.idle();
         idle.connections.truncate(IDLE_MAX - 1);
-        idle.connections.push((Instant::now(), connection));
+        idle.connections.push((Instant::now(), connection, mails));
         if !std::mem::replace(&mut idle.has_timer, true) {
             tokio::spawn(self.clone().close_when_idle());
         }
@@ -53,13 +59,13 @@ impl Pool {
                 let mut idle = self.idle();
                 let old = idle
                     .connections
-                    .extract_if(.., |(since, _)| since.elapsed() >= IDLE_TIMEOUT)
+                    .extract_if(.., |(since, ..)| since.elapsed() >= IDLE_TIMEOUT)
                     .collect();
                 has_more = !idle.connections.is_empty();
                 idle.has_timer = has_more;
                 old
             };
-            for (_, connection) in old {
+            for (_, connection, _) in old {
                 close(connection).await;
             }
         }

@@ -1,13 +1,13 @@
 //! The SMTP client.
 
-use std::{error::Error as _, fmt, time::Duration};
+use std::{fmt, time::Duration};
 
 use futures_util::{FutureExt, future::BoxFuture};
 use lettre::transport::smtp::{
     self,
     authentication::{Credentials, Mechanism},
     client::{AsyncSmtpConnection, Certificate, TlsParameters, TlsParametersBuilder},
-    commands::{self, Data, Rcpt},
+    commands::{self, Data, Rcpt, Rset},
     extension::ClientId,
 };
 use tokio::{task::spawn_blocking, time::timeout};
@@ -16,7 +16,7 @@ use crate::{
     address::Sender,
     mail::Mail,
     pool::{Pool, close},
-    refusal::{Refusal, Step},
+    refusal::{Refusal, SENDER_REFUSED, Step},
 };
 
 /// Time allowed for connecting and logging in.
@@ -56,7 +56,9 @@ pub enum Fault {
     Relay,
     /// This mail cannot be sent for now.
     Mail,
-    /// This mail will never be accepted, usually because its recipient does not exist.
+    /// The relay has reported a permanent error, which may be about this mail or about all.
+    Rejected,
+    /// The recipient does not exist.
     Recipient,
 }
 
@@ -77,9 +79,6 @@ pub trait Transport: fmt::Debug + Send + Sync {
     /// Sends a mail. Without one, it only checks that it could.
     fn send<'a>(&'a self, mail: Option<&'a Mail>) -> BoxFuture<'a, Result<(), Failure>>;
 }
-
-/// An error in the middle of a mail, with its meaning.
-type Interrupted = (Refusal, smtp::Error);
 
 /// An SMTP relay.
 pub struct Relay {
@@ -169,66 +168,55 @@ impl Relay {
         Ok(connection)
     }
 
-    /// Announces a mail to this recipient.
-    async fn begin(
-        &self,
-        connection: &mut AsyncSmtpConnection,
-        to: &lettre::Address,
-    ) -> Result<(), Interrupted> {
-        let sender = commands::Mail::new(Some(self.settings.from.0.email.clone()), Vec::new());
-        connection.command(sender).await.map_err(|error| {
-            // No recipient is named yet, so this concerns every mail.
-            let is_limit =
-                error.is_transient() || refusal(Step::Recipient, &error) == Refusal::SendingLimit;
-            (if is_limit { Refusal::SendingLimit } else { Refusal::Sender }, error)
-        })?;
-        let recipient = connection.command(Rcpt::new(to.clone(), Vec::new())).await;
-        recipient.map(drop).map_err(|error| (refusal(Step::Recipient, &error), error))
-    }
-
     async fn transfer(&self, mail: &Mail) -> Result<(), Failure> {
         let bytes = mail.format(&self.settings.from).map_err(|error| {
             self.failure(Fault::Mail, "cannot write a mail for", &error, "check email.from")
         })?;
-        let mut connection = match self.pool.take().await {
-            Some(connection) => connection,
-            None => self.connect_in_time().await?,
+        let (mut connection, mails) = match self.pool.take().await {
+            Some(idle) => idle,
+            None => (self.connect_in_time().await?, 0),
         };
         let exchange = async {
-            self.begin(&mut connection, &mail.to.0).await?;
-            let refused = |error| (refusal(Step::Content, &error), error);
+            begin(&mut connection, Some(&self.settings.from.0.email), &mail.to.0).await?;
+            let refused = |error| Refusal(Step::Content, error);
             connection.command(Data).await.map_err(refused)?;
             connection.message(&bytes).await.map(drop).map_err(refused)
         };
         let result = timeout(SEND_TIMEOUT, exchange)
             .await
             .map_err(|_elapsed| self.timed_out(Fault::Mail))?;
-        // A limit on the mails of one connection ends only with that connection.
         match &result {
-            Err((_, error))
-                if ["connection", "session"]
-                    .iter()
-                    .any(|it| error.to_string().to_lowercase().contains(it)) =>
-            {
-                close(connection).await;
-            }
-            Err((_, error)) if error.status().is_none() => drop(connection),
-            Ok(()) | Err(_) => self.pool.put(connection),
+            Err(refusal) if refusal.codes().is_none() => drop(connection),
+            // The cause may be a limit that ends only with the connection.
+            Err(refusal) if refusal.meaning().0 != Fault::Recipient => close(connection).await,
+            Ok(()) | Err(_) => self.pool.put(connection, mails + 1).await,
         }
-        result.map_err(|it| self.interrupted(it))
+        result.map_err(|it| self.refused(it.meaning(), &it))
     }
 
-    /// Logs in, and announces a mail to the sender itself without sending it. Most relays check the sender only then.
+    /// Logs in, and checks the sender.
     async fn check(&self) -> Result<(), Failure> {
         let mut connection = self.connect_in_time().await?;
-        let begun =
-            timeout(CONNECT_TIMEOUT, self.begin(&mut connection, &self.settings.from.0.email))
-                .await;
+        let checked = timeout(CONNECT_TIMEOUT, self.check_sender(&mut connection)).await;
         close(connection).await;
-        match begun.map_err(|_elapsed| self.timed_out(Fault::Relay))? {
-            Err(it @ (Refusal::Sender | Refusal::SendingLimit, _)) => Err(self.interrupted(it)),
-            Ok(()) | Err(_) => Ok(()),
+        checked.map_err(|_elapsed| self.timed_out(Fault::Relay))?
+    }
+
+    /// Announces a mail to the sender itself, because most relays check the sender only at the recipient. The address
+    /// need not receive mail, so a refusal there counts only if a mail without a sender gets another response.
+    async fn check_sender(&self, connection: &mut AsyncSmtpConnection) -> Result<(), Failure> {
+        let from = &self.settings.from.0.email;
+        let Err(refusal) = begin(connection, Some(from), from).await else { return Ok(()) };
+        if refusal.0 == Step::Sender {
+            return Err(self.refused(refusal.meaning(), &refusal));
         }
+        if refusal.meaning().0 == Fault::Recipient || connection.command(Rset).await.is_err() {
+            return Ok(());
+        }
+        let differs = begin(connection, None, from).await.err().is_none_or(|it| {
+            it.0 == Step::Recipient && it.codes().is_some() && it.codes() != refusal.codes()
+        });
+        if differs { Err(self.refused(SENDER_REFUSED, &refusal)) } else { Ok(()) }
     }
 
     async fn connect_in_time(&self) -> Result<AsyncSmtpConnection, Failure> {
@@ -237,17 +225,8 @@ impl Relay {
             .map_err(|_elapsed| self.timed_out(Fault::Relay))?
     }
 
-    fn interrupted(&self, (refusal, error): Interrupted) -> Failure {
-        if error.status().is_none() {
-            return self.failure(
-                Fault::Mail,
-                "lost the connection to",
-                &error,
-                "see the relay's log",
-            );
-        }
-        let (fault, step, fix) = refusal.meaning();
-        self.failure(fault, step, &error, fix)
+    fn refused(&self, (fault, step, fix): (Fault, &str, &'static str), it: &Refusal) -> Failure {
+        self.failure(fault, step, &it.1, fix)
     }
 
     fn failure(
@@ -285,11 +264,16 @@ impl Transport for Relay {
     }
 }
 
-fn refusal(step: Step, error: &smtp::Error) -> Refusal {
-    let text = error.source().map_or_else(String::new, ToString::to_string);
-    error.status().map_or(Refusal::Temporary, |status| {
-        Refusal::of(step, status.into(), &without_addresses(&text))
-    })
+/// Announces a mail.
+async fn begin(
+    connection: &mut AsyncSmtpConnection,
+    from: Option<&lettre::Address>,
+    to: &lettre::Address,
+) -> Result<(), Refusal> {
+    let sender = connection.command(commands::Mail::new(from.cloned(), Vec::new())).await;
+    sender.map_err(|error| Refusal(Step::Sender, error))?;
+    let recipient = connection.command(Rcpt::new(to.clone(), Vec::new())).await;
+    recipient.map(drop).map_err(|error| Refusal(Step::Recipient, error))
 }
 
 /// A response often repeats the recipient.
@@ -298,6 +282,9 @@ fn without_addresses(text: &str) -> String {
         text.split_whitespace().map(|word| if word.contains('@') { "[address]" } else { word });
     words.collect::<Vec<_>>().join(" ")
 }
+
+#[cfg(test)]
+mod mock_tests;
 
 #[cfg(test)]
 mod tests {

@@ -39,7 +39,7 @@ impl EmailMetrics {
     pub(crate) fn count_attempt(&self, fault: Option<Fault>) {
         let outcome = match fault {
             None => "sent",
-            Some(Fault::Recipient) => "refused",
+            Some(Fault::Recipient | Fault::Rejected) => "refused",
             Some(Fault::Relay | Fault::Mail) => "failed",
         };
         self.attempts.get_or_create(&[("outcome", outcome)]).inc();

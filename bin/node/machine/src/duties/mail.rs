@@ -3,7 +3,10 @@
 //! Invariants:
 //! - Work is derived from the state, so a new leader sends whatever its predecessor did not record as sent.
 //! - A mail with a link goes before any notification, unless it has failed more often.
-//! - A mail that fails waits by itself. Only a failure of the relay, or several failures in a row, delay the others.
+//! - A mail that fails waits by itself. Only a failure of the relay, or the first failures of several mails in a row,
+//!   delay a new mail.
+//! - A rejection does not show whether it is about one mail or all. It is final only if the mail is rejected, then
+//!   another is accepted, and then the mail is rejected again.
 
 mod duty;
 
@@ -33,8 +36,8 @@ pub const INTERVAL_US: u64 = 3_600 * SECOND_US;
 pub const AGE_US_MAX: u64 = 7 * DAY_US;
 /// Maximum concurrent mails. Microsoft 365 allows three connections.
 pub const IN_FLIGHT_MAX: usize = 3;
-/// Failures in a row that slow the whole queue, because a relay may be limiting its rate without saying so.
-pub const STREAK_MAX: u32 = 3;
+/// The number of different mails whose failures in a row slow the queue, because the relay may be failing them all.
+pub const STREAK_MAX: usize = 3;
 /// Maximum pause after such failures. It is short, because they may be those mails' own.
 pub const STREAK_PAUSE_MAX: Duration = Duration::from_secs(30);
 /// The preference with the account's time zone, in minutes east of UTC.
@@ -49,6 +52,8 @@ pub enum Outcome {
     Done,
     /// Another attempt may succeed.
     Failed,
+    /// The relay has reported a permanent error, which may be about this mail or about all.
+    Rejected,
     /// No mail can be sent for now.
     RelayDown,
 }
@@ -57,6 +62,16 @@ pub enum Outcome {
 struct BackOff {
     failures: u32,
     until: Duration,
+}
+
+/// A mail that has failed.
+#[derive(Clone, Copy, Debug, Default)]
+struct Failing {
+    back_off: BackOff,
+    /// The end of its first rejection.
+    rejected: Option<Duration>,
+    /// The time at which the relay accepted another mail that began after that.
+    other_accepted: Option<Duration>,
 }
 
 /// One leader's progress.
@@ -69,17 +84,21 @@ pub struct MailSchedule {
     range: IndexRange,
     queued: VecDeque<MailKey>,
     notifications: VecDeque<MailKey>,
-    in_flight: BTreeSet<MailKey>,
-    failed: BTreeMap<MailKey, BackOff>,
+    /// The start of each job.
+    in_flight: BTreeMap<MailKey, Duration>,
+    failed: BTreeMap<MailKey, Failing>,
+    /// The pause for all mails.
     relay: BackOff,
-    /// The mails that have failed since the last one was done.
-    streak: u32,
+    /// A further pause for the mails that have failed before.
+    retries: BackOff,
+    /// Up to [`STREAK_MAX`] mails that have failed since the last one was done.
+    streak: BTreeSet<MailKey>,
 }
 
 impl BackOff {
-    fn fail(&mut self, now: Duration) {
+    fn fail(&mut self, now: Duration, pause_max: Duration) {
         self.until =
-            now + RETRY_MIN.saturating_mul(2_u32.saturating_pow(self.failures)).min(RETRY_MAX);
+            now + RETRY_MIN.saturating_mul(2_u32.saturating_pow(self.failures)).min(pause_max);
         self.failures = self.failures.saturating_add(1);
     }
 }
@@ -95,10 +114,11 @@ impl MailSchedule {
             range: IndexRange::default(),
             queued: VecDeque::new(),
             notifications: VecDeque::new(),
-            in_flight: BTreeSet::new(),
+            in_flight: BTreeMap::new(),
             failed: BTreeMap::new(),
             relay: BackOff::default(),
-            streak: 0,
+            retries: BackOff::default(),
+            streak: BTreeSet::new(),
         }
     }
 
@@ -126,9 +146,15 @@ impl MailSchedule {
 
     /// Returns the next job, with the range to pass to [`missed`]. Each must be followed by [`finish`](Self::finish).
     pub fn start(&mut self, now: Now) -> Option<(MailKey, IndexRange)> {
-        // One attempt at a time finds out whether a relay is back.
-        let slots = if self.relay.failures > 0 { 1 } else { IN_FLIGHT_MAX };
-        while self.in_flight.len() < slots && self.relay.until <= now.monotonic {
+        // One attempt at a time finds out whether a relay is back. A new mail does not wait for a retry to end.
+        let is_probing = self.relay.failures > 0
+            && self.in_flight.keys().any(|it| !self.failed.contains_key(it));
+        let may_retry = self.retries.until <= now.monotonic
+            && (self.retries.failures == 0 || self.in_flight.is_empty());
+        if is_probing || self.in_flight.len() >= IN_FLIGHT_MAX || now.monotonic < self.relay.until {
+            return None;
+        }
+        loop {
             // Mails that have failed go last, so that one which always fails does not take every attempt.
             let failures = |queue: &VecDeque<MailKey>| {
                 queue.front().map_or(u32::MAX, |job| failures(&self.failed, *job))
@@ -136,13 +162,34 @@ impl MailSchedule {
             let is_link = failures(&self.queued) <= failures(&self.notifications);
             let job =
                 if is_link { &mut self.queued } else { &mut self.notifications }.pop_front()?;
-            if self.failed.get(&job).is_none_or(|it| it.until <= now.monotonic)
-                && self.in_flight.insert(job)
-            {
+            let is_due = |it: &Failing| may_retry && it.back_off.until <= now.monotonic;
+            if self.failed.get(&job).is_none_or(is_due) && !self.in_flight.contains_key(&job) {
+                self.in_flight.insert(job, now.monotonic);
                 return Some((job, self.range));
             }
         }
-        None
+    }
+
+    /// Notes that the relay has accepted a job in flight, and brings forward the retry of one rejected mail.
+    ///
+    /// A relay at its quota accepts a mail now and then. Each therefore counts against only one other, and not at all
+    /// if it was rejected itself.
+    fn on_accepted(&mut self, job: MailKey, now: Now) {
+        let Some(&began) = self.in_flight.get(&job) else { return };
+        if self.failed.remove(&job).is_none_or(|it| it.rejected.is_none())
+            && let Some(other) = self
+                .failed
+                .values_mut()
+                .find(|it| it.other_accepted.is_none() && it.rejected.is_some_and(|at| at <= began))
+        {
+            (other.other_accepted, other.back_off.until) = (Some(now.monotonic), now.monotonic);
+        }
+    }
+
+    /// Whether a rejection of this job in flight is about its own mail.
+    fn is_rejection_final(&self, job: MailKey) -> bool {
+        let accepted = self.failed.get(&job).and_then(|it| it.other_accepted);
+        accepted.zip(self.in_flight.get(&job)).is_some_and(|(at, began)| at <= *began)
     }
 
     /// Records the result of a job.
@@ -150,22 +197,33 @@ impl MailSchedule {
         self.in_flight.remove(&job);
         if outcome == Outcome::Done {
             self.failed.remove(&job);
-            (self.relay, self.streak) = Default::default();
+            (self.relay, self.retries, self.streak) = Default::default();
             return;
         }
-        self.failed.entry(job).or_default().fail(now.monotonic);
-        self.streak = self.streak.saturating_add(1);
+        let failing = self.failed.entry(job).or_default();
+        failing.back_off.fail(now.monotonic, RETRY_MAX);
+        if outcome == Outcome::Rejected {
+            failing.rejected.get_or_insert(now.monotonic);
+        } else {
+            failing.other_accepted = None;
+        }
+        if self.streak.len() < STREAK_MAX {
+            self.streak.insert(job);
+        }
         if outcome == Outcome::RelayDown {
-            self.relay.fail(now.monotonic);
-        } else if self.streak >= STREAK_MAX {
-            self.relay.fail(now.monotonic);
-            self.relay.until = self.relay.until.min(now.monotonic + STREAK_PAUSE_MAX);
+            self.relay.fail(now.monotonic, RETRY_MAX);
+            self.retries.fail(now.monotonic, RETRY_MAX);
+        } else if self.streak.len() == STREAK_MAX {
+            self.retries.fail(now.monotonic, STREAK_PAUSE_MAX);
+            if failing.back_off.failures == 1 {
+                self.relay.fail(now.monotonic, STREAK_PAUSE_MAX);
+            }
         }
     }
 }
 
-fn failures(failed: &BTreeMap<MailKey, BackOff>, job: MailKey) -> u32 {
-    failed.get(&job).map_or(0, |it| it.failures)
+fn failures(failed: &BTreeMap<MailKey, Failing>, job: MailKey) -> u32 {
+    failed.get(&job).map_or(0, |it| it.back_off.failures)
 }
 
 /// The messages in `range` of which an account is to be told now, newest first.

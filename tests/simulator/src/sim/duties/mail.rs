@@ -4,6 +4,9 @@
 //! - a mail's link is in the log before the mail is sent;
 //! - a mail is recorded only as what has happened to it;
 //! - every mail arrives or is refused after the faults have healed. None is revoked or expires within a run.
+//!
+//! The relay also rejects some mails without naming the recipient as the cause. The leader may give such a mail up, but
+//! only after the relay has accepted another between two of its rejections.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -37,6 +40,12 @@ pub(super) struct Relay {
     /// The owner's mails that the state has not recorded yet.
     queued: BTreeSet<MailId>,
     results: BTreeMap<MailId, Delivery>,
+    /// The number of mails that the relay has accepted.
+    accepted: u64,
+    /// That number at each mail's first rejection.
+    rejected_at: BTreeMap<MailId, u64>,
+    /// The mails that were rejected again after it had grown.
+    may_be_refused: BTreeSet<MailId>,
     hashes: BTreeMap<String, TokenHash>,
     invite_at_us: u64,
 }
@@ -50,6 +59,7 @@ impl Simulated for Mailer {
         let (&Request::Queued(id, ref token), Some(Duties { rng, checkers, .. })) =
             (request, &mut world.duties)
         else {
+            world.duties().checkers.relay.accepted += 1;
             return Ok((Response::Final(Delivery::Sent), None));
         };
         let relay = &mut checkers.relay;
@@ -65,11 +75,17 @@ impl Simulated for Mailer {
         }
         if !world.is_healed && rng.chance(FAILURE_PER_MILLE) {
             world.trace.count("a mail failed");
-            let outcome = *rng.pick(&[Outcome::Failed, Outcome::RelayDown]);
-            return Ok((Response::NotSent(outcome), Some("451".into())));
+            let outcome = *rng.pick(&[Outcome::Failed, Outcome::Rejected, Outcome::RelayDown]);
+            if outcome == Outcome::Rejected
+                && *relay.rejected_at.entry(id).or_insert(relay.accepted) < relay.accepted
+            {
+                relay.may_be_refused.insert(id);
+            }
+            return Ok((Response::NotSent(outcome), Some("an error".into())));
         }
         let delivery =
             if id.0.is_multiple_of(REFUSED_EVERY) { Delivery::Refused } else { Delivery::Sent };
+        relay.accepted += u64::from(delivery == Delivery::Sent);
         world.trace.count(match (relay.results.insert(id, delivery), delivery) {
             (_, Delivery::Refused) => "a mail was refused",
             (Some(_), _) => "a mail was repeated",
@@ -102,7 +118,9 @@ impl Checker for Relay {
         let recorded = |id: &MailId| state.mail(*id).map(|mail| mail.delivery);
         for id in self.queued.extract_if(.., |id| recorded(id) != Some(Delivery::Waiting)) {
             let (recorded, happened) = (recorded(&id), self.results.get(&id).copied());
-            if happened.is_none() || recorded != happened {
+            let is_given_up =
+                recorded == Some(Delivery::Refused) && self.may_be_refused.contains(&id);
+            if !is_given_up && (happened.is_none() || recorded != happened) {
                 return violated(format!(
                     "mail: {id:?} is recorded as {recorded:?}, not {happened:?}"
                 ));

@@ -78,6 +78,7 @@ impl Service {
         let response = match fault {
             None => Response::Final(Delivery::Sent),
             Some(Fault::Recipient) => Response::Final(Delivery::Refused),
+            Some(Fault::Rejected) => Response::NotSent(Outcome::Rejected),
             Some(Fault::Mail) => Response::NotSent(Outcome::Failed),
             Some(Fault::Relay) => Response::NotSent(Outcome::RelayDown),
         };

@@ -14,7 +14,7 @@ use chat::{
 };
 
 use super::{MailKey, MailSchedule, Outcome, failures};
-use crate::duty::{Duty, Effect, Event, Node, Proposed};
+use crate::duty::{Duty, Effect, Event, Node, Now, Proposed};
 
 /// Maximum time between searches for queued mails.
 const POLL_INTERVAL_MAX: Duration = Duration::from_secs(1);
@@ -40,6 +40,15 @@ pub enum Request {
     Notification(AccountId, IndexRange),
 }
 
+impl Request {
+    const fn key(&self) -> MailKey {
+        match *self {
+            Self::Queued(id, _) => MailKey::Queued(id),
+            Self::Notification(account, _) => MailKey::Notification(account),
+        }
+    }
+}
+
 /// The result of a [`Request`].
 #[derive(Clone, Debug)]
 pub enum Response {
@@ -49,6 +58,20 @@ pub enum Response {
     Final(Delivery),
     /// Nothing was sent.
     NotSent(Outcome),
+}
+
+impl MailSchedule {
+    /// Compares a response with those to other mails, which may turn a rejection into a refusal.
+    pub(super) fn resolve(&mut self, job: MailKey, response: Response, now: Now) -> Response {
+        if matches!(response, Response::Final(Delivery::Sent)) {
+            self.on_accepted(job, now);
+        }
+        let is_rejected = matches!(response, Response::NotSent(Outcome::Rejected));
+        if is_rejected && self.is_rejection_final(job) {
+            return Response::Final(Delivery::Refused);
+        }
+        response
+    }
 }
 
 impl Duty for Mailer {
@@ -73,6 +96,7 @@ impl Duty for Mailer {
                 }
             }
             Event::Sent(request, (response, reason)) => {
+                let response = self.schedule.resolve(request.key(), response, now);
                 effects.extend(self.report(node, &request, &response, reason));
                 effects.extend(self.on_response(node, &request, response));
             }
@@ -116,10 +140,7 @@ impl Mailer {
         response: &Response,
         reason: Option<String>,
     ) -> Option<Effect<Self>> {
-        let key = match *request {
-            Request::Queued(id, _) => MailKey::Queued(id),
-            Request::Notification(account, _) => MailKey::Notification(account),
-        };
+        let key = request.key();
         let attempts = failures(&self.schedule.failed, key).saturating_add(1);
         let is_due = matches!(response, Response::Final(_))
             || (reason.is_some() && attempts.is_power_of_two());

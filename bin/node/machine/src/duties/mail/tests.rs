@@ -9,7 +9,7 @@ use chat::{
     sealed::Sealed,
 };
 
-use super::{IN_FLIGHT_MAX, MailKey, MailSchedule, Outcome, RETRY_MIN, missed};
+use super::{IN_FLIGHT_MAX, MailKey, MailSchedule, Outcome, RETRY_MIN, Response, missed};
 use crate::duties::test_team::{ANN, BOB, NO_IDS, OPS, Team};
 
 const MINUTE: Duration = Duration::from_mins(1);
@@ -73,6 +73,45 @@ impl Mailer {
         };
         self.team.act(ANN, Action::Message(MessageAction::Post(posting)));
         self.team.state.applied()
+    }
+
+    fn invite(&mut self, number: u8) -> MailKey {
+        let to = address(number);
+        let invite =
+            EmailAction::Invite { to, lifetime_us: DAY_US, channels: Vec::new(), guest: None };
+        self.team.act(ANN, Action::Email(invite));
+        MailKey::Queued(MailId(self.team.state.applied()))
+    }
+
+    /// Ends a job with this failure, or else as sent. Returns what is recorded.
+    fn respond(&mut self, job: MailKey, failure: Option<Outcome>) -> Option<Delivery> {
+        let MailKey::Queued(id) = job else { panic!("{job:?} is not queued") };
+        self.team.now.monotonic += Duration::from_millis(1);
+        let response = failure.map_or(Response::Final(Delivery::Sent), Response::NotSent);
+        let Response::Final(delivery) = self.schedule.resolve(job, response, self.team.now) else {
+            self.schedule.finish(job, failure.unwrap(), self.team.now);
+            return None;
+        };
+        self.step(MailStep::Finish(id, delivery));
+        self.schedule.finish(job, Outcome::Done, self.team.now);
+        Some(delivery)
+    }
+
+    /// Sends to `relay` for this many seconds. Returns the numbers of sent and refused mails.
+    fn run(
+        &mut self,
+        seconds: u32,
+        mut relay: impl FnMut(MailKey) -> Option<Outcome>,
+    ) -> [usize; 2] {
+        let mut recorded = Vec::new();
+        for _second in 0..seconds {
+            self.wait(RETRY_MIN);
+            while let Some((job, _)) = self.schedule.start(self.team.now) {
+                recorded.extend(self.respond(job, relay(job)));
+            }
+        }
+        [Delivery::Sent, Delivery::Refused]
+            .map(|kind| recorded.iter().filter(|it| **it == kind).count())
     }
 
     fn jobs(&mut self) -> Vec<MailKey> {
@@ -190,16 +229,10 @@ fn links_go_first_and_only_a_failing_relay_delays_other_mails() {
 
 #[test]
 fn a_relay_that_defers_every_mail_gets_few_attempts_and_each_is_another_mail() {
-    for outcome in [Outcome::Failed, Outcome::RelayDown] {
+    for outcome in [Outcome::Failed, Outcome::Rejected, Outcome::RelayDown] {
         let mut it = Mailer::new();
         for number in 1..=200 {
-            let invite = EmailAction::Invite {
-                to: address(number),
-                lifetime_us: DAY_US,
-                channels: Vec::new(),
-                guest: None,
-            };
-            it.team.act(ANN, Action::Email(invite));
+            it.invite(number);
         }
         let mut tried = std::collections::BTreeSet::new();
         for _second in 0..60 {
@@ -210,5 +243,64 @@ fn a_relay_that_defers_every_mail_gets_few_attempts_and_each_is_another_mail() {
             }
         }
         assert!((5..10).contains(&tried.len()), "{tried:?}");
+    }
+}
+
+#[test]
+fn mails_wait_while_the_relay_rejects_all_or_nearly_all() {
+    let mut it = Mailer::new();
+    for number in 1..=20 {
+        it.invite(number);
+    }
+    assert_eq!(it.run(3_600, |_| Some(Outcome::Rejected)), [0, 0]);
+    for _free_slot in 0..5 {
+        let mut quota = Some(());
+        assert_eq!(it.run(900, |_| quota.take().is_none().then_some(Outcome::Rejected)), [1, 0]);
+    }
+    assert_eq!(it.run(600, |_| None), [15, 0]);
+}
+
+#[test]
+fn each_accepted_mail_makes_one_repeated_rejection_final() {
+    let mut it = Mailer::new();
+    let bad = [1, 2].map(|number| it.invite(number));
+    let relay = |job| bad.contains(&job).then_some(Outcome::Rejected);
+    assert_eq!(it.run(600, relay), [0, 0]);
+    for number in [3, 4] {
+        it.invite(number);
+        assert_eq!(it.run(2, relay), [1, 1]);
+    }
+}
+
+#[test]
+fn a_mail_that_overlaps_a_rejection_proves_nothing() {
+    let mut it = Mailer::new();
+    let [bad, good] = [1, 2].map(|number| it.invite(number));
+    it.wait(RETRY_MIN);
+    assert_eq!(it.jobs(), [bad, good]);
+    it.respond(bad, Some(Outcome::Rejected));
+    it.respond(good, None);
+    let later = it.invite(3);
+    it.wait(RETRY_MIN);
+    assert_eq!(it.jobs(), [later, bad]);
+    it.respond(later, None);
+    assert_eq!(it.respond(bad, Some(Outcome::Rejected)), None);
+    assert_eq!(it.run(5, |_| Some(Outcome::Rejected)), [0, 1]);
+}
+
+#[test]
+fn mails_that_keep_failing_never_delay_a_new_one() {
+    for (failing, seconds) in [1, 2, 5].into_iter().flat_map(|n| (60..130).map(move |s| (n, s))) {
+        let mut it = Mailer::new();
+        for number in 1..=failing {
+            it.invite(number);
+        }
+        it.run(seconds, |_| Some(Outcome::Failed));
+        // The retries that start now stay in flight.
+        it.wait(RETRY_MIN);
+        it.jobs();
+        let new = it.invite(100);
+        it.wait(Duration::ZERO);
+        assert_eq!(it.jobs(), [new], "{failing} mails have failed for {seconds} s");
     }
 }
