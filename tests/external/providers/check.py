@@ -27,7 +27,7 @@ PORT, NODE_PORT = free_port(), free_port()
 ORIGIN, NODE_ORIGIN = f"http://127.0.0.1:{PORT}", f"https://127.0.0.1:{NODE_PORT}"
 REDIRECT_URI = f"{NODE_ORIGIN}/sso/callback"
 CLIENT, SECRET, PASSWORD = "holdfast", "client-secret", "password"
-PEOPLE = ["ann", "bob", "cat"]
+PEOPLE = ["ann", "bob", "cat", "dan"]
 
 
 class NoRedirect(urllib.request.HTTPRedirectHandler):
@@ -62,11 +62,13 @@ def eventually(what, condition):
         time.sleep(0.1)
 
 
+def with_libraries():
+    return os.environ | {"LD_LIBRARY_PATH": ":".join(map(str, Path(PACKAGES).glob("usr/lib/*-linux-*")))}
+
+
 def serve(port, *command, **environment):
     """Starts a server that dies with this process."""
-    libraries = ":".join(map(str, Path(PACKAGES).glob("usr/lib/*-linux-*")))
-    environment = os.environ | environment | {"LD_LIBRARY_PATH": libraries}
-    server = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *command], env=environment)
+    server = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *command], env=with_libraries() | environment)
     atexit.register(lambda: (server.kill(), server.wait()))
 
     def listens():
@@ -178,15 +180,47 @@ class Glewlwyd:
         self.admin.api("DELETE", f"user/{name}")
 
 
+class OpenLdap:
+    BASE = "dc=example,dc=org"
+
+    def __init__(self):
+        self.port = free_port()
+        self.url = f"ldap://127.0.0.1:{self.port}"
+        Path("directory").mkdir()
+        schemas = [f"include {PACKAGES}/etc/ldap/schema/{name}.schema" for name in ("core", "cosine", "inetorgperson")]
+        modules = [f"modulepath {PACKAGES}/usr/lib/ldap", "moduleload back_mdb", "moduleload ppolicy"]
+        database = ["database mdb", "directory directory", f"suffix {self.BASE}", f"rootdn cn=admin,{self.BASE}"]
+        Path("slapd.conf").write_text("\n".join([*schemas, *modules, *database, f"rootpw {PASSWORD}", "overlay ppolicy\n"]))
+        self.start()
+        self.apply(f"dn: {self.BASE}\nchangetype: add\nobjectClass: domain\ndc: example")
+
+    def start(self):
+        self.server = serve(self.port, f"{PACKAGES}/usr/sbin/slapd", "-d", "0", "-f", "slapd.conf", "-h", self.url)
+
+    def stop(self):
+        self.server.terminate()
+        self.server.wait()
+
+    def apply(self, ldif):
+        command = [f"{PACKAGES}/usr/bin/ldapmodify", "-x", "-H", self.url, "-D", f"cn=admin,{self.BASE}", "-w", PASSWORD]
+        subprocess.run(command, input=f"{ldif}\n", text=True, check=True, stdout=subprocess.DEVNULL, env=with_libraries())
+
+    def change(self, name, kind, *lines):
+        self.apply("\n".join([f"dn: uid={name},{self.BASE}", f"changetype: {kind}", *lines]))
+
+    def replace(self, name, attribute, value):
+        self.change(name, "modify", f"replace: {attribute}", f"{attribute}: {value}")
+
+
 class LemonLdap:
-    """Its user directory is an SQLite table."""
+    """Follows the manual's recipe, with OpenLDAP as its user directory."""
 
     settings = f"issuer = '{ORIGIN}/'\nquirks = 'lemonldap-ng'"
 
     def __init__(self):
-        self.users = sqlite3.connect("db", isolation_level=None)
-        self.users.execute("create table users (uid, password, teams)")
-        self.users.executemany("insert into users values (?, ?, 'all; staff')", [(name, PASSWORD) for name in PEOPLE])
+        self.directory = OpenLdap()
+        for name in PEOPLE:
+            self.add(name)
         here = Path.cwd()
         (here / "sessions").mkdir()
         storage = {"Directory": f"{here}/sessions", "LockDirectory": f"{here}/sessions"}
@@ -198,6 +232,7 @@ class LemonLdap:
             "IDTokenSignAlg": "RS256",
             "BypassConsent": 1,
             "AllowOffline": 1,
+            "UserIDAttr": "entryUUID",
         }
         config = {
             "cfgNum": 1,
@@ -206,14 +241,13 @@ class LemonLdap:
             "key": "only for tests",
             "portal": f"{ORIGIN}/",
             "domain": "127.0.0.1",
-            "authentication": "DBI",
+            "authentication": "LDAP",
             "userDB": "Same",
             "passwordDB": "Null",
-            "dbiAuthChain": f"dbi:SQLite:dbname={here}/db",
-            "dbiAuthTable": "users",
-            "dbiAuthLoginCol": "uid",
-            "dbiAuthPasswordCol": "password",
-            "dbiExportedVars": {"uid": "uid", "teams": "teams"},
+            "ldapServer": self.directory.url,
+            "ldapBase": OpenLdap.BASE,
+            "LDAPFilter": "(&(uid=$user)(objectClass=inetOrgPerson)(!(pwdAccountLockedTime=*)))",
+            "ldapExportedVars": {"uid": "uid", "teams": "ou", "entryUUID": "entryUUID"},
             "whatToTrace": "uid",
             "globalStorageOptions": storage,
             "persistentStorageOptions": storage,
@@ -244,17 +278,19 @@ class LemonLdap:
         form = dict(re.findall(r'type="hidden"[^>]* name="(\w+)"[^>]* value="([^"]*)"', page))
         return callback(browser.open(url, urlencode(form | {"user": name, "password": PASSWORD}).encode()))
 
+    def add(self, name):
+        names = [f"{attribute}: {name}" for attribute in ("uid", "cn", "sn")]
+        rest = ["objectClass: inetOrgPerson", "ou: all", "ou: staff", f"userPassword: {PASSWORD}"]
+        self.directory.change(name, "add", *names, *rest)
+
     def remove_group(self, name):
-        self.users.execute("update users set teams = 'all' where uid = ?", [name])
+        self.directory.replace(name, "ou", "all")
+
+    def disable(self, name):
+        self.directory.replace(name, "pwdAccountLockedTime", "000001010000Z")
 
     def delete(self, name):
-        self.users.execute("delete from users where uid = ?", [name])
-
-    def break_directory(self):
-        self.users.execute("alter table users rename to away")
-
-    def repair_directory(self):
-        self.users.execute("alter table away rename to users")
+        self.directory.change(name, "delete")
 
 
 class Node:
@@ -292,13 +328,13 @@ class Node:
         except urllib.error.HTTPError as response:
             return json.load(response)
 
-    def sign_in(self, name):
+    def sign_in(self, name, username=None):
         started = self.call("POST /v1/sso/start", body={})
         assert "url" in started, started
         query = self.provider.authorize(name, started["url"])
         body = {"ticket": started["ticket"], "code": query["code"], "state": query["state"]}
         session = self.call("POST /v1/sso/finish", body=body)
-        assert session.get("user", {}).get("name") == name, session
+        assert session.get("user", {}).get("name") == (username or name), session
         return session["token"]
 
     def status(self):
@@ -330,16 +366,21 @@ def check(provider):
     expect("the client secret is wrong", PEOPLE, "client")
     node.restart(SECRET)
     if isinstance(provider, LemonLdap):
-        provider.break_directory()
+        provider.directory.stop()
         expect("the user directory is down", PEOPLE, "invalid_grant")
-        provider.repair_directory()
+        provider.directory.start()
     provider.remove_group("bob")
-    expect("bob has left the group", ["ann", "cat"])
+    expect("bob has left the group", ["ann", "cat", "dan"])
     provider.delete("cat")
-    expect("cat is deleted", ["ann"])
+    expect("cat is deleted", ["ann", "dan"])
+    provider.disable("dan")
     if isinstance(provider, Glewlwyd):
-        provider.disable("ann")
-        expect("ann is disabled, but her refresh token still works", ["ann"])
+        expect("dan is disabled, but his refresh token still works", ["ann", "dan"])
+    else:
+        expect("dan is locked", ["ann"])
+        provider.add("cat")
+        node.sign_in("cat", "cat-2")
+        print(f"{NAME}: a newcomer with cat's uid gets a new account")
 
 
 directory = tempfile.TemporaryDirectory()
