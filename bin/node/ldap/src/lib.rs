@@ -1,1 +1,256 @@
-//! The LDAP client.
+//! The LDAP client: finds a person in a directory, and checks their password.
+//!
+//! Invariants:
+//! - a name or id is sent as the value of an equality match, and is never part of a filter's text;
+//! - no password is sent before TLS is established, unless `plaintext` is set;
+//! - an outage is an error, and never looks like a missing entry or a wrong password;
+//! - no error contains a password.
+
+mod ber;
+mod connection;
+mod failed_binds;
+mod settings;
+#[cfg(test)]
+mod tests;
+mod tls;
+
+use std::{
+    fmt,
+    sync::atomic::{AtomicUsize, Ordering},
+    time::{Duration, Instant},
+};
+
+use tokio::time::timeout;
+use tokio_rustls::TlsConnector;
+
+use self::{
+    connection::{Connection, Problem, SearchResult},
+    failed_binds::FailedBinds,
+};
+pub use self::{
+    failed_binds::{FAILED_BINDS_MAX, FAILED_BINDS_PERIOD},
+    settings::{FILTER_BYTES_MAX, FILTER_TERMS_MAX, Filter, Server, Settings, is_attribute},
+};
+
+/// Maximum time for one request at one server.
+pub const SERVER_TIMEOUT: Duration = Duration::from_secs(5);
+/// Maximum size of a name, and of an id.
+pub const VALUE_BYTES_MAX: usize = 256;
+/// Maximum size of a password.
+pub const PASSWORD_BYTES_MAX: usize = 1_024;
+
+/// A directory that did not give a usable response. The text names each server and its problem.
+#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
+#[error("{0}")]
+pub struct Unavailable(String);
+
+/// A person's entry.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Entry {
+    /// The distinguished name.
+    pub dn: String,
+    /// The value of `id_attribute`, which may be binary.
+    pub id: Vec<u8>,
+    /// The first value of `login_attribute`.
+    pub login: String,
+    /// `displayName`, or else `cn`.
+    pub display_name: Option<String>,
+}
+
+/// The result of a search for one person.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum Lookup {
+    /// Exactly one entry matches.
+    One(Entry),
+    /// No entry matches.
+    Missing,
+    /// Several entries match.
+    Ambiguous,
+    /// One entry matches, but it has no readable login name, or not exactly one id.
+    Incomplete,
+}
+
+/// A directory with one or more equivalent servers.
+pub struct Directory {
+    settings: Settings,
+    bind_password: String,
+    tls: TlsConnector,
+    timeout: Duration,
+    /// The position of the last server that worked.
+    preferred: AtomicUsize,
+    failed_binds: FailedBinds,
+}
+
+impl fmt::Debug for Directory {
+    fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
+        to.debug_struct("Directory").field("settings", &self.settings).finish_non_exhaustive()
+    }
+}
+
+/// A search and, if there is a password, a bind as the entry that it finds.
+struct Request<'a> {
+    filter: Vec<u8>,
+    password: Option<&'a str>,
+}
+
+impl Directory {
+    /// Creates the client, without contacting a server. `ca` holds PEM certificates to trust besides the system's.
+    ///
+    /// # Errors
+    /// `ca` holds no valid certificate.
+    pub fn new(
+        settings: Settings,
+        bind_password: String,
+        ca: Option<&[u8]>,
+    ) -> Result<Self, String> {
+        Ok(Self {
+            settings,
+            bind_password,
+            tls: tls::connector(ca)?,
+            timeout: SERVER_TIMEOUT,
+            preferred: AtomicUsize::new(0),
+            failed_binds: FailedBinds::default(),
+        })
+    }
+
+    /// Returns the settings.
+    #[must_use]
+    pub const fn settings(&self) -> &Settings {
+        &self.settings
+    }
+
+    /// Returns the entry of the person with this name and password, or `None` for any refusal.
+    ///
+    /// # Errors
+    /// No server gave a usable response.
+    pub async fn authenticate(
+        &self,
+        name: &str,
+        password: &str,
+    ) -> Result<Option<Entry>, Unavailable> {
+        // Some servers accept an empty password as an anonymous bind, and some end a password at a NUL.
+        let is_password =
+            (1..=PASSWORD_BYTES_MAX).contains(&password.len()) && !password.contains('\0');
+        if !is_password {
+            return Ok(None);
+        }
+        Ok(match self.by_name(name, Some(&self.settings.filter), Some(password)).await? {
+            Lookup::One(entry) => Some(entry),
+            Lookup::Missing | Lookup::Ambiguous | Lookup::Incomplete => None,
+        })
+    }
+
+    /// Searches for this name among the entries that match the filter.
+    ///
+    /// # Errors
+    /// No server gave a usable response.
+    pub async fn find(&self, name: &str) -> Result<Lookup, Unavailable> {
+        self.by_name(name, Some(&self.settings.filter), None).await
+    }
+
+    /// Searches for this name among all entries.
+    ///
+    /// # Errors
+    /// No server gave a usable response.
+    pub async fn find_unfiltered(&self, name: &str) -> Result<Lookup, Unavailable> {
+        self.by_name(name, None, None).await
+    }
+
+    /// Searches for this id among the entries that match the filter.
+    ///
+    /// # Errors
+    /// No server gave a usable response.
+    pub async fn find_id(&self, id: &[u8]) -> Result<Lookup, Unavailable> {
+        let has_id = ber::equals(&self.settings.id_attribute, id);
+        let filter = ber::and(&[self.settings.filter.encoded(), &has_id]);
+        self.send(&Request { filter, password: None }).await
+    }
+
+    /// Whether this entry has reached the limit on failed binds.
+    #[must_use]
+    pub fn is_locked(&self, entry: &Entry) -> bool {
+        self.failed_binds.is_locked(&entry.id, Instant::now())
+    }
+
+    /// Checks that a server accepts `bind_dn`, and that the filter finds an entry with both attributes.
+    ///
+    /// # Errors
+    /// The first step that failed.
+    pub async fn probe(&self, server: &Server) -> Result<(), String> {
+        let Settings { filter, login_attribute, id_attribute, .. } = &self.settings;
+        let (has_login, has_id) = (ber::present(login_attribute), ber::present(id_attribute));
+        let filter = ber::and(&[filter.encoded(), &has_login, &has_id]);
+        let result = timeout(self.timeout, self.search(server, &filter)).await;
+        let found = result.unwrap_or(Err(Problem::Timeout)).map_err(|it| it.to_string())?;
+        if found.entries.iter().any(|entry| entry.to_person(&self.settings).is_some()) {
+            return Ok(());
+        }
+        Err(format!("the filter finds no entry with {login_attribute} and one {id_attribute}"))
+    }
+
+    async fn by_name(
+        &self,
+        name: &str,
+        filter: Option<&Filter>,
+        password: Option<&str>,
+    ) -> Result<Lookup, Unavailable> {
+        if !(1..=VALUE_BYTES_MAX).contains(&name.len()) || name.contains(char::is_control) {
+            return Ok(Lookup::Missing);
+        }
+        let has_name = ber::equals(&self.settings.login_attribute, name.as_bytes());
+        let filter = ber::and(&[filter.map(Filter::encoded).unwrap_or_default(), &has_name]);
+        self.send(&Request { filter, password }).await
+    }
+
+    /// Tries each server once, beginning with the last that worked.
+    async fn send(&self, request: &Request<'_>) -> Result<Lookup, Unavailable> {
+        let servers = self.settings.servers.iter().enumerate();
+        let first = self.preferred.load(Ordering::Relaxed);
+        let mut problems = Vec::new();
+        for (position, server) in servers.cycle().skip(first).take(self.settings.servers.len()) {
+            let result = timeout(self.timeout, self.send_to(server, request)).await;
+            match result.unwrap_or(Err(Problem::Timeout)) {
+                Ok(lookup) => {
+                    self.preferred.store(position, Ordering::Relaxed);
+                    return Ok(lookup);
+                }
+                Err(problem) => problems.push(format!("{server}: {problem}")),
+            }
+        }
+        Err(Unavailable(problems.join("; ")))
+    }
+
+    /// An entry whose password is refused counts as missing.
+    async fn send_to(&self, server: &Server, request: &Request<'_>) -> Result<Lookup, Problem> {
+        let found = self.search(server, &request.filter).await?;
+        let entry = match (&found.entries[..], found.is_truncated) {
+            ([], false) => return Ok(Lookup::Missing),
+            ([entry], false) => entry.to_person(&self.settings),
+            _ => return Ok(Lookup::Ambiguous),
+        };
+        let Some(entry) = entry else { return Ok(Lookup::Incomplete) };
+        let Some(password) = request.password else { return Ok(Lookup::One(entry)) };
+        let mut connection = Connection::open(server, self.settings.plaintext, &self.tls).await?;
+        // The bind counts as failed until it has succeeded, because the directory may count one whose response is lost.
+        if !self.failed_binds.add(&entry.id, Instant::now()) {
+            return Ok(Lookup::Missing);
+        }
+        let is_accepted = connection.bind_person(&entry.dn, password).await?;
+        if is_accepted {
+            self.failed_binds.remove_last(&entry.id);
+        }
+        connection.close().await;
+        Ok(if is_accepted { Lookup::One(entry) } else { Lookup::Missing })
+    }
+
+    async fn search(&self, server: &Server, filter: &[u8]) -> Result<SearchResult, Problem> {
+        let Settings { bind_dn, base_dn, login_attribute, id_attribute, plaintext, .. } =
+            &self.settings;
+        let mut connection = Connection::open(server, *plaintext, &self.tls).await?;
+        connection.bind_service(bind_dn, &self.bind_password).await?;
+        let attributes = [login_attribute, id_attribute, "displayName", "cn"];
+        let found = connection.search(base_dn, filter, &attributes).await?;
+        connection.close().await;
+        Ok(found)
+    }
+}
