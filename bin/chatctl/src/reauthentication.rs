@@ -37,13 +37,12 @@ impl CurrentPassword {
             (false, false) => Err(ClientError::Refused {
                 status: 403,
                 code: "confirmation_required".to_owned(),
-                message:
-                    "this account has no password, so you must confirm who you are in the browser"
-                        .to_owned(),
+                message: "this account has no password, so you must confirm who you are".to_owned(),
                 hint: Some(format!(
                     "run `{}`, select \"Also let it change my password…\" in the browser, \
-                     then repeat this command within 5 minutes",
-                    app.login_command("--sso")
+                     then repeat this command within 5 minutes; with LDAP, run `{}` instead",
+                    app.login_command("--sso"),
+                    app.login_command("--ldap NAME --confirm")
                 )),
             }),
         }

@@ -122,7 +122,7 @@ export class Api {
         if (failure === null) continue;
         error = failure;
       }
-      const again = isPassing(error) && !/the feature level is held/.test(error.message);
+      const again = isPassing(error) && error.code !== 'sso_unavailable' && !/the feature level is held/.test(error.message);
       const wait_ms = error.wait_ms ?? Math.min(PAUSE_MS * tries, PAUSE_MAX_MS) * (0.5 + Math.random());
       if (!again || performance.now() + wait_ms > until) throw error;
       // A node that was lost, or can do nothing, is left; one that asks to wait is waited for.

@@ -10,7 +10,7 @@ import { redirect, takeCallback } from './sso_redirect.js';
 const SSO_TIMEOUT_MS = 30_000;
 const SETUP_RETRY_MS = 3_000;
 
-/** The response of `GET /v1/setup`. @typedef {{has_owner?: boolean, password_login?: boolean, sso?: {label: string}, email?: boolean, invitation?: {team: string | null, inviter: string, guest?: boolean, until?: string}}} Setup */
+/** The response of `GET /v1/setup`. @typedef {{has_owner?: boolean, password_login?: boolean, sso?: {label: string}, ldap?: {label: string}, email?: boolean, invitation?: {team: string | null, inviter: string, guest?: boolean, until?: string}}} Setup */
 
 /**
  * The response of `GET /v1/me/security`.
@@ -46,7 +46,12 @@ export class Auth {
 
   /** The provider's name, if there is one. */
   get provider() {
-    return this.setup?.sso?.label;
+    return (this.setup?.sso ?? this.setup?.ldap)?.label;
+  }
+
+  /** Whether the provider is an LDAP directory, whose password is entered here. */
+  get hasDirectory() {
+    return this.setup?.ldap !== undefined;
   }
 
   /** Called when a session ends. */
@@ -235,10 +240,35 @@ export class Auth {
       app.tell();
       return false;
     }
+    await this.finishTicket(ticket);
+    return true;
+  }
+
+  /** Completes the link with which a sign-in at the provider began. @param {{kind: string, token: string} | null} ticket */
+  async finishTicket(ticket) {
+    const { app } = this;
     // An existing account joins the invite's channels. A new one is in them already, and may have used the invite up.
     if (ticket?.kind === 'invite') await app.api.post('/v1/me/invites', { token: ticket.token }).catch(() => {});
     if (ticket?.kind === 'invite' || ticket?.kind === 'claim') await app.entry.registered(false);
-    return true;
+  }
+
+  /** @param {{name: string, password: string}} credentials */
+  async signInWithDirectory(credentials) {
+    const { api, nodes, ticket } = this.app;
+    nodes.current = nodes.own;
+    let session = await api.call('POST', '/v1/ldap/login', { ...credentials, token: ticket?.token }, { open: true, try_ms: SSO_TIMEOUT_MS });
+    if (session.second_factor_ticket) session = await this.postWithCode('/v1/sso/verify', { ticket: session.second_factor_ticket });
+    await this.open(session);
+    await this.finishTicket(ticket);
+  }
+
+  /**
+   * Links the account to an entry of the directory, or confirms the session.
+   * @param {{purpose: 'link' | 'confirm', name: string, password: string, account_password?: string}} body
+   */
+  async proveToDirectory(body) {
+    await this.app.api.call('POST', '/v1/ldap/login', body, { try_ms: SSO_TIMEOUT_MS });
+    await this.loadSecurity();
   }
 
   /**

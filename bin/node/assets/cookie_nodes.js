@@ -2,7 +2,7 @@
 // page's host name. A page whose own node is down therefore stays at its address, with its drafts and unsent messages.
 
 /** The routes that set or read the cookie. */
-const COOKIE_PATHS = ['/v1/login', '/v1/register', '/v1/reset', '/v1/token'];
+const COOKIE_PATHS = ['/v1/ldap/login', '/v1/login', '/v1/register', '/v1/reset', '/v1/sso/verify', '/v1/token'];
 
 /**
  * Returns the URL under which a request to a node carries the cookie, or null if there is none.

@@ -69,6 +69,7 @@ mod guests;
 mod hooks;
 mod import;
 mod invites;
+mod ldap;
 mod link_previews;
 mod load;
 mod messages;
@@ -110,11 +111,11 @@ pub use self::{
     account::*, activity::*, audit::*, avatars::*, backup::*, bots::*, cards::*, channels::*,
     claim_links::*, client::*, cluster::*, conversations::*, digests::*, email::*, emoji::*,
     error::*, events::*, file_quota::*, files::*, findings::*, group_dms::*, guests::*, hooks::*,
-    import::*, invites::*, link_previews::*, load::*, messages::*, pagination::*, passwords::*,
-    pins::*, preferences::*, presence::*, probe::*, push::*, reactions::*, read_markers::*,
-    saved::*, scheduled::*, search::*, second_factor::*, secret::*, sessions::*, settings::*,
-    slash_commands::*, socket_mode::*, sso::*, stream::*, threads::*, tokens::*, undo::*, usage::*,
-    user_groups::*, users::*,
+    import::*, invites::*, ldap::*, link_previews::*, load::*, messages::*, pagination::*,
+    passwords::*, pins::*, preferences::*, presence::*, probe::*, push::*, reactions::*,
+    read_markers::*, saved::*, scheduled::*, search::*, second_factor::*, secret::*, sessions::*,
+    settings::*, slash_commands::*, socket_mode::*, sso::*, stream::*, threads::*, tokens::*,
+    undo::*, usage::*, user_groups::*, users::*,
 };
 // Former names.
 pub use self::{

@@ -93,7 +93,7 @@ impl Client {
         self.inner.index.store(0, Ordering::Relaxed);
         let call = Call {
             method: Method::POST,
-            path: vec![route],
+            path: route.split('/').collect(),
             query: Vec::new(),
             body: Some(Body::Json(body)),
             key: IdempotencyKey::Fresh,

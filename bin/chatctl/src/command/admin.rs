@@ -5,6 +5,7 @@ mod claim_links;
 mod email;
 mod file_quota;
 mod invites;
+mod ldap;
 mod lockout;
 mod password_reset;
 mod second_factor;
@@ -48,6 +49,9 @@ pub(crate) enum AdminCommand {
     /// Show the mail queue, send a test mail, or show a user's e-mail address
     #[command(after_help = email::HELP)]
     Email(email::EmailArgs),
+    /// Explain whether a person from the LDAP directory can sign in
+    #[command(after_help = "Example:\n  chatctl admin ldap bob")]
+    Ldap(ldap::LdapArgs),
     /// Remove the second factor of a user who has lost their authenticator app and recovery codes
     #[command(name = "remove-2fa", after_help = "Example:\n  chatctl admin remove-2fa bob")]
     RemoveSecondFactor(second_factor::RemoveArgs),
@@ -77,6 +81,7 @@ pub(super) async fn run(app: &App, command: AdminCommand) -> Result<(), ClientEr
         AdminCommand::ResetPassword(args) => password_reset::run(app, args).await,
         AdminCommand::ClaimLinks(args) => claim_links::run(app, args).await,
         AdminCommand::Email(args) => email::run(app, args).await,
+        AdminCommand::Ldap(args) => ldap::run(app, &args).await,
         AdminCommand::RemoveSecondFactor(args) => second_factor::remove(app, args).await,
         AdminCommand::Files(args) => file_quota::quota(app, &args).await,
         AdminCommand::Usage => usage::usage(app).await,

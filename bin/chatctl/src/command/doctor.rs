@@ -4,6 +4,7 @@
 
 mod email;
 mod findings;
+mod ldap;
 mod passed;
 mod sso;
 mod views;
@@ -277,6 +278,7 @@ async fn cluster_checks(report: &mut DoctorReport<'_>) -> Result<(), ClientError
                 Vec::from_iter(unchecked),
                 passed::lines(&state.status, &views, &findings),
                 email::check(&nodes).await,
+                ldap::check(&nodes).await,
                 sso::check_offboarding(&nodes).await,
                 Vec::from_iter(unscheduled_backups(&state.status, &views)),
                 findings,

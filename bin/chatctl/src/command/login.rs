@@ -6,7 +6,7 @@ use clap::Args;
 use serde_json::json;
 
 use crate::{
-    ClientError, LoginResponse,
+    ClientError, LdapLogin, LoginResponse,
     app::App,
     args::{Name, duration},
     code_input::{self, CodeArgs},
@@ -37,6 +37,7 @@ pub(super) const HELP: &str = "\
 Example:
   chatctl login alice
   printf %s \"$PW\" | chatctl login alice --password-stdin --code 123456
+  chatctl login --ldap alice
   chatctl login --sso
 
 With --sso, chatctl prints a link and a check code. Open the link in a browser on any device, sign
@@ -45,13 +46,22 @@ change my password…\", commands that require your password skip it for up to 5
 
 #[derive(Args, Debug)]
 pub(crate) struct LoginArgs {
-    /// Your username; omit it with --sso
-    #[arg(required_unless_present = "sso")]
+    /// Your username; omit it with --sso or --ldap
+    #[arg(required_unless_present_any = ["sso", "ldap"])]
     name: Option<Name>,
     #[command(flatten)]
     password: PasswordArgs,
     #[command(flatten)]
     code: CodeArgs,
+    /// Log in with your name and password in the team's LDAP directory
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["name", "sso", "wait"])]
+    ldap: Option<String>,
+    /// With --ldap: an invite, claim link or reset link
+    #[arg(long, value_name = "TOKEN", requires = "ldap", conflicts_with_all = ["name", "sso"])]
+    invite: Option<String>,
+    /// With --ldap: keep this session, and let its commands skip your password for 5 minutes
+    #[arg(long, requires = "ldap", conflicts_with_all = ["name", "sso", "invite", "code"])]
+    confirm: bool,
     /// Log in with single sign-on, by approving this login in a browser
     #[arg(long, conflicts_with_all = ["name", "password_stdin", "code"])]
     sso: bool,
@@ -61,9 +71,11 @@ pub(crate) struct LoginArgs {
 }
 
 pub(super) async fn login(app: &mut App, args: LoginArgs) -> Result<(), ClientError> {
-    let response = match &args.name {
-        Some(Name(name)) => with_password(app, name, &args).await?,
-        None => in_browser(app, args.wait).await?,
+    let response = match (&args.name, &args.ldap) {
+        (Some(Name(name)), _) => with_password(app, name, &args).await?,
+        (None, Some(name)) if args.confirm => return confirm_with_ldap(app, name, &args).await,
+        (None, Some(name)) => with_ldap(app, name, &args).await?,
+        (None, None) => in_browser(app, args.wait).await?,
     };
     finish_login(app, &response, "logged in").await?;
     if args.sso && !app.output.confirms() {
@@ -82,6 +94,25 @@ async fn with_password(
     let client = app.anonymous();
     let with_code = async |code: &str| client.login_with_code(name, &password, code).await;
     code_input::sign_in(app, &args.code, client.login(name, &password), with_code).await
+}
+
+async fn with_ldap(app: &App, name: &str, args: &LoginArgs) -> Result<LoginResponse, ClientError> {
+    let password = password_input::obtain(app, &args.password, name, false)?;
+    let client = app.anonymous();
+    match client.login_with_ldap(name, &password, args.invite.as_deref()).await? {
+        LdapLogin::Session(session) => Ok(session),
+        LdapLogin::SecondFactor { second_factor_ticket: ticket } => {
+            let verify = async |code: &str| client.verify_second_factor(&ticket, code).await;
+            code_input::with_code(app, &args.code, verify).await
+        }
+    }
+}
+
+async fn confirm_with_ldap(app: &App, name: &str, args: &LoginArgs) -> Result<(), ClientError> {
+    let client = app.client()?;
+    let password = password_input::obtain(app, &args.password, name, false)?;
+    client.confirm_with_ldap(name, &password).await?;
+    app.output.done(&json!({"confirmed": true}), "this session is confirmed for 5 minutes")
 }
 
 async fn in_browser(app: &App, wait: Duration) -> Result<LoginResponse, ClientError> {

@@ -3,6 +3,7 @@
 import { h, icon, say, show } from '../dom.js';
 import { t } from '../words.js';
 import { dialog, tellError } from './dialogs.js';
+import { DirectoryFields } from './directory_fields.js';
 import { field } from './forms.js';
 
 /** @typedef {import('../app.js').App} App */
@@ -25,7 +26,8 @@ export class Reauthentication {
     this.error = h('p', { class: 'error', role: 'alert', 'data-testid': 'sso-confirm-error' });
     const leave = () => {
       tellError(this.error, null);
-      app.auth.startSso({ purpose: 'confirm', action, values: save?.() }).catch((error) => tellError(this.error, error));
+      if (app.auth.hasDirectory) confirmWithDirectory(app).then(() => focusFirst(this.element.closest('form') ?? this.element));
+      else app.auth.startSso({ purpose: 'confirm', action, values: save?.() }).catch((error) => tellError(this.error, error));
     };
     this.button = h('button', { type: 'button', 'data-testid': 'sso-confirm', onclick: leave });
     this.confirmed = h('p', { class: 'confirmed', 'data-testid': 'confirmed' }, icon('check', 18), t('reauth.done'));
@@ -74,6 +76,13 @@ export class Reauthentication {
     if (error.code === 'confirmation_required') this.app.auth.loadSecurity();
     if (error.code === 'bad_credentials') this.input.select();
   }
+}
+
+/** @param {App} app */
+function confirmWithDirectory(app) {
+  const fields = new DirectoryFields(app.api.user);
+  const form = { name: 'ldap-confirm', title: t('reauth.provider', { provider: app.auth.provider }), action: t('totp.continue'), content: [fields.element] };
+  return askInDialog(app, form, () => app.auth.proveToDirectory({ purpose: 'confirm', ...fields.credentials }));
 }
 
 /** Focuses the first input that is shown, or else the first button. @param {HTMLElement} form */

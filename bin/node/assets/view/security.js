@@ -5,6 +5,7 @@ import { hasSignInLevel } from '../levels.js';
 import { t } from '../words.js';
 import { openDeleteAccount } from './delete_account.js';
 import { tellError } from './dialogs.js';
+import { DirectoryFields } from './directory_fields.js';
 import { removeAddress, setAddress } from './email.js';
 import { button } from './forms.js';
 import { Reauthentication, askInDialog } from './reauthentication.js';
@@ -121,11 +122,22 @@ function row(testid, title, ...actions) {
 /** @param {App} app */
 function linkProvider(app) {
   const { auth } = app;
+  if (auth.hasDirectory) return linkDirectory(app);
   const values = { provider: auth.provider };
   const reauthentication = new Reauthentication(app, 'sso-link');
   const content = [h('p', {}, t('sso.link.text', values)), reauthentication.element];
   const form = { name: 'sso-link', title: t('sso.link.ask', values), action: t('totp.continue'), content, reauthentication };
   return askInDialog(app, form, () => auth.startSso({ purpose: 'link', action: 'linked' }, { password: reauthentication.password }));
+}
+
+/** @param {App} app */
+function linkDirectory(app) {
+  const values = { provider: app.auth.provider };
+  const fields = new DirectoryFields();
+  const reauthentication = new Reauthentication(app, 'sso-link', { label: t('ldap.link.password') });
+  const content = [h('p', {}, t('ldap.link.text', values)), fields.element, reauthentication.element];
+  const form = { name: 'sso-link', title: t('sso.link.ask', values), action: t('sso.link'), content };
+  return askInDialog(app, form, () => app.auth.proveToDirectory({ purpose: 'link', ...fields.credentials, account_password: reauthentication.password }));
 }
 
 /** @param {App} app */

@@ -5,6 +5,7 @@ import { h, say, set, show } from '../dom.js';
 import { visible } from '../text.js';
 import { maybe, t } from '../words.js';
 import { signInError } from './claim.js';
+import { DirectoryForm } from './directory.js';
 import { openResetRequest } from './email.js';
 import { time } from './invite.js';
 import { CodeStep, EnrollmentStep, SsoChoice } from './sign_steps.js';
@@ -40,6 +41,7 @@ export class SignView {
     this.guest = h('p', { class: 'notice warning', 'data-testid': 'sign-guest' });
     this.fields = h('div', {}, this.tab_list, this.name, this.display, this.password, this.invite, this.error, this.submit, this.forgotten, this.request);
     this.sso = new SsoChoice(app, () => (this.update(), this.focus()));
+    this.directory = new DirectoryForm(app);
     this.code = new CodeStep(app);
     this.enrollment = new EnrollmentStep(app);
     this.claimed = h('button', { type: 'button', class: 'link alternative', 'data-testid': 'sign-claimed', onclick: () => app.useTicket() }, t('claim.sign_in'));
@@ -60,6 +62,7 @@ export class SignView {
         h('p', { class: 'muted' }, t('sign.claim')),
         this.notice,
         this.guest,
+        this.directory.element,
         this.form,
         this.code.element,
         this.enrollment.element,
@@ -86,6 +89,7 @@ export class SignView {
     const is_new = this.mode !== 'in';
     show(this.form, this.is_shown && !this.code.isShown);
     show(this.fields, !this.sso.hidesPassword);
+    this.directory.update(!this.form.hidden && this.sso.showsDirectory);
     for (const part of [this.sso, this.code, this.enrollment]) part.update();
     say(this.notice, this.told());
     show(this.notice, this.notice.textContent !== '');
@@ -132,11 +136,13 @@ export class SignView {
     this.form.reset();
     this.fail(null);
     this.sso.reset();
+    this.directory.reset();
     // Once it is shown.
     queueMicrotask(() => this.focus());
   }
 
   focus() {
+    if (this.sso.showsDirectory) return this.directory.focus();
     (this.sso.hidesPassword ? this.sso.button : this.input(this.has_account_link ? this.password : this.name)).focus();
   }
 

@@ -12,11 +12,13 @@ import { setUpTwoFactor } from './two_factor.js';
 export class SsoChoice {
   /**
    * @param {App} app
-   * @param {() => void} onPassword called when an owner asks for the hidden password form
+   * @param {() => void} onPassword called when the user shows or hides the password form
    */
   constructor(app, onPassword) {
     this.app = app;
-    this.wantsPassword = false;
+    this.onPassword = onPassword;
+    /** Null until the user chooses. @type {boolean | null} */
+    this.wantsPassword = null;
     this.button = h('button', { type: 'button', class: 'wide', 'data-testid': 'sign-sso', onclick: () => this.start() });
     this.error = h('p', { class: 'error', role: 'alert', 'data-testid': 'sign-sso-error' });
     this.divider = h('p', { class: 'muted divider' }, t('sso.or'));
@@ -35,16 +37,25 @@ export class SsoChoice {
 
   /** Whether only owners and guests can use a password, and this is no invite for a guest. */
   get isRequired() {
+    return this.isOffered && this.app.auth.setup?.password_login === false && !this.invitesGuest;
+  }
+
+  get invitesGuest() {
     const { auth, ticket } = this.app;
-    return this.isOffered && auth.setup?.password_login === false && !(ticket?.kind === 'invite' && auth.setup.invitation?.guest);
+    return ticket?.kind === 'invite' && auth.setup?.invitation?.guest === true;
+  }
+
+  /** Whether the directory's form takes the place of the password form. */
+  get showsDirectory() {
+    return this.isOffered && this.app.auth.hasDirectory && !(this.wantsPassword ?? this.invitesGuest);
   }
 
   get hidesPassword() {
-    return this.isRequired && !this.wantsPassword;
+    return this.app.auth.hasDirectory ? this.showsDirectory : this.isRequired && !this.wantsPassword;
   }
 
   reset() {
-    this.wantsPassword = false;
+    this.wantsPassword = null;
     tellError(this.error, null);
     this.app.auth.loadSetup();
   }
@@ -55,11 +66,12 @@ export class SsoChoice {
     if (failed) this.showError(failed.error);
     say(this.button, t('sso.sign_in', { provider: auth.provider }));
     this.button.classList.toggle('primary', this.hidesPassword);
-    show(this.button, this.isOffered);
+    show(this.button, this.isOffered && !this.showsDirectory);
+    say(this.reveal, t(this.isRequired ? 'sso.owner' : 'ldap.local'));
     show(this.divider, this.isOffered && !this.hidesPassword);
     const wasHiding = !this.reveal.hidden;
     show(this.reveal, this.hidesPassword);
-    if (this.hidesPassword && !wasHiding) this.button.focus();
+    if (this.hidesPassword && !wasHiding && !this.showsDirectory) this.button.focus();
   }
 
   /** @param {{code: string}} error */
@@ -70,6 +82,10 @@ export class SsoChoice {
 
   async start() {
     const { auth, ticket } = this.app;
+    if (auth.hasDirectory) {
+      this.wantsPassword = false;
+      return this.onPassword();
+    }
     tellError(this.error, null);
     this.button.disabled = true;
     await auth.startSso({ purpose: 'login', action: 'login' }, { token: ticket?.token }).catch((error) => this.showError(error));

@@ -10,6 +10,7 @@ mod backup;
 mod check;
 mod email;
 mod error;
+mod ldap;
 mod limits;
 mod network;
 mod push;
@@ -33,6 +34,7 @@ pub use self::{
     backup::Backup,
     email::Email,
     error::ConfigError,
+    ldap::Ldap,
     limits::{Limits, size},
     network::{AllowList, NETWORKS_MAX, Outbound, parse_network},
     push::Push,
@@ -60,6 +62,8 @@ pub struct Config {
     pub previews: AllowList,
     /// The single sign-on provider.
     pub sso: Option<Sso>,
+    /// The LDAP directory. A node has either this or `sso`.
+    pub ldap: Option<Ldap>,
     /// The SMTP relay, if there is one.
     pub email: Option<Email>,
     /// Web Push.

@@ -25,6 +25,7 @@ pub(crate) mod history;
 pub(crate) mod hooks;
 pub(crate) mod import;
 pub(crate) mod invites;
+pub(crate) mod ldap;
 pub(crate) mod link_previews;
 pub(crate) mod membership;
 pub(crate) mod messages;
@@ -148,6 +149,7 @@ const TABLES: &[Table] = &[
     hooks::TABLE,
     import::TABLE,
     invites::TABLE,
+    ldap::TABLE,
     membership::TABLE,
     messages::TABLE,
     notices::TABLE,

@@ -104,6 +104,7 @@ pub(crate) const ROUTES: &[(&str, &str)] = &[
     ("PUT", "/v1/me/totp"),
     ("DELETE", "/v1/me/totp"),
     ("POST", "/v1/me/totp/recovery-codes"),
+    ("POST", "/v1/ldap/login"),
     ("POST", "/v1/sso/start"),
     ("POST", "/v1/token"),
 ];

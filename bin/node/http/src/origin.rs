@@ -23,7 +23,8 @@ const SEC_FETCH_SITE: &str = "sec-fetch-site";
 /// The WebSocket path. It needs an origin check because browsers let any site open a WebSocket.
 const EVENTS_PATH: &str = "/v1/events";
 /// The routes that set or read the session cookie for a [`SameHostPage`].
-const COOKIE_PATHS: [&str; 4] = ["/v1/login", "/v1/register", "/v1/reset", "/v1/token"];
+const COOKIE_PATHS: [&str; 6] =
+    ["/v1/ldap/login", "/v1/login", "/v1/register", "/v1/reset", "/v1/sso/verify", "/v1/token"];
 /// Time for which a browser may cache a preflight response.
 const PREFLIGHT_MAX_AGE_S: u32 = 600;
 

@@ -199,7 +199,8 @@ impl Connection {
         attributes: &[&str],
     ) -> Result<SearchResult, Problem> {
         // The whole subtree, no aliases, the size limit, no time limit, and values as well as types.
-        let options = [ENUMERATED, 1, 2, ENUMERATED, 1, 0, INTEGER, 1, 2, INTEGER, 1, 0, BOOLEAN, 1, 0];
+        let options =
+            [ENUMERATED, 1, 2, ENUMERATED, 1, 0, INTEGER, 1, 2, INTEGER, 1, 0, BOOLEAN, 1, 0];
         let attributes: Vec<u8> = attributes.iter().flat_map(ber::string).collect();
         let attributes = ber::element(SEQUENCE, &[&attributes]);
         self.send(SEARCH_REQUEST, &[&ber::string(base), &options, filter, &attributes]).await?;
@@ -228,7 +229,8 @@ impl Connection {
     }
 
     async fn bind(&mut self, dn: &str, password: &str) -> Result<Outcome, Problem> {
-        let (version, password) = ([INTEGER, 1, 3], ber::element(CONTEXT_0, &[password.as_bytes()]));
+        let (version, password) =
+            ([INTEGER, 1, 3], ber::element(CONTEXT_0, &[password.as_bytes()]));
         self.send(BIND_REQUEST, &[&version, &ber::string(dn), &password]).await?;
         self.outcome(BIND_RESPONSE).await
     }

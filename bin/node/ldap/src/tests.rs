@@ -287,8 +287,14 @@ fn settings_are_parsed_whole() {
     }
     let nested = |depth: usize| format!("{}(a=b){}", "(!".repeat(depth - 1), ")".repeat(depth - 1));
     let long = |size: usize| format!("(a={})", "b".repeat(size - 4));
-    assert!(Filter::parse(&nested(FILTER_TERMS_MAX)).and(Filter::parse(&long(FILTER_BYTES_MAX))).is_some());
-    for text in ["", "(a=b", "(a=b)(c=d)", &nested(FILTER_TERMS_MAX + 1), &long(FILTER_BYTES_MAX + 1)] {
+    assert!(
+        Filter::parse(&nested(FILTER_TERMS_MAX))
+            .and(Filter::parse(&long(FILTER_BYTES_MAX)))
+            .is_some()
+    );
+    for text in
+        ["", "(a=b", "(a=b)(c=d)", &nested(FILTER_TERMS_MAX + 1), &long(FILTER_BYTES_MAX + 1)]
+    {
         assert_eq!(Filter::parse(text), None, "{text}");
     }
     assert_eq!(["objectGUID", "", "a=b", "1a"].map(is_attribute), [true, false, false, false]);

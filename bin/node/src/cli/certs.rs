@@ -33,7 +33,7 @@ use crate::{
 };
 
 /// The hosts' own `node.toml` files have these sections, so a new node directory cannot copy them.
-pub(crate) const SHARED_SECTIONS_NOTICE: &str = "A new node.toml has no [sso], [email], [outbound], [previews], [push] or \
+pub(crate) const SHARED_SECTIONS_NOTICE: &str = "A new node.toml has no [ldap], [sso], [email], [outbound], [previews], [push] or \
     [backup] section. If your nodes had any, copy them and the files that they name. `chatctl doctor` compares \
     the nodes.\n\n";
 

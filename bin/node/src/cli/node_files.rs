@@ -33,7 +33,7 @@ pub(crate) fn shared(config: &Config) -> Vec<SharedFile> {
         TlsClient::Files { cert, key } => (Some(cert), Some(key)),
         TlsClient::Cluster | TlsClient::Off | TlsClient::Acme => (None, None),
     };
-    let (email, outbound) = (config.email.as_ref(), &config.outbound);
+    let (email, ldap, outbound) = (config.email.as_ref(), config.ldap.as_ref(), &config.outbound);
     [
         ("ca.pem", Some("tls.ca"), Some(&config.tls.ca)),
         (CA_KEY_FILE, None, Some(&ca_key_path(config))),
@@ -53,6 +53,8 @@ pub(crate) fn shared(config: &Config) -> Vec<SharedFile> {
             Some("sso.client_secret_file"),
             config.sso.as_ref().map(|it| &it.client_secret_file),
         ),
+        ("ldap-ca.pem", Some("ldap.ca"), ldap.and_then(|it| it.ca.as_ref())),
+        ("ldap.secret", Some("ldap.bind_password_file"), ldap.map(|it| &it.bind_password_file)),
         ("email-ca.pem", Some("email.ca"), email.and_then(|it| it.ca.as_ref())),
         (
             "email.secret",

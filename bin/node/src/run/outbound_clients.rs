@@ -1,4 +1,4 @@
-//! Gives the service its SMTP and HTTP clients. The latter share the settings of `[outbound]`, and each has its own request limit.
+//! Gives the service its SMTP, LDAP and HTTP clients. The last share the settings of `[outbound]`, and each has its own request limit.
 
 use std::{
     io,
@@ -7,7 +7,7 @@ use std::{
 };
 
 use engine::{
-    config::{ClientUrl, Config},
+    config::{ClientUrl, Config, Ldap},
     service::Service,
 };
 use outbound::Client;
@@ -57,7 +57,24 @@ pub(super) fn install(client: Client, config: &Config, service: &Service) -> Res
     if let Some(email) = &config.email {
         service.configure_email(email.relay.from.address(), Arc::new(relay(config, email)?));
     }
+    if let Some(ldap) = &config.ldap {
+        configure_ldap(config, ldap, service)?;
+    }
     sso_client::configure(client, config, service)
+}
+
+/// Creates the client for `[ldap]`. The directory is not contacted, so it may be down.
+fn configure_ldap(config: &Config, ldap: &Ldap, service: &Service) -> Result<(), NodeError> {
+    let invalid = |key: &str, problem: String| {
+        NodeError::Usage(format!("{}: check {key}: {problem}", config.file.display()))
+    };
+    let password = sso_client::read_secret(&ldap.bind_password_file)
+        .map_err(|error| invalid("ldap.bind_password_file", error.to_string()))?;
+    let ca = ldap.ca.as_ref().map(std::fs::read).transpose();
+    let ca = ca.map_err(|error| invalid("ldap.ca", error.to_string()))?;
+    service
+        .configure_ldap(ldap, password, ca.as_deref())
+        .map_err(|problem| invalid("ldap.ca", problem))
 }
 
 /// Creates the client for `[email]`. The relay is not contacted, so it may be down.

@@ -70,7 +70,8 @@ impl Call<'_> {
                 PASSWORD_KEYS.iter().any(|key| body.get(key).is_some())
                     || matches!(self.path[..], ["admin", _, "email"])
             }
-            None => false,
+            // The node may wait for a directory that hangs.
+            None => self.path == ["admin", "ldap"],
         };
         let total = if is_slow {
             ATTEMPT_TIMEOUT_MAX

@@ -14,7 +14,7 @@ use super::{
     LISTEN_NAMES_MAX, Listen, Log, LogFormat, LogLevel, METRICS_TOKEN_FILE, Metrics, NODE_ID_MAX,
     Node, SEGMENT_ALIGN_BYTES, Storage, Timing, Tls, TlsClient, acme, backup, email,
     error::{ConfigError, Source},
-    is_cluster_name, limits, network, numeric_settings, push,
+    is_cluster_name, ldap, limits, network, numeric_settings, push,
     raw::{RawClusterNode, RawConfig, RawLog, RawMetrics, RawStorage, RawTiming, RawTlsClient},
     sso,
 };
@@ -46,6 +46,7 @@ pub(super) fn check(source: &Source<'_>, raw: &RawConfig) -> Result<Config, Conf
         outbound: network::outbound(source, &raw.outbound, base_dir)?,
         previews: network::allow_list(source, "previews.allow", raw.previews.allow.as_ref())?,
         sso: raw.sso.as_ref().map(|raw| sso::check(source, raw, base_dir)).transpose()?,
+        ldap: ldap::check(source, raw, base_dir)?,
         email: raw.email.as_ref().map(|raw| email::check(source, raw, base_dir)).transpose()?,
         push: push::check(source, &raw.push)?,
         backup: backup::check(source, &raw.backup, base_dir)?,
@@ -110,6 +111,9 @@ pub(super) fn files_present(
     }
     if let (Some(raw), Some(sso)) = (&raw.sso, &config.sso) {
         sso::check_file(source, raw, sso)?;
+    }
+    if let (Some(raw), Some(ldap)) = (&raw.ldap, &config.ldap) {
+        ldap::check_files(source, raw, ldap)?;
     }
     if !config.node.data_dir.is_dir() {
         let problem = format!("there is no directory {}", config.node.data_dir.display());

@@ -7,6 +7,7 @@ use super::{
     acme::RawAcme,
     backup::RawBackup,
     email::RawEmail,
+    ldap::RawLdap,
     limits::RawLimits,
     network::{RawOutbound, RawPreviews},
     push::RawPush,
@@ -30,6 +31,7 @@ pub(super) struct RawConfig {
     #[serde(default)]
     pub(super) push: RawPush,
     pub(super) sso: Option<RawSso>,
+    pub(super) ldap: Option<RawLdap>,
     pub(super) email: Option<RawEmail>,
     #[serde(default)]
     pub(super) backup: RawBackup,

@@ -13,7 +13,7 @@ use super::{ConfigError, check::path, error::Source, network::list};
 /// The longest value in `[sso]`, except the label.
 const TEXT_BYTES_MAX: usize = 256;
 /// The longest `sso.label`.
-const LABEL_BYTES_MAX: usize = 64;
+pub(super) const LABEL_BYTES_MAX: usize = 64;
 
 /// `[sso]`
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -79,15 +79,7 @@ pub(super) fn check(
         list(source, "sso.trusted_audiences", raw.trusted_audiences.as_ref(), &word, |it| {
             is_word(it).then(|| it.to_owned()).ok_or("is not valid")
         })?;
-    let recheck = raw.recheck.as_ref().map(|it| {
-        let invalid =
-            || source.at(it, "sso.recheck", "is not valid", "\"1s\" to \"24h\", such as \"15m\"");
-        super::push::parse_duration(
-            it.get_ref(),
-            &(Duration::from_secs(1)..=Duration::from_hours(24)),
-        )
-        .ok_or_else(invalid)
-    });
+    let recheck = raw.recheck.as_ref().map(|it| recheck(source, "sso.recheck", it));
     Ok(Sso {
         recheck: recheck.transpose()?,
         prompt_consent: raw.prompt_consent.unwrap_or_else(|| !is_entra_id(raw.issuer.get_ref())),
@@ -109,6 +101,17 @@ pub(super) fn check(
         force_login: raw.force_login.unwrap_or(true),
         required_group: group.transpose()?,
     })
+}
+
+/// Parses the period of rechecks.
+pub(super) fn recheck(
+    source: &Source<'_>,
+    key: &str,
+    raw: &Spanned<String>,
+) -> Result<Duration, ConfigError> {
+    let allowed = Duration::from_secs(1)..=Duration::from_hours(24);
+    super::push::parse_duration(raw.get_ref(), &allowed)
+        .ok_or_else(|| source.at(raw, key, "is not valid", "\"1s\" to \"24h\", such as \"15m\""))
 }
 
 /// Checks that the file with the client secret exists.
@@ -154,7 +157,7 @@ fn is_word(text: &str) -> bool {
     (1..=TEXT_BYTES_MAX).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_graphic())
 }
 
-fn is_label(text: &str) -> bool {
+pub(super) fn is_label(text: &str) -> bool {
     !text.trim().is_empty() && text.len() <= LABEL_BYTES_MAX && !text.contains(char::is_control)
 }
 

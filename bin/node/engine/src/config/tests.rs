@@ -3,7 +3,7 @@
 use super::*;
 
 /// The shortest file that a node can run.
-const MINIMAL: &str = r#"[node]
+pub(super) const MINIMAL: &str = r#"[node]
 id = 1
 data_dir = "data"
 [cluster]
@@ -17,7 +17,7 @@ ca = "ca.pem"
 cert = "node.pem"
 key = "node.key"
 "#;
-const EXAMPLE: &str = include_str!("../../../node.example.toml");
+pub(super) const EXAMPLE: &str = include_str!("../../../node.example.toml");
 
 #[test]
 fn the_trusted_downtime_is_a_duration_of_up_to_ten_years() {
@@ -343,12 +343,12 @@ fn without_section(section: &str) -> String {
     text
 }
 
-fn parse(text: &str) -> Result<Config, ConfigError> {
+pub(super) fn parse(text: &str) -> Result<Config, ConfigError> {
     Config::parse(Path::new("node.toml"), text)
 }
 
 #[track_caller]
-fn message(text: &str) -> String {
+pub(super) fn message(text: &str) -> String {
     parse(text).unwrap_err().to_string()
 }
 

@@ -105,15 +105,19 @@ impl Sender for Recheck {
 
     fn publish(&self, service: &Service) {
         let Ok(sso) = service.sso() else { return };
+        let error = self.error().map(|(account, reason)| {
+            // The duty describes a missing entry as a missing claim.
+            let is_missing = service.ldap_label().is_some() && reason.contains("groups claim");
+            (account, if is_missing { "ldap.filter finds no entry for an account" } else { reason })
+        });
         let mut last = sso.recheck_error.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((account, reason)) = self.error().filter(|(_, it)| last.as_deref() != Some(it))
-        {
+        if let Some((account, reason)) = error.filter(|(_, it)| last.as_deref() != Some(it)) {
             tracing::warn!(
                 account = account.0,
                 reason,
                 "cannot recheck an account at the single sign-on provider"
             );
         }
-        *last = self.error().map(|(_, reason)| reason.to_owned());
+        *last = error.map(|(_, reason)| reason.to_owned());
     }
 }

@@ -104,22 +104,9 @@ async fn start(
     Remote(address): Remote,
     Body(params): Body<StartSso>,
 ) -> Result<Json<SsoRedirect>, ApiError> {
-    let token = || auth::bearer(&api, &headers)?.ok_or_else(auth::no_token);
-    let purpose = match (params.purpose, params.password.as_deref(), params.token.as_deref()) {
-        (Purpose::Login, None, link) => SsoPurpose::Login { link },
-        (Purpose::Link, password, None) => {
-            SsoPurpose::Link { caller: call.authenticate_and_count(token()?).await?, password }
-        }
-        (Purpose::Confirm, None, None) => {
-            // An account without a password confirms in order to set up a required second factor.
-            let call = call.clone().open_before_enrollment();
-            SsoPurpose::Confirm(call.authenticate_and_count(token()?).await?)
-        }
-        _ => {
-            let message = "`password` is only for the purpose `link`, and `token` only for `login`";
-            return Err(ApiError::malformed(message));
-        }
-    };
+    let password = ("password", params.password.as_deref());
+    let purpose =
+        params.purpose.resolve(&api, &call, &headers, password, params.token.as_deref()).await?;
     // The middleware has refused origins other than the cluster's.
     let origin = headers.get(header::ORIGIN).and_then(origin::parse).map(|url| url.origin());
     let Redirect { url, ticket } = call.start_sso(address, origin, purpose).await?;
@@ -134,16 +121,7 @@ async fn finish(
     Body(params): Body<FinishSso>,
 ) -> Result<(SetCookie, Json<SsoResult>), ApiError> {
     let FinishSso { ticket, code, state } = params;
-    let second_factor_ticket =
-        match call.finish_sso(key.id, address, &ticket, &code, &state).await? {
-            Finished::Session(session) => {
-                let cookie = cookies.set_cookie(&session.token, session.lasts_us);
-                return Ok((cookie, Json(SsoResult::Session(LoginResponse::of(session, true)))));
-            }
-            Finished::SecondFactor(ticket) => Some(ticket),
-            Finished::Done => None,
-        };
-    Ok((CookiePolicy::unchanged(), Json(SsoResult::NoSession(NoSession { second_factor_ticket }))))
+    Ok(SsoResult::of(call.finish_sso(key.id, address, &ticket, &code, &state).await?, cookies))
 }
 
 async fn verify(
@@ -194,11 +172,40 @@ pub(crate) fn parse_hash(text: &str) -> Result<TokenHash, ApiError> {
 #[derive(Clone, Copy, Default, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema), schema(as = SsoPurpose))]
 #[serde(rename_all = "lowercase")]
-enum Purpose {
+pub(super) enum Purpose {
     #[default]
     Login,
     Link,
     Confirm,
+}
+
+impl Purpose {
+    /// Authenticates the caller if the purpose needs one. `password` is the account's, with the name of its field.
+    pub(super) async fn resolve<'a>(
+        self,
+        api: &Api,
+        call: &RequestContext,
+        headers: &HeaderMap,
+        (field, password): (&str, Option<&'a str>),
+        link: Option<&'a str>,
+    ) -> Result<SsoPurpose<'a>, ApiError> {
+        let token = || auth::bearer(api, headers)?.ok_or_else(auth::no_token);
+        match (self, password, link) {
+            (Self::Login, None, link) => Ok(SsoPurpose::Login { link }),
+            (Self::Link, password, None) => Ok(SsoPurpose::Link {
+                caller: call.authenticate_and_count(token()?).await?,
+                password,
+            }),
+            (Self::Confirm, None, None) => {
+                // An account without a password confirms in order to set up a required second factor.
+                let call = call.clone().open_before_enrollment();
+                Ok(SsoPurpose::Confirm(call.authenticate_and_count(token()?).await?))
+            }
+            _ => Err(ApiError::malformed(format!(
+                "`{field}` is only for the purpose `link`, and `token` only for `login`"
+            ))),
+        }
+    }
 }
 
 /// The request body of `POST /v1/sso/start`.
@@ -243,16 +250,30 @@ pub(crate) struct FinishSso {
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(untagged)]
-enum SsoResult {
+pub(super) enum SsoResult {
     Session(LoginResponse),
     NoSession(NoSession),
+}
+
+impl SsoResult {
+    pub(super) fn of(finished: Finished, cookies: CookiePolicy) -> (SetCookie, Json<Self>) {
+        let second_factor_ticket = match finished {
+            Finished::Session(session) => {
+                let cookie = cookies.set_cookie(&session.token, session.lasts_us);
+                return (cookie, Json(Self::Session(LoginResponse::of(session, true))));
+            }
+            Finished::SecondFactor(ticket) => Some(ticket),
+            Finished::Done => None,
+        };
+        (CookiePolicy::unchanged(), Json(Self::NoSession(NoSession { second_factor_ticket })))
+    }
 }
 
 /// A sign-in at the provider that opened no session. It is empty for the purposes `link` and `confirm`.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
-struct NoSession {
+pub(super) struct NoSession {
     /// A secret for `POST /v1/sso/verify`, if the account has a second factor.
     #[serde(skip_serializing_if = "Option::is_none")]
     second_factor_ticket: Option<String>,

@@ -54,6 +54,7 @@ async fn setup(
         email: setup.has_email,
         registration: setup.registration.into(),
         password_login: setup.password_login,
+        ldap: setup.ldap_label.map(|label| SsoProvider { label }),
         sso: setup.sso_label.map(|label| SsoProvider { label }),
     }))
 }
@@ -83,6 +84,9 @@ pub(crate) struct Setup {
     /// Absent if this node has no single sign-on provider.
     #[serde(skip_serializing_if = "Option::is_none")]
     sso: Option<SsoProvider>,
+    /// Absent if this node has no LDAP directory.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ldap: Option<SsoProvider>,
     /// Present if the bearer token is an invite that can still be used.
     #[serde(skip_serializing_if = "Option::is_none")]
     invitation: Option<Invitation>,

@@ -21,6 +21,7 @@ const OPEN: [&str; 14] = [
     "/v1/login",
     "/v1/reset",
     "/v1/setup",
+    "/v1/ldap/login",
     "/v1/sso/start",
     "/v1/sso/finish",
     "/v1/sso/verify",
@@ -457,7 +458,7 @@ async fn without_a_leader(fixture: &Fixture, route: Route) {
         let ticket = fixture.node.get("/v1/files/6/ticket?consistency=stale", &fixture.token).await;
         let request = request(ticket.json["url"].as_str().unwrap());
         fixture.assert_rejected(route, request, 503, "unavailable").await;
-    } else if route.path.starts_with("/v1/sso/") {
+    } else if route.path.starts_with("/v1/sso/") || route.path == "/v1/ldap/login" {
         let request = request(route.path);
         fixture.assert_rejected(route, request, 409, "sso_not_configured").await;
     } else if route.path != "/readyz" {

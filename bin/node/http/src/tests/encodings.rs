@@ -122,6 +122,7 @@ fn objects_of_a_team() -> Vec<(&'static str, Vec<(&'static str, Value)>)> {
         ("SetWebhook", vec![("url", json!("https://example.org")), ("on", json!("all"))]),
         ("ChangeTotp", vec![("password", json!(PASSWORD)), ("code", json!("287082"))]),
         ("ConfirmTotp", vec![("code", json!("287082"))]),
+        ("LdapLogin", vec![("name", json!("ann")), ("password", json!(PASSWORD))]),
         ("StartSso", vec![("purpose", json!("login")), ("token", json!("AAAA"))]),
         ("FinishSso", ["ticket", "code", "state"].map(|field| (field, json!("AAAA"))).to_vec()),
         ("VerifySso", vec![("ticket", json!("AAAA")), ("code", json!("287082"))]),

@@ -146,6 +146,7 @@ fn every_operation_is_fully_documented() {
             "/v1/reset/request",
             "/v1/email/unsubscribe/{token}",
             "/v1/setup",
+            "/v1/ldap/login",
             "/v1/sso/start",
             "/v1/sso/finish",
             "/v1/sso/verify",

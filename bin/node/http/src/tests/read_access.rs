@@ -65,6 +65,7 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/admin/email", "", Needs::Admin),
     ("/v1/admin/files", "", Needs::Admin),
     ("/v1/admin/invites", "", Needs::Admin),
+    ("/v1/admin/ldap", "", Needs::Admin),
     ("/v1/admin/settings", "", Needs::Admin),
     ("/v1/admin/sso", "", Needs::Admin),
     ("/v1/admin/usage", "", Needs::Admin),

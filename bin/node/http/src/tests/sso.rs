@@ -13,6 +13,7 @@ async fn without_a_provider_passwords_cannot_be_turned_off() {
     let token = owner.json["token"].as_str().unwrap();
     for (method, path, body) in [
         (Method::PATCH, "/v1/admin/settings", json!({"password_login": false})),
+        (Method::POST, "/v1/ldap/login", json!({"name": "ann", "password": PASSWORD})),
         (Method::POST, "/v1/sso/start", json!({})),
         (Method::POST, "/v1/sso/finish", json!({"ticket": "", "code": "", "state": ""})),
         (Method::POST, "/v1/sso/verify", json!({"ticket": "", "code": ""})),

@@ -129,7 +129,7 @@ fn create(args: &SetupArgs) -> Result<String, NodeError> {
         })?;
         comment = origin(&restored.head, &args.restore);
         notices = format!(
-            "It has the old cluster's data up to entry {}.\n\n{}A backup has no node.toml. Add any [sso], [email], \
+            "It has the old cluster's data up to entry {}.\n\n{}A backup has no node.toml. Add any [ldap], [sso], [email], \
              [outbound], [previews] and [push] sections, and restart the node before you invite other hosts.\n\n",
             restored.head.index, restored.notices
         );

@@ -297,6 +297,25 @@ fn a_new_host_gets_the_settings_and_their_files_but_its_own_key_and_no_fence() {
 }
 
 #[test]
+fn a_new_host_gets_the_directory_and_its_files() {
+    let mut pair = Pair::new();
+    fs::write(pair.dir.path().join("a/password"), "secret").unwrap();
+    fs::write(pair.dir.path().join("a/roots"), "roots").unwrap();
+    pair.edit(|text| {
+        text + "[ldap]\nurls = ['ldaps://dc.test']\nbind_dn = 'cn=a'\nbase_dn = 'dc=b'\nfilter = '(c=d)'\n\
+                bind_password_file = 'password'\nca = 'roots'\n"
+    });
+    pair.join(30, async { pair.call(&Request::Install(pair.files().unwrap())).await.unwrap() })
+        .unwrap();
+    let joined = Config::load(&pair.host.etc().join("node.toml")).unwrap().ldap.unwrap();
+    assert_eq!(joined.directory, pair.founder.ldap.as_ref().unwrap().directory);
+    for (file, content) in [(joined.bind_password_file, "secret"), (joined.ca.unwrap(), "roots")] {
+        assert_eq!(file.parent(), Some(pair.host.etc()));
+        assert_eq!(fs::read_to_string(file).unwrap(), content);
+    }
+}
+
+#[test]
 fn the_founder_lists_the_second_node_in_either_syntax() {
     let (plain, mut inline) = (Pair::new(), Pair::new());
     let own = node_files::listed(inline.founder.own());

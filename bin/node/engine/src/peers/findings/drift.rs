@@ -11,7 +11,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::{Code, NodeFinding};
 use crate::{
-    config::{Acme, Config, Email, TlsClient},
+    config::{Acme, Config, Email, Ldap, TlsClient},
     peers::{ClusterView, NodeView, health_summary::nodes},
     seal::SealKey,
 };
@@ -32,7 +32,7 @@ impl fmt::Debug for SettingHashes {
 
 impl SettingHashes {
     pub(crate) fn read(config: &Config) -> Self {
-        let Config { email, previews, outbound, .. } = config;
+        let Config { email, ldap, previews, outbound, .. } = config;
         let acme = (config.tls.client == TlsClient::Acme).then_some(&config.acme);
         let relay = email.as_ref().map(|Email { relay, credentials_file, ca, delay }| {
             let smtp::Settings { host, port, security, from } = relay;
@@ -49,12 +49,15 @@ impl SettingHashes {
         let sections = [
             ("email", relay.unwrap_or_default()),
             ("acme", authority.unwrap_or_default()),
+            ("ldap", ldap.as_ref().map(describe_ldap).unwrap_or_default()),
             ("previews", Vec::from_iter(allowed).join(" ")),
         ];
-        let files: [(_, Option<&PathBuf>); 7] = [
+        let files: [(_, Option<&PathBuf>); 9] = [
             ("acme.ca_file", acme.and_then(|it| it.ca_file.as_ref())),
             ("email.ca", email.as_ref().and_then(|it| it.ca.as_ref())),
             ("email.credentials_file", email.as_ref().and_then(|it| it.credentials_file.as_ref())),
+            ("ldap.bind_password_file", ldap.as_ref().map(|it| &it.bind_password_file)),
+            ("ldap.ca", ldap.as_ref().and_then(|it| it.ca.as_ref())),
             ("metrics.token_file", Some(&config.metrics.token_file)),
             ("outbound.ca_file", outbound.ca_file.as_ref()),
             ("outbound.proxy_credentials_file", outbound.proxy_credentials_file.as_ref()),
@@ -76,6 +79,13 @@ impl SettingHashes {
         };
         self.0.iter().map(checksum).collect()
     }
+}
+
+/// Leaves out the servers, because each host may prefer its nearest.
+fn describe_ldap(Ldap { directory, recheck, .. }: &Ldap) -> String {
+    let ldap::Settings { bind_dn, base_dn, filter, login_attribute, id_attribute, .. } = directory;
+    let (filter, recheck) = (hex::encode(filter.encoded()), recheck.as_millis());
+    format!("{bind_dn}\n{base_dn}\n{filter} {login_attribute} {id_attribute} {recheck}")
 }
 
 pub(crate) fn find(view: &ClusterView) -> Vec<NodeFinding> {

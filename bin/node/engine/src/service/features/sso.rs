@@ -1,4 +1,4 @@
-//! Single sign-on through an OpenID Connect provider.
+//! Single sign-on through an OpenID Connect provider. An LDAP directory can take its place.
 //!
 //! ```text
 //! start ──ticket, URL──► provider ──code──► finish ──► session, linked identity or confirmed session
@@ -11,6 +11,7 @@
 //! - A retry of a request that took effect is answered from the state, without the provider.
 
 mod admission;
+mod directory;
 mod finish;
 pub mod names;
 mod recheck;
@@ -32,9 +33,15 @@ use tokio::time::timeout_at;
 
 use self::{
     admission::Admission,
+    directory::DirectoryClient,
     ticket::{Goal, REDIRECT_LIFETIME_US, Step, Ticket},
 };
-pub use self::{finish::Finished, recheck::RecheckStatus, ticket::is_ticket};
+pub use self::{
+    directory::{PersonCheck, ServerCheck},
+    finish::Finished,
+    recheck::RecheckStatus,
+    ticket::is_ticket,
+};
 use super::{
     link::extract_token,
     second_factor::Proof,
@@ -53,10 +60,17 @@ pub const CALLBACK_PATH: &str = "/sso/callback";
 /// The device of an approved session.
 const APPROVED_DEVICE: &str = "chatctl";
 
+/// The server that authenticates people.
+#[derive(Debug)]
+enum Backend {
+    Oidc(Arc<Provider>),
+    Directory(Arc<DirectoryClient>),
+}
+
 /// A node's single sign-on client and its limits.
 #[derive(Debug)]
 pub(crate) struct SingleSignOn {
-    provider: Arc<Provider>,
+    backend: Backend,
     label: String,
     force_login: bool,
     required_group: Option<String>,
@@ -71,6 +85,15 @@ pub(crate) struct SingleSignOn {
 }
 
 impl SingleSignOn {
+    fn provider(&self) -> Result<&Arc<Provider>, ServiceError> {
+        let Backend::Oidc(provider) = &self.backend else {
+            let message = "this node has an LDAP directory instead of an OpenID Connect provider";
+            let hint = "run `chatctl login --ldap NAME`, or call POST /v1/ldap/login";
+            return Err(ServiceError::new(Kind::Conflict, "sso_not_configured", message, hint));
+        };
+        Ok(provider)
+    }
+
     fn is_in_group(&self, person: &Person, group: &String) -> bool {
         if person.groups.is_none() && self.warnings.take((), std::time::Instant::now()).is_ok() {
             tracing::warn!(
@@ -138,7 +161,7 @@ impl Service {
         let clock = Box::new(move || clock.estimate_us());
         let provider = Provider::new(config.client.clone(), client_secret, http, clock)?;
         self.shared.sso.get_or_init(|| SingleSignOn {
-            provider: Arc::new(provider),
+            backend: Backend::Oidc(Arc::new(provider)),
             label: config.label.clone(),
             force_login: config.force_login,
             required_group: config.required_group.clone(),
@@ -154,13 +177,13 @@ impl Service {
     /// Returns the provider's name, if this node has one.
     #[must_use]
     pub fn sso_label(&self) -> Option<&str> {
-        self.shared.sso.get().map(|sso| sso.label.as_str())
+        self.shared.sso.get().filter(|_| self.directory().is_none()).map(|sso| sso.label.as_str())
     }
 
     pub(crate) fn sso(&self) -> Result<&SingleSignOn, ServiceError> {
         self.shared.sso.get().ok_or_else(|| {
             let message = "single sign-on is not configured on this node";
-            let hint = "ask the operator to add [sso] to node.toml on every node";
+            let hint = "ask the operator to add [sso] or [ldap] to node.toml on every node";
             ServiceError::new(Kind::Conflict, "sso_not_configured", message, hint)
         })
     }
@@ -178,6 +201,7 @@ impl RequestContext {
         purpose: SsoPurpose<'_>,
     ) -> Result<Redirect, ServiceError> {
         let sso = self.service.sso()?;
+        sso.provider()?;
         drop(sso.admission.admit(from)?);
         self.service.await_level(LEVEL_12, self.deadline).await?;
         let goal = self.sso_goal(purpose).await?;
@@ -279,7 +303,7 @@ impl RequestContext {
     ) -> Result<T, ServiceError> {
         let sso = self.service.sso()?;
         let permits = sso.admission.reserve_call(from)?;
-        let task = tokio::spawn(call(Arc::clone(&sso.provider)).inspect(move |_| drop(permits)));
+        let task = tokio::spawn(call(Arc::clone(sso.provider()?)).inspect(move |_| drop(permits)));
         let error = match timeout_at(self.deadline, task).await {
             Ok(Ok(Ok(value))) => return Ok(value),
             Ok(Ok(Err(error))) => error,

@@ -19,6 +19,8 @@ pub struct Setup {
     pub password_login: bool,
     /// The name of the single sign-on provider, if this node has one.
     pub sso_label: Option<String>,
+    /// The name of the LDAP directory, if this node has one.
+    pub ldap_label: Option<String>,
     /// Whether this node has a relay for e-mail.
     pub has_email: bool,
 }
@@ -55,6 +57,7 @@ impl RequestContext {
             registration: state.registration(),
             password_login: !state.settings().sso_only,
             has_email: self.service.mailer().is_ok(),
+            ldap_label: self.service.ldap_label().map(str::to_owned),
             sso_label: self.service.sso_label().map(str::to_owned),
         }))
     }

@@ -143,7 +143,8 @@ impl Service {
         let error = sso.recheck_error.lock().unwrap_or_else(PoisonError::into_inner).clone()?;
         let detail =
             if for_admin { &error } else { "a recheck at the single sign-on provider has failed" };
-        let fix = "nobody loses access while the check fails; check the provider and [sso]";
+        let fix =
+            "nobody loses access while the check fails; check the provider, and [sso] or [ldap]";
         Some(Code::RecheckFailing.finding(detail, fix).on(self.inner.me.0))
     }
 

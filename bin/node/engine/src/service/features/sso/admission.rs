@@ -46,10 +46,20 @@ impl Admission {
 
     /// Admits a request. If it is reported as failed, it counts toward `limits.failed_logins_per_address`.
     pub(super) fn admit(&self, from: IpAddr) -> Result<Attempt, ServiceError> {
-        if self.rate.take(address_key(from), Instant::now()).is_err() {
-            return Err(ServiceError::too_fast("too many sign-in requests from this address"));
-        }
+        self.count(from)?;
         self.failures.registration(from)
+    }
+
+    /// Admits a request with a password. Its failure also counts toward `limits.failed_logins_per_name`.
+    pub(super) fn admit_name(&self, name: &str, from: IpAddr) -> Result<Attempt, ServiceError> {
+        self.count(from)?;
+        self.failures.attempt(name, from)
+    }
+
+    fn count(&self, from: IpAddr) -> Result<(), ServiceError> {
+        let counted = self.rate.take(address_key(from), Instant::now());
+        counted
+            .map_err(|_wait| ServiceError::too_fast("too many sign-in requests from this address"))
     }
 
     /// Takes the permits for one call to the provider.

@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use chat::{
     AccountAction, Action, Body, Command, CommandResponse, FirstFactor, Rejection, RequestId, Role,
+    TokenHash,
     sealed::Sealed,
     second_factor::CodeCheck,
     sso::{SsoLogin, SsoSignup},
@@ -62,7 +63,10 @@ impl RequestContext {
                 async move { provider.exchange(&attempt, &code).await }.boxed()
             });
             let person = exchange.await?;
-            self.apply_goal(ticket.request, *goal, &person, token).await.map_err(|error| {
+            let identity =
+                names::identity(self.service.sso()?.provider()?.issuer(), &person.subject);
+            let result = self.apply_goal(ticket.request, *goal, (identity, &person), token).await;
+            result.map_err(|error| {
                 if error.kind == Kind::Unavailable { sso_unavailable(error.message) } else { error }
             })
         })
@@ -159,16 +163,15 @@ impl RequestContext {
         Some(account.map(|account| self.new_session(account, token.to_owned(), session.expires_us)))
     }
 
-    async fn apply_goal(
+    pub(super) async fn apply_goal(
         &self,
         request: RequestId,
         goal: Goal,
-        person: &Person,
+        (identity, person): (TokenHash, &Person),
         token: String,
     ) -> Result<Finished, ServiceError> {
         let sso = self.service.sso()?;
         sso.require_group(person, sso.required_group.as_ref())?;
-        let identity = names::identity(sso.provider.issuer(), &person.subject);
         let refresh_token = self.service.seal_refresh_token(person.refresh_token.as_ref());
         let (account, session, action) = match goal {
             Goal::Login { link } => {

@@ -9,7 +9,7 @@ use sha2::{Digest as _, Sha256};
 use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
 
 /// Hashes issuer and subject. The length prefix makes the encoding unambiguous. This is part of the data format.
-pub(super) fn identity(issuer: &str, subject: &str) -> TokenHash {
+pub(super) fn identity(issuer: &str, subject: impl AsRef<[u8]>) -> TokenHash {
     let length = (issuer.len() as u64).to_be_bytes();
     Sha256::new_with_prefix(length).chain_update(issuer).chain_update(subject).finalize().into()
 }

@@ -8,6 +8,7 @@ use chat::{
     sealed::Sealed,
     sso::{REFRESH_TOKEN_BYTES_MAX, RecheckCounts},
 };
+use futures_util::FutureExt as _;
 use machine::duties::recheck::Verdict;
 use oidc::{OidcError, RefreshToken, Refreshed};
 
@@ -53,8 +54,12 @@ impl Service {
         let sso = self.sso().map_err(|error| error.message)?;
         let token =
             self.unseal(Purpose::RefreshToken, sealed).map_err(|error| error.to_string())?;
+        if let Some(directory) = self.directory() {
+            return Ok((directory.recheck(&token).boxed().await, None));
+        }
+        let provider = sso.provider().map_err(|error| error.message)?;
         let token = RefreshToken(String::from_utf8_lossy(&token).into_owned());
-        let refreshed = sso.provider.refresh(&token, sso.required_group.is_some()).await;
+        let refreshed = provider.refresh(&token, sso.required_group.is_some()).await;
         let (verdict, successor) = match refreshed {
             Ok(Some(Refreshed { successor, groups })) => {
                 (verdict(sso.required_group.as_ref(), groups), successor)
