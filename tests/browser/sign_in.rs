@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use tests::{
     browser::run_scenario,
     cluster::{Cluster, free_ports},
+    directory::{Directory, PERSON_PASSWORD},
     prerequisites::{program, require},
 };
 
@@ -44,6 +45,18 @@ async fn single_sign_on_survives_the_loss_of_its_node() {
 #[tokio::test(flavor = "multi_thread")]
 async fn rechecks_work_with_oidc_provider() {
     with_provider(1, "sso_recheck", "recheck = '1s'\nrequired_group = 'staff'").await;
+}
+
+/// Covers linking, a reset link, a second factor, an API token, the loss of the leader, and a disabled person.
+#[tokio::test(flavor = "multi_thread")]
+async fn ldap_works_from_sign_in_to_offboarding() {
+    require_authenticator();
+    let samba = Directory::samba(env!("CARGO_TARGET_TMPDIR"));
+    let mut cluster = Cluster::init(PROGRAMS, 3);
+    samba.configure(&cluster, &[&samba.ldaps, &samba.ldap], "recheck = '2s'");
+    cluster.spawn_all().await;
+    let settings = json!({"password": PERSON_PASSWORD, "ldapmodify": samba.admin_arguments()});
+    run_scenario(&mut cluster, "ldap", settings).await;
 }
 
 /// Runs a scenario on nodes that are configured for the provider that it starts. `lines` are added to `[sso]`.

@@ -8,6 +8,7 @@
 //! - `email`: links and notifications reach Mailpit, through outages of the relay, a failover and a restore
 //! - `export`: `slack-export-viewer` renders an export, and a new cluster imports it without loss
 //! - `firefox`: the web client works in Firefox, and receives push notifications there
+//! - `ldap`: the manual's recipes work with OpenLDAP and Samba, and only a person whom they exclude is signed out
 //! - `monitoring`: Prometheus scrapes the nodes as the manual says, and its alerts fire
 //! - `month`: with every feature switched on, somebody joins, is away for two weeks, and leaves
 //! - `outgoing`: outgoing webhooks and slash commands work through a failover and a restore, with valid signatures
@@ -31,6 +32,7 @@ mod containers;
 mod email;
 mod export;
 mod firefox;
+mod ldap;
 mod monitoring;
 mod month;
 mod outgoing;

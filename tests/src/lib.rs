@@ -6,6 +6,8 @@ pub mod authenticator;
 pub mod certificates;
 #[cfg(feature = "processes")]
 pub mod chaos;
+#[cfg(feature = "processes")]
+pub mod directory;
 pub mod fuzz;
 #[cfg(feature = "processes")]
 pub mod golden;
