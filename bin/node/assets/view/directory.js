@@ -16,7 +16,7 @@ export class DirectoryForm {
     this.error = h('p', { class: 'error', role: 'alert', 'data-testid': 'ldap-error' });
     this.button = h('button', { type: 'submit', class: 'primary wide', 'data-testid': 'ldap-submit' }, t('sign.in'));
     const onsubmit = (/** @type {Event} */ event) => this.submit(event);
-    const attributes = { class: 'sign-form sign-step', 'data-testid': 'ldap-form', hidden: true, onsubmit };
+    const attributes = { class: 'sign-form sign-step directory', 'data-testid': 'ldap-form', hidden: true, onsubmit };
     this.element = h('form', attributes, this.title, this.fields.element, this.error, this.button);
   }
 

@@ -80,7 +80,7 @@ export class Reauthentication {
 
 /** @param {App} app */
 function confirmWithDirectory(app) {
-  const fields = new DirectoryFields(app.api.user);
+  const fields = new DirectoryFields(app.api.user ?? undefined);
   const form = { name: 'ldap-confirm', title: t('reauth.provider', { provider: app.auth.provider }), action: t('totp.continue'), content: [fields.element] };
   return askInDialog(app, form, () => app.auth.proveToDirectory({ purpose: 'confirm', ...fields.credentials }));
 }
