@@ -21,6 +21,8 @@ const CONFIG: &str = "recheck = '1s'\n[storage]\nsegment_bytes = 1048576\n[log]\
                       [limits]\nfailed_logins_per_name = 100\nfailed_logins_per_address = 100\n";
 /// The node's limit on sign-ins from one address that wait for the directory.
 const WAITING_PER_ADDRESS_MAX: usize = 8;
+/// The node's limit on all requests to the directory.
+const REQUESTS_MAX: usize = 16;
 
 /// A cluster with a directory and an owner.
 struct Team {
@@ -300,6 +302,12 @@ async fn hanging_delays_no_chat_request(team: &Team, token: &str) {
     let sign_ins = (0..=WAITING_PER_ADDRESS_MAX).map(|_| team.sign_in("ann"));
     let mut sign_ins: FuturesUnordered<_> = sign_ins.collect();
     assert_eq!(code(&sign_ins.next().await.unwrap()), "too_fast");
+    // An admin's lookups share the node's limit.
+    let lookup = |_| team.call("GET /v1/admin/ldap?name=ann", &team.owner, Value::Null);
+    let mut lookups: FuturesUnordered<_> =
+        (WAITING_PER_ADDRESS_MAX..=REQUESTS_MAX).map(lookup).collect();
+    let refused = lookups.next().await.unwrap();
+    assert!(refused.to_string().contains("waiting for the directory"), "{refused}");
     tokio::select! {
         biased;
         early = sign_ins.next() => panic!("the directory was released first: {early:?}"),
