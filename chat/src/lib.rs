@@ -30,6 +30,7 @@ extern crate std;
 
 // The frame that all features share.
 mod apply;
+mod assistants;
 mod audience;
 pub mod batch;
 mod checkpoint;

@@ -206,6 +206,7 @@ impl State {
         // A guest could read the titles of internal pages, and a bot's links often perform an action.
         let is_wanted = !self.is_guest(author)
             && !self.is_bot(author)
+            && !self.is_by_assistant(at)
             && !self.conversation_known(conversation).is_imported(seq);
         let own = self.queued_links().filter(|it| it.author == author).count();
         if is_wanted && own < QUEUE_PER_ACCOUNT_MAX && self.link_previews.queue.len() < QUEUE_MAX {

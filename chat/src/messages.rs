@@ -52,6 +52,11 @@ pub struct Posting {
 }
 
 impl Posting {
+    /// The part that every retry repeats.
+    pub(crate) fn without_mentions(&self) -> Self {
+        Self { mentions: Vec::new(), everyone: false, ..self.clone() }
+    }
+
     pub(crate) fn recipients(&self) -> Recipients<'_> {
         let Self { reply_to, mentions, everyone, .. } = self;
         Recipients {

@@ -15,6 +15,7 @@ use crate::{
     acme::{self, AcmeRecord},
     api_tokens::{self, ApiTokens},
     apply::Entry,
+    assistants,
     audit::{self, AuditEntry},
     avatars,
     bots::{self, outgoing::Webhook, slash_commands::SlashCommand},
@@ -43,6 +44,7 @@ use crate::{
     notices::{self, Notices},
     notifications,
     outcome::Outcome,
+    packed_set::PackedSet,
     password_resets::{self, ResetLink},
     persistent_map::Map,
     pins, preferences, profiles,
@@ -329,6 +331,8 @@ pub(crate) struct AnnotationData {
     /// per message. May refer to expired files.
     pub(crate) files: Map<(u64, u8), FileId>,
     pub(crate) imported: Imported,
+    /// The `seq` of each message that an assistant posted.
+    pub(crate) by_assistant: PackedSet<1>,
 }
 
 static NO_ANNOTATIONS: AnnotationData = AnnotationData {
@@ -338,6 +342,7 @@ static NO_ANNOTATIONS: AnnotationData = AnnotationData {
     pins: Map::new(),
     files: Map::new(),
     imported: Imported { upto: 0, is_locked: false },
+    by_assistant: PackedSet::new(),
 };
 
 impl AnnotationData {
@@ -353,11 +358,13 @@ impl Annotations {
     pub(crate) fn forget(&mut self, seq: u64) {
         let Some(data) = &mut self.0 else { return };
         let attachments = data.files_of(seq).count();
-        let AnnotationData { reactions, mentions, threads, pins, files, imported: _ } = &mut **data;
+        let AnnotationData { reactions, mentions, threads, pins, files, by_assistant, imported: _ } =
+            &mut **data;
         reactions.forget(seq);
         mentions.forget(seq);
         threads.forget(seq);
         pins.remove(&seq);
+        by_assistant.remove([seq]);
         for at in (0..).take(attachments) {
             files.remove(&(seq, at));
         }
@@ -487,4 +494,5 @@ pub(crate) const SECTIONS: &[Section] = &[
     undo::checkpoint::AHEAD_ID,
     email::alerts::LAST_ALERT,
     closed_dms::CLOSED_DMS,
+    assistants::ASSISTANT_POSTS,
 ];

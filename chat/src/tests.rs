@@ -6,6 +6,7 @@ mod access_properties;
 mod activity;
 mod annotations;
 mod api_tokens;
+mod assistants;
 mod batches;
 mod bodies;
 mod bot_sockets;

@@ -191,6 +191,7 @@ impl Action {
     pub const fn posting(&self) -> Option<&Posting> {
         if let Self::Message(
             MessageAction::Post(posting)
+            | MessageAction::PostAsAssistant(posting)
             | MessageAction::PostInThread { posting, .. }
             | MessageAction::PostWithLayout { posting, .. }
             | MessageAction::PostWithBlocks { posting, .. },
@@ -276,14 +277,14 @@ impl Action {
                 hash::continued(hash::START, &as_send)
             }
             Self::Message(MessageAction::PostInThread { posting, files }) => {
-                let posting = Posting { mentions: Vec::new(), everyone: false, ..posting.clone() };
-                hash_of(&Self::Message(MessageAction::PostInThread {
-                    posting,
-                    files: files.clone(),
-                }))
+                let (posting, files) = (posting.without_mentions(), files.clone());
+                hash_of(&Self::Message(MessageAction::PostInThread { posting, files }))
+            }
+            Self::Message(MessageAction::PostAsAssistant(posting)) => {
+                hash_of(&Self::Message(MessageAction::PostAsAssistant(posting.without_mentions())))
             }
             Self::Message(MessageAction::PostWithLayout { posting, thread_only, layout }) => {
-                let posting = Posting { mentions: Vec::new(), everyone: false, ..posting.clone() };
+                let posting = posting.without_mentions();
                 let (thread_only, layout) = (*thread_only, layout.clone());
                 hash_of(&Self::Message(MessageAction::PostWithLayout {
                     posting,

@@ -131,6 +131,9 @@ pub enum MessageAction {
         /// True to close, false to reopen.
         closed: bool,
     },
+    /// Send a message that an AI assistant wrote. It never gets a link preview, and its mentions of user groups and
+    /// of everyone are ignored. A reply appears only in its thread.
+    PostAsAssistant(Posting),
 }
 
 impl MessageAction {
@@ -151,6 +154,7 @@ impl MessageAction {
             Self::PostWithBlocks { .. } => Class(LEVEL_16, TOKEN),
             Self::EditWithBlocks { .. } => Class(LEVEL_16, TOKEN),
             Self::SetClosed { .. } => Class(LEVEL_17, TOKEN | GUEST),
+            Self::PostAsAssistant(_) => Class(LEVEL_17, TOKEN),
         }
     }
 
@@ -209,6 +213,9 @@ impl State {
             MessageAction::Unread { message } => self.mark_unread(entry, account, *message),
             MessageAction::Post(posting) => {
                 self.send_posting(entry, account, posting, posting.recipients())
+            }
+            MessageAction::PostAsAssistant(posting) => {
+                self.post_as_assistant(entry, account, posting)
             }
             MessageAction::PostInThread { posting, files } => {
                 self.send_thread_only(entry, account, posting, files)

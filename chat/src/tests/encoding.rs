@@ -98,6 +98,7 @@ fn acts_of_level_17() -> impl Iterator<Item = (&'static str, Body)> {
         ("batch", super::batches::sample()),
         ("set_closed", super::closed_dms::set_closed("@bob", true)),
         ("make_private", super::privacy::make_private("ops")),
+        ("post_as_assistant", super::assistants::sample()),
     ];
     actions.into_iter().map(|(name, action)| {
         (name, Body::Act { account: AccountId(5), session: SessionId(200), action })

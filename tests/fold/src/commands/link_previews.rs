@@ -1,8 +1,8 @@
 //! Messages with links, and the leader's steps for them.
 
 use chat::{
-    Action, Body, Bytes, ChunkPosition, FileAction, FileChunk, ImageFormat, SetFileLimits, Setting,
-    SystemAction, TeamAction,
+    Action, Body, Bytes, ChunkPosition, FileAction, FileChunk, ImageFormat, MessageAction, Posting,
+    SetFileLimits, Setting, SystemAction, TeamAction,
     limits::{ALL_FILES_BYTES_DEFAULT, LEVEL_16},
     link_previews::{
         LEADER_SESSION, LINE_BYTES_MAX, LINKS_MAX, LinkPreview, PreviewScope, PreviewStep,
@@ -66,6 +66,8 @@ impl Draw<'_> {
             }))
         } else if self.one_in(4) {
             Action::Edit { message: self.message(), text }
+        } else if self.one_in(4) {
+            Action::Message(MessageAction::PostAsAssistant(Posting { text, ..self.posting() }))
         } else {
             Action::Send { to: self.target(), text, reply_to: None, after_request: None }
         };

@@ -25,6 +25,7 @@ recipes!(ACTIONS: MessageAction, |d|
     2 => Follow { message: d.message(), following: !d.one_in(4) },
     1 => MarkThread { message: d.message(), upto: d.about(d.seq()) },
     1 => MarkAll {},
+    3 => PostAsAssistant(d.posting()),
     2 => SetClosed { to: d.target(), closed: !d.one_in(4) },
     4 => PostWithLayout { posting: d.posting(), thread_only: d.one_in(4), layout: d.layout() },
     3 => PostWithBlocks { posting: d.posting(), thread_only: d.one_in(4), layout: d.layout(), blocks: d.blocks() },
