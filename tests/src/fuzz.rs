@@ -17,6 +17,8 @@ mod joining;
 mod linked_page;
 #[cfg(feature = "node-parsers")]
 mod markdown;
+#[cfg(feature = "node-parsers")]
+mod mcp;
 mod mutate;
 #[cfg(feature = "node-parsers")]
 mod node;
@@ -80,6 +82,8 @@ pub const TARGETS: &[Target] = &[
     slack_payload::TARGET,
     #[cfg(feature = "node-parsers")]
     slack_api::TARGET,
+    #[cfg(feature = "node-parsers")]
+    mcp::TARGET,
     #[cfg(feature = "node-parsers")]
     node::TOML,
     #[cfg(feature = "node-parsers")]

@@ -59,7 +59,7 @@ pub use self::{
     error::{Kind, ServiceError},
     features::{
         account::{Account, NewSession},
-        activity, api_tokens, bot_sockets,
+        activity, api_tokens, assistants, bot_sockets,
         channel::{ChangeChannel, NewChannel},
         claim_links, email, ephemeral, export,
         file::{Download, FileProgress},

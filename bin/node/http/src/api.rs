@@ -180,16 +180,15 @@ const TABLES: &[Table] = &[
     webhooks::TABLE,
 ];
 
-/// Returns the routes of the API, of Slack's API and of the web client.
+/// Returns the routes of the API, of Slack's API, of MCP and of the web client.
 pub(crate) fn routes() -> Router<Api> {
     let web_client_routes = Router::new()
         .route("/", get(web_client::index))
         .route("/service-worker.js", get(web_client::service_worker))
         .route(engine::service::sso::CALLBACK_PATH, get(web_client::sso_callback))
         .route("/assets/{*name}", get(web_client::asset));
-    TABLES.iter().fold(web_client_routes.merge(crate::slack::routes()), |router, table| {
-        (table.add_to)(router)
-    })
+    let routes = web_client_routes.merge(crate::slack::routes()).merge(crate::mcp::routes());
+    TABLES.iter().fold(routes, |router, table| (table.add_to)(router))
 }
 
 /// Collects the OpenAPI descriptions of all routes.

@@ -5,6 +5,7 @@
 //! client -> listener (TLS, connection limits) -> forwarded -> origin -> routes -> api::* -> service
 //!                                                                              -> ws -> service
 //!                                                                              -> slack -> slack_api -> service
+//!                                                                              -> mcp -> mcp_api -> service
 //!                                                                              -> web_client
 //! ```
 //!
@@ -25,6 +26,7 @@ mod json;
 pub mod limits;
 mod linger;
 mod listener;
+mod mcp;
 mod metrics;
 mod node_signature;
 mod not_ready;

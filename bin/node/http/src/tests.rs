@@ -29,6 +29,7 @@ mod import;
 mod large_audience;
 mod limits;
 mod long_running;
+mod mcp;
 mod membership;
 mod metrics;
 mod normalization;

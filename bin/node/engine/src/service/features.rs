@@ -4,6 +4,7 @@ mod access_token;
 pub(super) mod account;
 pub mod activity;
 pub mod api_tokens;
+pub mod assistants;
 pub(super) mod audit;
 pub(super) mod avatars;
 pub mod bot_sockets;
