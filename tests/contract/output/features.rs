@@ -107,6 +107,7 @@ impl Recorder {
         self.run("alice", "bot create", &["deploy"]);
         self.run("alice", "bot command --socket", &["deploy", "/deploy"]);
         self.run("alice", "token create --slack", &["--bot", "deploy"]);
+        self.run("alice", "token create --mcp", &[]);
         let token = self.run("alice", "token create", &["--label", "ci", "--expires", "90d"]);
         let hook = self.run("alice", "hook create", &["#general", "--label", "alerts"]);
         self.run("alice", "usergroup create", &["oncall", "alice"]);

@@ -15,6 +15,11 @@ use crate::{
 const SLACK_LABEL: &str = "Slack API";
 const SLACK_WARNING: &str =
     "warning: a program that does not use SLACK_API_URL sends this token to slack.com";
+/// The default label of a token that is created with `--mcp`.
+const MCP_LABEL: &str = "AI assistant";
+const MCP_EXPIRES_S: u64 = 90 * 86_400;
+const MCP_WARNING: &str = "warning: the assistant's vendor receives everything that it reads, including private \
+    channels and direct messages";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum TokenCommand {
@@ -22,24 +27,27 @@ pub(crate) enum TokenCommand {
     #[command(
         after_help = "Example:\n  chatctl token create --label laptop --scope read --expires 90d\n  export \
         HOLDFAST_TOKEN=\"$(chatctl token create --label ci --bot deploy)\"\n  chatctl token create --bot deploy \
-        --slack > deploy.env"
+        --slack > deploy.env\n  chatctl token create --mcp"
     )]
     Create {
         /// A description of the token's use
-        #[arg(long, required_unless_present = "slack")]
+        #[arg(long, required_unless_present_any = ["slack", "mcp"])]
         label: Option<String>,
         /// Create it for this bot, which you manage, instead of your own account
         #[arg(long, value_name = "NAME")]
         bot: Option<Name>,
-        /// The token's scope; no scope allows administration
-        #[arg(long, default_value = "write")]
+        /// The token's scope; no scope allows administration (read with --mcp)
+        #[arg(long, default_value = "write", default_value_if("mcp", "true", "read"))]
         scope: TokenScope,
-        /// Time until the token expires, such as 90d (never if omitted)
+        /// Time until the token expires, such as 90d (if omitted, 90d with --mcp, and otherwise never)
         #[arg(long, value_name = "TIME", value_parser = whole_seconds)]
         expires: Option<u64>,
         /// Print the three environment variables that a bot written for Slack needs
         #[arg(long, requires = "bot")]
         slack: bool,
+        /// Print the configuration that connects an AI assistant through MCP
+        #[arg(long, conflicts_with = "slack")]
+        mcp: bool,
     },
     /// Revoke an API token and close its connections
     #[command(after_help = "Example:\n  chatctl token revoke 4711")]
@@ -52,15 +60,17 @@ pub(crate) enum TokenCommand {
 pub(super) async fn run(app: &App, command: TokenCommand) -> Result<(), ClientError> {
     let client = app.client()?;
     match command {
-        TokenCommand::Create { label, bot, scope, expires, slack } => {
+        TokenCommand::Create { label, bot, scope, expires, slack, mcp } => {
             let bot = bot.map(|name| name.0);
-            let label = label.unwrap_or_else(|| SLACK_LABEL.to_owned());
+            let label = label.as_deref().unwrap_or(if mcp { MCP_LABEL } else { SLACK_LABEL });
+            let expires = expires.or_else(|| mcp.then_some(MCP_EXPIRES_S));
             // This comes first, so that a failure leaves no token that nobody has seen.
-            let slack_url = if slack { Some(slack_api_url(client).await?) } else { None };
-            let created = client.create_token(&label, scope, bot.as_deref(), expires).await?;
+            let base = if slack || mcp { Some(base_url(client).await?) } else { None };
+            let created = client.create_token(label, scope, bot.as_deref(), expires).await?;
             let note = format!("created token {}; it is shown only once", created.id);
-            match slack_url {
-                Some(url) => print_slack_settings(app, &created, url, &note),
+            match base {
+                Some(base) if mcp => print_mcp_settings(app, &created, &format!("{base}/mcp"), &note),
+                Some(base) => print_slack_settings(app, &created, format!("{base}/slack/api/"), &note),
                 None => app.output.secret(&created, created.token.as_ref(), &note),
             }
         }
@@ -73,11 +83,22 @@ pub(super) async fn run(app: &App, command: TokenCommand) -> Result<(), ClientEr
 }
 
 /// Uses the team's public URL, or else that of the node that responded.
-async fn slack_api_url(client: &Client) -> Result<String, ClientError> {
+async fn base_url(client: &Client) -> Result<String, ClientError> {
     let status = client.cluster().await?;
     let public = StatusFields::from(&status.more).public;
     let base = public.as_deref().map_or_else(|| client.preferred().to_string(), visible_line);
-    Ok(format!("{}/slack/api/", base.trim_end_matches('/')))
+    Ok(base.trim_end_matches('/').to_owned())
+}
+
+fn print_mcp_settings(app: &App, token: &ApiToken, url: &str, note: &str) -> Result<(), ClientError> {
+    let bearer = format!("Bearer {}", token.token.as_ref().map(Secret::expose).unwrap_or_default());
+    let server = json!({"type": "http", "url": url, "headers": {"Authorization": bearer}});
+    let mut object = json!(token);
+    object["mcp_url"] = url.into();
+    app.output.item(&object, &format!("{:#}", json!({"mcpServers": {"holdfast": server}})))?;
+    app.output.note(note);
+    app.output.note(MCP_WARNING);
+    Ok(())
 }
 
 fn print_slack_settings(
