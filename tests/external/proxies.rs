@@ -156,9 +156,30 @@ impl Site {
         let token = self.check_browser_sign_in().await;
         // The upload mostly waits for the nodes' pacing, so another check runs meanwhile.
         tokio::join!(self.check_upload(&token), self.check_login_limits());
+        self.check_mcp(&owner).await;
         self.check_status(&owner).await;
         Box::pin(self.check_failover(&owner)).await;
         self.check_outage(&owner).await;
+    }
+
+    /// The stateless protocol is refused if a proxy drops one of its headers.
+    async fn check_mcp(&self, owner: &Client) {
+        let token = owner.create_token("mcp", chatctl::TokenScope::Read, None, None).await.unwrap();
+        let meta = json!({"io.modelcontextprotocol/protocolVersion": "2026-07-28",
+            "io.modelcontextprotocol/clientCapabilities": {}});
+        let body = json!({"jsonrpc": "2.0", "id": 1, "method": "tools/call",
+            "params": {"name": "list_conversations", "_meta": meta}});
+        let (http, token) = (self.http(1), token.token.unwrap());
+        let request = || {
+            http.post(format!("{}/mcp", self.url))
+                .bearer_auth(token.expose())
+                .header("mcp-protocol-version", "2026-07-28")
+                .header("mcp-method", "tools/call")
+                .header("mcp-name", "list_conversations")
+                .json(&body)
+        };
+        let response: Value = respond(request).await.json().await.unwrap();
+        assert_eq!(response["result"]["isError"], false, "{response}");
     }
 
     /// The genesis has the nodes' own URLs, as in a cluster that got its proxy later.
