@@ -183,6 +183,13 @@ async fn integrations_are_managed_and_used() {
     run_scenario(&mut cluster, "integrations", Value::Null).await;
 }
 
+/// The official MCP client connects with the configuration that the account page shows.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_assistant_is_connected_and_disconnected() {
+    let mut cluster = Cluster::start_with(PROGRAMS, 1, "").await;
+    run_scenario(&mut cluster, "assistant", Value::Null).await;
+}
+
 /// Buttons, ephemeral messages and a slash command, with a real Bolt bot on another node than the pages.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_slack_bot_is_connected_and_its_buttons_work() {

@@ -1,7 +1,7 @@
 // One's account: password, sessions, the way out.
 
 import { h, icon, reconcile, say, show } from '../dom.js';
-import { hasFollowLevel } from '../levels.js';
+import { hasFollowLevel, hasLevel17 } from '../levels.js';
 import { visible } from '../text.js';
 import { LANGUAGES, keep, language, locale, t } from '../words.js';
 import { avatar } from './avatar.js';
@@ -17,6 +17,7 @@ import { PushPanel } from './push.js';
 import { SecurityPanel } from './security.js';
 import { Tabs } from './tabs.js';
 import { themeChoice } from './theme.js';
+import { assistantPanel } from './assistant.js';
 import { TokenPanel } from './tokens.js';
 
 export class AccountView {
@@ -32,6 +33,7 @@ export class AccountView {
     this.email = new EmailSettings(app);
     this.language_note = h('small', { class: 'muted' });
     this.tokens = new TokenPanel(app);
+    this.assistant = assistantPanel(app, () => this.tokens.load());
     this.export = new ExportPanel(app);
     this.offline = h('input', { type: 'checkbox', 'data-testid': 'appear-offline', onchange: () => app.kept.set('presence', this.offline.checked ? 'hidden' : '') });
     this.hiding = h('label', { class: 'panel choice' }, h('span', {}, h('b', {}, t('presence.hide')), h('small', { class: 'muted' }, t('presence.hide.text'))), this.offline);
@@ -42,7 +44,7 @@ export class AccountView {
       profile: [this.profile.element, this.email.address, this.hiding, this.languageChoice(), themeChoice()],
       notifications: [this.calling.element, this.controls.element, this.calling.quiet, this.email.notifications, this.push.element],
       security: [this.security.element, this.password.element, this.sessionList()],
-      advanced: [this.tokens.element, this.export.element, this.danger()],
+      advanced: [this.assistant, this.tokens.element, this.export.element, this.danger()],
     };
     const tabs = Object.entries(sections).map(([name, content]) => ({ name, text: t(`account.tab.${name}`), content }));
     // The address names the section, so that a return from the single sign-on provider opens it again.
@@ -125,6 +127,7 @@ export class AccountView {
     this.email.update();
     say(this.language_note, t(this.app.email.isAvailable ? 'email.language' : 'account.language.text'));
     this.tokens.update();
+    show(this.assistant, hasLevel17(this.app) && !this.app.team.is_guest);
     this.export.update();
     show(this.hiding, hasFollowLevel(this.app));
     this.offline.checked = this.app.kept.items.get('presence') === 'hidden';

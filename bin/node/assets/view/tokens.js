@@ -25,6 +25,11 @@ export async function loadTokens(app) {
   return (await loadPages(app, '/v1/tokens', PAGES_MAX)).items;
 }
 
+/** The lifetimes of a new token, as pairs of seconds and label. */
+export function expiryOptions() {
+  return [...EXPIRY_DAYS.map((n) => [String(n * DAY_S), t('invite.days', { n })]), ['', t('token.never')]];
+}
+
 /** @param {{last_used?: string}} credential */
 export function lastUsed({ last_used }) {
   return last_used ? t('token.used', { time: time(last_used) }) : t('token.unused');
@@ -37,11 +42,10 @@ export function lastUsed({ last_used }) {
  */
 export function openTokenForm(app, bot, onChange) {
   const scopes = ['write', 'read'].map((scope) => [scope, t(`token.scope.${scope}`)]);
-  const expiries = [...EXPIRY_DAYS.map((n) => [String(n * DAY_S), t('invite.days', { n })]), ['', t('token.never')]];
   const fields = [
     field(t('token.label'), input('label', { maxlength: LABEL_CHARS_MAX })),
     field(t('token.scope'), select('scope', scopes)),
-    field(t('invite.lasts'), select('expiry', expiries, '')),
+    field(t('invite.lasts'), select('expiry', expiryOptions(), '')),
   ];
   openForm({ title: t('token.create'), action: t('integrations.create') }, fields, async ({ label, scope, expiry }) => {
     const { token } = await app.api.post('/v1/tokens', { label, scope, bot, expires_in: expiry ? Number(expiry) : undefined });

@@ -102,6 +102,16 @@ export const INTEGRATIONS = {
   'ephemeral.in': '{name} hat dir in {place} privat geantwortet.',
   'ephemeral.in_thread': '{name} hat dir in einem Thread in {place} privat geantwortet.',
 
+  'assistant.title': 'KI-Assistenten',
+  'assistant.title.text': 'Ein Assistent, der MCP unterstützt, kann deine Unterhaltungen lesen und durchsuchen. Um ihn zu trennen, widerrufe sein API-Token.',
+  'assistant.connect': 'Assistenten verbinden',
+  'assistant.label': 'KI-Assistent',
+  'assistant.scope.text': 'Mit Schreibzugriff kann er in deinem Namen Nachrichten senden.',
+  'assistant.warning': 'Der Anbieter des Assistenten erhält alles, was dieser liest, auch private Kanäle und Direktnachrichten.',
+  'assistant.url': 'Server-URL',
+  'assistant.configuration': 'Client-Konfiguration',
+  'assistant.oauth': 'Gehostete Assistenten, die OAuth voraussetzen, können sich nicht verbinden.',
+
   'slack.connect': 'Slack-Bot verbinden',
   'slack.token': 'Slack-Bot',
   'slack.settings': 'Umgebungsvariablen',

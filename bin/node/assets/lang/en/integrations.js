@@ -102,6 +102,16 @@ export const INTEGRATIONS = {
   'ephemeral.in': '{name} sent you a private reply in {place}.',
   'ephemeral.in_thread': '{name} sent you a private reply in a thread in {place}.',
 
+  'assistant.title': 'AI assistants',
+  'assistant.title.text': 'An assistant that supports MCP can read and search your conversations. To disconnect it, revoke its API token.',
+  'assistant.connect': 'Connect an assistant',
+  'assistant.label': 'AI assistant',
+  'assistant.scope.text': 'With write access, it can post in your name.',
+  'assistant.warning': 'The assistant’s vendor receives everything that it reads, including private channels and direct messages.',
+  'assistant.url': 'Server URL',
+  'assistant.configuration': 'Client configuration',
+  'assistant.oauth': 'Hosted assistants that require OAuth cannot connect.',
+
   'slack.connect': 'Connect a Slack bot',
   'slack.token': 'Slack bot',
   'slack.settings': 'Environment variables',
