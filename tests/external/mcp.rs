@@ -59,7 +59,8 @@ async fn client(cluster: &Cluster, owner: &Client, home: &Path, words: &[&str]) 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_python_client_uses_every_tool_in_both_generations() {
     require(python_module("mcp"));
-    let (cluster, home) = (Cluster::start_with(PROGRAMS, 1, "").await, tempfile::tempdir().unwrap());
+    let (cluster, home) =
+        (Cluster::start_with(PROGRAMS, 1, "").await, tempfile::tempdir().unwrap());
     let owner = cluster.owner().await;
     let mut command = client(&cluster, &owner, home.path(), &["python3", "client.py"]).await;
     let output = timeout(4 * WAIT_TIMEOUT, command.output()).await.unwrap().unwrap();
@@ -78,7 +79,8 @@ async fn the_typescript_client_posts_exactly_once_while_the_leader_is_killed() {
     let mut command = client(&cluster, &owner, home.path(), &["node", "client.mjs"]).await;
     let url = command.as_std().get_args().nth(4).unwrap().to_str().unwrap().to_owned();
     let mut ids = cluster.ids();
-    let served_by = ids.iter().copied().find(|id| url == format!("{}/mcp", cluster.url(*id))).unwrap();
+    let served_by =
+        ids.iter().copied().find(|id| url == format!("{}/mcp", cluster.url(*id))).unwrap();
     ids.retain(|id| *id != served_by);
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();

@@ -20,7 +20,8 @@ pub(super) const TARGET: Target = Target {
             ("2026-07-28\ntools/call\nread_messages", "tools/call", format!("{read},{meta}")),
         ]
         .map(|(headers, method, params)| {
-            let body = format!(r#"{{"jsonrpc":"2.0","id":1,"method":"{method}","params":{{{params}}}}}"#);
+            let body =
+                format!(r#"{{"jsonrpc":"2.0","id":1,"method":"{method}","params":{{{params}}}}}"#);
             format!("{headers}\n{body}").into_bytes()
         })
         .into()

@@ -69,8 +69,12 @@ pub(super) async fn run(app: &App, command: TokenCommand) -> Result<(), ClientEr
             let created = client.create_token(label, scope, bot.as_deref(), expires).await?;
             let note = format!("created token {}; it is shown only once", created.id);
             match base {
-                Some(base) if mcp => print_mcp_settings(app, &created, &format!("{base}/mcp"), &note),
-                Some(base) => print_slack_settings(app, &created, format!("{base}/slack/api/"), &note),
+                Some(base) if mcp => {
+                    print_mcp_settings(app, &created, &format!("{base}/mcp"), &note)
+                }
+                Some(base) => {
+                    print_slack_settings(app, &created, format!("{base}/slack/api/"), &note)
+                }
                 None => app.output.secret(&created, created.token.as_ref(), &note),
             }
         }
@@ -90,7 +94,12 @@ async fn base_url(client: &Client) -> Result<String, ClientError> {
     Ok(base.trim_end_matches('/').to_owned())
 }
 
-fn print_mcp_settings(app: &App, token: &ApiToken, url: &str, note: &str) -> Result<(), ClientError> {
+fn print_mcp_settings(
+    app: &App,
+    token: &ApiToken,
+    url: &str,
+    note: &str,
+) -> Result<(), ClientError> {
     let bearer = format!("Bearer {}", token.token.as_ref().map(Secret::expose).unwrap_or_default());
     let server = json!({"type": "http", "url": url, "headers": {"Authorization": bearer}});
     let mut object = json!(token);

@@ -47,7 +47,8 @@ async fn respond(
     let headers = protocol_headers(request.headers());
     // The body comes first, so that a slow one cannot outlast its token.
     let body = request::read_body(request, api, api.limits.body_bytes).await?;
-    let assistant = Assistant { caller: context.assistant(token).await?, context, request_id: key.id };
+    let assistant =
+        Assistant { caller: context.assistant(token).await?, context, request_id: key.id };
     Ok(match mcp_api::Request::parse(&headers, &body) {
         Ok(Some(request)) => Json(assistant.respond(request).await).into_response(),
         Ok(None) => StatusCode::ACCEPTED.into_response(),

@@ -47,7 +47,8 @@ impl Arguments {
             return Err(invalid("the arguments must be an object".into()));
         }
         let is_known = |key: &&String| parameters.iter().any(|it| it.0 == key.as_str());
-        if let Some(key) = arguments.as_object().and_then(|it| it.keys().find(|key| !is_known(key))) {
+        if let Some(key) = arguments.as_object().and_then(|it| it.keys().find(|key| !is_known(key)))
+        {
             return Err(invalid(format!("there is no argument `{key:.64}`")));
         }
         let mut valid = Map::new();

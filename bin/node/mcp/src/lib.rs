@@ -22,12 +22,12 @@ use chat::RequestId;
 use engine::service::{Caller, RequestContext};
 use serde_json::{Value, json};
 
+use crate::request::{HANDSHAKE_VERSIONS, Method, VERSIONS};
 pub use crate::{
     error::Error,
     page::{PAGE_BYTES_MAX, PAGE_ITEMS_MAX},
     request::{Headers, Request},
 };
-use crate::request::{HANDSHAKE_VERSIONS, Method, VERSIONS};
 
 /// The time for which a client may cache the list of tools. Only an upgrade changes it.
 const CACHE_TTL_MS: u64 = 300_000;
@@ -48,7 +48,8 @@ pub struct Assistant {
 impl Assistant {
     /// Executes a request, and returns its JSON-RPC response. A tool's failure is a result with `isError`.
     pub async fn respond(&self, request: Request) -> Value {
-        let server = json!({"name": "holdfast", "title": "Holdfast", "version": env!("CARGO_PKG_VERSION")});
+        let server =
+            json!({"name": "holdfast", "title": "Holdfast", "version": env!("CARGO_PKG_VERSION")});
         let is_cacheable = matches!(request.method, Method::Discover | Method::ListTools);
         let mut result = match request.method {
             Method::Initialize { version } => json!({

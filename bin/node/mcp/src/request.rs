@@ -63,7 +63,9 @@ impl Request {
         let message: Value = serde_json::from_slice(body)
             .map_err(|error| Error::new(PARSE_ERROR, format!("the body is not JSON: {error}")))?;
         if !message.is_object() {
-            return Err(invalid("the body must be one JSON-RPC message; batches are not supported"));
+            return Err(invalid(
+                "the body must be one JSON-RPC message; batches are not supported",
+            ));
         }
         let id = message.get("id");
         if id.is_some_and(|id| !(id.is_string() || id.is_i64() || id.is_u64())) {
@@ -83,7 +85,8 @@ impl Request {
         if message["jsonrpc"] != "2.0" {
             return Err(invalid("`jsonrpc` must be \"2.0\""));
         }
-        let name = message["method"].as_str().ok_or_else(|| invalid("`method` must be a string"))?;
+        let name =
+            message["method"].as_str().ok_or_else(|| invalid("`method` must be a string"))?;
         let params = &message["params"];
         if !(params.is_object() || params.is_null()) {
             return Err(invalid("`params` must be an object"));
@@ -150,7 +153,8 @@ fn method(name: &str, params: &Value, is_stateless: bool) -> Result<Method, Erro
             tools::parse(tool, &params["arguments"]).map(Method::CallTool).ok_or_else(unknown)
         }
         _ => {
-            let mut error = method_error(METHOD_NOT_FOUND, format!("there is no method `{name:.64}`"));
+            let mut error =
+                method_error(METHOD_NOT_FOUND, format!("there is no method `{name:.64}`"));
             // To an older client, 404 means that its session has ended.
             if is_stateless {
                 error.status = 404;

@@ -28,7 +28,8 @@ pub(crate) struct ToolCall {
 /// Describes the tools that the caller's token can use.
 pub(crate) fn list(caller: Caller) -> Vec<Value> {
     let is_read_only = |tool: &Tool| tool.operation != Operation::PostMessage;
-    let usable = TOOLS.iter().filter(|it| is_read_only(it) || caller.scope == Some(TokenScope::Write));
+    let usable =
+        TOOLS.iter().filter(|it| is_read_only(it) || caller.scope == Some(TokenScope::Write));
     let describe = |tool: &Tool| {
         json!({
             "name": tool.name,
@@ -91,7 +92,8 @@ fn list_conversations(assistant: &Assistant, arguments: &Arguments) -> ToolResul
     })?;
     // The extra one shows whether there is a next page.
     let (is_unread, limit) = (arguments.flag("unread"), PAGE_ITEMS_MAX + 1);
-    let found = assistant.context.conversation_summaries(assistant.caller, is_unread, before, limit)?;
+    let found =
+        assistant.context.conversation_summaries(assistant.caller, is_unread, before, limit)?;
     let mut items = found
         .iter()
         .map(|it| (objects::conversation(it), format!("{}-{}", it.item.activity, it.item.id.0)));
@@ -114,7 +116,8 @@ async fn read_messages(assistant: &Assistant, arguments: &Arguments) -> ToolResu
             Window::After(previous.map_or(0, |it| it.seq))
         }
     };
-    let reading = Reading { thread: arguments.message_id("thread"), window, limit: arguments.limit() };
+    let reading =
+        Reading { thread: arguments.message_id("thread"), window, limit: arguments.limit() };
     let (messages, last_seq) = context.undeleted_messages(*caller, &to, reading).await?;
     let is_forward = matches!(window, Window::After(_));
     let cursor = |seq| format!("{}-{seq}", if is_forward { "after" } else { "before" });

@@ -53,7 +53,11 @@ pub(super) static TOOLS: [Tool; 5] = [
             the id of the thread's first message. Reading marks nothing as read.",
         parameters: &[
             CONVERSATION,
-            Parameter("thread", Kind::MessageId, "Read only the thread of the message with this id."),
+            Parameter(
+                "thread",
+                Kind::MessageId,
+                "Read only the thread of the message with this id.",
+            ),
             Parameter(
                 "since",
                 Kind::Time,
@@ -105,7 +109,11 @@ pub(super) static TOOLS: [Tool; 5] = [
         parameters: &[
             CONVERSATION,
             Parameter("text", Kind::RequiredText, "The message, in Markdown."),
-            Parameter("reply_to", Kind::MessageId, "Reply in the thread of the message with this id."),
+            Parameter(
+                "reply_to",
+                Kind::MessageId,
+                "Reply in the thread of the message with this id.",
+            ),
         ],
     },
 ];

@@ -41,7 +41,8 @@ impl RequestContext {
     /// # Errors
     /// It is not a valid API token. See also [`reader`](Self::reader).
     pub async fn assistant(&self, token: TokenHash) -> Result<Caller, ServiceError> {
-        let hint = "create one with `chatctl token create --mcp`, or under Account > Connect an assistant";
+        let hint =
+            "create one with `chatctl token create --mcp`, or under Account > Connect an assistant";
         let refusal = |code, message| ServiceError::new(Kind::Unauthenticated, code, message, hint);
         match self.reader(token, Freshness::Linearizable).await {
             Ok((caller, _)) if caller.scope.is_some() => Ok(caller),
