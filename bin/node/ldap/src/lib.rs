@@ -1,14 +1,14 @@
 //! The LDAP client: finds a person in a directory, and checks their password.
 //!
 //! Invariants:
-//! - a name or id is sent as the value of an equality match, and is never part of a filter's text;
+//! - a name or id is escaped, so it cannot change the filter;
 //! - no password is sent before TLS is established, unless `plaintext` is set;
 //! - an outage is an error, and never looks like a missing entry or a wrong password;
 //! - no error contains a password.
 
-mod ber;
 mod connection;
 mod failed_binds;
+mod guard;
 mod settings;
 #[cfg(test)]
 mod tests;
@@ -89,7 +89,7 @@ impl fmt::Debug for Directory {
 
 /// A search and, if there is a password, a bind as the entry that it finds.
 struct Request<'a> {
-    filter: Vec<u8>,
+    filter: String,
     password: Option<&'a str>,
 }
 
@@ -161,8 +161,7 @@ impl Directory {
     /// # Errors
     /// No server gave a usable response.
     pub async fn find_id(&self, id: &[u8]) -> Result<Lookup, Unavailable> {
-        let has_id = ber::equals(&self.settings.id_attribute, id);
-        let filter = ber::and(&[self.settings.filter.encoded(), &has_id]);
+        let filter = matching(Some(&self.settings.filter), &self.settings.id_attribute, id);
         self.send(&Request { filter, password: None }).await
     }
 
@@ -178,11 +177,10 @@ impl Directory {
     /// The first step that failed.
     pub async fn probe(&self, server: &Server) -> Result<(), String> {
         let Settings { filter, login_attribute, id_attribute, .. } = &self.settings;
-        let (has_login, has_id) = (ber::present(login_attribute), ber::present(id_attribute));
-        let filter = ber::and(&[filter.encoded(), &has_login, &has_id]);
+        let filter = format!("(&{}({login_attribute}=*)({id_attribute}=*))", filter.as_str());
         let result = timeout(self.timeout, self.search(server, &filter)).await;
         let found = result.unwrap_or(Err(Problem::Timeout)).map_err(|it| it.to_string())?;
-        if found.entries.iter().any(|entry| entry.to_person(&self.settings).is_some()) {
+        if found.entries.iter().any(Option::is_some) {
             return Ok(());
         }
         Err(format!("the filter finds no entry with {login_attribute} and one {id_attribute}"))
@@ -197,8 +195,7 @@ impl Directory {
         if !(1..=VALUE_BYTES_MAX).contains(&name.len()) || name.contains(char::is_control) {
             return Ok(Lookup::Missing);
         }
-        let has_name = ber::equals(&self.settings.login_attribute, name.as_bytes());
-        let filter = ber::and(&[filter.map(Filter::encoded).unwrap_or_default(), &has_name]);
+        let filter = matching(filter, &self.settings.login_attribute, name.as_bytes());
         self.send(&Request { filter, password }).await
     }
 
@@ -225,7 +222,7 @@ impl Directory {
         let found = self.search(server, &request.filter).await?;
         let entry = match (&found.entries[..], found.is_truncated) {
             ([], false) => return Ok(Lookup::Missing),
-            ([entry], false) => entry.to_person(&self.settings),
+            ([entry], false) => entry.clone(),
             _ => return Ok(Lookup::Ambiguous),
         };
         let Some(entry) = entry else { return Ok(Lookup::Incomplete) };
@@ -239,18 +236,19 @@ impl Directory {
         if is_accepted {
             self.failed_binds.remove_last(&entry.id);
         }
-        connection.close().await;
         Ok(if is_accepted { Lookup::One(entry) } else { Lookup::Missing })
     }
 
-    async fn search(&self, server: &Server, filter: &[u8]) -> Result<SearchResult, Problem> {
-        let Settings { bind_dn, base_dn, login_attribute, id_attribute, plaintext, .. } =
-            &self.settings;
+    async fn search(&self, server: &Server, filter: &str) -> Result<SearchResult, Problem> {
+        let Settings { bind_dn, plaintext, .. } = &self.settings;
         let mut connection = Connection::open(server, *plaintext, &self.tls).await?;
         connection.bind_service(bind_dn, &self.bind_password).await?;
-        let attributes = [login_attribute, id_attribute, "displayName", "cn"];
-        let found = connection.search(base_dn, filter, &attributes).await?;
-        connection.close().await;
-        Ok(found)
+        connection.search(&self.settings, filter).await
     }
+}
+
+/// Narrows `filter` to the entries with this value. Every byte is escaped, because an id may be binary.
+fn matching(filter: Option<&Filter>, attribute: &str, value: &[u8]) -> String {
+    let escaped: Vec<_> = value.iter().map(|byte| format!("\\{byte:02x}")).collect();
+    format!("(&{}({attribute}={}))", filter.map_or("", Filter::as_str), escaped.concat())
 }

@@ -2,8 +2,6 @@
 
 use std::fmt;
 
-use bytes::BytesMut;
-use ldap3::asn1::{ASNTag as _, write::encode_into};
 use rustls::pki_types::ServerName;
 use url::Url;
 
@@ -75,7 +73,7 @@ impl fmt::Display for Server {
 
 /// A search filter.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Filter(Vec<u8>);
+pub struct Filter(String);
 
 impl Filter {
     /// Parses the string form of RFC 4515.
@@ -84,14 +82,13 @@ impl Filter {
         if text.len() > FILTER_BYTES_MAX || text.matches('(').count() > FILTER_TERMS_MAX {
             return None;
         }
-        let mut bytes = BytesMut::new();
-        encode_into(&mut bytes, ldap3::parse_filter(text).ok()?.into_structure()).ok()?;
-        Some(Self(bytes.into()))
+        // The parser also accepts a single term without parentheses, which could not be combined with another.
+        (text.starts_with('(') && ldap3::parse_filter(text).is_ok()).then(|| Self(text.to_owned()))
     }
 
-    /// Returns the BER encoding.
+    /// Returns the string form.
     #[must_use]
-    pub fn encoded(&self) -> &[u8] {
+    pub fn as_str(&self) -> &str {
         &self.0
     }
 }

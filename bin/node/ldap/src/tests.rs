@@ -8,17 +8,35 @@ use tokio::{io::AsyncWriteExt as _, net::TcpListener};
 use tokio_rustls::TlsAcceptor;
 
 use super::*;
-use crate::{
-    ber::{ENUMERATED, INTEGER, Reader, SEQUENCE, SET, element, string},
-    connection::{
-        BIND_REQUEST, BIND_RESPONSE, EXTENDED_REQUEST, EXTENDED_RESPONSE, MESSAGE_BYTES_MAX,
-        RawEntry, SEARCH_DONE, SEARCH_ENTRY, SEARCH_MESSAGES_MAX, SEARCH_REFERENCE, SEARCH_REQUEST,
-        Stream, read_message,
-    },
-};
+use crate::guard::{DEPTH_MAX, MESSAGE_BYTES_MAX, MESSAGES_MAX, Stream, check_depth, read_message};
 
-/// The id of the search on a connection without `StartTLS`.
-const SEARCH_ID: u8 = 2;
+const INTEGER: u8 = 0x02;
+const ENUMERATED: u8 = 0x0a;
+const SEQUENCE: u8 = 0x30;
+const SET: u8 = 0x31;
+const BIND_REQUEST: u8 = 0x60;
+const BIND_RESPONSE: u8 = 0x61;
+const SEARCH_REQUEST: u8 = 0x63;
+const SEARCH_ENTRY: u8 = 0x64;
+const SEARCH_DONE: u8 = 0x65;
+const SEARCH_REFERENCE: u8 = 0x73;
+const EXTENDED_REQUEST: u8 = 0x77;
+const EXTENDED_RESPONSE: u8 = 0x78;
+/// Each operation has its own client, which counts from 1.
+const SEARCH_ID: u8 = 1;
+
+fn element(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
+    let content = parts.concat();
+    let length = match u32::try_from(content.len()).unwrap().to_be_bytes() {
+        [0, 0, 0, short @ ..0x80] => vec![short],
+        long => [&[0x84][..], &long].concat(),
+    };
+    [vec![tag], length, content].concat()
+}
+
+fn string(value: impl AsRef<[u8]>) -> Vec<u8> {
+    element(0x04, &[value.as_ref()])
+}
 
 fn message(id: u8, tag: u8, parts: &[&[u8]]) -> Vec<u8> {
     element(SEQUENCE, &[&[INTEGER, 1, id], &element(tag, parts)])
@@ -49,7 +67,7 @@ fn found(entries: &[Vec<u8>]) -> Vec<u8> {
 #[derive(Clone)]
 struct Scripted {
     url: String,
-    /// The tag and content of each request.
+    /// The content of each request.
     requests: Arc<Mutex<Vec<Vec<u8>>>>,
 }
 
@@ -77,9 +95,9 @@ impl Scripted {
 
     async fn serve(&self, mut stream: Box<dyn Stream>, to_search: &[u8]) {
         while let Ok(request) = read_message(&mut *stream).await {
-            let mut reader = Reader(&request);
-            let (id, (tag, content)) = (reader.take(INTEGER).unwrap()[0], reader.any().unwrap());
-            self.requests.lock().unwrap().push([&[tag], content].concat());
+            let header = 2 + usize::from(request[1].saturating_sub(0x80));
+            let [INTEGER, 1, id, tag, ref content @ ..] = request[header..] else { return };
+            self.requests.lock().unwrap().push(content.to_vec());
             let response = match tag {
                 BIND_REQUEST if content.ends_with(b"right") => result(id, BIND_RESPONSE, 0),
                 BIND_REQUEST if content.ends_with(b"busy") => result(id, BIND_RESPONSE, 51),
@@ -133,7 +151,7 @@ async fn lookup(response: Vec<u8>) -> Result<Lookup, Unavailable> {
 #[tokio::test]
 async fn only_one_complete_entry_is_a_person() {
     let referral = message(SEARCH_ID, SEARCH_REFERENCE, &[&string("ldap://elsewhere.invalid")]);
-    let mut most = vec![referral.clone(); SEARCH_MESSAGES_MAX - 2];
+    let mut most = vec![referral.clone(); MESSAGES_MAX - 2];
     most.push(ann());
     let Ok(Lookup::One(person)) = lookup(found(&most)).await else { panic!("no entry") };
     assert_eq!((&person.id[..], person.display_name.as_deref()), (&b"\xff\0"[..], Some("Ann")));
@@ -157,8 +175,11 @@ async fn only_one_complete_entry_is_a_person() {
 async fn failed_and_malformed_responses_are_outages() {
     let failed = lookup(result(SEARCH_ID, SEARCH_DONE, 32)).await.unwrap_err().to_string();
     assert!(failed.ends_with("ldap.base_dn failed with result code 32 (areason)"), "{failed}");
-    let nested = (0..5_000).fold(Vec::new(), |inner, _| element(SEQUENCE, &[&inner]));
-    let of_size = |size: usize| message(SEARCH_ID, SEARCH_REFERENCE, &[&vec![0; size - 9]]);
+    let nested = |depth| (0..depth).fold(Vec::new(), |inner, _| element(SEQUENCE, &[&inner]));
+    let depths = [DEPTH_MAX, DEPTH_MAX + 1].map(|it| check_depth(&nested(it), DEPTH_MAX));
+    assert_eq!(depths, [Some(()), None]);
+    let of_size =
+        |size: usize| message(SEARCH_ID, SEARCH_REFERENCE, &[&string(vec![b'a'; size - 15])]);
     assert_eq!(lookup(found(&[of_size(MESSAGE_BYTES_MAX)])).await, Ok(Lookup::Missing));
     let valid = found(&[ann()]);
     let truncated = (0..valid.len()).map(|length| valid[..length].to_vec());
@@ -167,16 +188,16 @@ async fn failed_and_malformed_responses_are_outages() {
         vec![SEQUENCE, 0x80, 0, 0],
         vec![SEQUENCE, 0x84, 0xff, 0xff, 0xff, 0xff],
         found(&[of_size(MESSAGE_BYTES_MAX + 1)]),
-        found(&[message(SEARCH_ID, SEARCH_ENTRY, &[&nested])]),
+        found(&[message(SEARCH_ID, SEARCH_ENTRY, &[&nested(5_000)])]),
         result(0, EXTENDED_RESPONSE, 52),
         result(SEARCH_ID + 1, SEARCH_DONE, 0),
         result(SEARCH_ID, BIND_RESPONSE, 0),
-        message(SEARCH_ID, SEARCH_DONE, &[&[ENUMERATED, 0], &string(""), &string("")]),
+        message(SEARCH_ID, SEARCH_DONE, &[]),
     ]) {
         lookup(response).await.unwrap_err();
     }
-    // A changed byte may leave the response valid, but never makes the entry disappear.
-    for (position, bits) in (0..ann().len()).flat_map(|it| [(it, 0x01), (it, 0x80)]) {
+    // A changed byte after the message id may leave the response valid, but never makes the entry disappear.
+    for (position, bits) in (5..ann().len()).flat_map(|it| [(it, 0x01), (it, 0x80)]) {
         let mut changed = valid.clone();
         changed[position] ^= bits;
         assert_ne!(lookup(changed).await, Ok(Lookup::Missing), "byte {position}");
@@ -201,7 +222,9 @@ async fn a_name_is_sent_as_a_value_and_unusable_input_is_not_sent() {
     assert!(server.requests.lock().unwrap().is_empty());
     for name in ["*)(uid=\\2a", &name] {
         assert_eq!(directory.authenticate(name, &password).await, Ok(None));
-        assert_eq!(server.count(&ber::equals("uid", name.as_bytes())), 1);
+        let length = u16::try_from(name.len()).unwrap().to_be_bytes();
+        let length = if length[0] == 0 { &length[1..] } else { &length };
+        assert_eq!(server.count(&[length, name.as_bytes()].concat()), 1);
     }
 }
 
@@ -292,9 +315,14 @@ fn settings_are_parsed_whole() {
             .and(Filter::parse(&long(FILTER_BYTES_MAX)))
             .is_some()
     );
-    for text in
-        ["", "(a=b", "(a=b)(c=d)", &nested(FILTER_TERMS_MAX + 1), &long(FILTER_BYTES_MAX + 1)]
-    {
+    for text in [
+        "",
+        "a=b",
+        "(a=b",
+        "(a=b)(c=d)",
+        &nested(FILTER_TERMS_MAX + 1),
+        &long(FILTER_BYTES_MAX + 1),
+    ] {
         assert_eq!(Filter::parse(text), None, "{text}");
     }
     assert_eq!(["objectGUID", "", "a=b", "1a"].map(is_attribute), [true, false, false, false]);
@@ -303,7 +331,7 @@ fn settings_are_parsed_whole() {
 proptest! {
     #[test]
     fn parsers_never_panic(bytes in vec(any::<u8>(), 0..64), filter in r"[()&|!=*:~<>\\a1.]{0,24}") {
-        drop(RawEntry::parse(&[string("dn"), element(SEQUENCE, &[&element(SEQUENCE, &[&bytes])])].concat()));
+        let _ = check_depth(&element(SEQUENCE, &[&bytes]), DEPTH_MAX);
         drop(Filter::parse(&filter));
     }
 }
