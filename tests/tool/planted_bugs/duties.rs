@@ -151,7 +151,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         caught: Duties(50),
         changes: &[(
             MACHINE,
-            "matches!(verdict, Verdict::Refused | Verdict::NoGroups)",
+            "matches!(verdict, Verdict::Refused | Verdict::NoGroups | Verdict::NoEntry)",
             "verdict != Verdict::Accepted",
         )],
     },

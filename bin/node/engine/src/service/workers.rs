@@ -61,7 +61,8 @@ impl Service {
             duties.spawn(run(Alerter::new(delay), self.clone(), stop.clone()));
         }
         if let Some(period) = self.sso().ok().and_then(|sso| sso.recheck) {
-            duties.spawn(run(Recheck::new(period), self, stop));
+            let recheck = Recheck::new(period).repeatable(self.ldap_label().is_some());
+            duties.spawn(run(recheck, self, stop));
         }
         while duties.join_next().await.and_then(joined).is_some() {}
     }
@@ -105,11 +106,7 @@ impl Sender for Recheck {
 
     fn publish(&self, service: &Service) {
         let Ok(sso) = service.sso() else { return };
-        let error = self.error().map(|(account, reason)| {
-            // The duty describes a missing entry as a missing claim.
-            let is_missing = service.ldap_label().is_some() && reason.contains("groups claim");
-            (account, if is_missing { "ldap.filter finds no entry for an account" } else { reason })
-        });
+        let error = self.error();
         let mut last = sso.recheck_error.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((account, reason)) = error.filter(|(_, it)| last.as_deref() != Some(it)) {
             tracing::warn!(

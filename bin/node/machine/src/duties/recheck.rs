@@ -35,6 +35,8 @@ pub enum Verdict {
     Refused,
     /// It has omitted the groups claim. Providers do that for a person without groups, and some also in an outage.
     NoGroups,
+    /// The directory has no such entry in its filter. A wrong filter looks the same.
+    NoEntry,
     /// The check has failed for this reason.
     Failed(String),
     /// The response is lost for this reason, so the provider may have used up the token.
@@ -48,6 +50,7 @@ impl Verdict {
             Self::NoGroups => {
                 Some("the provider sends no groups claim, so its user directory may be down")
             }
+            Self::NoEntry => Some("ldap.filter finds no entry for an account"),
             Self::Failed(reason) | Self::Lost(reason) => Some(reason),
         }
     }
@@ -182,7 +185,9 @@ impl Recheck {
             self.pause = (self.pause * 2).clamp(retry, self.period);
             self.paused_until = now + self.pause;
         }
-        let is_refused = is_certain && matches!(verdict, Verdict::Refused | Verdict::NoGroups);
+        let ends_access =
+            matches!(verdict, Verdict::Refused | Verdict::NoGroups | Verdict::NoEntry);
+        let is_refused = is_certain && ends_access;
 
         let mut effects = Vec::new();
         if is_refused || successor.is_some() {

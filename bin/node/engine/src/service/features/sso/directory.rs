@@ -57,8 +57,7 @@ impl DirectoryClient {
         let _permit = self.requests.acquire().await;
         match self.directory.find_id(&id).await {
             Ok(Lookup::One(_) | Lookup::Incomplete) => Verdict::Accepted,
-            // A wrong filter looks the same, so this counts only once another account passes.
-            Ok(Lookup::Missing) => Verdict::NoGroups,
+            Ok(Lookup::Missing) => Verdict::NoEntry,
             Ok(Lookup::Ambiguous) => {
                 Verdict::Failed("several entries have the same ldap.id_attribute".to_owned())
             }
