@@ -47,7 +47,7 @@ async fn rechecks_work_with_oidc_provider() {
     with_provider(1, "sso_recheck", "recheck = '1s'\nrequired_group = 'staff'").await;
 }
 
-/// Covers linking, a reset link, a second factor, an API token, the loss of the leader, and a disabled person.
+/// Covers linking, a reset link, a second factor, an assistant, the loss of the leader, and a disabled person.
 #[tokio::test(flavor = "multi_thread")]
 async fn ldap_works_from_sign_in_to_offboarding() {
     require_authenticator();

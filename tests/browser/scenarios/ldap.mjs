@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 
+import { connectAssistant } from "../../external/mcp/connect.mjs";
 import { Authenticator } from "../stage/authenticator.mjs";
 import { inspect } from "../stage/screen.mjs";
 import { enterCode, enterPassword, goTo, hasFocus, seesError, signOut } from "../stage/sign_in.mjs";
@@ -35,14 +36,15 @@ export async function play(stage) {
   await enterCode(bob, authenticator.nextCode());
   await bob.isIn("bob");
 
-  const token = await createApiToken(bob);
-  const status = async () => (await fetch(`${director.url(node)}/v1/me`, { headers: { Authorization: `Bearer ${token}` } })).status;
-  assert.equal(await status(), 200);
+  const { client, call } = await connectAssistant(...(await createAssistantToken(bob)));
+  const { message } = await call("post_message", { conversation: "@anna", text: "The minutes are ready" });
+  assert.deepEqual((await call("search_messages", { query: "minutes" })).messages, [message]);
 
   const input = "dn: cn=bob,cn=Users,dc=example,dc=org\nchangetype: modify\nreplace: userAccountControl\nuserAccountControl: 514\n";
   execFileSync("ldapmodify", ldapmodify, { input, env: { ...process.env, LDAPTLS_REQCERT: "never" } });
   await bob.at("sign-notice").getByText("Your session has ended.").waitFor();
-  assert.ok([401, 403].includes(await status()));
+  await assert.rejects(call("search_messages", { query: "minutes" }), { code: 401 });
+  await client.close();
   await enterCredentials(bob, "bob", password);
   await seesError(bob, "ldap-error", "bad_credentials");
   await ann.isConnected();
@@ -101,12 +103,13 @@ async function setUpSecondFactor(person, password) {
   return authenticator;
 }
 
-async function createApiToken(person) {
+/** Returns the URL and a token that can post. */
+async function createAssistantToken(person) {
   await goTo(person, "#/account/advanced");
-  await person.at("token-create").click();
-  await person.at("form-dialog").locator('[name="label"]').fill("Script");
+  await person.at("assistant-connect").click();
+  await person.at("form-dialog").locator('[name="scope"]').selectOption("write");
   await person.at("form-submit").click();
-  const token = await person.at("secret").first().inputValue();
+  const shown = [await person.at("secret").first().inputValue(), await person.at("secret").nth(1).inputValue()];
   await person.at("secret-done").click();
-  return token;
+  return shown;
 }
