@@ -84,7 +84,7 @@ impl SettingHashes {
 /// Leaves out the servers, because each host may prefer its nearest.
 fn describe_ldap(Ldap { directory, recheck, .. }: &Ldap) -> String {
     let ldap::Settings { bind_dn, base_dn, filter, login_attribute, id_attribute, .. } = directory;
-    let (filter, recheck) = (hex::encode(filter.encoded()), recheck.as_millis());
+    let (filter, recheck) = (filter.as_str(), recheck.as_millis());
     format!("{bind_dn}\n{base_dn}\n{filter} {login_attribute} {id_attribute} {recheck}")
 }
 
