@@ -10,7 +10,7 @@ use super::{
 };
 
 /// Routes that need no token. The WebSocket may receive one later, in a frame.
-const OPEN: [&str; 14] = [
+const OPEN: [&str; 15] = [
     "/v1/reset/request",
     "/v1/email/unsubscribe/{token}",
     "/v1/files/{id}/download",
