@@ -192,10 +192,11 @@ fn assert_error_format(response: &TestResponse, what: &str) {
 
 /// Returns a valid body for a schema, choosing values by field name.
 pub(super) fn body_of(schema: &Value) -> Value {
+    let has = |field: &str| schema["properties"][field].is_object();
     let value = |field: &String| match field.as_str() {
         "name" => json!("carol"),
         // A single sign-on login takes no password.
-        "password" if schema["properties"]["purpose"].is_object() => json!(null),
+        "password" if has("purpose") && !has("name") => json!(null),
         "password" | "new_password" => json!(PASSWORD),
         // `to` is numeric when it is a node id.
         "to" if schema["properties"]["to"]["minimum"] == 0 => json!(null),
@@ -206,7 +207,7 @@ pub(super) fn body_of(schema: &Value) -> Value {
         "bot" => json!("general"),
         "label" => json!("CI"),
         "password_login" | "push" | "push_text" | "require_second_factor" => json!(null),
-        "email" if schema["properties"]["push"].is_object() => json!(null),
+        "email" if has("push") => json!(null),
         "email" => json!("ann@example.org"),
         "recipients" => json!([{"user": "bob", "email": "bob@example.org"}]),
         "guest" | "notifications" => json!(false),
@@ -231,7 +232,7 @@ pub(super) fn body_of(schema: &Value) -> Value {
         "client" => json!("https://b.example.org:7411"),
         "disk" => json!(null),
         "erase_messages" | "private" | "thread_only" => json!(false),
-        "invite" | "reply_to" | "after_request" => json!(null),
+        "account_password" | "invite" | "reply_to" | "after_request" => json!(null),
         "title" | "topic" | "job_title" | "time_zone" | "call_url" => json!(""),
         "link_previews" => json!("off"),
         "registration" => json!("open"),
