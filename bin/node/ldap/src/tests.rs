@@ -310,11 +310,9 @@ fn settings_are_parsed_whole() {
     }
     let nested = |depth: usize| format!("{}(a=b){}", "(!".repeat(depth - 1), ")".repeat(depth - 1));
     let long = |size: usize| format!("(a={})", "b".repeat(size - 4));
-    assert!(
-        Filter::parse(&nested(FILTER_TERMS_MAX))
-            .and(Filter::parse(&long(FILTER_BYTES_MAX)))
-            .is_some()
-    );
+    for text in [nested(FILTER_TERMS_MAX), long(FILTER_BYTES_MAX)] {
+        assert!(Filter::parse(&text).is_some());
+    }
     for text in [
         "",
         "a=b",

@@ -146,7 +146,7 @@ impl Service {
     /// Returns the directory's name, if this node has one.
     #[must_use]
     pub fn ldap_label(&self) -> Option<&str> {
-        self.directory().and(self.shared.sso.get()).map(|sso| sso.label.as_str())
+        self.shared.sso.get().filter(|_| self.directory().is_some()).map(|sso| sso.label.as_str())
     }
 
     pub(super) fn directory(&self) -> Option<&Arc<DirectoryClient>> {
@@ -238,7 +238,7 @@ impl RequestContext {
         let client = self.service.directory().ok_or_else(not_configured)?;
         let _permit = client.reserve()?;
         let found = timeout_at(self.deadline, client.explain(name.trim()).boxed()).await;
-        let found = found.or(Err(sso_unavailable("the directory has not responded in time")))?;
+        let found = found.map_err(|_elapsed| sso_unavailable("the directory has not responded in time"))?;
         let (is_admitted, reason) = match found.map_err(|it| sso_unavailable(it.to_string()))? {
             Ok(entry) => {
                 let (is_admitted, account) = self.explain_account(&entry);
