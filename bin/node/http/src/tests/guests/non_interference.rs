@@ -443,6 +443,7 @@ fn requests(
         .collect(),
         ("POST", "/v1/preview") | ("PATCH", "/v1/messages/{id}") => vec![json!({"text": mentions})],
         ("PUT", "/v1/me/picture") => ids.iter().map(|id| json!({"file": id})).collect(),
+        ("POST", "/v1/ldap/login") => vec![json!({"name": "secret", "password": "x"})],
         // Without the password, the guest keeps the account and the test its speed.
         _ => Vec::from_iter(usual.cloned().map(|mut body| {
             body.as_object_mut().unwrap().remove("password");
