@@ -3,6 +3,9 @@
 //! Any text that an assistant reads can mislead it. Its messages therefore cannot make the leader visit a link, which
 //! could carry private text to any site, and notify only the people that they name.
 //!
+//! The state therefore marks such a message. An empty preview would also stop the fetch, but previews are evicted, and
+//! an edit would then visit the link.
+//!
 //! Invariants:
 //! - A message stays marked until it is deleted, so no edit gets it a link preview.
 

@@ -1,6 +1,7 @@
 //! Bots: accounts without a password, which act through tokens, webhooks and slash commands.
 //!
-//! A bot's manager is the admin who holds its secrets, and so can read whatever the bot reads.
+//! A bot's manager is the admin who holds its secrets, and so can read whatever the bot reads. The fold
+//! enforces the rules below, so no read needs a check of its own for bots.
 //!
 //! Invariants:
 //! - A bot is in a private channel or group DM only while its manager is.

@@ -4,7 +4,8 @@
 // Invariants:
 // - Every push shows a notification. Browsers revoke a subscription whose pushes show nothing.
 // - Only the app shell is intercepted and cached: the page and its icon, without a query.
-// - The network comes first, and the cache holds only the build that a node served last.
+// - The network comes first, and the cache holds only the build that a node served last. An upgrade therefore
+//   takes effect at the next load, and the cache holds no message.
 
 const worker = /** @type {ServiceWorkerGlobalScope} */ (/** @type {unknown} */ (self));
 

@@ -1,6 +1,9 @@
 //! Escapes literal text, so that the node's Markdown parser shows it unchanged.
 //!
 //! Only characters that could be markup in their place are escaped, so most text stays as it is.
+//!
+//! Escapes are invisible characters, because people type backslashes in paths and shrugs, and old clients show `text`
+//! as it is.
 
 use chat::normalize::marks::{ESCAPE, MARKS};
 use words::is_word;

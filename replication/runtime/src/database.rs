@@ -3,6 +3,10 @@
 //! Each has a directory `state/NAME`. The file `STATE-NAME` marks the one in use. The next start may reopen it while
 //! that file is empty. A length of 1 revokes the mark, which needs no space.
 //!
+//! Snapshots on demand would save disk space, but would make the database the only copy, which no check, repair or
+//! offline backup could cover. A database waits for this node's log even if a quorum was faster, so a reopened one is
+//! just a later starting point, and no entry has to be skipped.
+//!
 //! Invariants:
 //! - a database is marked only after a complete load that has passed the comparison with its checkpoint;
 //! - the mark is revoked before a transferred checkpoint is adopted, and when the state is found to be wrong;

@@ -6,6 +6,8 @@
 //!                              size limits)                               splitting)
 //! ```
 //!
+//! It runs in `chatctl`, so nodes never parse an archive. The steps leave out what earlier imports have already added.
+//!
 //! Invariants:
 //! - The same archive, mapping, names and watermarks give the same steps, so an import can resume by step number.
 //! - Everything that is left out is counted in [`Skipped`](model::Skipped), with its reason and its place.

@@ -6,6 +6,10 @@
 //! many bodies    ──► terms and their positions ──► index segments: candidate messages
 //! ```
 //!
+//! The index is our own. tantivy is faster for phrases and whole words, but slower for the substring matches that
+//! search promises. Its index is twice as large, erasing one message rewrites far more, and permissions would still
+//! need our own scan. `docs/benchmarks.md` has the figures.
+//!
 //! Invariant: whether a message matches depends only on its body, the names of its attachments and the query. The
 //! index is an optimisation: without it, or parts of it, a search returns the same results more slowly.
 //!

@@ -2,6 +2,8 @@
 //!
 //! The node unlinks each piece once it has imported it, so a restore needs little more space than the data. These files
 //! are always copies, and are never changed: the data directories of several nodes may share them as hard links.
+//!
+//! Truncating one large file would save the same space, but that file could be a hard link to the only backup.
 
 use std::{
     fs,

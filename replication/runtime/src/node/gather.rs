@@ -3,6 +3,9 @@
 //! wait can double the latency, so it does not pay while a CPU is free.
 //!
 //! Local proposals wait in the request queue, and forwarded ones here.
+//!
+//! CPU time is short when the consensus thread waits for a CPU longer than it runs. Gathering then adds up to 10 % of
+//! throughput. Waiting only for the leader's own sync gains nothing, and costs a quarter of the rate on a cloud disk.
 
 use election::{Index, Micros};
 use replication::{BatchInput, Input};

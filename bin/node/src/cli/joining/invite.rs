@@ -1,4 +1,7 @@
 //! `node invite`: prints a token, calls the new host, admits it, and waits until it votes.
+//!
+//! The call goes to the new host, and needs a node's keys instead of an account. Running nodes therefore accept no
+//! strangers, no failover revives a token, and an owner cannot obtain the seal key through the API.
 
 use std::time::{Duration, SystemTime};
 

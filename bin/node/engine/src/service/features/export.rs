@@ -5,6 +5,8 @@
 //! log ───bodies──►
 //! ```
 //!
+//! The node streams the zip, so `chatctl` and the web client share this one implementation.
+//!
 //! Invariants:
 //! - A team export is in the audit log before its first byte is sent.
 //! - An export holds no snapshot of the messages. Each page comes from the current state, after a check of the session
