@@ -93,6 +93,8 @@ async fn a_sixth_machine_joins_and_an_old_one_leaves_while_clients_write() {
     let http = cluster.http();
     let get = async |path: &str| http.get(format!("{client}{path}")).send().await.unwrap();
     assert_eq!(get("/healthz").await.status(), StatusCode::OK);
+    let manual = get("/help/operations/troubleshooting").await.text().await.unwrap();
+    assert!(manual.contains("<h1 id=\"troubleshooting\">"), "{manual}");
     let ready = get("/readyz").await;
     assert_eq!(ready.status(), StatusCode::SERVICE_UNAVAILABLE);
     assert!(ready.text().await.unwrap().contains(&admission));

@@ -17,7 +17,7 @@ mod source;
 pub use inject::{Change, SWITCH, inject_mutants};
 
 /// The paths to copy: every package in the lock file, and the workspace settings.
-const TREE: [&str; 11] = [
+const TREE: [&str; 16] = [
     "Cargo.toml",
     "Cargo.lock",
     ".cargo",
@@ -28,7 +28,12 @@ const TREE: [&str; 11] = [
     "bin",
     "benches",
     "tests",
+    "docs",
     "README.md",
+    "ARCHITECTURE.md",
+    "CHANGELOG.md",
+    "CONTRIBUTING.md",
+    "SECURITY.md",
 ];
 /// Directories that are not copied, because they are large and no test build needs them.
 const EXCLUDED: [&str; 3] = ["node_modules", "target", "screenshots"];

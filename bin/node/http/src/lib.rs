@@ -6,7 +6,7 @@
 //!                                                                              -> ws -> service
 //!                                                                              -> slack -> slack_api -> service
 //!                                                                              -> mcp -> mcp_api -> service
-//!                                                                              -> web_client
+//!                                                                              -> web_client, help
 //! ```
 //!
 //! Invariants:
@@ -21,6 +21,7 @@ mod cookie;
 mod error;
 mod forwarded;
 mod guests;
+mod help;
 mod in_flight;
 mod json;
 pub mod limits;
@@ -73,6 +74,7 @@ use engine::{
 use error::ApiError;
 pub use error::HttpError;
 use futures_util::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
+pub use help::Manual;
 use ipnet::IpNet;
 pub use listener::Listener;
 pub use not_ready::serve as serve_not_ready;
@@ -107,6 +109,8 @@ pub struct Options {
     pub request_key: Option<RequestKey>,
     /// A loopback address at which the metrics need no token.
     pub metrics_listen: Option<SocketAddr>,
+    /// The manual to serve at `/help`.
+    pub manual: Option<Manual>,
     /// Resource limits for clients.
     pub limits: Limits,
     /// Deadline for responding to a write, even if only with "outcome unknown".
@@ -177,6 +181,7 @@ impl Options {
             metrics_token: None,
             request_key: None,
             metrics_listen: None,
+            manual: None,
             limits: Limits::DEFAULT,
             request_timeout: limits::REQUEST_TIMEOUT,
             drain_timeout: limits::DRAIN_TIMEOUT,
@@ -238,6 +243,7 @@ struct ApiState {
     names: origin::Names,
     metrics_token: Option<TokenHash>,
     request_key: Option<RequestKey>,
+    manual: Option<Manual>,
     request_timeout: Duration,
     allows_private_receivers: bool,
     has_tls: bool,
@@ -279,6 +285,7 @@ impl Api {
             names: origin::Names::new(options),
             metrics_token: options.metrics_token,
             request_key: options.request_key.clone(),
+            manual: options.manual,
             request_timeout: options.request_timeout,
             allows_private_receivers: options.allows_private_receivers,
             has_tls: !matches!(options.tls, Tls::Off),
@@ -300,6 +307,7 @@ impl Api {
 
 fn router(api: Api) -> Router {
     let admitted = api::routes()
+        .merge(help::routes(api.manual))
         .fallback(async || {
             ApiError::not_found(
                 "no such path",
@@ -423,10 +431,11 @@ fn charge(api: &Api, request: &Request, bytes: usize) -> Result<Option<InFlight>
     Ok(Some(in_flight))
 }
 
-/// Returns a request's cost against the in-flight byte limit. Health checks and metrics cost nothing, so that they
-/// work on an overloaded node.
+/// Returns a request's cost against the in-flight byte limit. Health checks, metrics and the manual cost nothing, so
+/// that they work on an overloaded node.
 fn request_cost(request: &Request, body_bytes_max: usize) -> usize {
-    if matches!(request.uri().path(), "/healthz" | "/readyz" | metrics::PATH) {
+    let path = request.uri().path();
+    if matches!(path, "/healthz" | "/readyz" | metrics::PATH) || path.starts_with("/help") {
         return 0;
     }
     let size = usize::try_from(request.body().size_hint().upper().unwrap_or(u64::MAX));

@@ -7,9 +7,9 @@ use axum::{Router, routing::get};
 use engine::metrics::Clients;
 use tokio::sync::watch;
 
-use super::{HttpError, Listener, error::ApiError};
+use super::{HttpError, Listener, error::ApiError, help};
 
-/// Serves `/healthz`, and `not_ready` for everything else, until `shutdown` is true.
+/// Serves `/healthz` and the manual, and `not_ready` for everything else, until `shutdown` is true.
 ///
 /// # Errors
 /// The listener failed.
@@ -20,10 +20,11 @@ pub async fn serve(
     shutdown: watch::Receiver<bool>,
 ) -> Result<(), HttpError> {
     let not_ready = move || {
-        let reason = ApiError::unavailable("not_ready", &*reason);
+        let mut reason = ApiError::unavailable("not_ready", &*reason);
+        reason.hint += "; see /help/operations/troubleshooting";
         async move { reason }
     };
-    let router = Router::new()
+    let router = help::routes(listener.options().manual)
         .route("/healthz", get(async || "ok\n"))
         .fallback(not_ready.clone())
         .method_not_allowed_fallback(not_ready);

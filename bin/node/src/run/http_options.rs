@@ -75,6 +75,7 @@ fn build(config: &Config) -> Result<http_api::Options, NodeError> {
             || !config.outbound.allowed_networks.is_empty(),
         metrics_token: metrics_token(&config.metrics.token_file)?,
         request_key: Some(RequestKey::derive(&node_files::read(&config.tls.key)?)),
+        manual: Some(help::respond),
         metrics_listen: config.listen.metrics,
         limits: nofile_limit::fit(config.limits),
         request_timeout: millis(timing.request_ms),
