@@ -30,6 +30,11 @@ async fn owners_are_warned_of_a_dead_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_manual_is_read_and_searched_without_a_quorum() {
+    on_three_nodes("help").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_owner_sees_a_failover_and_reloads_without_the_pages_node() {
     on_three_nodes("staying_up").await;
 }

@@ -43,6 +43,12 @@ async fn every_node_lists_the_findings_of_another_until_that_is_down() {
     for code in &codes[..3] {
         assert_eq!(lines.iter().filter(|it| it["code"] == *code).count(), 1, "{doctor}");
     }
+    let help = &lines.iter().find(|it| it["code"] == "backup_failed").unwrap()["help"];
+    let page = cluster.http().get(help.as_str().unwrap()).send().await.unwrap();
+    let target =
+        page.headers().get("location").map_or(page.url().path(), |it| it.to_str().unwrap());
+    assert!(target.starts_with("/help/operations/backup"), "{help}: {target}");
+    assert!(cli.expect(0, &["cluster", "status"]).contains("/help/findings/backup_failed\n"));
     assert!(doctor.contains("[previews] differs on node 3 from nodes 1 and 2"), "{doctor}");
     let metric = r#"holdfast_findings{code="backup_failed",severity="serious"}"#;
     assert_eq!(gauge(&cluster, 1, &token, metric).await, Some(1));

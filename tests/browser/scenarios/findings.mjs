@@ -13,6 +13,7 @@ export async function play(stage) {
     await ann.at("banner").getByText("invite HOST --replace").waitFor();
     await ann.at("banner").getByText(text).click();
     await ann.at("remarks").getByText(/if its host is lost/).waitFor();
+    await ann.at("remarks").locator('a[href$="/help/findings/node_down"]').waitFor();
     await inspect(ann, `dead-node-${language}`);
   }
   await stage.director.start(3);

@@ -13,7 +13,7 @@ mod verify;
 
 use clap::Subcommand;
 
-use crate::{ClientError, app::App};
+use crate::{Client, ClientError, ClusterStatus, app::App, output::visible_line};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClusterCommand {
@@ -116,4 +116,14 @@ pub(super) async fn run(app: &App, command: ClusterCommand) -> Result<(), Client
         ClusterCommand::ReleaseLevel => level::hold(app, false).await,
         ClusterCommand::DropSecrets { yes } => secrets::drop_unreadable(app, yes).await,
     }
+}
+
+/// The URL of the manual's page for a finding. Nodes that report no findings serve no manual.
+pub(super) fn help_url(
+    client: &Client,
+    status: &ClusterStatus,
+    code: Option<&str>,
+) -> Option<String> {
+    status.findings()?;
+    Some(format!("{}/help/findings/{}", client.preferred(), visible_line(code?)))
 }

@@ -51,12 +51,15 @@ struct CheckResult {
     code: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     severity: Option<String>,
+    /// The URL of the manual's page for that code.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    help: Option<String>,
 }
 
 impl CheckResult {
     fn new(check: &str, subject: &str, verdict: Verdict, detail: String) -> Self {
         let (check, subject) = (check.to_owned(), subject.to_owned());
-        Self { check, verdict, subject, detail, fix: None, code: None, severity: None }
+        Self { check, verdict, subject, detail, fix: None, code: None, severity: None, help: None }
     }
 
     fn fix(mut self, fix: impl Into<String>) -> Self {
@@ -148,6 +151,9 @@ impl DoctorReport<'_> {
         );
         if let Some(fix) = &line.fix {
             text.push_str(&format!("; {}", visible_line(fix)));
+        }
+        if let Some(url) = &line.help {
+            text.push_str(&format!("; see {url}"));
         }
         self.app.output.item(line, &text)
     }
@@ -273,7 +279,10 @@ async fn cluster_checks(report: &mut DoctorReport<'_>) -> Result<(), ClientError
             let (views, unchecked) = views::collect(client, &state.status).await;
             let is_admin = matches!(&*role, "owner" | "admin");
             let nodes = if is_admin { views::connect(client, &views).await } else { Vec::new() };
-            let findings = findings::collect(&state.status, &views, &nodes).await;
+            let mut findings = findings::collect(&state.status, &views, &nodes).await;
+            for line in &mut findings {
+                line.help = cluster::help_url(client, &state.status, line.code.as_deref());
+            }
             let lines = [
                 Vec::from_iter(unchecked),
                 passed::lines(&state.status, &views, &findings),

@@ -3,6 +3,7 @@
 
 import { h, icon, reconcile, s, say, set, show } from '../dom.js';
 import { remarks } from '../findings.js';
+import { helpUrl } from '../help.js';
 import { isServed, isWhole, standsHow, toStart } from '../standing.js';
 import { maybe, native, sentence, t } from '../words.js';
 import { ClusterLinks } from './cluster_links.js';
@@ -94,13 +95,15 @@ export class ClusterView {
 
   list(found) {
     show(this.remarks, found.length > 0);
-    const make = (one) => h('li', { 'data-testid': 'remark', 'data-kind': one.kind, 'data-severity': one.severity, 'data-node': one.node }, h('span', {}), h('span', { class: 'remark-detail', lang: 'en' }), h('code', {}));
-    reconcile(this.remarks, found, (one) => `${one.kind} ${one.node} ${one.text} ${one.detail}`, make, ({ children: [text, detail, command] }, one) => {
+    const make = (one) => h('li', { 'data-testid': 'remark', 'data-kind': one.kind, 'data-severity': one.severity, 'data-node': one.node }, h('span', {}), h('span', { class: 'remark-detail', lang: 'en' }), h('code', {}), h('a', { target: '_blank', rel: 'noopener', 'data-testid': 'remark-help' }, t('help.more')));
+    reconcile(this.remarks, found, (one) => `${one.kind} ${one.node} ${one.text} ${one.detail}`, make, ({ children: [text, detail, command, help] }, one) => {
       say(text, one.text);
       say(detail, one.detail);
       show(detail, one.detail !== '');
       say(command, one.command);
       show(command, one.command !== '');
+      set(help, 'href', helpUrl(this.app, one.kind));
+      show(help, one.kind !== 'learner');
     });
   }
 

@@ -4,6 +4,7 @@
 import { ambiguousTitles } from '../channel_names.js';
 import { closeConversation, isHidden, mayClose } from '../closing.js';
 import { h, icon, iconButton, reconcile, say, set, show } from '../dom.js';
+import { helpUrl } from '../help.js';
 import { labelOf } from '../drafts.js';
 import { hasFollowLevel, hasScheduleLevel } from '../levels.js';
 import { path } from '../route.js';
@@ -213,6 +214,7 @@ export class Sidebar {
       { sign: 'check', text: t('read.all'), testid: 'mark-all-read', act: () => markAllRead(app) },
       { sign: 'list', text: t(is_grouped ? 'side.ungroup' : 'side.group'), testid: 'group-unread', act: () => app.kept.set(GROUPING, is_grouped ? '' : 'unread') },
       { sign: 'plus', text: t('sections.new'), testid: 'new-section', act: () => openNewSection(app) },
+      { sign: 'help', text: t('help.title'), testid: 'open-help', act: () => open(helpUrl(app), '_blank', 'noopener') },
     ]);
   }
 

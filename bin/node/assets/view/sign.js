@@ -66,6 +66,7 @@ export class SignView {
         this.form,
         this.code.element,
         this.enrollment.element,
+        h('a', { class: 'sign-help', href: '/help', target: '_blank', rel: 'noopener', 'data-testid': 'sign-help' }, t('help.title')),
       ),
     );
   }

@@ -74,7 +74,7 @@ pub async fn call(
             bot.context().record_unknown_method(bot.caller, name).await;
             Err(Error::new(
                 "unknown_method",
-                "Holdfast has only a part of Slack's API: see its manual",
+                "Holdfast has only a part of Slack's API: see /help/api/slack on this server",
             ))
         }
     };

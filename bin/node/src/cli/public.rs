@@ -175,7 +175,7 @@ impl Public {
             ),
             PublicTls::Proxy(_) => format!(
                 "The nodes serve plain HTTP. Have the reverse proxy serve {} and forward to their client \
-                 ports: see proxies.md in the manual.\n\n",
+                 ports: see /help/operations/proxies on a running node.\n\n",
                 self.url.origin()
             ),
         }

@@ -82,11 +82,12 @@ pub(super) async fn remove(app: &App, args: RemoveArgs) -> Result<(), ClientErro
         confirm(app, node, yes, &remove_warning(&before, node))?;
     }
     let index = client.remove_node(node).await?;
+    let keys = format!("{}/help/operations/replacing-keys", client.preferred());
     let object = json!({"change": "remove", "node": node, "index": index.to_string()});
     app.output.done(
         &object,
         &format!("node {node} was removed permanently: its data directory cannot be used again\nWipe its host: if it \
-             holds ca.key, it can pose as any node. If you cannot, see replacing-keys.md in the manual."),
+             holds ca.key, it can pose as any node. If you cannot, see {keys}"),
     )
 }
 

@@ -1,13 +1,13 @@
 //! `cluster status`: the nodes, the leader and the fault tolerance.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use clap::Args;
 use comfy_table::{Table, presets};
 
 use super::{
     health::{self, nodes_are, number_word},
-    links,
+    help_url, links,
     membership::is_voter,
     older_nodes,
 };
@@ -45,7 +45,12 @@ pub(super) async fn status(app: &App, args: StatusArgs) -> Result<(), ClientErro
             let date = client
                 .cluster_time()
                 .map(|it| format!("\ndate: {}", app.output.time_with_offset(&it)));
-            text(&state.status, terminal_columns()) + &date.unwrap_or_default()
+            let found = state.status.findings().unwrap_or_default().into_iter();
+            let urls = found.filter_map(|it| help_url(client, &state.status, it.code.as_deref()));
+            let help = BTreeSet::from_iter(urls.map(|url| format!("\nhelp: {url}")));
+            text(&state.status, terminal_columns())
+                + &String::from_iter(help)
+                + &date.unwrap_or_default()
         };
         app.output.item(&state.status, &text)?;
         return state.check_available();

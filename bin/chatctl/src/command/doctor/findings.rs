@@ -37,7 +37,7 @@ fn line(found: NodeFinding) -> CheckResult {
     let NodeFinding { code, severity, check, failed, node, detail, fix, .. } = found;
     let subject = node.map_or_else(|| "cluster".to_owned(), |id| format!("node {id}"));
     let verdict = if failed { Verdict::Fail } else { Verdict::Warn };
-    CheckResult { check, verdict, subject, detail, fix: Some(fix), code, severity }
+    CheckResult { check, verdict, subject, detail, fix: Some(fix), code, severity, help: None }
 }
 
 fn merge(lines: &mut Vec<CheckResult>, newer: Vec<CheckResult>) {

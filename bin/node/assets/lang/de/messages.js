@@ -153,6 +153,8 @@ export const MESSAGES = {
   'write.thread': 'Im Thread antworten',
   'write.bytes': '{n} von {max} Bytes',
 
+  'help.title': 'Hilfe',
+  'help.more': 'Mehr erfahren',
   'keys.title': 'Tastenkürzel',
   'keys.in.around': 'Navigation',
   'keys.in.messages': 'Nachrichten',

@@ -153,6 +153,8 @@ export const MESSAGES = {
   'write.thread': 'Reply in thread',
   'write.bytes': '{n} of {max} bytes',
 
+  'help.title': 'Help',
+  'help.more': 'Learn more',
   'keys.title': 'Keyboard shortcuts',
   'keys.in.around': 'Navigation',
   'keys.in.messages': 'Messages',

@@ -86,8 +86,8 @@ impl Host {
     /// The error for a host whose node is not the requested one.
     pub(super) fn occupied(config: &Config, difference: &str) -> NodeError {
         NodeError::Usage(format!(
-            "{} belongs to node {} of cluster \"{}\" at {}, which {difference}: see \"Reusing a host\" in install.md, or \
-             choose another --dir; nothing was changed",
+            "{} belongs to node {} of cluster \"{}\" at {}, which {difference}: choose another --dir, or see \
+             /help/operations/install#reusing-a-host on a running node; nothing was changed",
             config.file.display(),
             config.node.id,
             config.cluster.name,
@@ -119,8 +119,8 @@ impl Host {
             }
             if path.exists() && !earlier.iter().flat_map(|it| it.lines()).any(|line| line == name) {
                 return Err(NodeError::Usage(format!(
-                    "{} may belong to an earlier node: move it aside, or see \"Reusing a host\" in install.md; nothing \
-                     was changed",
+                    "{} may belong to an earlier node: move it aside, or see /help/operations/install#reusing-a-host \
+                     on a running node; nothing was changed",
                     path.display()
                 )));
             }

@@ -79,7 +79,7 @@ pub(crate) fn command(args: &InviteArgs) -> Result<(), NodeError> {
     if new_node::check_address(&config.own().peer, config.cluster.public.as_ref()).is_err() {
         return Err(NodeError::Usage(
             "this node's address is the team's public name, which must resolve to every host: first give the node its \
-             own, as \"New addresses\" in moving.md describes"
+             own, as /help/operations/moving#new-addresses on this node describes"
                 .to_owned(),
         ));
     }

@@ -342,5 +342,5 @@ fn a_node_at_the_public_name_must_move_before_it_invites() {
     let (dir, at) = (pair.dir.path().join("a"), pair.token.address.to_string());
     let cli = Cli::parse_from(["node", "invite", &at, "--dir", dir.to_str().unwrap()]);
     let Some(Command::Invite(args)) = cli.command else { panic!("not `invite`") };
-    assert!(invite::command(&args).unwrap_err().to_string().contains("moving.md"));
+    assert!(invite::command(&args).unwrap_err().to_string().contains("/help/operations/moving"));
 }

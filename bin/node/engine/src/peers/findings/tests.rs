@@ -53,7 +53,7 @@ fn every_code_is_in_the_manual_and_the_web_client() {
     let web = include_str!("../../../../assets/lang/en/cluster.js");
     for (code, severity, _) in CODES {
         let row = manual.lines().find(|it| it.starts_with(&format!("| `{}`", severity.name())));
-        assert!(row.unwrap().contains(&format!("`{code}`")), "{code}");
+        assert!(row.unwrap().contains(&format!("[`{code}`](")), "{code}");
         assert!(code.ends_with("_problem") || web.contains(&format!("'finding.{code}'")), "{code}");
     }
 }

@@ -217,7 +217,7 @@ fn mail_queue(is_paused: bool, waited_us: u64) -> Option<NodeFinding> {
 
 fn limit(Usage { what, used, limit }: Usage) -> Option<NodeFinding> {
     let detail = format!("the team has {used} of {limit} supported {what}");
-    let fix = "see \"Fixed limits\" in the manual's page on sizing";
+    let fix = "see /help/operations/sizing#fixed-limits";
     (used >= limit / 100 * USED_PERCENT_MAX).then(|| Code::LimitNear.finding(detail, fix))
 }
 

@@ -234,7 +234,8 @@ impl Writer {
             ),
         );
         let items = findings.iter().map(|NodeFinding { code, detail, fix, .. }| {
-            format!("- {} ({code})\n  {label}: {fix}", one_line(detail, FINDING_CHARS_MAX))
+            let detail = one_line(detail, FINDING_CHARS_MAX);
+            format!("- {detail} ({code})\n  {label}: {fix}\n  {address}/help/findings/{code}")
         });
         let items = Vec::from_iter(items).join("\n\n");
         Text { subject, body: format!("{lead}\n\n{items}\n\n{end}\n{address}/#/cluster\n") }

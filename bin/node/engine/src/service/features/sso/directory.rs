@@ -238,7 +238,8 @@ impl RequestContext {
         let client = self.service.directory().ok_or_else(not_configured)?;
         let _permit = client.reserve()?;
         let found = timeout_at(self.deadline, client.explain(name.trim()).boxed()).await;
-        let found = found.map_err(|_elapsed| sso_unavailable("the directory has not responded in time"))?;
+        let found =
+            found.map_err(|_elapsed| sso_unavailable("the directory has not responded in time"))?;
         let (is_admitted, reason) = match found.map_err(|it| sso_unavailable(it.to_string()))? {
             Ok(entry) => {
                 let (is_admitted, account) = self.explain_account(&entry);
