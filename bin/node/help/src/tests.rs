@@ -126,7 +126,7 @@ fn every_url_in_a_message_of_the_programs_is_served() {
         find(&Path::new(ROOT).join("bin"), ending, &mut paths);
     }
     let mut count = 0;
-    for path in paths.iter().filter(|it| !it.contains("/node/help/")) {
+    for path in paths.iter().filter(|it| !it.starts_with(&format!("{ROOT}/bin/node/help/"))) {
         for rest in fs::read_to_string(path).unwrap().split("/help/").skip(1) {
             let link = rest
                 .split(|it: char| !it.is_ascii_lowercase() && !"/#-".contains(it))
