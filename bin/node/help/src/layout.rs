@@ -51,7 +51,7 @@ pub(crate) fn frame(title: &str, url: &str, query: &str, content: &str) -> Strin
 <header>
 <a class="brand" href="{HOME_URL}"><img src="{icon}" alt="" width="28" height="28">Holdfast {version} manual</a>
 <form role="search" action="{SEARCH_URL}">
-<input type="search" name="q" value="{query}" placeholder="Search the manual" aria-label="Search the manual" required>
+<input type="search" name="q" value="{query}" placeholder="Search" aria-label="Search the manual" required>
 </form>
 <a class="jump" href="#all-pages">Contents</a>
 <a href="/">Open chat</a>

@@ -24,6 +24,8 @@ const LEAD_BYTES: usize = 60;
 const HEADING_SCORE: usize = 8;
 const TITLE_SCORE: usize = 4;
 const TEXT_SCORE_MAX: usize = 4;
+/// Most readers want the pages in `docs`, and not the changelog or a library's reference.
+const DOCS_WEIGHT: usize = 4;
 
 /// A section in lowercase. Only ASCII is converted, so positions stay the same.
 struct Entry {
@@ -58,9 +60,8 @@ pub(crate) fn results(query: &str) -> (StatusCode, String) {
     }
     let finders = Vec::from_iter(words.iter().map(Finder::new));
     let mut found = Vec::from_iter(INDEX.iter().filter_map(|it| Some((it.score(&finders)?, it))));
-    // Most readers want the pages for users and operators, and not the changelog or a library's reference.
-    found
-        .sort_by_key(|(score, it)| Reverse(score << u8::from(it.page.source.starts_with("docs/"))));
+    let weight = |it: &Entry| if it.page.source.starts_with("docs/") { DOCS_WEIGHT } else { 1 };
+    found.sort_by_key(|(score, it)| Reverse(score * weight(it)));
     let summary = match found.len() {
         0 => "No section has all of these words.".to_owned(),
         1 => "One section has these words.".to_owned(),
