@@ -145,7 +145,8 @@ fn channels(cli: &Profiles<'_>) {
     cli.stdout("bob", &["channel", "join", "general"]);
     cli.stdout("carol", &["channel", "join", "#general"]);
     assert_eq!(cli.failure("bob", &["channel", "join", "staff"]).0, 1);
-    cli.stdout("alice", &["channel", "invite", "staff", "@bob"]);
+    let added = cli.stdout("alice", &["channel", "invite", "staff", "@bob"]);
+    assert_eq!(added.trim(), "added bob to #staff");
     cli.stdout("bob", &["channel", "join", "staff"]);
     assert_eq!(cli.stdout("bob", &["channel", "members", "staff"]), "alice\nbob\n");
     cli.stdout("bob", &["channel", "leave", "staff"]);

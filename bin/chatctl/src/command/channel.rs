@@ -273,8 +273,7 @@ async fn set_retention(app: &App, name: &str, time: &RetentionPeriod) -> Result<
 
 async fn invite(app: &App, name: &str, user: &str) -> Result<(), ClientError> {
     app.client()?.invite(name, user).await?;
-    let text =
-        format!("invited {user} to #{name}; they can join with: chatctl channel join {name}");
+    let text = format!("added {user} to #{name}");
     app.output.done(&json!({"channel": name, "invited": user}), &text)
 }
 
