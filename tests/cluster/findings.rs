@@ -46,7 +46,7 @@ async fn every_node_lists_the_findings_of_another_until_that_is_down() {
     let help = &lines.iter().find(|it| it["code"] == "backup_failed").unwrap()["help"];
     let page = cluster.http().get(help.as_str().unwrap()).send().await.unwrap();
     let target =
-        page.headers().get("location").map_or(page.url().path(), |it| it.to_str().unwrap());
+        page.headers().get("location").map_or_else(|| page.url().path(), |it| it.to_str().unwrap());
     assert!(target.starts_with("/help/operations/backup"), "{help}: {target}");
     assert!(cli.expect(0, &["cluster", "status"]).contains("/help/findings/backup_failed\n"));
     assert!(doctor.contains("[previews] differs on node 3 from nodes 1 and 2"), "{doctor}");
