@@ -106,14 +106,28 @@ pub(super) fn files_present(
             return Err(source.at(raw_value, "metrics.token_file", no_file(file), allowed));
         }
     }
+    let present = |key, file: Option<(&Spanned<String>, &PathBuf)>| match file {
+        Some((raw_value, path)) if !path.is_file() => {
+            Err(source.at(raw_value, key, no_file(path), "a file, relative to this one"))
+        }
+        _ => Ok(()),
+    };
     if let (Some(raw), Some(email)) = (&raw.email, &config.email) {
-        email::check_files(source, raw, email)?;
+        present(
+            "email.credentials_file",
+            raw.credentials_file.as_ref().zip(email.credentials_file.as_ref()),
+        )?;
+        present("email.ca", raw.ca.as_ref().zip(email.ca.as_ref()))?;
     }
     if let (Some(raw), Some(sso)) = (&raw.sso, &config.sso) {
         sso::check_file(source, raw, sso)?;
     }
     if let (Some(raw), Some(ldap)) = (&raw.ldap, &config.ldap) {
-        ldap::check_files(source, raw, ldap)?;
+        present(
+            "ldap.bind_password_file",
+            Some((&raw.bind_password_file, &ldap.bind_password_file)),
+        )?;
+        present("ldap.ca", raw.ca.as_ref().zip(ldap.ca.as_ref()))?;
     }
     if !config.node.data_dir.is_dir() {
         let problem = format!("there is no directory {}", config.node.data_dir.display());

@@ -40,8 +40,8 @@ pub(super) struct RawEmail {
     port: Option<Spanned<u64>>,
     security: Option<Spanned<String>>,
     from: Spanned<String>,
-    credentials_file: Option<Spanned<String>>,
-    ca: Option<Spanned<String>>,
+    pub(super) credentials_file: Option<Spanned<String>>,
+    pub(super) ca: Option<Spanned<String>>,
     delay: Option<Spanned<String>>,
 }
 
@@ -94,29 +94,4 @@ pub(super) fn check(
         ca: file("email.ca", &raw.ca)?,
         delay: delay.transpose()?.unwrap_or(DELAY_DEFAULT),
     })
-}
-
-/// Checks that the files exist.
-pub(super) fn check_files(
-    source: &Source<'_>,
-    raw: &RawEmail,
-    email: &Email,
-) -> Result<(), ConfigError> {
-    let files = [
-        ("email.credentials_file", &raw.credentials_file, &email.credentials_file),
-        ("email.ca", &raw.ca, &email.ca),
-    ];
-    for (key, raw, file) in files {
-        if let (Some(raw), Some(file)) = (raw, file)
-            && !file.is_file()
-        {
-            return Err(source.at(
-                raw,
-                key,
-                format!("there is no file {}", file.display()),
-                "a file, relative to this one",
-            ));
-        }
-    }
-    Ok(())
 }

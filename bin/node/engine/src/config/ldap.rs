@@ -37,10 +37,10 @@ pub struct Ldap {
 pub(super) struct RawLdap {
     urls: Spanned<Vec<String>>,
     bind_dn: Spanned<String>,
-    bind_password_file: Spanned<String>,
+    pub(super) bind_password_file: Spanned<String>,
     base_dn: Spanned<String>,
     filter: Spanned<String>,
-    ca: Option<Spanned<String>>,
+    pub(super) ca: Option<Spanned<String>>,
     label: Option<Spanned<String>>,
     login_attribute: Option<Spanned<String>>,
     id_attribute: Option<Spanned<String>>,
@@ -103,25 +103,6 @@ pub(super) fn check(
         label: label.transpose()?.unwrap_or_else(|| "LDAP".to_owned()),
         recheck: recheck.transpose()?.unwrap_or(RECHECK_DEFAULT),
     }))
-}
-
-/// Checks that the files exist.
-pub(super) fn check_files(
-    source: &Source<'_>,
-    raw: &RawLdap,
-    ldap: &Ldap,
-) -> Result<(), ConfigError> {
-    let files = [
-        ("ldap.bind_password_file", Some((&raw.bind_password_file, &ldap.bind_password_file))),
-        ("ldap.ca", raw.ca.as_ref().zip(ldap.ca.as_ref())),
-    ];
-    for (key, file) in files {
-        if let Some((raw, file)) = file.filter(|(_, file)| !file.is_file()) {
-            let problem = format!("there is no file {}", file.display());
-            return Err(source.at(raw, key, problem, "a file, relative to this one"));
-        }
-    }
-    Ok(())
 }
 
 /// Only the directory knows its syntax. Active Directory also takes `NAME@DOMAIN` for a bind.
