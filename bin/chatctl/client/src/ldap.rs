@@ -1,15 +1,12 @@
 //! LDAP: logging in with a directory's name and password, and an admin's checks of that directory.
 
-use std::{fmt, sync::atomic::Ordering};
+use std::fmt;
 
 use reqwest::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::{
-    Client, ClientError, LoginResponse,
-    client::call::{Body, Call, IdempotencyKey},
-};
+use crate::{Client, ClientError, LoginResponse, client::call::IdempotencyKey};
 
 /// The result of a login at the directory.
 #[derive(Deserialize)]
@@ -76,17 +73,8 @@ impl Client {
         password: &str,
         link: Option<&str>,
     ) -> Result<LdapLogin, ClientError> {
-        // The index seen so far may belong to another cluster.
-        self.inner.index.store(0, Ordering::Relaxed);
-        let call = Call {
-            method: Method::POST,
-            path: vec!["ldap", "login"],
-            query: Vec::new(),
-            body: Some(Body::Json(json!({"name": name, "password": password, "token": link}))),
-            key: IdempotencyKey::Fresh,
-            anonymous: true,
-        };
-        let login = self.call(&call).await?.json()?;
+        let body = json!({"name": name, "password": password, "token": link});
+        let login = self.post_credentials("ldap/login", body).await?;
         if let LdapLogin::Session(session) = &login {
             self.set_token(Some(session.token.clone()));
         }

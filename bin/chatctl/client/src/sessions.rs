@@ -3,7 +3,7 @@
 use std::{fmt, sync::atomic::Ordering};
 
 use reqwest::Method;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 
 use crate::{
@@ -89,6 +89,17 @@ impl Client {
         route: &str,
         body: Value,
     ) -> Result<LoginResponse, ClientError> {
+        let response: LoginResponse = self.post_credentials(route, body).await?;
+        self.set_token(Some(response.token.clone()));
+        Ok(response)
+    }
+
+    /// Posts credentials to `/v1/{route}`, without the current token.
+    pub(crate) async fn post_credentials<T: DeserializeOwned>(
+        &self,
+        route: &str,
+        body: Value,
+    ) -> Result<T, ClientError> {
         // The index seen so far may belong to another cluster.
         self.inner.index.store(0, Ordering::Relaxed);
         let call = Call {
@@ -99,9 +110,7 @@ impl Client {
             key: IdempotencyKey::Fresh,
             anonymous: true,
         };
-        let response: LoginResponse = self.call(&call).await?.json()?;
-        self.set_token(Some(response.token.clone()));
-        Ok(response)
+        self.call(&call).await?.json()
     }
 
     /// Ends the session.
