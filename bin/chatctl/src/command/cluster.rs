@@ -13,7 +13,7 @@ mod verify;
 
 use clap::Subcommand;
 
-use crate::{Client, ClientError, ClusterStatus, app::App, output::visible_line};
+use crate::{Client, ClientError, app::App, output::visible_line};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClusterCommand {
@@ -118,12 +118,7 @@ pub(super) async fn run(app: &App, command: ClusterCommand) -> Result<(), Client
     }
 }
 
-/// The URL of the manual's page for a finding. Nodes that report no findings serve no manual.
-pub(super) fn help_url(
-    client: &Client,
-    status: &ClusterStatus,
-    code: Option<&str>,
-) -> Option<String> {
-    status.findings()?;
-    Some(format!("{}/help/findings/{}", client.preferred(), visible_line(code?)))
+/// The URL of the manual's page for a finding. Only nodes that report findings serve the manual.
+pub(super) fn help_url(client: &Client, code: &str) -> String {
+    format!("{}/help/findings/{}", client.preferred(), visible_line(code))
 }

@@ -280,8 +280,10 @@ async fn cluster_checks(report: &mut DoctorReport<'_>) -> Result<(), ClientError
             let is_admin = matches!(&*role, "owner" | "admin");
             let nodes = if is_admin { views::connect(client, &views).await } else { Vec::new() };
             let mut findings = findings::collect(&state.status, &views, &nodes).await;
-            for line in &mut findings {
-                line.help = cluster::help_url(client, &state.status, line.code.as_deref());
+            if state.status.findings().is_some() {
+                for line in &mut findings {
+                    line.help = line.code.as_deref().map(|code| cluster::help_url(client, code));
+                }
             }
             let lines = [
                 Vec::from_iter(unchecked),

@@ -46,7 +46,7 @@ pub(super) async fn status(app: &App, args: StatusArgs) -> Result<(), ClientErro
                 .cluster_time()
                 .map(|it| format!("\ndate: {}", app.output.time_with_offset(&it)));
             let found = state.status.findings().unwrap_or_default().into_iter();
-            let urls = found.filter_map(|it| help_url(client, &state.status, it.code.as_deref()));
+            let urls = found.filter_map(|it| Some(help_url(client, &it.code?)));
             let help = BTreeSet::from_iter(urls.map(|url| format!("\nhelp: {url}")));
             text(&state.status, terminal_columns())
                 + &String::from_iter(help)
