@@ -48,8 +48,8 @@ pub(crate) fn parse(name: &str, arguments: &Value) -> Option<ToolCall> {
     Some(ToolCall { operation: *operation, arguments: Arguments::parse(parameters, arguments) })
 }
 
-/// Returns the result as structured content, and as the same JSON in a text. Messages are never joined into prose, in
-/// which one could imitate another author.
+/// Returns the result as structured content, and as the same JSON in a text. Messages stay separate JSON values, so
+/// that a message cannot forge another author's line.
 pub(crate) async fn run(assistant: &Assistant, call: ToolCall) -> Value {
     let result = execute(assistant, call).await;
     let is_error = result.is_err();
