@@ -18,7 +18,7 @@ use crate::{
     state::State,
 };
 
-/// The comment of a zip that lacks some files.
+/// The comment of a zip that lacks some files or messages. Every release of `chatctl` looks for this exact text.
 pub const INCOMPLETE_COMMENT: &str =
     "the files in unreadable.json are damaged on the server, and are left out";
 

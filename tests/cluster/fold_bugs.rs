@@ -5,7 +5,7 @@ use std::{fs, io::Read as _, sync::Arc};
 use chat::messages::UNREADABLE_TEXT;
 use chatctl::Client;
 use memchr::memmem;
-use serde_json::json;
+use serde_json::{Value, json};
 use tests::{
     cluster::{Cluster, FATAL_NAME, eventually},
     delivery::full_history,
@@ -127,13 +127,19 @@ async fn an_unreadable_message_is_reported_in_its_place() {
     }
     cluster.spawn_all().await;
     let (cli, export) = (Cli::logged_in(&cluster, "owner"), cluster.dir().join("export.zip"));
-    cli.expect(0, &["export", export.to_str().unwrap()]);
+    cli.expect(4, &["export", export.to_str().unwrap()]);
+    let export = export.with_extension("zip.incomplete");
     let (mut zip, mut exported) =
         (zip::ZipArchive::new(fs::File::open(export).unwrap()).unwrap(), String::new());
     for at in 0..zip.len() {
         zip.by_index(at).unwrap().read_to_string(&mut exported).unwrap();
     }
     assert!(exported.contains(UNREADABLE_TEXT) && exported.contains(&before[120]));
+    let [place]: [String; 1] =
+        serde_json::from_reader(zip.by_name("unreadable.json").unwrap()).unwrap();
+    let (path, ts) = place.split_once('#').unwrap();
+    let day: Vec<Value> = serde_json::from_reader(zip.by_name(path).unwrap()).unwrap();
+    assert_eq!(day.iter().find(|it| it["ts"] == ts).unwrap()["text"], UNREADABLE_TEXT);
     let after = texts(&owner).await;
     assert!(
         (&*after[0], after.len(), after.last()) == (UNREADABLE_TEXT, before.len(), before.last())

@@ -63,7 +63,7 @@ struct Summary {
     /// The number of verified entries, unless it went to a stream.
     entries: Option<usize>,
     bytes: u64,
-    lacks_files: bool,
+    is_incomplete: bool,
 }
 
 pub(super) async fn team(app: &App, args: ExportArgs) -> Result<(), ClientError> {
@@ -92,15 +92,16 @@ async fn save(
         Some(private) => client.export_team(private).await,
         None => client.export_personal().await,
     };
-    let Summary { entries, bytes, lacks_files } =
+    let Summary { entries, bytes, is_incomplete } =
         sink.download(app, "export", ATTEMPTS_MAX, open, receive).await?;
-    let saved = sink.commit(lacks_files.then_some("incomplete"))?;
-    if lacks_files {
+    let saved = sink.commit(is_incomplete.then_some("incomplete"))?;
+    if is_incomplete {
         return Err(ClientError::Found {
             finding: Finding::Damaged,
-            message: format!("the export is incomplete: {INCOMPLETE_COMMENT}"),
+            message: "the export is incomplete: the server cannot read what unreadable.json lists"
+                .to_owned(),
             hint: Some(format!(
-                "it is {}; exports are complete again once those files are repaired or deleted",
+                "it is {}; exports are complete again once that content is repaired or deleted",
                 saved.place()
             )),
         });
@@ -136,7 +137,7 @@ async fn receive(
     }
     progress.set_message(format!("verifying {}", format_size(bytes)));
     let uncommented = tail.strip_suffix(INCOMPLETE_COMMENT.as_bytes());
-    let summary = Summary { entries: None, bytes, lacks_files: uncommented.is_some() };
+    let summary = Summary { entries: None, bytes, is_incomplete: uncommented.is_some() };
     let Some(path) = sink.partial_path().map(Path::to_owned) else {
         let end = uncommented.unwrap_or(&tail).last_chunk::<END_BYTES>();
         let is_whole = end.is_some_and(|end| end.starts_with(END_SIGNATURE));

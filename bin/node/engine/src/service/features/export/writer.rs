@@ -12,7 +12,7 @@ use chat::{
     messages::UNREADABLE_TEXT,
 };
 use jiff::civil::Date;
-use slack_format::id::Id;
+use slack_format::id::{Id, ts};
 
 use super::{
     Export, ExportFailed,
@@ -38,8 +38,15 @@ struct Writer<'a> {
     accounts: BTreeSet<AccountId>,
     /// The attachments of the open daily file, each with the time of its message.
     files: Vec<(FileView, u64)>,
-    /// The paths of the files that no node could read.
+    /// What no node could read: the path of each file, and `PATH#TS` for each message.
     unreadable: Vec<String>,
+}
+
+/// Consecutive messages of one conversation. A deleted one has no body.
+struct Page {
+    messages: Vec<(ExportedMessage, Option<MessageBody>)>,
+    /// The log indexes of the bodies that are placeholders.
+    unreadable: Vec<u64>,
 }
 
 /// A daily file: its date in UTC, and its number among the files of that date.
@@ -108,15 +115,18 @@ impl Writer<'_> {
         let (mut after, mut open) = (0, None);
         loop {
             let page = self.page(conversation, after)?;
-            let Some((last, _)) = page.last() else { return self.attachments() };
+            let Some((last, _)) = page.messages.last() else { return self.attachments() };
             after = last.meta.seq;
-            for (message, body) in page {
+            for (message, body) in page.messages {
                 let time_us = message.meta.time_us;
                 let day = Day::next(open, slack::utc(time_us).date(), self.archive.list_bytes());
+                let path = || format!("{directory}/{}", day.file_name());
                 if open.replace(day) != Some(day) {
                     self.attachments()?;
-                    self.archive
-                        .begin_list(&format!("{directory}/{}", day.file_name()), time_us)?;
+                    self.archive.begin_list(&path(), time_us)?;
+                }
+                if message.meta.body.is_some_and(|index| page.unreadable.contains(&index)) {
+                    self.unreadable.push(format!("{}#{}", path(), ts(time_us)));
                 }
                 self.archive.push(&slack::message(&message, body.as_ref(), id, directories))?;
                 self.accounts.insert(message.author);
@@ -130,11 +140,7 @@ impl Writer<'_> {
     /// Reads the next messages with their bodies. A body that was just erased is missing from the log, and then from
     /// the next state too. A body that stays unreadable gets a placeholder.
     #[expect(clippy::disallowed_methods, reason = "an export runs on a blocking thread")]
-    fn page(
-        &self,
-        conversation: ConversationId,
-        after: u64,
-    ) -> Result<Vec<(ExportedMessage, Option<MessageBody>)>, ExportFailed> {
+    fn page(&self, conversation: ConversationId, after: u64) -> Result<Page, ExportFailed> {
         loop {
             let state = self.export.state()?;
             let messages = state.exported_messages(self.export.filter, conversation, after);
@@ -156,9 +162,9 @@ impl Writer<'_> {
                 });
                 (message, body)
             };
-            let page = messages.into_iter().map(with_body).collect();
+            let messages = messages.into_iter().map(with_body).collect();
             if self.export.service.inner.history.gives_up_on(&unreadable) {
-                return Ok(page);
+                return Ok(Page { messages, unreadable });
             }
             thread::sleep(REPAIR_PAUSE);
         }
