@@ -110,7 +110,9 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
         let mut tip = newest.map_or_else(Tip::default, |id| {
             *self.checkpoints.entry(id).or_insert_with(|| machine.last_tips[&id.0])
         });
-        self.trace.add("a database was reopened", u64::from(loaded.start.at.index.0 > tip.index));
+        if loaded.start.at.index.0 > tip.index {
+            self.trace.count("a database was reopened");
+        }
         let mut tips = BTreeMap::from([(tip.index, tip)]);
         for entry in entries {
             tip = tip.then(&entry);
