@@ -88,6 +88,7 @@ impl Machine {
         let log = self.cluster.log(1);
         let alarm = log
             .lines()
+            .skip_while(|line| !line.contains("the disk is mounted"))
             .find(|line| ["ERROR", "damage", "corrupt"].iter().any(|it| line.contains(it)));
         assert_eq!(alarm, None, "an ordinary power cut is not damage");
     }
@@ -95,7 +96,10 @@ impl Machine {
     pub(super) async fn wait_until(&self, what: &str, condition: impl Fn(&Self) -> bool) {
         let began = Instant::now();
         while !condition(self) {
-            assert!(!self.cluster.log(1).contains("the node has exited"), "the node has exited");
+            let log = self.cluster.log(1);
+            for failure in ["the disk cannot be mounted", "the node has exited"] {
+                assert!(!log.contains(failure), "{failure}");
+            }
             assert!(began.elapsed() < PATIENCE, "timed out waiting until {what}");
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
