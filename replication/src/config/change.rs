@@ -12,23 +12,22 @@ impl ClusterConfig {
     pub(crate) fn changed(&self, index: Index, change: Change) -> Result<Self, ProposeError> {
         let mut next = Self { predecessor: index, ..self.clone() };
         let sets_address = change.sets_address();
-        let settings = change.settings_after(self.settings);
-        match change {
-            _ if let Some(settings) = settings => {
+        match (change.settings_after(self.settings), change) {
+            (Some(settings), _) => {
                 settings.check().map_err(|_out_of_bounds| ProposeError::Unsupported)?;
                 next.settings = settings;
             }
-            Change::Add(member) if sets_address => next.set_address(member)?,
-            Change::Add(member) => next.add(member)?,
-            Change::Remove(node) => {
+            (None, Change::Add(member)) if sets_address => next.set_address(member)?,
+            (None, Change::Add(member)) => next.add(member)?,
+            (None, Change::Remove(node)) => {
                 next.remove_member(node).ok_or(ProposeError::NotMember)?;
                 next.target_size = next.target_size.saturating_sub(1).max(1);
             }
-            Change::Replace(node, _) => {
+            (None, Change::Replace(node, _)) => {
                 let member = next.remove_member(node).ok_or(ProposeError::NotMember)?;
                 insert(&mut next.learners, Member { store: None, ..member });
             }
-            Change::Transfer(_) | Change::Set(_) => {}
+            (None, Change::Transfer(_) | Change::Set(_)) => {}
         }
         if next.voters.is_empty() {
             return Err(ProposeError::LastVoter);

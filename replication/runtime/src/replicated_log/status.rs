@@ -204,6 +204,7 @@ fn outage(
     refusal: impl Fn() -> Option<String>,
 ) -> Option<String> {
     let is_new = core.config.voters.iter().all(|voter| voter.store.is_none());
+    let from_core = || core.outage().as_deref().map(str::to_owned);
     let text = match core.leader {
         _ if is_stopped => "this node has stopped",
         None if core.is_joining => {
@@ -213,12 +214,8 @@ fn outage(
             "the cluster starts once all its founders run: their directories must come from one call of \
              `create_cluster` or `restore_cluster`"
         }
-        _ if core.down.is_some()
-            && let Some(text) = refusal() =>
-        {
-            return Some(text);
-        }
-        _ => return core.outage().as_deref().map(str::to_owned),
+        _ if core.down.is_some() => return refusal().or_else(from_core),
+        _ => return from_core(),
     };
     Some(text.to_owned())
 }

@@ -59,16 +59,12 @@ impl RequestContext {
             return Err(error);
         }
         let settings = change.settings_after(self.service.inner.core.borrow().config.settings);
-        let what = match &change {
-            _ if let Some(settings) = settings => format!("Set({settings:?})"),
-            Change::Add(it) if change.sets_address() => {
+        let what = match (settings, &change) {
+            (Some(settings), _) => format!("Set({settings:?})"),
+            (None, Change::Add(it)) if change.sets_address() => {
                 format!("SetAddress({}, {:?}, {:?})", it.node, it.peer, it.client)
             }
-            Change::Add(_)
-            | Change::Remove(_)
-            | Change::Replace(..)
-            | Change::Transfer(_)
-            | Change::Set(_) => format!("{change:?}"),
+            (None, _) => format!("{change:?}"),
         };
         let within = self.deadline - Instant::now();
         if within <= ATTEMPT_MIN {
