@@ -15,6 +15,9 @@ const PERIOD: Micros = Micros::from_millis(5_000);
 const LOADED_BYTES: u64 = 10_000;
 /// The loss rate covers between half of this many packets and all of them.
 const LOSS_PACKETS_MAX: u64 = 4_000;
+/// The loss rate is taken over at least this many packets. Otherwise the few that a handshake loses, which the transport
+/// may report late, would be a high rate on a new link.
+const LOSS_PACKETS_MIN: u64 = 500;
 
 /// The transport's measurements of one connection. The counters start at 0 with it.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -95,7 +98,7 @@ impl Link {
         LinkQuality {
             base_rtt,
             peak_rtt: base_rtt.max(self.highest[0]).max(self.highest[1]),
-            loss_per_mille: (self.lost * 1_000 / self.sent.max(1)).min(1_000),
+            loss_per_mille: (self.lost * 1_000 / self.sent.max(LOSS_PACKETS_MIN)).min(1_000),
         }
     }
 
@@ -281,7 +284,17 @@ mod tests {
     #[test]
     fn loss_is_forgotten_and_that_of_a_handshake_is_ignored() {
         let mut meter = LinkMeter::default();
-        for (sent, lost, rate) in [(10, 3, 0), (110, 5, 20), (9, 8, 20), (LOSS_PACKETS_MAX, 8, 0)] {
+        let later = 3 * LOSS_PACKETS_MAX;
+        for (sent, lost, rate) in [(10, 3, 0), (510, 13, 20), (9, 8, 20), (later, 8, 0)] {
+            let quality = meter.record(PEER, LinkSample { sent, lost, ..LinkSample::default() });
+            assert_eq!(quality.loss_per_mille, rate);
+        }
+    }
+
+    #[test]
+    fn a_few_lost_packets_of_a_new_link_are_a_low_rate() {
+        let mut meter = LinkMeter::default();
+        for (sent, lost, rate) in [(0, 0, 0), (30, 3, 6), (LOSS_PACKETS_MIN, 50, 100)] {
             let quality = meter.record(PEER, LinkSample { sent, lost, ..LinkSample::default() });
             assert_eq!(quality.loss_per_mille, rate);
         }
