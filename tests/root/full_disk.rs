@@ -122,7 +122,9 @@ async fn a_full_disk_does_not_override_the_checkpoint_check() {
         .await;
     send(&owner, "kept").await;
 
-    disk.fill_up_to(RESERVE_BYTES * 7 / 8);
+    // A restart replaces the two spare segments of each node, which frees 6 MiB for a moment. That must not reach the
+    // reserve, while the three copies of the file must.
+    disk.fill_up_to(RESERVE_BYTES * 5 / 8);
     status_where(&owner, "the disks are full", |status| disk_states(status) == ["low"; 3]).await;
     cli.expect(0, &["delete", large["id"].as_str().unwrap()]);
     let history = full_history(&owner, &general()).await;
