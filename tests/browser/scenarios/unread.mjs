@@ -24,6 +24,7 @@ export async function play(stage) {
     await late(ann, ben);
     if (!phone) {
       await reloaded(ann, ben);
+      await scrolledDuringUpdate(ann, ben);
       await followed(ann, ben);
       await returned(ann, ben);
       await marksUnreadDuringSlowReadMarker(ann, ben);
@@ -71,6 +72,25 @@ async function reloaded(ann, ben) {
   const first = await ben.says(MANY);
   await ann.page.goto(`${ann.url}/#/c/long`);
   await beginsAt(ann, first);
+  await readsOn(ann, ben);
+}
+
+/** An update that comes between a scroll and its event does not return to the "new" line. */
+async function scrolledDuringUpdate(ann, ben) {
+  await leave(ann);
+  const first = await ben.says(MANY);
+  await ann.unread("#long", MANY);
+  await ann.open("#long");
+  await beginsAt(ann, first);
+  const moved = await ann.at("messages").evaluate(async (log) => {
+    const before = log.scrollTop;
+    log.scrollTop += 20;
+    // The page updates all views in a microtask.
+    dispatchEvent(new Event("offline"));
+    await Promise.resolve();
+    return log.scrollTop - before;
+  });
+  assert.equal(Math.round(moved), 20);
   await readsOn(ann, ben);
 }
 

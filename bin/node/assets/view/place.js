@@ -52,7 +52,7 @@ export class Place {
    */
   anchor() {
     // The scroll event comes a frame later. Until then, an update must not undo the user's scrolling.
-    if (this.put_at > 0 && this.scroller.scrollTop < this.put_at - END_PX && this.distance() >= END_PX) this.scrolled(() => {});
+    if (this.hasUserScrolled()) this.scrolled(() => {});
     if (this.is_at_end) return null;
     const top = this.scroller.getBoundingClientRect().top;
     for (const element of this.list.children) {
@@ -61,6 +61,14 @@ export class Place {
       if (bottom > top) return { element, at: bottom - top };
     }
     return null;
+  }
+
+  /** Whether the user has scrolled since the page last did. @returns {boolean} */
+  hasUserScrolled() {
+    if (this.put_at < 0) return false;
+    const moved = this.scroller.scrollTop - this.put_at;
+    // The browser scrolls up by itself when the list gets shorter, but only to its end, and never down.
+    return moved > 1 || (moved < -END_PX && this.distance() >= END_PX);
   }
 
   /** Is the first new message to be seen? */
