@@ -91,9 +91,8 @@ impl Disk {
     /// Returns the databases, if the state is on disk.
     pub(crate) fn databases(&self, is_on_disk: bool) -> Result<Option<Arc<Databases>>, wal::Error> {
         let (io, directories) = (Arc::clone(&self.io), Arc::clone(&self.directories));
-        is_on_disk
-            .then(|| Databases::new(io, directories, self.recovery.epoch).map(Arc::new))
-            .transpose()
+        let (store, epoch) = (self.recovery.identity.store, self.recovery.epoch);
+        is_on_disk.then(|| Databases::new(io, directories, store, epoch).map(Arc::new)).transpose()
     }
 
     /// Opens the archive.

@@ -48,6 +48,7 @@ impl Databases {
     pub(crate) fn new(
         io: Arc<dyn Io>,
         directories: Arc<dyn Directories>,
+        store: u128,
         epoch: u32,
     ) -> Result<Self, wal::Error> {
         let failed = |path, source| wal::Error::Io { action: "list", path, source };
@@ -62,7 +63,8 @@ impl Databases {
         });
         let is_marked = |name: &String| mark.as_ref().is_some_and(|mark| mark.name == *name);
         let (kept, left): (Vec<_>, _) = names.into_iter().partition(is_marked);
-        let scratch = Scratch::new(directories, epoch.to_string());
+        // With the store's id in its name, the database of another node or cluster is never taken for the marked one.
+        let scratch = Scratch::new(directories, format!("{store:032x}-{epoch}"));
         let databases = Self { scratch, io, marked: Mutex::new(mark) };
         left.into_iter().for_each(|name| databases.delete(name));
         if kept.is_empty() {

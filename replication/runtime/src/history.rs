@@ -468,7 +468,7 @@ mod tests {
         history.queue().checkpoint_bytes = 10;
         assert_eq!(history.reserved_checkpoint_bytes(), 10);
         history.queue().databases =
-            Some(Databases::new(io, Arc::new(dir.path().to_owned()), 1).unwrap().into());
+            Some(Databases::new(io, Arc::new(dir.path().to_owned()), 1, 1).unwrap().into());
         assert_eq!(history.reserved_checkpoint_bytes(), 20);
         history.queue().awaited_bytes = Some(0);
         assert_eq!(history.reserved_checkpoint_bytes(), 0);
