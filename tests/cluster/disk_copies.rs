@@ -11,7 +11,7 @@ use chatctl::Outgoing;
 use tests::{
     cluster::{Cluster, eventually, free_ports},
     delivery::full_history,
-    operator_cli::status_where,
+    operator_cli::{status_where, summary},
     workload::{cluster_with_channel, general},
 };
 
@@ -164,9 +164,9 @@ async fn a_node_restored_from_a_single_node_snapshot_does_not_lead() {
     cluster.spawn(1);
     tokio::time::sleep(SLOW_START).await;
     drop(alive);
-    assert_eq!(cluster.wait_for_exit(1).await, Some(1));
+    assert_eq!(cluster.wait_for_exit(1).await, Some(4));
     let log = cluster.log(1);
-    assert!(log.contains("restored from a copy made while this node was the sole voter"), "{log}");
+    assert!(log.contains("an older copy, made while this node was the sole voter"), "{log}");
     assert!(!log.split_at(before).1.contains("role=Leader"), "{log}");
     let rollback_notice = "restored from an older copy";
     assert!(
@@ -178,4 +178,49 @@ async fn a_node_restored_from_a_single_node_snapshot_does_not_lead() {
     })
     .await;
     send_numbered(&owner, 10, 12).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_older_copy_of_the_last_voter_refuses_to_start_even_alone() {
+    let (mut cluster, owner) = cluster_with_channel(PROGRAMS, 3).await;
+    let [old, new] = ["old", "new"].map(|name| cluster.dir().join(name));
+    for (snapshot, first) in [(&old, 0), (&new, 5)] {
+        status_where(&owner, "all nodes vote", |status| status.survives.len() == 3).await;
+        send_numbered(&owner, first, first + 5).await;
+        tokio::time::sleep(WATERMARKS_PERSISTED).await;
+        for id in [3, 2, 1] {
+            assert_eq!(cluster.terminate(id).await, Some(0));
+        }
+        copy(&cluster.node_dir(1).join("data"), snapshot);
+        if first == 0 {
+            cluster.spawn_all().await;
+        }
+    }
+    restore_snapshot(&cluster, 1, &old);
+    for id in [2, 3] {
+        cluster.spawn(id);
+        let peer = cluster.client_with(&[id], owner.token());
+        status_where(&peer, "chat is down", |status| summary(status).contains("start node 1"))
+            .await;
+    }
+    cluster.spawn(1);
+    assert_eq!(cluster.wait_for_exit(1).await, Some(4));
+    assert!(cluster.log(1).contains("If you have the newer data directory, put it back"));
+    eventually("a peer counts the disk as lost", async || {
+        for id in [2, 3] {
+            let status = cluster.client_with(&[id], owner.token()).cluster().await.unwrap();
+            if summary(&status).contains("recover") {
+                return true;
+            }
+        }
+        false
+    })
+    .await;
+
+    cluster.kill_all(&[2, 3]);
+    cluster.spawn(1);
+    assert_eq!(cluster.wait_for_exit(1).await, Some(4));
+    restore_snapshot(&cluster, 1, &new);
+    cluster.spawn_all().await;
+    assert_all_present(&cluster, &owner, 10).await;
 }

@@ -13,7 +13,10 @@ use engine::{
     wording,
 };
 use http_api::HttpError;
-use replicated_log::error::{CoreError, StartError};
+use replicated_log::{
+    datadir::fork_marker::ForkMarker,
+    error::{CoreError, StartError},
+};
 use replication::quic;
 
 /// A fatal error.
@@ -193,7 +196,7 @@ impl NodeError {
             | Self::Http(_)
             | Self::Log(wal::Error::Locked { .. } | wal::Error::Options { .. }) => 2,
             Self::NotReady(_) => 3,
-            Self::Core(CoreError::Halted { halt, .. }) if halt.fork().is_some() => 4,
+            Self::Core(CoreError::Halted { halt, .. }) if ForkMarker::of(halt).is_some() => 4,
             Self::Log(wal::Error::Damaged { .. } | wal::Error::Faulty { .. })
             | Self::Core(
                 CoreError::State(

@@ -114,7 +114,8 @@ fn describe(node: NodeId, halt: &Halt) -> String {
         ),
         Halt::RolledBack { by, held } => format!(
             "node {by} saw entry {} on this disk, but it is missing: the directory was restored from an older copy. \
-             Nothing was changed. {rejoin}",
+             It has the file `FORKED` now, and does not open with it. If you have the newer directory, put that back. \
+             {rejoin}, or recover from another node if the cluster is down",
             held.index
         ),
     }

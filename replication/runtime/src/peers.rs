@@ -164,6 +164,8 @@ struct PeerRecord {
     hash_samples: VecDeque<(u64, u64)>,
     /// The result of probing its client port since the link went down.
     probed: Option<Cause>,
+    /// Its last message said that its disk is an older copy.
+    is_rolled_back: bool,
 }
 
 impl Report {
@@ -284,9 +286,14 @@ impl Reports {
     /// Records a lost link. The peer counts as unreachable until it reports again.
     pub fn lost(&self, node: NodeId) {
         if let Some(record) = self.nodes().get_mut(&node) {
-            *record =
-                PeerRecord { last: record.last, known: record.known, ..PeerRecord::default() };
+            let PeerRecord { last, known, is_rolled_back, .. } = *record;
+            *record = PeerRecord { last, known, is_rolled_back, ..PeerRecord::default() };
         }
+    }
+
+    /// Records that a peer has found its disk to be an older copy. If it stops for that, the disk counts as lost.
+    pub fn rolled_back(&self, node: NodeId) {
+        self.nodes().entry(node).or_default().is_rolled_back = true;
     }
 
     /// Stores a peer's report and returns its volatile values. An undecodable report is ignored, since it may come
@@ -301,7 +308,7 @@ impl Reports {
                 record.hash_samples.pop_front();
             }
         }
-        record.known = Some(LastKnown::of(&report));
+        (record.known, record.is_rolled_back) = (Some(LastKnown::of(&report)), false);
         let now = self.clock.monotonic();
         (record.report, record.last) = (Some((report, now)), Some(now));
         Some(volatile)

@@ -81,10 +81,11 @@ fn describe(node: NodeId, halt: &Halt) -> String {
              issue`"
         ),
         Halt::RolledBack { by, held } => format!(
-            "node {by} saw entry {} on this disk, but it is missing: the data directory was restored from a \
-             copy made while this node was the sole voter, and the other nodes have moved on. Nothing was \
-             changed. Run `chatctl cluster replace {node}` against one of them, move this data directory aside \
-             and keep it, and start this node with an empty one",
+            "node {by} saw entry {} on this disk, but it is missing: the data directory is an older copy, made while \
+             this node was the sole voter. No message was changed, and the node refuses to start with this copy. If \
+             you have the newer data directory, put it back. Otherwise start all other nodes. If chat is then up, run \
+             `{PROGRAM} invite HOST --replace` on one of their hosts, and `{PROGRAM} join` on this one. If it is down, \
+             run `{PROGRAM} recover` on the node that `chatctl cluster status` names",
             held.index
         ),
     }

@@ -220,8 +220,8 @@ impl Reports {
         voter_view.with_change(nodes, view)
     }
 
-    /// Returns the voters that run on a different store than the configuration names, each with the minimum time
-    /// for which the configured store has been silent.
+    /// Returns the voters that run on a different store than the configuration names, or have stopped on an older copy
+    /// of it, each with the minimum time for which the configured store has been silent.
     fn lost_disks(
         &self,
         nodes: &BTreeMap<NodeId, PeerRecord>,
@@ -236,6 +236,9 @@ impl Reports {
                     .then(|| self.ms_since(self.started));
             }
             let record = nodes.get(&NodeId(node))?;
+            if record.is_rolled_back && record.voter.is_none() {
+                return Some(self.ms_since_report(nodes, node));
+            }
             let is_other_store =
                 is_other_store(view.config.member(NodeId(node))?, record.voter?.store);
             record
