@@ -125,6 +125,8 @@ pub(crate) struct Core {
     pub(crate) shutdown_wait_since: Option<Micros>,
     /// Whether this node is drained: it must not lead until it restarts.
     pub(crate) draining: bool,
+    /// See [`Replica::set_outvoted`](crate::Replica::set_outvoted).
+    pub(crate) is_outvoted: bool,
     pub(crate) halted: bool,
 }
 
@@ -236,6 +238,7 @@ impl Core {
             shutting_down: false,
             shutdown_wait_since: None,
             draining: false,
+            is_outvoted: false,
             halted: false,
         }
     }

@@ -135,6 +135,12 @@ impl Replica {
         self.core.level_floor = level;
     }
 
+    /// Drains this node while its state differs from a majority's, independently of [`Input::Drain`]. Returns whether
+    /// that has changed, and so takes effect with the next input.
+    pub const fn set_outvoted(&mut self, is_outvoted: bool) -> bool {
+        std::mem::replace(&mut self.core.is_outvoted, is_outvoted) != is_outvoted
+    }
+
     /// The latest time at which to wake the replica, on the monotonic clock; `u64::MAX` means never.
     #[must_use]
     pub fn deadline(&self) -> Micros {

@@ -4,6 +4,7 @@
 mod applying;
 mod backups;
 mod checkpoints;
+mod disputes;
 mod handles;
 mod interface;
 mod key_value;

@@ -21,15 +21,15 @@ use super::{
 
 /// Keeps the bytes of all commands. A file in the node's directory, or a command, turns on a fault.
 #[derive(Clone, Debug, Default)]
-struct Rows {
-    rows: Vec<u8>,
+pub(super) struct Rows {
+    pub(super) rows: Vec<u8>,
     directory: PathBuf,
     is_reopened: bool,
     /// The commands that this process has applied.
     applied: usize,
 }
 
-type Log = ReplicatedLog<Rows>;
+pub(super) type Log = ReplicatedLog<Rows>;
 
 impl Rows {
     fn has_fault(&self, name: &str) -> bool {
@@ -46,6 +46,9 @@ impl StateMachine for Rows {
     fn apply(&mut self, index: u64, _: u64, command: &[u8]) -> Result<Applied<Self>, Unsupported> {
         self.rows.extend(command);
         self.rows.extend(self.has_fault("odd").then_some(0));
+        if self.has_fault("random") {
+            self.rows.extend(self.directory.as_os_str().as_encoded_bytes());
+        }
         self.applied += 1;
         if command == b"autocommit" {
             self.flush(index - 1).unwrap();
@@ -93,9 +96,9 @@ impl StateMachine for Rows {
 }
 
 /// A fault that lasts until this is dropped.
-struct Fault(PathBuf);
+pub(super) struct Fault(PathBuf);
 
-fn fault(directory: &Path, name: &str) -> Fault {
+pub(super) fn fault(directory: &Path, name: &str) -> Fault {
     File::create(directory.join(name)).unwrap();
     Fault(directory.join(name))
 }
@@ -106,7 +109,7 @@ impl Drop for Fault {
     }
 }
 
-fn count_files(directory: &Path, prefix: &str) -> usize {
+pub(super) fn count_files(directory: &Path, prefix: &str) -> usize {
     let names = fs::read_dir(directory).unwrap().map(|file| file.unwrap().file_name());
     names.filter(|name| name.to_string_lossy().starts_with(prefix)).count()
 }
@@ -119,7 +122,7 @@ fn has_valid_mark(directory: &Path) -> bool {
 }
 
 /// Opens a node, reads its current state, and closes it.
-async fn state_of(directory: &Path) -> Rows {
+pub(super) async fn state_of(directory: &Path) -> Rows {
     let log: Log = open(directory).await;
     let read = async || log.read(Consistency::Linearizable).await.ok().map(|it| it.clone());
     let state = until("a read", read).await;
@@ -128,7 +131,7 @@ async fn state_of(directory: &Path) -> Rows {
 }
 
 /// Leaves "a" in the checkpoints, and "b" in the log.
-async fn with_rows(directory: &Path) -> Log {
+pub(super) async fn with_rows(directory: &Path) -> Log {
     let log = open(directory).await;
     commit(&log, b"a").await;
     compact(&[&log]).await;

@@ -1,4 +1,4 @@
-//! A version of an application that loads or computes another state than the others destroys nothing.
+//! A version of an application that loads another state than it has stored destroys nothing.
 
 use std::{
     fs::{self, File},
@@ -7,8 +7,8 @@ use std::{
 };
 
 use replicated_log::{
-    Applied, Change, CheckpointError, Chunks, Consistency, ErrorKind, IndexSet, LogError, NodeId,
-    Pace, ReadError, ReplicatedLog, Sink, StateMachine, Stopped, Unsupported, backup_directory,
+    Applied, Change, CheckpointError, Chunks, Consistency, ErrorKind, IndexSet, LogError, Pace,
+    ReadError, ReplicatedLog, Sink, StateMachine, Stopped, Unsupported, backup_directory,
     backup_directory_lossy, create_node, member, restore_cluster, restore_cluster_lossy,
 };
 use tokio::time::timeout;
@@ -25,8 +25,6 @@ const LOSSY: &str = "does not encode to the stored bytes";
 struct Note<const DROPS: bool, const IS_CANONICAL: bool = true> {
     index: Option<u64>,
     value: u8,
-    /// This stands for a version that computes another value, so it is in no checkpoint.
-    is_odd: bool,
 }
 
 type Good = Note<false>;
@@ -39,7 +37,7 @@ impl<const DROPS: bool, const IS_CANONICAL: bool> StateMachine for Note<DROPS, I
     fn apply(&mut self, index: u64, _: u64, command: &[u8]) -> Result<Applied<Self>, Unsupported> {
         match command {
             b"note" => self.index = Some(index),
-            b"vary" => self.value = 1 + u8::from(self.is_odd),
+            b"vary" => self.value = 1,
             _ => {}
         }
         Ok(Applied::new(()))
@@ -51,7 +49,7 @@ impl<const DROPS: bool, const IS_CANONICAL: bool> StateMachine for Note<DROPS, I
 
     fn read_checkpoint(chunks: Chunks<'_>, _: u16) -> Result<Self, CheckpointError> {
         let (index, value) = postcard::from_bytes(&chunks.concat()?).unwrap();
-        Ok(if DROPS { Self::default() } else { Self { index, value, is_odd: false } })
+        Ok(if DROPS { Self::default() } else { Self { index, value } })
     }
 
     fn is_canonical(&self, _: u16) -> bool {
@@ -205,54 +203,4 @@ async fn a_lossy_loader_adopts_no_transferred_checkpoint() {
     assert!(matches!(log.close().await, Stopped::Closed));
     assert!(transferred(open(&directory).await, &directory).await.index.is_some());
     leader.close().await;
-}
-
-/// Opens all nodes. The last computes another value than the others.
-async fn with_odd_node(directories: &[PathBuf]) -> Vec<ReplicatedLog<Good>> {
-    let mut logs = Vec::new();
-    for directory in directories {
-        let initial = Good { is_odd: logs.len() + 1 == directories.len(), ..Good::default() };
-        logs.push(ReplicatedLog::open(options(directory), initial).await.unwrap());
-    }
-    logs
-}
-
-#[tokio::test]
-async fn an_outvoted_node_serves_but_offers_no_checkpoint() {
-    let (root, directories, _) = cluster(3);
-    let logs = with_odd_node(&directories).await;
-    // All nodes first purge their logs with equal states, so that a new one needs a checkpoint from any leader.
-    for first in [2, 0, 1] {
-        compact(&[&logs[first], &logs[(first + 1) % 3], &logs[(first + 2) % 3]]).await;
-    }
-    commit(&logs[0], b"vary").await;
-    compact(&Vec::from_iter(&logs)).await;
-    assert!(failure(&logs[2]).await.contains("differs from that of most voters"));
-    assert!(logs[..2].iter().all(|log| log.status().checkpoint_failure.is_none()));
-    assert_eq!(logs[2].backup(io::sink()).await.unwrap_err().kind(), ErrorKind::StateMachine);
-
-    // A new node asks the leader first.
-    logs[0].change(Change::Transfer(Some(NodeId(3))), PATIENCE).await.unwrap();
-    until("the transfer", async || logs[2].status().leads.then_some(())).await;
-    let (log, directory) = join(root.path(), &logs[2]).await;
-    assert_eq!(transferred(log, &directory).await.value, 1);
-    for log in logs {
-        log.close().await;
-    }
-}
-
-#[tokio::test]
-async fn nodes_that_differ_without_a_majority_only_warn() {
-    let (_root, directories, _) = cluster(2);
-    let logs = with_odd_node(&directories).await;
-    commit(&logs[0], b"vary").await;
-    compact(&Vec::from_iter(&logs)).await;
-    for log in &logs {
-        let warning = until("the warning", async || log.status().checkpoint_warning).await;
-        assert!(warning.contains("differs between nodes"), "{warning}");
-        assert_eq!(log.status().checkpoint_failure, None);
-    }
-    for log in logs {
-        log.close().await;
-    }
 }

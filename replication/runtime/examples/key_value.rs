@@ -133,7 +133,9 @@ async fn serve(directory: &str, address: &str) -> Result<(), Box<dyn Error>> {
             }
         };
         match stopped {
-            Stopped::Transferred => println!("{directory} has copied the state of another node"),
+            Stopped::Transferred => {
+                println!("{directory} opens again, with a copied or rebuilt state");
+            }
             Stopped::Failed(error) => return Err(error.into()),
             Stopped::Closed | _ => return Ok(()),
         }

@@ -35,7 +35,7 @@ use replication::{CheckpointHeader, ProposeError};
 use tokio::sync::{oneshot, watch};
 use wal::{Entry, EntryKind, Reader};
 
-pub(crate) use self::entry::default_weight;
+pub(crate) use self::{database::DATABASE_BATCH_ENTRIES, entry::default_weight};
 pub use self::{
     entry::{AppliedEntry, apply_entry},
     observer::{Batch, Observer},
@@ -67,8 +67,6 @@ const READERS_TURN_MAX: Duration = Duration::from_millis(5);
 const READ_BYTES_MAX: usize = 1 << 20;
 /// Entries applied under one write lock, so that readers never wait long.
 const APPLY_ENTRIES_MAX: usize = 256;
-/// Number of entries between state hash comparisons.
-const HASH_SAMPLE_INTERVAL: u64 = 1_024;
 
 /// The response channel of a proposal. Dropping it means that the outcome is unknown.
 pub type Responder<O> = oneshot::Sender<Result<Submitted<O>, ProposeFailure>>;
@@ -137,8 +135,10 @@ pub struct Applier<S: StateMachine> {
     readers_served: Condvar,
     applied: watch::Sender<u64>,
     restored_level: u16,
+    initial: Option<Arc<S>>,
     directory: Directory,
     inline_entries_max: u64,
+    hash_sample_interval: u64,
     reader: Reader,
     history: History,
     clock: Arc<Clock>,
@@ -239,9 +239,11 @@ impl<S: StateMachine> Applier<S> {
             committed: Condvar::new(),
             readers_served: Condvar::new(),
             restored_level: start.restored_level,
+            initial: start.initial,
             directory: start.directory,
             applied: watch::Sender::new(index),
             inline_entries_max: if S::IS_ON_DISK { 0 } else { tuning.inline_entries_max },
+            hash_sample_interval: tuning.hash_sample_interval,
             reader,
             history,
             clock,
@@ -368,6 +370,11 @@ impl<S: StateMachine> Applier<S> {
         StateGuard(self.state.read().unwrap_or_else(PoisonError::into_inner))
     }
 
+    /// Changes the state as faulty memory would.
+    pub fn damage_for_test(&self, damage: impl FnOnce(&mut S)) {
+        self.state.write().unwrap_or_else(PoisonError::into_inner).state.as_mut().map(damage);
+    }
+
     /// Returns the next committed entries, or `None` if they are unreadable.
     fn read_committed(&self) -> Result<Option<Vec<Entry>>, StateError> {
         let (applied, commit) = {
@@ -457,6 +464,7 @@ impl<S: StateMachine> Applier<S> {
                         at: EntryId { index: Index(entry.index), term: Term(entry.term) },
                         head: head.clone(),
                         restored_level: self.restored_level,
+                        initial: self.initial.clone(),
                         ..Start::new(state.clone())
                     });
                 }
@@ -504,7 +512,7 @@ impl<S: StateMachine> Applier<S> {
             progress.recent_hashes.push_back(hash.unwrap_or(0));
             // The first sample finds a node that has started from another initial state.
             if let Some(hash) =
-                hash.filter(|_| index == 1 || index.is_multiple_of(HASH_SAMPLE_INTERVAL))
+                hash.filter(|_| index == 1 || index.is_multiple_of(self.hash_sample_interval))
             {
                 progress.hash_samples.push_back((index, hash));
                 if progress.hash_samples.len() > HASH_SAMPLES_MAX {

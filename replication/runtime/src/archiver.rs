@@ -13,13 +13,15 @@
 //!
 //! Invariants:
 //! - nothing is purged, erased or evicted for a checkpoint that this process has not loaded (`archiver/checkpoint.rs`);
-//! - no checkpoint is written, and no compaction starts, once the node's state is known to be wrong;
+//! - nor for a canonical one that was computed only once, or is disputed (`archiver/confirm.rs`);
+//! - no checkpoint is written, and no compaction starts, if the state has lost something when the node started;
 //! - the log is purged only up to the older of two checkpoints, and only once its live entries are in the history;
 //! - compaction runs at most half of the time;
 //! - a compaction that lacks disk space never delays the next checkpoint, which may be the one that frees space.
 
 mod checkpoint;
 mod compaction;
+mod confirm;
 mod context;
 mod repair;
 mod resync;
@@ -41,6 +43,7 @@ pub use self::resync::ResyncPeers;
 use self::{
     checkpoint::Checkpoints,
     compaction::CompactionPlan,
+    confirm::Markers,
     context::{Context, Mailbox},
 };
 use crate::{
@@ -67,6 +70,8 @@ pub enum Step {
     Purge(u64),
     /// Restart the node: a transferred checkpoint is ahead of its log. This is the last step.
     Transferred,
+    /// Restart the node: its state is wrong, and a start rebuilds it. This is the last step.
+    Rebuild,
     /// The archiver was stopped. This is the last step.
     Stopped,
 }
@@ -77,6 +82,10 @@ pub enum Work {
     Checkpoint(CheckpointId),
     /// A checkpoint failed its check, and was deleted.
     CheckFailed,
+    /// A checkpoint was computed a second time from the log.
+    Replay,
+    /// A checkpoint was deleted, because a voter has another.
+    Disputed,
     /// A checkpoint or a repair lacked disk space, and will be retried.
     DiskFull,
     /// One step of a compaction.
@@ -100,6 +109,7 @@ pub struct Archiver {
 enum Job {
     Checkpoint(Arc<dyn PendingCheckpoint>),
     RequestCheckpoint,
+    StoreDispute,
     Erase,
     Compact,
     Transfer { from: VoterId, committed: Committed },
@@ -111,6 +121,7 @@ struct Worker {
     context: Context,
     store: Store,
     checkpoints: Checkpoints,
+    markers: Markers,
     /// The most recent compaction plan.
     plan: Option<CompactionPlan>,
     /// Earliest time at which the next checkpoint is written.
@@ -123,12 +134,13 @@ struct Worker {
 
 impl Archiver {
     pub fn new<S: StateMachine>(shared: &Shared<S>, host: Box<dyn ArchiverHost>) -> Self {
-        let Shared { setup, history, reports, clock, store, check, .. } = shared.clone();
+        let Shared { setup, history, reports, clock, store, check, io, .. } = shared.clone();
         let mut context = Context::new::<S>(&setup, history, reports, clock, host);
         context.check = check;
         let (mailbox, backoff) = (Rc::clone(&context.mailbox), setup.tuning.repair_backoff.0);
         let worker = Worker {
             checkpoints: Checkpoints::new(&context),
+            markers: Markers::read(&io, &context.history),
             context,
             store,
             plan: None,
@@ -139,7 +151,7 @@ impl Archiver {
         Self { jobs: Box::pin(worker.run()), mailbox }
     }
 
-    /// Does a limited amount of work. Only the writing and loading of a checkpoint is not divided.
+    /// Does a limited amount of work. Only the writing, loading and replay of a checkpoint are not divided.
     ///
     /// # Errors
     /// The disk cannot be read or written. This is the last step.
@@ -173,7 +185,11 @@ impl Worker {
                     self.context.pause(Step::Wait(until)).await;
                     continue;
                 }
-                Ok(Job::Checkpoint(state)) => self.checkpoint_and_compact(&*state).await,
+                Ok(Job::Checkpoint(state)) => match self.checkpoint_and_compact(&*state).await {
+                    Ok(true) => return Ok(Step::Rebuild),
+                    result => result.map(drop),
+                },
+                Ok(Job::StoreDispute) => self.store_dispute().map_err(Into::into),
                 Ok(Job::RequestCheckpoint) => {
                     self.request_checkpoint();
                     Ok(())
@@ -214,7 +230,9 @@ impl Worker {
     fn next_job(&self) -> Result<Job, Micros> {
         let (now, mut queue) = (self.context.now(), self.context.history.queue());
         let erase_at = self.plan.as_ref().and_then(|plan| plan.erase_at);
-        if let Some(state) = queue.states.front().filter(|_| self.checkpoint_at <= now) {
+        if queue.findings.is_disputed() != self.markers.is_disputed() {
+            Ok(Job::StoreDispute)
+        } else if let Some(state) = queue.states.front().filter(|_| self.checkpoint_at <= now) {
             Ok(Job::Checkpoint(Arc::clone(state)))
         } else if self.checkpoints.request_at.is_some_and(|due| due <= now) {
             Ok(Job::RequestCheckpoint)

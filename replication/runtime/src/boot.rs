@@ -63,6 +63,8 @@ pub struct Shared<S: StateMachine> {
     pub check: Option<Arc<StateCheck>>,
     pub reports: Arc<Reports>,
     pub clock: Arc<Clock>,
+    /// The data directory.
+    pub(crate) io: Arc<dyn Io>,
 }
 
 impl Disk {
@@ -125,6 +127,7 @@ impl Disk {
     ) -> Result<Loaded<S>, StartError> {
         let databases = self.databases(S::IS_ON_DISK)?;
         let Self { io, log, recovery, setup, .. } = self;
+        let replays_from = Arc::new(initial.clone());
         let (mut start, origin) = if S::IS_ON_DISK
             && let Some(databases) = &databases
         {
@@ -137,6 +140,7 @@ impl Disk {
                 Origin::Loaded,
             )
         };
+        start.initial = Some(replays_from);
         let (held, base) = (recovery.last.0, (start.at.index.0, start.at.term.0));
         let sole_voter_config = sole_voter_config(&setup, &recovery, &start);
         // A sole voter needs an intact log if no other node can repair it, or if the checkpoint is about to replace
@@ -233,10 +237,9 @@ impl<S: StateMachine> Loaded<S> {
         observer: Arc<dyn Observer<S>>,
     ) -> (Shared<S>, Log) {
         let Self { setup, log, archive, start, origin, databases, io, .. } = self;
-        let check = setup
-            .check_memory
-            .clone()
-            .map(|memory| Arc::new(StateCheck::new(io, memory, Arc::clone(&clock), &setup.tuning)));
+        let check = setup.check_memory.clone().map(|memory| {
+            Arc::new(StateCheck::new(Arc::clone(&io), memory, Arc::clone(&clock), &setup.tuning))
+        });
         let history = History::default();
         history.queue().checkpoint_bytes =
             archive.checkpoints().first().map_or(0, |checkpoint| checkpoint.bytes);
@@ -261,6 +264,7 @@ impl<S: StateMachine> Loaded<S> {
                 check,
                 reports: Arc::new(reports),
                 clock,
+                io,
             },
             log,
         )

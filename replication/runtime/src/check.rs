@@ -5,7 +5,8 @@
 //! application can check its backups in the same way.
 //!
 //! That covers one version. Across versions, a loaded state is compared with its stored bytes (`check/encoding.rs`),
-//! and a node's checkpoints with those of the voters (`check/findings.rs`).
+//! and a node's checkpoints with those of the voters (`check/findings.rs`). A checkpoint that they do not confirm is
+//! computed a second time (`check/replay.rs`).
 //!
 //! Invariants:
 //! - at most one loaded copy of the state exists at a time;
@@ -16,25 +17,32 @@ mod encoding;
 mod findings;
 mod marker;
 mod memory;
+mod replay;
 
 use std::{
+    cell::Cell,
+    io::ErrorKind,
     panic::{self, AssertUnwindSafe},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
+use bytes::Bytes;
 use election::Micros;
 use serde::{Deserialize, Serialize};
 use wal::Io;
 
-#[cfg(feature = "tokio")]
-pub(crate) use self::encoding::Digest;
-pub(crate) use self::findings::Findings;
 use self::marker::Marker;
+pub(crate) use self::{
+    encoding::Digest,
+    findings::Findings,
+    marker::MarkerFile,
+    replay::{Replay, Replayed},
+};
 pub use self::{
     encoding::{Encoding, compare_encoding},
     memory::{Memory, MemoryWatch},
 };
-use crate::{StateMachine, clock::Clock, setup::Tuning};
+use crate::{StateMachine, clock::Clock, error::StateError, setup::Tuning};
 
 /// An ordinary crash can fall into a load, so only this many in a row are blamed on it.
 const CRASHES_MIN: u64 = 2;
@@ -85,10 +93,16 @@ pub enum CheckError {
     )]
     Lossy,
     #[error(
-        "the state differs from that of most voters, so this node may serve wrong data; report this bug, keep a copy \
-         of its data directory, and replace it like a lost disk, with the version that the others run"
+        "the state differs from that of most voters, so this node may serve wrong data. A damaged state is rebuilt \
+         automatically. If this lasts, run the same version on all nodes; if it still lasts, report this bug, keep a copy \
+         of this node's data directory, and replace it like a lost disk"
     )]
     Outvoted,
+    #[error(
+        "the state differs from a replay of the log, so the node rebuilds it. If this repeats, either the host's memory \
+         is faulty, so test it, or applying commands is not deterministic, so report this bug"
+    )]
+    Unreproduced,
     #[error(
         "writing or loading the state panicked; report this bug, and upgrade to a version that fixes it"
     )]
@@ -113,6 +127,24 @@ pub enum CheckError {
 }
 
 impl CheckError {
+    pub(crate) fn of_encoding(error: &wal::Error) -> Self {
+        let cause = std::error::Error::source(error);
+        Self::Unwritable(cause.map_or_else(|| error.to_string(), ToString::to_string))
+    }
+
+    pub(crate) fn of_load(error: StateError) -> Self {
+        match error {
+            StateError::LoaderPanicked { .. } | StateError::Panicked { .. } => Self::Panicked,
+            StateError::Database { source, .. } => Self::Database(source.to_string()),
+            StateError::InvalidCheckpoint(reason) | StateError::UnreadableCheckpoint(reason) => {
+                Self::Unloadable(reason)
+            }
+            StateError::Log(_) | StateError::UnreadableCommand { .. } | StateError::NoState => {
+                Self::Unloadable(error.to_string())
+            }
+        }
+    }
+
     /// Whether the cause is the host's memory or disk, and not the state.
     pub(crate) const fn is_of_host(&self) -> bool {
         matches!(self, Self::NoMemory { .. } | Self::Crashed(_) | Self::Database(_) | Self::Disk)
@@ -160,11 +192,11 @@ impl StateCheck {
     ///
     /// # Errors
     /// The check has failed.
-    pub fn run(
+    pub fn run<T>(
         &self,
         bytes: u64,
-        load: impl FnOnce(&MemoryWatch<'_>) -> Result<(), CheckError>,
-    ) -> Result<(), CheckError> {
+        load: impl FnOnce(&MemoryWatch<'_>) -> Result<T, CheckError>,
+    ) -> Result<T, CheckError> {
         let mut marker = self.marker();
         let crashes = marker.unfinished_loads();
         if self.clock.monotonic() < self.resumes_at {
@@ -205,6 +237,28 @@ impl StateCheck {
     fn marker(&self) -> MutexGuard<'_, Marker> {
         self.marker.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Returns up to so many bytes of a checkpoint from an offset, and no bytes at its end.
+pub(crate) type ReadCheckpoint<'a> = &'a dyn Fn(u64, usize) -> Result<Bytes, wal::Error>;
+
+/// Lets `load` read a checkpoint for as long as the memory suffices. The application's loader may turn an error of the
+/// disk into one of its own, so the real one is returned here, with its offset.
+pub(crate) fn load_watched<T>(
+    watch: &MemoryWatch<'_>,
+    read: impl Fn(u64, usize) -> Result<Bytes, wal::Error>,
+    load: impl FnOnce(ReadCheckpoint<'_>) -> T,
+) -> Result<T, (u64, wal::Error)> {
+    let disk_error = Cell::new(None);
+    let loaded = load(&|offset, bytes_max| {
+        let chunk = read(offset, bytes_max).map_err(|it| disk_error.set(Some((offset, it))));
+        chunk.ok().filter(|chunk| watch.admits(chunk.len())).ok_or_else(|| wal::Error::Io {
+            action: "load",
+            path: "the checkpoint".into(),
+            source: ErrorKind::Other.into(),
+        })
+    });
+    disk_error.take().map_or(Ok(loaded), Err)
 }
 
 /// Runs the application's code on a copy of the state, which a panic therefore cannot damage. The panic's message

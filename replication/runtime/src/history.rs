@@ -8,7 +8,6 @@ use std::{
     sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError},
 };
 
-use bytes::Bytes;
 use election::{EntryId, Index, Micros, NodeId, Term, VoterId};
 use replication::{Committed, Fork, TransferRequest, TransferResponse};
 use wal::{CheckpointId, CheckpointWriter, Entry, IndexSet, RottenPart, Store};
@@ -16,11 +15,13 @@ use wal::{CheckpointId, CheckpointWriter, Entry, IndexSet, RottenPart, Store};
 use crate::{
     CheckpointFailure, Sink, StateMachine, Times,
     applier::CheckpointUrgency,
-    check::{CheckError, Encoding, Findings, difference},
+    check::{CheckError, Encoding, Findings, ReadCheckpoint, Replay, Replayed, difference},
     database::{Databases, Origin, Scratch},
-    error::StateError,
-    peers::storage::{CheckReport, ComparisonReport, HistoryActivity},
-    start::{Levels, Start},
+    peers::{
+        checksums::Tally,
+        storage::{CheckReport, ComparisonReport, HistoryActivity},
+    },
+    start::Start,
 };
 
 /// Maximum states queued for checkpointing. Erasing a dead entry needs two of them, however long the disk stays full.
@@ -76,15 +77,14 @@ pub(crate) struct JobQueue {
     pub(crate) source: Option<NodeId>,
 }
 
-/// Returns up to so many bytes of a checkpoint from an offset, and no bytes at its end.
-type ReadCheckpoint<'a> = &'a dyn Fn(u64, usize) -> Result<Bytes, wal::Error>;
-
 /// A state at a checkpoint entry. The trait keeps the archiver independent of the state's type.
 pub(crate) trait PendingCheckpoint: Send + Sync {
     fn at(&self) -> EntryId;
     fn write(&self, writer: &mut CheckpointWriter) -> Result<(), wal::Error>;
-    /// The number of bytes that `write` would write.
-    fn measure(&self) -> Result<u64, wal::Error>;
+    /// The length and the checksum of the bytes that `write` would write.
+    fn digest(&self) -> Result<(u64, u32), wal::Error>;
+    /// Computes this state again from the log, and compares the two.
+    fn replay(&self, replay: &Replay<'_>) -> Result<Replayed, wal::Error>;
     /// Loads a checkpoint as a restart would, and compares it with this state.
     fn compare(
         &self,
@@ -109,13 +109,12 @@ impl<S: StateMachine> PendingCheckpoint for Start<S> {
         Sink::fill(&self.state, &mut |bytes| writer.write(bytes))
     }
 
-    fn measure(&self) -> Result<u64, wal::Error> {
-        let mut total = self.head.encode().len() as u64;
-        Sink::fill(&self.state, &mut |bytes| {
-            total += bytes.len() as u64;
-            Ok(())
-        })?;
-        Ok(total)
+    fn digest(&self) -> Result<(u64, u32), wal::Error> {
+        Self::digest(self)
+    }
+
+    fn replay(&self, replay: &Replay<'_>) -> Result<Replayed, wal::Error> {
+        replay.run(self)
     }
 
     fn compare(
@@ -124,22 +123,7 @@ impl<S: StateMachine> PendingCheckpoint for Start<S> {
         scratch: &Scratch,
         read: ReadCheckpoint<'_>,
     ) -> Result<Encoding, CheckError> {
-        let loaded = match Self::load(
-            id,
-            Levels { restored: self.restored_level, supported: u16::MAX },
-            scratch,
-            read,
-        ) {
-            Err(StateError::LoaderPanicked { .. }) => return Err(CheckError::Panicked),
-            Err(StateError::Database { source, .. }) => {
-                return Err(CheckError::Database(source.to_string()));
-            }
-            Err(
-                StateError::InvalidCheckpoint(reason) | StateError::UnreadableCheckpoint(reason),
-            ) => Err(reason),
-            loaded => loaded.map_err(|error| error.to_string()),
-        }
-        .map_err(CheckError::Unloadable)?;
+        let loaded = self.load_copy(id, scratch, read).map_err(CheckError::of_load)?;
         let difference = (loaded.head != self.head)
             .then(|| "its header".to_owned())
             .or_else(|| difference(&self.state, &loaded.state));
@@ -203,7 +187,7 @@ impl History {
         let (source, is_canonical) = (start.source(archive), start.is_canonical());
         self.queue_checkpoint(start);
         let mut queue = self.queue();
-        queue.passed_checkpoint = passed.last;
+        (queue.passed_checkpoint, queue.findings.is_canonical) = (passed.last, is_canonical);
         match source.zip(compared) {
             Some((id, compared)) => queue.findings.on_start(id, is_canonical, &compared),
             None => queue.unchecked_start = queue.states.front().cloned().zip(source),
@@ -236,15 +220,28 @@ impl History {
         self.queue().findings.fault().map_or(Ok(()), |(_, error)| Err(error))
     }
 
-    /// Returns an empty response if the request is for a checkpoint that the voters have outvoted.
-    pub(crate) fn refusal(&self, request: TransferRequest) -> Option<TransferResponse> {
-        let outvoted = self.queue().findings.outvoted?;
-        match request {
-            TransferRequest::Checkpoint => Some(TransferResponse::Checkpoint(None)),
-            TransferRequest::Chunk { id, offset } if id.index >= outvoted => {
-                Some(TransferResponse::Chunk { id, offset, bytes: Bytes::new() })
-            }
-            TransferRequest::Chunk { .. } | TransferRequest::History { .. } => None,
+    /// Forgets the last failed check, because a later one has passed. Returns whether there was one.
+    pub(crate) fn clear_failure(&self) -> bool {
+        let mut queue = self.queue();
+        queue.findings.unreproduced = None;
+        queue.check.failure.take().is_some()
+    }
+
+    /// Compares the checkpoints with the voters'. `last` is the last checkpoint entry, once the node has caught up.
+    pub(crate) fn compare_checkpoints(&self, last: Option<u64>, tally: impl Fn(u64, u32) -> Tally) {
+        let mut queue = self.queue();
+        last.into_iter().for_each(|last| queue.findings.on_caught_up(last));
+        if queue.findings.compare(tally) {
+            drop(queue);
+            self.change(|_| {});
+        }
+    }
+
+    /// Requests a checkpoint after this one if it would be canonical, so that each node replays its log.
+    pub(crate) fn request_comparison(&self, last: u64) {
+        let mut queue = self.queue();
+        if queue.findings.is_canonical {
+            queue.check.wants_checkpoint_after = Some(last);
         }
     }
 
@@ -289,11 +286,18 @@ impl History {
     pub fn check_report(&self) -> CheckReport {
         let queue = self.queue();
         let Some((index, error)) = queue.findings.fault() else { return queue.check.clone() };
-        // No further checkpoint could pass, so none is requested.
+        // After a lossy start, no further checkpoint could pass, so none is requested.
+        let wants = queue.check.wants_checkpoint_after.filter(|_| !queue.findings.is_lossy());
         CheckReport {
             failure: Some(CheckpointFailure::new(index, &error)),
-            wants_checkpoint_after: None,
+            wants_checkpoint_after: wants,
         }
+    }
+
+    /// Whether a voter's checkpoint differs from this node's, which no majority has confirmed since.
+    #[must_use]
+    pub fn is_disputed(&self) -> bool {
+        self.queue().findings.is_disputed()
     }
 
     /// The checksums of the newest checkpoints and any warning about them, for this node's report.

@@ -89,8 +89,8 @@ pub trait StateMachine: Clone + Send + Sync + 'static {
     /// it to the same bytes, also after loading it. `level` is the cluster's feature level at that checkpoint.
     ///
     /// A node encodes each loaded state again, and compares its checkpoints with those of the voters. If this returns
-    /// true, a mismatch is a [`CheckpointFailure`](crate::CheckpointFailure), so a version whose loader drops a field
-    /// destroys nothing. Otherwise it is only a warning.
+    /// true, it relies on a checkpoint only after a second computation has given the same bytes. A version whose loader
+    /// drops a field then destroys nothing, and a damaged state is rebuilt. Otherwise a mismatch is only a warning.
     fn is_canonical(&self, _level: u16) -> bool {
         false
     }

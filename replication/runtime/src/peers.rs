@@ -4,6 +4,7 @@
 //! that the cluster is down, and stops if its state hash differs from that of a majority (`peers/divergence.rs`).
 //! Each report also carries the sender's durable watermark, which the other nodes persist (`node/watermarks.rs`).
 
+pub(crate) mod checksums;
 mod codec;
 mod core_status;
 mod divergence;
@@ -99,6 +100,8 @@ pub struct ReportExtension {
     pub change: ChangeReport,
     /// The space that an operator must free on the host, because deleting content cannot free any.
     pub bytes_to_free: Option<u64>,
+    /// The node installs no checkpoint, because a voter has computed another.
+    pub is_disputed: bool,
 }
 
 /// The node's free disk space level.

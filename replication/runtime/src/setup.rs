@@ -45,7 +45,7 @@ impl Setup {
     }
 }
 
-/// Thresholds and pauses that are fixed in production. A simulator shrinks them, so that a short run with little load
+/// Thresholds and pauses that no operator sets. A simulator shrinks them, so that a short run with little load
 /// reaches every path.
 #[derive(Clone, Copy, Debug)]
 pub struct Tuning {
@@ -55,6 +55,8 @@ pub struct Tuning {
     pub steady_load_entries: u64,
     /// The largest batch that the consensus thread applies itself.
     pub inline_entries_max: u64,
+    /// The entries between two comparisons of the state's hash.
+    pub hash_sample_interval: u64,
     /// The bytes that one step of a compaction reads and writes.
     pub compaction_step_bytes: usize,
     /// The time without progress after which a state transfer or a repair tries another node.
@@ -71,6 +73,8 @@ pub struct Tuning {
     pub split_interval: Micros,
     /// The longest delay between a checkpoint and the erasure of dead entries, whatever the state machine allows.
     pub erase_delay_max: Micros,
+    /// The longest time for which a node runs without a checkpoint, which is when it finds damage to its state.
+    pub checkpoint_interval: Option<Micros>,
 }
 
 impl Default for Tuning {
@@ -79,6 +83,7 @@ impl Default for Tuning {
             high_load_entries: 200,
             steady_load_entries: 25,
             inline_entries_max: 256,
+            hash_sample_interval: 1_024,
             compaction_step_bytes: 1 << 20,
             response_timeout: Micros::from_millis(10_000),
             disk_full_retry: Micros::from_millis(5_000),
@@ -87,6 +92,7 @@ impl Default for Tuning {
             crash_backoff: Micros::from_millis(600_000),
             split_interval: Micros::from_millis(10_000),
             erase_delay_max: Micros(u64::MAX),
+            checkpoint_interval: None,
         }
     }
 }

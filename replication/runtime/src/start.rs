@@ -1,6 +1,6 @@
 //! Loads the initial state from the newest readable checkpoint.
 
-use std::{iter, ops::RangeInclusive};
+use std::{iter, ops::RangeInclusive, sync::Arc};
 
 use bytes::Bytes;
 use election::{EntryId, Index, Term};
@@ -9,7 +9,9 @@ use wal::{Archive, CheckpointId, Entry};
 
 use crate::{
     CheckpointError, Chunks, Sink, StateMachine,
-    check::{CheckError, Encoding, catch_panic, compare_encoding, difference},
+    check::{
+        CheckError, Digest, Encoding, ReadCheckpoint, catch_panic, compare_encoding, difference,
+    },
     database::{Directory, Scratch},
     error::StateError,
     file_error::chain,
@@ -24,6 +26,8 @@ pub struct Start<S> {
     /// The configurations and the lineage up to that entry.
     pub head: CheckpointHeader,
     pub(crate) restored_level: u16,
+    /// The state before the first entry, from which a replay begins while the log does.
+    pub(crate) initial: Option<Arc<S>>,
     /// The place of a state on disk. This field is dropped after the state.
     pub(crate) directory: Directory,
 }
@@ -81,6 +85,11 @@ impl<S: StateMachine> Start<S> {
             return Err(failure);
         }
         archive.drop_checkpoints()?;
+        Self::first(initial, scratch)
+    }
+
+    /// Starts before the first entry, with a state that can apply it.
+    pub(crate) fn first(initial: S, scratch: &Scratch) -> Result<Self, StateError> {
         if S::IS_ON_DISK { Self::copy_of(&initial, scratch) } else { Ok(Self::new(initial)) }
     }
 
@@ -100,7 +109,13 @@ impl<S: StateMachine> Start<S> {
     /// Returns a clone, which does not own the directory.
     pub(crate) fn snapshot(&self) -> Self {
         let (at, head, restored_level) = (self.at, self.head.clone(), self.restored_level);
-        Self { at, head, restored_level, ..Self::new(self.state.clone()) }
+        Self {
+            at,
+            head,
+            restored_level,
+            initial: self.initial.clone(),
+            ..Self::new(self.state.clone())
+        }
     }
 
     /// Starts before the first entry.
@@ -110,6 +125,7 @@ impl<S: StateMachine> Start<S> {
             state,
             head: CheckpointHeader::default(),
             restored_level: 0,
+            initial: None,
             directory: Directory::default(),
         }
     }
@@ -133,6 +149,24 @@ impl<S: StateMachine> Start<S> {
 
     pub(crate) fn compare_with(&self, stored: CheckpointId) -> Result<Encoding, CheckError> {
         compare_encoding(&self.head, &self.state, self.level(), stored)
+    }
+
+    /// The length and the checksum that the checkpoint of this state has.
+    pub(crate) fn digest(&self) -> Result<(u64, u32), wal::Error> {
+        let mut digest = Digest::default();
+        digest.update(&self.head.encode());
+        digest.add_state(&self.state)?;
+        Ok(digest.finish())
+    }
+
+    /// Loads one of this node's own checkpoints, as a restart would.
+    pub(crate) fn load_copy(
+        &self,
+        id: CheckpointId,
+        scratch: &Scratch,
+        read: ReadCheckpoint<'_>,
+    ) -> Result<Self, StateError> {
+        Self::load(id, Levels { restored: self.restored_level, supported: u16::MAX }, scratch, read)
     }
 
     /// Loads the given checkpoint.
@@ -162,6 +196,7 @@ impl<S: StateMachine> Start<S> {
             state: read_state(&mut chunks, level, level <= levels.supported, &directory, id.index)?,
             head,
             restored_level: levels.restored,
+            initial: None,
             directory,
         })
     }

@@ -151,12 +151,16 @@ impl Core {
         self.transfer_if_needed(now);
     }
 
+    pub(super) const fn is_drained(&self) -> bool {
+        self.draining || self.is_outvoted
+    }
+
     /// This node's fitness to lead, sent with every heartbeat response.
     pub(crate) fn fitness(&self, now: Now) -> Fitness {
         Fitness {
             has_space: self.disk_space == DiskSpace::Enough,
             stalled: self.is_stalled(now),
-            draining: self.shutting_down || self.draining || self.is_damaged(),
+            draining: self.shutting_down || self.is_drained() || self.is_damaged(),
         }
     }
 
@@ -189,7 +193,7 @@ impl Core {
             self.start_transfer(now, TransferReason::Damage, None);
         } else if self.shutting_down && !self.waits_for_standby(now) {
             self.start_transfer(now, TransferReason::Shutdown, None);
-        } else if self.draining && may_retry {
+        } else if self.is_drained() && may_retry {
             self.transfer_if_successor(now, TransferReason::Drain);
         } else if !self.is_self_voter() && may_retry {
             self.transfer_if_successor(now, TransferReason::NotVoter);

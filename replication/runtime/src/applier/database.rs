@@ -7,8 +7,9 @@ use election::Micros;
 use super::Applier;
 use crate::{StateMachine, check::catch_panic, error::StateError};
 
+pub(crate) const DATABASE_BATCH_ENTRIES: usize = 1_024;
 /// The entries and the time of one batch. They are higher than in memory, because each transaction has a fixed cost.
-pub(super) const BATCH_MAX: (usize, Micros) = (1_024, Micros::from_millis(20));
+pub(super) const BATCH_MAX: (usize, Micros) = (DATABASE_BATCH_ENTRIES, Micros::from_millis(20));
 
 impl<S: StateMachine> Applier<S> {
     pub(super) fn flush(&self, state: &mut S, index: u64) -> Result<(), StateError> {

@@ -1,19 +1,24 @@
-//! Writes a checkpoint, and installs it only after it has loaded to the same state.
+//! Writes a checkpoint, and installs it only after it has loaded to the same state. A canonical one must also be
+//! confirmed (`archiver/confirm.rs`).
 //!
 //! Installing evicts the older checkpoint, offers the new one to peers, and allows a compaction. After a failed check,
 //! the last good checkpoint and the log after it therefore stay. The node leaves out the checkpoints of its backoff,
 //! and then requests new ones from the leader, so that it catches up in an idle cluster too.
 
-use std::{cell::Cell, io::ErrorKind, path::PathBuf, time::Duration};
+use std::{io::ErrorKind, path::PathBuf, time::Duration};
 
 use election::{EntryId, Micros};
 use replication::DiskSpace;
 use wal::UnlistedCheckpoint;
 
-use super::{Step, Work, Worker, context::Context};
+use super::{
+    Step, Work, Worker,
+    confirm::{Verdict, Written},
+    context::Context,
+};
 use crate::{
     CheckpointFailure,
-    check::{CheckError, catch_panic},
+    check::{CheckError, catch_panic, load_watched},
     error::StateError,
     history::PendingCheckpoint,
     machine::ENCODE,
@@ -59,35 +64,50 @@ impl Checkpoints {
 }
 
 impl Worker {
-    /// Writes a checkpoint unless it is known to be good, then compacts the log and history.
+    /// Writes a checkpoint unless it is known to be good, then compacts the log and history. Returns whether the node
+    /// must rebuild its state instead.
     pub(super) async fn checkpoint_and_compact(
         &mut self,
         state: &dyn PendingCheckpoint,
-    ) -> Result<(), StateError> {
+    ) -> Result<bool, StateError> {
         let index = state.at().index.0;
         let newest =
             self.store.archive.checkpoints().first().map_or(0, |checkpoint| checkpoint.index);
         // If the node could not start from its newest checkpoint, this replaces it.
         let is_needed = index >= newest && index > self.checkpoints.loaded;
-        let is_sound = self.context.history.check_own_state().is_ok();
-        let mut written = Ok(());
+        let is_sound = self.context.history.check_own_state() != Err(CheckError::Lossy);
+        let mut must_rebuild = Ok(false);
         if !is_sound {
             // The next process makes up for the checkpoints that this one leaves out.
             self.context.check.iter().for_each(|check| check.set_behind(true));
         } else if is_needed && self.context.now() >= self.checkpoints.retry_at {
             self.check_space(state)?;
             self.context.history.queue().awaited_bytes = Some(0);
-            written = self.write_checkpoint(state).await;
+            must_rebuild = self.write_checkpoint(state).await;
+        } else if is_needed && state.is_canonical() {
+            // Nodes whose backoffs differ would otherwise have no checkpoint in common.
+            self.report_digest(state);
         }
         self.context.history.queue().awaited_bytes = None;
-        written?;
+        if must_rebuild? {
+            return Ok(true);
+        }
         if is_sound && index >= newest && index == self.checkpoints.loaded {
             self.plan_compaction(state).await?;
         }
-        let Checkpoints { handled, request_at, owed, retry_at, .. } = &mut self.checkpoints;
-        (*handled, *request_at) = (index.max(*handled), (*owed > 0).then_some(*retry_at));
+        self.checkpoints.handled = index.max(self.checkpoints.handled);
+        self.schedule_request();
         self.context.history.queue().states.pop_front();
-        Ok(())
+        Ok(false)
+    }
+
+    /// Sets the time at which this node needs the next checkpoint.
+    pub(super) fn schedule_request(&mut self) {
+        self.checkpoints.request_at = if self.checkpoints.owed > 0 || self.markers.is_disputed() {
+            Some(self.checkpoints.retry_at)
+        } else {
+            self.context.tuning.checkpoint_interval.map(|it| self.context.now().plus(it))
+        };
     }
 
     /// Adds a request for a checkpoint to this node's reports. The leader ignores it once there is a newer one.
@@ -101,8 +121,7 @@ impl Worker {
         let short = self.context.host.free_space().filter(|it| it.level() != DiskSpace::Enough);
         let Some(space) = short else { return Ok(()) };
         let known = self.context.history.queue().awaited_bytes;
-        // A state that cannot be encoded is reported by the attempt to write it.
-        let bytes = known.or_else(|| catch_panic(|| state.measure()).ok()?.ok());
+        let bytes = known.or_else(|| self.report_digest(state));
         if bytes.is_none_or(|bytes| space.fits_checkpoint(bytes)) {
             return Ok(());
         }
@@ -111,20 +130,38 @@ impl Worker {
         Err(wal::Error::Io { action: "find room for", path, source })
     }
 
-    async fn write_checkpoint(&mut self, state: &dyn PendingCheckpoint) -> Result<(), StateError> {
+    /// Reports the checksum of a checkpoint without writing it, and returns its size. A state that cannot be encoded is
+    /// reported by the attempt to write it.
+    fn report_digest(&self, state: &dyn PendingCheckpoint) -> Option<u64> {
+        let (bytes, checksum) = catch_panic(|| state.digest()).ok()?.ok()?;
+        self.report_checksum(state, checksum);
+        Some(bytes)
+    }
+
+    fn report_checksum(&self, state: &dyn PendingCheckpoint, checksum: u32) {
+        let (index, is_canonical) = (state.at().index.0, state.is_canonical());
+        self.context.history.queue().findings.on_checkpoint(index, checksum, is_canonical);
+    }
+
+    /// Returns whether the node must rebuild its state.
+    async fn write_checkpoint(
+        &mut self,
+        state: &dyn PendingCheckpoint,
+    ) -> Result<bool, StateError> {
         // Sync the log first. After a crash, a log that ends before the checkpoint is discarded, including entries
         // that are not yet in the history.
         self.context.purge(0).await?;
         let (started, index) = (self.context.now(), state.at().index.0);
-        let work = match self.write_checked(state)? {
-            Ok(file) => {
+        let written = self.write_checked(state)?;
+        let verdict = if state.is_canonical() {
+            self.confirm(state, written, self.context.now().since(started)).await?
+        } else {
+            written.into()
+        };
+        let work = match verdict {
+            Verdict::Install(file) => {
                 let checkpoint = file.install()?;
                 self.context.history.queue().checkpoint_bytes = checkpoint.bytes;
-                self.context
-                    .history
-                    .queue()
-                    .findings
-                    .on_checkpoint(checkpoint, state.is_canonical());
                 let took = Duration::from_micros(self.context.now().since(started).0);
                 tracing::info!(
                     index,
@@ -134,9 +171,10 @@ impl Worker {
                     "checkpoint"
                 );
                 self.record_success(index);
+                self.markers.on_install()?;
                 Work::Checkpoint(checkpoint)
             }
-            Err(error) => {
+            Verdict::Failed(error) => {
                 // A damaged database would fail every check, and so never be outvoted.
                 if !error.is_of_host() {
                     self.context.history.distrust_database()?;
@@ -144,36 +182,45 @@ impl Worker {
                 self.record_failure(index, &error);
                 Work::CheckFailed
             }
+            Verdict::Disputed => {
+                self.record_dispute(index);
+                Work::Disputed
+            }
+            Verdict::Rebuild => {
+                self.prepare_rebuild(index)?;
+                return Ok(true);
+            }
         };
         self.context.check.iter().for_each(|check| check.set_behind(self.checkpoints.owed > 0));
         self.context.pause(Step::Worked(work)).await;
-        Ok(())
+        Ok(false)
     }
 
-    /// Writes and checks the file. The outer error is a full or failed disk.
-    fn write_checked(
-        &self,
-        state: &dyn PendingCheckpoint,
-    ) -> Result<Result<UnlistedCheckpoint, CheckError>, wal::Error> {
-        let EntryId { index, term } = state.at();
+    /// Writes the file, reports its checksum and loads it. The error is a full or failed disk.
+    fn write_checked(&self, state: &dyn PendingCheckpoint) -> Result<Written, wal::Error> {
+        let (EntryId { index, term }, mut digest) = (state.at(), None);
         for _ in 0..WRITES_MAX {
             let mut writer = self.store.archive.begin_checkpoint(index.0, term.0)?;
+            let unwritable = |error| Ok(Written { digest: None, file: Err(error) });
             match catch_panic(|| state.write(&mut writer)) {
-                Ok(Err(wal::Error::Io { action: ENCODE, source, .. })) => {
-                    return Ok(Err(CheckError::Unwritable(source.to_string())));
+                Ok(Err(error @ wal::Error::Io { action: ENCODE, .. })) => {
+                    return unwritable(CheckError::of_encoding(&error));
                 }
                 Ok(written) => written?,
-                Err(panicked) => return Ok(Err(panicked)),
+                Err(panicked) => return unwritable(panicked),
             }
             let file = writer.close()?;
+            // The peers wait for it, and need not wait for the load too.
+            self.report_checksum(state, file.id().checksum);
+            digest = Some((file.id().bytes, file.id().checksum));
             match self.check(state, &file) {
                 Err(error @ wal::Error::Rotten { .. }) => {
                     tracing::error!(%error, "a new checkpoint is corrupt");
                 }
-                checked => return Ok(checked?.map(|()| file)),
+                checked => return Ok(Written { digest, file: checked?.map(|()| file) }),
             }
         }
-        Ok(Err(CheckError::Disk))
+        Ok(Written { digest, file: Err(CheckError::Disk) })
     }
 
     fn check(
@@ -182,40 +229,25 @@ impl Worker {
         file: &UnlistedCheckpoint,
     ) -> Result<Result<(), CheckError>, wal::Error> {
         let Some(check) = &self.context.check else { return Ok(Ok(())) };
-        // The application's loader may turn an error of the disk into one of its own, so the real one is kept here.
-        let disk_error = Cell::new(None);
+        let (id, history) = (file.id(), &self.context.history);
         let read = |offset, bytes_max| {
             // Copying a database can take an hour, for which closing the node must not wait.
             let is_cancelled = self.context.is_on_disk && self.context.is_stopping();
             if is_cancelled { Err(wal::Error::Poisoned) } else { file.read(offset, bytes_max) }
         };
-        let checked = check.run(file.id().bytes, |watch| {
-            let encoding = state.compare(
-                file.id(),
-                &self.context.history.scratch(),
-                &|offset, bytes_max| {
-                    let chunk =
-                        read(offset, bytes_max).map_err(|error| disk_error.set(Some(error)));
-                    chunk.ok().filter(|chunk| watch.admits(chunk.len())).ok_or_else(|| {
-                        wal::Error::Io {
-                            action: "load",
-                            path: PathBuf::from("the new checkpoint"),
-                            source: ErrorKind::Other.into(),
-                        }
-                    })
-                },
-            )?;
-            self.context.history.queue().findings.on_load(file.id().index, encoding);
-            Ok(())
+        let checked = check.run(id.bytes, |watch| {
+            Ok(load_watched(watch, read, |read| state.compare(id, &history.scratch(), read)))
         });
-        disk_error.take().map_or(Ok(checked), Err)
+        let compared =
+            checked.unwrap_or_else(|error| Ok(Err(error))).map_err(|(_, error)| error)?;
+        Ok(compared.map(|encoding| history.queue().findings.on_load(id.index, encoding)))
     }
 
     fn record_success(&mut self, index: u64) {
-        let Checkpoints { loaded, owed, backoff, .. } = &mut self.checkpoints;
-        (*loaded, *owed, *backoff) =
-            (index, owed.saturating_sub(1), self.context.tuning.check_backoff.0);
-        if self.context.history.queue().check.failure.take().is_some() {
+        let Checkpoints { loaded, owed, .. } = &mut self.checkpoints;
+        (*loaded, *owed) = (index, owed.saturating_sub(1));
+        self.end_backoff();
+        if self.context.history.clear_failure() {
             tracing::info!(
                 index,
                 "a checkpoint has passed its check: compaction and erasure resume"
@@ -223,15 +255,36 @@ impl Worker {
         }
     }
 
-    fn record_failure(&mut self, index: u64, error: &CheckError) {
+    pub(super) const fn end_backoff(&mut self) {
+        self.checkpoints.retry_at = Micros(0);
+        self.checkpoints.backoff = self.context.tuning.check_backoff.0;
+    }
+
+    fn back_off(&mut self) {
         let Checkpoints { owed, retry_at, backoff, .. } = &mut self.checkpoints;
         (*owed, *retry_at) = (CHECKPOINTS_PER_ERASURE, self.context.now().plus(*backoff));
         *backoff = self.context.tuning.check_backoff.1.min(backoff.times(2));
-        let advice = if self.context.is_on_disk && !error.is_of_host() {
-            "the database may be damaged, so restart the node to rebuild it. Otherwise, "
-        } else {
-            ""
-        };
+    }
+
+    fn record_dispute(&mut self, index: u64) {
+        self.back_off();
+        self.context.history.clear_failure();
+        tracing::warn!(
+            index,
+            "a checkpoint is not installed, because a voter has computed another. Nothing is lost, but until most \
+             voters agree with this node, the log grows and deleted data is not erased"
+        );
+    }
+
+    fn record_failure(&mut self, index: u64, error: &CheckError) {
+        self.back_off();
+        let advice =
+            if self.context.is_on_disk && !error.is_of_host() && *error != CheckError::Unreproduced
+            {
+                "the database may be damaged, so restart the node to rebuild it. Otherwise, "
+            } else {
+                ""
+            };
         let error = format!("{advice}{error}");
         self.context.history.queue().check.failure = Some(CheckpointFailure::new(index, &error));
         tracing::error!(

@@ -110,11 +110,6 @@ impl Worker {
 
     /// Moves entries up to `upto` into the history and purges them from the log.
     async fn compact(&mut self, upto: u64, erases: bool) -> Result<Compacted, StateError> {
-        // The voters can outvote a checkpoint after its plan was made.
-        if self.context.history.queue().findings.outvoted.is_some() {
-            self.plan = None;
-            return Ok(Compacted::Partly);
-        }
         self.context.history.queue().is_compacting = true;
         let compacted = self.rewrite_history(upto, erases).await;
         self.context.history.queue().is_compacting = false;

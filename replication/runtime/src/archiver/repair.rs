@@ -75,7 +75,11 @@ impl Worker {
 
     /// Repairs a checkpoint chunk, or the `lost` entries in a range, from the first connected node that has any of
     /// it. Returns whether one did.
-    async fn fetch(&self, part: RottenPart, lost: &IndexSet) -> Result<bool, StateError> {
+    pub(super) async fn fetch(
+        &self,
+        part: RottenPart,
+        lost: &IndexSet,
+    ) -> Result<bool, StateError> {
         for peer in self.context.reports.connected_peers() {
             let mut repair = ArchiveRepair::new(part);
             while let Some(request) = repair.next_request()

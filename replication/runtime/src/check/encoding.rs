@@ -29,6 +29,13 @@ impl Digest {
         self.checksum.update(bytes);
     }
 
+    pub(crate) fn add_state(&mut self, state: &impl StateMachine) -> Result<(), wal::Error> {
+        Sink::fill(state, &mut |bytes| {
+            self.update(bytes);
+            Ok(())
+        })
+    }
+
     pub(crate) fn finish(self) -> (u64, u32) {
         (self.bytes, self.checksum.finalize())
     }
@@ -40,12 +47,7 @@ impl Digest {
         level: u16,
         stored: (u64, u32),
     ) -> Result<Encoding, CheckError> {
-        let encoded = catch_panic(|| {
-            Sink::fill(loaded, &mut |bytes| {
-                self.update(bytes);
-                Ok(())
-            })
-        });
+        let encoded = catch_panic(|| self.add_state(loaded));
         if matches!(encoded, Ok(Ok(()))) && self.finish() == stored {
             Ok(Encoding::Same)
         } else if loaded.is_canonical(level) {

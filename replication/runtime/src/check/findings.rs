@@ -1,35 +1,69 @@
-//! The evidence that a running node's own state is wrong: it differs from the checkpoint that it was loaded from, or
-//! its checkpoints differ from those of the voters.
+//! The evidence that a running node's own state is wrong: it differs from the checkpoint that it was loaded from, from
+//! its replay, or from the voters' states.
 //!
-//! Invariant: a fault lasts until the process ends, because every later state is derived from the wrong one.
+//! Invariants:
+//! - a lossy start lasts until the process ends, because every later state is derived from the wrong one;
+//! - a dispute ends only when a majority confirms the disputed checkpoint or a newer one, or this node is the sole voter.
 
 use wal::CheckpointId;
 
 use super::{CheckError, Encoding};
-use crate::peers::{HashComparison, storage::ComparisonReport};
+use crate::peers::{
+    checksums::{Agreement, Tally},
+    storage::ComparisonReport,
+};
 
-/// The checkpoints that a node reports. With two, nodes have one in common while one of them writes the next.
-const CHECKSUMS_MAX: usize = 2;
+/// The checkpoints that a node reports. A follower that lags by fewer still finds its own among those of its peers.
+const CHECKSUMS_MAX: usize = 8;
 
 #[derive(Debug, Default)]
 pub(crate) struct Findings {
-    /// The checkpoints that this process has started from or installed, newest first, and whether each is canonical.
-    checkpoints: Vec<(CheckpointId, bool)>,
+    /// The checkpoints that this process has started from or computed, newest first.
+    checkpoints: Vec<Computed>,
+    /// Whether the newest of them is canonical, or else the state that the node has started from.
+    pub(crate) is_canonical: bool,
     /// The index of the canonical checkpoint that has lost something when the node started from it.
     lossy_start: Option<u64>,
-    /// The index of a canonical checkpoint for which a majority has other bytes.
-    pub(crate) outvoted: Option<u64>,
+    /// The index of a checkpoint that differs from its replay, until another is installed.
+    pub(crate) unreproduced: Option<u64>,
+    dispute: Option<Dispute>,
     /// The index of the first checkpoint that is not canonical, and has encoded to other bytes after a load.
     reencoded: Option<u64>,
-    /// The index of the newest compared checkpoint, if it differs from a voter's without being outvoted.
-    disputed: Option<u64>,
-    has_logged_dispute: bool,
+    /// The index of the newest compared checkpoint, if it is not canonical and differs from a voter's.
+    mismatch: Option<u64>,
+    has_logged_mismatch: bool,
+}
+
+#[derive(Debug)]
+struct Computed {
+    index: u64,
+    checksum: u32,
+    is_canonical: bool,
+    /// The last comparison with the voters. A confirmation stays, also when they no longer report it.
+    tally: Option<Tally>,
+}
+
+/// A canonical checkpoint for which a voter has other bytes, and no majority has this node's.
+#[derive(Clone, Copy, Debug, PartialEq)]
+struct Dispute {
+    /// `None` for the dispute of an earlier process, until this one has caught up.
+    index: Option<u64>,
+    is_outvoted: bool,
+}
+
+impl Computed {
+    fn agreement(&self) -> Agreement {
+        self.tally.map_or(Agreement::Unknown, |tally| tally.agreement)
+    }
 }
 
 impl Findings {
-    pub(crate) fn on_checkpoint(&mut self, id: CheckpointId, is_canonical: bool) {
-        self.checkpoints.insert(0, (id, is_canonical));
+    /// Records the checksum of a checkpoint, which must not be older than any before it.
+    pub(crate) fn on_checkpoint(&mut self, index: u64, checksum: u32, is_canonical: bool) {
+        self.checkpoints.retain(|it| it.index != index);
+        self.checkpoints.insert(0, Computed { index, checksum, is_canonical, tally: None });
         self.checkpoints.truncate(CHECKSUMS_MAX);
+        self.is_canonical = is_canonical;
     }
 
     /// Records the comparison of the state that the node has started from with its checkpoint.
@@ -39,7 +73,7 @@ impl Findings {
         is_canonical: bool,
         compared: &Result<Encoding, CheckError>,
     ) {
-        self.on_checkpoint(id, is_canonical);
+        self.on_checkpoint(id.index, id.checksum, is_canonical);
         match compared {
             Ok(encoding) => self.on_load(id.index, *encoding),
             Err(_) => self.on_lossy_start(id.index),
@@ -63,36 +97,117 @@ impl Findings {
         }
     }
 
-    pub(crate) fn on_comparison(&mut self, comparison: HashComparison) {
-        let is_canonical = |index| self.checkpoints.iter().any(|it| it.0.index == index && it.1);
-        self.disputed = match comparison {
-            _ if self.outvoted.is_some() => None,
-            HashComparison::Agrees => None,
-            HashComparison::Diverged { index } if is_canonical(index) => {
-                tracing::error!(index, "a checkpoint failed its check: {}", CheckError::Outvoted);
-                self.outvoted = Some(index);
-                None
-            }
-            HashComparison::Diverged { index } | HashComparison::Split { index } => {
-                if !std::mem::replace(&mut self.has_logged_dispute, true) {
-                    tracing::warn!("{}", describe_disputed(index));
-                }
-                Some(index)
-            }
-        };
+    /// Continues the dispute of an earlier process.
+    pub(crate) const fn resume_dispute(&mut self) {
+        self.dispute = Some(Dispute { index: None, is_outvoted: false });
     }
 
-    /// The checkpoint that has shown the state to be wrong, and the reason.
+    /// Receives the last checkpoint entry once the node has caught up. An earlier process can have disputed no newer one.
+    pub(crate) fn on_caught_up(&mut self, last: u64) {
+        if let Some(dispute) = &mut self.dispute {
+            dispute.index.get_or_insert(last);
+        }
+    }
+
+    /// Compares the checkpoints with the voters'. Returns whether the archiver must act on the result.
+    pub(crate) fn compare(&mut self, tally: impl Fn(u64, u32) -> Tally) -> bool {
+        let news = |it: &Self| (it.dispute, it.checkpoints.first().and_then(|it| it.tally));
+        let before = news(self);
+        let unconfirmed = |it: &&mut Computed| it.agreement() != Agreement::Confirmed;
+        for checkpoint in self.checkpoints.iter_mut().take_while(unconfirmed) {
+            checkpoint.tally = Some(tally(checkpoint.index, checkpoint.checksum));
+        }
+        if let Some(newest) = self.newest_compared() {
+            self.on_agreement(newest.index, newest.is_canonical, newest.agreement());
+        }
+        before != news(self)
+    }
+
+    fn newest_compared(&self) -> Option<&Computed> {
+        self.checkpoints.iter().find(|it| it.agreement() != Agreement::Unknown)
+    }
+
+    fn on_agreement(&mut self, index: u64, is_canonical: bool, agreement: Agreement) {
+        match agreement {
+            Agreement::Unknown => {}
+            Agreement::Confirmed | Agreement::SoleVoter => {
+                self.mismatch = None;
+                let is_settled = |it: &mut Dispute| {
+                    agreement == Agreement::SoleVoter || it.index.is_some_and(|it| it <= index)
+                };
+                if self.dispute.take_if(is_settled).is_some() {
+                    tracing::info!(index, "the checkpoints of most voters agree with this node's");
+                }
+            }
+            Agreement::Split | Agreement::Outvoted if is_canonical => {
+                let before = self.dispute;
+                let dispute =
+                    self.dispute.get_or_insert(Dispute { index: Some(index), is_outvoted: false });
+                dispute.index = dispute.index.map(|known| known.max(index));
+                dispute.is_outvoted |= agreement == Agreement::Outvoted;
+                if before.map(|it| it.is_outvoted) != Some(dispute.is_outvoted) {
+                    tracing::warn!(outvoted = dispute.is_outvoted, "{}", describe_mismatch(index));
+                }
+            }
+            Agreement::Split | Agreement::Outvoted => {
+                self.mismatch = Some(index);
+                if !std::mem::replace(&mut self.has_logged_mismatch, true) {
+                    tracing::warn!("{}", describe_mismatch(index));
+                }
+            }
+        }
+    }
+
+    /// The last comparison of the newest checkpoint, if there has been one.
+    pub(crate) fn newest_tally(&self) -> Option<Tally> {
+        self.checkpoints.first()?.tally
+    }
+
+    pub(crate) const fn is_disputed(&self) -> bool {
+        self.dispute.is_some()
+    }
+
+    /// Whether a majority has had other bytes during this dispute.
+    pub(crate) fn is_outvoted(&self) -> bool {
+        self.dispute.is_some_and(|it| it.is_outvoted)
+    }
+
+    /// Whether that majority is still connected, and can therefore elect a leader without this node.
+    pub(crate) fn is_outvoted_now(&self) -> bool {
+        self.is_outvoted()
+            && self.newest_compared().is_some_and(|it| it.agreement() == Agreement::Outvoted)
+    }
+
+    pub(crate) const fn is_lossy(&self) -> bool {
+        self.lossy_start.is_some()
+    }
+
+    /// The checkpoint that has shown that the state cannot be relied on, and the reason.
     pub(crate) fn fault(&self) -> Option<(u64, CheckError)> {
-        let lossy = self.lossy_start.map(|index| (index, CheckError::Lossy));
-        lossy.or_else(|| self.outvoted.map(|index| (index, CheckError::Outvoted)))
+        let outvoted = self.dispute.filter(|it| it.is_outvoted);
+        let faults = [
+            (self.lossy_start, CheckError::Lossy),
+            (self.unreproduced, CheckError::Unreproduced),
+            (outvoted.map(|it| self.disputed_index(it)), CheckError::Outvoted),
+        ];
+        faults.into_iter().find_map(|(index, error)| Some((index?, error)))
+    }
+
+    fn disputed_index(&self, dispute: Dispute) -> u64 {
+        dispute.index.or_else(|| Some(self.checkpoints.first()?.index)).unwrap_or(0)
     }
 
     pub(crate) fn report(&self) -> ComparisonReport {
-        let disputed = self.disputed.map(describe_disputed);
+        let disputed = self.dispute.map(|it| {
+            it.index.map_or_else(
+                || "its checkpoints differed from a voter's before its restart".to_owned(),
+                describe_mismatch,
+            )
+        });
+        let warning = disputed.or_else(|| self.mismatch.map(describe_mismatch));
         ComparisonReport {
-            checksums: self.checkpoints.iter().map(|(id, _)| (id.index, id.checksum)).collect(),
-            warning: disputed.or_else(|| self.reencoded.map(describe_reencoded)),
+            checksums: self.checkpoints.iter().map(|it| (it.index, it.checksum)).collect(),
+            warning: warning.or_else(|| self.reencoded.map(describe_reencoded)),
         }
     }
 }
@@ -104,7 +219,7 @@ fn describe_reencoded(index: u64) -> String {
     )
 }
 
-fn describe_disputed(index: u64) -> String {
+fn describe_mismatch(index: u64) -> String {
     format!(
         "the checkpoint at index {index} differs between nodes, so they may serve different data"
     )
@@ -114,25 +229,74 @@ fn describe_disputed(index: u64) -> String {
 mod tests {
     use super::*;
 
+    fn computed(last: u64, is_canonical: bool) -> Findings {
+        let mut findings = Findings::default();
+        (1..=last).for_each(|index| findings.on_checkpoint(index, 7, is_canonical));
+        findings
+    }
+
+    /// The voters report only the checkpoint at this index.
+    fn compare(findings: &mut Findings, at: u64, agreement: Agreement) {
+        findings.compare(|index, _| Tally {
+            agreement: if index == at { agreement } else { Agreement::Unknown },
+            awaits_majority: false,
+        });
+    }
+
     #[test]
-    fn only_a_majority_against_a_canonical_checkpoint_is_a_fault_and_only_a_fault_lasts() {
-        let (odd, split) =
-            (HashComparison::Diverged { index: 3 }, HashComparison::Split { index: 3 });
-        for (is_canonical, comparison, is_fault) in
-            [(true, odd, true), (true, split, false), (false, odd, false)]
-        {
-            let mut findings = Findings::default();
-            for index in 1..=3 {
-                findings.on_checkpoint(
-                    CheckpointId { index, term: 1, bytes: 1, checksum: 7 },
-                    is_canonical,
-                );
-            }
-            assert_eq!(findings.report().checksums, [(3, 7), (2, 7)]);
-            findings.on_comparison(comparison);
-            assert_eq!(findings.report().warning.is_none(), is_fault);
-            findings.on_comparison(HashComparison::Agrees);
-            assert_eq!((findings.fault().is_some(), findings.report().warning), (is_fault, None));
+    fn the_newest_eight_checksums_are_reported() {
+        let indexes = computed(9, true).report().checksums.into_iter().map(|it| it.0);
+        assert!(indexes.eq((2..=9).rev()));
+    }
+
+    #[test]
+    fn only_a_majority_against_a_canonical_checkpoint_is_a_fault() {
+        for (is_canonical, agreement, is_fault) in [
+            (true, Agreement::Outvoted, true),
+            (true, Agreement::Split, false),
+            (false, Agreement::Outvoted, false),
+        ] {
+            let mut findings = computed(3, is_canonical);
+            compare(&mut findings, 3, agreement);
+            assert!(findings.report().warning.is_some());
+            assert_eq!(
+                (findings.is_disputed(), findings.fault().is_some()),
+                (is_canonical, is_fault)
+            );
+            compare(&mut findings, 3, Agreement::Confirmed);
+            assert_eq!((findings.fault(), findings.report().warning), (None, None));
         }
+    }
+
+    #[test]
+    fn neither_absent_voters_nor_an_older_checkpoint_end_a_dispute() {
+        let mut findings = computed(3, true);
+        compare(&mut findings, 3, Agreement::Outvoted);
+        assert!(findings.is_outvoted_now());
+        compare(&mut findings, 2, Agreement::Confirmed);
+        assert!(findings.is_outvoted() && !findings.is_outvoted_now());
+        compare(&mut findings, 3, Agreement::SoleVoter);
+        assert!(!findings.is_disputed());
+    }
+
+    #[test]
+    fn after_a_restart_only_the_last_checkpoint_ends_a_dispute() {
+        let mut findings = computed(1, true);
+        findings.resume_dispute();
+        compare(&mut findings, 1, Agreement::Confirmed);
+        findings.on_caught_up(2);
+        compare(&mut findings, 1, Agreement::Confirmed);
+        assert!(findings.is_disputed());
+        findings.on_checkpoint(2, 7, true);
+        compare(&mut findings, 2, Agreement::Confirmed);
+        assert!(!findings.is_disputed());
+    }
+
+    #[test]
+    fn a_confirmation_outlasts_the_voters_that_gave_it() {
+        let mut findings = computed(1, true);
+        compare(&mut findings, 1, Agreement::Confirmed);
+        compare(&mut findings, 1, Agreement::Split);
+        assert!(!findings.is_disputed());
     }
 }

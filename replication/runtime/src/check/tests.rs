@@ -49,7 +49,7 @@ fn missed_checkpoints_are_remembered_through_loads_and_restarts() {
     start(dir.path(), Arc::new(())).set_behind(true);
     crash(dir.path()).unwrap();
     let check = start(dir.path(), Arc::new(()));
-    assert_eq!(check.run(0, |_| panic!("a bug")), Err(CheckError::Panicked));
+    assert_eq!(check.run::<()>(0, |_| panic!("a bug")), Err(CheckError::Panicked));
     assert!(check.is_behind());
     check.set_behind(false);
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);

@@ -87,7 +87,10 @@ impl Databases {
         let (state, index) = reopened?.ok_or("`reopen` found no database")?;
         let (at, head, origin) = locate(index, store, recovery)?;
         tracing::info!(index, "database reopened");
-        Ok((Start { at, state, head, restored_level: levels.restored, directory }, origin))
+        Ok((
+            Start { at, state, head, restored_level: levels.restored, initial: None, directory },
+            origin,
+        ))
     }
 }
 

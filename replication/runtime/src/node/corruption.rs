@@ -4,12 +4,14 @@
 //! - the core learns of corruption found by a reader or the scrub before anything relies on those entries;
 //! - a node stops if it has no peer to repair from, or if its state at some index differs from the majority's.
 
-use election::{Index, Micros};
+use election::{Index, Micros, NodeId};
 use replication::{Input, LostRange, Status};
 use wal::{FaultyKind, FaultyRange};
 
 use super::{Host, Node};
-use crate::{clock::ClockGap, error::CoreError, notice::Notice, peers::HashComparison};
+use crate::{
+    boot::Shared, clock::ClockGap, error::CoreError, notice::Notice, peers::HashComparison,
+};
 
 /// Time that nodes may disagree without a majority for any state before they all stop.
 const SPLIT_MAX: Micros = Micros::from_millis(5_000);
@@ -107,29 +109,48 @@ impl<H: Host> Node<H> {
     }
 
     /// Checks this node's checkpoints and state hashes against those of its peers.
-    pub(super) fn compare_hashes(&mut self) -> Result<(), CoreError> {
+    pub(super) fn compare_states(&mut self) -> Result<(), CoreError> {
         let voters: Vec<_> = self.view.config.voters.iter().map(|member| member.node).collect();
-        if let Some(comparison) = self.shared.reports.compare_checkpoints(&voters) {
-            self.shared.history.queue().findings.on_comparison(comparison);
+        self.compare_checkpoints(&voters);
+        let compared = self.compare_hashes(&voters);
+        if self.view.is_outvoted || compared.is_err() {
+            self.shared.history.distrust_database()?;
         }
-        let hashes =
-            self.shared.reports.compare_hashes(&self.shared.applier.hash_samples(), &voters);
-        let compared = match hashes {
+        compared
+    }
+
+    fn compare_checkpoints(&mut self, voters: &[NodeId]) {
+        let Shared { applier, history, reports, .. } = &self.shared;
+        let has_caught_up = self.view.ready_index.is_some_and(|it| applier.applied() >= it.0);
+        let last = has_caught_up.then(|| applier.urgency().last);
+        history.compare_checkpoints(last, |index, own| reports.tally(index, own, voters));
+        let queue = history.queue();
+        self.view.is_outvoted = queue.findings.is_outvoted();
+        // Without that majority, this node may have the only log that can win an election.
+        let yields = queue.findings.is_outvoted_now();
+        drop(queue);
+        if self.replica.set_outvoted(yields) {
+            self.push_input(Input::Wake);
+        }
+    }
+
+    fn compare_hashes(&mut self, voters: &[NodeId]) -> Result<(), CoreError> {
+        let Shared { applier, history, reports, clock, .. } = &self.shared;
+        match reports.compare_hashes(&applier.hash_samples(), voters) {
             HashComparison::Agrees => {
                 self.logged.split = None;
                 Ok(())
             }
             HashComparison::Diverged { index } => Err(CoreError::DivergedState { index }),
             HashComparison::Split { index } => {
-                let now = self.shared.clock.monotonic();
-                let has_lasted = now.since(*self.logged.split.get_or_insert(now)) >= SPLIT_MAX;
+                // The right node may be the first to stop, which ends the split. The wrong one must heal nevertheless.
+                let since = *self.logged.split.get_or_insert_with(|| {
+                    history.request_comparison(applier.urgency().last);
+                    clock.monotonic()
+                });
+                let has_lasted = clock.monotonic().since(since) >= SPLIT_MAX;
                 if has_lasted { Err(CoreError::SplitState { index }) } else { Ok(()) }
             }
-        };
-        let is_outvoted = self.shared.history.queue().findings.outvoted.is_some();
-        if is_outvoted || compared.is_err() {
-            self.shared.history.distrust_database()?;
         }
-        compared
     }
 }

@@ -45,7 +45,7 @@ impl Schedule {
 impl<H: Host> Node<H> {
     pub(super) fn do_housekeeping(&mut self) -> Result<(), CoreError> {
         self.check_corruption()?;
-        self.compare_hashes()?;
+        self.compare_states()?;
         self.schedule_checkpoint();
         self.report_purge();
         self.renew_entropy();

@@ -62,10 +62,7 @@ impl<H: Host> Node<H> {
             }
             // A node that has lost its checkpoints skips the history comparison and verifies what it receives.
             Packet::TransferRequest(_) if self.is_forked(from) => {}
-            Packet::TransferRequest(request) => match self.shared.history.refusal(request) {
-                Some(empty) => self.host.send(from, Lane::Bulk, Packet::TransferResponse(empty)),
-                None => self.host.serve_transfer(from, request),
-            },
+            Packet::TransferRequest(request) => self.host.serve_transfer(from, request),
             Packet::GenesisRequest => {
                 self.host.send(
                     from,

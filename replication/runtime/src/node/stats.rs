@@ -74,6 +74,7 @@ impl<H: Host> Node<H> {
                 self.space.bytes_to_free(self.shared.history.next_checkpoint_bytes()),
             )
             .with_check(self.shared.history.check_report(), self.shared.history.comparison_report())
+            .with_dispute(self.shared.history.is_disputed())
             .with_forks(self.watermarks.forks())
             .with_change(&self.replica, now)
             .with_links(links)

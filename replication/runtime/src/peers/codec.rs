@@ -63,7 +63,9 @@ fn optional(
     // Release 0.6.0 ends here.
     codec.field(&mut extension.comparison)?;
     codec.field(&mut extension.change)?;
-    codec.field(&mut extension.bytes_to_free)
+    codec.field(&mut extension.bytes_to_free)?;
+    // Release 0.7.0 ends here.
+    codec.field(&mut extension.is_disputed)
 }
 
 struct Encoder(Vec<u8>);

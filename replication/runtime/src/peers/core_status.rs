@@ -28,6 +28,8 @@ pub struct CoreStatus {
     pub storage: ClusterStorage,
     /// The reason why this node's disk keeps it from following the log, if it does.
     pub stuck: Option<&'static str>,
+    /// A majority of the voters has another state, so this node's may be wrong.
+    pub is_outvoted: bool,
     /// The node is shutting down, and the others can continue without it.
     pub may_shut_down: bool,
     /// Set while the cluster is down, with instructions for restoring it.
@@ -51,6 +53,7 @@ impl CoreStatus {
             disk_space: DiskSpace::Enough,
             storage: ClusterStorage::default(),
             stuck: None,
+            is_outvoted: false,
             may_shut_down: false,
             down: None,
         }
@@ -73,6 +76,12 @@ impl CoreStatus {
 
     /// The reason why this node can serve neither writes nor linearizable reads, if it knows one.
     pub fn outage(&self) -> Option<Arc<str>> {
-        self.down.clone().or_else(|| self.stuck.map(Arc::from))
+        self.down.clone().or_else(|| self.stuck.or_else(|| self.distrust()).map(Arc::from))
+    }
+
+    /// The reason why not even a stale read should use this node's state, if there is one.
+    pub fn distrust(&self) -> Option<&'static str> {
+        self.is_outvoted
+            .then_some("this node's state differs from that of most voters, so use another node")
     }
 }

@@ -6,7 +6,7 @@ use election::NodeId;
 use replication::{ClusterConfig, Member};
 use serde::{Deserialize, Serialize};
 
-use super::{CoreStatus, HashComparison, Report, ReportedDiskSpace, Reports, compare_hashes};
+use super::{CoreStatus, Report, ReportedDiskSpace, Reports};
 use crate::{CheckpointFailure, datadir::free_space::FreeSpace};
 
 /// Granularity of reported free space, so that it rarely triggers a report.
@@ -58,7 +58,7 @@ pub struct ClusterStorage {
     /// A voter is below its reserve, and all are ready for a checkpoint. Each checkpoint starts a segment, so one that
     /// a node cannot process yet would only take more of its space.
     pub wants_checkpoint: bool,
-    /// The checkpoints of a voter fail their check, so deleting frees no space there.
+    /// The checkpoints of a voter fail their check or are disputed, so deleting frees no space there.
     pub cannot_compact: bool,
     /// The most space that must be freed on a voter's host because deleting cannot free any, and that voter.
     pub bytes_to_free: Option<(u64, NodeId)>,
@@ -82,6 +82,15 @@ impl Report {
         self
     }
 
+    pub const fn with_dispute(mut self, is_disputed: bool) -> Self {
+        self.extension.is_disputed = is_disputed;
+        self
+    }
+
+    const fn can_compact(&self) -> bool {
+        self.extension.check.failure.is_none() && !self.extension.is_disputed
+    }
+
     fn spares_less_than(&self, bytes: u64) -> bool {
         self.extension.spare.is_some_and(|spare| spare.saturating_mul(SPARE_BYTES) < bytes)
     }
@@ -101,7 +110,7 @@ impl Reports {
                 continue;
             };
             is_busy |= report.extension.storage.activity.is_busy;
-            let can_compact = report.extension.check.failure.is_none();
+            let can_compact = report.can_compact();
             storage.cannot_compact |= !can_compact;
             if report.is_below_reserve() {
                 short += 1;
@@ -124,31 +133,14 @@ impl Reports {
     /// because each checkpoint entry takes some of the reserve.
     pub(crate) fn wants_checkpoint_after(&self, index: u64) -> bool {
         self.nodes().values().filter_map(|record| record.report.as_ref()).any(|(report, _)| {
-            let CheckReport { failure, wants_checkpoint_after } = &report.extension.check;
-            *wants_checkpoint_after == Some(index)
-                && (failure.is_none() || !report.is_below_reserve())
+            report.extension.check.wants_checkpoint_after == Some(index)
+                && (report.can_compact() || !report.is_below_reserve())
         })
     }
 
-    /// Compares this node's newest checkpoint that another voter reports too, if there is one.
-    pub(crate) fn compare_checkpoints(&self, voters: &[NodeId]) -> Option<HashComparison> {
-        let nodes = self.nodes();
-        let checksums = |node: &NodeId| {
-            Some(&nodes.get(node)?.report.as_ref()?.0.extension.comparison.checksums)
-        };
-        checksums(&self.me)?.iter().find_map(|&(index, own)| {
-            let at_index = |node| checksums(node)?.iter().find(|it| it.0 == index);
-            let reported =
-                Vec::from_iter(voters.iter().filter_map(at_index).map(|it| u64::from(it.1)));
-            let has_peer = reported.len() > usize::from(voters.contains(&self.me));
-            has_peer.then(|| compare_hashes(index, own.into(), &reported, voters.len()))
-        })
-    }
-
-    /// Whether this node's last checkpoint has failed its check.
+    /// Whether this node's last checkpoint has failed its check, or is disputed.
     pub fn has_checkpoint_failure(&self) -> bool {
-        super::reported(&self.nodes(), |report| report.extension.check.failure.is_some())
-            .contains(&self.me.0)
+        super::reported(&self.nodes(), |report| !report.can_compact()).contains(&self.me.0)
     }
 
     /// The highest commit index that a node has reported.

@@ -1,13 +1,14 @@
 //! The encoding of reports, and queries over them.
 
 use super::{
+    checksums::{Agreement, Tally},
     storage::{HistoryActivity, SPARE_BYTES},
     *,
 };
 use crate::{datadir::free_space::FreeSpace, testkit};
 
 /// The empty fields that follow those of release 0.6.0.
-const SINCE_0_6: [u8; 5] = [0; 5];
+const SINCE_0_6: [u8; 6] = [0; 6];
 
 fn report() -> Report {
     Report {
@@ -199,22 +200,24 @@ fn checkpoints_are_compared_at_a_common_index_and_release_0_6_casts_no_vote() {
         let comparison = ComparisonReport { checksums: checksums.to_vec(), warning: None };
         report().with_check(CheckReport::default(), comparison)
     };
-    reports.set_own(with(&[(20, 1), (10, 1)]));
     let old = report().encode(VolatileStats::default());
     for node in &voters[1..] {
         reports.on_report(*node, &old[..old.len() - SINCE_0_6.len()]).unwrap();
     }
-    assert_eq!(reports.compare_checkpoints(&voters), None);
-    for (node, checksum, expected) in [
-        (2, (30, 2), None),
-        (4, (10, 2), None),
-        (2, (10, 2), Some(HashComparison::Split { index: 10 })),
-        (3, (10, 2), Some(HashComparison::Diverged { index: 10 })),
-        (3, (20, 1), Some(HashComparison::Agrees)),
+    assert_eq!(reports.tally(10, 1, &voters).agreement, Agreement::Unknown);
+    for (node, checksum, agreement, awaits_majority) in [
+        (2, (30, 2), Agreement::Unknown, true),
+        (4, (10, 2), Agreement::Unknown, true),
+        (2, (10, 2), Agreement::Split, true),
+        (3, (20, 1), Agreement::Split, false),
+        (3, (10, 2), Agreement::Outvoted, false),
+        (3, (10, 1), Agreement::Confirmed, false),
     ] {
+        reports.connected(VoterId { node: NodeId(3), store: StoreId(1) });
         reports.on_report(NodeId(node), &with(&[checksum]).encode(VolatileStats::default()));
-        assert_eq!(reports.compare_checkpoints(&voters), expected);
+        assert_eq!(reports.tally(10, 1, &voters), Tally { agreement, awaits_majority });
     }
+    assert_eq!(reports.tally(10, 1, &voters[..1]).agreement, Agreement::SoleVoter);
 }
 
 impl Report {

@@ -51,8 +51,8 @@ pub struct Status {
     pub moved: Vec<NodeId>,
     /// Set while this node's checkpoints fail their check, so that it does not compact its log.
     pub checkpoint_failure: Option<CheckpointFailure>,
-    /// A mismatch of checkpoints that fails no check, in English: they are not [canonical](StateMachine::is_canonical),
-    /// or the nodes differ and none has a majority.
+    /// A mismatch of checkpoints, in English. If they are [canonical](StateMachine::is_canonical), a voter has another
+    /// state, and this node does not compact its log until a majority agrees with it.
     pub checkpoint_warning: Option<String>,
     /// Whether this node is the leader, and has caught up since it was opened. Work that only one node should do can
     /// follow this. It is no lock: a leader that is cut off notices that only after a timeout.

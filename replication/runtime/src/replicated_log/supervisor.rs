@@ -20,7 +20,7 @@ use crate::{
 
 /// Time to wait for the runtime's blocking tasks at the end.
 const RUNTIME_STOP_TIMEOUT: Duration = Duration::from_secs(5);
-/// Time for a leadership transfer before the restart that follows a state transfer.
+/// Time for a leadership transfer before the restart that follows a state transfer or damage to the state.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The reason why a node has stopped.
@@ -29,7 +29,8 @@ const LEAVE_TIMEOUT: Duration = Duration::from_secs(2);
 pub enum Stopped {
     /// It was closed.
     Closed,
-    /// It was too far behind, and has copied the state of another node. Open it again to continue from that state.
+    /// It has a better state on its disk than the one that it runs with. Open it again to continue from that state.
+    /// Either it was too far behind and has copied another node's, or it has found its own to be damaged.
     Transferred,
     /// It has failed.
     Failed(Error),

@@ -25,7 +25,7 @@ use crate::{
 /// The reason why a node cannot go on.
 #[derive(Debug)]
 pub(crate) enum Ended {
-    /// A transferred checkpoint is ahead of the log. The node must be closed and started again.
+    /// A transferred checkpoint is ahead of the log, or the state is wrong. The node must be closed and started again.
     Transferred,
     /// The node must not respond to anything.
     Failed(CoreError),
@@ -120,7 +120,7 @@ impl ArchiverHost for Surroundings {
     }
 }
 
-/// Takes an archiver's steps on this thread. Returns whether it ended with a state transfer.
+/// Takes an archiver's steps on this thread. Returns whether the node must restart.
 pub(super) fn run_archiver(
     mut archiver: Archiver,
     history: &History,
@@ -134,7 +134,7 @@ pub(super) fn run_archiver(
             Step::Purge(upto) => {
                 archiver.purged(purger.map_or(Err(wal::Error::Poisoned), |it| it.purge(upto)));
             }
-            Step::Transferred => return Ok(true),
+            Step::Transferred | Step::Rebuild => return Ok(true),
             Step::Stopped => return Ok(false),
         }
     }
@@ -151,7 +151,7 @@ impl Drop for AbortOnPanic {
     }
 }
 
-/// Spawns a thread whose `work` returns whether it has installed a state transfer.
+/// Spawns a thread whose `work` returns whether the node must restart.
 fn spawn(
     name: &str,
     ended: mpsc::Sender<Ended>,

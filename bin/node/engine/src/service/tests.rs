@@ -46,6 +46,7 @@ fn service_at_level(level: u16) -> (Service, mpsc::Receiver<Request>, TempDir) {
         disk_space,
         storage: Default::default(),
         stuck: None,
+        is_outvoted: false,
         may_shut_down,
         down,
     };

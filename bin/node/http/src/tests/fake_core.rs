@@ -237,6 +237,7 @@ fn leader_status() -> CoreStatus {
         disk_space: DiskSpace::Enough,
         storage: ClusterStorage::default(),
         stuck: None,
+        is_outvoted: false,
     }
 }
 
