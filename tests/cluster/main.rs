@@ -69,6 +69,7 @@ mod demo;
 mod dev;
 mod diagnostics;
 mod disk_copies;
+mod disputes;
 mod fencing;
 mod files;
 mod findings;

@@ -8,13 +8,17 @@ use std::{
     env,
     path::Path,
     process::{ExitCode, Termination as _},
+    sync::atomic::{AtomicBool, Ordering},
 };
 
 use chat::{Action, Command, State, TeamAction};
 #[cfg(target_os = "linux")]
 use rustix::thread::{CapabilitySet, CapabilitySets, set_capabilities};
 use tests::{
-    cluster::{FATAL_NAME, FEATURE_LEVEL_VAR, load_fault::LOAD_FAULT_VAR},
+    cluster::{
+        FATAL_NAME, FEATURE_LEVEL_VAR,
+        load_fault::{DAMAGING_TOPIC, LOAD_FAULT_VAR},
+    },
     line_gateway,
     power_cuts::ALLOCATED_VAR,
 };
@@ -24,7 +28,7 @@ pub(crate) fn main() -> ExitCode {
     if env::var_os("HOLDFAST_DEV_PARENT").is_none() {
         crate::end_with_parent();
     }
-    engine::fold::inject_fault_for_test(panic_at_fatal_name);
+    engine::fold::inject_fault_for_test(apply_with_fault);
     engine::fold::inject_load_fault_for_test(load_with_fault);
     if env::var_os(ALLOCATED_VAR).is_some() {
         wal::set_break_even_for_test(0);
@@ -48,10 +52,23 @@ pub(crate) fn main() -> ExitCode {
     }
 }
 
-fn panic_at_fatal_name(command: &Command) {
-    if let Some((_, Action::Team(TeamAction::SetChannel(change)))) = command.body().action() {
-        assert!(change.name.as_deref() != Some(FATAL_NAME), "a test's fault");
+fn apply_with_fault(command: &Command, state: &mut State) {
+    /// A flip happens once, so neither a replay nor a rebuild repeats it.
+    static HAS_FLIPPED: AtomicBool = AtomicBool::new(false);
+    let Some((_, Action::Team(TeamAction::SetChannel(change)))) = command.body().action() else {
+        return;
+    };
+    assert!(change.name.as_deref() != Some(FATAL_NAME), "a test's fault");
+    if change.topic.as_deref() != Some(DAMAGING_TOPIC) {
+        return;
     }
+    let flips = || !HAS_FLIPPED.swap(true, Ordering::Relaxed);
+    *state = match env::var(LOAD_FAULT_VAR).as_deref() {
+        Ok("flip") if flips() => state.clone().without_invites(),
+        Ok("flip-outcomes") if flips() => state.clone().without_sessions(),
+        Ok("diverge") => state.clone().without_invites(),
+        Ok(_) | Err(_) => return,
+    };
 }
 
 fn load_with_fault(state: State) -> Option<State> {

@@ -3,6 +3,7 @@
 //! Invariants:
 //! - configuration, certificates, identity and ports are validated before the first message is sent;
 //! - if a core thread panics or fails, the process exits, because a half-dead node is worse than a dead one;
+//! - the exception is a state that differs from the other nodes': the node drops its requests, and rebuilds it;
 //! - on SIGTERM the node transfers leadership, then finishes in-flight requests, then closes the log.
 
 mod boot;
@@ -20,7 +21,12 @@ mod sso_client;
 mod systemd;
 pub(crate) mod telemetry;
 
-use std::{num::NonZeroUsize, sync::Arc, thread, time::Duration};
+use std::{
+    num::NonZeroUsize,
+    sync::Arc,
+    thread,
+    time::{Duration, Instant},
+};
 
 use engine::{
     clock::Clock,
@@ -41,7 +47,7 @@ use replicated_log::{
     threads::{broadcast::BroadcastChannels, wait_until_free},
 };
 use tokio::{
-    runtime::Builder,
+    runtime::{Builder, Runtime},
     sync::{oneshot, watch},
     task::JoinSet,
     time::{MissedTickBehavior, timeout},
@@ -56,6 +62,9 @@ use crate::{acme::Acme, error::NodeError};
 /// Time to wait for a runtime's blocking tasks at exit.
 const RUNTIME_STOP_TIMEOUT: Duration = Duration::from_millis(200);
 
+/// A state that differs again within this time after its rebuild is a bug or bad hardware, and ends the process.
+const REBUILD_INTERVAL_MIN: Duration = Duration::from_secs(3_600);
+
 /// Creates the gateways that run in addition to HTTP. Called at every start, including in-process restarts.
 pub type Gateways<'a> = &'a dyn Fn(&Config) -> Result<Vec<Box<dyn Gateway>>, NodeError>;
 
@@ -64,19 +73,45 @@ pub type Gateways<'a> = &'a dyn Fn(&Config) -> Result<Vec<Box<dyn Gateway>>, Nod
 /// # Errors
 /// Startup failed, or a fatal error occurred.
 pub fn run(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError> {
+    let mut clients = client_runtime()?;
+    let mut signals = clients.block_on(async { Signals::listen() })?;
+    let mut rebuilt: Option<Instant> = None;
+    loop {
+        let mut log = None;
+        let result = clients.block_on(serve(config, gateways, &mut signals, &mut log));
+        // In-flight requests must not get a response from a node that has failed.
+        clients.shutdown_timeout(RUNTIME_STOP_TIMEOUT);
+        let Err(NodeError::Core(
+            CoreError::DivergedState { index } | CoreError::SplitState { index },
+        )) = result
+        else {
+            return result;
+        };
+        if rebuilt.replace(Instant::now()).is_some_and(|at| at.elapsed() < REBUILD_INTERVAL_MIN) {
+            return result;
+        }
+        tracing::error!(
+            index,
+            "this node's state differs from that of other voters. Nothing is lost, and the node now rebuilds it from \
+             the last checkpoint and the log"
+        );
+        clients = client_runtime()?;
+        clients.block_on(async {
+            if let Some(log) = log {
+                log.close().await;
+            }
+            wait_until_free(config.listen.peer).await;
+        });
+    }
+}
+
+/// The replicated log has a runtime of its own. Tokio has no priorities, so heartbeats would otherwise wait behind
+/// thousands of clients, and a reconnect storm would cause elections.
+fn client_runtime() -> Result<Runtime, NodeError> {
     let cpus = thread::available_parallelism().map_or(1, NonZeroUsize::get);
-    // The replicated log has a runtime of its own. Tokio has no priorities, so heartbeats would otherwise wait behind
-    // thousands of clients, and a reconnect storm would cause elections.
-    let clients = Builder::new_multi_thread()
-        .thread_name("clients")
-        .worker_threads(workers(cpus))
-        .enable_all()
-        .build();
-    let clients =
-        clients.map_err(|source| NodeError::System { action: "start a thread", source })?;
-    let result = clients.block_on(serve(config, gateways));
-    clients.shutdown_timeout(RUNTIME_STOP_TIMEOUT);
-    result
+    let mut builder = Builder::new_multi_thread();
+    let built = builder.thread_name("clients").worker_threads(workers(cpus)).enable_all().build();
+    built.map_err(|source| NodeError::System { action: "start a thread", source })
 }
 
 /// The number of async worker threads: half the CPUs. The rest is left to the fold, the log writer and the kernel's
@@ -85,21 +120,24 @@ fn workers(cpus: usize) -> usize {
     (cpus / 2).max(1)
 }
 
-async fn serve(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError> {
+/// Leaves the replicated log in `failed` if that has failed.
+async fn serve(
+    config: &Config,
+    gateways: Gateways<'_>,
+    signals: &mut Signals,
+    failed: &mut Option<ReplicatedLog<Chat>>,
+) -> Result<(), NodeError> {
     tracing::debug!(data_dir = %config.node.data_dir.display(), "starting");
     boot::check_access(&config.node.data_dir)?;
-    let mut signals = Signals::listen()?;
     if replicated_log::threads::platform::IS_FALLBACK && !crate::cli::dev::is_child() {
         tracing::warn!("only Linux is tested for production: use this system only to try Holdfast");
     }
     let extension = tokio::spawn(systemd::extend_timeout());
     nofile_limit::raise(config.limits);
-    if !port::wait_for_addresses(config, &mut signals).await
-        || !join::fetch(config, &mut signals).await?
-    {
+    if !port::wait_for_addresses(config, signals).await || !join::fetch(config, signals).await? {
         return Ok(());
     }
-    let Some(mut node) = start(config, gateways, &mut signals).await? else {
+    let Some(mut node) = start(config, gateways, signals).await? else {
         return Ok(());
     };
     extension.abort();
@@ -118,13 +156,13 @@ async fn serve(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError>
             }
             ended = node.log.ending() => {
                 if let Stopped::Failed(error) = ended {
-                    // In-flight requests must not get a response.
+                    *failed = Some(node.log.clone());
                     return Err(error.into());
                 }
                 node.stop().await?;
                 tracing::info!("starting again from the checkpoint");
                 wait_until_free(config.listen.peer).await;
-                let Some(restarted) = start(config, gateways, &mut signals).await? else { return Ok(()) };
+                let Some(restarted) = start(config, gateways, signals).await? else { return Ok(()) };
                 node = restarted;
             }
             Some(ended) = node.gateways.join_next() => {

@@ -15,9 +15,10 @@ pub fn core_error(error: &CoreError) -> String {
     match error {
         CoreError::State(error) => state_error(error),
         CoreError::DivergedState { index } => format!(
-            "state diverged from the majority of voters at index {index}; this node has stopped. Its log is kept \
-             and replayed at the next start. If this happens again, keep a copy of its data directory and \
-             re-admit it with `chatctl cluster replace N`"
+            "state diverged from the majority of voters at index {index}, again after a rebuild; this node has \
+             stopped. Its log is kept. Run the same version on all nodes, and start it again. If it stops again, test \
+             this host's memory and report this bug; then run `{PROGRAM} invite HOST --replace` on another node's \
+             host, and `{PROGRAM} join` on this one"
         ),
         CoreError::Halted { node, halt } => describe(*node, halt),
         CoreError::LogFailed(_) | CoreError::SplitState { .. } | CoreError::Ended(_) => {

@@ -21,11 +21,11 @@ pub use self::deferred::{Change, SMALL_AUDIENCE_MAX, Topic};
 /// that was down for ten seconds.
 const CHUNK_WEIGHT_DIVISOR: usize = 4;
 
-static FAULT: OnceLock<fn(&Command)> = OnceLock::new();
+static FAULT: OnceLock<fn(&Command, &mut State)> = OnceLock::new();
 static LOAD_FAULT: OnceLock<fn(State) -> Option<State>> = OnceLock::new();
 
-/// Calls `fault` before every command is applied, so that a test can make the fold panic.
-pub fn inject_fault_for_test(fault: fn(&Command)) {
+/// Calls `fault` before every command is applied, so that a test can make the fold panic, or damage its state.
+pub fn inject_fault_for_test(fault: fn(&Command, &mut State)) {
     FAULT.get_or_init(|| fault);
 }
 
@@ -91,7 +91,7 @@ impl StateMachine for Chat {
     ) -> Result<Applied<Self>, Unsupported> {
         let command = Command::decode(bytes).map_err(|error| Unsupported(error.to_string()))?;
         if let Some(fault) = FAULT.get() {
-            fault(&command);
+            fault(&command, &mut self.0);
         }
         let chat::Applied { outcome, event } = self.0.apply(index, time_us, &command);
         let affected = self.0.affected_by(&command, event.as_ref());

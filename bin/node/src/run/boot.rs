@@ -2,6 +2,7 @@
 
 use std::{fs, io, os::unix::fs::MetadataExt as _, path::Path, sync::Arc};
 
+use election::Micros;
 use engine::{
     allocator::NodeMemory,
     backup::contents::Contents,
@@ -28,6 +29,9 @@ use rustix::{
 
 use super::join;
 use crate::{certs, error::NodeError};
+
+/// Damage to the state is found at a checkpoint. In a quiet team, it would otherwise outlast all scheduled backups.
+const CHECKPOINT_INTERVAL: Micros = Micros::from_millis(24 * 3_600_000);
 
 /// Describes the replicated log of the node in `config`.
 pub(super) fn launch(
@@ -97,7 +101,7 @@ fn setup(config: &Config, genesis: &Genesis) -> Arc<Setup> {
         checkpoint_bytes: storage.checkpoint_bytes,
         check_memory: storage.verify_checkpoints.then(|| Arc::new(NodeMemory) as _),
         fence_timeout_ms: cluster.fence.as_ref().and(cluster.fence_timeout_ms),
-        tuning: Tuning::default(),
+        tuning: Tuning { checkpoint_interval: Some(CHECKPOINT_INTERVAL), ..Tuning::default() },
     })
 }
 

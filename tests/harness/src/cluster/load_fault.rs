@@ -1,12 +1,15 @@
-//! Gives nodes a bug in their checkpoint loader, as a faulty release would have.
+//! Gives nodes a bug in their checkpoint loader or their fold, as a faulty release or faulty memory would.
 
 use std::fs;
 
 use super::Cluster;
 
 /// Selects the bug: `refuse`, `omit`, `invites`, `panic` or `abort`. It affects the states of a team that is named
-/// [`FATAL_NAME`](super::FATAL_NAME).
+/// [`FATAL_NAME`](super::FATAL_NAME). The faults `flip`, `flip-outcomes` and `diverge` instead damage the state when a
+/// channel gets the [`DAMAGING_TOPIC`], the first two only once.
 pub const LOAD_FAULT_VAR: &str = "HOLDFAST_TESTS_LOAD_FAULT";
+/// See [`LOAD_FAULT_VAR`].
+pub const DAMAGING_TOPIC: &str = "cosmic rays";
 /// The file in the cluster's directory that holds the selection.
 const FILE: &str = "load-fault";
 

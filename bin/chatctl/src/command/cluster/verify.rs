@@ -56,6 +56,7 @@ pub(super) async fn verify(app: &App) -> Result<(), ClientError> {
     let client = app.client()?;
     let status = client.cluster().await?;
     check_separate_urls(&status.nodes)?;
+    check_undisputed(&status.nodes)?;
     let newest = status.nodes.iter().filter_map(|node| node.applied).max().unwrap_or(0);
     let mut compared =
         join_all(status.nodes.iter().map(|node| fetch_hash(client, node, newest))).await;
@@ -96,6 +97,23 @@ async fn check_policy(client: &Client) -> Result<(), ClientError> {
         ),
         hint: Some(
             "no data is lost; finish any upgrade, and report this as a bug if it remains"
+                .to_owned(),
+        ),
+    })
+}
+
+/// The hash covers only the outcomes of commands, so nodes whose checkpoints differ can have the same one.
+fn check_undisputed(all: &[NodeStatus]) -> Result<(), ClientError> {
+    let disputed = all.iter().filter(|node| node.more.contains_key("checkpoint_warning"));
+    let disputed = Vec::from_iter(disputed.map(|node| node.id));
+    if disputed.is_empty() {
+        return Ok(());
+    }
+    Err(ClientError::Found {
+        finding: Finding::Damaged,
+        message: format!("the checkpoints of {} differ from another node's", nodes(&disputed)),
+        hint: Some(
+            "a damaged state is rebuilt automatically, so verify again in a minute; if this lasts, run `chatctl doctor`"
                 .to_owned(),
         ),
     })

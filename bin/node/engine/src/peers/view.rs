@@ -181,7 +181,7 @@ pub struct NodeView {
     /// Present while its checkpoints fail their check. Nothing is lost, but its log grows and erasure waits.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub checkpoint_failure: Option<CheckpointFailure>,
-    /// Present while its checkpoint differs from a voter's, and neither has a majority. In English.
+    /// Present while its checkpoint differs from a voter's, and no majority agrees with it. In English.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub checkpoint_warning: Option<String>,
     /// The difference between the cluster's commit index and its applied index.

@@ -14,7 +14,7 @@ use futures_util::FutureExt as _;
 use replicated_log::Pace;
 use tokio::time::Instant;
 
-use super::{Caller, Service, ServiceError, point_in_time::EarlierState};
+use super::{Caller, Service, ServiceError, point_in_time::EarlierState, read::ReadError};
 
 /// Sentinel for "no index".
 const NO_INDEX: u64 = u64::MAX;
@@ -177,6 +177,9 @@ impl RequestContext {
         token: TokenHash,
         freshness: Freshness,
     ) -> Result<(Caller, Self), ServiceError> {
+        if let Some(reason) = self.service.inner.core.borrow().distrust() {
+            return Err(ReadError::Down(reason.into()).into());
+        }
         match freshness {
             // Permissions are checked against the current state.
             Freshness::Linearizable | Freshness::At(_) => {

@@ -138,8 +138,9 @@ fn storage(node: &NodeView) -> impl Iterator<Item = NodeFinding> {
         let fix = "nothing is lost; until then, keep disk space free and keep your older backups";
         Code::CheckpointFailing.finding(detail, fix).failed_if(true)
     });
-    let difference = node.checkpoint_warning.as_ref().map(|warning| {
-        let fix = "start all nodes, so that a majority decides; keep your older backups, and report this bug";
+    let difference = node.checkpoint_warning.as_ref().filter(|_| failure.is_none()).map(|warning| {
+        let fix = "a damaged state is rebuilt automatically, and erasure waits until then. If this lasts, start all \
+                   nodes and run the same version on them; keep your older backups, and report this bug";
         Code::CheckpointDiffers.finding(format!("node {id} reports that {warning}"), fix)
     });
     let damage = (faulty > 0).then(|| {

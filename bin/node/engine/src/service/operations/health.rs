@@ -158,6 +158,7 @@ impl Service {
             && !self.inner.history.is_transferring()
             && self.repair_reason().is_none()
             && self.inner.core.borrow().stuck.is_none()
+            && !self.inner.core.borrow().is_outvoted
     }
 
     /// Returns the reason for not being ready while part of the log is unreadable.
