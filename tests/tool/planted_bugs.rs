@@ -10,6 +10,7 @@
 
 mod consensus;
 mod database;
+mod disputes;
 mod duties;
 mod fold;
 mod forks;
@@ -104,6 +105,7 @@ fn all() -> impl Iterator<Item = &'static Mutant> {
         .chain(runtime::MUTANTS)
         .chain(states::MUTANTS)
         .chain(database::MUTANTS)
+        .chain(disputes::MUTANTS)
         .chain(duties::MUTANTS)
         .chain(regressions::MUTANTS)
         .chain(fold::MUTANTS)
@@ -168,6 +170,7 @@ fn run(chosen: &[&Mutant]) -> Result<usize, String> {
             By::Duties(seeds) => simulator.only("--duties").run_mutant(mutant.name, seeds)?,
             By::Clocks(seeds) => simulator.only("--clocks").run_mutant(mutant.name, seeds)?,
             By::Database(seeds) => simulator.only("--database").run_mutant(mutant.name, seeds)?,
+            By::Disputes(seeds) => simulator.only("--disputes").run_mutant(mutant.name, seeds)?,
             By::Crashes(tests) => crashes.run(mutant.name, tests),
             By::Bursts(seeds) => generator.as_ref().ok_or(NOT_BUILT)?.run(mutant.name, seeds)?,
             By::Scenario(test) => scenarios.as_ref().ok_or(NOT_BUILT)?.run(mutant.name, test)?,

@@ -19,6 +19,7 @@ mod fault_mix;
 mod faults;
 mod feature_levels;
 mod fencing;
+mod flips;
 mod forks;
 mod founders;
 mod generated;
@@ -79,6 +80,8 @@ pub struct Options {
     pub only_forks: bool,
     /// Run only the scenario of a state on disk, for every seed.
     pub only_database: bool,
+    /// Run only the scenario of wrong states.
+    pub only_disputes: bool,
     /// Run only the scenario of slow links.
     pub only_wan: bool,
     /// Run only the scenario of duties, for every seed.
@@ -114,7 +117,7 @@ pub struct Report {
     pub flags: String,
 }
 
-/// Runs one seed: first the main scenario, then those of forks and slow links, and for some seeds those of duties,
+/// Runs one seed: first the main scenario, then those of forks, wrong states and slow links, and for some seeds those of duties,
 /// wrong clocks and a database. All but the first are skipped if an option overrides any of the seed's parameters.
 #[must_use]
 pub fn run_seed(seed: u64, options: &Options) -> Report {
@@ -123,6 +126,9 @@ pub fn run_seed(seed: u64, options: &Options) -> Report {
     }
     if options.only_database {
         return forks::run::<true>(seed, options);
+    }
+    if options.only_disputes {
+        return forks::run_disputes(seed, options);
     }
     if options.only_wan {
         return wan::run(seed, options);
@@ -137,7 +143,7 @@ pub fn run_seed(seed: u64, options: &Options) -> Report {
     if report.violation.is_some() || !report.flags.is_empty() {
         return report;
     }
-    for scenario in [forks::run::<false>, wan::run] {
+    for scenario in [forks::run::<false>, forks::run_disputes, wan::run] {
         let other = scenario(seed, options);
         if other.violation.is_some() {
             return other;

@@ -109,7 +109,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "outvoted-database-reopened",
         removed: "never reopening an outvoted database",
         caught: Library("an_outvoted_database_is_never_reopened"),
-        changes: &[(RUNTIME, "«is_outvoted» || compared.is_err()", "false")],
+        changes: &[(RUNTIME, "«self.view.is_outvoted» || compared.is_err()", "false")],
     },
     Mutant {
         trap: None,

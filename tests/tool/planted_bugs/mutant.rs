@@ -33,6 +33,7 @@ impl Mutant {
             | By::Duties(_)
             | By::Clocks(_)
             | By::Database(_)
+            | By::Disputes(_)
             | By::Bursts(_)
             | By::Scenario(_)
             | By::Library(_) => None,
@@ -41,7 +42,7 @@ impl Mutant {
 }
 
 /// The mutants that `--gate` runs: one of each kind, each caught quickly.
-pub(super) const GATE_MUTANTS: [&str; 19] = [
+pub(super) const GATE_MUTANTS: [&str; 20] = [
     // Votes, durability, the log, membership and corruption.
     "vote-before-fsync",
     "acknowledge-before-fsync",
@@ -64,6 +65,7 @@ pub(super) const GATE_MUTANTS: [&str; 19] = [
     "fork-undetected",
     // The step machines around the core.
     "send-before-fsync",
+    "no-replay",
     // Storage: checksums, write order, corruption and the archive.
     "crc-seed",
     "directory-fsync",
@@ -82,6 +84,8 @@ pub(super) enum By {
     Clocks(u64),
     /// The same for `cargo sim --database`.
     Database(u64),
+    /// The same for `cargo sim --disputes`.
+    Disputes(u64),
     /// At least one of the first N seeds of `cargo fold --bursts` must fail.
     Bursts(u64),
     /// This `replication` test fails. Used for conditions too rare for the seeds to reach.

@@ -21,7 +21,11 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "checkpoint-after-lossy-start",
         removed: "writing no checkpoint after a mismatch at startup",
         caught: Library("an_upgrade_to_a_lossy_loader_keeps_the_checkpoint_and_passes_no_backup"),
-        changes: &[(RUNTIME, "self.context.history.check_own_state().is_ok()", "true")],
+        changes: &[(
+            RUNTIME,
+            "self.context.history.check_own_state() != Err(CheckError::Lossy)",
+            "true",
+        )],
     },
     Mutant {
         trap: None,
@@ -73,15 +77,10 @@ pub(super) const MUTANTS: &[Mutant] = &[
         trap: None,
         name: "checkpoints-uncompared",
         removed: "comparing checkpoints with the voters'",
-        caught: Library("an_outvoted_node_serves_but_offers_no_checkpoint"),
-        changes: &[(RUNTIME, "self.shared.reports.compare_checkpoints(&voters)", "None")],
-    },
-    Mutant {
-        trap: None,
-        name: "outvoted-checkpoint-offered",
-        removed: "withholding an outvoted checkpoint from peers",
-        caught: Library("an_outvoted_node_serves_but_offers_no_checkpoint"),
-        changes: &[(RUNTIME, "self.shared.history.refusal(request)", "None")],
+        caught: Library(
+            "an_outvoted_version_keeps_its_log_and_does_not_lead_until_it_is_corrected",
+        ),
+        changes: &[(RUNTIME, "reports.tally(index, own, «voters»)", "&voters[..0]")],
     },
     Mutant {
         trap: None,

@@ -1,7 +1,7 @@
 //! Checks the archiver's work in the main scenario: checkpoints, compaction, purging and state transfer.
 
 use election::NodeId;
-use replicated_log::archiver::Work;
+use replicated_log::{CheckpointFailure, archiver::Work};
 use wal::CheckpointId;
 
 use super::{
@@ -14,6 +14,11 @@ impl World {
         match work {
             Work::Checkpoint(checkpoint) => self.check_checkpoint(id, checkpoint)?,
             Work::CheckFailed => self.check_failure(id)?,
+            Work::Replay => self.trace.count("a chat was replayed"),
+            Work::Disputed if self.has_flipped => {
+                self.trace.count("a chat's checkpoint was disputed");
+            }
+            Work::Disputed => return violated(format!("node {id} has a dispute without a flip")),
             Work::DiskFull => self.running(id).lacked_space = true,
             Work::Compaction if self.running(id).runtime.store().archive.has_mixed_files() => {
                 self.trace.count("history files of the old layout were being split");
@@ -29,22 +34,27 @@ impl World {
         Ok(())
     }
 
-    /// A checkpoint may fail its check only because of a lack of memory, or of crashes during earlier checks.
     fn check_failure(&mut self, id: NodeId) -> Checked {
         self.trace.count("a checkpoint failed its check");
-        let shared = &self.running(id).runtime.shared;
-        match shared.history.check_report().failure {
-            Some(failure) if failure.reason.contains("verify_checkpoints") => Ok(()),
+        match self.running(id).runtime.shared.history.check_report().failure {
+            Some(failure) if self.explains(&failure) => Ok(()),
             failure => violated(format!("node {id} cannot load its checkpoint: {failure:?}")),
         }
     }
 
-    /// No fault, damage included, may make a node take its state for wrong.
+    /// A check may fail only because of a lack of memory, of crashes during earlier checks, or of a flip.
+    fn explains(&self, failure: &CheckpointFailure) -> bool {
+        failure.reason.contains("verify_checkpoints")
+            || self.has_flipped && failure.reason.starts_with("the state differs from")
+    }
+
+    /// No fault but a flip, not even damage to a disk, may make a node take its state for wrong.
     pub(super) fn check_no_mismatch(&mut self, id: NodeId) -> Checked {
         let history = &self.running(id).runtime.shared.history;
-        let failure = history.check_report().failure.map(|failure| failure.reason);
-        let failure = failure.filter(|reason| !reason.contains("verify_checkpoints"));
-        match failure.or_else(|| history.comparison_report().warning) {
+        let (failure, warning) =
+            (history.check_report().failure, history.comparison_report().warning);
+        let failure = failure.filter(|it| !self.explains(it)).map(|it| it.reason);
+        match failure.or_else(|| warning.filter(|_| !self.has_flipped)) {
             Some(alarm) => violated(format!("node {id} raises a false alarm: {alarm}")),
             None => Ok(()),
         }
@@ -74,6 +84,9 @@ impl World {
                 "node {id} writes the checkpoint at {}, but its log is durable up to {durable}",
                 checkpoint.index
             ));
+        }
+        if self.installs_flip(id, checkpoint.index)? {
+            return Ok(());
         }
         self.checkers.checkpoint(id, checkpoint)
     }
@@ -112,8 +125,12 @@ impl World {
             self.trace_event("adopted", id, checkpoint.index, u64::from(checkpoint.checksum));
             self.checkers.checkpoint(id, checkpoint)?;
         }
+        self.restart_soon(id);
+        Ok(())
+    }
+
+    pub(super) fn restart_soon(&mut self, id: NodeId) {
         let (incarnation, ends_us) = (self.nodes[&id].incarnation, self.rng.within(100, 100_000));
         self.queue.after(ends_us, Event::ShutdownComplete { node: id, incarnation });
-        Ok(())
     }
 }

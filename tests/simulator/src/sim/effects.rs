@@ -53,6 +53,7 @@ impl World {
             Output::Archived(work) => self.check_archived(id, work)?,
             Output::Purged(first) => self.check_purged(id, first)?,
             Output::Transferred => self.finish_transfer(id)?,
+            Output::Rebuild => self.rebuild(id)?,
             Output::Watermarks(watermarks) => self.node_mut(id).watermarks = watermarks,
             Output::Fence(peer) => self.request_fence(id, peer),
             Output::Unreadable => self.detected_corruption(id)?,

@@ -76,7 +76,7 @@ impl World {
 }
 
 impl Node {
-    fn is_idle(&self) -> bool {
+    pub(super) fn is_idle(&self) -> bool {
         self.process.as_ref().is_some_and(|process| process.runtime.is_archiver_idle())
     }
 
@@ -97,7 +97,8 @@ impl Node {
         let process = self.process.as_ref().expect("all members are running");
         let (store, mut live) = (process.runtime.store(), BTreeSet::new());
         let (first, last) = store.reader.bounds();
-        let indexes: Vec<u64> = process.runtime.state().0.live().chain(first..=last).collect();
+        let indexes: Vec<u64> =
+            chat::State::live(&process.runtime.state()).chain(first..=last).collect();
         for index in indexes {
             let entry = store.pick(&[index])?.pop();
             let payload = entry.map(|entry| entry.payload).unwrap_or_default();

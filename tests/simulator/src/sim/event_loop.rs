@@ -130,6 +130,8 @@ pub(crate) struct World {
     pub(super) faults: u64,
     /// Active partitions, with the directions that each blocks.
     pub(super) partitions: BTreeMap<u64, Vec<(NodeId, NodeId)>>,
+    /// A bit of some state has been flipped.
+    pub(super) has_flipped: bool,
     pub(super) is_healed: bool,
     pub(super) tolerance: ToleranceCheck,
     pub(super) liveness: LivenessCheck,
@@ -191,6 +193,7 @@ impl World {
             mix_number: 0,
             faults: 0,
             partitions: BTreeMap::new(),
+            has_flipped: false,
             is_healed: false,
             tolerance: ToleranceCheck::NotStarted,
             liveness: LivenessCheck::NotStarted,
@@ -462,6 +465,7 @@ impl World {
         }
         self.replace_lost()?;
         self.end_drains()?;
+        self.request_checkpoint_after_flip()?;
         self.queue.after(50_000, Event::CheckProgress);
         Ok(())
     }
@@ -471,11 +475,11 @@ impl World {
         (self.is_over, self.is_reduced) = (true, true);
     }
 
-    /// Whether every member has folded all committed entries. Hashes are compared during the fold.
+    /// Whether every member has folded all committed entries to the right state. Hashes are compared during the fold.
     fn has_converged(&self) -> bool {
         let newest = self.checkers.newest();
         let mut members = self.nodes.values().filter(|node| self.must_converge(node));
-        members.all(|node| node.folded() == Some(newest))
+        members.all(|node| node.folded() == Some(newest) && !node.has_flip_or_dispute())
     }
 
     pub(super) fn describe(&self) -> String {

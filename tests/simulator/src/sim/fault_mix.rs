@@ -223,6 +223,8 @@ pub enum Fault {
     FullDisk,
     /// A node has no memory for checking its next checkpoints.
     LowMemory,
+    /// A bit of a running node's state flips.
+    Flip,
     /// A wall clock jumps forwards or backwards.
     JumpClock,
     /// A node shuts down gracefully.
@@ -279,7 +281,7 @@ impl Weights {
 
 impl Fault {
     /// All kinds.
-    pub const ALL: [Self; 26] = [
+    pub const ALL: [Self; 27] = [
         Self::CrashOne,
         Self::CrashTwo,
         Self::CrashLeader,
@@ -296,6 +298,7 @@ impl Fault {
         Self::FailDisk,
         Self::FullDisk,
         Self::LowMemory,
+        Self::Flip,
         Self::JumpClock,
         Self::Leave,
         Self::Transfer,
@@ -333,6 +336,7 @@ impl Fault {
             Self::FailDisk => "fail-disk",
             Self::FullDisk => "full-disk",
             Self::LowMemory => "low-memory",
+            Self::Flip => "flip",
             Self::JumpClock => "jump-clock",
             Self::Leave => "leave",
             Self::Transfer => "transfer",

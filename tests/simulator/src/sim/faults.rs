@@ -45,6 +45,7 @@ impl World {
             Fault::FailDisk => self.fail_disk(),
             Fault::FullDisk => self.fill_disk(),
             Fault::LowMemory => self.exhaust_memory(),
+            Fault::Flip => self.flip_state(),
             Fault::JumpClock => self.jump_clock(),
             Fault::Leave => self.leave()?,
             Fault::Transfer => self.transfer()?,

@@ -12,9 +12,12 @@
 //!
 //! A second run keeps that hash in a database (`forks/on_disk.rs`), and sends batches. The database must always have the
 //! value of the node's own history, and equal histories must have equal checkpoints.
+//!
+//! A third run has one history, and damages the states instead (`forks/disputes.rs`).
 
 mod batches;
 mod database;
+mod disputes;
 mod histories;
 mod on_disk;
 mod process;
@@ -28,6 +31,7 @@ use replicated_log::node::PeerEvent;
 use replication::{ClusterConfig, LinkEvent, Settings, Watermarks, codec};
 
 use self::{
+    disputes::Disputes,
     histories::{Histories, Tip},
     process::Process,
 };
@@ -111,22 +115,24 @@ struct ForkWorld<const IS_ON_DISK: bool> {
     /// Whether nodes write the file `SEEN`. Without it, a restarted node regards all entries after its newest
     /// checkpoint as uncommitted.
     writes_watermarks: bool,
+    /// Only in the scenario of wrong states.
+    disputes: Option<Disputes>,
     faults: u64,
     trace: Trace,
 }
 
-/// Runs the fork scenario of one seed. A panic counts as a violation.
+/// Runs the fork scenario of one seed.
 pub(super) fn run<const IS_ON_DISK: bool>(seed: u64, options: &Options) -> Report {
     let flag = if IS_ON_DISK { " --database" } else { " --forks" };
-    let mut world = ForkWorld::<IS_ON_DISK>::new(seed, options);
-    let violation = match panics::caught(|| world.run()) {
-        Ok(Ok(())) => None,
-        Ok(Err(Violation(reason))) | Err(reason) => Some(reason),
-    };
-    Report {
-        nodes: world.machines.len() as u64,
-        faults: world.faults,
-        ..Report::of_scenario(seed, flag, &world.trace, world.queue.now(), violation)
+    ForkWorld::<IS_ON_DISK>::new(seed, options, false).report(seed, flag)
+}
+
+/// Runs the scenario of wrong states, in memory or on disk.
+pub(super) fn run_disputes(seed: u64, options: &Options) -> Report {
+    if seed.is_multiple_of(2) {
+        ForkWorld::<false>::new(seed, options, true).report(seed, " --disputes")
+    } else {
+        ForkWorld::<true>::new(seed, options, true).report(seed, " --disputes")
     }
 }
 
@@ -137,12 +143,15 @@ impl DataDir {
 }
 
 impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
-    fn new(seed: u64, options: &Options) -> Self {
-        let mut rng = Rng::new(!seed);
-        let ids: Vec<NodeId> = (1..=*rng.pick(&[2, 3, 3, 3, 4])).map(NodeId).collect();
+    fn new(seed: u64, options: &Options, has_disputes: bool) -> Self {
+        let mut rng = Rng::new(!seed ^ u64::from(has_disputes) << 63);
+        let sizes = if has_disputes { [1, 2, 3, 3, 5] } else { [2, 3, 3, 3, 4] };
+        let ids: Vec<NodeId> = (1..=*rng.pick(&sizes)).map(NodeId).collect();
+        let disputes = has_disputes.then(|| Disputes::draw(&ids, &mut rng));
+        let is_calm = disputes.as_ref().is_some_and(|it| it.is_calm);
+        let auto_shrink = !has_disputes || !is_calm && rng.chance(500);
         let (dead_after, solo_after) = (Micros::from_millis(400), Micros::from_millis(400));
-        let settings =
-            Settings { auto_shrink: true, dead_after, solo_after, ..Settings::default() };
+        let settings = Settings { auto_shrink, dead_after, solo_after, ..Settings::default() };
         let genesis = ClusterConfig { level: NEWEST_LEVEL, ..genesis(&ids, settings) };
         let mut machine = |id: &NodeId| {
             let disk = SimDisk::new(rng.next_u64());
@@ -174,14 +183,32 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
             queue: Queue::new(),
             setup: Setup::draw(NEWEST_LEVEL, &genesis, &mut rng),
             machines,
-            network: Network::new(&ids, conditions, rng.fork()),
+            network: Network::new(
+                &ids,
+                if is_calm { NetworkConditions::CALM } else { conditions },
+                rng.fork(),
+            ),
             histories: Histories::default(),
             checkpoints: BTreeMap::new(),
-            fence_lies: rng.chance(400),
+            fence_lies: rng.chance(400) && !has_disputes,
             writes_watermarks: rng.chance(700),
+            disputes,
             faults: 0,
             trace: Trace::new(seed, options.print_events),
             rng,
+        }
+    }
+
+    /// A panic counts as a violation.
+    fn report(mut self, seed: u64, flag: &str) -> Report {
+        let violation = match panics::caught(|| self.run()) {
+            Ok(Ok(())) => None,
+            Ok(Err(Violation(reason))) | Err(reason) => Some(reason),
+        };
+        Report {
+            nodes: self.machines.len() as u64,
+            faults: self.faults,
+            ..Report::of_scenario(seed, flag, &self.trace, self.queue.now(), violation)
         }
     }
 
@@ -190,6 +217,11 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
             self.queue.after(0, Event::Start(node));
         }
         self.network.dial_all(&mut self.queue);
+        if self.disputes.is_some() {
+            self.queue.after(disputes::HEALTHY_US, Event::Fault);
+            self.run_until(STORM_US)?;
+            return self.check_healing();
+        }
         self.queue.after(1_000_000, Event::Fault);
         self.run_until(STORM_US + CALM_US)?;
         self.check_forks_are_known()
@@ -233,6 +265,11 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
         let node = *self.rng.pick(&ids);
         let lasts_us = self.rng.within(500_000, 8_000_000).min(left_us);
         self.faults += 1;
+        let next_us = self.rng.within(200_000, 2_000_000);
+        self.queue.after(next_us, Event::Fault);
+        if self.disputes.is_some() {
+            return self.inject_wrong_state(node, lasts_us);
+        }
         match self.rng.below(10) {
             0..3 => self.stop(node, lasts_us),
             3..5 => {
@@ -246,8 +283,6 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
             let node = *self.rng.pick(&ids);
             self.inject_database_fault(node)?;
         }
-        let next_us = self.rng.within(200_000, 2_000_000);
-        self.queue.after(next_us, Event::Fault);
         Ok(())
     }
 

@@ -101,7 +101,7 @@ impl World {
         };
         let marks = self.checkers.marks(archive.upto())?;
         let mut found = found.iter().peekable();
-        let live: IndexSet = process.runtime.state().0.live().collect();
+        let live: IndexSet = chat::State::live(&process.runtime.state()).collect();
         for index in live.range(0, archive.upto()) {
             while found.next_if(|entry| entry.index < index).is_some() {}
             let slot = usize::try_from(index - 1).expect("an index fits in `usize`");

@@ -10,18 +10,18 @@ use std::{
 use bytes::Bytes;
 use chat::{AccountId, RequestId};
 use election::{Micros, NodeId, StoreId, Term, VoterId};
-use machine::Chat;
 use replicated_log::{
     ProposeFailure, Submitted,
     error::{CoreError, StartError, StateError},
     scrub::ScrubPass,
     setup::Tuning,
+    start::{Levels, Start},
 };
 use replication::{
     ClusterConfig, Limits, Member, Outcome, Role, SETTINGS_LEVEL, Settings, Timing, Watermarks,
 };
 use tokio::sync::oneshot::Receiver;
-use wal::{Archive, CheckpointId, FaultyRange, Log, Options, TailVerdict};
+use wal::{Archive, CheckpointId, FaultyRange, Log, Options, Store, TailVerdict};
 
 use self::boot::marks;
 use super::{
@@ -29,6 +29,7 @@ use super::{
     disk::SimDisk,
     duties::Tasks,
     fencing::FencingState,
+    flips::Machine,
     invariants::Violation,
     memory::Shortage,
     peer_table::PeerTable,
@@ -143,7 +144,7 @@ impl Setup {
 /// A running node, and what its outputs have shown so far.
 #[derive(Debug)]
 pub(crate) struct Process {
-    pub(super) runtime: Runtime<Chat>,
+    pub(super) runtime: Runtime<Machine>,
     pub(super) scrub: ScrubPass,
     pub(super) commit: u64,
     pub(super) folded: u64,
@@ -154,6 +155,8 @@ pub(crate) struct Process {
     pub(super) unwritten: Vec<u64>,
     /// The disk was too full for one of them.
     pub(super) lacked_space: bool,
+    /// The applied index at which its state was first damaged.
+    pub(super) flipped_after: Option<u64>,
     pub(super) calls: PendingRequests,
     pub(super) fencing: FencingState,
     pub(super) duties: Tasks,
@@ -317,6 +320,22 @@ impl Node {
                 && Archive::open(copy.io(), recovery.identity, &self.setup.options)
                     .is_ok_and(|archive| is_whole(&archive))
         })
+    }
+
+    /// Whether the state at this checkpoint could also be built from an older one, or from the start of the log.
+    pub(super) fn can_replay(&self, index: u64) -> bool {
+        let Some(Store { archive, reader }) = self.process.as_ref().map(|it| it.runtime.store())
+        else {
+            return false;
+        };
+        let first = reader.bounds().0;
+        let loads = |id: &CheckpointId| {
+            id.index < index
+                && Start::<Machine>::from_checkpoint(archive, *id, Levels::up_to(u16::MAX)).is_ok()
+        };
+        let base = archive.checkpoints_before(first).into_iter().find(loads).map(|id| id.index);
+        let base = base.or_else(|| (first == 1).then_some(0));
+        base.is_some_and(|base| (base + 1..=index).all(|at| reader.entry(at).is_ok()))
     }
 
     /// Returns the entries that would become unreadable if the lowest bit at this offset flipped.
@@ -555,6 +574,7 @@ fn draw_tuning(rng: &mut Rng) -> Tuning {
         crash_backoff: Micros::from_millis(10),
         split_interval: Micros::from_millis(200),
         erase_delay_max: Micros::from_millis(*rng.pick(&[10, 300])),
+        ..Tuning::default()
     }
 }
 

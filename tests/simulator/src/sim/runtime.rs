@@ -88,6 +88,8 @@ pub(crate) enum Output<O> {
     Purged(u64),
     /// A state transfer is complete, so the node must be restarted.
     Transferred,
+    /// The state is wrong, so the node must be restarted.
+    Rebuild,
     /// The new contents of the file `SEEN`.
     Watermarks(Watermarks),
     Fence(Option<NodeId>),

@@ -62,19 +62,19 @@ impl Database {
         disk.open(&path.to_string_lossy()).map(Self)
     }
 
-    pub(super) fn commit(&self, index: u64, value: u64) -> io::Result<()> {
-        let row = [index.to_le_bytes(), value.to_le_bytes()].concat();
+    /// Stores the index, the hash and the count.
+    pub(super) fn commit(&self, row: [u64; 3]) -> io::Result<()> {
+        let row = row.map(u64::to_le_bytes).concat();
         self.0.write_at(&[&row[..], &hash_bytes(&row).to_le_bytes()].concat(), 0)
     }
 
-    /// Returns the index and the value.
-    pub(super) fn read(&self) -> io::Result<(u64, u64)> {
-        let mut bytes = [0; 24];
+    pub(super) fn read(&self) -> io::Result<[u64; 3]> {
+        let mut bytes = [0; 32];
         self.0.read_at(&mut bytes, 0)?;
-        let (mut row, mut checksum) = bytes.split_at(16);
+        let (mut row, mut checksum) = bytes.split_at(24);
         if hash_bytes(row) != checksum.get_u64_le() {
             return Err(io::ErrorKind::InvalidData.into());
         }
-        Ok((row.get_u64_le(), row.get_u64_le()))
+        Ok([(); 3].map(|()| row.get_u64_le()))
     }
 }

@@ -33,7 +33,7 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
                 5 => files.remove(&name),
                 6 => database.0.write_at(b"garbage", 0),
                 // This stands for a log that has lost its end.
-                _ => database.commit(100_000, 0),
+                _ => database.commit([100_000, 0, 0]),
             }
         };
         let damaged = files.list().and_then(|names| names.into_iter().try_for_each(damage));
@@ -52,7 +52,8 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
         self.machine(node).data.disk.kill();
         self.start(node)?;
         let after = self.machine(node).process.as_ref().map_or(before, |it| it.applied.index);
-        if after != before && !may_rebuild {
+        // A check that has found a fault revokes the database.
+        if after != before && !may_rebuild && self.disputes.is_none() {
             return violated(format!(
                 "node {node} was at {before}, and has rebuilt its database at {after}"
             ));

@@ -81,11 +81,13 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
     }
 
     pub(super) fn start(&mut self, node: NodeId) -> Checked {
+        self.enter(node, false);
         let (now, machine) = (self.moment(), &self.machines[&node]);
         if machine.process.is_some() || machine.data.has_fork_marker || now.at < machine.off_until {
             return Ok(());
         }
-        let setup = Arc::new(self.setup.of_node(node, NEWEST_LEVEL));
+        let setup = self.setup.of_node(node, NEWEST_LEVEL);
+        let setup = Arc::new(self.disputes.iter().fold(setup, |setup, it| it.adjust(setup)));
         let loaded =
             Disk::open(machine.data.disk.io(), setup, self.rng.next_u128()).and_then(|mut disk| {
                 disk.directories = Arc::new(Files(machine.data.disk.io()));
@@ -146,6 +148,7 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
         self.trace_event("start", node, tip.index, 0);
         self.schedule(node, now.at.plus(Micros(TICK_US)), ProcessEvent::Tick);
         self.check_no_copy_is_left(node)?;
+        self.check_start(node)?;
         self.handle_outputs(node)?;
         self.check_reads(node)
     }
@@ -192,6 +195,7 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
 
     pub(super) fn on_peer(&mut self, node: NodeId, event: PeerEvent) -> Checked {
         let now = self.moment();
+        self.enter(node, false);
         if let Some(process) = &mut self.machine(node).process {
             process.runtime.on_peer(&now, event);
         }
@@ -208,6 +212,7 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
         if machine.process.is_none() || machine.incarnation != incarnation {
             return Ok(());
         }
+        self.enter(node, matches!(event, ProcessEvent::Timer(Timer::Archiver(_))));
         match event {
             ProcessEvent::Timer(timer) => {
                 self.running(node).is_on_apply_thread = matches!(timer, Timer::Apply);
@@ -261,21 +266,13 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
                 }
                 Output::Effect(effect) => self.record_effect(node, &effect),
                 Output::Applied { entry, outcome, .. } => self.on_applied(node, &entry, outcome)?,
-                Output::Archived(Work::Checkpoint(id)) => {
-                    let tip = self.running(node).tips[&id.index];
-                    self.checkpoints.insert((id.index, id.checksum), tip);
-                    if self.checkpoints.values().filter(|other| **other == tip).count() > 1 {
-                        return violated(format!(
-                            "one history has two checkpoints at {}",
-                            id.index
-                        ));
-                    }
-                }
+                Output::Archived(work) => self.on_archived(node, work)?,
                 Output::Purged(_) => self.check_reads(node)?,
                 Output::Transferred => {
                     self.trace.count("a checkpoint was transferred in the fork scenario");
                     self.stop(node, 1_000);
                 }
+                Output::Rebuild => self.rebuild(node)?,
                 Output::Watermarks(watermarks) if self.writes_watermarks => {
                     self.machine(node).data.watermarks = watermarks;
                 }
@@ -287,26 +284,41 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
                     );
                 }
                 Output::Failed(CoreError::Halted { halt, .. }) => self.halted(node, &halt)?,
+                Output::Failed(CoreError::DivergedState { .. } | CoreError::SplitState { .. }) => {
+                    self.on_other_hash(node)?;
+                }
                 Output::Failed(_) | Output::Unreadable => self.failed(node, &output)?,
                 Output::Durable(_)
                 | Output::Peers(_)
-                | Output::Archived(_)
                 | Output::Watermarks(_)
                 | Output::Fence(None)
                 | Output::Count(_) => {}
             }
         }
+        let may_be_wrong = self.may_show_wrong_state(node);
         let Some(process) = self.machines.get_mut(&node).and_then(|it| it.process.as_mut()) else {
             return Ok(());
         };
         process.is_on_apply_thread = false;
-        if process.runtime.state().committed != process.applied.state {
+        if !process.runtime.state().is_at(process.applied) && !may_be_wrong {
             return violated(format!(
                 "node {node} shows a wrong state at {}",
                 process.applied.index
             ));
         }
         process.batches.check_responses(&mut self.trace)
+    }
+
+    fn on_archived(&mut self, node: NodeId, work: Work) -> Checked {
+        let Work::Checkpoint(id) = work else { return self.check_dispute_work(node, work) };
+        let tip = self.running(node).tips[&id.index];
+        self.checkpoints.insert((id.index, id.checksum), tip);
+        self.check_dispute_work(node, work)?;
+        let is_unprotected = self.disputes.as_ref().is_some_and(|it| it.is_unprotected);
+        if self.checkpoints.values().filter(|other| **other == tip).count() > 1 && !is_unprotected {
+            return violated(format!("one history has two checkpoints at {}", id.index));
+        }
+        Ok(())
     }
 
     fn on_applied(&mut self, node: NodeId, entry: &Entry, outcome: Option<u64>) -> Checked {
@@ -342,6 +354,8 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
         } else if let Effect::Role { role, term, leader } = *effect {
             (process.role, process.term) = (role, term);
             self.trace_event("role", node, term.0, leader.map_or(0, |leader| leader.0));
+        } else if let Effect::Config(config) = effect {
+            self.on_voters(node, config.voters.len());
         }
     }
 
@@ -384,8 +398,9 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
             if fork.common.next() == fork.differs_at {
                 self.trace.count("the start of a fork was found exactly");
             }
-            self.machine(node).data.has_fork_marker = true;
         }
+        self.machine(node).data.has_fork_marker =
+            halt.fork().is_some() || matches!(halt, Halt::RolledBack { .. });
         // Without a marker the node is started again, as a service manager would do.
         self.stop(node, 1_000_000);
         Ok(())

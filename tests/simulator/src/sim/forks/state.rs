@@ -1,21 +1,60 @@
 //! The state machine of the fork scenario, in memory or on disk.
 
-use std::{io, mem, path::Path};
+use std::{cell::Cell, io, mem, path::Path};
 
 use bytes::Buf;
 use replicated_log::{
     Applied, CheckpointError, Chunks, IndexSet, Marker, Sink, StateMachine, Unsupported,
 };
 
-use super::database::Database;
+use super::{database::Database, histories::Tip};
 use crate::sim::trace::hash_bytes;
 
-/// A running hash of the entries, and the commands that a client could read.
+thread_local! {
+    /// The host on which the code is running. A loader has no other way to know.
+    pub(super) static HOST: Cell<Host> = Cell::default();
+}
+
+/// The behavior of the state machine on one host.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Host {
+    /// Whether the state is canonical and has a hash. Forked histories would rightly differ in both.
+    pub(super) is_compared: bool,
+    pub(super) build: Build,
+    pub(super) copy_flip: Option<CopyFlip>,
+}
+
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub(super) enum Build {
+    #[default]
+    Right,
+    /// It counts some commands twice.
+    Diverging,
+    /// Its loader drops the count.
+    Lossy,
+}
+
+/// The moment at which faulty memory damages a copy of the state.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum CopyFlip {
+    OnLoad,
+    OnApply,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Values {
+    /// A running hash of the entries. It stands for the outcomes, which nodes compare as they apply.
+    hash: u64,
+    /// The number of entries, which only checkpoints show.
+    count: u64,
+}
+
+/// Those values, and the commands that a client could read.
 #[derive(Debug, Default)]
 pub(super) struct State<const IS_ON_DISK: bool> {
-    /// The hash that readers and clones see.
-    pub(super) committed: u64,
-    hash: u64,
+    /// The values that readers and clones see.
+    committed: Values,
+    values: Values,
     pub(super) live: Vec<u64>,
     /// `None` in a clone.
     database: Option<Database>,
@@ -28,14 +67,29 @@ pub(super) fn next_hash(hash: u64, command: &[u8]) -> u64 {
 }
 
 impl<const IS_ON_DISK: bool> State<IS_ON_DISK> {
-    const fn new(hash: u64, live: Vec<u64>, database: Option<Database>) -> Self {
-        Self { committed: hash, hash, live, database, wants_sync: true }
+    const fn new(values: Values, live: Vec<u64>, database: Option<Database>) -> Self {
+        Self { committed: values, values, live, database, wants_sync: true }
+    }
+
+    /// Whether readers see the fold of this history.
+    pub(super) const fn is_at(&self, tip: Tip) -> bool {
+        self.committed.hash == tip.state && self.committed.count == tip.index
+    }
+
+    /// Flips bits of the count and of the hash.
+    pub(super) const fn damage(&mut self, [count, hash]: [u64; 2]) {
+        self.values = Values { hash: self.values.hash ^ hash, count: self.values.count ^ count };
+        self.committed = self.values;
     }
 
     fn add(&mut self, command: &[u8]) {
-        self.hash = next_hash(self.hash, command);
+        let Host { build, copy_flip, .. } = HOST.get();
+        let diverges = build == Build::Diverging && command.first().is_some_and(|byte| *byte < 32);
+        let flipped = u64::from(copy_flip == Some(CopyFlip::OnApply)) << 40;
+        let count = self.values.count.wrapping_add(1 + u64::from(diverges) + flipped);
+        self.values = Values { hash: next_hash(self.values.hash, command), count };
         if !IS_ON_DISK {
-            self.committed = self.hash;
+            self.committed = self.values;
         }
     }
 }
@@ -66,24 +120,27 @@ impl<const IS_ON_DISK: bool> StateMachine for State<IS_ON_DISK> {
 
     fn flush(&mut self, index: u64) -> io::Result<()> {
         let database = self.database.as_ref().expect("a snapshot is read-only");
-        database.commit(index, self.hash)?;
+        database.commit([index, self.values.hash, self.values.count])?;
         // Some syncs are left out, so that a database can be older than its checkpoint.
-        if mem::take(&mut self.wants_sync) && !self.hash.is_multiple_of(4) {
+        if mem::take(&mut self.wants_sync) && !self.values.hash.is_multiple_of(4) {
             database.0.sync_data()?;
         }
-        self.committed = self.hash;
+        self.committed = self.values;
         Ok(())
     }
 
     fn reopen(directory: &Path) -> io::Result<Option<(Self, u64)>> {
         let database = Database::open(directory)?;
-        let (index, hash) = database.read()?;
-        Ok(Some((Self::new(hash, Vec::new(), Some(database)), index)))
+        let [index, hash, count] = database.read()?;
+        Ok(Some((Self::new(Values { hash, count }, Vec::new(), Some(database)), index)))
     }
 
     fn write_checkpoint(&self, out: &mut Sink<'_>) -> Result<(), wal::Error> {
         out.write(&Vec::from_iter(
-            [&self.committed].into_iter().chain(&self.live).flat_map(|number| number.to_le_bytes()),
+            [&self.committed.hash, &self.committed.count]
+                .into_iter()
+                .chain(&self.live)
+                .flat_map(|number| number.to_le_bytes()),
         ))
     }
 
@@ -91,7 +148,21 @@ impl<const IS_ON_DISK: bool> StateMachine for State<IS_ON_DISK> {
         let database = IS_ON_DISK.then(|| Database::open(chunks.directory())).transpose();
         let (database, bytes) = (database.map_err(CheckpointError::Database)?, chunks.concat()?);
         let mut numbers = bytes.chunks(8).map(|mut number| number.get_u64_le());
-        Ok(Self::new(numbers.next().expect("a node wrote valid data"), numbers.collect(), database))
+        let [hash, count] = [(); 2].map(|()| numbers.next().expect("a node wrote valid data"));
+        let count = match HOST.get() {
+            Host { build: Build::Lossy, .. } => 0,
+            Host { copy_flip: Some(CopyFlip::OnLoad), .. } => count ^ 1 << 41,
+            Host { .. } => count,
+        };
+        Ok(Self::new(Values { hash, count }, numbers.collect(), database))
+    }
+
+    fn is_canonical(&self, _: u16) -> bool {
+        HOST.get().is_compared
+    }
+
+    fn hash(&self) -> Option<u64> {
+        HOST.get().is_compared.then_some(self.values.hash)
     }
 
     fn live(&self) -> IndexSet {

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use election::StoreId;
-use machine::Chat;
 use replicated_log::{
     boot::{Disk, Loaded},
     error::StartError,
@@ -17,6 +16,7 @@ use super::{BootSummary, CLUSTER, Failure, Node, PendingRequests, Process, membe
 use crate::sim::{
     duties::Tasks,
     fencing::{FencingState, timeout_ms},
+    flips::Machine,
     invariants::{Checkers, Violation},
     peer_table::PeerTable,
     rng::Rng,
@@ -53,7 +53,7 @@ impl Node {
         let loaded = match self.load(disk) {
             Err(error) if error.needs_resync() && self.may_find_corruption(false) => {
                 let disk = Disk::open(self.disk.io(), Arc::clone(&setup), 0)?;
-                self.resync = Some(Resync::start::<Chat>(&setup, (disk, &self.disk), now, rng));
+                self.resync = Some(Resync::start::<Machine>(&setup, (disk, &self.disk), now, rng));
                 return Ok(None);
             }
             loaded => loaded?,
@@ -76,6 +76,7 @@ impl Node {
             term,
             unwritten: Vec::new(),
             lacked_space: false,
+            flipped_after: None,
             calls: PendingRequests::default(),
             fencing: FencingState::default(),
             duties: Tasks::default(),
@@ -112,7 +113,7 @@ impl Node {
             );
         }
         let archive = disk.archive().expect("garbage does not reach a listed file");
-        match disk.load(archive, initial_state()) {
+        match disk.load(archive, Machine::from(initial_state())) {
             Err(StartError::Log(wal::Error::Damaged { .. } | wal::Error::Faulty { .. })) => true,
             loaded => {
                 loaded.map(|_| false).expect("only its log can keep a garbled node from starting")
@@ -120,10 +121,10 @@ impl Node {
         }
     }
 
-    fn load(&mut self, disk: Disk) -> Result<Loaded<Chat>, StartError> {
+    fn load(&mut self, disk: Disk) -> Result<Loaded<Machine>, StartError> {
         let archive = disk.archive()?;
         self.rebased = archive.checkpoints();
-        disk.load(archive, initial_state())
+        disk.load(archive, Machine::from(initial_state()))
     }
 
     /// Checks that the recovered log matches the shadow log, and that the node's term and identity are unchanged.
@@ -181,13 +182,13 @@ impl Node {
     /// Checks that the log continues the checkpoint. `held` is the log's base before it was loaded.
     fn check_loaded(
         &mut self,
-        loaded: &Loaded<Chat>,
+        loaded: &Loaded<Machine>,
         held: (u64, u64),
         checkers: &Checkers,
     ) -> Result<(), Failure> {
         let (Loaded { recovery, archive, start, .. }, node) = (loaded, self.id);
         let index = start.at.index.0;
-        checkers.starts(node, index, start.state.0.hash())?;
+        checkers.starts(node, index, chat::State::hash(&start.state))?;
         if recovery.base == held {
             self.rebased.clear();
         } else if archive.upto() < index && !self.was_damaged {

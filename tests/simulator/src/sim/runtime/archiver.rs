@@ -100,6 +100,10 @@ impl<O> ArchiverThread<O> {
                 self.archiver = None;
                 self.outputs.push(Output::Transferred);
             }
+            Step::Rebuild => {
+                self.archiver = None;
+                self.outputs.push(Output::Rebuild);
+            }
             Step::Stopped => return Err(CoreError::Ended("archiver")),
         }
         Ok(None)

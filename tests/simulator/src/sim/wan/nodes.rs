@@ -155,6 +155,7 @@ impl WanWorld {
                 // The log is too short for a checkpoint, and nothing fails or fences.
                 Output::Purged(_)
                 | Output::Transferred
+                | Output::Rebuild
                 | Output::Fence(_)
                 | Output::Unreadable
                 | Output::Failed(_) => {
