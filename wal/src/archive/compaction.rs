@@ -7,8 +7,11 @@
 //!
 //! It rewrites the files of each lane that need it, then takes the log, and then splits one file of version 1.
 //!
+//! Dead entries are found by counting. A file's count depends on the bulk marks, which can change or be missing, so it
+//! is only a hint. The count of both lanes together does not, and it decides when an erasure is complete.
+//!
 //! Invariants:
-//! - a file that needs no rewrite is not opened;
+//! - a file that needs no rewrite is not opened, unless the hints have missed a dead entry;
 //! - free space for one extra file of each lane is enough, and with [`Compaction::within`] less is;
 //! - a step reads and writes about its byte budget.
 
@@ -53,6 +56,8 @@ pub struct Compaction {
     /// The last index to move to the history.
     upto: u64,
     erases: bool,
+    /// Whether the hints have missed a dead entry, so that every file is rewritten until it is gone.
+    is_sweeping: bool,
     phase: Phase,
     /// The last index up to which each lane's files have been compacted.
     done: Lanes<u64>,
@@ -70,6 +75,7 @@ enum Phase {
     Start,
     Emptiest,
     Files(Lane),
+    Count,
     Log,
     /// A file is being split, after which the main lane is mixed only up to this index.
     Split(u64),
@@ -93,6 +99,7 @@ impl Compaction {
             },
             upto,
             erases,
+            is_sweeping: false,
             phase: Phase::Start,
             done: Lanes::default(),
             rewrite: None,
@@ -160,11 +167,12 @@ impl Compaction {
             let (rewrite, next) = match self.phase {
                 Phase::Start => (self.start().map(|()| None)?, Phase::Emptiest),
                 Phase::Emptiest => (self.next_emptiest(&files), Phase::Files(Lane::Main)),
-                Phase::Files(lane) => {
-                    let next =
-                        if lane == Lane::Main { Phase::Files(Lane::Bulk) } else { Phase::Log };
-                    (self.next_files(&files, lane)?, next)
+                Phase::Files(_) if self.is_sweeping && !self.has_dead(&files) => (None, Phase::Log),
+                Phase::Files(Lane::Main) => {
+                    (self.next_files(&files, Lane::Main)?, Phase::Files(Lane::Bulk))
                 }
+                Phase::Files(Lane::Bulk) => (self.next_files(&files, Lane::Bulk)?, Phase::Count),
+                Phase::Count => (None, self.check_erasure(&files)),
                 Phase::Log => match self.next_from_log(&files) {
                     None => (self.split(&files)?, Phase::Done),
                     rewrite => (rewrite, Phase::Done),
@@ -194,6 +202,22 @@ impl Compaction {
         }
         self.emptiest.sort_by_key(|(live_bytes, _)| Reverse(*live_bytes));
         Ok(())
+    }
+
+    /// Whether the history holds more entries than are live.
+    fn has_dead(&self, files: &Files) -> bool {
+        let stored: u64 = files.history.all().map(|file| file.meta.entries).sum();
+        stored > self.context.live.count(0, files.upto)
+    }
+
+    /// Starts a sweep if an erasure has left a dead entry, and neither damage nor a lack of room explains that.
+    fn check_erasure(&mut self, files: &Files) -> Phase {
+        let has_skipped = self.is_out_of_room || self.context.lost.next(0).is_some();
+        if !self.erases || self.is_sweeping || has_skipped || !self.has_dead(files) {
+            return Phase::Log;
+        }
+        (self.is_sweeping, self.done) = (true, Lanes::default());
+        Phase::Files(Lane::Main)
     }
 
     /// The next file to rewrite singly. A file without live entries needs no room.
@@ -318,11 +342,7 @@ impl Compaction {
         let is_worthwhile = dead_bytes.saturating_mul(share) > meta.bytes;
         let is_own = |index| self.context.lane_of(index) == meta.lane;
         let has_repairs = self.context.archive.shared.repaired.any(first..=meta.last, is_own);
-        // Without marks, the live entries of the other lane are counted too, and can hide a dead one.
-        let may_hide_dead = !self.context.live.has_marks()
-            && !self.context.archive.files().history[Lane::Bulk].is_empty();
-        let is_dirty =
-            if self.erases { has_dead || may_hide_dead } else { has_dead && is_worthwhile };
+        let is_dirty = self.is_sweeping || has_dead && (self.erases || is_worthwhile);
         let is_damaged = file.needs_rewrite() && !self.context.keeps_damage;
         Ok((live_bytes, is_dirty || has_repairs || is_damaged))
     }

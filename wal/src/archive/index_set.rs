@@ -28,7 +28,7 @@ pub struct IndexSet {
 impl IndexSet {
     /// Adds the indexes of `bulk` to a set of live entries, and marks them as bulk data, such as the content of files.
     /// The archive stores those apart from the others, so that erasing a small entry rewrites no bulk data. An entry
-    /// should keep its mark for as long as it is live.
+    /// should keep its mark for as long as it is live, or an erasure may have to rewrite every file.
     ///
     /// The first such set, even with an empty `bulk`, upgrades the archive to version 2, which release 0.4 cannot open.
     #[must_use]

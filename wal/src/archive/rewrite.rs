@@ -3,6 +3,7 @@
 //! Invariants:
 //! - no live entry is dropped: if one is unreadable, the sources are kept and the loss is reported. Only an
 //!   erasure may go on, and the entry is then just as unreadable in the new file;
+//! - an entry is in only one lane, and stays there if its mark changes;
 //! - the new files atomically replace their sources.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
@@ -173,7 +174,7 @@ impl Rewrite {
             wanted.extend(indexes.map(|index| (index, lane)));
         }
         if let Source::Files(lane, _) = self.source {
-            // An entry whose mark has changed stays in its lane.
+            // These include the entries whose marks have changed.
             let indexes = found.iter().map(|entry| entry.index);
             let live =
                 indexes.filter(|it| (first..=last).contains(it) && context.live.contains(*it));
@@ -181,14 +182,21 @@ impl Rewrite {
         }
         wanted.sort_by_key(|(index, _)| *index);
         wanted.dedup_by_key(|(index, _)| *index);
+        let (files, is_from_log) =
+            (context.archive.files(), matches!(self.source, Source::Log { .. }));
+        let mut lookup = files.lookup();
         for (index, lane) in wanted {
             let position = found.binary_search_by_key(&index, |entry| entry.index);
             let entry = position.ok().and_then(|position| found.get(position).cloned());
+            let may_be_elsewhere = index <= files.upto && (is_from_log || entry.is_none());
+            if may_be_elsewhere && lookup.find(lane.other(), index)?.is_some() {
+                continue;
+            }
             if let Some(entry) = entry.or_else(|| context.archive.shared.repaired.get(index)) {
                 self.writer(context, lane)?.push(&entry)?;
             } else if keeps_damage {
                 self.writer(context, lane)?.push_lost(index)?;
-            } else if context.archive.files().lookup().find(lane.other(), index)?.is_none() {
+            } else {
                 context.lost.insert(index);
                 self.is_lossy = true;
             }

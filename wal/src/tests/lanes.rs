@@ -140,6 +140,53 @@ fn changed_marks_lose_nothing() {
 }
 
 #[test]
+fn a_changed_mark_hides_no_dead_entry() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut log, _) = fresh(dir.path(), &small());
+    append(&mut log, &mut 0, 10);
+    let (archive, mut live) = (open(dir.path()), BTreeSet::from_iter(1..=10));
+    let set = |live: &BTreeSet<u64>, bulk: &[u64]| {
+        IndexSet::from_iter(live.iter().copied()).with_bulk(bulk.iter().copied().collect())
+    };
+    compact(&archive, &log.reader(), filter(set(&live, &[3, 8]), 10, false));
+    live.remove(&5);
+    compact(&archive, &log.reader(), filter(set(&live, &[8]), 10, true));
+    expect(&archive, &live, 10, false);
+    assert_eq!(remains(&stored(dir.path()), 10), live);
+}
+
+proptest! {
+    #![proptest_config(proptest::prelude::ProptestConfig { cases: 64, ..Default::default() })]
+
+    /// Each round has new marks or none. Its few entries make it likely that a file's count is right by chance.
+    #[test]
+    fn an_erasure_leaves_each_live_entry_once_whatever_the_marks(
+        rounds in vec((0..8_u64, any::<Option<u64>>(), vec(1..30_u64, 0..3)), 2..7),
+    ) {
+        let dir = tempfile::tempdir().unwrap();
+        let (mut log, _) = fresh(dir.path(), &small());
+        let archive = open(dir.path());
+        let (mut live, mut last, mut ticket) = (BTreeSet::new(), 0, 0);
+        for (more, marks, dead) in rounds {
+            live.extend(last + 1..=last + more);
+            last += more;
+            append(&mut log, &mut ticket, last);
+            live.retain(|index| !dead.contains(index));
+            let mut set = IndexSet::from_iter(live.iter().copied());
+            if let Some(marks) = marks {
+                set = set.with_bulk(live.iter().copied().filter(|it| marks >> it & 1 == 1).collect());
+            }
+            let lost = compact(&archive, &log.reader(), filter(set, last, true));
+            prop_assert_eq!(lost, IndexSet::default());
+            expect(&archive, &live, last, false);
+            let mut copies = Vec::from_iter(contents(dir.path(), last).into_values().flatten());
+            copies.sort_unstable();
+            prop_assert_eq!(copies, Vec::from_iter(live.iter().copied()));
+        }
+    }
+}
+
+#[test]
 fn a_transfer_separates_the_lanes_and_resumes() {
     let dir = tempfile::tempdir().unwrap();
     let (live, state) = ((1..=1500).collect(), b"state");
