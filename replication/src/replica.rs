@@ -420,9 +420,12 @@ impl Replica {
         self.announce_role(now, effects);
         let fitness = self.core.fitness(now);
         let is_in_startup_wait = self.core.is_in_startup_wait(now);
+        // A vote takes several writes. If a stall ended the candidacy, a slow disk would end every one.
+        let awaits_own_vote = self.election.role() == election::Role::Candidate
+            && self.core.tickets.durable < self.core.tickets.hard_state;
         let electable = self.core.is_self_named()
             && !fitness.draining
-            && !fitness.stalled
+            && (!fitness.stalled || awaits_own_vote)
             && !is_in_startup_wait;
         let electable = electable && !self.core.yields_to_fork(now);
         if electable != self.electable {

@@ -274,8 +274,12 @@ impl Cluster {
         let this = self.nodes.get_mut(&node).unwrap();
         let newest = this.disk.pending.back().map(|(ticket, _)| *ticket);
         if let Some(ticket) = newest.filter(|ticket| *ticket > this.issued && !this.stalled) {
+            let new = this.disk.pending.iter().filter(|(ticket, _)| *ticket > this.issued);
+            let votes = new.filter(|(_, op)| matches!(op, Op::HardState(_))).count();
+            this.busy_until =
+                self.now.max(this.busy_until).plus(this.vote_write.times(votes as u64));
             this.issued = ticket;
-            let (at, incarnation) = (self.now.plus(this.fsync), this.incarnation);
+            let (at, incarnation) = (this.busy_until.plus(this.fsync), this.incarnation);
             self.schedule(at, Event::Durable { node, incarnation, ticket });
         }
     }

@@ -32,6 +32,7 @@ mod reads;
 mod regressions;
 mod repair;
 mod shrink;
+mod slow_disks;
 mod sole_voter;
 mod state_transfer;
 mod timestamp;

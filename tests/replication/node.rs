@@ -22,6 +22,9 @@ pub(super) struct Node {
     pub(super) waiting: Vec<Input>,
     pub(super) commit: Index,
     pub(super) fsync: Micros,
+    /// The additional time that its disk needs for a term or vote, and until when it is busy with those.
+    pub(super) vote_write: Micros,
+    pub(super) busy_until: Micros,
     /// Whether its disk has stalled.
     pub(super) stalled: bool,
     /// Its wall clock is this far ahead.
@@ -47,6 +50,8 @@ impl Node {
             waiting: Vec::new(),
             commit: Index(0),
             fsync: Micros(1_000),
+            vote_write: Micros(0),
+            busy_until: Micros(0),
             stalled: false,
             wall_ahead: Micros(0),
             halt: None,
