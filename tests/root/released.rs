@@ -113,6 +113,14 @@ async fn undo_periods_and_mail_failures_of_0_6_survive_the_upgrade() {
     resume_sessions(&cluster, &state).assert_responses(release, "expiring.jsonl").await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn undo_periods_guests_and_invites_of_0_7_survive_the_upgrade() {
+    let release = Release(7);
+    let _lock = release.lock_address().await;
+    let (cluster, state) = start_on_that_day(release).await;
+    resume_sessions(&cluster, &state).assert_responses(release, "expiring.jsonl").await;
+}
+
 async fn count_messages(api: &Api, channel: &str) -> usize {
     let page = api.get("ann", &format!("/v1/channels/{channel}/messages?after=0")).await;
     page["items"].as_array().unwrap().iter().filter(|it| it["text"].is_string()).count()
