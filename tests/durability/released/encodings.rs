@@ -7,6 +7,8 @@ use replicated_log::{backup::StoppedLog, check::Encoding, start::Levels};
 use tests::golden::Release;
 use wal::{Overlay, RealIo};
 
+use super::RELEASES;
+
 /// Checks everything in a file, an archive or a directory. Counts the checkpoints and the backups.
 fn check(path: &Path, counts: &mut (usize, usize)) {
     let extension = path.extension().unwrap_or_default();
@@ -36,7 +38,7 @@ fn check(path: &Path, counts: &mut (usize, usize)) {
 fn released_checkpoints_and_backups_load_without_a_mismatch() {
     let releases = (1..).map(|number| Release(number).file("")).take_while(|dir| dir.exists());
     let releases = Vec::from_iter(releases);
-    assert!(releases.len() >= 6);
+    assert_eq!(releases.len(), RELEASES.len(), "every release has a row");
     for dir in releases {
         let mut counts = (0, 0);
         check(&dir, &mut counts);
