@@ -73,7 +73,11 @@ impl Store {
         let mut transaction = database.begin_write()?;
         self.rows_until_sync = self.rows_until_sync.saturating_sub(self.changes.len() + 1);
         match self.rows_until_sync {
-            0 => self.rows_until_sync = UNSYNCED_ROWS_MAX,
+            0 => {
+                // Without this, the first `open` after a crash reads the whole file.
+                transaction.set_quick_repair(true);
+                self.rows_until_sync = UNSYNCED_ROWS_MAX;
+            }
             _ => transaction.set_durability(Durability::None)?,
         }
         let mut rows = transaction.open_table(ROWS)?;

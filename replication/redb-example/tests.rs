@@ -73,6 +73,29 @@ fn each_write_counts_once_through_kills_transfers_and_a_restore() {
 }
 
 #[test]
+fn a_restart_after_a_kill_does_not_read_the_whole_database() {
+    let root = tempfile::tempdir().unwrap();
+    let address = free_addresses().unwrap()[0].to_string();
+    let created =
+        Command::new(PROGRAM).current_dir(&root).args(["create", "one", &address]).status();
+    assert!(created.unwrap().success());
+    let mut node = Process::serve(PROGRAM, &root.path().join("one/node-1")).unwrap();
+    for key in 0..50 {
+        insist(&mut node, &format!("put {key} {}", "x".repeat(4_000)));
+    }
+    drop(node);
+
+    let mut databases = 0;
+    for directory in fs::read_dir(root.path().join("one/node-1/state")).unwrap() {
+        // redb calls this only for a repair that reads every page.
+        let mut builder = redb::Database::builder();
+        builder.set_repair_callback(redb::RepairSession::abort);
+        databases += usize::from(builder.open(directory.unwrap().path().join("redb")).is_ok());
+    }
+    assert!(databases > 0, "every database needs a full repair");
+}
+
+#[test]
 fn the_state_machine_passes_the_test_kit() {
     let once = format!("once {} 1 add sum 2", testing::time_us(0));
     let commands = ["session", &once, &once, "put  ", "put key a b", "add key 1", "nonsense"];
