@@ -50,6 +50,8 @@ use crate::{
 pub const SECOND_US: u64 = 1_000_000;
 /// Microseconds in a day.
 pub const DAY_US: u64 = 86_400 * SECOND_US;
+/// The most by which a time that an owner confirms may differ from the time that they were shown.
+pub const SHOWN_TIME_TOLERANCE_US: u64 = 300 * SECOND_US;
 
 /// Maximum length of a username or channel name. Names are ASCII.
 pub const NAME_BYTES_MAX: usize = 32;

@@ -114,6 +114,29 @@ impl Client {
             .json()
     }
 
+    /// As [`Client::delete_channel`], but fails with `channel_differs` if the name now belongs to another channel.
+    /// Nodes before 0.8.0 do not check that.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn delete_shown_channel(&self, channel: &Channel) -> Result<(), ClientError> {
+        let (path, body) = (vec!["channels", &channel.name], json!({"id": channel.more.get("id")}));
+        self.write(Method::DELETE, path, Some(body), IdempotencyKey::Fresh).await.map(drop)
+    }
+
+    /// As [`Client::make_channel_private`], with the check of [`Client::delete_shown_channel`].
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn make_shown_channel_private(
+        &self,
+        channel: &Channel,
+    ) -> Result<Channel, ClientError> {
+        let (path, body) =
+            (vec!["channels", &channel.name, "private"], json!({"id": channel.more.get("id")}));
+        self.write(Method::POST, path, Some(body), IdempotencyKey::Fresh).await?.json()
+    }
+
     /// Joins a channel. Idempotent.
     ///
     /// # Errors

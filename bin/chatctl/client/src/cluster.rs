@@ -335,6 +335,16 @@ impl Client {
         self.write(Method::POST, path, None, IdempotencyKey::Fresh).await?.json()
     }
 
+    /// As [`Client::confirm_time`], but fails with `time_differs` unless the node's clock is within five minutes of
+    /// `time`, in RFC 3339. Nodes before 0.8.0 do not check that.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn confirm_shown_time(&self, time: &str) -> Result<Value, ClientError> {
+        let (path, body) = (vec!["admin", "cluster", "confirm-time"], json!({"time": time}));
+        self.write(Method::POST, path, Some(body), IdempotencyKey::Fresh).await?.json()
+    }
+
     /// Keeps the feature level from rising, or lets it rise again.
     ///
     /// # Errors
@@ -351,6 +361,16 @@ impl Client {
     pub async fn drop_secrets(&self) -> Result<(), ClientError> {
         let path = vec!["admin", "cluster", "drop-secrets"];
         self.write(Method::POST, path, None, IdempotencyKey::Fresh).await.map(drop)
+    }
+
+    /// As [`Client::drop_secrets`], but fails with `seal_key_differs` unless the voters have the seal key with this id.
+    /// Nodes before 0.8.0 do not check that.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn drop_secrets_except(&self, keep: &str) -> Result<(), ClientError> {
+        let (path, body) = (vec!["admin", "cluster", "drop-secrets"], json!({"keep": keep}));
+        self.write(Method::POST, path, Some(body), IdempotencyKey::Fresh).await.map(drop)
     }
 
     /// Stops a node from becoming leader until it restarts, or undoes that.

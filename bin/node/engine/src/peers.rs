@@ -72,6 +72,7 @@ pub(crate) fn cluster_status(
         times_stand: None,
         uncertain_since: None,
         expiry_delay_s: None,
+        clock_difference_s: None,
         public: None,
         certificate_fault: None,
         public_certificate: None,

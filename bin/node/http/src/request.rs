@@ -62,12 +62,25 @@ impl<T: DeserializeOwned> FromRequest<Api> for Body<T> {
     type Rejection = ApiError;
 
     async fn from_request(request: Request, state: &Api) -> Result<Self, ApiError> {
-        let bytes = read_body(request, state, state.limits.body_bytes).await?;
-        if bytes.starts_with(GZIP_MAGIC) {
-            return Err(ApiError::unsupported_encoding());
-        }
-        parse(&bytes).map(Self)
+        parse(&read_json(request, state).await?).map(Self)
     }
+}
+
+/// A [`Body`] that may be left out, which gives the default.
+pub(crate) struct OptionalBody<T>(pub(crate) T);
+
+impl<T: DeserializeOwned + Default> FromRequest<Api> for OptionalBody<T> {
+    type Rejection = ApiError;
+
+    async fn from_request(request: Request, state: &Api) -> Result<Self, ApiError> {
+        let bytes = read_json(request, state).await?;
+        if bytes.is_empty() { Ok(Self(T::default())) } else { parse(&bytes).map(Self) }
+    }
+}
+
+async fn read_json(request: Request, api: &Api) -> Result<Vec<u8>, ApiError> {
+    let bytes = read_body(request, api, api.limits.body_bytes).await?;
+    if bytes.starts_with(GZIP_MAGIC) { Err(ApiError::unsupported_encoding()) } else { Ok(bytes) }
 }
 
 /// Reads a whole request body of at most `bytes_max` bytes.

@@ -165,14 +165,17 @@ impl Clock {
     /// # Errors
     /// That clock is certainly wrong.
     pub fn confirm(&self) -> Result<u64, ClockBehind> {
-        let date_us = self.confirmable_us()?;
+        self.confirmable_us().inspect(|date_us| self.confirm_reading(*date_us))
+    }
+
+    /// As [`Self::confirm`], for a date that [`Self::confirmable_us`] has just returned.
+    pub fn confirm_reading(&self, date_us: u64) {
         let mut inner = self.inner();
         if inner.depends_on_host() {
             inner.wall = SteadyClock::default();
             inner.set_median(&*self.source, date_us);
             inner.gap.accept(self.monotonic(), date_us, "an owner confirmed it");
         }
-        Ok(date_us)
     }
 
     /// Compares a peer's clock with this node's during a gap. If the peer has no gap, its time may be adopted.

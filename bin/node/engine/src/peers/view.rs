@@ -79,6 +79,10 @@ pub struct ClusterView {
     /// The seconds by which retention is overdue by the date, usually after a downtime. Absent while it is on time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expiry_delay_s: Option<u64>,
+    /// The seconds by which the date that the responding node would confirm is ahead of `Holdfast-Time`. Absent up to
+    /// five minutes in either direction.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub clock_difference_s: Option<i64>,
     /// The team's public URL, which resolves to all nodes and is the base of links. Absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub public: Option<String>,

@@ -4,8 +4,8 @@ use std::sync::PoisonError;
 
 use chat::{RequestId, Role, TeamAction, sealed::Sealed};
 
-use super::{Caller, RequestContext, Service, ServiceError};
-use crate::seal::{Purpose, SealError, SealKey};
+use super::{Caller, Kind, RequestContext, Service, ServiceError};
+use crate::seal::{Purpose, SealError, SealKey, key_name};
 
 impl Service {
     /// Sets this node's key and reports its id to the other nodes.
@@ -62,14 +62,20 @@ impl RequestContext {
     /// Drops the secrets that the voters' common seal key cannot open.
     ///
     /// # Errors
-    /// The caller is not an owner, or the voters have different keys.
+    /// The caller is not an owner, the voters have different keys, or their key is not the one with the id `shown`.
     pub async fn drop_secrets(
         &self,
         caller: Caller,
         request: RequestId,
+        shown: Option<&str>,
     ) -> Result<(), ServiceError> {
         self.require_role(caller, Role::Owner).await?;
         let keep = self.service.agreed_key()?.id();
+        if shown.is_some_and(|shown| shown != key_name(&keep)) {
+            let message = format!("the voters now have another seal key, {}", key_name(&keep));
+            let hint = "nothing was dropped; check their seal.key, and try again";
+            return Err(ServiceError::new(Kind::Conflict, "seal_key_differs", message, hint));
+        }
         self.execute_team_action(caller, request, TeamAction::DropSecrets { keep }).await.map(drop)
     }
 }

@@ -17,8 +17,8 @@ use crate::schema;
 use crate::{
     auth::Reader,
     error::ApiError,
-    request::{Body, Key, Params, Segment, Segments},
-    wire::{Listing, Page, Paging, ReadQuery, is_false},
+    request::{Body, Key, OptionalBody, Params, Segment, Segments},
+    wire::{Listing, Page, Paging, ReadQuery, is_false, parse_id},
 };
 
 super::table! {
@@ -72,7 +72,7 @@ super::table! {
     /// Owners only. To delete a private channel, the owner must be a member. The deletion is permanent once the team's
     /// undo period has ended.
     delete "/v1/channels/{name}" => delete_channel {
-        tag = "channel",
+        tag = "channel", request_body = ShownChannel,
         params(("name" = schema::Name, Path)),
         responses((status = 204, description = "The channel was deleted and its name can be reused")),
     }
@@ -83,7 +83,7 @@ super::table! {
     /// `default_channel`, and one with a pending action with `undo_pending`. Succeeds if the channel is already private.
     /// Requires feature level 17.
     post "/v1/channels/{name}/private" => make_private {
-        tag = "channel",
+        tag = "channel", request_body = ShownChannel,
         params(("name" = schema::Name, Path)),
         responses((status = 200, description = "The channel", body = Channel)),
     }
@@ -223,6 +223,7 @@ async fn change(
     Segment(name): Segment,
     Body(params): Body<ChangeChannel>,
 ) -> Result<Json<Channel>, ApiError> {
+    check_id(&call, caller, key, &name, params.id.as_deref()).await?;
     Ok(Json(call.change_channel(caller, key.id, &name, params.into()).await?.into()))
 }
 
@@ -231,7 +232,9 @@ async fn delete_channel(
     caller: Caller,
     key: Key,
     Segment(name): Segment,
+    OptionalBody(ShownChannel { id }): OptionalBody<ShownChannel>,
 ) -> Result<StatusCode, ApiError> {
+    check_id(&call, caller, key, &name, id.as_deref()).await?;
     call.delete_channel(caller, key.id, &name).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -241,8 +244,22 @@ async fn make_private(
     caller: Caller,
     key: Key,
     Segment(name): Segment,
+    OptionalBody(ShownChannel { id }): OptionalBody<ShownChannel>,
 ) -> Result<Json<Channel>, ApiError> {
+    check_id(&call, caller, key, &name, id.as_deref()).await?;
     Ok(Json(call.make_private(caller, key.id, &name).await?.into()))
+}
+
+async fn check_id(
+    call: &RequestContext,
+    caller: Caller,
+    key: Key,
+    name: &str,
+    id: Option<&str>,
+) -> Result<(), ApiError> {
+    let Some(id) = id else { return Ok(()) };
+    let id = parse_id(id).ok_or_else(|| ApiError::malformed("`id` must be a channel id"))?;
+    Ok(call.require_channel_id(caller, key.id, name, id).await?)
 }
 
 async fn remove_member(
@@ -430,11 +447,25 @@ pub(crate) struct OpenGroup {
     pub(crate) users: Vec<String>,
 }
 
+/// The optional body of a request that deletes a channel or makes it private.
+#[derive(Default, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ShownChannel {
+    /// The channel's id. If the name belongs to another channel, the request fails with `channel_differs`.
+    #[cfg_attr(test, schema(value_type = Option<schema::DecimalId>))]
+    id: Option<String>,
+}
+
 /// The request body of `PATCH /v1/channels/{name}`. Omitted fields are unchanged.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ChangeChannel {
+    /// The channel's id. If the name belongs to another channel, the request fails with `channel_differs`. Nodes before
+    /// 0.8.0 refuse this field.
+    #[cfg_attr(test, schema(value_type = Option<schema::DecimalId>))]
+    id: Option<String>,
     #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
     name: Option<String>,
     /// Requires feature level 14.
@@ -453,7 +484,8 @@ pub(crate) struct ChangeChannel {
 
 impl From<ChangeChannel> for service::ChangeChannel {
     fn from(params: ChangeChannel) -> Self {
-        let ChangeChannel { name, title, topic, archived, newcomers, retention, posting } = params;
+        let ChangeChannel { name, title, topic, archived, newcomers, retention, posting, id: _ } =
+            params;
         let keep = retention.map(|keep| keep.0);
         Self {
             name,

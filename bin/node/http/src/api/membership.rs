@@ -17,8 +17,8 @@ use serde::{Deserialize, Serialize};
 use crate::schema;
 use crate::{
     error::ApiError,
-    request::{Body, Key, Params, Segment},
-    wire::{EmptyQuery, parse_id},
+    request::{Body, Key, OptionalBody, Params, Segment},
+    wire::{EmptyQuery, parse_id, parse_time},
 };
 
 super::table! {
@@ -116,7 +116,7 @@ super::table! {
     /// That ends its clock gap, and retention permanently deletes what has expired by that date. Below feature level
     /// 17, the leader must receive it. Owners only.
     post "/v1/admin/cluster/confirm-time" => confirm_time {
-        tag = "admin",
+        tag = "admin", request_body = ConfirmTime,
         responses((status = 200, description = "The node trusts its clock", body = TimeConfirmed)),
     }
 
@@ -137,7 +137,7 @@ super::table! {
     /// This deletes such second factors, push subscriptions, outgoing webhooks and slash commands. From feature level
     /// 15 on it also ends every session but the caller's, because access tokens are sealed too. Owners only.
     post "/v1/admin/cluster/drop-secrets" => drop_secrets {
-        tag = "admin",
+        tag = "admin", request_body = DropSecrets,
         responses((status = 204, description = "All remaining secrets can be opened")),
     }
 }
@@ -253,8 +253,10 @@ async fn confirm_time(
     call: RequestContext,
     caller: Caller,
     _: Key,
+    OptionalBody(ConfirmTime { time }): OptionalBody<ConfirmTime>,
 ) -> Result<Json<TimeConfirmed>, ApiError> {
-    let (node, confirmed, time_us) = call.confirm_time(caller).await?;
+    let shown_us = time.map(|time| parse_time("time", &time)).transpose()?;
+    let (node, confirmed, time_us) = call.confirm_time(caller, shown_us).await?;
     Ok(Json(TimeConfirmed { node: node.0, confirmed, time: rfc3339(time_us) }))
 }
 
@@ -276,8 +278,9 @@ async fn drop_secrets(
     call: RequestContext,
     caller: Caller,
     key: Key,
+    OptionalBody(DropSecrets { keep }): OptionalBody<DropSecrets>,
 ) -> Result<StatusCode, ApiError> {
-    call.drop_secrets(caller, key.id).await?;
+    call.drop_secrets(caller, key.id, keep.as_deref()).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -446,6 +449,27 @@ pub(crate) struct DrillStarted {
     pub(crate) by: u64,
     /// The drill's number on that node.
     pub(crate) drill: u64,
+}
+
+/// The optional request body of `POST /v1/admin/cluster/confirm-time`.
+#[derive(Default, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ConfirmTime {
+    /// The time that the owner has checked. A node whose clock differs by over five minutes refuses with
+    /// `time_differs`.
+    #[cfg_attr(test, schema(value_type = Option<schema::Time>))]
+    time: Option<String>,
+}
+
+/// The optional request body of `POST /v1/admin/cluster/drop-secrets`.
+#[derive(Default, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub(crate) struct DropSecrets {
+    /// The id of the seal key whose secrets are kept. If the voters have another, the request fails with
+    /// `seal_key_differs`.
+    keep: Option<String>,
 }
 
 /// The date that a node would confirm.

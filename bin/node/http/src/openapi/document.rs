@@ -41,6 +41,14 @@ const HEADERS: [(&str, &str); 9] = [
     ("Allow", "The methods that the path supports."),
 ];
 
+/// The routes that take an [`OptionalBody`](crate::request::OptionalBody).
+const OPTIONAL_BODIES: [(&str, &str); 4] = [
+    ("post", "/v1/admin/cluster/confirm-time"),
+    ("post", "/v1/admin/cluster/drop-secrets"),
+    ("delete", "/v1/channels/{name}"),
+    ("post", "/v1/channels/{name}/private"),
+];
+
 /// Builds the complete document.
 pub(crate) fn document() -> Value {
     let mut description = api::description();
@@ -85,6 +93,9 @@ fn add_shared_parts(operation: &mut Value, path: &str, method: &str) {
         parameters.push(reference("parameters", "Idempotency-Key"));
     }
     operation["parameters"] = parameters.into();
+    if OPTIONAL_BODIES.contains(&(method, path)) {
+        operation["requestBody"]["required"] = false.into();
+    }
     let Some(responses) = operation["responses"].as_object_mut() else { return };
     for response in responses.values_mut() {
         response["headers"] = header_references(kind.headers());

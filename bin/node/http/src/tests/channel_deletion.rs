@@ -126,3 +126,36 @@ async fn a_send_retried_after_its_channel_was_deleted_gets_its_first_outcome() {
     }
     assert_eq!((&retry.json["deleted"], &retry.json["text"]), (&json!(true), &Value::Null));
 }
+
+#[tokio::test]
+async fn a_request_with_an_id_spares_another_channel_that_has_taken_the_name() {
+    const PATH: &str = "/v1/channels/general";
+    let (node, olga) = start_with_owner().await;
+    node.core.set_feature_level(chat::limits::NEWEST_LEVEL);
+    let shown = node.get(PATH, &olga).await.json["id"].clone();
+    node.write(&olga, "PATCH /v1/channels/general", json!({"name": "old"})).await;
+    node.post("/v1/channels", &olga, json!({"name": "general"})).await;
+    let before = node.get(PATH, &olga).await.json;
+
+    for (method, path, body) in [
+        (Method::DELETE, PATH, json!({"id": shown})),
+        (Method::PATCH, PATH, json!({"id": shown, "retention": 60})),
+        (Method::POST, "/v1/channels/general/private", json!({"id": shown})),
+    ] {
+        let refused = node.call(method, path, Some(&olga), Some(body)).await;
+        assert_eq!((refused.status, refused.code()), (StatusCode::CONFLICT, "channel_differs"));
+    }
+    assert_eq!(node.get(PATH, &olga).await.json, before);
+
+    // The retry gets the first outcome, although the name has moved on again.
+    let (key, body) = (fresh_key(), json!({"id": before["id"]}));
+    for status in [StatusCode::CREATED, StatusCode::CONFLICT] {
+        let request = node.request(Method::DELETE, PATH).bearer_auth(&olga).json(&body);
+        let deleted = TestResponse::of(request.header("Idempotency-Key", &key)).await;
+        assert_eq!(deleted.status, StatusCode::NO_CONTENT);
+        assert_eq!(
+            node.post("/v1/channels", &olga, json!({"name": "general"})).await.status,
+            status
+        );
+    }
+}

@@ -230,7 +230,7 @@ pub(super) fn body_of(schema: &Value) -> Value {
         "node" => json!(2),
         "peer" => json!("b.example.org:7410"),
         "client" => json!("https://b.example.org:7411"),
-        "disk" => json!(null),
+        "disk" | "id" | "keep" | "time" => json!(null),
         "erase_messages" | "private" | "thread_only" => json!(false),
         "account_password" | "invite" | "reply_to" | "after_request" => json!(null),
         "title" | "topic" | "job_title" | "time_zone" | "call_url" => json!(""),
@@ -338,7 +338,8 @@ async fn bodies_are_parsed_strictly() {
         let path = route.filled();
         let good = body_of(schema);
         let send = |body: String| fixture.request(route, &path).body(body);
-        for body in ["", "{", "[]", "null", "7", "{} {}"] {
+        let empty = (fixture.operation(route)["requestBody"]["required"] != false).then_some("");
+        for body in empty.into_iter().chain(["{", "[]", "null", "7", "{} {}"]) {
             fixture.assert_rejected(route, send(body.to_owned()), 400, "malformed").await;
         }
         let mut bodies = vec![];

@@ -8,7 +8,7 @@ use chat::{
 
 use super::{account::validate_new_name, users::lookup_username};
 use crate::service::{
-    Caller, RequestContext, ServiceError,
+    Caller, Kind, RequestContext, ServiceError,
     batch::legacy_request_id,
     context::{page_size, unexpected_result},
 };
@@ -64,6 +64,32 @@ impl RequestContext {
         };
         let label = self.read_untracked(|state| state.label(caller.account, conversation));
         self.channel(caller, &label.unwrap_or_default())
+    }
+
+    /// Checks that a name still belongs to the channel that the caller was shown. Commands name a channel only by its
+    /// name, so this misses a change that commits between this check and the command.
+    ///
+    /// # Errors
+    /// The name belongs to another channel or to none, and the request is not a retry.
+    pub async fn require_channel_id(
+        &self,
+        caller: Caller,
+        request: RequestId,
+        channel: &str,
+        id: u64,
+    ) -> Result<(), ServiceError> {
+        let channel = lookup_channel_name(channel)?;
+        self.barrier().await?;
+        self.read_untracked(|state| {
+            if state.remembers(caller.account, request)
+                || state.channel(caller.account, &channel)?.id.0 == id
+            {
+                return Ok(());
+            }
+            let message = format!("#{channel} is now the name of another channel");
+            let hint = "nothing was changed; look the channel up again";
+            Err(ServiceError::new(Kind::Conflict, "channel_differs", message, hint))
+        })
     }
 
     /// Changes a channel atomically.

@@ -48,6 +48,7 @@ impl Service {
             times_stand: self.inner.clock.frozen_timestamps(),
             uncertain_since: uncertain_us.map(format_time),
             expiry_delay_s: (overdue_s > 0).then_some(overdue_s),
+            clock_difference_s: self.clock_difference_s(),
             public: self.inner.public.clone(),
             certificate_fault: self.certificate_fault().clone(),
             public_certificate: certificates.public().and_then(|chain| {

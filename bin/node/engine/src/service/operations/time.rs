@@ -4,14 +4,17 @@ use std::time::Duration;
 
 use chat::{
     Body, Command, Rejection, Role, State, SystemAction,
-    limits::{LEVEL_16, LEVEL_17},
+    limits::{LEVEL_16, LEVEL_17, SECOND_US, SHOWN_TIME_TOLERANCE_US},
     uptime::ExpiryTime,
 };
 use election::NodeId;
 use replicated_log::clock::ClockBehind;
 use tokio::{task::spawn_blocking, time::timeout};
 
-use crate::service::{Caller, Kind, ReadError, RequestContext, Service, ServiceError};
+use crate::{
+    clock::utc::rfc3339,
+    service::{Caller, Kind, ReadError, RequestContext, Service, ServiceError},
+};
 
 /// A leader without a quorum delays its stop by this much.
 const STOP_TIMEOUT: Duration = Duration::from_secs(1);
@@ -33,6 +36,14 @@ impl Service {
                 timeout(STOP_TIMEOUT, self.submit_system(SystemAction::Uptime(uptime))).await;
             tracing::debug!(?result, "proposed the uptime before stopping");
         }
+    }
+
+    /// The seconds by which the date that an owner would confirm is ahead of the time for clients, if they differ.
+    pub(super) fn clock_difference_s(&self) -> Option<i64> {
+        let ahead_us =
+            self.inner.clock.confirmable_us().ok()?.checked_signed_diff(self.clock_us())?;
+        (ahead_us.unsigned_abs() > SHOWN_TIME_TOLERANCE_US)
+            .then(|| ahead_us / SECOND_US.cast_signed())
     }
 
     /// Whether retention waits for more uptime or a confirmed date. Below level 17 only the leader knows that.
@@ -68,12 +79,24 @@ impl RequestContext {
     /// Owners only, because retention then deletes by that date.
     ///
     /// # Errors
-    /// The caller is not an owner, the clock is certainly wrong, or there is no quorum.
-    pub async fn confirm_time(&self, caller: Caller) -> Result<(NodeId, bool, u64), ServiceError> {
+    /// The caller is not an owner, the clock is certainly wrong or differs from `shown_us`, or there is no quorum.
+    pub async fn confirm_time(
+        &self,
+        caller: Caller,
+        shown_us: Option<u64>,
+    ) -> Result<(NodeId, bool, u64), ServiceError> {
         self.require_role(caller, Role::Owner).await?;
         let clock = &self.service.inner.clock;
         let had_gap = clock.gap().is_some();
-        let date_us = clock.confirm()?;
+        let date_us = clock.confirmable_us()?;
+        if shown_us.is_some_and(|shown_us| shown_us.abs_diff(date_us) > SHOWN_TIME_TOLERANCE_US) {
+            let (node, date) = (self.service.inner.me, rfc3339(date_us));
+            let message =
+                format!("the clock of node {node} shows {date}, which is not the confirmed time");
+            let hint = "nothing was done; check that clock, and confirm the date again";
+            return Err(ServiceError::new(Kind::Conflict, "time_differs", message, hint));
+        }
+        clock.confirm_reading(date_us);
         let is_confirmed =
             self.confirm_date(date_us).await.map_err(|error| error.after_changes(had_gap))?;
         tracing::info!(account = caller.account.0, had_gap, "an owner confirmed the clock");
