@@ -214,7 +214,7 @@ async fn correcting_the_clock_of_a_stopped_sole_voter_expires_nothing_early() {
         assert!(team.has("meanwhile").await);
         if !is_killed {
             // An owner need not wait for the other nodes. The misdated message then expires by its date.
-            team.confirm_time();
+            team.confirm_time_with(&["--yes"]);
             team.await_expiry("meanwhile").await;
             assert_eq!(team.undoable().await, 1);
             continue;

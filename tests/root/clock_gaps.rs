@@ -117,7 +117,7 @@ async fn retention_catches_up_when_an_owner_confirms() {
     assert_eq!(admin.confirm_time().await.unwrap_err().exit_code(), 1);
     assert_kept(&owner).await;
 
-    assert!(cli.expect(0, &["cluster", "confirm-time"]).contains("now trusts its clock"));
+    assert!(cli.expect(0, &["cluster", "confirm-time", "--yes"]).contains("now trusts its clock"));
     assert_expires(&owner).await;
     assert_eq!(owner.confirm_time().await.unwrap()["confirmed"], true, "it needs no gap");
     cluster.terminate(1).await;

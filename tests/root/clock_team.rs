@@ -106,7 +106,11 @@ impl Team {
     }
 
     pub(crate) fn confirm_time(&self) {
-        let printed = self.cli.expect(0, &["cluster", "confirm-time"]);
+        self.confirm_time_with(&[]);
+    }
+
+    pub(crate) fn confirm_time_with(&self, flags: &[&str]) {
+        let printed = self.cli.expect(0, &[&["cluster", "confirm-time"], flags].concat());
         assert!(printed.contains("now trusts its clock"), "{printed}");
     }
 

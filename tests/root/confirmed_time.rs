@@ -6,6 +6,7 @@ use std::{
 };
 
 use chat::limits::{LEVEL_16, NEWEST_LEVEL};
+use jiff::{Timestamp, tz::TimeZone};
 use tests::{
     cluster::{Cluster, eventually},
     operator_cli::{send, status_where},
@@ -42,6 +43,35 @@ fn confirm_on_terminal(team: &Team, flags: &[&str], answer: &str) -> (bool, Stri
     // Linux ends the output of a closed terminal with an error.
     drop(terminal.read_to_string(&mut printed));
     (child.wait().unwrap().success(), printed)
+}
+
+/// Runs `confirm-time --date` in a zone where it is about noon, with the date that is `days` ahead there.
+fn confirm_day(team: &Team, days: u64) -> Option<i32> {
+    let now = Timestamp::now();
+    let zone = format!("NOON{}", now.to_zoned(TimeZone::UTC).hour() - 12);
+    let then = (now + Duration::from_hours(24 * days)).to_zoned(TimeZone::posix(&zone).unwrap());
+    let mut command =
+        team.cli.command(&["cluster", "confirm-time", "--date", &then.date().to_string()]);
+    command.env("TZ", zone).output().unwrap().status.code()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_fast_clock_deletes_nothing_unless_the_owner_names_its_date() {
+    let mut team = Team::start(nodes(3, "+0"), "30d", "7d").await;
+    team.leave_node_3_alone().await;
+    team.restart(3, "+300d").await;
+    let status = team.cli.run(&["cluster", "status"]).1;
+    assert!(status.contains(", but the clock of node 3 shows "), "{status}");
+
+    let refusal = team.cli.expect(2, &["cluster", "confirm-time"]);
+    assert!(refusal.contains("messages: 1;") && refusal.contains("--date DATE"), "{refusal}");
+    assert_eq!(confirm_day(&team, 0), Some(2));
+    team.assert_keeps(&["before"], 1).await;
+
+    assert_eq!(confirm_day(&team, 300), Some(0));
+    team.sign_in().await;
+    team.await_expiry("before").await;
+    assert!(!team.cli.run(&["cluster", "status"]).1.contains("but the clock"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -133,7 +133,7 @@ async fn count_undoable(api: &Api) -> usize {
 /// Confirms the date. `#daily` loses its two overdue messages, and keeps the one from the uncertain period.
 async fn confirm_time_of_0_6(cli: &Cli, api: &Api) {
     assert_eq!(count_messages(api, "daily").await, 3);
-    cli.expect(0, &["cluster", "confirm-time"]);
+    cli.expect(0, &["cluster", "confirm-time", "--yes"]);
     eventually("retention catches up", async || count_messages(api, "daily").await <= 1).await;
     sleep(RETENTION_RUNS).await;
     assert_eq!(count_messages(api, "daily").await, 1);

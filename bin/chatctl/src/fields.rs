@@ -34,6 +34,7 @@ views! {
         summary: Option<String>,
         copies: Option<u64>,
         level_held: bool,
+        clock_difference_s: Option<i64>,
         joiners: Vec<u64>,
         forks: Vec<Fork>,
         public: Option<String>,

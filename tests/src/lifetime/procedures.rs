@@ -90,7 +90,7 @@ impl Site {
                 }
                 let owner = self.client(self.token.clone());
                 status_where(&owner, "the level rises", |it| it.level == Some(NEWEST_LEVEL)).await;
-                self.chatctl(&["cluster", "confirm-time"]).await;
+                self.chatctl(&["cluster", "confirm-time", "--yes"]).await;
                 // The certificates of releases before 0.7.0 last one year.
                 self.certs("renew").await;
                 self.members.iter().for_each(|id| self.cluster.send_sighup(*id));

@@ -80,7 +80,7 @@ Example:
     Fence(failover::FenceArgs),
     /// Confirm the date, so that retention catches up after a downtime and a clock gap ends (owners only)
     #[command(
-        after_help = "Example:\n  chatctl cluster confirm-time\n\nMessages and files that have expired by that date are deleted permanently. On a terminal, the date and their numbers are shown first."
+        after_help = "Example:\n  chatctl cluster confirm-time\n  chatctl cluster confirm-time --date YYYY-MM-DD\n\nMessages and files that have expired by that date are deleted permanently. On a terminal, the date and their numbers are shown first. Without a terminal or a flag, nothing is deleted while the node's clock differs from the cluster's time."
     )]
     ConfirmTime(time::ConfirmTimeArgs),
     /// Keep the feature level from rising, so that an upgrade can be undone

@@ -95,7 +95,7 @@ impl Monitor for NodeMonitor {
                 from,
                 to,
                 "the clock has jumped by more than 7 days, or was wrong in the last run: it is not trusted \
-                 until a peer agrees, an owner runs `chatctl cluster confirm-time`, or 24 hours have passed"
+                 until a peer agrees, an owner runs `chatctl cluster confirm-time --date DATE`, or 24 hours have passed"
             ),
             Notice::Outage(None) => tracing::info!("chat is available again, or will be shortly"),
             Notice::Address(difference) => {

@@ -223,7 +223,7 @@ pub(crate) fn retention_notice(state: &State, is_removed: bool) -> String {
     let (messages, files) = state.expired_at(host_us().max(state.time_us()));
     format!(
         "Warning: retention resumes in the new cluster, and permanently deletes expired content. The time since this \
-         data was saved counts only after `chatctl cluster confirm-time`, or within `timing.trusted_downtime` (messages \
+         data was saved counts only after `chatctl cluster confirm-time --date DATE`, or within `timing.trusted_downtime` (messages \
          that have expired by now: {messages}; attachments: {files}). To keep it all, discard that cluster, and run \
          this command with --no-retention.\n\n"
     )

@@ -42,9 +42,7 @@ pub(super) async fn status(app: &App, args: StatusArgs) -> Result<(), ClientErro
         let text = if is_reduced && client.me().await.is_ok_and(|me| me.role == "guest") {
             "chat is up; guests cannot see the cluster's details".to_owned()
         } else {
-            let date = client
-                .cluster_time()
-                .map(|it| format!("\ndate: {}", app.output.time_with_offset(&it)));
+            let date = super::time::date_line(app, client, &state.status);
             let found = state.status.findings().unwrap_or_default().into_iter();
             let urls = found.filter_map(|it| Some(help_url(client, &it.code?)));
             let help = BTreeSet::from_iter(urls.map(|url| format!("\nhelp: {url}")));

@@ -2,22 +2,27 @@
 
 use std::io::{self, IsTerminal};
 
-use chat::limits::LEVEL_17;
+use chat::limits::{LEVEL_17, SHOWN_TIME_TOLERANCE_US};
 use clap::Args;
+use jiff::{SignedDuration, Timestamp, civil::Date};
 use serde::Deserialize as _;
 
 use super::failover::connect;
 use crate::{
-    Client, ClientError, NodeStatus,
+    Client, ClientError, ClusterStatus, NodeStatus, TimeToConfirm,
     app::App,
+    args::when,
     confirm::confirm_yes,
-    fields::{NodeFields, TimeConfirmed},
+    fields::{NodeFields, StatusFields, TimeConfirmed},
     output::visible_line,
 };
 
 #[derive(Args, Debug)]
 pub(crate) struct ConfirmTimeArgs {
-    /// Do not ask for confirmation
+    /// Today's date in your time zone, as YYYY-MM-DD. A node whose clock shows another day is refused
+    #[arg(long, value_name = "DATE", value_parser = parse_date)]
+    date: Option<Date>,
+    /// Do not ask for confirmation, whatever the node's clock shows
     #[arg(long)]
     yes: bool,
 }
@@ -28,9 +33,23 @@ pub(super) fn has_clock_gap(node: &NodeStatus) -> bool {
     fields.clock_gap.or(fields.clock_doubt).is_some()
 }
 
+/// The last line of the status: the cluster's time, and the responding node's clock if that differs.
+pub(super) fn date_line(app: &App, client: &Client, status: &ClusterStatus) -> Option<String> {
+    let time: Timestamp = client.cluster_time()?.parse().ok()?;
+    let format = |time: Timestamp| app.output.time_with_offset(&time.to_string());
+    let StatusFields { node, clock_difference_s, .. } = StatusFields::from(&status.more);
+    let clock =
+        clock_difference_s.and_then(|it| time.checked_add(SignedDuration::from_secs(it)).ok());
+    let other = node
+        .zip(clock)
+        .map(|(node, clock)| format!(", but the clock of node {node} shows {}", format(clock)));
+    Some(format!("\ndate: {}{}", format(time), other.unwrap_or_default()))
+}
+
 pub(super) async fn confirm(app: &App, args: ConfirmTimeArgs) -> Result<(), ClientError> {
     let client = app.client()?;
     let status = client.cluster().await?;
+    let cluster_time = client.cluster_time();
     // Below that level, only the leader remembers a confirmed date.
     let leader = status.leader.filter(|_| status.level < Some(LEVEL_17));
     let nodes = status.nodes.iter().filter(|it| has_clock_gap(it) || leader == Some(it.id));
@@ -38,11 +57,27 @@ pub(super) async fn confirm(app: &App, args: ConfirmTimeArgs) -> Result<(), Clie
     if clients.is_empty() {
         clients.push(client.clone());
     }
-    if !args.yes && !app.no_input && io::stdin().is_terminal() {
-        ask(app, &clients).await?;
+    let is_checked = args.date.is_some() || !args.yes;
+    let mut previews = Vec::new();
+    for client in &clients {
+        previews.push(if is_checked { preview(client).await? } else { None });
     }
-    for client in clients {
-        let result = client.confirm_time().await?;
+    if let Some(date) = args.date {
+        previews.iter().try_for_each(|it| check_date(app, it.as_ref(), date))?;
+    } else if is_checked && !app.no_input && io::stdin().is_terminal() {
+        previews.iter().for_each(|it| app.output.note(&describe(app, it.as_ref())));
+        if !confirm_yes("Is that date correct?")? {
+            return Err(ClientError::usage("the date was not confirmed; nothing was done"));
+        }
+    } else {
+        let check = |it| check_unattended(app, it, cluster_time.as_deref());
+        previews.iter().flatten().try_for_each(check)?;
+    }
+    for (client, preview) in clients.iter().zip(previews) {
+        let result = match preview {
+            Some(preview) => client.confirm_shown_time(&preview.time).await?,
+            None => client.confirm_time().await?,
+        };
         let TimeConfirmed { node, confirmed, time } =
             TimeConfirmed::deserialize(&result).unwrap_or_default();
         let time = visible_line(&time);
@@ -56,25 +91,64 @@ pub(super) async fn confirm(app: &App, args: ConfirmTimeArgs) -> Result<(), Clie
     Ok(())
 }
 
-async fn ask(app: &App, clients: &[Client]) -> Result<(), ClientError> {
-    for client in clients {
-        app.output.note(&match client.time_to_confirm().await {
-            Ok(it) => format!(
-                "The date on node {} is {}. Confirming it permanently deletes what has expired by then \
-                 (messages: {}; attachments: {}).",
-                it.node,
-                visible_line(&app.output.time_with_offset(&it.time)),
-                it.messages,
-                it.attachments
-            ),
-            Err(error) if error.code() == "method_not_allowed" => {
-                "This node is too old to show its date. Confirming permanently deletes what has expired by it.".to_owned()
-            }
-            Err(error) => return Err(error),
-        });
+/// Returns the date that the node would confirm, or `None` if it is too old to show that.
+async fn preview(client: &Client) -> Result<Option<TimeToConfirm>, ClientError> {
+    match client.time_to_confirm().await {
+        Err(error) if error.code() == "method_not_allowed" => Ok(None),
+        result => result.map(Some),
     }
-    if confirm_yes("Is that date correct?")? {
+}
+
+fn describe(app: &App, preview: Option<&TimeToConfirm>) -> String {
+    let Some(TimeToConfirm { node, time, messages, attachments, .. }) = preview else {
+        return "This node is too old to show its date. Confirming permanently deletes what has expired by it.".to_owned();
+    };
+    format!(
+        "The date on node {node} is {}. Confirming it permanently deletes what has expired by then (messages: \
+         {messages}; attachments: {attachments}).",
+        app.output.time_with_offset(time)
+    )
+}
+
+/// Requires the node's clock to show this day, in the user's time zone.
+fn check_date(app: &App, preview: Option<&TimeToConfirm>, date: Date) -> Result<(), ClientError> {
+    let time = preview.and_then(|it| it.time.parse::<Timestamp>().ok());
+    if time.is_some_and(|time| time.to_zoned(when::zone()).date() == date) {
         return Ok(());
     }
-    Err(ClientError::usage("the date was not confirmed; nothing was done"))
+    app.output.note(&describe(app, preview));
+    Err(ClientError::usage_hint(
+        format!("the node does not show the date {date}; nothing was done"),
+        if preview.is_some() {
+            "if that is today's date, correct the node's clock"
+        } else {
+            "check the node's clock on its host, and use --yes instead of --date"
+        },
+    ))
+}
+
+/// Refuses to delete anything by a date that is not the cluster's time, which the status shows.
+fn check_unattended(
+    app: &App,
+    preview: &TimeToConfirm,
+    cluster_time: Option<&str>,
+) -> Result<(), ClientError> {
+    let micros = |time: &str| time.parse().ok().map(Timestamp::as_microsecond);
+    let times = micros(&preview.time).zip(cluster_time.and_then(micros));
+    let agrees = times.is_some_and(|(one, other)| one.abs_diff(other) <= SHOWN_TIME_TOLERANCE_US);
+    if agrees || (preview.messages == 0 && preview.attachments == 0) {
+        return Ok(());
+    }
+    app.output.note(&describe(app, Some(preview)));
+    Err(ClientError::usage_hint(
+        format!(
+            "the clock of node {} differs from the cluster's time; nothing was done",
+            preview.node
+        ),
+        "add --date DATE with today's date, as YYYY-MM-DD",
+    ))
+}
+
+fn parse_date(text: &str) -> Result<Date, &'static str> {
+    Date::strptime("%F", text).map_err(|_invalid| "use today's date, as YYYY-MM-DD")
 }

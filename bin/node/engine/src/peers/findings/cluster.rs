@@ -158,7 +158,7 @@ fn clock(node: &NodeView) -> Option<NodeFinding> {
     Some(Code::ClockUntrusted.finding(
         format!("the clock of node {} jumped from {from} to {to}, and is not trusted yet", node.id),
         "if that time is wrong, correct the clock; if it is right, start another node, run `chatctl cluster \
-         confirm-time` as an owner, or wait 24 hours",
+         confirm-time --date DATE` as an owner with today's date, or wait 24 hours",
     ))
 }
 

@@ -27,7 +27,8 @@ const DESCRIBED_MAX: usize = 8;
 /// The use of a fixed limit at which the warning begins.
 const USED_PERCENT_MAX: usize = 80;
 const MAIL_WAIT_US_MAX: u64 = 600 * SECOND_US;
-const CONFIRM_TIME: &str = "check the date, and run `chatctl cluster confirm-time` as an owner";
+const CONFIRM_TIME: &str =
+    "as an owner, run `chatctl cluster confirm-time --date DATE` with today's date";
 
 /// The inputs of the findings that [`Service::watch_findings`] keeps current.
 #[derive(Debug, Default)]
