@@ -79,6 +79,9 @@ async fn doctor_fails_until_the_secrets_of_a_replaced_seal_key_are_dropped() {
     assert!(cli.expect(1, &["doctor"]).contains(&format!("some secrets need seal key {old}")));
 
     cli.expect(2, &["cluster", "drop-secrets"]);
+    // This owner was shown a status from before the keys were replaced.
+    assert_eq!(owner.drop_secrets_except(&old).await.unwrap_err().code(), "seal_key_differs");
+    assert!(owner.cluster().await.unwrap().seal_keys().contains(&&*old));
     cli.expect(0, &["cluster", "drop-secrets", "--yes"]);
     cli.expect(0, &["doctor"]);
     // The old key and any access token of this session would reveal its login token.

@@ -5,7 +5,10 @@ use std::io::{self, IsTerminal as _};
 use chat::limits::LEVEL_15;
 use serde_json::json;
 
-use crate::{ClientError, ClusterStatus, app::App, confirm::confirm_yes, output::visible_line};
+use super::membership::is_voter;
+use crate::{
+    ClientError, ClusterStatus, NodeStatus, app::App, confirm::confirm_yes, output::visible_line,
+};
 
 /// The keys that some secrets need, and that no running node has.
 pub(super) fn missing_keys(status: &ClusterStatus) -> Vec<&str> {
@@ -17,17 +20,20 @@ pub(super) fn missing_keys(status: &ClusterStatus) -> Vec<&str> {
 pub(super) async fn drop_unreadable(app: &App, yes: bool) -> Result<(), ClientError> {
     let client = app.client()?;
     let status = client.cluster().await?;
-    let keys = missing_keys(&status);
+    let missing = missing_keys(&status);
     let can_ask = !app.no_input && io::stdin().is_terminal();
     // Access tokens are sealed too, so a leaked key endangers the sessions even if the cluster stores no secret.
     let ends_sessions = status.level >= Some(LEVEL_15);
-    if keys.is_empty() && !(ends_sessions && (yes || can_ask)) {
+    if missing.is_empty() && !(ends_sessions && (yes || can_ask)) {
         let hint = if ends_sessions { "; add --yes to end all other sessions" } else { "" };
         return app.output.done(
-            &json!({"dropped": keys}),
+            &json!({"dropped": missing}),
             &format!("a running node can open every secret: nothing was dropped{hint}"),
         );
     }
+    // Only the voters' key is kept, even if a learner has another.
+    let keep = status.nodes.iter().filter(|it| is_voter(it)).find_map(NodeStatus::seal_key);
+    let keys = Vec::from_iter(status.seal_keys().into_iter().filter(|key| Some(*key) != keep));
     let secrets = format!(
         "the second factors, push subscriptions, outgoing webhooks, slash commands and ACME keys of seal key {}",
         visible_line(&keys.join(" and "))
@@ -43,6 +49,9 @@ pub(super) async fn drop_unreadable(app: &App, yes: bool) -> Result<(), ClientEr
             format!("add --yes to delete {what}"),
         ));
     }
-    client.drop_secrets().await?;
+    match keep {
+        Some(keep) => client.drop_secrets_except(keep).await?,
+        None => client.drop_secrets().await?,
+    }
     app.output.done(&json!({"dropped": keys}), &format!("deleted {what}"))
 }
