@@ -90,6 +90,7 @@ mod moves;
 mod orphan_processes;
 mod piped_sends;
 mod presence;
+mod prompts;
 mod purged_logs;
 mod reads;
 mod recover;

@@ -42,11 +42,11 @@ export function leavingDeletes(app, label) {
  * Deletes the channel for everyone.
  * @param {App} app
  * @param {string} label
+ * @param {string | undefined} id the id of the channel that the user was shown
  * @returns {Promise<void>}
  */
-export async function deleteChannel(app, label) {
-  const id = cachedId(app, label);
-  await app.api.call('DELETE', `/v1/channels/${label.slice(1)}`);
+export async function deleteChannel(app, label, id) {
+  await app.api.call('DELETE', `/v1/channels/${label.slice(1)}`, { id });
   onChannelDeleted(app, { conversation: label, id });
 }
 

@@ -22,6 +22,8 @@ const LEVEL_16 = 16;
  * list of reactions, and making a channel private.
  */
 const LEVEL_17 = 17;
+/** Changing a channel only if it has a given id. */
+const LEVEL_18 = 18;
 
 /** @param {import('./app.js').App} app */
 export function hasFollowLevel(app) {
@@ -86,4 +88,9 @@ export function hasProfileLevel(app) {
 /** @param {import('./app.js').App} app */
 export function hasLevel17(app) {
   return (app.pulse.cluster?.level ?? 0) >= LEVEL_17;
+}
+
+/** @param {import('./app.js').App} app */
+export function hasLevel18(app) {
+  return (app.pulse.cluster?.level ?? 0) >= LEVEL_18;
 }

@@ -170,7 +170,7 @@ export class Team {
 
   // ---- channels ------------------------------------------------------------------------------
 
-  /** @param {string} label @param {{name?: string, topic?: string, archived?: boolean, newcomers?: boolean, retention?: string}} change */
+  /** @param {string} label @param {{id?: string, name?: string, topic?: string, archived?: boolean, newcomers?: boolean, retention?: string}} change */
   async setChannel(label, change) {
     const channel = await this.app.api.call('PATCH', `/v1/channels/${label.slice(1)}`, change);
     onChannel(this.app, channel);
@@ -178,9 +178,9 @@ export class Team {
     return channel;
   }
 
-  /** @param {string} label */
-  async makePrivate(label) {
-    onChannel(this.app, await this.app.api.post(`/v1/channels/${label.slice(1)}/private`));
+  /** @param {string} label @param {string | undefined} id the id of the channel that the user was shown */
+  async makePrivate(label, id) {
+    onChannel(this.app, await this.app.api.post(`/v1/channels/${label.slice(1)}/private`, { id }));
     this.app.tell();
   }
 

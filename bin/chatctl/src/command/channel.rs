@@ -233,7 +233,8 @@ async fn leave(app: &App, name: &str) -> Result<(), ClientError> {
 
 async fn make_private(app: &App, name: &str, yes: bool) -> Result<(), ClientError> {
     let client = app.client()?;
-    if !yes && !app.no_input && io::stdin().is_terminal() {
+    let channel = if !yes && !app.no_input && io::stdin().is_terminal() {
+        let shown = client.channel(name).await?;
         app.output.note(&format!(
             "Only its members will see #{name}, and bots whose manager is not a member will leave it. It cannot \
              be made public again."
@@ -241,14 +242,17 @@ async fn make_private(app: &App, name: &str, yes: bool) -> Result<(), ClientErro
         if !confirm_name(name, '#')? {
             return Err(ClientError::usage("the name does not match; nothing was changed"));
         }
-    }
-    let channel = client.make_channel_private(name).await?;
+        client.make_shown_channel_private(&shown).await?
+    } else {
+        client.make_channel_private(name).await?
+    };
     app.output.done(&channel, &text(&channel))
 }
 
 async fn delete(app: &App, name: &str, yes: bool) -> Result<(), ClientError> {
     let client = app.client()?;
     if !yes && !app.no_input && io::stdin().is_terminal() {
+        let shown = client.channel(name).await?;
         let warning = deletion_warning(app).await;
         app.output.note(&format!(
             "This deletes #{name} with all its messages and files, for everyone. {warning}"
@@ -256,8 +260,10 @@ async fn delete(app: &App, name: &str, yes: bool) -> Result<(), ClientError> {
         if !confirm_name(name, '#')? {
             return Err(ClientError::usage("the name does not match; nothing was deleted"));
         }
+        client.delete_shown_channel(&shown).await?;
+    } else {
+        client.delete_channel(name).await?;
     }
-    client.delete_channel(name).await?;
     app.output.done(&json!({"channel": name, "deleted": true}), &format!("deleted #{name}"))?;
     note_pending(app, "delete_channel", Some(name)).await;
     Ok(())

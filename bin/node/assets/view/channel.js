@@ -2,7 +2,7 @@
 
 import { deleteChannel, mayDelete, supportsDeletion } from '../deletion.js';
 import { h, iconButton, reconcile, say, show } from '../dom.js';
-import { hasLevel17, hasNoticesLevel, hasScheduleLevel } from '../levels.js';
+import { hasLevel17, hasLevel18, hasNoticesLevel, hasScheduleLevel } from '../levels.js';
 import { matchesPerson } from '../people_search.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
@@ -34,6 +34,8 @@ class ChannelDialog {
   constructor(app, label) {
     this.app = app;
     this.label = label;
+    /** @type {string | undefined} */
+    this.id = app.channels.get(label)?.id;
     this.may_run = app.team.mayRun(app.channels.get(label));
     const is_group = Boolean(app.channels.get(label)?.people);
     /** @type {any[]} */
@@ -60,8 +62,7 @@ class ChannelDialog {
     const tabs = [{ name: 'members', text: t('talk.members'), content: members }, { name: 'settings', text: t('team.rules'), content: settings }];
     this.element = dialog('members-dialog', visible(app.placeName(label)), this.error, ...(settings.some(Boolean) ? new Tabs(label, tabs).elements : members));
     let version = app.members_version;
-    const id = app.channels.get(label)?.id;
-    const is_it = ([, one]) => id !== undefined && one.id === id;
+    const is_it = ([, one]) => this.id !== undefined && one.id === this.id;
     const unwatch = app.watch(() => {
       this.draw();
       if (version === app.members_version) return;
@@ -93,7 +94,7 @@ class ChannelDialog {
       const change = Object.fromEntries(Object.entries(wanted).filter(is_other));
       say(done, '');
       await this.act(async () => {
-        if (Object.keys(change).length > 0) channel = await app.team.setChannel(this.label, change);
+        if (Object.keys(change).length > 0) channel = await this.change(change);
         this.label = `#${channel.name}`;
         say(done, t('channel.saved'));
       });
@@ -116,7 +117,7 @@ class ChannelDialog {
     const draw = () => choice.replaceChildren(...times(app.channels.get(this.label)?.retention), h('option', { value: 'default' }, t('keeping.default')));
     const keep = async () => {
       const retention = choice.value;
-      await this.act(async () => (await isMeant(app, retention)) && app.team.setChannel(this.label, { retention }));
+      await this.act(async () => (await isMeant(app, retention)) && this.change({ retention }));
       draw();
     };
     const choice = h('select', { 'data-testid': 'channel-retention', onchange: keep });
@@ -131,7 +132,7 @@ class ChannelDialog {
     const key = is_archived ? 'channel.unarchive' : 'channel.archive';
     const act = async () => {
       const is_sure = is_archived || (await confirm({ title: t('channel.archive.ask', { name: visible(this.label) }), text: t('channel.archive.text'), act: t('channel.archive') }));
-      if (is_sure) await this.act(async () => (await app.team.setChannel(this.label, { archived: !is_archived }), this.element.close()));
+      if (is_sure) await this.act(async () => (await this.change({ archived: !is_archived }), this.element.close()));
     };
     return h('button', { type: 'button', 'data-testid': 'channel-archive', onclick: act }, t(key));
   }
@@ -142,7 +143,7 @@ class ChannelDialog {
     const channel = app.channels.get(this.label);
     const convert = async () => {
       const question = { title: t('channel.convert.ask', { name: visible(this.label) }), text: t('channel.convert.text'), act: t('channel.convert') };
-      if (await confirm(question)) await this.act(async () => (await app.team.makePrivate(this.label), this.element.close()));
+      if (await confirm(question)) await this.act(async () => (await app.team.makePrivate(this.label, this.id), this.element.close()));
     };
     return hasLevel17(app) && app.team.role === 'owner' && channel.member && !channel.private && button('channel-convert', t('channel.convert'), convert);
   }
@@ -152,9 +153,14 @@ class ChannelDialog {
     const onclick = async () => {
       const title = t('channel.delete.ask', { name: visible(this.label) });
       const text = await consequences(this.app, t('channel.delete.text'), t('undo.deletion'));
-      if (await confirm({ title, text, act: t('channel.delete') })) await this.act(() => deleteChannel(this.app, this.label));
+      if (await confirm({ title, text, act: t('channel.delete') })) await this.act(() => deleteChannel(this.app, this.label, this.id));
     };
     return h('button', { type: 'button', class: 'danger', 'data-testid': 'channel-delete', onclick }, t('channel.delete'));
+  }
+
+  /** Changes this channel, and not another that has been given its name. */
+  change(fields) {
+    return this.app.team.setChannel(this.label, hasLevel18(this.app) ? { ...fields, id: this.id } : fields);
   }
 
   /** Does something, and says what went wrong. */

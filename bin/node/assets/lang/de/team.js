@@ -281,6 +281,7 @@ export const TEAM = {
   'channel.convert.text': 'Nur Mitglieder können den Kanal dann finden und lesen. Bots, die nicht von einem Mitglied verwaltet werden, verlassen ihn. Er kann nicht wieder öffentlich werden.',
   'channel.unavailable': '{name} ist nicht mehr verfügbar.',
   'audit.make_private': '{by} hat {channel} privat gemacht',
+  'error.channel_differs': 'Dieser Name gehört jetzt zu einem anderen Kanal. Es wurde nichts geändert.',
   'error.default_channel': 'Ein Standardkanal kann nicht privat sein. Schalte zuerst „Standardkanal“ aus.',
   'error.undo_pending': 'Eine Änderung der Aufbewahrung in diesem Kanal lässt sich noch rückgängig machen. Tu das, oder warte, bis sie wirksam wird.',
 };

@@ -281,6 +281,7 @@ export const TEAM = {
   'channel.convert.text': 'Only its members will be able to find and read it. Bots whose manager is not a member leave. It cannot be made public again.',
   'channel.unavailable': '{name} is no longer available.',
   'audit.make_private': '{by} made {channel} private',
+  'error.channel_differs': 'This name now belongs to another channel. Nothing was changed.',
   'error.default_channel': 'A default channel cannot be private. Turn off “Default channel” first.',
   'error.undo_pending': 'A change of this channel’s retention can still be undone. Undo it, or wait until it takes effect.',
 };
