@@ -30,6 +30,19 @@ fn every_benchmark_runs_and_two_builds_can_be_compared() {
 
     // Those runs have built the node.
     let node = Path::new(PROGRAM).with_file_name("node").display().to_string();
+    for nodes in ["1", "3"] {
+        let report = run(&[
+            "end_to_end",
+            "--smoke",
+            "--node",
+            &node,
+            "--nodes",
+            nodes,
+            "--checkpoints",
+            "3",
+        ]);
+        assert!(report.contains(", checkpoints "), "{report}");
+    }
     let report = run(&["end_to_end", "--smoke", "--node", &node, "--node", &node, "--repeat", "2"]);
     assert_eq!(report.matches("\nround ").count(), 4, "{report}");
     let medians = report.lines().last().unwrap();

@@ -24,10 +24,12 @@ type Run = fn(&Path, &mut Table) -> Result<()>;
 /// The benchmarks of a plain run, which take about a minute together.
 const USUAL: [(&str, Run); 3] =
     [("wal_append", append::run), ("wal_read", read::run), ("replicated_log", replicated::run)];
-const ON_REQUEST: [(&str, Run); 6] = [
+const ON_REQUEST: [(&str, Run); 8] = [
     ("wal_points", |dir, _| read::points(dir)),
     ("wal_reopen", |dir, _| reopen::run(dir)),
     ("wal_space", |dir, _| space::run(dir)),
+    ("replicated_checkpoints_1_node", |dir, _| replicated::over_checkpoints(dir, 1)),
+    ("replicated_checkpoints_3_nodes", |dir, _| replicated::over_checkpoints(dir, 3)),
     ("replicated_filling", |dir, _| replicated::while_filling(dir)),
     ("replicated_forwarding", |dir, _| replicated::forwarding(dir)),
     ("replicated_slow_state", |dir, _| slow_state::run(dir)),

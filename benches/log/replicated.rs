@@ -1,4 +1,4 @@
-//! The replicated log on three processes, which share this machine's CPUs and its disk.
+//! The replicated log on one or three processes, which share this machine's CPUs and its disk.
 
 use std::{path::Path, thread, time::Duration};
 
@@ -7,8 +7,8 @@ use benches::{
     Threshold::AtMost,
     filled_log::options,
     interleave, is_full_run, median_of, median_ratio,
-    replicated::{At, IN_FLIGHT, Load, NODES, span, start, workload},
-    report_target,
+    replicated::{At, CHECKPOINTS, IN_FLIGHT, Load, NODES, span, start, workload},
+    report_line, report_target,
     wal::{Figures, Limit, RawLoop},
 };
 
@@ -20,7 +20,7 @@ pub(crate) fn run(dir: &Path, table: &mut Table) -> Result<()> {
     let limit = Limit::new(is_full_run());
     let raws =
         (0..NODES).map(|_| RawLoop::new(dir, limit.file_bytes)).collect::<Result<Vec<_>>>()?;
-    let mut cluster = start(dir, options().segment_bytes)?;
+    let mut cluster = start(NODES, dir, options().segment_bytes)?;
     table.section(
         "Replicated log: 3 processes, TLS, 256 B",
         "3 such loops at once, without a network",
@@ -59,10 +59,26 @@ fn run_together(raws: &[RawLoop], in_flight: usize, span: Duration) -> Result<Fi
     Ok(all[NODES / 2])
 }
 
+/// Measures the highest load on a new cluster, for long enough to include the cost of its checkpoints.
+pub(crate) fn over_checkpoints(dir: &Path, nodes: usize) -> Result<()> {
+    let in_flight = if is_full_run() { 4_096 } else { 64 };
+    let mut cluster = start(nodes, dir, options().segment_bytes)?;
+    cluster.settle();
+    let Figures { per_second, p50_us, p99_us, cpu_us, appends, .. } =
+        cluster.run_over_checkpoints(in_flight)?;
+    report_line(&format!(
+        "{per_second:.0} entries/s, p50 {:.2} ms, p99 {:.2} ms, {cpu_us:.2} us of CPU time per entry, \
+         {CHECKPOINTS} checkpoints in {appends} entries",
+        p50_us / 1e3,
+        p99_us / 1e3,
+    ));
+    Ok(())
+}
+
 /// Compares the p99 of one proposer in a new cluster, which is filling its spare segments, with that in an older one.
 pub(crate) fn while_filling(dir: &Path) -> Result<()> {
     let segment_bytes = options().segment_bytes;
-    let mut settled = start(dir, segment_bytes)?;
+    let mut settled = start(NODES, dir, segment_bytes)?;
     let rounds = interleave(ROUNDS, 2, |system| {
         settled.settle();
         if system == 1 {
@@ -70,7 +86,7 @@ pub(crate) fn while_filling(dir: &Path) -> Result<()> {
         }
         // Larger segments make the filling last for the whole measurement.
         let large = 16 * segment_bytes;
-        let mut filling = start(dir, large)?;
+        let mut filling = start(NODES, dir, large)?;
         let figures = filling.run(At::Leader, Load::in_flight(1), span())?;
         let is_filled = filling.bytes()? > 2 * large * NODES as u64;
         ensure!(!is_filled || !is_full_run(), "this disk fills segments too fast to measure it");
@@ -89,7 +105,7 @@ pub(crate) fn while_filling(dir: &Path) -> Result<()> {
 
 /// Compares the CPU time per entry when all nodes propose with that when only the leader does.
 pub(crate) fn forwarding(dir: &Path) -> Result<()> {
-    let mut cluster = start(dir, options().segment_bytes)?;
+    let mut cluster = start(NODES, dir, options().segment_bytes)?;
     let rounds = interleave(5, 2, |system| {
         cluster.settle();
         let (at, in_flight) = [(At::AllNodes, 513 / NODES), (At::Leader, 513)][system];

@@ -1,4 +1,4 @@
-//! Measures a replicated log of three processes, from a proposal to its outcome.
+//! Measures a replicated log of one or three processes, from a proposal to its outcome.
 //!
 //! The benchmark starts its own program for each node, and sends it one command per line. The proposers are tasks on
 //! one thread inside a node's process, as in an application that embeds the log.
@@ -23,8 +23,8 @@ use anyhow::{Context as _, Result, ensure};
 use tempfile::TempDir;
 
 pub use self::{
-    holdfast::{serve_if_requested, start, start_on},
-    load::{Load, Node, serve},
+    holdfast::{newest_checkpoint, serve_if_requested, start, start_on},
+    load::{Load, Node, serve, wait_for_checkpoints},
 };
 use crate::{
     files_bytes, is_full_run,
@@ -32,8 +32,10 @@ use crate::{
     written_bytes,
 };
 
-/// The number of nodes.
+/// The usual number of nodes, and the highest.
 pub const NODES: usize = 3;
+/// The number of checkpoints in a measurement that includes their cost.
+pub const CHECKPOINTS: u32 = 3;
 /// The size of a command.
 pub const COMMAND_BYTES: usize = 256;
 /// The numbers of proposals in flight.
@@ -133,7 +135,7 @@ impl Cluster {
     /// # Errors
     /// A directory cannot be read.
     pub fn bytes(&self) -> Result<u64> {
-        (1..=NODES).map(|id| files_bytes(&node_dir(&self.dir, id), &[""])).sum()
+        (1..=self.processes.len()).map(|id| files_bytes(&node_dir(&self.dir, id), &[""])).sum()
     }
 
     /// Waits until the nodes have stopped preparing files, which would slow down the next measurement.
@@ -155,12 +157,33 @@ impl Cluster {
     /// # Errors
     /// A node or a proposal fails.
     pub fn run(&mut self, at: At, load: Load, span: Duration) -> Result<Figures> {
-        let leader = self.leader()?;
-        let proposing = if at == At::Leader { leader..leader + 1 } else { 0..NODES };
-        let command = format!("run {} {load}", span.as_millis());
+        self.measure(at, load, &format!("run {} {load}", span.as_millis()))
+    }
+
+    /// Proposes on the leader until it has installed [`CHECKPOINTS`] checkpoints.
+    ///
+    /// # Errors
+    /// A node or a proposal fails, or a follower does not install the last checkpoint.
+    pub fn run_over_checkpoints(&mut self, in_flight: usize) -> Result<Figures> {
+        let load = Load::in_flight(in_flight);
+        let figures = self.measure(At::Leader, load, &format!("run-over-checkpoints {load}"))?;
+        let (leader, started) = (self.leader()?, Instant::now());
+        let last = self.processes[leader].ask("checkpoint")?;
+        for process in &mut self.processes {
+            while process.ask("checkpoint")? < last {
+                ensure!(started.elapsed() < TIMEOUT, "a follower lacks the checkpoint at {last}");
+                park_timeout(POLL_INTERVAL);
+            }
+        }
+        Ok(figures)
+    }
+
+    fn measure(&mut self, at: At, load: Load, command: &str) -> Result<Figures> {
+        let (leader, nodes) = (self.leader()?, self.processes.len());
+        let proposing = if at == At::Leader { leader..leader + 1 } else { 0..nodes };
         let (before, written) = (self.cpu_seconds()?, self.written_bytes());
         for process in &mut self.processes[proposing.clone()] {
-            process.send(&command)?;
+            process.send(command)?;
         }
         let mut sum = Figures::default();
         for process in &mut self.processes[proposing] {
@@ -171,7 +194,7 @@ impl Cluster {
             sum.appends += appends.parse::<u64>()?;
         }
         sum.cpu_us = (self.cpu_seconds()? - before) * 1e6 / sum.appends as f64;
-        Ok(sum.with_written((self.written_bytes() - written) / NODES as f64, load.payload_bytes()))
+        Ok(sum.with_written((self.written_bytes() - written) / nodes as f64, load.payload_bytes()))
     }
 
     fn written_bytes(&self) -> f64 {

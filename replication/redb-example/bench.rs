@@ -1,7 +1,10 @@
-//! `cargo bench -p redb-example --features redb [-- MB]`: three nodes with 2,000 MB of rows each, by default.
+//! `cargo bench -p redb-example --features redb [-- [--one-node] [--checkpoints] [MB]]`: three nodes with 2,000 MB of
+//! rows each, by default.
 //!
-//! Rows have 1,000 bytes. The rate is that of overwriting random ones. The baseline is three copies of the same
-//! database, each with the same cache and a thread that syncs every 512 rows. It needs 20 times the rows in free space.
+//! Rows have 1,000 bytes. The rate is that of overwriting random ones. The baseline is a copy of the same database for
+//! each node, with the same cache and a thread that syncs every 512 rows. It needs 20 times the rows in free space.
+//!
+//! `--checkpoints` measures only the rate, in one run that lasts until the leader has installed three checkpoints.
 
 mod process;
 mod store;
@@ -23,7 +26,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use benches::{
     Threshold::{AtLeast, AtMost},
     interleave, median, median_ratio, memory_bytes,
-    replicated::free_addresses,
+    replicated::{CHECKPOINTS, NODES, free_addresses, newest_checkpoint, wait_for_checkpoints},
     report_line, report_target,
 };
 use replicated_log::{
@@ -51,29 +54,48 @@ fn key(nth: u64, rows: u64) -> String {
     format!("{:010}", if nth < rows { nth } else { scattered % rows })
 }
 
-/// Runs one command of the benchmark in a node. Its result is its time in seconds, or the peak memory.
+/// Starts the clients. Each takes the number of its next write from `next`, until that reaches `end`.
+fn start_writes(
+    log: &ReplicatedLog<Store>,
+    next: &Arc<AtomicU64>,
+    end: u64,
+    rows: u64,
+) -> JoinSet<()> {
+    let mut clients = JoinSet::new();
+    for _ in 0..IN_FLIGHT {
+        let (log, next) = (log.clone(), Arc::clone(next));
+        clients.spawn(async move {
+            let value = "x".repeat(VALUE_BYTES);
+            while let nth = next.fetch_add(1, Relaxed)
+                && nth < end
+            {
+                let put = || format!("put {} {value}", key(nth, rows)).into_bytes();
+                while log.propose(put(), Pace::Now).await.is_err() {
+                    sleep(POLL_INTERVAL).await;
+                }
+            }
+        });
+    }
+    clients
+}
+
+/// Runs one command of the benchmark in a node. Its result is its time in seconds, a rate, or the peak memory.
 async fn execute(log: &mut ReplicatedLog<Store>, directory: &str, line: &str) -> Result<f64> {
     let started = Instant::now();
     let open = || ReplicatedLog::open(Options::new(directory), Store::new());
     match *Vec::from_iter(line.split(' ')) {
         ["write", first, end, rows] => {
-            let (next, mut clients) = (Arc::new(AtomicU64::new(first.parse()?)), JoinSet::new());
-            for _ in 0..IN_FLIGHT {
-                let (log, next, end, rows) =
-                    (log.clone(), Arc::clone(&next), end.parse()?, rows.parse()?);
-                clients.spawn(async move {
-                    let value = "x".repeat(VALUE_BYTES);
-                    while let nth = next.fetch_add(1, Relaxed)
-                        && nth < end
-                    {
-                        let put = || format!("put {} {value}", key(nth, rows)).into_bytes();
-                        while log.propose(put(), Pace::Now).await.is_err() {
-                            sleep(POLL_INTERVAL).await;
-                        }
-                    }
-                });
-            }
+            let next = Arc::new(AtomicU64::new(first.parse()?));
+            start_writes(log, &next, end.parse()?, rows.parse()?).join_all().await;
+        }
+        ["write-over-checkpoints", rows] => {
+            let (rows, end) = (rows.parse()?, u64::MAX / 2);
+            let next = Arc::new(AtomicU64::new(rows));
+            let clients = start_writes(log, &next, end, rows);
+            wait_for_checkpoints(CHECKPOINTS, || newest_checkpoint(log)).await;
+            let written = next.swap(end, Relaxed) - rows;
             clients.join_all().await;
+            return Ok(written as f64 / started.elapsed().as_secs_f64());
         }
         ["lead"] => drop(log.change(Change::Transfer(Some(log.status().node)), PATIENCE).await?),
         ["replace"] => drop(log.change(Change::Replace(NodeId(3), None), PATIENCE).await?),
@@ -120,12 +142,14 @@ struct Cluster {
 }
 
 impl Cluster {
-    fn with_rows(root: &Path, rows: u64) -> Result<Self> {
-        let addresses = Vec::from_iter(free_addresses()?.iter().map(ToString::to_string));
+    fn with_rows(root: &Path, count: usize, rows: u64) -> Result<Self> {
+        let addresses =
+            Vec::from_iter(free_addresses()?.iter().take(count).map(ToString::to_string));
         let founders = Vec::from_iter((1..).zip(addresses.iter().map(String::as_str)));
         let directories = create_cluster(root, &founders)?;
         let nodes = directories.iter().map(|it| Process::serve(env::current_exe()?, it));
-        let (nodes, last_address) = (nodes.collect::<Result<_, _>>()?, addresses[2].clone());
+        let (nodes, last_address) =
+            (nodes.collect::<Result<_, _>>()?, addresses[count - 1].clone());
         let mut cluster = Self { nodes, directories, last_address };
         let took = cluster.on_leader(&format!("write 0 {rows} {rows}"))?;
         report_line(&format!("{rows} rows in {took:.0} s, with their checkpoints"));
@@ -139,14 +163,20 @@ impl Cluster {
     /// Returns the time until all nodes have done the work that a command causes.
     fn on_leader(&mut self, line: &str) -> Result<f64> {
         self.on(0, "lead")?;
-        Ok(self.on(0, line)? + (0..3).map(|node| self.on(node, "settle")).sum::<Result<f64>>()?)
+        Ok(self.on(0, line)? + self.settle()?)
+    }
+
+    /// Returns the time until all nodes are idle.
+    fn settle(&mut self) -> Result<f64> {
+        (0..self.nodes.len()).map(|node| self.on(node, "settle")).sum()
     }
 
     /// Returns the seconds of each round, for the cluster and for the baseline.
     fn compare_rates(&mut self, root: &Path, rows: u64) -> Result<Vec<Vec<f64>>> {
+        let last = self.nodes.len() - 1;
         let source =
-            fs::read_dir(self.directories[2].join("state"))?.next().context("no database")??;
-        let copies = (0..3).map(|_| {
+            fs::read_dir(self.directories[last].join("state"))?.next().context("no database")??;
+        let copies = (0..self.nodes.len()).map(|_| {
             let directory = tempfile::tempdir_in(root)?;
             fs::copy(source.path().join("redb"), directory.path().join("redb"))?;
             Ok((store::open(directory.path())?, directory))
@@ -178,7 +208,7 @@ impl Cluster {
     }
 
     fn peak_memory(&mut self) -> Result<f64> {
-        (0..3).try_fold(0.0, |peak, node| Ok(self.on(node, "memory")?.max(peak)))
+        (0..self.nodes.len()).try_fold(0.0, |peak, node| Ok(self.on(node, "memory")?.max(peak)))
     }
 }
 
@@ -202,10 +232,21 @@ fn disk_bytes(path: &Path) -> u64 {
         + fs::metadata(path).map_or(0, |it| it.blocks() * 512)
 }
 
-fn measure(root: &Path, rows: u64) -> Result<()> {
-    let mut small = Cluster::with_rows(&root.join("small"), rows / 10)?;
-    let mut large = Cluster::with_rows(&root.join("large"), rows)?;
-    let restarts = interleave(RESTARTS, 2, |at| [&mut large, &mut small][at].on(2, "restart"))?;
+fn measure_over_checkpoints(root: &Path, nodes: usize, rows: u64) -> Result<()> {
+    let mut cluster = Cluster::with_rows(&root.join("large"), nodes, rows)?;
+    // The run starts at a checkpoint, so that it has whole intervals.
+    cluster.on_leader("checkpoint")?;
+    let rate = cluster.on(0, &format!("write-over-checkpoints {rows}"))?;
+    cluster.settle()?;
+    report_line(&format!("{rate:.0} rows/s over {CHECKPOINTS} checkpoints"));
+    Ok(())
+}
+
+fn measure_all(root: &Path, nodes: usize, rows: u64) -> Result<()> {
+    let mut small = Cluster::with_rows(&root.join("small"), nodes, rows / 10)?;
+    let mut large = Cluster::with_rows(&root.join("large"), nodes, rows)?;
+    let restarts =
+        interleave(RESTARTS, 2, |at| [&mut large, &mut small][at].on(nodes - 1, "restart"))?;
     let more = format!("{:.3} s", median(&restarts[0]));
     report_target(
         "restart / one with a tenth",
@@ -233,25 +274,28 @@ fn measure(root: &Path, rows: u64) -> Result<()> {
     );
 
     let memory = large.peak_memory()?;
-    report_line(&format!(
-        "a transfer takes {:.0} s",
-        large.replace_disk(&root.join("large"), rows)?
-    ));
+    if nodes > 1 {
+        let seconds = large.replace_disk(&root.join("large"), rows)?;
+        report_line(&format!("a transfer takes {seconds:.0} s"));
+    }
     report_target("peak memory, MB", large.peak_memory()?.max(memory) / 1e6, AtMost(400.0), "");
     Ok(())
 }
 
 fn main() -> Result<()> {
-    let arguments = Vec::from_iter(env::args().skip(1).filter(|it| it != "--bench"));
+    let mut arguments = Vec::from_iter(env::args().skip(1).filter(|it| it != "--bench"));
+    let mut take_flag = |flag: &str| arguments.extract_if(.., |it| it == flag).count() > 0;
+    let nodes = if take_flag("--one-node") { 1 } else { NODES };
+    let measure = if take_flag("--checkpoints") { measure_over_checkpoints } else { measure_all };
     let bytes = match &*arguments {
         [command, directory] if command == "serve" => return serve(directory),
         [megabytes] => megabytes.parse::<u64>()? * 1_000_000,
         [] => 2_000_000_000,
-        _ => bail!("the only argument is the size of the rows in MB"),
+        _ => bail!("the arguments are --one-node, --checkpoints and the size of the rows in MB"),
     };
     let root = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
     thread::scope(|scope| {
-        let (run, mut peak) = (scope.spawn(|| measure(root.path(), bytes / ROW_BYTES)), 0);
+        let (run, mut peak) = (scope.spawn(|| measure(root.path(), nodes, bytes / ROW_BYTES)), 0);
         while !run.is_finished() {
             peak = disk_bytes(&root.path().join("large/node-1")).max(peak);
             park_timeout(POLL_INTERVAL);

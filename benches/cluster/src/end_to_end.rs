@@ -1,4 +1,4 @@
-//! Throughput and latency of 256-byte messages on a local 3-node cluster, acknowledged after fsync on a majority.
+//! Throughput and latency of 256-byte messages on a local cluster, acknowledged after fsync on a majority.
 //! Optionally compares with etcd and NATS.
 //!
 //! Each client is an account with one WebSocket and its own DM. It has one message in flight, or pipelines its
@@ -30,6 +30,8 @@ const TEXT_BYTES: usize = 256;
 const ONE_CLIENT_TARGET_MS: f64 = 0.6;
 /// Target messages per second, by load.
 const TARGETS_PER_S: [(&str, f64); 3] = [("64", 15_000.0), ("512", 40_000.0), ("9x57", 50_000.0)];
+/// The settings with which a smoke run reaches checkpoints.
+const SMOKE_SETTINGS: &str = "[storage]\ncheckpoint_bytes = 65536";
 
 /// A number of clients, and the messages that each has in flight.
 #[derive(Clone, Copy, Debug)]
@@ -65,6 +67,12 @@ pub(crate) struct Args {
     /// The duration of each measurement [default: 8]
     #[arg(long)]
     seconds: Option<f64>,
+    /// End each measurement once every node has installed this many checkpoints, instead of after a fixed time
+    #[arg(long, value_name = "N", conflicts_with_all = ["seconds", "peers"])]
+    checkpoints: Option<NonZero<usize>>,
+    /// The number of nodes [default: 3]
+    #[arg(long, value_name = "N", conflicts_with = "peers")]
+    nodes: Option<NonZero<usize>>,
     /// Compare with etcd and NATS
     #[arg(long)]
     peers: bool,
@@ -85,17 +93,25 @@ pub(crate) async fn run(build: &Build, args: &Args) -> Result<()> {
     let usual_seconds = if is_full_run() { 8.0 } else { 0.05 };
     let span = Duration::try_from_secs_f64(args.seconds.unwrap_or(usual_seconds))?;
     let most = loads.iter().map(|load| load.clients).max().unwrap_or(1).max(2);
-    let ours = Holdfast::start(build.programs, most).await?;
+    let nodes = args.nodes.map_or(NODES, NonZero::get);
+    let settings = if is_full_run() || args.checkpoints.is_none() { "" } else { SMOKE_SETTINGS };
+    let ours = Holdfast::start(build.programs, nodes, settings, most).await?;
     if args.peers {
         // Stay on the main thread, because the compared servers are killed when the thread that started them exits.
         return comparison::compare(ours, &loads, span, args.rounds.get());
     }
-    spawn_blocking(move || measure(&ours, &loads, span)).await?
+    let checkpoints = args.checkpoints;
+    spawn_blocking(move || match checkpoints {
+        Some(count) => measure_over_checkpoints(&ours, &loads, count.get()),
+        None => measure(&ours, &loads, span),
+    })
+    .await?
 }
 
 fn measure(ours: &Holdfast, loads: &[Load], span: Duration) -> Result<()> {
     report_line(TABLE_HEADER);
-    for (name, index) in [("1, at the leader", 0), ("1, elsewhere", 1)] {
+    let single_clients = [("1, at the leader", 0), ("1, elsewhere", 1)];
+    for (name, index) in single_clients.into_iter().take(ours.nodes()) {
         let Row { p50, .. } = print_row(name, ours.row(index..index + 1, 1, span)?);
         report_target(
             &format!("  {name}, p50 ms"),
@@ -105,13 +121,28 @@ fn measure(ours: &Holdfast, loads: &[Load], span: Duration) -> Result<()> {
         );
     }
     for load in loads {
-        let row = ours.row(0..load.clients, load.in_flight, span)?;
-        let Row { per_s, .. } = print_row(&load.to_string(), row);
-        if let Some((_, target)) = TARGETS_PER_S.iter().find(|(of, _)| *of == load.to_string()) {
-            report_target(&format!("  {load}, sends/s"), per_s, Threshold::AtLeast(*target), "");
-        }
+        report_load(*load, ours.row(0..load.clients, load.in_flight, span)?);
     }
     Ok(())
+}
+
+/// Leaves out the single clients, which need minutes for each checkpoint.
+fn measure_over_checkpoints(ours: &Holdfast, loads: &[Load], count: usize) -> Result<()> {
+    report_line(TABLE_HEADER);
+    for &load in loads {
+        let (row, installed) = ours.row_over_checkpoints(load, count)?;
+        report_load(load, row);
+        let target = Threshold::AtLeast(count as f64);
+        report_target(&format!("  {load}, checkpoints"), installed as f64, target, "");
+    }
+    Ok(())
+}
+
+fn report_load(load: Load, row: Row) {
+    let Row { per_s, .. } = print_row(&load.to_string(), row);
+    if let Some((_, target)) = TARGETS_PER_S.iter().find(|(of, _)| *of == load.to_string()) {
+        report_target(&format!("  {load}, sends/s"), per_s, Threshold::AtLeast(*target), "");
+    }
 }
 
 /// The report's header line.
@@ -139,12 +170,17 @@ impl Row {
         span: Duration,
     ) -> Result<Self> {
         send_for(&mut senders, in_flight, span / 8)?;
+        Self::of(pids, || send_for(&mut senders, in_flight, span))
+    }
+
+    /// Measures one run of clients against the nodes with these process ids.
+    fn of(pids: &[u32], send: impl FnOnce() -> Result<Sends>) -> Result<Self> {
         let used = || -> Result<[Duration; 2]> {
             let nodes = pids.iter().map(|pid| cpu_time(*pid));
             Ok([nodes.sum::<Result<_>>()?, cpu_time(std::process::id())?])
         };
         let before = used()?;
-        let Sends { samples, span } = send_for(&mut senders, in_flight, span)?;
+        let Sends { samples, span } = send()?;
         let after = used()?;
         let [nodes_us, clients_us] =
             [0, 1].map(|of| (after[of] - before[of]).as_secs_f64() * 1e6 / samples.len() as f64);

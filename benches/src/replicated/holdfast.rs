@@ -33,6 +33,10 @@ impl StateMachine for Sum {
         let bytes = chunks.concat()?.try_into().map(u64::from_le_bytes);
         bytes.map(Self).map_err(|_other| CheckpointError::Malformed("not a sum".to_owned()))
     }
+
+    fn is_canonical(&self, _level: u16) -> bool {
+        true
+    }
 }
 
 impl Node for ReplicatedLog<Sum> {
@@ -57,14 +61,26 @@ impl Node for ReplicatedLog<Sum> {
         self.read(Consistency::Linearizable).await?;
         Ok(())
     }
+
+    fn newest_checkpoint(&self) -> u64 {
+        newest_checkpoint(self)
+    }
 }
 
-/// Starts three nodes on loopback, below `dir`, with the default options except for the size of a segment.
+/// Returns the index of the newest checkpoint that a node has installed, or 0 if there is none.
+#[must_use]
+pub fn newest_checkpoint<S: StateMachine>(log: &ReplicatedLog<S>) -> u64 {
+    log.internals().store.archive.checkpoints().first().map_or(0, |checkpoint| checkpoint.index)
+}
+
+/// Starts up to three nodes on loopback, below `dir`, with the default options except for the size of a segment.
 ///
 /// # Errors
 /// A node fails.
-pub fn start(dir: &Path, segment_bytes: u64) -> Result<Cluster> {
-    start_on(loopback_hosts(&env::current_exe()?)?, dir, segment_bytes)
+pub fn start(nodes: usize, dir: &Path, segment_bytes: u64) -> Result<Cluster> {
+    let mut hosts = loopback_hosts(&env::current_exe()?)?;
+    hosts.truncate(nodes);
+    start_on(hosts, dir, segment_bytes)
 }
 
 /// Like [`start`], on the given hosts.
@@ -90,6 +106,8 @@ pub fn serve_if_requested() -> Result<()> {
     {
         let mut options = Options::new(dir);
         options.segment_bytes = segment_bytes.parse()?;
+        // Only a smoke run has segments so small that this changes the default.
+        options.checkpoint_bytes = options.checkpoint_bytes.min(options.segment_bytes);
         serve(async { Ok(ReplicatedLog::open(options, Sum::default()).await?) })?;
         process::exit(0);
     }

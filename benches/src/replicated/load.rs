@@ -1,6 +1,7 @@
 //! The clients in a node's process, and the commands that start them.
 
 use std::{
+    cell::Cell,
     fmt, io,
     rc::Rc,
     thread::{self, park_timeout},
@@ -11,11 +12,11 @@ use anyhow::{Context as _, Result, bail};
 use tokio::{
     runtime::Builder,
     sync::mpsc,
-    task::{JoinSet, LocalSet},
-    time::timeout,
+    task::{JoinSet, LocalSet, spawn_local},
+    time::{sleep, timeout},
 };
 
-use super::{COMMAND_BYTES, TIMEOUT, workload};
+use super::{CHECKPOINTS, COMMAND_BYTES, TIMEOUT, workload};
 use crate::{
     payload, report_line,
     wal::{Figures, Workload, cpu_time},
@@ -27,6 +28,7 @@ const ARRIVAL_INTERVAL: Duration = Duration::from_micros(250);
 const ARRIVALS_QUEUED_MAX: usize = 1_024;
 /// At a fixed rate, further proposals wait for a response, as neither system queues without limit.
 const PACED_IN_FLIGHT_MAX: usize = 8_192;
+const CHECKPOINT_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// One node of a system under test.
 pub trait Node: 'static {
@@ -41,6 +43,10 @@ pub trait Node: 'static {
     /// Completes a linearizable read.
     fn read(&self) -> impl Future<Output = Result<()>> {
         async { bail!("this system is not measured with reads") }
+    }
+    /// The index of the newest installed checkpoint, or 0 if there is none.
+    fn newest_checkpoint(&self) -> u64 {
+        0
     }
 }
 
@@ -84,7 +90,8 @@ impl Load {
         })
     }
 
-    async fn run<N: Node>(self, node: &Rc<N>, span: Duration) -> Result<Figures> {
+    /// Runs until `span` has passed and the node has installed this many checkpoints. A paced load ignores the latter.
+    async fn run<N: Node>(self, node: &Rc<N>, span: Duration, checkpoints: u32) -> Result<Figures> {
         let start = Instant::now();
         let (count, bytes, batch) = match self {
             Self::Proposals(count, bytes) => (count, bytes, 1),
@@ -92,12 +99,21 @@ impl Load {
             Self::Reads(count) => (count, 0, 1),
             Self::Paced(rate) => return propose_paced(node, rate, span).await,
         };
+        let needs_checkpoints = Rc::new(Cell::new(checkpoints > 0));
+        spawn_local({
+            let (node, needs_checkpoints) = (Rc::clone(node), Rc::clone(&needs_checkpoints));
+            async move {
+                wait_for_checkpoints(checkpoints, || node.newest_checkpoint()).await;
+                needs_checkpoints.set(false);
+            }
+        });
         let mut clients = JoinSet::new();
         for number in 0..count {
             let (node, command) = (Rc::clone(node), payload(number as u64, bytes));
+            let needs_checkpoints = Rc::clone(&needs_checkpoints);
             clients.spawn_local(async move {
                 let (mut samples, mut sent) = (Vec::new(), Instant::now());
-                while samples.is_empty() || sent < start + span {
+                while samples.is_empty() || sent < start + span || needs_checkpoints.get() {
                     match self {
                         Self::Reads(_) => node.read().await?,
                         Self::Batches(..) => node.propose_all(vec![command.clone(); batch]).await?,
@@ -136,23 +152,36 @@ impl fmt::Display for Load {
 pub fn serve<N: Node>(open: impl Future<Output = Result<N>>) -> Result<()> {
     let runtime = Builder::new_current_thread().enable_all().build()?;
     let node = Rc::new(runtime.block_on(open)?);
+    let run = |load: &[&str], span: Duration, checkpoints: u32| -> Result<Vec<f64>> {
+        let (load, limit) = (Load::parse(load)?, span + TIMEOUT * (1 + checkpoints));
+        let run = async { timeout(limit, load.run(&node, span, checkpoints)).await };
+        let figures = LocalSet::new()
+            .block_on(&runtime, run)
+            .context("a response or a checkpoint is missing")??;
+        Ok(vec![figures.per_second, figures.p50_us, figures.p99_us, figures.appends as f64])
+    };
     for line in io::stdin().lines() {
         let numbers = match *line?.split(' ').collect::<Vec<_>>() {
             ["leads"] => vec![f64::from(node.is_leader())],
             ["cpu"] => vec![cpu_time().as_secs_f64()],
-            ["run", ms, ref load @ ..] => {
-                let (load, span) = (Load::parse(load)?, Duration::from_millis(ms.parse()?));
-                let run = async { timeout(span + TIMEOUT, load.run(&node, span)).await };
-                let figures = LocalSet::new()
-                    .block_on(&runtime, run)
-                    .context("a request has no response")??;
-                vec![figures.per_second, figures.p50_us, figures.p99_us, figures.appends as f64]
-            }
+            ["checkpoint"] => vec![node.newest_checkpoint() as f64],
+            ["run", ms, ref load @ ..] => run(load, Duration::from_millis(ms.parse()?), 0)?,
+            ["run-over-checkpoints", ref load @ ..] => run(load, Duration::ZERO, CHECKPOINTS)?,
             _ => bail!("unknown command"),
         };
         report_line(&numbers.iter().map(f64::to_string).collect::<Vec<_>>().join(" "));
     }
     Ok(())
+}
+
+/// Waits until a node has installed `count` more checkpoints. `newest` returns the index of its newest one.
+pub async fn wait_for_checkpoints(count: u32, newest: impl Fn() -> u64) {
+    for _ in 0..count {
+        let before = newest();
+        while newest() == before {
+            sleep(CHECKPOINT_POLL_INTERVAL).await;
+        }
+    }
 }
 
 async fn propose_paced<N: Node>(node: &Rc<N>, rate: f64, span: Duration) -> Result<Figures> {

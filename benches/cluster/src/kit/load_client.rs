@@ -184,6 +184,18 @@ pub(crate) fn send_for<W: Wire>(
     in_flight: usize,
     span: Duration,
 ) -> Result<Sends> {
+    send_while(senders, in_flight, |elapsed| elapsed < span)
+}
+
+/// Like [`send_for`], for as long as `should_continue` returns true. It receives the elapsed time.
+///
+/// # Errors
+/// A message was rejected, or a socket closed.
+pub(crate) fn send_while<W: Wire>(
+    senders: &mut [Sender<W>],
+    in_flight: usize,
+    mut should_continue: impl FnMut(Duration) -> bool,
+) -> Result<Sends> {
     let ready = epoll::create(CreateFlags::CLOEXEC)?;
     let start = Instant::now();
     for (index, sender) in senders.iter_mut().enumerate() {
@@ -204,7 +216,7 @@ pub(crate) fn send_for<W: Wire>(
             let (count, now) = (sender.receive(&mut buffer)?, Instant::now());
             ensure!(count <= sender.sent.len(), "more acknowledgements than messages");
             samples.extend(sender.sent.drain(..count).map(|sent| millis(now - sent)));
-            if now < start + span {
+            if should_continue(now - start) {
                 sender.send(count)?;
             } else {
                 waiting -= count;
