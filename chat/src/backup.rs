@@ -24,6 +24,7 @@ impl State {
             identities,
             bot_clients,
             link_previews,
+            highest_node_id,
             // Its links are removed below.
             email: _,
             // Paused below. Their cursors stay, so that delivery can resume.
@@ -80,6 +81,8 @@ impl State {
         api_tokens.retain(|token| token.scope.is_hook());
         *bot_clients = Map::new();
         link_previews.queue = Map::new();
+        // A restored cluster has a new CA, so no former node can reach it.
+        *highest_node_id = 0;
         scheduled.mark_restored();
         undo.mark_restored();
         identities.remove_refresh_tokens(|_| true);

@@ -73,6 +73,7 @@ pub mod link_previews;
 pub mod mentions;
 pub mod messages;
 pub mod moderation;
+mod node_ids;
 pub mod notices;
 pub mod notifications;
 pub mod password_resets;

@@ -34,6 +34,7 @@ impl State {
         self
     }
 
+    #[expect(clippy::too_many_lines, reason = "it names every field of the state")]
     fn remove_deleted_data(&mut self, reader: AccountId, current: &Self) {
         let Self {
             scheduled,
@@ -73,6 +74,7 @@ impl State {
             uptime: _,
             // No point-in-time read returns these.
             bot_clients: _,
+            highest_node_id: _,
             position: _,
             level: _,
             reached_level: _,

@@ -41,6 +41,7 @@ use crate::{
     mentions::{self, Mentions},
     moderation,
     name::Name,
+    node_ids,
     notices::{self, Notices},
     notifications,
     outcome::Outcome,
@@ -161,6 +162,7 @@ pub struct State {
     pub(crate) uptime: UptimeTable,
     pub(crate) email: Email,
     pub(crate) bot_clients: Map<AccountId, bots::sockets::BotClient>,
+    pub(crate) highest_node_id: u64,
 }
 
 impl State {
@@ -222,6 +224,7 @@ impl State {
             uptime: UptimeTable::default(),
             email: Email::default(),
             bot_clients: Map::new(),
+            highest_node_id: 0,
         }
     }
 
@@ -293,6 +296,7 @@ impl State {
             delivery_cursors bots api_tokens webhooks slash_commands second_factors enrollments
             identities sso_signup push imports claims renames notices user_groups pauses scheduled
             undo guest_ends email bot_clients uncertain_times abouts call_url link_previews uptime
+            highest_node_id
         }
         None
     }
@@ -495,4 +499,5 @@ pub(crate) const SECTIONS: &[Section] = &[
     email::alerts::LAST_ALERT,
     closed_dms::CLOSED_DMS,
     assistants::ASSISTANT_POSTS,
+    node_ids::HIGHEST_NODE_ID,
 ];

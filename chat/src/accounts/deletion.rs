@@ -119,6 +119,7 @@ impl State {
             reached_level: _,
             uncertain_times: _,
             uptime: _,
+            highest_node_id: _,
             floor: _,
             owner_token: _,
             registration: _,

@@ -12,7 +12,7 @@ use crate::{
     delivery::{Delivered, StreamId},
     email::{AlertTime, MailKey, MailStep},
     id::AccountId,
-    limits::{LEVEL_10, LEVEL_11, LEVEL_12, LEVEL_14, LEVEL_15, LEVEL_16, LEVEL_17},
+    limits::{LEVEL_10, LEVEL_11, LEVEL_12, LEVEL_14, LEVEL_15, LEVEL_16, LEVEL_17, LEVEL_18},
     link_previews::PreviewStep,
     outcome::{Applied, CommandResponse},
     push::{Pushed, VapidKey},
@@ -75,6 +75,8 @@ pub enum SystemAction {
     Uptime(Uptime),
     /// Record or withdraw an alert to the owners.
     Alert(AlertTime),
+    /// Raise the highest node id to this one.
+    NodeId(u64),
 }
 
 impl SystemAction {
@@ -101,6 +103,7 @@ impl SystemAction {
             Self::Preview(..) => Class(LEVEL_16, RESERVE),
             Self::Uptime(_) => Class(LEVEL_17, RESERVE),
             Self::Alert(_) => Class(LEVEL_17, RESERVE),
+            Self::NodeId(_) => Class(LEVEL_18, RESERVE),
         }
     }
 }
@@ -152,6 +155,7 @@ impl State {
                 self.record_mail_failure(*key, reason.as_deref())
             }
             SystemAction::Alert(time) => self.set_alert_time(*time),
+            SystemAction::NodeId(id) => self.record_node_id(*id),
             SystemAction::PushKey(key) => self.offer_push_key(key),
             SystemAction::Pushed(pushed) => {
                 self.record_pushed(entry, pushed);

@@ -298,6 +298,7 @@ fn bodies_since_level_9() -> impl Iterator<Item = (&'static str, Body)> {
             Body::System(SystemAction::Alert(AlertTime { from_us: 300, to_us: 500 })),
         )])
         .chain(acts_of_level_17())
+        .chain([("node_id", Body::System(SystemAction::NodeId(300)))])
 }
 
 fn bodies_of_level_14() -> [(&'static str, Body); 4] {

@@ -1,4 +1,4 @@
-//! Actions of nodes: the ACME record, delivery cursors, and backups in the audit log.
+//! Actions of nodes: the ACME record, delivery cursors, backups in the audit log, and node ids.
 
 use std::{boxed::Box, vec, vec::Vec};
 
@@ -10,9 +10,10 @@ use crate::{
     },
     audit::AUDIT_SCHEDULED_BACKUPS_MAX,
     delivery::{DELIVERY_STREAMS_MAX, Delivered, StreamId},
+    limits::LEVEL_18,
     sealed::Sealed,
     tests::{
-        access_kit::{assert_round_trip, must},
+        access_kit::{assert_round_trip, must, new_team, raise},
         kit::World,
         team_setup::rename,
         threads::ops,
@@ -141,4 +142,17 @@ fn a_backup_is_audited_once_and_scheduled_ones_keep_to_their_share() {
     assert_eq!(newest.by, "");
     assert_eq!(newest.action, AuditAction::BackupTaken { node: 2, index: newest.index - 1 });
     assert_round_trip(&world.state);
+}
+
+#[test]
+fn the_highest_node_id_only_rises_and_is_in_no_backup() {
+    let mut world = new_team();
+    raise(&mut world.state, LEVEL_18);
+    for (id, highest) in [(5, 5), (3, 5), (5, 5), (6, 6)] {
+        assert_eq!(apply(&mut world, SystemAction::NodeId(id)), Ok(()));
+        assert_eq!(world.state.highest_node_id(), highest);
+    }
+    assert_eq!(apply(&mut world, SystemAction::NodeId(0)), Err(Rejection::Malformed));
+    assert_round_trip(&world.state);
+    assert_eq!(world.state.without_sessions().highest_node_id(), 0);
 }
