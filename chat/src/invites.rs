@@ -79,7 +79,7 @@ pub struct InviteView {
     pub channels: Vec<String>,
     /// Set if it creates guests.
     pub guest: Option<GuestTerms>,
-    /// The reason why nobody can join with it for now.
+    /// The reason why nobody can join with it for now, or why it should be revoked.
     pub problem: Option<Problem>,
 }
 
@@ -271,7 +271,7 @@ impl State {
         }
     }
 
-    /// Removes a deleted channel from all invites.
+    /// Removes a channel from all invites.
     pub(crate) fn remove_from_invites(&mut self, id: ConversationId) {
         let affected = self.invites.iter().filter(|(_, invite)| invite.channels.contains(&id));
         for token in affected.map(|(token, _)| *token).collect::<Vec<_>>() {
@@ -303,6 +303,7 @@ impl State {
         let now_us = now_us.max(self.time_us());
         let open = self.invites.values().filter(|invite| invite.is_open(now_us));
         let open = open.filter(|invite| self.can_invite(invite.by));
+        let conversions = self.conversions();
         let mut all: Vec<_> = open
             .map(|invite| InviteView {
                 id: invite.id,
@@ -311,7 +312,7 @@ impl State {
                 uses: invite.uses,
                 used: invite.used,
                 guest: invite.guest,
-                problem: self.invite_problem(invite),
+                problem: self.invite_problem(invite, &conversions),
                 channels: self.visible_channel_names(reader.unwrap_or(invite.by), &invite.channels),
             })
             .collect();

@@ -174,7 +174,8 @@ pub const LEVEL_16: u16 = 16;
 /// The level of release 0.7.0. Periods count the cluster's uptime, and a list of changes applies whole or not at all.
 /// The images of link previews have their own storage budget.
 pub const LEVEL_17: u16 = 17;
-/// The level of release 0.8.0. The state keeps the highest node id.
+/// The level of release 0.8.0. The state keeps the highest node id, and a channel that is made private leaves all
+/// invites.
 pub const LEVEL_18: u16 = 18;
 /// The newest feature level, and so the one that a node of this build understands.
 pub const NEWEST_LEVEL: u16 = LEVEL_18;

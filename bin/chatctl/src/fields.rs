@@ -85,7 +85,7 @@ views! {
         hidden_channels: Option<u64>,
     }
     ProblemFields of "UserItem" { problem: Option<Problem>, recheck_error: Option<String>, }
-    Problem of "Problem" { message: String, hint: String, }
+    Problem of "Problem" { code: String, message: String, hint: String, }
     InviteFields of "Invitation" {
         by: Option<String>,
         guest: bool,

@@ -22,7 +22,7 @@ const LEVEL_16 = 16;
  * list of reactions, and making a channel private.
  */
 const LEVEL_17 = 17;
-/** Changing a channel only if it has a given id. */
+/** Changing a channel only if it has a given id, and taking a channel that is made private off all invites. */
 const LEVEL_18 = 18;
 
 /** @param {import('./app.js').App} app */

@@ -2,7 +2,8 @@
 //!
 //! Every query checks visibility against the current state, so the flag alone hides the channel. The rest restores the
 //! rules that hold for every private channel: it is no default channel, its bots' managers are members, and its links
-//! are fetched only if the team allows that in private conversations.
+//! are fetched only if the team allows that in private conversations. From level 18, it also leaves the invites that
+//! were made while it was public.
 
 use alloc::vec::Vec;
 
@@ -10,6 +11,8 @@ use crate::{
     apply::{Entry, ExecResult},
     audit::AuditAction,
     id::{AccountId, ConversationId},
+    invites::Invite,
+    limits::LEVEL_18,
     name::Name,
     notices::NoticeKind,
     outcome::{CommandResponse, Event},
@@ -38,12 +41,38 @@ impl State {
         }
         self.channel_known_mut(id).ok_or(Rejection::NoSuchChannel)?.private = true;
         self.remove_bots_without_manager(entry, by, id);
+        if self.data_level() >= LEVEL_18 {
+            self.remove_from_invites(id);
+        }
         // This drops the queued links that are no longer in scope.
         self.set_preview_scope(self.preview_scope());
         self.record_notice(id, by, NoticeKind::Private);
         self.audit(entry, by, AuditAction::MadePrivate { conversation: id, name: Name::new(name) });
         let event = Event::MadePrivate { index: entry.index, conversation: id };
         Ok((CommandResponse::SettingChanged, Some(event)))
+    }
+
+    /// The channels that were made private, each with the log time, as far as the audit log reaches.
+    pub(crate) fn conversions(&self) -> Vec<(ConversationId, u64)> {
+        let conversions = self.audit.values().filter_map(|it| {
+            let AuditAction::MadePrivate { conversation, .. } = it.action else { return None };
+            Some((conversation, it.time_us))
+        });
+        conversions.collect()
+    }
+
+    /// Whether an invite still adds people to a channel that was made private after the invite's creation.
+    pub(crate) fn opens_converted_channel(
+        &self,
+        invite: &Invite,
+        conversions: &[(ConversationId, u64)],
+    ) -> bool {
+        // An invite without a time is from before level 17, and so from before any conversion.
+        conversions.iter().any(|(id, time_us)| {
+            invite.created_us < Some(*time_us)
+                && invite.channels.contains(id)
+                && self.reads(invite.by, *id)
+        })
     }
 
     fn remove_bots_without_manager(&mut self, entry: Entry, by: AccountId, id: ConversationId) {

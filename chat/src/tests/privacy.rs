@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     Action, ConversationId, Rejection, RetentionPolicy, Role, SetChannel, Setting, TeamAction,
-    limits::{DAY_US, NEWEST_LEVEL},
+    limits::{DAY_US, LEVEL_16, LEVEL_17, LEVEL_18, NEWEST_LEVEL},
     link_previews::PreviewScope,
     notices::NoticeKind,
 };
@@ -21,10 +21,14 @@ pub(super) fn make_private(channel: &str) -> Action {
     Action::Team(TeamAction::MakePrivate { channel: channel.into() })
 }
 
-/// Mia moderates `#ops`, which also has the admin Anna and the owner Olga.
 fn team() -> (World, ConversationId) {
+    team_at(NEWEST_LEVEL)
+}
+
+/// Mia moderates `#ops`, which also has the admin Anna and the owner Olga.
+fn team_at(level: u16) -> (World, ConversationId) {
     let mut world = new_team();
-    raise(&mut world.state, NEWEST_LEVEL);
+    raise(&mut world.state, level);
     must(&mut world, "mia", create("ops"));
     let ops = ConversationId(world.state.applied());
     for user in ["anna", "olga"] {
@@ -97,8 +101,8 @@ fn a_default_channel_a_pending_undo_and_an_import_refuse_it() {
 }
 
 #[test]
-fn bots_and_invites_keep_only_the_access_of_their_owners() {
-    let (mut world, ops) = team();
+fn bots_and_at_level_17_invites_keep_only_the_access_of_their_owners() {
+    let (mut world, ops) = team_at(LEVEL_17);
     for (admin, bot, token) in [("anna", "inside", 1), ("adam", "outside", 2)] {
         must(&mut world, admin, create_bot(bot));
         must(&mut world, "mia", add_member("ops", bot));
@@ -114,6 +118,53 @@ fn bots_and_invites_keep_only_the_access_of_their_owners() {
     let removed = notices.iter().filter(|it| matches!(it.kind, NoticeKind::Removed(_)));
     assert_eq!(Vec::from_iter(removed.map(|it| it.user.as_deref())), [Some("outside")]);
     assert_round_trip(&world.state);
+}
+
+/// The problems of the open invites, newest first.
+fn invite_problems(world: &World) -> Vec<Option<&'static str>> {
+    let invites = world.state.invites(world.id("adam"), 0).unwrap();
+    invites.iter().map(|it| it.problem.map(|it| it.code)).collect()
+}
+
+#[test]
+fn an_old_link_opens_only_its_other_channels() {
+    let (mut world, ops) = team_at(LEVEL_18);
+    must(&mut world, "anna", create("lunch"));
+    let lunch = ConversationId(world.state.applied());
+    must(&mut world, "anna", invite(1, 9, &["ops", "lunch"]));
+    must(&mut world, "olga", make_private("ops"));
+    must(&mut world, "mia", leave("ops"));
+    must(&mut world, "mia", Action::Team(TeamAction::AcceptInvite { token_hash: [1; 32] }));
+    register_by(&mut world, "stranger", 1).unwrap();
+    for user in ["mia", "stranger"] {
+        let user = world.state.undeleted_account(user).unwrap();
+        assert!(!world.state.reads(user, ops) && world.state.is_member(user, lunch));
+    }
+
+    // A link to the private channel is intended, and outlasts a repeated conversion.
+    must(&mut world, "anna", invite(2, 9, &["ops"]));
+    must(&mut world, "olga", make_private("ops"));
+    must(&mut world, "mia", Action::Team(TeamAction::AcceptInvite { token_hash: [2; 32] }));
+    assert!(world.state.reads(world.id("mia"), ops));
+    assert_eq!(invite_problems(&world), [None, None]);
+    assert_round_trip(&world.state);
+}
+
+#[test]
+fn admins_see_which_links_have_outlived_a_conversion_at_level_17() {
+    let (mut world, _) = team_at(LEVEL_16);
+    must(&mut world, "anna", invite(1, 9, &["ops"]));
+    raise(&mut world.state, LEVEL_17);
+    must(&mut world, "anna", invite(2, 9, &["ops"]));
+    must(&mut world, "anna", invite(3, 9, &[]));
+    // Adam is no member, so his link opens nothing.
+    must(&mut world, "adam", invite(4, 9, &["ops"]));
+    assert_eq!(invite_problems(&world), [None; 4]);
+    must(&mut world, "olga", make_private("ops"));
+    must(&mut world, "anna", invite(5, 9, &["ops"]));
+    raise(&mut world.state, LEVEL_18);
+    let opens = Some("opens_private_channel");
+    assert_eq!(invite_problems(&world), [None, None, None, opens, opens]);
 }
 
 #[test]

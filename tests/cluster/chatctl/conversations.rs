@@ -1,5 +1,6 @@
 //! The `chatctl` commands with which a user organizes their conversations.
 
+use chat::limits::{LEVEL_17, LEVEL_18};
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use serde_json::json;
 use tests::{
@@ -8,7 +9,10 @@ use tests::{
 };
 
 use super::Profiles;
-use crate::PROGRAMS;
+use crate::{
+    PROGRAMS,
+    level_hold::{cluster_at, start},
+};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn conversations_are_organized() {
@@ -16,8 +20,7 @@ async fn conversations_are_organized() {
     let cli = Profiles { cluster: &cluster, home: tempfile::tempdir().unwrap() };
     cli.stdout("alice", &["register", "alice", "--invite", &cluster.owner_token()]);
     eventually("the cluster has feature level 17", async || {
-        cli.json("alice", &["cluster", "status"])[0]["level"].as_u64()
-            >= Some(chat::limits::LEVEL_17.into())
+        cli.json("alice", &["cluster", "status"])[0]["level"].as_u64() >= Some(LEVEL_17.into())
     })
     .await;
     for user in ["bob", "carol"] {
@@ -34,7 +37,7 @@ async fn conversions_and_closing_take_effect_once_if_the_leader_is_killed() {
     const CHANNELS: usize = 12;
     let mut cluster = Cluster::start(PROGRAMS, 3).await;
     let (owner, outsider) = (cluster.owner().await, cluster.client(&cluster.ids()));
-    status_where(&owner, "level 17", |it| it.level >= Some(chat::limits::LEVEL_17)).await;
+    status_where(&owner, "level 17", |it| it.level >= Some(LEVEL_17)).await;
     outsider.register("bob", PASSWORD, None).await.unwrap();
     let cli = Cli::logged_in(&cluster, "owner");
     cli.expect(0, &["send", "@bob", "hello"]);
@@ -57,6 +60,36 @@ async fn conversions_and_closing_take_effect_once_if_the_leader_is_killed() {
     assert!(cli.expect(0, &["inbox"]).contains("@bob (closed)"));
     let seen = Cli::logged_in(&cluster, "bob").expect(0, &["channels"]);
     assert!(!seen.contains("team-"), "{seen}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn old_links_to_a_converted_channel_are_named_at_level_17_and_closed_at_18() {
+    let (mut cluster, owner, cli) = cluster_at(1, LEVEL_17).await;
+    let mut invites = Vec::new();
+    for name in ["early", "late"] {
+        owner.create_channel(name, false, None).await.unwrap();
+        invites.push(owner.make_invite(Some(9), None, &[name.to_owned()]).await.unwrap());
+    }
+    let id = invites[0].id.to_string();
+    let text = cli.expect(0, &["channel", "private", "early"]);
+    assert!(text.contains(&format!("`chatctl admin invite --revoke {id}`")), "{text}");
+
+    cluster.kill(1);
+    start(&mut cluster, &[1], LEVEL_18).await;
+    status_where(&owner, "level 18", |it| it.level == Some(LEVEL_18)).await;
+    assert!(!cli.expect(0, &["channel", "private", "late"]).contains("revoke"));
+    for command in [&["admin", "invites"][..], &["doctor"]] {
+        let text = cli.run(command).1;
+        let named = Vec::from_iter(text.lines().filter(|it| it.contains("still opens")));
+        assert!(named.len() == 1 && named[0].contains(&format!("invite {id}")), "{text}");
+    }
+
+    cli.expect(0, &["admin", "invite", "--revoke", &id]);
+    let stranger = cluster.client(&[1]);
+    stranger.register("bob", PASSWORD, None).await.unwrap();
+    let [early, late] = [0, 1].map(|at| invites[at].link.as_deref().unwrap());
+    stranger.accept_invite(early).await.unwrap_err();
+    assert!(stranger.accept_invite(late).await.unwrap().channels.is_empty());
 }
 
 fn closed_dms(cli: &Profiles<'_>) {

@@ -2,7 +2,7 @@
 
 use std::io::{self, IsTerminal};
 
-use chat::channels::titles::check_title;
+use chat::{channels::titles::check_title, problems::OPENS_PRIVATE_CHANNEL};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
@@ -13,7 +13,7 @@ use crate::{
     args::{ChannelName, Name, RetentionPeriod},
     command::group_dm::participants,
     confirm::confirm_name,
-    fields::ChannelFields,
+    fields::{ChannelFields, ProblemFields},
     output::{account_name, format_retention, guest_mark, visible_line},
 };
 
@@ -246,7 +246,20 @@ async fn make_private(app: &App, name: &str, yes: bool) -> Result<(), ClientErro
     } else {
         client.make_channel_private(name).await?
     };
-    app.output.done(&channel, &text(&channel))
+    app.output.done(&channel, &text(&channel))?;
+    // The channel is private whether or not the invites can be listed.
+    for invite in client.invites().await.unwrap_or_default() {
+        let problem = ProblemFields::from(&invite.more).problem;
+        if invite.channels.iter().any(|it| it == name)
+            && problem.is_some_and(|it| it.code == OPENS_PRIVATE_CHANNEL.code)
+        {
+            app.output.note(&format!(
+                "The link of invite {id} still opens #{name}: revoke it with `chatctl admin invite --revoke {id}`.",
+                id = invite.id
+            ));
+        }
+    }
+    Ok(())
 }
 
 async fn delete(app: &App, name: &str, yes: bool) -> Result<(), ClientError> {

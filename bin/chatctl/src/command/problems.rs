@@ -10,6 +10,7 @@ use crate::{
 /// Describes the `problem` among an item's fields, with its fix.
 pub(super) fn describe(fields: &Map<String, Value>) -> Option<String> {
     let ProblemFields { problem, recheck_error } = fields.into();
-    let (Problem { message, hint }, cause) = (problem?, recheck_error.map(|it| format!(": {it}")));
+    let (Problem { message, hint, .. }, cause) =
+        (problem?, recheck_error.map(|it| format!(": {it}")));
     Some(visible_line(&format!("{message}{}; {hint}", cause.unwrap_or_default())))
 }

@@ -142,7 +142,8 @@ class ChannelDialog {
     const { app } = this;
     const channel = app.channels.get(this.label);
     const convert = async () => {
-      const question = { title: t('channel.convert.ask', { name: visible(this.label) }), text: t('channel.convert.text'), act: t('channel.convert') };
+      const text = `${t('channel.convert.text')} ${t(hasLevel18(app) ? 'channel.convert.invites' : 'channel.convert.old_invites')}`;
+      const question = { title: t('channel.convert.ask', { name: visible(this.label) }), text, act: t('channel.convert') };
       if (await confirm(question)) await this.act(async () => (await app.team.makePrivate(this.label, this.id), this.element.close()));
     };
     return hasLevel17(app) && app.team.role === 'owner' && channel.member && !channel.private && button('channel-convert', t('channel.convert'), convert);

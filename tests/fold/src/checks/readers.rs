@@ -9,7 +9,7 @@ use chat::{
     Role, SignIn, State, SystemAction, Target, TeamAction, TokenHash,
     email::{EmailAction, MailId, MailStep},
     import::{ConversationKind, ImportStep, NewConversation, Origin, SourceId, Step},
-    limits::PAGE_MAX,
+    limits::{LEVEL_18, PAGE_MAX},
     scheduled::Destination,
     sso::SsoSignup,
     undo::Subject,
@@ -226,6 +226,11 @@ impl Readers {
     fn make_private(&mut self, state: &State, id: ConversationId) {
         if !self.public.remove(&id) {
             return;
+        }
+        if state.data_level() >= LEVEL_18 {
+            for invite in self.invites.values_mut().chain(self.mailed.values_mut()) {
+                invite.channels.retain(|it| *it != id);
+            }
         }
         let has_manager = |account: &AccountId| {
             let manager = state.account(*account).and_then(|it| it.manager);

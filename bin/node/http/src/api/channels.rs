@@ -81,7 +81,7 @@ super::table! {
     ///
     /// Only an owner who is a member may. Bots whose manager is not a member leave. A default channel is refused with
     /// `default_channel`, and one with a pending action with `undo_pending`. Succeeds if the channel is already private.
-    /// Requires feature level 17.
+    /// Requires feature level 17. From level 18, the channel is also removed from all invites.
     post "/v1/channels/{name}/private" => make_private {
         tag = "channel", request_body = ShownChannel,
         params(("name" = schema::Name, Path)),

@@ -4,7 +4,7 @@
 use chat::{
     AccountId, State,
     bots::BotView,
-    problems::{Problem, REFUSED},
+    problems::{OPENS_PRIVATE_CHANNEL, Problem, REFUSED},
 };
 
 use super::{Code, NodeFinding};
@@ -46,7 +46,10 @@ impl Service {
             });
         let invites = state.open_invites(Some(admin), now_us).into_iter();
         let invites = invites.filter_map(|it| {
-            Some(describe(&format!("invite {} does not work", it.id), it.problem?))
+            let problem = it.problem?;
+            let verdict =
+                if problem == OPENS_PRIVATE_CHANNEL { "is outdated" } else { "does not work" };
+            Some(describe(&format!("invite {} {verdict}", it.id), problem))
         });
         [
             findings(Code::BotProblem, "chatctl bots", bots),
