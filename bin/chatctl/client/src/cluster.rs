@@ -263,6 +263,16 @@ impl Client {
         self.change(Method::DELETE, &["nodes", &node.to_string()], None).await
     }
 
+    /// Like [`remove_node`](Self::remove_node), but fails with `node_changed` unless the node still has this disk id
+    /// from the cluster status. Pass 32 zeros for a node without one. Nodes before 0.8.0 ignore it.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn remove_node_with_disk(&self, node: u64, disk: &str) -> Result<u64, ClientError> {
+        let body = json!({"disk": disk});
+        self.change(Method::DELETE, &["nodes", &node.to_string()], Some(body)).await
+    }
+
     /// Re-admits a node that lost its disk, with the same id. `disk` is the id of the lost disk, from the cluster
     /// status. It makes retries safe: if the node already has another disk, nothing changes.
     /// Returns the log index of the change.

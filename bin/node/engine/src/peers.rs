@@ -69,6 +69,7 @@ pub(crate) fn cluster_status(
         lost_disks: voters.lost_disks,
         problems: voters.problems,
         joiners,
+        highest_node_id: None,
         times_stand: None,
         uncertain_since: None,
         expiry_delay_s: None,

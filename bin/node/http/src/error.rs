@@ -125,6 +125,7 @@ pub(crate) const NODE_CODES: &[(&str, u16)] = &[
     ("body_late", 408),
     ("cursor_ahead", 409),
     ("already_member", 409),
+    ("node_changed", 409),
     ("last_voter", 409),
     ("cluster_full", 409),
     ("would_split", 409),

@@ -13,8 +13,11 @@ use serde_json::json;
 use tokio::time::{Instant, interval};
 
 use crate::{
-    ClientError, ClusterStatus, Finding, NodeStatus, app::App, confirm::confirm_node_id,
-    fields::NodeFields, output::visible_line,
+    ClientError, ClusterStatus, Finding, NodeStatus,
+    app::App,
+    confirm::confirm_node_id,
+    fields::{NodeFields, StatusFields},
+    output::visible_line,
 };
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -56,11 +59,17 @@ pub(super) async fn replace(app: &App, args: ReplaceArgs) -> Result<(), ClientEr
     let ReplaceArgs { node, yes, wait } = args;
     let client = app.client()?;
     let before = client.cluster().await?;
-    let found = find(&before, node);
-    confirm(app, node, yes, &replace_warning(node, found))?;
-    // Naming the disk makes retries idempotent: an attempt whose response was lost may have replaced it already.
-    let disk = found.and_then(|found| NodeFields::from(&found.more).disk);
-    let index = client.replace_node(node, disk.as_deref()).await?;
+    let (warning, disk) = (replace_warning(&before, node), disk_of(&before, node));
+    if confirm(app, node, yes, &warning)? {
+        // The route reports success for another disk, because an attempt whose response was lost may be the cause.
+        let now = client.cluster().await?;
+        if disk_of(&now, node) != disk || replace_warning(&now, node) != warning {
+            return Err(ClientError::usage(format!(
+                "node {node} has changed since the question; nothing was done: check `chatctl cluster status`"
+            )));
+        }
+    }
+    let index = client.replace_node(node, Some(&disk)).await?;
     report_admission(app, node, "replace", index, wait).await
 }
 
@@ -81,7 +90,7 @@ pub(super) async fn remove(app: &App, args: RemoveArgs) -> Result<(), ClientErro
     if find(&before, node).is_some() {
         confirm(app, node, yes, &remove_warning(&before, node))?;
     }
-    let index = client.remove_node(node).await?;
+    let index = client.remove_node_with_disk(node, &disk_of(&before, node)).await?;
     let keys = format!("{}/help/operations/replacing-keys", client.preferred());
     let object = json!({"change": "remove", "node": node, "index": index.to_string()});
     app.output.done(
@@ -253,16 +262,18 @@ async fn poll_until(
 }
 
 /// The confirmation text for replacing a node.
-fn replace_warning(node: u64, found: Option<&NodeStatus>) -> String {
-    let text = format!(
-        "Replacing node {node}: its current data is abandoned, and it rejoins with a new data directory."
-    );
-    match found {
-        Some(found) if found.reachable => {
-            format!("{text} Warning: the node is still running with its current data!")
-        }
-        Some(_) | None => text,
-    }
+fn replace_warning(status: &ClusterStatus, node: u64) -> String {
+    let warning = if find(status, node).is_some_and(|found| found.reachable) {
+        " Warning: the node is still running with its current data!"
+    } else if StatusFields::from(&status.more).joiners.contains(&node) {
+        " A host with this id is already waiting, and gets all messages: make sure that it is not a former one."
+    } else {
+        ""
+    };
+    format!(
+        "Replacing {}: its current data is abandoned, and it rejoins with a new data directory.{warning}",
+        label(status, node)
+    )
 }
 
 /// The confirmation text for removing a node.
@@ -270,7 +281,8 @@ fn remove_warning(status: &ClusterStatus, node: u64) -> String {
     let left = status.nodes.iter().filter(|found| is_voter(found) && found.id != node).count();
     let losses = left.saturating_sub(1) / 2;
     format!(
-        "Permanently removing node {node}: {left} voter{} remain{}, tolerating {}.",
+        "Permanently removing {}: {left} voter{} remain{}, tolerating {}.",
+        label(status, node),
         if left == 1 { "" } else { "s" },
         if left == 1 { "s" } else { "" },
         match losses {
@@ -279,6 +291,18 @@ fn remove_warning(status: &ClusterStatus, node: u64) -> String {
             losses => format!("{losses} failures"),
         },
     )
+}
+
+/// Names a node with its address, by which an operator recognizes the host.
+fn label(status: &ClusterStatus, node: u64) -> String {
+    let url = find(status, node).and_then(|found| found.client.as_ref());
+    format!("node {node}{}", url.map(|url| format!(" at {url}")).unwrap_or_default())
+}
+
+/// The disk id that a request names, so that it cannot affect a later disk. Zeros stand for none.
+fn disk_of(status: &ClusterStatus, node: u64) -> String {
+    let disk = find(status, node).and_then(|found| NodeFields::from(&found.more).disk);
+    disk.unwrap_or_else(|| "0".repeat(32))
 }
 
 fn find(status: &ClusterStatus, node: u64) -> Option<&NodeStatus> {
@@ -290,14 +314,14 @@ pub(in crate::command) fn is_voter(node: &NodeStatus) -> bool {
     NodeFields::from(&node.more).part.is_none_or(|part| part == "voter")
 }
 
-/// Prints the warning and, on a terminal, prompts the user to type the node id.
-pub(super) fn confirm(app: &App, node: u64, yes: bool, text: &str) -> Result<(), ClientError> {
+/// Prints the warning and, on a terminal, prompts the user to type the node id. Returns whether it has prompted.
+pub(super) fn confirm(app: &App, node: u64, yes: bool, text: &str) -> Result<bool, ClientError> {
     app.output.note(&visible_line(text));
     if yes || app.no_input || !io::stdin().is_terminal() {
-        return Ok(());
+        return Ok(false);
     }
     if confirm_node_id(node)? {
-        return Ok(());
+        return Ok(true);
     }
     Err(ClientError::usage("the node id does not match; nothing was done"))
 }
@@ -332,11 +356,15 @@ mod tests {
     }
 
     #[test]
-    fn replacing_a_running_node_warns() {
-        let status = status(&["voter", "voter"]);
-        let reported = |node| replace_warning(node, find(&status, node));
+    fn replacing_a_running_or_waiting_node_warns() {
+        let mut status = status(&["voter", "voter"]);
+        let reported = |node| replace_warning(&status, node);
         assert!(reported(1).ends_with("the node is still running with its current data!"));
         assert!(reported(2).ends_with("it rejoins with a new data directory."));
+        status.more.insert("joiners".to_owned(), json!([2]));
+        status.nodes[1].client = Some("https://b.test".to_owned());
+        let text = replace_warning(&status, 2);
+        assert!(text.contains("node 2 at https://b.test") && text.contains("is already waiting"));
     }
 
     #[test]

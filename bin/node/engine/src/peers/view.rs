@@ -62,6 +62,9 @@ pub struct ClusterView {
     pub nodes: Vec<NodeView>,
     /// Nodes that have the cluster's certificate and wait to be admitted.
     pub joiners: Vec<u64>,
+    /// The highest id that a member has or had. Removed nodes count from feature level 18. Absent for guests.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub highest_node_id: Option<u64>,
     /// Broken links and stalled disks whose cause is known. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub problems: Vec<NodeProblem>,

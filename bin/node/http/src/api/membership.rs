@@ -31,8 +31,11 @@ super::table! {
     }
 
     /// Permanently remove a node from the cluster.
+    ///
+    /// If the node has a different disk id from the one in the request, it is refused with `node_changed`.
     delete "/v1/admin/cluster/nodes/{node}" => remove {
         tag = "admin",
+        request_body = Replace,
         params(("node" = schema::NodeNumber, Path, description = "The node id")),
         responses((status = 200, description = "The node is no longer a member", body = ClusterChanged)),
     }
@@ -157,7 +160,7 @@ async fn add(
         peer: parse_peer(&params.peer)?,
         client: parse_client(&params.client)?,
     };
-    let changed = changed(call.change_cluster(operator, Change::Add(member)).await?)?;
+    let changed = changed(call.add_node(operator, member).await?)?;
     Ok((StatusCode::CREATED, changed))
 }
 
@@ -191,8 +194,10 @@ async fn remove(
     caller: Caller,
     _: Key,
     Segment(node): Segment,
+    OptionalBody(params): OptionalBody<Replace>,
 ) -> Result<Json<ClusterChanged>, ApiError> {
-    change(&call, caller, Change::Remove(parse_node_id(&node)?)).await
+    let disk = params.disk.as_deref().map(parse_disk_id).transpose()?;
+    changed(call.remove_node(caller, parse_node_id(&node)?, disk).await?)
 }
 
 async fn replace(
@@ -387,12 +392,12 @@ pub(crate) struct SetAddress {
     pub(crate) client: Option<String>,
 }
 
-/// The request body of `POST /v1/admin/cluster/nodes/{node}/replace`.
-#[derive(Deserialize)]
+/// The disk that is given up when a node is replaced or removed.
+#[derive(Default, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Replace {
-    /// The id of the lost disk, as shown in the cluster status. Default: the node's current disk id.
+    /// Its id as shown in the cluster status, or 32 zeros if the node has none. Default: the node's current disk id.
     #[cfg_attr(test, schema(value_type = Option<schema::DiskId>))]
     pub(crate) disk: Option<String>,
 }

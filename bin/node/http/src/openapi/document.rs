@@ -42,9 +42,10 @@ const HEADERS: [(&str, &str); 9] = [
 ];
 
 /// The routes that take an [`OptionalBody`](crate::request::OptionalBody).
-const OPTIONAL_BODIES: [(&str, &str); 4] = [
+const OPTIONAL_BODIES: [(&str, &str); 5] = [
     ("post", "/v1/admin/cluster/confirm-time"),
     ("post", "/v1/admin/cluster/drop-secrets"),
+    ("delete", "/v1/admin/cluster/nodes/{node}"),
     ("delete", "/v1/channels/{name}"),
     ("post", "/v1/channels/{name}/private"),
 ];

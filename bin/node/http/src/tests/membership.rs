@@ -11,7 +11,7 @@ const NODES: &str = "/v1/admin/cluster/nodes";
 type Case = (Method, &'static str, Option<&'static str>, (u16, &'static str));
 
 /// Operator requests and the responses of a single-node cluster.
-const CASES: [Case; 18] = [
+const CASES: [Case; 20] = [
     (Method::POST, "", Some(r#"{"node":2,"peer":"b:7410","client":"https://b:7411"}"#), (201, "")),
     // The node is already a member with these addresses.
     (
@@ -35,6 +35,13 @@ const CASES: [Case; 18] = [
     (Method::POST, "", Some(r#"{"node":2,"peer":"b","client":"https://b:2"}"#), (400, "malformed")),
     (Method::POST, "", Some(r#"{"node":2,"peer":"b:1","client":"ftp://b"}"#), (400, "malformed")),
     (Method::DELETE, "/1", None, (409, "last_voter")),
+    (
+        Method::DELETE,
+        "/1",
+        Some(r#"{"disk":"ffffffffffffffffffffffffffffffff"}"#),
+        (409, "node_changed"),
+    ),
+    (Method::DELETE, "/1", Some(r#"{"disk":"7"}"#), (400, "malformed")),
     (Method::DELETE, "/9", None, (404, "not_member")),
     (Method::DELETE, "/first", None, (400, "malformed")),
     (Method::POST, "/1/replace", Some("{}"), (409, "last_voter")),

@@ -44,7 +44,9 @@ impl Service {
         for node in &mut view.nodes {
             node.client = self.client_url(NodeId(node.id), &node.client);
         }
+        let recorded_id = self.inner.fold.state().highest_node_id();
         ClusterView {
+            highest_node_id: view.nodes.iter().map(|node| node.id).chain([recorded_id]).max(),
             times_stand: self.inner.clock.frozen_timestamps(),
             uncertain_since: uncertain_us.map(format_time),
             expiry_delay_s: (overdue_s > 0).then_some(overdue_s),

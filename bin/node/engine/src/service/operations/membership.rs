@@ -1,13 +1,17 @@
 //! Membership and other cluster changes, which an operator can request through any node.
 
-use chat::{Role, limits::LEVEL_16};
-use election::NodeId;
+use chat::{
+    Body, Command, Role, State, SystemAction,
+    limits::{LEVEL_16, LEVEL_18},
+};
+use election::{NodeId, StoreId};
 use replicated_log::ChangeError;
-use replication::{Change, ProposeError, Setting};
+use replication::{Change, Member, ProposeError, Setting};
 use tokio::time::Instant;
 
 use crate::service::{
-    Caller, ClusterView, RequestContext, Service, ServiceError, SubmitError, submit::ATTEMPT_MIN,
+    Caller, ClusterView, RequestContext, Service, ServiceError, SubmitError, error::Kind,
+    submit::ATTEMPT_MIN,
 };
 
 /// The sender of a request about the cluster.
@@ -73,6 +77,58 @@ impl RequestContext {
         let index = self.service.inner.log.change(change, within).await?;
         tracing::info!(account, index, what, "the cluster was changed");
         Ok(index)
+    }
+
+    /// Adds a learner, as [`change_cluster`](Self::change_cluster) does.
+    ///
+    /// # Errors
+    /// See there.
+    pub async fn add_node(&self, operator: Operator, member: Member) -> Result<u64, ServiceError> {
+        let node = member.node;
+        let index = self.change_cluster(operator, Change::Add(member)).await?;
+        // This comes second, so that a refused node's id stays unused. If it fails, the removal records the id.
+        drop(self.record_node_id(node).await);
+        Ok(index)
+    }
+
+    /// Removes a member, as [`change_cluster`](Self::change_cluster) does. `disk` is the disk id that the caller
+    /// expects it to have, or 0 for none.
+    ///
+    /// # Errors
+    /// See there, or the member has another disk.
+    pub async fn remove_node(
+        &self,
+        caller: Caller,
+        node: NodeId,
+        disk: Option<StoreId>,
+    ) -> Result<u64, ServiceError> {
+        self.require_role(caller, Role::Admin).await?;
+        let member = self.service.inner.core.borrow().config.member(node).cloned();
+        if let Some(member) = member {
+            if disk.is_some_and(|disk| disk != member.store.unwrap_or(StoreId(0))) {
+                return Err(ServiceError::new(
+                    Kind::Conflict,
+                    "node_changed",
+                    format!("node {node} has another disk than expected, so it was not removed"),
+                    "it has joined or was replaced meanwhile: check `chatctl cluster status`",
+                ));
+            }
+            match self.record_node_id(node).await {
+                // A sole voter with `min_copies` 2 commits no commands, but must still change its members.
+                Err(error) if error.code == "too_few_copies" => {}
+                result => result?,
+            }
+        }
+        self.change_cluster(Operator::Account(caller), Change::Remove(node)).await
+    }
+
+    /// Keeps `invite` from giving this id to another host.
+    async fn record_node_id(&self, NodeId(id): NodeId) -> Result<(), ServiceError> {
+        if self.service.level() >= LEVEL_18 && self.read_untracked(State::highest_node_id) < id {
+            let body = Body::System(SystemAction::NodeId(id));
+            self.submit(&Command::new(self.service.request_id()?, body)).await?;
+        }
+        Ok(())
     }
 
     /// Changes the failover settings and returns an index at which all of them are in effect.
