@@ -6,7 +6,6 @@
 use std::time::{Duration, SystemTime};
 
 use clap::Args;
-use election::NodeId;
 use engine::{
     config::{ClusterNode, Config, HostPort},
     durable_fs::Access,
@@ -18,7 +17,7 @@ use engine::{
     program_name::PROGRAM,
 };
 use quinn::{Connection, Endpoint};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::{
     channel::{self, DialError},
@@ -40,6 +39,8 @@ use crate::{
 
 /// The time for which a token is valid, and within which the new node must then start.
 const HOST_TIMEOUT: Duration = Duration::from_hours(1);
+/// Longer than the status lists a node that has stopped.
+const STOP_TIMEOUT: Duration = Duration::from_secs(7);
 
 /// `node invite`
 #[derive(Args, Clone, Debug)]
@@ -53,7 +54,7 @@ pub(crate) struct InviteArgs {
     at: HostPort,
     #[command(flatten)]
     host: Host,
-    /// Give up the data of the lost member at this address, and admit the new host in its place.
+    /// Give up the data of the stopped or lost member at this address, and admit the host in its place.
     #[arg(long)]
     replace: bool,
 }
@@ -87,9 +88,8 @@ pub(crate) fn command(args: &InviteArgs) -> Result<(), NodeError> {
     let token = Token::generate(args.at.clone(), authority.fingerprint());
     channel::block_on(async {
         let node = LocalNode::new(&config)?;
-        let status = node.status().await?;
-        let invitation =
-            Invitation { args, config: &config, node, lost: lost_member(args, &status)? };
+        let lost = lost_member(args, &settled_status(args, &node).await?)?;
+        let invitation = Invitation { args, config: &config, node, lost };
         timeout(HOST_TIMEOUT, invitation.wait_for_start(&token)).await.map_err(|_elapsed| {
             NodeError::NotReady(format!(
                 "no node has started at {} within an hour, and the token has expired: check that this UDP port is \
@@ -99,6 +99,20 @@ pub(crate) fn command(args: &InviteArgs) -> Result<(), NodeError> {
         })??;
         invitation.wait_for_vote().await
     })
+}
+
+/// Returns the status, once it can show that the operator has just stopped the node to replace.
+async fn settled_status(args: &InviteArgs, node: &LocalNode<'_>) -> Result<Status, NodeError> {
+    let deadline = Instant::now() + STOP_TIMEOUT;
+    loop {
+        let status = node.status().await?;
+        let is_running = |member: &Member| member.reachable || status.joiners.contains(&member.id);
+        let may_change = args.replace && status.member_at(&args.at).is_some_and(is_running);
+        if !may_change || Instant::now() >= deadline {
+            return Ok(status);
+        }
+        sleep(POLL_INTERVAL).await;
+    }
 }
 
 /// Checks `--replace` against the member at the address, and returns the one to replace.
@@ -112,9 +126,16 @@ fn lost_member(args: &InviteArgs, status: &Status) -> Result<Option<Member>, Nod
         None if status.nodes.len() >= VOTERS_MAX => refuse(format!(
             "a cluster has at most {VOTERS_MAX} nodes: first remove one with `chatctl cluster remove`"
         )),
-        Some(member) if member.reachable && args.replace => {
-            refuse(format!("node {} at {at} is running, so it needs no replacement", member.id))
-        }
+        Some(member) if member.reachable && args.replace => refuse(format!(
+            "node {} at {at} is running: if its data must be replaced, stop it first",
+            member.id
+        )),
+        // The first host that asks for the id gets it, with or without the token.
+        Some(member) if args.replace && status.joiners.contains(&member.id) => refuse(format!(
+            "a node with id {} is waiting to be admitted, and would take the place of the invited one. It runs at \
+             {at}, or on a former host of that node: stop it, and repeat this command",
+            member.id
+        )),
         Some(member) if member.reachable || member.disk.is_none() => Ok(None),
         Some(member) if !args.replace => refuse(format!(
             "node {} at {at} is a member, but is not running with its data: start it, or add --replace if that is lost",
@@ -131,15 +152,14 @@ impl Invitation<'_> {
         let (mut is_announced, mut is_delivered, mut last_notice) = (false, false, String::new());
         loop {
             let status = self.node.status().await?;
-            if status.member_at(&self.args.at).is_some_and(|member| member.reachable) {
-                return Ok(());
-            }
-            if let Some(lost) =
-                self.lost.as_ref().filter(|lost| !is_delivered && status.joiners.contains(&lost.id))
+            if let Some(member) = status.member_at(&self.args.at).filter(|member| member.reachable)
             {
-                // The host has kept its keys, and already runs with an empty disk.
-                self.node.replace(lost).await?;
-                is_delivered = true;
+                // The member to replace may have started again with its old data.
+                return if self.is_lost(member) {
+                    lost_member(self.args, &status).map(drop)
+                } else {
+                    Ok(())
+                };
             }
             if !is_delivered {
                 if !std::mem::replace(&mut is_announced, true) {
@@ -151,7 +171,17 @@ impl Invitation<'_> {
         }
     }
 
+    /// Whether this is the member to replace, and has the same disk as when this command began.
+    fn is_lost(&self, member: &Member) -> bool {
+        self.lost.as_ref().is_some_and(|lost| (lost.id, &lost.disk) == (member.id, &member.disk))
+    }
+
     fn announce(&self, token: &Token) -> Result<(), NodeError> {
+        if let Some(Member { id, .. }) = &self.lost {
+            note(&format!(
+                "When the token is used, the cluster gives up the present data of node {id}."
+            ));
+        }
         note(&format!(
             "On {}, run `{}` and enter this token. Keep it secret.\nLeave this command running: the token ends with it, \
              or after an hour.\n",
@@ -229,7 +259,18 @@ impl Invitation<'_> {
     /// Makes the host a learner, and returns its files.
     async fn admit(&self) -> Result<NodeFiles, NodeError> {
         let (status, node) = loop {
-            let status = self.node.status().await?;
+            // Up to an hour has passed since the first check.
+            let status = settled_status(self.args, &self.node).await?;
+            if let Some(member) = lost_member(self.args, &status)? {
+                if !self.is_lost(&member) {
+                    return Err(NodeError::Usage(format!(
+                        "node {} at {} has another disk than when `invite` began: check `chatctl cluster status`; \
+                         nothing was changed",
+                        member.id, self.args.at
+                    )));
+                }
+                self.node.replace(&member).await?;
+            }
             let node = self.new_node(&status);
             // Another invitation may take the id first. The next status then shows that node.
             if status.member_at(&node.peer).is_some() || self.node.add(&node).await? {
@@ -237,9 +278,6 @@ impl Invitation<'_> {
             }
             sleep(POLL_INTERVAL).await;
         };
-        if let Some(lost) = &self.lost {
-            self.node.replace(lost).await?;
-        }
         note(&format!(
             "\nAdmitted {} as node {id}. If it does not start, repeat both commands, or run `chatctl cluster remove {id}`.",
             node.peer,
@@ -252,9 +290,7 @@ impl Invitation<'_> {
     /// The member at the address, or else a node with the next id.
     fn new_node(&self, status: &Status) -> ClusterNode {
         status.member_at(&self.args.at).and_then(Member::listed).unwrap_or_else(|| {
-            let ids = status.nodes.iter().map(|member| &member.id).chain(&status.joiners);
-            let id = NodeId(ids.max().map_or(1, |highest| highest.saturating_add(1)));
-            PlannedNode::beside(self.config, id, self.args.at.clone()).listed()
+            PlannedNode::beside(self.config, status.next_id(), self.args.at.clone()).listed()
         })
     }
 

@@ -6,7 +6,7 @@ use chat::limits::SECOND_US;
 use election::NodeId;
 use engine::{
     clock::host_us,
-    config::{ClusterNode, Config, HostPort},
+    config::{ClusterNode, Config, HostPort, NODE_ID_MAX},
     joining::signature::{RequestKey, SignedRequest},
 };
 use serde::Deserialize;
@@ -29,6 +29,8 @@ pub(super) struct Status {
     pub(super) nodes: Vec<Member>,
     /// The nodes that run without being members, or with another disk than the member's.
     pub(super) joiners: Vec<u64>,
+    /// `None` while the node still runs a release before 0.8.0.
+    highest_node_id: Option<u64>,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -46,6 +48,15 @@ pub(super) struct Member {
 impl Status {
     pub(super) fn member_at(&self, address: &HostPort) -> Option<&Member> {
         self.nodes.iter().find(|member| member.listed().is_some_and(|node| node.peer == *address))
+    }
+
+    /// An id that no node has had. If an operator has used up the last one, it is any that is free.
+    pub(super) fn next_id(&self) -> NodeId {
+        let taken =
+            || self.nodes.iter().map(|member| member.id).chain(self.joiners.iter().copied());
+        let highest = taken().chain(self.highest_node_id).max().unwrap_or(0);
+        let mut ids = (highest.saturating_add(1)..=NODE_ID_MAX).chain((1..=NODE_ID_MAX).rev());
+        NodeId(ids.find(|id| taken().all(|it| it != *id)).unwrap_or(NODE_ID_MAX))
     }
 }
 
