@@ -8,11 +8,12 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 
+use chat::limits::{LEVEL_17, NEWEST_LEVEL};
 use engine::joining::signature::{RequestKey, SignedRequest, VALIDITY_S};
 use holdfast_client::{Client, Options};
 use tempfile::TempDir;
 use tests::{
-    cluster::{PASSWORD, eventually, free_ports},
+    cluster::{FEATURE_LEVEL_VAR, PASSWORD, eventually, free_ports},
     delivery::{BackgroundSender, check_delivery_guarantees, full_history},
     kill_on_exit,
     operator_cli::{send, status_where},
@@ -20,6 +21,8 @@ use tests::{
 };
 
 use crate::PROGRAMS;
+
+mod readmission;
 
 /// A running command, which is killed when this is dropped.
 struct Process {
@@ -57,11 +60,22 @@ struct Laptop {
     node: Option<Process>,
     home: TempDir,
     port: u16,
+    /// The newest feature level that its programs support.
+    level: u16,
 }
 
 impl Laptop {
     fn new() -> Self {
-        Self { node: None, home: tempfile::tempdir().unwrap(), port: free_ports(1)[0] }
+        Self {
+            node: None,
+            home: tempfile::tempdir().unwrap(),
+            port: free_ports(1)[0],
+            level: NEWEST_LEVEL,
+        }
+    }
+
+    fn at(level: u16) -> Self {
+        Self { level, ..Self::new() }
     }
 
     fn file(&self, name: &str) -> PathBuf {
@@ -79,6 +93,7 @@ impl Laptop {
         command
             .args(arguments.split_whitespace())
             .args(["--dir", "team"])
+            .env(FEATURE_LEVEL_VAR, self.level.to_string())
             .current_dir(self.home.path());
         command.stdin(Stdio::piped()).stdout(out).stderr(err);
         let mut child = kill_on_exit::start(command).unwrap();
@@ -98,6 +113,13 @@ impl Laptop {
 
     fn join(&mut self, token: &str) {
         self.node = Some(self.run("join", token));
+    }
+
+    /// Stops the node, and empties its data directory.
+    fn wipe(&mut self) {
+        self.node = None;
+        fs::remove_dir_all(self.file("data")).unwrap();
+        fs::create_dir(self.file("data")).unwrap();
     }
 
     async fn add(&self, other: &mut Self, flags: &str, expected: &str) -> String {
@@ -145,18 +167,19 @@ async fn wait_until_absent(owner: &Client, id: u64) {
     .await;
 }
 
-async fn three_laptops() -> ([Laptop; 3], Client) {
-    let [mut a, mut b, mut c] = [(); 3].map(|()| Laptop::new());
+async fn three_laptops(level: u16) -> ([Laptop; 3], Client) {
+    let [mut a, mut b, mut c] = [level; 3].map(Laptop::at);
     a.set_up("").await;
     a.add(&mut b, "", "Invite a third host").await;
     b.add(&mut c, "", "Node 3 votes").await;
     let owner = client(&[&b, &c, &a], a.owner().await.token());
+    status_where(&owner, "the level has risen", |status| status.level == Some(level)).await;
     ([a, b, c], owner)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_first_host_and_then_a_disk_are_replaced_while_members_chat() {
-    let ([mut a, b, mut c], owner) = three_laptops().await;
+    let ([mut a, b, mut c], owner) = three_laptops(NEWEST_LEVEL).await;
     let writer = BackgroundSender::start(owner.clone(), general(), "writer");
     writer.wait_for_acks(5).await;
     b.invite(&a, "").expect(0, "Node 1 votes").await;
@@ -169,9 +192,7 @@ async fn the_first_host_and_then_a_disk_are_replaced_while_members_chat() {
     b.invite(&a, "").expect(2, "add --replace").await;
     b.add(&mut a, "--replace", "Node 1 votes").await;
 
-    c.node = None;
-    fs::remove_dir_all(c.file("data")).unwrap();
-    fs::create_dir(c.file("data")).unwrap();
+    c.wipe();
     wait_until_absent(&at_b, 3).await;
     b.add(&mut c, "--replace", "Node 3 votes").await;
 
@@ -188,10 +209,10 @@ async fn the_first_host_and_then_a_disk_are_replaced_while_members_chat() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_removed_host_that_returns_does_not_disturb_the_new_one_with_its_id() {
-    let ([a, b, mut old], owner) = three_laptops().await;
+    let ([a, b, mut old], owner) = three_laptops(LEVEL_17).await;
     old.node = None;
     b.chatctl(&owner, "cluster remove 3");
-    let mut new = Laptop::new();
+    let mut new = Laptop::at(LEVEL_17);
     status_where(&client(&[&b], owner.token()), "it is forgotten", |status| {
         status.nodes.len() == 2 && status.more["joiners"] == serde_json::json!([])
     })

@@ -14,7 +14,7 @@ const LAYERS: [&[&str]; 11] = [
     &["metrics"],
     &["peers"],
     &["backup", "datadir", "genesis", "joining", "seal"],
-    &["durable_fs"],
+    &["durable_fs", "readmission"],
     &["allocator", "clock", "config", "file_error", "feature_level", "markdown", "pem", "units"],
     &["program_name"],
 ];

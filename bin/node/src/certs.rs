@@ -119,6 +119,12 @@ pub(crate) fn ca_key_path(config: &Config) -> PathBuf {
     config.tls.key.with_file_name(CA_KEY_FILE)
 }
 
+/// Whether the node trusts the CA with this [fingerprint](Authority::fingerprint).
+pub(crate) fn trusts_authority(config: &Config, fingerprint: [u8; 32]) -> Result<bool, NodeError> {
+    let trusted = chain::parse_all(&config.tls.ca, &read_certificates(&config.tls.ca)?)?;
+    Ok(trusted.iter().any(|it| Sha256::digest(&it.public_key)[..] == fingerprint))
+}
+
 /// Whether a certificate with this expiry could end within a cluster's life.
 pub(crate) fn is_short_lived(not_after_s: i64) -> bool {
     not_after_s < unix_seconds(SystemTime::now() + days(LONG_LIFE_DAYS))

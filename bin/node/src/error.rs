@@ -9,6 +9,7 @@ use engine::{
     file_error::{FileError, chain},
     history::StateError,
     program_name::PROGRAM,
+    readmission,
     service::GatewayError,
     wording,
 };
@@ -117,8 +118,8 @@ fn damage_hint(is_damaged: bool) -> String {
         return String::new();
     }
     format!(
-        " (in a cluster, replace this node's disk with `chatctl cluster replace N`; on a single node, `{PROGRAM} \
-         recover --config FILE` saves all that is readable)"
+        " (in a cluster, {}; on a single node, `{PROGRAM} recover --config FILE` saves all that is readable)",
+        readmission::of_member("N")
     )
 }
 

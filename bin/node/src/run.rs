@@ -73,6 +73,7 @@ pub type Gateways<'a> = &'a dyn Fn(&Config) -> Result<Vec<Box<dyn Gateway>>, Nod
 /// # Errors
 /// Startup failed, or a fatal error occurred.
 pub fn run(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError> {
+    engine::readmission::set_ca_key(crate::certs::ca_key_path(config));
     let mut clients = client_runtime()?;
     let mut signals = clients.block_on(async { Signals::listen() })?;
     let mut rebuilt: Option<Instant> = None;

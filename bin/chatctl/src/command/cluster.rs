@@ -33,7 +33,8 @@ pub(crate) enum ClusterCommand {
     #[command(
         after_help = "Example:\n  node certs issue --dir team --node 6 chat6.example.org     # on the host with the \
          cluster's CA\n  node --config node-6/node.toml                            # on the new host\n  \
-         chatctl cluster add 6 --peer chat6.example.org:7410 --client https://chat6.example.org:7411"
+         chatctl cluster add 6 --peer chat6.example.org:7410 --client https://chat6.example.org:7411\n\nIf the hosts \
+         have ca.key, use `holdfast invite HOST` instead."
     )]
     Add(membership::AddArgs),
     /// Permanently remove a node
@@ -44,7 +45,8 @@ pub(crate) enum ClusterCommand {
     /// Re-admit a node that lost its disk, with the same id and addresses
     #[command(
         after_help = "Example:\n  chatctl cluster replace 3\n  node --config node-3/node.toml     # on its host, with an \
-         empty data directory"
+         empty data directory\n\nThis admits any host that has the node's certificate. If the hosts have ca.key, use \
+         `holdfast invite HOST --replace` instead."
     )]
     Replace(membership::ReplaceArgs),
     /// Store the new addresses of a node that has moved

@@ -7,7 +7,7 @@ use replicated_log::{
 };
 use replication::{Fork, Halt};
 
-use crate::{feature_level, program_name::PROGRAM};
+use crate::{feature_level, program_name::PROGRAM, readmission};
 
 /// Describes a fatal error, without its source.
 #[must_use]
@@ -52,13 +52,21 @@ fn describe(node: NodeId, halt: &Halt) -> String {
         Halt::BoundElsewhere { by, bound } => format!(
             "node {by} knows this node with another disk ({bound}): this node was started elsewhere before, \
              or its data directory was wiped. Nothing was changed. If the other disk is lost or no longer \
-             needed, admit this one with `chatctl cluster replace {node}` and start it again"
+             needed, {}",
+            readmission::of_member(node)
         ),
-        Halt::Removed => format!(
-            "this node was removed from the cluster: do not start it with this data directory again. To \
-             rejoin, use a new node id (`{PROGRAM} certs issue`). If the node was replaced, start it as node \
-             {node} with a new, empty data directory, and keep this one until it has caught up"
-        ),
+        Halt::Removed => {
+            let steps = readmission::of_non_member().unwrap_or_else(|| {
+                format!(
+                    "use a new node id (`{PROGRAM} certs issue`). If it was replaced and has no successor on another \
+                     host, start it with an empty data directory, and keep the old one until it has caught up"
+                )
+            });
+            format!(
+                "this node was removed from the cluster, or replaced: do not start it with this data again. If this \
+                 host should rejoin, {steps}"
+            )
+        }
         Halt::TooOld { level } => format!(
             "the cluster is at feature level {level}, but this version supports only {}: nothing was \
              changed; run the version that the other nodes run",

@@ -24,7 +24,7 @@ pub(crate) struct Certificate {
     /// The DER-encoded issuer name.
     pub(super) issuer: Vec<u8>,
     /// The DER-encoded `SubjectPublicKeyInfo`.
-    public_key: Vec<u8>,
+    pub(super) public_key: Vec<u8>,
     has_simple_subject: bool,
     der: CertificateDer<'static>,
 }

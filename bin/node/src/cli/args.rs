@@ -528,11 +528,12 @@ Exit codes: 0 intact, 2 in use or no log, 4 damaged.")
 }
 
 fn repair_help() -> String {
+    let readmit = engine::readmission::of_member("N");
     format!(
         "\
 Data that may have been acknowledged is never modified, so a log that has lost such entries stays
 damaged. In a cluster, start the node: it fetches them from the other nodes. If it does not start,
-move its data directory aside, keep it, create an empty one and run `chatctl cluster replace N`.
+{readmit}.
 
 Examples:
   {PROGRAM} wal repair --dry-run chat/node-1/data

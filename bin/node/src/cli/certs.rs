@@ -191,7 +191,8 @@ pub(crate) fn load_authority(cert: &Path, key: &Path) -> Result<Authority, NodeE
     if key.try_exists().is_ok_and(|exists| !exists) {
         return Err(NodeError::Usage(format!(
             "{} is missing: run this command on a host that stores the cluster's CA, or copy ca/ca.key here from \
-             the directory that `{PROGRAM} init` created. If that key is lost, use `{PROGRAM} certs replace-ca`",
+             the directory that `{PROGRAM} init` created. If that key is lost, use `{PROGRAM} certs replace-ca`. To keep it \
+             offline, see /help/operations/membership#with-an-offline-ca on a running node",
             key.display()
         )));
     }

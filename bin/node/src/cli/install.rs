@@ -161,7 +161,7 @@ fn files(old: &Config, new: &Config, etc: &Path) -> Result<Vec<(PathBuf, PathBuf
 }
 
 /// Fails if a running node holds the log's lock.
-fn check_stopped(data_dir: &Path) -> Result<(), NodeError> {
+pub(crate) fn check_stopped(data_dir: &Path) -> Result<(), NodeError> {
     match File::open(data_dir.join(LOG_LOCK)) {
         Ok(lock) if lock.try_lock().is_err() => {
             Err(NodeError::InUse { path: data_dir.to_path_buf() })

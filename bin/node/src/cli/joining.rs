@@ -12,6 +12,7 @@
 //! - running nodes accept no strangers, and an invitation ends with its process;
 //! - no key is sent before the other side has proved that it has the token, or after it has stored them;
 //! - `join` accepts only files that include the private key of the CA in its token;
+//! - `join` never deletes the data of a node that has run;
 //! - either side can be killed at any step, and repeating the commands finishes the work.
 
 mod channel;
@@ -20,6 +21,7 @@ pub(crate) mod invite;
 pub(crate) mod join;
 mod local_node;
 mod new_node;
+mod readmit;
 pub(crate) mod setup;
 #[cfg(test)]
 mod tests;

@@ -276,8 +276,8 @@ fn check_result(
 fn repair_hint(compared: &[NodeResult]) -> String {
     let step = match compared.iter().find(|node| node.bodies == Some(Bodies::Same)) {
         Some(NodeResult { node, .. }) => format!(
-            "node {node} has a good copy: for one affected node at a time, stop it, move its data directory aside, \
-             create an empty one, run `chatctl cluster replace N` and start it"
+            "node {node} has a good copy: for one affected node at a time, stop it, run `holdfast invite HOST \
+             --replace` on another node's host, and then `holdfast join` on its own"
         ),
         None => "no node is known to have a good copy: keep every data directory and your backups, start any node \
                  that is down, and read the nodes' logs"
@@ -319,7 +319,7 @@ mod tests {
         for (other, replaces) in [(Bodies::Differ, false), (down, false), (Bodies::Same, true)] {
             let mut nodes = compared(&[Some("a"), Some("a")]);
             (nodes[0].bodies, nodes[1].bodies) = (Some(Bodies::Differ), Some(other));
-            assert_eq!(repair_hint(&nodes).contains("cluster replace"), replaces);
+            assert_eq!(repair_hint(&nodes).contains("--replace"), replaces);
             assert!(repair_hint(&nodes[..1]).contains("keep every data directory"));
         }
     }

@@ -99,7 +99,7 @@ export const CLUSTER = {
   'finding.link_down': 'Eine Verbindung zu Knoten {id} ist unterbrochen.',
   'finding.node_slow': 'Netzwerk oder Datenträger von Knoten {id} sind zu langsam.',
   'finding.node_drained': 'Knoten {id} ist entlastet und wird nicht Leader.',
-  'finding.node_waiting': 'Knoten {id} wartet auf die Aufnahme.',
+  'finding.node_waiting': 'Knoten {id} läuft, gehört aber nicht zum Cluster.',
   'finding.two_nodes': 'Der Cluster braucht einen dritten Knoten.',
   'finding.node_too_old': 'Die Version auf Knoten {id} ist zu alt. Aktualisiere sie.',
   'finding.level_held': 'Neue Funktionen werden zurückgehalten.',

@@ -99,7 +99,7 @@ export const CLUSTER = {
   'finding.link_down': 'A connection to node {id} is down.',
   'finding.node_slow': 'The network or disk of node {id} is too slow.',
   'finding.node_drained': 'Node {id} is drained.',
-  'finding.node_waiting': 'Node {id} is waiting to join.',
+  'finding.node_waiting': 'Node {id} is running, but is not a member.',
   'finding.two_nodes': 'The cluster needs a third node.',
   'finding.node_too_old': 'Node {id} runs a version that is too old. Upgrade it.',
   'finding.level_held': 'New features are held back.',

@@ -62,7 +62,7 @@ impl Host {
         self.dir.as_deref().unwrap_or_else(|| Path::new(NODE_DIR))
     }
 
-    fn state(&self) -> &Path {
+    pub(super) fn state(&self) -> &Path {
         self.dir.as_deref().unwrap_or_else(|| Path::new(VOLUME))
     }
 
@@ -103,8 +103,8 @@ impl Host {
         if has_created_dir {
             init::ensure_empty_dir(state)?;
         }
-        let lock = File::open(state).map_err(NodeError::io("open", state))?;
-        if matches!(lock.try_lock(), Err(fs::TryLockError::WouldBlock)) || self.node()?.is_some() {
+        let lock = self.lock()?;
+        if self.node()?.is_some() {
             return Err(NodeError::InUse { path: state.to_path_buf() });
         }
         let has_run = data.join(LOG_LOCK).exists();
@@ -126,19 +126,29 @@ impl Host {
             }
             created.extend([name, "\n"]);
         }
-        let staging = Staging {
+        let has_begun_install = earlier.is_some();
+        Staging { host: self, has_created_dir, has_begun_install, created, _lock: lock }.emptied()
+    }
+
+    /// Prepares for building files from which the existing node takes what it needs.
+    pub(super) fn stage_readmission(&self) -> Result<Staging<'_>, NodeError> {
+        let (created, lock) = (String::new(), self.lock()?);
+        Staging {
             host: self,
-            has_created_dir,
-            has_begun_install: earlier.is_some(),
+            has_created_dir: false,
+            has_begun_install: false,
             created,
             _lock: lock,
-        };
-        if !unfinished.exists() {
-            durable_fs::create_dir(&unfinished)?;
         }
-        remove_dir(&staging.path())?;
-        durable_fs::create_dir(&staging.path())?;
-        Ok(staging)
+        .emptied()
+    }
+
+    fn lock(&self) -> Result<File, NodeError> {
+        let lock = File::open(self.state()).map_err(NodeError::io("open", self.state()))?;
+        if matches!(lock.try_lock(), Err(fs::TryLockError::WouldBlock)) {
+            return Err(NodeError::InUse { path: self.state().to_path_buf() });
+        }
+        Ok(lock)
     }
 
     /// Starts the node, and prints `next_steps`. With `--dir`, this process becomes the node.
@@ -184,6 +194,16 @@ impl Staging<'_> {
     /// An empty directory in which to build the node.
     pub(super) fn path(&self) -> PathBuf {
         self.host.state().join(UNFINISHED).join("files")
+    }
+
+    fn emptied(self) -> Result<Self, NodeError> {
+        let unfinished = self.host.state().join(UNFINISHED);
+        if !unfinished.exists() {
+            durable_fs::create_dir(&unfinished)?;
+        }
+        remove_dir(&self.path())?;
+        durable_fs::create_dir(&self.path())?;
+        Ok(self)
     }
 
     /// Makes a complete node directory this host's node.

@@ -1,6 +1,7 @@
 //! `node join`: reads a token, waits for the call of `invite`, stores the node's files and starts it.
 
 use std::{
+    fs,
     io::{self, BufRead as _, IsTerminal as _, Read as _},
     net::SocketAddr,
     path::Path,
@@ -11,9 +12,11 @@ use clap::Args;
 use election::NodeId;
 use engine::{
     config::Config,
+    durable_fs::{self, Access},
     feature_level,
+    genesis::token_hash,
     joining::{
-        message::{self, Request, Requirements, Response},
+        message::{self, NodeFiles, Request, Requirements, Response},
         token::{self, Token},
     },
     program_name::PROGRAM,
@@ -25,12 +28,12 @@ use tokio::time::{Instant, sleep_until, timeout};
 use super::{
     channel::{self, DialError},
     host::{Host, check_client_port},
-    new_node,
+    new_node, readmit,
 };
 use crate::{
     NodeError,
-    certs::{Authority, ca_key_path, format_time, unix_seconds},
-    cli::{init::PlannedNode, output::note},
+    certs::{format_time, trusts_authority, unix_seconds},
+    cli::{init::PlannedNode, install::check_stopped, output::note},
     run::Gateways,
 };
 
@@ -40,11 +43,15 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 pub(super) const CLOCK_SKEW_S_MAX: u64 = 60;
 /// The handshakes in progress. Further callers are ignored, and try again.
 pub(super) const HANDSHAKES_MAX: usize = 64;
+/// The file beside `node.toml` with the hash of the last token that was used. Repeating that one only starts the node.
+const USED_TOKEN: &str = "used-token";
 
 /// `node join`
 #[derive(Args, Clone, Debug)]
 #[command(after_help = format!("The token is read from standard input, because other users can see a command's arguments. With \
     --dir, the node runs in the foreground. Repeating the command finishes an interrupted join, and starts the node.\n\n\
+    If the host has a stopped node of the cluster, a new token readmits it: its data directory is renamed, and it copies \
+    the data again.\n\n\
     Examples:\n  sudo {PROGRAM} join\n  {PROGRAM} join --dir team\n\nExit codes: 0 success, 1 failure, 2 invalid token or an \
     unsuitable host, 3 the cluster is unreachable."))]
 pub(crate) struct JoinArgs {
@@ -57,22 +64,29 @@ pub(crate) fn command(
     JoinArgs { host }: &JoinArgs,
     gateways: Gateways<'_>,
 ) -> Result<(), NodeError> {
-    if let Some(config) = host.node()? {
-        // A person who starts a node in the foreground again has no token.
-        let is_restart = host.dir.is_some() && io::stdin().is_terminal();
-        if !is_restart && let Some(token) = read_token()? {
-            check_existing(&config, &token)?;
+    let existing = host.node()?;
+    let token = read_token(existing.is_some())?;
+    if let Some(config) = &existing {
+        if let Some(token) = &token {
+            check_existing(config, token)?;
         } else if host.is_disabled() {
             // It may be from before a restore, and two such nodes would resume the old cluster.
-            return Err(Host::occupied(&config, "is disabled, and no token was entered"));
+            return Err(Host::occupied(config, "is disabled, and no token was entered"));
         }
-        let (id, name) = (config.node.id, &config.cluster.name);
-        return host.start(
-            &format!("This host already has node {id} of cluster \"{name}\", and keeps it.\n"),
-            gateways,
-        );
+        if token.as_ref().is_none_or(|token| was_used(token, host)) {
+            let (id, name) = (config.node.id, &config.cluster.name);
+            return host.start(
+                &format!("This host already has node {id} of cluster \"{name}\", and keeps it.\n"),
+                gateways,
+            );
+        }
+        check_stopped(&config.node.data_dir)?;
+        note(&format!(
+            "This token readmits the host with an empty data directory. To start node {} as it is, enter no token.",
+            config.node.id
+        ));
     }
-    let token = read_token()?.ok_or_else(|| {
+    let token = token.ok_or_else(|| {
         NodeError::Usage(format!(
             "no token was entered: run `{PROGRAM} invite HOST` on a host of the cluster"
         ))
@@ -90,9 +104,11 @@ pub(crate) fn command(
 }
 
 /// Returns `None` for an empty line, and at the end of the input.
-fn read_token() -> Result<Option<Token>, NodeError> {
+fn read_token(has_node: bool) -> Result<Option<Token>, NodeError> {
     if io::stdin().is_terminal() {
-        note(&format!("Enter the token from `{PROGRAM} invite`:"));
+        let or_start =
+            if has_node { ", or just press Enter to start this host's node" } else { "" };
+        note(&format!("Enter the token from `{PROGRAM} invite`{or_start}:"));
     }
     let mut line = Vec::new();
     let read = io::stdin().lock().take(token::BYTES_MAX as u64 + 1).read_until(b'\n', &mut line);
@@ -103,14 +119,30 @@ fn read_token() -> Result<Option<Token>, NodeError> {
 }
 
 fn check_existing(config: &Config, token: &Token) -> Result<(), NodeError> {
-    let authority = Authority::load(&config.tls.ca, &ca_key_path(config));
-    if !authority.is_ok_and(|authority| authority.fingerprint() == token.authority) {
-        return Err(Host::occupied(config, "does not have the CA key of the token's cluster"));
+    if !trusts_authority(config, token.authority).unwrap_or(false) {
+        return Err(Host::occupied(config, "does not trust the CA of the token's cluster"));
     }
     if config.own().peer != token.address {
         return Err(Host::occupied(config, &format!("is not the invited {}", token.address)));
     }
     Ok(())
+}
+
+fn was_used(token: &Token, host: &Host) -> bool {
+    fs::read(host.etc().join(USED_TOKEN)).is_ok_and(|hash| hash == token_hash(&token.encode()))
+}
+
+fn install(files: &NodeFiles, token: &Token, host: &Host) -> Result<(), NodeError> {
+    if let Some(existing) = host.node()? {
+        readmit::install(&existing, files, token, host)?;
+    } else {
+        let staging = host.stage(None)?;
+        let dir = staging.path();
+        new_node::write(files, token, host, &dir)?;
+        staging.install(&dir, None)?;
+    }
+    let hash = token_hash(&token.encode());
+    Ok(durable_fs::replace_file(&host.etc().join(USED_TOKEN), &hash, Access::Private)?)
 }
 
 /// Serves `invite` until the node's files are durable.
@@ -129,11 +161,7 @@ pub(super) async fn receive(
             let request = message::decode(&bytes);
             let result = match &request {
                 Some(Request::Check(requirements)) => check(requirements, host, &endpoint).await,
-                Some(Request::Install(files)) => host.stage(None).and_then(|staging| {
-                    let dir = staging.path();
-                    new_node::write(files, token, host, &dir)?;
-                    staging.install(&dir, None)
-                }),
+                Some(Request::Install(files)) => install(files, token, host),
                 Some(Request::Abort(failure)) => {
                     Err(channel::remote_error("`invite` has failed", failure))
                 }
@@ -227,8 +255,12 @@ async fn check(
             format_time(*time_s)
         )));
     }
-    drop(host.stage(None)?);
-    check_client_port(config.listen.client)?;
+    let existing = host.node()?;
+    match &existing {
+        Some(existing) => readmit::check(existing, &config, running)?,
+        None => drop(host.stage(None)?),
+    }
+    check_client_port(existing.as_ref().unwrap_or(&config).listen.client)?;
     let members = config
         .cluster
         .nodes

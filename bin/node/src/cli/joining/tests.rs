@@ -19,7 +19,7 @@ use engine::{
 };
 use futures_util::future::join_all;
 
-use super::{channel, host::Host, invite, join, new_node, setup};
+use super::{channel, host::Host, invite, join, local_node::Status, new_node, setup};
 use crate::{
     NodeError,
     certs::{Authority, ca_key_path, unix_seconds},
@@ -312,6 +312,45 @@ fn a_new_host_gets_the_directory_and_its_files() {
     for (file, content) in [(joined.bind_password_file, "secret"), (joined.ca.unwrap(), "roots")] {
         assert_eq!(file.parent(), Some(pair.host.etc()));
         assert_eq!(fs::read_to_string(file).unwrap(), content);
+    }
+}
+
+#[test]
+fn a_readmitted_host_keeps_its_own_settings_and_gets_a_new_id() {
+    let pair = Pair::new();
+    let install =
+        |files| pair.join(30, async { pair.call(&Request::Install(files)).await.unwrap() });
+    install(pair.files().unwrap()).unwrap();
+    let (file, disk) = (pair.host.etc().join("node.toml"), pair.dir.path().join("disk"));
+    fs::create_dir_all(disk.join("log")).unwrap();
+    fs::write(disk.join("log/genesis"), "old").unwrap();
+    let text = Config::read(&file).unwrap().with_data_dir(&disk.join("log")).unwrap();
+    fs::write(&file, text.replace("[cluster]\n", "[cluster]\nfence = 'off.sh'\n")).unwrap();
+    fs::remove_file(pair.host.etc().join("ca.key")).unwrap();
+
+    // If its id is still a member's that is down, it may only have moved.
+    let node = ClusterNode { id: NodeId(3), ..pair.node() };
+    let files = |members| new_node::derive(&pair.founder, &node, members).unwrap();
+    let moved = PlannedNode::beside(&pair.founder, NodeId(2), free_address()).listed();
+    let config = files(vec![pair.founder.own().clone(), moved]).config;
+    let check = Request::Check(Requirements { config, ..pair.requirements() });
+    let refused = pair.join(30, async { drop(pair.call(&check).await) }).unwrap_err();
+    assert!(refused.to_string().contains("still has as a member"), "{refused}");
+
+    install(files(vec![pair.founder.own().clone()])).unwrap();
+    let config = Config::load(&file).unwrap();
+    crate::certs::check_node_certificate(&config, None).unwrap();
+    assert_eq!((config.node.id, config.cluster.fence.is_some()), (NodeId(3), true));
+    assert!(ca_key_path(&config).exists());
+    assert_eq!(fs::read_dir(disk.join("log")).unwrap().count(), 0);
+    assert_eq!(fs::read(disk.join("log.old-1/genesis")).unwrap(), b"old");
+}
+
+#[test]
+fn the_next_id_is_above_all_known_ones_until_none_is_left() {
+    for (joiner, highest, next) in [(2, None, 3), (2, Some(5), 6), (65_535, Some(5), 65_534)] {
+        let status = serde_json::json!({"level": 18, "nodes": [], "joiners": [joiner], "highest_node_id": highest});
+        assert_eq!(serde_json::from_value::<Status>(status).unwrap().next_id(), NodeId(next));
     }
 }
 

@@ -260,10 +260,10 @@ fn advice(report: &Report) -> String {
         "\nNothing was changed. Do not edit these files by hand.\n\
          1. Keep a copy of {}.\n\
          2. In a cluster, start this node: it fetches the lost entries from the others.\n   \
-         If it does not start, give it an empty data directory and re-admit it:\n   \
-         chatctl cluster replace {node}\n\
+         If it does not start, {}.\n\
          3. A single-node cluster keeps all that is readable with:\n{}",
         report.path.display(),
+        engine::readmission::of_member(node),
         recovery_steps()
     )
 }

@@ -11,6 +11,7 @@ use crate::{
     clock::FrozenTimestamps,
     peers::{ClusterView, NodeView, health_summary::nodes},
     program_name::PROGRAM,
+    readmission,
     units::format_size,
 };
 
@@ -77,11 +78,23 @@ fn absence(view: &ClusterView, node: &NodeView) -> Option<NodeFinding> {
 
 fn joiner(view: &ClusterView, id: u64) -> NodeFinding {
     let (code, what, fix) = if view.nodes.iter().any(|node| node.id == id) {
-        let fix = format!("if its disk is lost, run `chatctl cluster replace {id}`");
+        let fix = format!(
+            "if a former host of node {id} is running, stop that; if its disk is lost, {}",
+            readmission::of_empty_member(id)
+        );
         (Code::DiskLost, "has an empty data directory", fix)
+    } else if Some(id) <= view.highest_node_id {
+        let detail = format!("node {id} is running, but is no member, and its id is not new");
+        return Code::NodeWaiting.finding(detail, "stop it: it was probably removed");
     } else {
-        let add = format!("chatctl cluster add {id} --peer HOST:PORT --client URL");
-        (Code::NodeWaiting, "is waiting to be added", format!("run `{add}`, as its log shows"))
+        let fix = if readmission::can_invite() {
+            "if you expect it, follow the steps in its log".to_owned()
+        } else {
+            format!(
+                "run `chatctl cluster add {id} --peer HOST:PORT --client URL`, as its log shows"
+            )
+        };
+        (Code::NodeWaiting, "is waiting to be added", fix)
     };
     let fix = if can_admit(view) { &fix } else { "it cannot be admitted while chat is down" };
     code.finding(format!("node {id} {what}"), fix)

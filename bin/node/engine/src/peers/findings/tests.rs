@@ -70,8 +70,11 @@ fn an_absent_node_has_one_finding_whose_command_can_work() {
         assert_eq!(codes(&ClusterView { problems: vec![problem], ..view.clone() }, 0), code);
     }
     view.joiners = vec![3, 7];
-    let add = "chatctl cluster add 7 --peer HOST:PORT --client URL";
-    assert_eq!(commands(&view), ["chatctl cluster replace 3", add]);
+    assert_eq!(commands(&view), ["node invite HOST --replace"]);
+    for (highest, fix) in [(6, "follow the steps in its log"), (7, "stop it")] {
+        view.highest_node_id = Some(highest);
+        assert!(find(&view, 0)[1].fix.contains(fix), "{fix}");
+    }
     (view.needs, view.nodes[1].reachable) = (vec![vec![2]], false);
     assert_eq!(codes(&view, 0), "disk_lost:3 node_waiting:7 node_down:2");
     assert!(commands(&view).is_empty());

@@ -9,6 +9,7 @@ use crate::{
     clock::utc::rfc3339_seconds,
     config::ClientUrl,
     peers::{ClusterView, certificate::PublicCertificate, cluster_status, timeline::TimelineEvent},
+    readmission,
     seal::key_name,
     service::{RequestContext, Service, ServiceError, error::Kind},
 };
@@ -135,9 +136,12 @@ impl Service {
                 format!("node {me} cannot be admitted while {down}")
             } else if is_id_taken {
                 format!(
-                    "node {me} waits to be admitted: the cluster knows it with another disk; if that one \
-                     is lost: `chatctl cluster replace {me}`"
+                    "node {me} waits to be admitted: the cluster knows it with another disk; if this lasts and that one \
+                     is lost, {}",
+                    readmission::of_empty_member(me)
                 )
+            } else if let Some(steps) = readmission::of_non_member() {
+                format!("node {me} waits to be admitted; if this lasts and it should be a member, {steps}")
             } else {
                 format!("node {me} waits to be admitted: `{admission}`")
             }

@@ -1,0 +1,123 @@
+//! `join` on a host that already has a node of the cluster: wiped, forked, rolled back, damaged or removed.
+//!
+//! The host keeps its own settings and files, and gets an empty data directory. A removed one also gets a new id.
+//!
+//! Invariants:
+//! - the old data directory is renamed, and never deleted;
+//! - nothing changes before `invite` has admitted the host;
+//! - the id in `node.toml` changes only when the old data is out of the way.
+
+use std::{
+    fs,
+    os::unix::fs::MetadataExt as _,
+    path::{Path, PathBuf},
+};
+
+use engine::{
+    config::Config,
+    durable_fs::{self, Access},
+    joining::{message::NodeFiles, token::Token},
+};
+
+use super::{host::Host, new_node};
+use crate::{
+    NodeError,
+    certs::check_node_certificate,
+    cli::{
+        install::check_stopped,
+        node_files::{self, Owner, set_key},
+        output::note,
+    },
+};
+
+/// Checks that the node of `old` can become that of `new`. `running` has the ids of the running members.
+pub(super) fn check(old: &Config, new: &Config, running: &[u64]) -> Result<(), NodeError> {
+    // A member that is running elsewhere has only had the same id. One that is down may be this very node.
+    let others = new.cluster.nodes.iter().filter(|it| it.id != new.node.id);
+    if let Some(member) =
+        others.filter(|it| !running.contains(&it.id.0)).find(|it| it.id == old.node.id)
+    {
+        let difference = format!("the cluster still has as a member at {}", member.peer);
+        return Err(Host::occupied(old, &difference));
+    }
+    let Some(data) = used_dir(&old.node.data_dir)? else { return Ok(()) };
+    let device = |path: &Path| fs::metadata(path).map(|it| it.dev()).ok();
+    if device(&data) != data.parent().and_then(device) {
+        return Err(NodeError::Usage(format!(
+            "{} is a mount point, which cannot be renamed: set node.data_dir in {} to a new directory inside it; \
+             nothing was changed",
+            data.display(),
+            old.file.display()
+        )));
+    }
+    Ok(())
+}
+
+/// Gives the node of `old` the id in `files`, and an empty data directory.
+pub(super) fn install(
+    old: &Config,
+    files: &NodeFiles,
+    token: &Token,
+    host: &Host,
+) -> Result<(), NodeError> {
+    let staging = host.stage_readmission()?;
+    new_node::write(files, token, host, &staging.path())?;
+    let new = Config::read(&staging.path().join("node.toml"))?;
+    let text = node_toml(old, &new)?;
+    let (config, owner) = (Config::parse(&old.file, &text)?, Owner::of(host.state())?);
+    for file in node_files::shared(&config).into_iter().filter(|file| !file.path.exists()) {
+        if let Some(contents) = files.shared.get(file.name) {
+            owner.write(&file.path, &contents.0, Access::Private)?;
+        }
+    }
+    if check_node_certificate(&config, None).is_err() {
+        owner.write(&config.tls.key, &node_files::read(&new.tls.key)?, Access::Private)?;
+        owner.write(&config.tls.cert, &node_files::read(&new.tls.cert)?, Access::Public)?;
+    }
+    set_data_aside(&config.node.data_dir, owner)?;
+    if config != *old {
+        Owner::of(&old.file)?.write(&old.file, text.as_bytes(), Access::Public)?;
+    }
+    Ok(())
+}
+
+/// The host's `node.toml`, with the new id and members if it needs them. Only then does it lose its comments.
+fn node_toml(old: &Config, new: &Config) -> Result<String, NodeError> {
+    // An empty node joins only if it lists another.
+    if old.node.id == new.node.id && old.cluster.nodes.len() > 1 {
+        return Ok(String::from_utf8_lossy(&node_files::read(&old.file)?).into_owned());
+    }
+    let mut table = old.table()?;
+    set_key(&mut table, "node.id", new.node.id.0.cast_signed());
+    let nodes = Vec::from_iter(new.cluster.nodes.iter().map(node_files::listed));
+    set_key(&mut table, "cluster.nodes", nodes);
+    Ok(table.to_string())
+}
+
+/// Leaves an empty directory at `dir`, and its former contents beside it.
+fn set_data_aside(dir: &Path, owner: Owner) -> Result<(), NodeError> {
+    let used = used_dir(dir)?;
+    if let Some(used) = &used {
+        let mut names = (1_u64..).map(|number| used.with_added_extension(format!("old-{number}")));
+        let kept = names.find(|it| it.symlink_metadata().is_err()).expect("a name is free");
+        node_files::rename(used, &kept).map_err(NodeError::io("rename", used))?;
+        note(&format!(
+            "The old data is now in {}. Deleted messages stay in it, so delete it when you no longer need it.",
+            kept.display()
+        ));
+    }
+    let dir = used.as_deref().unwrap_or(dir);
+    if !dir.exists() {
+        durable_fs::create_dir(dir)?;
+    }
+    owner.apply_as_root(dir)
+}
+
+/// The real path of a stopped node's data directory, unless that is missing or empty.
+fn used_dir(dir: &Path) -> Result<Option<PathBuf>, NodeError> {
+    if !dir.exists() || fs::read_dir(dir).map_err(NodeError::io("read", dir))?.next().is_none() {
+        return Ok(None);
+    }
+    check_stopped(dir)?;
+    dir.canonicalize().map(Some).map_err(NodeError::io("find", dir))
+}

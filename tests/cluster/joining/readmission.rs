@@ -1,0 +1,141 @@
+//! Hosts that return: by the one procedure that readmits them, and never without its token.
+
+use std::{collections::BTreeMap, fs, path::Path};
+
+use chat::limits::{LEVEL_17, NEWEST_LEVEL};
+use holdfast_client::{Client, ClusterStatus};
+use serde_json::json;
+use tests::{
+    cluster::eventually,
+    delivery::full_history,
+    operator_cli::{send, status_where},
+    workload::general,
+};
+
+use super::{Laptop, client, three_laptops, wait_until_absent};
+
+/// The files directly in a directory, with their contents.
+fn contents(dir: &Path) -> BTreeMap<String, Vec<u8>> {
+    let entries = fs::read_dir(dir).unwrap().map(Result::unwrap);
+    entries
+        .filter_map(|it| Some((it.file_name().into_string().ok()?, fs::read(it.path()).ok()?)))
+        .collect()
+}
+
+fn disk(status: &ClusterStatus, id: u64) -> String {
+    let node = status.nodes.iter().find(|node| node.id == id).unwrap();
+    node.more["disk"].as_str().unwrap().to_owned()
+}
+
+async fn wait_for_joiner(owner: &Client, id: u64) -> ClusterStatus {
+    status_where(owner, "the node is waiting", |status| status.more["joiners"] == json!([id])).await
+}
+
+fn fix(status: &ClusterStatus, code: &str) -> String {
+    status.findings().unwrap().into_iter().find(|it| it.code.as_deref() == Some(code)).unwrap().fix
+}
+
+async fn assert_has_only(laptop: &Laptop, owner: &Client, text: &str) {
+    let history = full_history(&client(&[laptop], owner.token()), &general()).await;
+    assert_eq!(Vec::from_iter(history.iter().map(|it| it.text.as_deref())), [Some(text)]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_removed_hosts_id_is_not_used_again_and_it_returns_only_with_a_token() {
+    let ([_a, b, mut old], owner) = three_laptops(NEWEST_LEVEL).await;
+    let owner = client(&[&b], owner.token());
+    send(&owner, "before").await;
+    old.node = None;
+    b.chatctl(&owner, "cluster remove 3");
+    old.run("join", "").expect(1, "`node invite HOST` on another node's host").await;
+    let data = contents(&old.file("data"));
+    b.add(&mut old, "", "Node 4 votes").await;
+    assert!(contents(&old.file("data.old-1")) == data, "the old data is kept");
+    assert_has_only(&old, &owner, "before").await;
+
+    old.wipe();
+    b.chatctl(&owner, "cluster remove 4");
+    let mut new = Laptop::new();
+    b.add(&mut new, "", "Node 5 votes").await;
+    old.join("");
+    let status = wait_for_joiner(&owner, 4).await;
+    assert!(fix(&status, "node_waiting").starts_with("stop it"), "{status:?}");
+    assert!(!old.node.as_ref().unwrap().read("err").contains("cluster add"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_removed_host_does_not_take_the_place_of_one_that_got_its_id_at_level_17() {
+    let ([_a, b, mut old], owner) = three_laptops(LEVEL_17).await;
+    let owner = client(&[&b], owner.token());
+    old.wipe();
+    b.chatctl(&owner, "cluster remove 3");
+    status_where(&owner, "it is forgotten", |status| status.more["joiners"] == json!([])).await;
+    let mut new = Laptop::at(LEVEL_17);
+    b.add(&mut new, "", "Node 3 votes").await;
+    send(&owner, "private").await;
+    let before = disk(&owner.cluster().await.unwrap(), 3);
+
+    // It starts while one invitation is open, and before another.
+    new.node = None;
+    let invite = b.invite(&new, "--replace");
+    let token = invite.token().await;
+    old.join("");
+    wait_for_joiner(&owner, 3).await;
+    let refusal = "a node with id 3 is waiting";
+    tokio::join!(
+        new.run("join", &token).expect(2, refusal),
+        invite.expect(2, refusal),
+        b.invite(&new, "--replace").expect(2, refusal)
+    );
+    assert_eq!(disk(&owner.cluster().await.unwrap(), 3), before);
+    assert!(!new.file("data.old-1").exists());
+
+    old.node = None;
+    b.add(&mut new, "--replace", "Node 3 votes").await;
+    assert_has_only(&new, &owner, "private").await;
+    b.add(&mut old, "", "Node 4 votes").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_keeps_its_settings_and_its_old_data_when_it_is_readmitted() {
+    let ([mut a, b, _c], owner) = three_laptops(NEWEST_LEVEL).await;
+    let owner = client(&[&b], owner.token());
+    send(&owner, "before").await;
+    let first_disk = disk(&owner.cluster().await.unwrap(), 1);
+
+    // A node that starts again is not replaced.
+    a.node = None;
+    let invite = b.invite(&a, "--replace");
+    let unused = invite.token().await;
+    a.join("");
+    invite.expect(2, "is running").await;
+    a.run("join", &unused).expect(2, "stop that one first").await;
+
+    a.node = None;
+    fs::write(a.file("data/genesis"), "damaged").unwrap();
+    let (data, settings) = (contents(&a.file("data")), fs::read(a.file("node.toml")).unwrap());
+    let token = b.add(&mut a, "--replace", "Node 1 votes").await;
+    assert!(contents(&a.file("data.old-1")) == data, "the old data is kept");
+    assert_eq!(fs::read(a.file("node.toml")).unwrap(), settings);
+    assert_has_only(&a, &owner, "before").await;
+    let stale = owner.remove_node_with_disk(1, &first_disk).await.unwrap_err();
+    assert!(stale.to_string().contains("has another disk"), "{stale}");
+
+    // The used token only starts the node.
+    a.node = None;
+    wait_until_absent(&owner, 1).await;
+    a.join(&token);
+    status_where(&owner, "it runs", |status| status.nodes.iter().all(|node| node.reachable)).await;
+    assert!(!a.file("data.old-2").exists());
+
+    // A wiped node and the status both name the procedure.
+    a.wipe();
+    a.join("");
+    let steps = "stop node 1, run `node invite HOST --replace` on another node's host, and then `node join`";
+    assert!(fix(&wait_for_joiner(&owner, 1).await, "disk_lost").contains(steps));
+    eventually("it logs the steps", async || a.node.as_ref().unwrap().read("err").contains(steps))
+        .await;
+    a.node = None;
+    b.add(&mut a, "--replace", "Node 1 votes").await;
+    assert!(contents(&a.file("data.old-1")) == data && a.file("data.old-2").exists());
+}
