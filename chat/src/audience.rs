@@ -2,7 +2,7 @@
 
 use crate::{
     batch::Part,
-    command::{Action, Body, BotAction, Command, TeamAction},
+    command::{Action, Body, BotAction, Command, SystemAction, TeamAction},
     conversations::Kind,
     id::{AccountId, ConversationId},
     outcome::{AffectedAccounts, Audience, Event},
@@ -114,9 +114,11 @@ impl State {
                     ..
                 }),
             ) if self.bots_of(*account).next().is_some() => AffectedAccounts::Everyone,
-            (None, Body::Act { action, .. }) if requires_second_factor(action) => {
+            (None, Body::Act { action, .. }) if tightens_sign_in(action) => {
                 AffectedAccounts::Everyone
             }
+            // Any session or token may have outlived its lifetime.
+            (None, Body::System(SystemAction::Uptime(_))) => AffectedAccounts::Everyone,
             (None, Body::VerifiedSignIn(sign_in)) => match &sign_in.first {
                 FirstFactor::Login(login) => AffectedAccounts::Only([login.account; 2]),
                 FirstFactor::Sso(login) | FirstFactor::RecheckedSso(login, _)
@@ -156,12 +158,14 @@ impl State {
     }
 }
 
-/// Whether the action signs out every account that has no second factor.
-fn requires_second_factor(action: &Action) -> bool {
-    let setting = Setting::RequireSecondFactor(true);
-    if let Action::Batch(parts) = action {
-        parts.contains(&Part::Setting(SettingChange::Set(setting)))
-    } else {
-        *action == Action::Team(TeamAction::Set(setting))
-    }
+/// Whether the action can end the access of any account: that of sessions without a second factor, or that of API
+/// tokens without a sign-in at the provider.
+fn tightens_sign_in(action: &Action) -> bool {
+    [Setting::RequireSecondFactor(true), Setting::SsoOnly(true)].into_iter().any(|setting| {
+        if let Action::Batch(parts) = action {
+            parts.contains(&Part::Setting(SettingChange::Set(setting)))
+        } else {
+            *action == Action::Team(TeamAction::Set(setting))
+        }
+    })
 }

@@ -192,6 +192,8 @@ fn a_batch_has_the_audience_the_erasure_and_the_disk_needs_of_all_parts() {
     let (required, renamed) =
         (command(set(Setting::RequireSecondFactor(true))), command(name("Acme")));
     assert_eq!(world.state.affected_by(&required, None), AffectedAccounts::Everyone);
+    let sso_only = command(set(Setting::SsoOnly(true)));
+    assert_eq!(world.state.affected_by(&sso_only, None), AffectedAccounts::Everyone);
     for (command, has_text) in [(required, false), (renamed, true)] {
         let mut state = world.state.clone();
         (0..2).for_each(|_| state.pass_checkpoint(state.applied() + 1));

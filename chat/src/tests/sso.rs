@@ -3,7 +3,8 @@
 use std::string::String;
 
 use crate::{
-    AccountAction, Action, FirstFactor, Outcome, Rejection, Role, Setting, TeamAction, TokenHash,
+    AccountAction, Action, AffectedAccounts, FirstFactor, Outcome, Rejection, Role, Setting,
+    TeamAction, TokenHash,
     limits::{DAY_US, NAME_BYTES_MAX, SECOND_US},
     second_factor::Code,
     sessions::{Approval, CONFIRMATION_LIFETIME_US},
@@ -259,6 +260,8 @@ fn with_passwords_off_access_depends_on_the_first_identity() {
     let token = issue(&mut world, "mia", |hash| create_token(None, true, None, hash));
     must(&mut world, "olga", set(Setting::SsoOnly(true)));
     assert!(!works(&world, token));
+    let woken = world.state.affected_by(world.log.last().unwrap(), None);
+    assert_eq!(woken, AffectedAccounts::Everyone, "the token's connections close");
     must(&mut world, "mia", link(1));
     assert!(works(&world, token));
     assert_eq!(world.act("mia", link(2)).outcome, Err(Rejection::PasswordLoginDisabled));

@@ -1,7 +1,7 @@
 //! Expiry by the cluster's uptime, whatever the clocks show.
 
 use crate::{
-    Action, Body, ConversationId, Rejection, Setting, SystemAction, TeamAction,
+    Action, AffectedAccounts, Body, ConversationId, Rejection, Setting, SystemAction, TeamAction,
     limits::{DAY_US, LEVEL_16, LEVEL_17, RETENTION_US_MAX},
     retention::Tick,
     tests::{
@@ -184,4 +184,6 @@ fn access_that_is_dated_ahead_ends_after_its_lifetime() {
         assert_eq!(state.inviter(&invite, now_us).is_some(), day < 3);
         assert_eq!(state.sessions(world.id("olga"), now_us).is_empty(), day == 30);
     }
+    let woken = world.state.affected_by(world.log.last().unwrap(), None);
+    assert_eq!(woken, AffectedAccounts::Everyone, "the connections of the ended sessions close");
 }
