@@ -16,7 +16,7 @@ use crate::{
     conversations::Kind,
     files::FileLimits,
     id::{AccountId, ConversationId, InviteId, MessageId, SessionId},
-    limits::{self, LEVEL_7, LEVEL_17, shrinkable},
+    limits::{self, LEVEL_7, LEVEL_17, LEVEL_18, shrinkable},
     name::Name,
     permissions::Permission,
     rejection::Rejection,
@@ -439,7 +439,10 @@ impl State {
         }
         let Some((index, evicted)) = self.audit.pop_first() else { return };
         self.team_names.audited.remove(&index);
-        if let AuditAction::ChannelDeleted { conversation } = evicted.action {
+        // A restored channel may have been deleted again. That record and its event still need the name.
+        if let AuditAction::ChannelDeleted { conversation } = evicted.action
+            && (self.level < LEVEL_18 || self.audit.values().all(|it| it.action != evicted.action))
+        {
             self.tombstones.names.remove(&conversation);
         }
     }

@@ -7,10 +7,10 @@ use std::{
 };
 
 use crate::{
-    AccountId, Action, Body, FileAction, FileRetention, MessageAction, Registration, Rejection,
-    RetentionPolicy, Role, SessionId, SetChannel, SetFileLimits, Setting, SystemAction, TeamAction,
-    Window,
-    limits::{DAY_US, LEVEL_15, LEVEL_16},
+    AccountId, Action, AuditAction, Body, FileAction, FileRetention, MessageAction, Registration,
+    Rejection, RetentionPolicy, Role, SessionId, SetChannel, SetFileLimits, Setting, SystemAction,
+    TeamAction, Window,
+    limits::{AUDIT_MAX, DAY_US, LEVEL_15, LEVEL_16, LEVEL_17, LEVEL_18},
     scheduled::Ending,
     tests::{
         access_kit::{
@@ -460,5 +460,27 @@ fn a_guest_moderator_of_level_15_loads_and_is_reported_until_the_level_rises() {
             assert_round_trip(&world.state);
             world.state = world.state.at_level(0);
         }
+    }
+}
+
+#[test]
+fn a_second_deletion_keeps_the_name_when_the_first_leaves_the_audit_log() {
+    let mut world = ops(false);
+    let deletion = request(&mut world, "olga", delete_channel("ops"));
+    must(&mut world, "olga", undo(deletion));
+    for role in [Role::Admin, Role::Member].into_iter().cycle() {
+        let (audit, oldest) = (&world.state.audit, world.state.audit.values().next().unwrap());
+        if audit.len() == AUDIT_MAX && matches!(oldest.action, AuditAction::ChannelDeleted { .. }) {
+            break;
+        }
+        must(&mut world, "olga", set_role("mia", role));
+    }
+    for (level, is_kept) in [(LEVEL_17, false), (LEVEL_18, true)] {
+        let mut world = world.clone();
+        raise(&mut world.state, level);
+        let event = world.act("olga", delete_channel("ops")).event.unwrap();
+        assert_eq!(world.state.tombstones.names.len(), usize::from(is_kept));
+        assert_eq!(world.state.sees(world.id("anna"), &event), is_kept, "anna is no member");
+        assert_round_trip(&world.state);
     }
 }
