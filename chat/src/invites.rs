@@ -343,6 +343,10 @@ pub(crate) const INVITES: Section = Section {
             require("future_index", invite.id.0 <= state.applied());
             require("too_many_uses", (invite.used..=INVITE_USES_MAX).contains(&invite.uses));
             require("too_many_channels", invite.channels.len() <= INVITE_CHANNELS_MAX);
+            // A refusal by the single sign-on provider only suspends an account's invites.
+            let may_invite = state.is_active(invite.by)
+                && state.check_permission(invite.by, Permission::Invite).is_ok();
+            require("issuer_not_allowed", may_invite || state.level < limits::LEVEL_7);
         }
     },
 };

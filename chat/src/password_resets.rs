@@ -246,5 +246,15 @@ pub(crate) const RESET_ISSUERS: Section = Section {
         state.resets.get_mut(&token)?.issuer = Some(issuer);
         Some(())
     },
-    check: |_, _| {},
+    check: |state, policy| {
+        for link in state.resets.values().filter(|it| !it.is_used && state.level >= LEVEL_7) {
+            let may_issue = |issuer| {
+                state.is_active(issuer)
+                    && state
+                        .check_permission_on(issuer, Permission::ResetPassword, link.account)
+                        .is_ok()
+            };
+            policy.require(link.account, "issuer_not_allowed", link.issuer.is_some_and(may_issue));
+        }
+    },
 };

@@ -338,8 +338,9 @@ pub(crate) const EMOJI: Section = Section {
     },
     check: |state, policy| {
         for (id, conversation) in conversations(state) {
-            for (_, text) in conversation.annotations.reactions.emoji() {
+            for Emoji { text, uses } in conversation.annotations.reactions.emoji.values() {
                 policy.require(id, "invalid_text", limits::reaction(text).is_ok());
+                policy.require(id, "unused", *uses > 0);
             }
         }
     },

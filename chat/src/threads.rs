@@ -253,7 +253,13 @@ pub(crate) const THREADS: Section = Section {
         }
         Some(())
     },
-    check: |_, _| {},
+    check: |state, policy| {
+        for (id, conversation) in conversations(state) {
+            let threads = &conversation.annotations.threads;
+            let is_flat = threads.iter().all(|(_, root)| threads.root_of(root).is_none());
+            policy.require(id, "root_is_reply", is_flat);
+        }
+    },
 };
 
 #[cfg(test)]

@@ -188,6 +188,8 @@ pub(crate) const CLAIMS: Section = Section {
             require("deleted_account", state.is_undeleted(account));
             require("inactive_account", issuer.is_none() || state.is_active(account));
             require("inactive_issuer", issuer.is_none_or(|it| state.is_active(it)));
+            let may_issue = |it| state.check_permission(it, Permission::IssueClaimLinks).is_ok();
+            require("issuer_not_allowed", issuer.is_none_or(may_issue));
         }
     },
 };
