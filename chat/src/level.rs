@@ -74,13 +74,18 @@ impl State {
     /// The level of the oldest release that can have written this state. It is exact from release 0.4.0 on.
     #[must_use]
     pub fn data_level(&self) -> u16 {
-        let has_sections = || SECTIONS.iter().any(|section| (section.items)(self).next().is_some());
         match self.reached_level {
             Some(level) => level,
             None if self.renames.is_some() => LEVEL_14,
-            None if has_sections() => LEVEL_6,
+            None if self.newest_section().is_some() => LEVEL_6,
             None => 1,
         }
+    }
+
+    /// The tag of the last section in this state's checkpoint. A node that does not know it cannot load the checkpoint.
+    #[must_use]
+    pub fn newest_section(&self) -> Option<u8> {
+        SECTIONS.iter().rev().find(|it| (it.items)(self).next().is_some()).map(|it| it.tag)
     }
 
     /// The time above which a new request id is not rejected as too old, however far log time is ahead of the

@@ -280,14 +280,17 @@ impl State {
     /// The name of the first field in which two states differ. `None` exactly if they are equal.
     #[must_use]
     pub fn first_difference(&self, other: &Self) -> Option<&'static str> {
+        self.differences(other).next()
+    }
+
+    /// The names of the fields in which two states differ.
+    pub fn differences(&self, other: &Self) -> impl Iterator<Item = &'static str> {
         macro_rules! compare {
-            ($($field:ident)+) => {
+            ($($field:ident)+) => {{
                 // Without `..`, a field that is missing below does not compile.
                 let Self { $($field),+ } = self;
-                $(if *$field != other.$field {
-                    return Some(stringify!($field));
-                })+
-            };
+                [$((*$field != other.$field).then_some(stringify!($field))),+].into_iter().flatten()
+            }};
         }
         compare! {
             position level reached_level floor owner_token registration erasure accounts
@@ -298,7 +301,6 @@ impl State {
             undo guest_ends email bot_clients uncertain_times abouts call_url link_previews uptime
             highest_node_id
         }
-        None
     }
 
     /// Starts applying a command: advances the index and log time.

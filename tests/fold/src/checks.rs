@@ -1,8 +1,16 @@
 //! The properties of every reachable state.
 
 mod batches;
+pub(crate) mod delivery;
+pub(crate) mod imports;
+pub(crate) mod levels;
+pub(crate) mod live;
+mod model;
 mod queries;
 mod readers;
+mod retries;
+mod scan;
+mod transition;
 
 use std::{collections::BTreeMap, convert::Infallible};
 
@@ -17,7 +25,14 @@ use chat::{
 };
 use fastrand::Rng;
 
-pub(crate) use self::{batches::batch, queries::queries, readers::Readers};
+pub(crate) use self::{
+    batches::batch,
+    model::Model,
+    queries::{queries, sample},
+    readers::Readers,
+    scan::scan,
+    transition::{Transition, probe},
+};
 
 /// Checks that no policy rule is broken.
 pub(crate) fn policy(state: &State, level: u16) {
@@ -41,6 +56,14 @@ pub(crate) fn reloaded(state: &State, level: u16) -> State {
     loaded
 }
 
+/// Checks that a node that has started from checkpoints agrees with one that has applied every entry.
+pub(crate) fn same_state(state: &State, replica: &State) {
+    if let Some(field) = state.first_difference(replica) {
+        panic!("the replica has another `{field}`:\n{}", difference(state, replica));
+    }
+    assert!(checkpoint(state) == checkpoint(replica), "the replica writes another checkpoint");
+}
+
 /// The state after entries without a command up to `index`. It edits a checkpoint, because they are too many to apply.
 pub(crate) fn at_index(state: &State, index: u64) -> State {
     let bytes = checkpoint(state);
@@ -59,8 +82,10 @@ fn checkpoint(state: &State) -> Vec<u8> {
     bytes
 }
 
+/// Reads the bytes in buffers of an arbitrary size.
 fn load(bytes: &[u8]) -> State {
-    State::read_checkpoint([Ok::<_, Infallible>(bytes)]).expect("the checkpoint loads")
+    let buffers = bytes.chunks(Rng::with_seed(bytes.len() as u64).usize(1..10_000));
+    State::read_checkpoint(buffers.map(Ok::<_, Infallible>)).expect("the checkpoint loads")
 }
 
 /// The first lines in which two states differ.

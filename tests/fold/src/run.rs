@@ -1,19 +1,19 @@
 //! One run: short episodes of commands, repetitions that reach the limits, jumps in time, and rising feature levels.
 
 pub(crate) mod bursts;
+mod checking;
 
 use std::collections::BTreeMap;
 
 use chat::{
-    AccountId, Action, Applied, Body, Command, ConversationId, Genesis, Register, RequestId, State,
-    TeamAction,
+    AccountId, Action, Body, Command, ConversationId, Genesis, Register, RequestId, State,
     limits::{ARE_SHRUNK, DAY_US, LEVEL_6, LEVEL_13, LEVEL_14, LEVEL_15, NEWEST_LEVEL, SECOND_US},
 };
 use fastrand::Rng;
 
 use crate::{
     Coverage,
-    checks::{self, Readers},
+    checks::{self, Model, Readers, live::Compaction},
     commands::Kind,
     draw::{Draw, OWNER_TOKEN, token},
     focus::{Focus, Known, Varied},
@@ -35,8 +35,14 @@ const REJECTED_ROUNDS_MAX: usize = 8;
 
 struct Run<'a> {
     rng: Rng,
+    /// Chooses the samples of the checks, so that tuning them changes no seed's commands.
+    sampler: Rng,
     state: State,
+    /// A node that applies each command after the checks, and so has the state before it. It never reloads its state.
+    replica: State,
     level: u16,
+    /// The highest level so far, which differs from `level` after a restore.
+    highest_level: u16,
     now_us: u64,
     /// The commands that remain to be applied.
     left: u64,
@@ -49,6 +55,10 @@ struct Run<'a> {
     /// The account that acts most in this run, by its position in `known`.
     lead: usize,
     readers: Readers,
+    model: Model,
+    compaction: Compaction,
+    /// The numbers of probes of each kind of command, by whether it was rejected.
+    probes: BTreeMap<(Option<Kind>, bool), u64>,
     /// The entries that may hold message bodies.
     bodies: BTreeMap<u64, Command>,
     /// An earlier command, which a client may send again.
@@ -82,13 +92,15 @@ pub fn run(seed: u64, commands: u64, coverage: &mut Coverage) {
 
 impl<'a> Run<'a> {
     fn new(seed: u64, commands: u64, coverage: &'a mut Coverage) -> Self {
+        let state =
+            State::new(Genesis { owner_token_hash: Some(OWNER_TOKEN), ..Genesis::default() });
         let mut run = Self {
             rng: Rng::with_seed(seed),
-            state: State::new(Genesis {
-                owner_token_hash: Some(OWNER_TOKEN),
-                ..Genesis::default()
-            }),
+            sampler: Rng::with_seed(!seed),
+            replica: state.clone(),
+            state,
             level: 0,
+            highest_level: 0,
             now_us: START_US,
             left: commands,
             skipped: 0,
@@ -97,6 +109,9 @@ impl<'a> Run<'a> {
             favored: 0,
             lead: usize::from(seed.to_le_bytes()[0] % 4),
             readers: Readers::default(),
+            model: Model::default(),
+            compaction: Compaction::default(),
+            probes: BTreeMap::new(),
             bodies: BTreeMap::new(),
             retry: None,
             coverage,
@@ -124,7 +139,7 @@ impl<'a> Run<'a> {
         let bits = INDEX_BITS[self.rng.usize(..INDEX_BITS.len())];
         let index = self.state.applied().max((1 << bits) - self.rng.u64(..200));
         self.skipped += index - self.state.applied();
-        self.state = checks::at_index(&self.state, index).at_level(self.level);
+        self.replace_state(checks::at_index(&self.state, index).at_level(self.level));
     }
 
     /// The number of entries so far, without the jumps.
@@ -133,25 +148,30 @@ impl<'a> Run<'a> {
     }
 
     fn check(&mut self) {
+        self.check_content();
         self.state = checks::reloaded(&self.state, self.level);
         checks::bodies(&self.state, &self.bodies, usize::MAX);
         checks::queries(&self.state, &self.known, &self.readers, &mut self.rng);
         checks::expiry(self.state.clone(), self.entries());
         let (restored, level) = checks::restored(&self.state, self.level, &mut self.rng);
         match self.rng.u8(..24) {
-            0 | 1 => (self.state, self.level) = (restored, level),
+            0 | 1 => {
+                self.replace_state(restored);
+                self.level = level;
+            }
             2 => self.skip_entries(),
             _ => {}
         }
-        self.state.pass_checkpoint(self.state.applied() + 1);
+        self.pass(State::pass_checkpoint);
     }
 
     /// Prefers the levels at which releases have left clusters.
     fn raise_level(&mut self) {
         let any = self.rng.u16(1..=NEWEST_LEVEL);
         let levels = [1, LEVEL_6, LEVEL_13, LEVEL_14, LEVEL_15, NEWEST_LEVEL, any];
-        self.level = self.level.max(levels[self.rng.usize(..levels.len())]);
-        self.state.pass_level(self.state.applied() + 1, self.level);
+        let level = self.level.max(levels[self.rng.usize(..levels.len())]);
+        (self.level, self.highest_level) = (level, self.highest_level.max(level));
+        self.pass(|state, index| state.pass_level(index, level));
     }
 
     fn pass_time(&mut self) {
@@ -285,53 +305,25 @@ impl<'a> Run<'a> {
         RequestId::new(self.now_us.max(floor_us + 1_000) / 1_000, unique.into())
     }
 
-    /// Checks that a node can foresee whether the undo makes a guest a moderator.
-    fn apply_undo(&mut self, command: &Command, by: AccountId, id: u64) -> Applied {
-        let foreseen = self.state.undo_obstacle(by, id);
-        let (before, deleted) = (self.state.rollback_obstacles(), self.readers.is_deletion(id));
-        let applied = self.state.apply(self.state.applied() + 1, self.now_us, command);
-        if deleted && applied.event.is_some() {
-            let has_more = self.state.rollback_obstacles().len() > before.len();
-            assert_eq!(foreseen.is_some(), has_more, "the obstacle of undo {id}");
-            let since = self.changed.iter().filter(|(_, index)| **index > id);
-            self.coverage.before_undo.extend(since.map(|(kind, _)| *kind));
-        }
-        applied
-    }
-
     fn apply(&mut self, command: Command, kinds: &[Kind]) -> bool {
         // No node proposes a command above the cluster's level.
         if command.level() > self.level {
             return false;
         }
         let index = self.state.applied() + 1;
-        let applied =
-            if let Body::Act {
-                account, action: Action::Team(TeamAction::Undo { id, .. }), ..
-            } = command.body()
-            {
-                self.apply_undo(&command, *account, *id)
-            } else if let Some((_, Action::Batch(_))) = command.body().action() {
-                let before = self.state.clone();
-                let applied = self.state.apply(index, self.now_us, &command);
-                checks::batch(&before, &self.state, &command, self.now_us, applied.outcome);
-                applied
-            } else {
-                self.state.apply(index, self.now_us, &command)
-            };
+        let applied = self.state.apply(index, self.now_us, &command);
+        self.check_command(&command, kinds, applied);
         self.changed.extend(applied.event.and_then(|_| kinds.last()).map(|kind| (*kind, index)));
         self.left = self.left.saturating_sub(1);
         self.coverage.count(kinds, &applied.outcome);
         self.known.update(&self.state);
-        let _woken = self.state.affected_by(&command, applied.event.as_ref());
         if self.retry.is_none() {
             self.retry = Some(command.clone());
         }
-        let Some(accepted) = applied.outcome.ok().filter(|it| !it.repeated) else { return false };
-        self.readers.apply(&self.state, command.body(), accepted.response);
-        if command.text().is_some() {
+        let is_executed = applied.outcome.is_ok_and(|it| !it.repeated);
+        if is_executed && command.text().is_some() {
             self.bodies.insert(index, command);
         }
-        true
+        is_executed
     }
 }

@@ -24,9 +24,9 @@ pub(crate) fn queries(state: &State, known: &Known, readers: &Readers, rng: &mut
         let may_read = |member| readers.may_read(member, *id);
         assert!(state.member_ids(*id).all(may_read), "conversation {id} has an uninvited member");
     }
-    for reader in sample(&known.accounts, rng) {
+    for reader in sample(&known.accounts, SAMPLE_MAX, rng) {
         let mut seen = across_conversations(state, reader).expect("the queries are valid");
-        for id in sample(&known.conversations, rng) {
+        for id in sample(&known.conversations, SAMPLE_MAX, rng) {
             let seq = [0, 1, rng.u64(..40), u64::MAX][rng.usize(..4)];
             let windows =
                 [Window::Newest, Window::Before(seq), Window::After(seq), Window::Around(seq)];
@@ -49,11 +49,24 @@ pub(crate) fn queries(state: &State, known: &Known, readers: &Readers, rng: &mut
     }
 }
 
-fn sample<T: Copy + Default>(all: &[T], rng: &mut Rng) -> Vec<T> {
-    if all.len() <= SAMPLE_MAX {
+/// All of the ids, or `max` of them.
+pub(crate) fn sample<T: Copy + Default>(all: &[T], max: usize, rng: &mut Rng) -> Vec<T> {
+    if all.len() <= max {
         return all.to_vec();
     }
-    (0..SAMPLE_MAX).map(|_| focus::pick(rng, all, |_| true)).collect()
+    (0..max).map(|_| focus::pick(rng, all, |_| true)).collect()
+}
+
+/// All pages of a conversation that the account can read.
+pub(super) fn whole_history(
+    state: &State,
+    reader: AccountId,
+    id: ConversationId,
+) -> Vec<MessageMeta> {
+    let page =
+        |seq| state.history(reader, id, Window::After(seq), PAGE_MAX).expect("it is readable");
+    let pages = std::iter::successors(Some(page(0)), |it| it.more_after.then(|| page(it.last)));
+    pages.flat_map(|page| page.items).collect()
 }
 
 /// Returns the conversations of all results.

@@ -21,6 +21,8 @@ pub(crate) struct Readers {
     members: BTreeSet<(AccountId, ConversationId)>,
     /// The deleted channels, by the id of the deletion. Their readers stay above, for a restore.
     deleted: BTreeMap<u64, ConversationId>,
+    /// The same for those whose undo period has not ended.
+    restorable: BTreeMap<u64, ConversationId>,
     guests: BTreeSet<AccountId>,
     invites: BTreeMap<TokenHash, Invite>,
     /// The invites whose tokens the leader draws.
@@ -53,6 +55,10 @@ impl Readers {
         self.deleted.contains_key(&id)
     }
 
+    pub(crate) fn is_restorable(&self, id: ConversationId) -> bool {
+        self.restorable.values().any(|deleted| *deleted == id)
+    }
+
     pub(crate) fn is_guest(&self, account: AccountId) -> bool {
         self.guests.contains(&account)
     }
@@ -81,6 +87,9 @@ impl Readers {
                 {
                     self.sign_up(state, login.link);
                 }
+            }
+            Body::System(SystemAction::EndUndoPeriod(id)) => {
+                self.restorable.remove(id);
             }
             Body::System(SystemAction::Mail(MailStep::AddToken(mail, token))) => {
                 self.invites.extend(self.mailed.get(mail).map(|invite| (*token, invite.clone())));
@@ -205,14 +214,19 @@ impl Readers {
                 let newest =
                     state.pending_actions(by, state.applied() - 1, PAGE_MAX).unwrap_or_default();
                 let pending = newest.iter().find(|it| it.subject == Subject::Channel(conversation));
-                self.deleted
-                    .insert(pending.map_or_else(|| state.applied(), |it| it.id), conversation);
+                let id = pending.map_or_else(|| state.applied(), |it| it.id);
+                self.deleted.insert(id, conversation);
+                self.restorable.extend((state.undo_within_us() > 0).then_some((id, conversation)));
             }
             (Action::Team(TeamAction::MakePrivate { channel }), _) => {
                 self.make_private(state, channel_of(channel).expect("its owner is a member"));
             }
             (Action::Team(TeamAction::Undo { id, .. }), _) => {
                 self.deleted.remove(id);
+                self.restorable.remove(id);
+            }
+            (Action::Team(TeamAction::Discard { id, .. }), _) => {
+                self.restorable.remove(id);
             }
             (_, CommandResponse::AccountDeleted { account }) => {
                 self.members.retain(|(member, _)| *member != account);

@@ -16,7 +16,8 @@ use chat::{
     delivery::{DELIVERY_STREAMS_MAX, Delivered, StreamId},
     email::AlertTime,
     limits::{
-        DISPLAY_NAME_BYTES_MAX, LEVEL_15, MENTIONS_MAX, REASON_BYTES_MAX, SECOND_US, TEXT_BYTES_MAX,
+        DAY_US, DISPLAY_NAME_BYTES_MAX, LEVEL_15, MENTIONS_MAX, REASON_BYTES_MAX, SECOND_US,
+        TEXT_BYTES_MAX,
     },
     push::{PUBLIC_KEY_BYTES, Pushed, SEALED_BYTES_MAX, VapidKey},
     sso::{REFRESH_TOKEN_BYTES_MAX, Rechecked},
@@ -255,9 +256,11 @@ impl Draw<'_> {
         let table = self.state.uptime();
         let since_us = table.map(UptimeTable::time_us).filter(|us| *us > 0);
         let passed_us = self.now_us.saturating_sub(since_us.unwrap_or(u64::MAX));
+        // After a fast clock, sessions and tokens end by the uptime before their date.
+        let other_us = if self.one_in(8) { 31 * DAY_US } else { 600 * SECOND_US };
         Uptime {
             after: self.about(table.map_or(0, UptimeTable::index)),
-            elapsed_us: self.one_of([passed_us, passed_us, passed_us, 0, 600 * SECOND_US]),
+            elapsed_us: self.one_of([passed_us, passed_us, passed_us, 0, other_us]),
             confirms: self.maybe(|d| d.one_of([0, d.now_us, u64::MAX])),
         }
     }

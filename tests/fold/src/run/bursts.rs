@@ -64,6 +64,7 @@ fn run_team(mut run: Run<'_>) {
             run.raise_level();
             run.check();
         } else if burst % BURSTS_PER_CHECKPOINT == 0 {
+            run.compaction.run(&run.state);
             run.state = checks::reloaded(&run.state, run.level);
         } else {
             checks::policy(&run.state, run.level);

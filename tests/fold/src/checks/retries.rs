@@ -1,0 +1,49 @@
+//! A repeated command changes nothing, and gets the first outcome.
+
+use chat::{Action, Body, MessageAction, Rejection};
+
+use super::Transition;
+
+/// The fields with the remembered requests, a token's last use, and the count of wrong codes.
+const CHANGED_BY_REJECTIONS: [&str; 4] = ["accounts", "floor", "api_tokens", "second_factors"];
+
+/// Checks a command that was rejected, or that repeats an earlier entry.
+pub(super) fn without_effect(it: Transition<'_>) {
+    if it.is_executed() {
+        return;
+    }
+    let mut changed = it.changed_fields();
+    if it.applied.outcome.is_err() && !super::imports::is_step(it.command.body()) {
+        changed.retain(|field| !CHANGED_BY_REJECTIONS.contains(field));
+    }
+    assert_eq!(changed, [""; 0], "a rejection or a retry has an effect: {}", it.describe());
+}
+
+/// Checks the second of two consecutive entries with the same command.
+pub(super) fn repeated(first: Transition<'_>, second: Transition<'_>) {
+    let describe = || format!("{} after {:?}", second.describe(), first.applied);
+    assert_eq!(second.applied.event, None, "a retry has an event: {}", describe());
+    assert_eq!(second.changed_fields(), [""; 0], "a retry has an effect: {}", describe());
+    let is_same = match (first.applied.outcome, second.applied.outcome) {
+        // The command may have ended its own session, or the microsecond between the entries may have.
+        (_, Err(Rejection::SessionEnded | Rejection::RequestIdExpired)) => true,
+        (Ok(_), _) if !returns_first_outcome(first.command.body()) => true,
+        (Ok(first), Ok(second)) => second.repeated && first.response == second.response,
+        (first, second) => first == second,
+    };
+    assert!(is_same, "a retry has another outcome: {}", describe());
+}
+
+/// The fold does not remember the outcomes of the nodes' own commands, of import steps, or of `MarkAsOf`.
+const fn returns_first_outcome(body: &Body) -> bool {
+    !matches!(
+        body,
+        Body::Tick(_)
+            | Body::FileTick(_)
+            | Body::System(_)
+            | Body::Due(_)
+            | Body::Import(_)
+            | Body::SourcedImport(..)
+            | Body::Act { action: Action::Message(MessageAction::MarkAsOf { .. }), .. }
+    )
+}
