@@ -1,8 +1,7 @@
-//! Tests of the chat state machine: transcripts of user-visible rules, property tests against a simple model, and
-//! one test per limit.
+//! Tests of the chat state machine: transcripts of user-visible rules, scripted tests of each feature, and one test per
+//! limit. Random commands are in `tests/fold`.
 
 mod access_kit;
-mod access_properties;
 mod activity;
 mod annotations;
 mod api_tokens;
@@ -29,7 +28,6 @@ mod imports;
 mod kit;
 mod limits;
 mod link_previews;
-mod model;
 mod notices;
 mod offboarding;
 mod packed_messages;
@@ -37,7 +35,6 @@ mod persistent_map;
 mod policy;
 mod privacy;
 mod profiles;
-mod properties;
 mod push;
 mod quotas;
 mod read_markers;

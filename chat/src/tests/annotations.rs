@@ -2,16 +2,15 @@
 
 use std::{format, string::String, vec, vec::Vec};
 
-use proptest::prelude::*;
-
 use crate::{
     AccountId, Action, CommandResponse, Details, Event, MessageAction, MessageId, Posting,
-    Rejection, State, Target, Window,
+    Rejection, Window,
     limits::{
-        EMOJI_BYTES_MAX, LEVEL_5, MENTIONS_MAX, PINS_MAX, REACTION_KINDS_MAX, REACTIONS_MAX,
-        SAVED_MAX,
+        EMOJI_BYTES_MAX, LEVEL_5, LEVEL_8, MENTIONS_MAX, PINS_MAX, REACTION_KINDS_MAX,
+        REACTIONS_MAX, SAVED_MAX,
     },
     tests::{
+        access_kit::{assert_round_trip, raise},
         checkpoint::{read, written},
         kit::{World, check_file, create, join, send, target},
         team::change,
@@ -20,65 +19,6 @@ use crate::{
 
 const THUMB: &str = "\u{1f44d}";
 const HEART: &str = "\u{2764}\u{fe0f}";
-
-/// Actions for the property tests.
-pub(super) fn actions() -> impl Strategy<Value = Action> {
-    let message = || prop_oneof![10..30_u64, 10..90_u64].prop_map(MessageId);
-    let emoji = prop_oneof![Just(THUMB), Just(HEART), Just("no")].prop_map(String::from);
-    let actions = prop_oneof![
-        4 => (message(), emoji, prop::bool::weighted(0.7))
-            .prop_map(|(message, emoji, added)| MessageAction::React { message, emoji, added }),
-        8 => posting().prop_map(MessageAction::Post),
-        2 => (message(), any::<bool>())
-            .prop_map(|(message, saved)| MessageAction::Save { message, saved }),
-        2 => (message(), any::<bool>())
-            .prop_map(|(message, pinned)| MessageAction::Pin { message, pinned }),
-        1 => message().prop_map(|message| MessageAction::Unread { message }),
-        6 => posting().prop_map(|posting| MessageAction::PostInThread { posting, files: Vec::new() }),
-        3 => (message(), prop::bool::weighted(0.7))
-            .prop_map(|(message, following)| MessageAction::Follow { message, following }),
-        1 => (message(), 0..30_u64).prop_map(|(message, upto)| MessageAction::MarkThread { message, upto }),
-        1 => Just(MessageAction::MarkAll),
-    ];
-    actions.prop_map(Action::Message)
-}
-
-fn posting() -> impl Strategy<Value = Posting> {
-    let people = prop::collection::vec((0..6_u64).prop_map(AccountId), 0..3);
-    let reply_to = prop::option::weighted(0.6, (10..60_u64).prop_map(MessageId));
-    (prop::bool::weighted(0.8), people, any::<bool>(), reply_to).prop_map(
-        |(is_general, mentions, everyone, reply_to)| {
-            let to = Target::channel(if is_general { "general" } else { "ops" });
-            let text = String::from("hello");
-            Posting { to, text, reply_to, after_request: None, mentions, everyone }
-        },
-    )
-}
-
-/// Checks that deleted and missing messages have no reactions, mentions or pins, and that threads are consistent.
-pub(super) fn check_annotations(state: &State) {
-    for conversation in state.conversations.values() {
-        let is_there = |seq| conversation.posts.get(seq).is_some_and(|post| post.text.is_some());
-        assert!(conversation.annotations.reactions.iter().all(|(seq, ..)| is_there(seq)));
-        assert!(conversation.annotations.mentions.from(0).all(|(seq, _)| is_there(seq)));
-        for (seq, first) in conversation.annotations.threads.iter() {
-            let is_listed =
-                conversation.annotations.threads.replies(first).any(|(known, _)| known == seq);
-            assert_eq!(is_listed, is_there(seq), "{seq} in the thread of {first}");
-            assert_eq!(
-                conversation.annotations.threads.root_of(first),
-                None,
-                "a thread root is not a reply"
-            );
-        }
-        assert!(conversation.annotations.pins.keys().all(|seq| is_there(*seq)));
-        let used: Vec<u32> =
-            conversation.annotations.reactions.iter().map(|(_, emoji, _)| emoji).collect();
-        assert!(
-            conversation.annotations.reactions.emoji().all(|(number, _)| used.contains(&number))
-        );
-    }
-}
 
 /// People in `#ops`, and the first message there, by the first of them.
 fn channel_with(people: &[&str]) -> (World, MessageId) {
@@ -130,7 +70,7 @@ fn reactions_can_be_added_and_removed() {
     world.act("carol", deletion).outcome.unwrap();
     assert_eq!(reactions(&world, message), []);
     world.act("alice", Action::Delete { message }).outcome.unwrap();
-    check_annotations(&world.state);
+    assert_round_trip(&world.state);
     assert_eq!(
         world.act("bob", react(message, THUMB, true)).outcome,
         Err(Rejection::MessageDeleted)
@@ -139,9 +79,6 @@ fn reactions_can_be_added_and_removed() {
 
 #[test]
 fn variation_selectors_are_ignored_from_their_level_on() {
-    use super::access_kit::{assert_round_trip, raise};
-    use crate::limits::LEVEL_8;
-
     let (plain, colour) = ("\u{2764}", "\u{2764}\u{fe0f}");
     let (mut world, message) = channel_with(&["alice", "bob", "carol"]);
     raise(&mut world.state, LEVEL_8 - 1);

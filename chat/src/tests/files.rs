@@ -2,84 +2,23 @@
 
 use std::{format, string::String, vec, vec::Vec};
 
-use proptest::prelude::*;
-
 use crate::{
-    AccountId, Action, Applied, Body, Bytes, ChunkPosition, CommandResponse, Details, FileAction,
-    FileChunk, FileId, FileRetention, FileTick, ImageFormat, MessageId, NewFile, Posting,
-    Rejection, SessionId, SetFileLimits, State, Target,
+    Action, Applied, Body, Bytes, ChunkPosition, CommandResponse, Details, FileAction, FileChunk,
+    FileId, FileRetention, FileTick, ImageFormat, MessageId, NewFile, Posting, Rejection,
+    SetFileLimits, State, Target,
     files::FileLimits,
     limits::{
         CHUNK_BYTES_MAX, DAY_US, EARLY_FILES_MAX, FILE_NAME_BYTES_MAX, FILE_SHARES,
         FILES_PER_MESSAGE_MAX, SECOND_US, UPLOADS_MAX,
     },
     tests::{
+        access_kit::assert_round_trip,
         checkpoint::{read, written},
         kit::{World, check_file, create, join, send, target},
     },
 };
 
 const FULL: u64 = CHUNK_BYTES_MAX as u64;
-
-/// Actions for the property tests: small files, and messages that attach them.
-pub(super) fn file_actions() -> impl Strategy<Value = Action> {
-    let file = || (9..60_u64).prop_map(FileId);
-    let posts = (any::<bool>(), prop::collection::vec(file(), 0..3));
-    let posts = posts.prop_map(|(is_general, files)| {
-        let to = Target::channel(if is_general { "general" } else { "ops" });
-        FileAction::Post { posting: posting(to, ""), files }
-    });
-    let actions = prop_oneof![
-        4 => (0..3_u64).prop_map(|bytes| FileAction::Begin(about("a", bytes))),
-        1 => Just(FileAction::BeginWithMetadata { file: about("a", 1), metadata: "a YQ==".into() }),
-        1 => file().prop_map(|file| FileAction::Drop { file }),
-        1 => file().prop_map(|file| FileAction::SetMetadata { file, metadata: "a YQ==".into() }),
-        6 => posts,
-    ];
-    actions.prop_map(Action::File)
-}
-
-pub(super) fn chunks() -> impl Strategy<Value = Body> {
-    let position = prop_oneof![
-        4 => Just(ChunkPosition::At(0)),
-        1 => Just(ChunkPosition::At(FULL)),
-        1 => Just(ChunkPosition::Preview(ImageFormat::Png)),
-    ];
-    (1..5_u64, 9..60_u64, position, 0..3_usize).prop_map(|(actor, file, position, bytes)| {
-        Body::FileChunk(FileChunk {
-            account: AccountId(actor),
-            session: SessionId(actor),
-            file: FileId(file),
-            position,
-            bytes: Bytes(vec![7; bytes]),
-        })
-    })
-}
-
-/// Checks that every file is an upload or attached to one readable message, and that the totals are correct.
-pub(super) fn check_files(state: &State) {
-    let (mut bytes, mut uploads) = (0, 0);
-    for (id, file) in state.files.iter() {
-        bytes += file.stored_bytes();
-        match file.attached_to {
-            None => uploads += 1,
-            Some((conversation, seq)) => {
-                let conversation = state.conversation_known(conversation);
-                assert!(
-                    file.is_complete() && conversation.is_readable() && file.metadata.is_empty()
-                );
-                assert!(conversation.posts.get(seq).unwrap().text.is_some());
-                assert!(conversation.annotations.files_of(seq).any(|known| known == id));
-            }
-        }
-        assert_eq!(file.chunks.len() as u64, file.received.div_ceil(FULL));
-    }
-    assert_eq!(state.files.bytes(), bytes);
-    let people = || state.accounts.iter().map(|(id, _)| id);
-    assert_eq!(people().map(|by| state.files.used_by(by).bytes).sum::<u64>(), bytes);
-    assert_eq!(people().map(|by| state.files.used_by(by).files).sum::<usize>(), state.files.len());
-    assert_eq!(people().flat_map(|by| state.files.uploads_of(by)).count(), uploads);
-}
 
 fn about(name: &str, bytes: u64) -> NewFile {
     NewFile { name: name.into(), kind: "image/png".into(), bytes, size: Some((640, 480)) }
@@ -493,5 +432,5 @@ fn upload_metadata_is_private_survives_a_checkpoint_and_ends_with_sending() {
     assert_eq!(read(&written(&world.state), 99).as_ref(), Ok(&world.state));
     sent(world.act("alice", attach("#ops", "", &[file])));
     assert_eq!(world.act("alice", set("a")).outcome, Err(Rejection::NoSuchFile));
-    check_files(&world.state);
+    assert_round_trip(&world.state);
 }

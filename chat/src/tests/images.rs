@@ -1,12 +1,10 @@
 //! Avatars and custom emoji: creation from uploads, visibility, replacement and removal.
 
-use std::{format, string::String, vec, vec::Vec};
-
-use proptest::prelude::*;
+use std::{format, string::String, vec};
 
 use crate::{
     Action, ChunkPosition, Event, FileAction, FileId, ImageAction, ImageFormat, MessageAction,
-    MessageId, NewFile, Outcome, Rejection, State,
+    MessageId, NewFile, Outcome, Rejection,
     limits::{CHUNK_BYTES_MAX, CUSTOM_EMOJI_MAX, DAY_US, LEVEL_6},
     tests::{
         checkpoint::{read, written},
@@ -15,35 +13,6 @@ use crate::{
         team::team,
     },
 };
-
-/// Actions for the property tests.
-pub(super) fn image_actions() -> impl Strategy<Value = Action> {
-    let file = || (9..60_u64).prop_map(FileId);
-    let name = || prop_oneof![Just("party"), Just("ship"), Just(":no")].prop_map(String::from);
-    let actions = prop_oneof![
-        4 => prop::option::weighted(0.8, file()).prop_map(|file| ImageAction::SetAvatar { file }),
-        4 => (name(), file()).prop_map(|(name, file)| ImageAction::SetEmoji { name, file }),
-        1 => name().prop_map(|name| ImageAction::RemoveEmoji { name }),
-    ];
-    actions.prop_map(Action::Image)
-}
-
-/// Checks that every image has exactly one owner, and is no longer a file.
-pub(super) fn check_images(state: &State) {
-    let people = state.images.avatars().map(|(account, image)| {
-        assert!(!state.is_deleted(account));
-        image.file
-    });
-    let emoji = state.emoji(crate::AccountId(1));
-    let mut all: Vec<FileId> = people.chain(emoji.iter().map(|emoji| emoji.file)).collect();
-    for file in &all {
-        assert!(state.files.get(*file).is_none() && state.images.contains(*file));
-    }
-    let count = all.len();
-    all.sort_unstable();
-    all.dedup();
-    assert_eq!((all.len(), state.images.entries().count()), (count, count));
-}
 
 fn set_avatar(file: Option<FileId>) -> Action {
     Action::Image(ImageAction::SetAvatar { file })
@@ -214,7 +183,7 @@ fn an_avatar_is_deleted_with_its_account() {
     world.act("alice", deletion).outcome.unwrap();
     assert_eq!(world.state.file(world.id("bob"), file).unwrap_err(), Rejection::NoSuchFile);
     assert_eq!(world.state.live().count(), 0);
-    check_images(&world.state);
+    check_checkpoint(&world);
 }
 
 /// A state without files also keeps its images.

@@ -5,7 +5,6 @@ mod claims;
 mod conversations;
 mod messages;
 pub(super) mod profiles;
-mod properties;
 pub(super) mod samples;
 
 use std::{format, string::String, vec, vec::Vec};

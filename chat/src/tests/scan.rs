@@ -1,101 +1,15 @@
-//! A scan visits exactly the messages that history pagination shows.
+//! The cursors and the file names of a scan. The fold generator compares its results with the history.
 
-use std::{collections::BTreeMap, string::String, vec::Vec};
-
-use proptest::prelude::*;
+use std::{string::String, vec::Vec};
 
 use super::{
     files::{attach, upload_file},
     kit::{OWNER_TOKEN, World, create, join, send, target},
-    properties::{everyone, fold, history, start},
 };
 use crate::{
-    AccountId, Action, Body, FileAction, FileRetention, MessageFilter, MessageId, MessageMeta,
-    Rejection, ScannedMessage, SetFileLimits, State, Window,
-    limits::{DAY_US, PAGE_MAX},
+    Action, Body, FileAction, FileRetention, MessageFilter, Rejection, SetFileLimits, State,
+    limits::DAY_US,
 };
-
-/// All messages that `reader` can page through, by id.
-fn shown(state: &State, reader: AccountId) -> BTreeMap<MessageId, MessageMeta> {
-    let inbox = state.inbox(reader, None, PAGE_MAX).unwrap().items;
-    let channels = state.channels(reader, "*", None, PAGE_MAX).unwrap().items;
-    let ids = inbox.iter().map(|item| item.id).chain(channels.iter().map(|channel| channel.id));
-    let pages = ids.flat_map(|id| {
-        let page = state.history(reader, id, Window::After(0), PAGE_MAX).unwrap();
-        assert!(!page.more_after, "histories are short here");
-        page.items
-    });
-    pages.map(|post| (post.id, post)).collect()
-}
-
-/// Collects a scan in steps of `entries`, accepting only every `every`th index. Restarts from the cursor after
-/// every three steps.
-fn scanned(
-    state: &State,
-    reader: AccountId,
-    wanted: &MessageFilter,
-    entries: u64,
-    every: u64,
-) -> Result<Vec<ScannedMessage>, Rejection> {
-    let (mut found, mut before) = (Vec::new(), None);
-    loop {
-        let mut scan = state.scan(reader, wanted, before)?;
-        for _ in 0..3 {
-            let Some(step) = scan.step(entries, |mut it| it.any(|at| at % every == 0)) else {
-                return Ok(found);
-            };
-            found.extend(step);
-        }
-        before = scan.next();
-        if before.is_none() {
-            return Ok(found);
-        }
-    }
-}
-
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 100, failure_persistence: None, ..ProptestConfig::default() })]
-
-    #[test]
-    fn a_scan_visits_readable_messages_newest_first(
-        log in history(),
-        (entries, every) in (1..60_u64, 1..5_u64),
-        (first, last) in (0..40_usize, 0..60_usize),
-        author in prop::option::of(0..4_usize),
-        to in prop::option::of(0..5_usize),
-    ) {
-        let state = fold(start(), &log);
-        let author = author.map(|at| String::from(["alice", "bob", "carol", "dave"][at]));
-        let to = to.map(|at| target(["@alice", "@bob", "@carol", "#general", "#ops"][at]));
-        for reader in everyone(&state).into_iter().filter(|id| !state.is_deleted(*id)) {
-            let shown = shown(&state, reader);
-            let time = |at: usize, else_us| shown.values().nth(at).map_or(else_us, |post| post.time_us);
-            let (from_us, until_us) = (time(first, 0), time(last, u64::MAX));
-            let wanted = MessageFilter { to: to.clone(), author: author.clone(), from_us, until_us, ..MessageFilter::default() };
-            let found = match scanned(&state, reader, &wanted, entries, every) {
-                Ok(found) => found,
-                Err(Rejection::NoSuchUser) => continue,
-                Err(refused) => {
-                    prop_assert_eq!(state.resolve(reader, to.as_ref().unwrap()), Err(refused));
-                    continue;
-                }
-            };
-            let only_in = to.as_ref().map(|to| state.resolve(reader, to).unwrap());
-            let writer = author.as_ref().map(|name| state.account_named(name).unwrap().id);
-            let expected = shown.values().rev().filter(|post| {
-                only_in.is_none_or(|only_in| Some(post.conversation) == only_in)
-                    && writer.is_none_or(|writer| post.author == writer)
-                    && (from_us..until_us).contains(&post.time_us)
-            });
-            let expected = expected.filter_map(|post| {
-                let MessageMeta { id, conversation, seq, .. } = *post;
-                let body = post.body.filter(|body| body % every == 0)?;
-                Some(ScannedMessage { id, conversation, seq, body })
-            });
-            prop_assert_eq!(found, expected.collect::<Vec<_>>());
-        }
-    }
-}
 
 #[test]
 fn scan_cursors_reveal_nothing_about_private_channels() {

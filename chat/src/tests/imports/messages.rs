@@ -23,7 +23,7 @@ use crate::{
         access_kit::{add_member, delete_account, leave, message_id, must, raise},
         api_tokens::{issue, with_token},
         bots::{alert, create_bot, create_hook},
-        files::{attach, begin, check_files, upload_file},
+        files::{attach, begin, upload_file},
         kit::{World, join, send, target},
         second_factor::set,
         uptime,
@@ -410,7 +410,7 @@ fn files_count_against_their_author_whatever_the_quota() {
         [all_bytes / 4, all_bytes / 2]
     );
     assert!(!world.take_erasure());
-    check_files(&world.state);
+    assert_round_trips(&world.state);
 }
 
 #[test]
