@@ -28,4 +28,41 @@ pub(super) const MUTANTS: &[Mutant] = &[
         caught: Bursts(2_000),
         changes: &[("chat", "before.filter(|_| «result.is_err()»)", "false")],
     },
+    Mutant {
+        trap: None,
+        name: "uptime-added-twice",
+        removed: "the check that an uptime follows the last one",
+        caught: Bursts(2_000),
+        changes: &[("chat", "table.index() != uptime.after", "false")],
+    },
+    Mutant {
+        trap: None,
+        name: "send-now-loses-text",
+        removed: "keeping the live entry of a scheduled message that is sent at once",
+        caught: Bursts(2_000),
+        changes: &[("chat", "revision: «item.revision», ..revised", "revision")],
+    },
+    Mutant {
+        trap: None,
+        name: "ended-guest-stays-connected",
+        removed: "the event that wakes a guest whose access has ended",
+        caught: Bursts(2_000),
+        changes: &[(
+            "chat",
+            "suspended: true }); Ok((CommandResponse::SettingChanged, \
+             «Some(Event::AccountChanged { index: entry.index, account })»",
+            "None",
+        )],
+    },
+    Mutant {
+        trap: None,
+        name: "guest-hears-of-conversion",
+        removed: "hiding from a guest that another channel was made private",
+        caught: Bursts(4_000),
+        changes: &[(
+            "chat",
+            "Event::MadePrivate { conversation, .. } = *event { «self.is_member(guest, conversation)»",
+            "true",
+        )],
+    },
 ];
