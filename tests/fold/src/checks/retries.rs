@@ -1,6 +1,9 @@
 //! A repeated command changes nothing, and gets the first outcome.
 
-use chat::{Action, Body, MessageAction, Rejection};
+use chat::{
+    Action, Body, MessageAction, Rejection, State,
+    limits::{TICK_FILES_MAX, TICK_MESSAGES_MAX},
+};
 
 use super::Transition;
 
@@ -21,6 +24,9 @@ pub(super) fn without_effect(it: Transition<'_>) {
 
 /// Checks the second of two consecutive entries with the same command.
 pub(super) fn repeated(first: Transition<'_>, second: Transition<'_>) {
+    if is_continued(first) {
+        return;
+    }
     let describe = || format!("{} after {:?}", second.describe(), first.applied);
     assert_eq!(second.applied.event, None, "a retry has an event: {}", describe());
     assert_eq!(second.changed_fields(), [""; 0], "a retry has an effect: {}", describe());
@@ -32,6 +38,15 @@ pub(super) fn repeated(first: Transition<'_>, second: Transition<'_>) {
         (first, second) => first == second,
     };
     assert!(is_same, "a retry has another outcome: {}", describe());
+}
+
+/// Whether the command is a tick that may have stopped at its limit, so that the next one deletes more.
+fn is_continued(first: Transition<'_>) -> bool {
+    let files = |state: &State| state.file_usage().files + state.file_usage().link_images;
+    let body = first.command.body();
+    matches!(body, Body::Tick(tick) if tick.upto > TICK_MESSAGES_MAX as u64)
+        || (matches!(body, Body::FileTick(_))
+            && files(first.before) - files(first.after) == TICK_FILES_MAX)
 }
 
 /// The fold does not remember the outcomes of the nodes' own commands, of import steps, or of `MarkAsOf`.
