@@ -1,8 +1,9 @@
 //! A repeated command changes nothing, and gets the first outcome.
 
 use chat::{
-    Action, Body, MessageAction, Rejection, State,
+    Action, Body, MessageAction, Rejection, State, SystemAction,
     limits::{TICK_FILES_MAX, TICK_MESSAGES_MAX},
+    link_previews::PreviewStep,
 };
 
 use super::Transition;
@@ -29,7 +30,9 @@ pub(super) fn repeated(first: Transition<'_>, second: Transition<'_>) {
     }
     let describe = || format!("{} after {:?}", second.describe(), first.applied);
     assert_eq!(second.applied.event, None, "a retry has an event: {}", describe());
-    assert_eq!(second.changed_fields(), [""; 0], "a retry has an effect: {}", describe());
+    let mut changed = second.changed_fields();
+    changed.retain(|field| !renewed_fields(first).contains(field));
+    assert_eq!(changed, [""; 0], "a retry has an effect: {}", describe());
     let is_same = match (first.applied.outcome, second.applied.outcome) {
         // The command may have ended its own session, or the microsecond between the entries may have.
         (_, Err(Rejection::SessionEnded | Rejection::RequestIdExpired)) => true,
@@ -47,6 +50,33 @@ fn is_continued(first: Transition<'_>) -> bool {
     matches!(body, Body::Tick(tick) if tick.upto > TICK_MESSAGES_MAX as u64)
         || (matches!(body, Body::FileTick(_))
             && files(first.before) - files(first.after) == TICK_FILES_MAX)
+}
+
+/// The fields in which a command that the fold does not remember renews its record.
+#[expect(clippy::wildcard_enum_match_arm, reason = "no other retry may change anything")]
+const fn renewed_fields(first: Transition<'_>) -> &'static [&'static str] {
+    match first.command.body() {
+        // These store the time of their entry.
+        Body::System(SystemAction::LastCheck(..)) => &["identities"],
+        Body::System(SystemAction::WebhookAttempts(_)) => &["webhooks"],
+        Body::Act { action: Action::Message(MessageAction::MarkAsOf { .. }), .. } => {
+            &["api_tokens"]
+        }
+        Body::Act { .. } if matches!(first.applied.outcome, Err(Rejection::OutOfOrder)) => {
+            &["api_tokens"]
+        }
+        // A new upload replaces the first.
+        Body::System(SystemAction::Preview(_, PreviewStep::BeginImage(..))) => {
+            &["files", "link_previews"]
+        }
+        // The fold looks for an earlier record only after this index, and no node names a future one.
+        Body::System(SystemAction::BackupTaken { index, .. })
+            if *index >= first.after.applied() =>
+        {
+            &["audit"]
+        }
+        _ => &[],
+    }
 }
 
 /// The fold does not remember the outcomes of the nodes' own commands, of import steps, or of `MarkAsOf`.
