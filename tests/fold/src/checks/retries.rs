@@ -25,7 +25,7 @@ pub(super) fn without_effect(it: Transition<'_>) {
 
 /// Checks the second of two consecutive entries with the same command.
 pub(super) fn repeated(first: Transition<'_>, second: Transition<'_>) {
-    if is_continued(first) {
+    if is_continued(first) || is_wrong_code(first) {
         return;
     }
     let describe = || format!("{} after {:?}", second.describe(), first.applied);
@@ -50,6 +50,12 @@ fn is_continued(first: Transition<'_>) -> bool {
     matches!(body, Body::Tick(tick) if tick.upto > TICK_MESSAGES_MAX as u64)
         || (matches!(body, Body::FileTick(_))
             && files(first.before) - files(first.after) == TICK_FILES_MAX)
+}
+
+/// Whether the command is a sign-in with a wrong code, which is not remembered, and so counts again.
+fn is_wrong_code(first: Transition<'_>) -> bool {
+    matches!(first.command.body(), Body::VerifiedSignIn(_))
+        && first.applied.outcome == Err(Rejection::SecondFactorInvalid)
 }
 
 /// The fields in which a command that the fold does not remember renews its record.
