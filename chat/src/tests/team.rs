@@ -452,6 +452,19 @@ fn the_creator_moderates_until_moderators_are_named() {
     assert_eq!(is_moderator(&world), [true, false, false]);
 }
 
+/// Old logs replay with this fault, so that checkpoints stay identical.
+#[test]
+fn below_level_7_the_rejected_removal_of_the_last_moderator_names_them() {
+    for (level, named) in [(crate::limits::LEVEL_6, 1), (crate::limits::LEVEL_7, 0)] {
+        let (mut world, _) = channel(false);
+        world.state.pass_level(world.state.applied() + 1, level);
+        let removal = world.act("mia", change_moderator("ops", "mia", false));
+        assert_eq!(removal.outcome, Err(Rejection::LastModerator));
+        let ops = world.state.channel(world.id("mia"), "ops").unwrap().id;
+        assert_eq!(world.state.channel_at(ops).unwrap().moderators.len(), named);
+    }
+}
+
 #[test]
 fn a_renamed_channel_keeps_everything_and_gives_its_old_name_up() {
     let (mut world, message) = channel(false);

@@ -2,7 +2,7 @@
 
 use chat::{
     Action, Body, MessageAction, Rejection, State, SystemAction,
-    limits::{TICK_FILES_MAX, TICK_MESSAGES_MAX},
+    limits::{LEVEL_7, TICK_FILES_MAX, TICK_MESSAGES_MAX},
     link_previews::PreviewStep,
 };
 
@@ -19,6 +19,10 @@ pub(super) fn without_effect(it: Transition<'_>) {
     let mut changed = it.changed_fields();
     if it.applied.outcome.is_err() && !super::imports::is_step(it.command.body()) {
         changed.retain(|field| !CHANGED_BY_REJECTIONS.contains(field));
+    }
+    // These levels are frozen with this fault.
+    if it.level < LEVEL_7 && it.applied.outcome == Err(Rejection::LastModerator) {
+        changed.retain(|field| *field != "conversations");
     }
     assert_eq!(changed, [""; 0], "a rejection or a retry has an effect: {}", it.describe());
 }
