@@ -1,6 +1,9 @@
 //! An event reaches exactly its readers, and everybody who is affected by an entry is woken.
 
-use chat::{AccountId, AffectedAccounts, Body, Event, MessageId, SessionId, State, SystemAction};
+use chat::{
+    AccountId, Action, AffectedAccounts, Body, Event, MessageId, SessionId, State, SystemAction,
+    TeamAction,
+};
 
 use super::{Readers, Transition};
 
@@ -67,7 +70,7 @@ pub(crate) fn messages(it: Transition<'_>, readers: &Readers, accounts: &[Accoun
         let describe = || format!("account {account} after {}", it.describe());
         let is_affected = affected == AffectedAccounts::Everyone
             || matches!(affected, AffectedAccounts::Only(two) if two.contains(&account));
-        if !is_affected {
+        if !is_affected && !leaves_with_manager(it, account) {
             assert_eq!(before.unread(account), after.unread(account), "{}", describe());
         }
         let Some(event) = applied.event else { continue };
@@ -83,6 +86,9 @@ pub(crate) fn messages(it: Transition<'_>, readers: &Readers, accounts: &[Accoun
 /// Whether the account must receive the event, or `None` if it may.
 fn must_receive(it: Transition<'_>, event: Event, reader: AccountId) -> Option<bool> {
     let Transition { before, after, .. } = it;
+    if leaves_with_manager(it, reader) {
+        return Some(false);
+    }
     let is_own = owner(it.command.body()) == Some(reader);
     let (exists, is_guest) = (!after.is_deleted(reader), after.is_guest(reader));
     Some(match event {
@@ -120,6 +126,23 @@ fn must_receive(it: Transition<'_>, event: Event, reader: AccountId) -> Option<b
         | Event::Emoji { .. }
         | Event::InviteAccepted { .. } => exists,
     })
+}
+
+/// Whether the account is a bot that leaves a private channel with its manager. The entry's one event is the manager's.
+fn leaves_with_manager(it: Transition<'_>, bot: AccountId) -> bool {
+    let Some(Event::Member { conversation, .. } | Event::ChannelDeleted { conversation, .. }) =
+        it.applied.event
+    else {
+        return false;
+    };
+    let leaves =
+        |id| it.before.is_member(id, conversation) && !it.after.is_member(id, conversation);
+    let is_deletion = matches!(
+        it.command.body().action(),
+        Some((_, Action::Team(TeamAction::DeleteChannel { .. })))
+    );
+    let manager = || it.before.undeleted_account(&it.before.bot_manager(bot)?);
+    !is_deletion && leaves(bot) && manager().is_some_and(leaves)
 }
 
 /// The account whose personal data the command changes.
