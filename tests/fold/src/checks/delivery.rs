@@ -2,7 +2,7 @@
 
 use chat::{
     AccountId, Action, AffectedAccounts, Body, Event, MessageId, SessionId, State, SystemAction,
-    TeamAction,
+    TeamAction, limits::LEVEL_18,
 };
 
 use super::{Readers, Transition};
@@ -114,6 +114,15 @@ fn must_receive(it: Transition<'_>, event: Event, reader: AccountId) -> Option<b
             before.is_member(reader, conversation) || after.is_member(reader, conversation)
         }
         Event::Channel { conversation, .. } => after.reads(reader, conversation),
+        // These levels can lose the name of a channel that is deleted again, and then tell only its members.
+        Event::ChannelDeleted { conversation, private: false, .. }
+            if it.level < LEVEL_18
+                && before.was_restored_since(conversation, 0)
+                && before.reads(reader, conversation)
+                && !before.is_member(reader, conversation) =>
+        {
+            return None;
+        }
         Event::ChannelDeleted { conversation, .. } | Event::MadePrivate { conversation, .. } => {
             exists && before.reads(reader, conversation)
         }
