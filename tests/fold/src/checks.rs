@@ -35,11 +35,12 @@ pub(crate) use self::{
 };
 
 /// Checks that no policy rule is broken.
-pub(crate) fn policy(state: &State, level: u16) {
+pub(crate) fn policy(state: &State, level: u16, has_old_links: bool) {
     // Level 15 is frozen with this fault. It must be reported as an obstacle to going back.
     let (frozen, others): (Vec<_>, Vec<_>) = state
         .policy_violations()
         .into_iter()
+        .filter(|it| !(has_old_links && it.rule == "issuer_not_allowed"))
         .partition(|it| it.rule == "guest_moderator" && level < LEVEL_16);
     assert_eq!(others, [], "a policy rule is broken");
     let reported = state.rollback_obstacles().into_iter().filter(|it| it.channel.is_some());
@@ -47,8 +48,8 @@ pub(crate) fn policy(state: &State, level: u16) {
 }
 
 /// Checks the policy rules, and that a checkpoint loads to an equal state. Returns that state.
-pub(crate) fn reloaded(state: &State, level: u16) -> State {
-    policy(state, level);
+pub(crate) fn reloaded(state: &State, level: u16, has_old_links: bool) -> State {
+    policy(state, level, has_old_links);
     let loaded = load(&checkpoint(state)).at_level(level);
     if let Some(field) = state.first_difference(&loaded) {
         panic!("the checkpoint changes `{field}`:\n{}", difference(state, &loaded));
@@ -102,7 +103,12 @@ fn difference(one: &State, other: &State) -> String {
 
 /// Checks that a backup loads, and returns the state and the level of a cluster that is restored from it. That cluster
 /// may accept commands before it is back at `level`.
-pub(crate) fn restored(state: &State, level: u16, rng: &mut Rng) -> (State, u16) {
+pub(crate) fn restored(
+    state: &State,
+    level: u16,
+    has_old_links: bool,
+    rng: &mut Rng,
+) -> (State, u16) {
     let options = [
         std::convert::identity,
         State::without_files,
@@ -111,7 +117,7 @@ pub(crate) fn restored(state: &State, level: u16, rng: &mut Rng) -> (State, u16)
         State::with_scheduled_held,
     ];
     let backup = options[rng.usize(..options.len())](state.clone().without_sessions());
-    let mut restored = reloaded(&backup, level).at_level(0);
+    let mut restored = reloaded(&backup, level, has_old_links).at_level(0);
     let level = if rng.u8(..3) == 0 { rng.u16(1..=level) } else { level };
     restored.pass_level(restored.applied() + 1, level);
     (restored, level)

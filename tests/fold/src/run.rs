@@ -7,7 +7,9 @@ use std::collections::BTreeMap;
 
 use chat::{
     AccountId, Action, Body, Command, ConversationId, Genesis, Register, RequestId, State,
-    limits::{ARE_SHRUNK, DAY_US, LEVEL_6, LEVEL_13, LEVEL_14, LEVEL_15, NEWEST_LEVEL, SECOND_US},
+    limits::{
+        ARE_SHRUNK, DAY_US, LEVEL_6, LEVEL_7, LEVEL_13, LEVEL_14, LEVEL_15, NEWEST_LEVEL, SECOND_US,
+    },
 };
 use fastrand::Rng;
 
@@ -43,6 +45,8 @@ struct Run<'a> {
     level: u16,
     /// The highest level so far, which differs from `level` after a restore.
     highest_level: u16,
+    /// Whether data of level 17 or later was restored below level 7, where links outlast their permission.
+    has_old_links: bool,
     now_us: u64,
     /// The commands that remain to be applied.
     left: u64,
@@ -101,6 +105,7 @@ impl<'a> Run<'a> {
             state,
             level: 0,
             highest_level: 0,
+            has_old_links: false,
             now_us: START_US,
             left: commands,
             skipped: 0,
@@ -149,13 +154,15 @@ impl<'a> Run<'a> {
 
     fn check(&mut self) {
         self.check_content();
-        self.state = checks::reloaded(&self.state, self.level);
+        self.state = checks::reloaded(&self.state, self.level, self.has_old_links);
         checks::bodies(&self.state, &self.bodies, usize::MAX);
         checks::queries(&self.state, &self.known, &self.readers, &mut self.rng);
         checks::expiry(self.state.clone(), self.entries());
-        let (restored, level) = checks::restored(&self.state, self.level, &mut self.rng);
+        let (restored, level) =
+            checks::restored(&self.state, self.level, self.has_old_links, &mut self.rng);
         match self.rng.u8(..24) {
             0 | 1 => {
+                self.has_old_links |= level < LEVEL_7 && restored.uptime().is_some();
                 self.replace_state(restored);
                 self.level = level;
             }

@@ -65,9 +65,9 @@ fn run_team(mut run: Run<'_>) {
             run.check();
         } else if burst % BURSTS_PER_CHECKPOINT == 0 {
             run.compaction.run(&run.state);
-            run.state = checks::reloaded(&run.state, run.level);
+            run.state = checks::reloaded(&run.state, run.level, run.has_old_links);
         } else {
-            checks::policy(&run.state, run.level);
+            checks::policy(&run.state, run.level, run.has_old_links);
         }
     }
 }
