@@ -29,7 +29,10 @@ pub(crate) fn sections(state: &State, level: u16) {
 
 /// Checks that passing the levels a second time changes nothing, because a restored cluster does that.
 pub(crate) fn migrations(state: &State, level: u16) {
-    let mut again = state.clone().at_level(level.min(LEVEL_2));
+    // In data from before level 17, the migration to level 7 also revokes the invites of an admin whom the provider has refused.
+    let is_refused = state.uptime().is_none() && state.recheck_counts().refused > 0;
+    let first = if is_refused { LEVEL_7 } else { LEVEL_2 };
+    let mut again = state.clone().at_level(level.min(first));
     again.pass_level(state.applied() + 1, level);
     let changed: Vec<_> = state.differences(&again).collect();
     assert_eq!(changed, ["position"], "a migration up to level {level} is not idempotent");
