@@ -17,8 +17,7 @@ pub fn core_error(error: &CoreError) -> String {
         CoreError::DivergedState { index } => format!(
             "state diverged from the majority of voters at index {index}, again after a rebuild; this node has \
              stopped. Its log is kept. Run the same version on all nodes, and start it again. If it stops again, test \
-             this host's memory and report this bug; then run `{PROGRAM} invite HOST --replace` on another node's \
-             host, and `{PROGRAM} join` on this one"
+             this host's memory, report this bug, and replace its data like a lost disk"
         ),
         CoreError::Halted { node, halt } => describe(*node, halt),
         CoreError::LogFailed(_) | CoreError::SplitState { .. } | CoreError::Ended(_) => {
@@ -78,9 +77,8 @@ fn describe(node: NodeId, halt: &Halt) -> String {
              restored from a snapshot, a copy of a founder's unused directory was started, or a fence command \
              reported a running node as off. This node has stopped \
              and keeps its data unchanged. Save the messages that only it has with `{PROGRAM} salvage --config FILE \
-             --out FILE`. To rejoin, move its data directory aside and keep it, create an empty one, run \
-             `chatctl cluster replace {node}` and start it again. To keep this node's history instead, see \
-             `{PROGRAM} clear-fork --help`"
+             --out FILE`. To rejoin, {}. To keep this node's history instead, see `{PROGRAM} clear-fork --help`",
+                readmission::of_member(node)
             )
         }
         Halt::DuplicateProcess { by } => format!(
@@ -92,10 +90,10 @@ fn describe(node: NodeId, halt: &Halt) -> String {
         Halt::RolledBack { by, held } => format!(
             "node {by} saw entry {} on this disk, but it is missing: the data directory is an older copy, made while \
              this node was the sole voter. No message was changed, and the node refuses to start with this copy. If \
-             you have the newer data directory, put it back. Otherwise start all other nodes. If chat is then up, run \
-             `{PROGRAM} invite HOST --replace` on one of their hosts, and `{PROGRAM} join` on this one. If it is down, \
-             run `{PROGRAM} recover` on the node that `chatctl cluster status` names",
-            held.index
+             you have the newer data directory, put it back. Otherwise start all other nodes. If chat is then up, {}. \
+             If it stays down, run `{PROGRAM} recover` on the node that `chatctl cluster status` names",
+            held.index,
+            readmission::of_member(node)
         ),
     }
 }

@@ -105,8 +105,8 @@ fn fork(&ForkView { node, index }: &ForkView) -> NodeFinding {
         "node {node} has a forked history: its committed entries differ from the cluster's at index {index}"
     );
     let fix = format!(
-        "on node {node}, save its messages with `{PROGRAM} salvage`, move its data directory aside and create an \
-         empty one; then run `chatctl cluster replace {node}` and start it"
+        "on node {node}, save its messages with `{PROGRAM} salvage`; then {}",
+        readmission::of_member(node)
     );
     Code::HistoryForked.finding(detail, fix).on(node).failed_if(true).without_command()
 }
