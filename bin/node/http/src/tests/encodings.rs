@@ -46,6 +46,9 @@ fn objects() -> Vec<(&'static str, Vec<(&'static str, Value)>)> {
             ],
         ),
         ("Replace", vec![("disk", json!(null))]),
+        ("ConfirmTime", vec![("time", json!(null))]),
+        ("DropSecrets", vec![("keep", json!(null))]),
+        ("ShownChannel", vec![("id", json!("1"))]),
         ("SetAddress", vec![("peer", json!("b:1"))]),
         ("Transfer", vec![("to", json!(2))]),
         (
