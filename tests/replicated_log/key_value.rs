@@ -151,7 +151,7 @@ fn disturb(cluster: &Path, addresses: &[String], writes: &AtomicU64) {
     };
     let wait_for_transfer = |id| {
         let has_copied =
-            || fs::read_to_string(output_of(cluster, id)).unwrap().contains("copied the state");
+            || fs::read_to_string(output_of(cluster, id)).unwrap().contains("opens again");
         wait_for("a state transfer", || has_copied().then_some(()));
         wait_for("a read", || request(&addresses[id - 1], "get 0").starts_with("ok").then_some(()));
     };

@@ -111,12 +111,8 @@ async fn forget_events(cluster: &mut Cluster, client: &Client, to: &Target) {
     drop(lines);
     let summary = client.stream_send(to, receiver, |_| ()).await;
     assert!(summary.stopped.is_none(), "{summary:?}");
-    let data = cluster.node_dir(1).join("data");
-    eventually("there is a checkpoint", async || {
-        let mut files = fs::read_dir(&data).unwrap();
-        files.any(|file| file.unwrap().file_name().to_string_lossy().starts_with("checkpoint-"))
-    })
-    .await;
+    eventually("a checkpoint is installed", async || cluster.log(1).contains("checkpoint index="))
+        .await;
     cluster.terminate(1).await;
     cluster.spawn_all().await;
 }

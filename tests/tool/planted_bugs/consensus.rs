@@ -92,8 +92,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         caught: Seeds(300),
         changes: &[(
             "replication",
-            "self.shutting_down || self.draining || self.is_damaged()",
-            "self.shutting_down || self.draining",
+            "self.shutting_down || self.is_drained() || self.is_damaged()",
+            "self.shutting_down || self.is_drained()",
         )],
     },
     Mutant {

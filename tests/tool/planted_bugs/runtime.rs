@@ -71,7 +71,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "checkpoint-unchecked",
         removed: "installing a checkpoint only if it has passed its check",
         caught: Seeds(20),
-        changes: &[(RUNTIME, "checked => return Ok(«checked?.map(|()| file)»)", "Ok(file)")],
+        changes: &[(RUNTIME, "digest, file: «checked?.map(|()| file)»", "Ok(file)")],
     },
     Mutant {
         trap: None,
