@@ -115,8 +115,21 @@ async fn an_outvoted_release_refuses_clients_and_the_right_one_heals_it() {
     assert!(cli.expect(1, &["doctor"]).contains("run the same version on all nodes"));
     assert!(!cluster.log(1).contains(REBUILDS));
 
+    // As the last voter, it must not give the others its state either.
+    for id in [2, 3] {
+        assert_eq!(cluster.terminate(id).await, Some(0));
+    }
     assert_eq!(cluster.terminate(1).await, Some(0));
+    cluster.set_load_fault("diverge");
+    let before = cluster.log(1).len();
     cluster.spawn(1);
+    eventually("node 1 keeps its log", async || {
+        cluster.log(1).split_at(before).1.contains("a checkpoint is not installed")
+    })
+    .await;
+    assert_eq!(cluster.terminate(1).await, Some(0));
+    cluster.set_load_fault("");
+    cluster.spawn_all().await;
     eventually("node 1 erases", async || !is_on_disk(&cluster, "the password of the safe")).await;
     assert_healed(&cluster, &owner, &cli).await;
 }

@@ -75,6 +75,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
     },
     Mutant {
         trap: None,
+        name: "sole-voter-ends-dispute",
+        removed: "continuing a dispute while the other members are down",
+        caught: Disputes(2_000),
+        changes: &[(RUNTIME, "let is_single_node = «self.view.config.is_single_node()»", "true")],
+    },
+    Mutant {
+        trap: None,
         name: "rebuild-loop",
         removed: "the backoff between rebuilds",
         caught: Disputes(200),

@@ -80,7 +80,11 @@ pub(super) const MUTANTS: &[Mutant] = &[
         caught: Library(
             "an_outvoted_version_keeps_its_log_and_does_not_lead_until_it_is_corrected",
         ),
-        changes: &[(RUNTIME, "reports.tally(index, own, «voters»)", "&voters[..0]")],
+        changes: &[(
+            RUNTIME,
+            "reports.tally(index, own, «voters», is_single_node)",
+            "&voters[..0]",
+        )],
     },
     Mutant {
         trap: None,

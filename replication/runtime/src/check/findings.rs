@@ -3,7 +3,7 @@
 //!
 //! Invariants:
 //! - a lossy start lasts until the process ends, because every later state is derived from the wrong one;
-//! - a dispute ends only when a majority confirms the disputed checkpoint or a newer one, or this node is the sole voter.
+//! - a dispute ends only when a majority confirms the disputed checkpoint or a newer one, or no other member is left.
 
 use wal::CheckpointId;
 
@@ -130,10 +130,10 @@ impl Findings {
     fn on_agreement(&mut self, index: u64, is_canonical: bool, agreement: Agreement) {
         match agreement {
             Agreement::Unknown => {}
-            Agreement::Confirmed | Agreement::SoleVoter => {
+            Agreement::Confirmed | Agreement::SingleNode => {
                 self.mismatch = None;
                 let is_settled = |it: &mut Dispute| {
-                    agreement == Agreement::SoleVoter || it.index.is_some_and(|it| it <= index)
+                    agreement == Agreement::SingleNode || it.index.is_some_and(|it| it <= index)
                 };
                 if self.dispute.take_if(is_settled).is_some() {
                     tracing::info!(index, "the checkpoints of most voters agree with this node's");
@@ -275,7 +275,7 @@ mod tests {
         assert!(findings.is_outvoted_now());
         compare(&mut findings, 2, Agreement::Confirmed);
         assert!(findings.is_outvoted() && !findings.is_outvoted_now());
-        compare(&mut findings, 3, Agreement::SoleVoter);
+        compare(&mut findings, 3, Agreement::SingleNode);
         assert!(!findings.is_disputed());
     }
 

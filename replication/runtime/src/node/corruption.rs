@@ -123,7 +123,10 @@ impl<H: Host> Node<H> {
         let Shared { applier, history, reports, .. } = &self.shared;
         let has_caught_up = self.view.ready_index.is_some_and(|it| applier.applied() >= it.0);
         let last = has_caught_up.then(|| applier.urgency().last);
-        history.compare_checkpoints(last, |index, own| reports.tally(index, own, voters));
+        let is_single_node = self.view.config.is_single_node();
+        history.compare_checkpoints(last, |index, own| {
+            reports.tally(index, own, voters, is_single_node)
+        });
         let queue = history.queue();
         self.view.is_outvoted = queue.findings.is_outvoted();
         // Without that majority, this node may have the only log that can win an election.

@@ -17,8 +17,9 @@ pub(crate) struct Tally {
 pub(crate) enum Agreement {
     /// No voter contradicts it, but too few report it.
     Unknown,
-    /// There is no other voter.
-    SoleVoter,
+    /// The cluster has no other member. A sole voter that has some is not enough to end a dispute: it may be the wrong
+    /// node, and they would copy its checkpoints when they return.
+    SingleNode,
     /// A majority of the voters has the same checksum, and at least one of them is another node.
     Confirmed,
     /// A voter has another checksum, and none has a majority.
@@ -34,9 +35,16 @@ impl PeerRecord {
 }
 
 impl Reports {
-    pub(crate) fn tally(&self, index: u64, own: u32, voters: &[NodeId]) -> Tally {
+    pub(crate) fn tally(
+        &self,
+        index: u64,
+        own: u32,
+        voters: &[NodeId],
+        is_single_node: bool,
+    ) -> Tally {
         if voters == [self.me] {
-            return Tally { agreement: Agreement::SoleVoter, awaits_majority: false };
+            let agreement = if is_single_node { Agreement::SingleNode } else { Agreement::Unknown };
+            return Tally { agreement, awaits_majority: false };
         }
         let (nodes, absent) = (self.nodes(), PeerRecord::default());
         // A node applies its log before its peers have had the time to connect.

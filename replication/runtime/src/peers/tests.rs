@@ -204,7 +204,7 @@ fn checkpoints_are_compared_at_a_common_index_and_release_0_6_casts_no_vote() {
     for node in &voters[1..] {
         reports.on_report(*node, &old[..old.len() - SINCE_0_6.len()]).unwrap();
     }
-    assert_eq!(reports.tally(10, 1, &voters).agreement, Agreement::Unknown);
+    assert_eq!(reports.tally(10, 1, &voters, false).agreement, Agreement::Unknown);
     for (node, checksum, agreement, awaits_majority) in [
         (2, (30, 2), Agreement::Unknown, true),
         (4, (10, 2), Agreement::Unknown, true),
@@ -215,9 +215,11 @@ fn checkpoints_are_compared_at_a_common_index_and_release_0_6_casts_no_vote() {
     ] {
         reports.connected(VoterId { node: NodeId(3), store: StoreId(1) });
         reports.on_report(NodeId(node), &with(&[checksum]).encode(VolatileStats::default()));
-        assert_eq!(reports.tally(10, 1, &voters), Tally { agreement, awaits_majority });
+        assert_eq!(reports.tally(10, 1, &voters, false), Tally { agreement, awaits_majority });
     }
-    assert_eq!(reports.tally(10, 1, &voters[..1]).agreement, Agreement::SoleVoter);
+    let alone =
+        [false, true].map(|is_single| reports.tally(10, 1, &voters[..1], is_single).agreement);
+    assert_eq!(alone, [Agreement::Unknown, Agreement::SingleNode]);
 }
 
 impl Report {

@@ -63,7 +63,7 @@ struct HostFaults {
     copy_flip: Option<(CopyFlip, Micros)>,
     /// That may have happened in this process.
     has_flipped_copy: bool,
-    /// The node has refused a wrong checkpoint of its own because of a dispute, and has not been the sole voter since.
+    /// The node has refused a wrong checkpoint of its own because of a dispute.
     is_warned: bool,
     /// The time of the last rebuild, and the newest checkpoint then.
     rebuilt: Option<(Micros, u64)>,
@@ -255,13 +255,6 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
             | Work::Repair => {}
         }
         Ok(())
-    }
-
-    /// Follows a node's configuration: a sole voter is its own majority.
-    pub(super) fn on_voters(&mut self, node: NodeId, count: usize) {
-        if let Some(disputes) = self.disputes.as_mut().filter(|_| count == 1) {
-            disputes.host(node).is_warned = false;
-        }
     }
 
     fn check_installed(&mut self, node: NodeId, id: CheckpointId) -> Checked {

@@ -354,8 +354,6 @@ impl<const IS_ON_DISK: bool> ForkWorld<IS_ON_DISK> {
         } else if let Effect::Role { role, term, leader } = *effect {
             (process.role, process.term) = (role, term);
             self.trace_event("role", node, term.0, leader.map_or(0, |leader| leader.0));
-        } else if let Effect::Config(config) = effect {
-            self.on_voters(node, config.voters.len());
         }
     }
 
