@@ -206,16 +206,25 @@ async fn an_older_copy_of_the_last_voter_refuses_to_start_even_alone() {
     cluster.spawn(1);
     assert_eq!(cluster.wait_for_exit(1).await, Some(4));
     assert!(cluster.log(1).contains("If you have the newer data directory, put it back"));
-    eventually("a peer counts the disk as lost", async || {
-        for id in [2, 3] {
-            let status = cluster.client_with(&[id], owner.token()).cluster().await.unwrap();
-            if summary(&status).contains("recover") {
-                return true;
-            }
-        }
-        false
-    })
-    .await;
+    for id in [2, 3] {
+        let peer = cluster.client_with(&[id], owner.token());
+        status_where(&peer, "the disk counts as lost", |it| {
+            summary(it).contains("the disk of node 1 is lost")
+        })
+        .await;
+    }
+    let config = cluster.node_dir(1).join("node.toml");
+    let mut recover = Command::new(PROGRAMS.node);
+    let survey = recover
+        .args(["recover", "--config"])
+        .arg(config)
+        .current_dir(cluster.dir())
+        .output()
+        .unwrap();
+    assert!(
+        String::from_utf8_lossy(&survey.stdout).contains("since this directory was copied"),
+        "{survey:?}"
+    );
 
     cluster.kill_all(&[2, 3]);
     cluster.spawn(1);

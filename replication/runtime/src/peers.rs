@@ -102,6 +102,8 @@ pub struct ReportExtension {
     pub bytes_to_free: Option<u64>,
     /// The node installs no checkpoint, because a voter has computed another.
     pub is_disputed: bool,
+    /// The peers that have told the node that their disk is an older copy. Each stops after telling one node.
+    pub rolled_back: Vec<u64>,
 }
 
 /// The node's free disk space level.
@@ -241,6 +243,12 @@ impl Reports {
                     DiskSpace::Low => ReportedDiskSpace::Low,
                     DiskSpace::None => ReportedDiskSpace::None,
                 }),
+                rolled_back: self
+                    .nodes()
+                    .iter()
+                    .filter(|(_, it)| it.is_rolled_back)
+                    .map(|(node, _)| node.0)
+                    .collect(),
                 ..ReportExtension::default()
             },
         }

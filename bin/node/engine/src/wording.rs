@@ -91,7 +91,8 @@ fn describe(node: NodeId, halt: &Halt) -> String {
             "node {by} saw entry {} on this disk, but it is missing: the data directory is an older copy, made while \
              this node was the sole voter. No message was changed, and the node refuses to start with this copy. If \
              you have the newer data directory, put it back. Otherwise start all other nodes. If chat is then up, {}. \
-             If it stays down, run `{PROGRAM} recover` on the node that `chatctl cluster status` names",
+             If it stays down, do not start or recover this node: run `{PROGRAM} recover` on each of the others, and \
+             add `--force` on the one with the highest last entry",
             held.index,
             readmission::of_member(node)
         ),

@@ -65,7 +65,8 @@ fn optional(
     codec.field(&mut extension.change)?;
     codec.field(&mut extension.bytes_to_free)?;
     // Release 0.7.0 ends here.
-    codec.field(&mut extension.is_disputed)
+    codec.field(&mut extension.is_disputed)?;
+    codec.field(&mut extension.rolled_back)
 }
 
 struct Encoder(Vec<u8>);

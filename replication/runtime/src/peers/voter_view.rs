@@ -235,10 +235,12 @@ impl Reports {
                 return (view.is_joining && voting.at > (0, 0))
                     .then(|| self.ms_since(self.started));
             }
-            let record = nodes.get(&NodeId(node))?;
-            if record.is_rolled_back && record.voter.is_none() {
-                return Some(self.ms_since_report(nodes, node));
+            let record = nodes.get(&NodeId(node));
+            if record.is_none_or(|it| it.voter.is_none()) {
+                let witnesses = reported(nodes, |it| it.extension.rolled_back.contains(&node));
+                return (!witnesses.is_empty()).then(|| self.ms_since_report(nodes, node));
             }
+            let record = record?;
             let is_other_store =
                 is_other_store(view.config.member(NodeId(node))?, record.voter?.store);
             record

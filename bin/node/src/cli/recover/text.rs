@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, fmt::Write as _, path::Path};
 
 use election::{Mode, NodeId};
 use engine::{clock::utc, config::Config, program_name::PROGRAM};
+use replicated_log::datadir::fork_marker::{self, ForkMarker};
 
 use super::survey::Findings;
 use crate::cli::init::Layout;
@@ -33,13 +34,18 @@ pub(super) fn summary(findings: &Findings, config: &Config, dir: &Path) -> Strin
         "all sessions and API tokens end".to_owned(),
         format!("it changes nothing in {data}"),
     ];
+    let marker = fork_marker::read(&config.node.data_dir).ok().flatten();
+    let (missing, alternatives) = match marker.filter(|marker| marker.rolled_back) {
+        Some(marker) => of_older_copy(marker),
+        None => (missing(findings, id), alternatives(findings, id)),
+    };
     let sections = [
         (
             "Skipped entries, and later ones, which may turn out differently",
             findings.skipped.clone(),
         ),
-        ("What may be missing", missing(findings, id)),
-        ("Alternatives that lose less data", alternatives(findings, id)),
+        ("What may be missing", missing),
+        ("Alternatives that lose less data", alternatives),
         (&format!("What `{PROGRAM} recover --force` does"), effects),
     ];
     for (heading, points) in sections.iter().filter(|(_, points)| !points.is_empty()) {
@@ -89,6 +95,18 @@ pub(super) fn next_steps(
          {copies}{warning}",
         config.cluster.name, findings.last.index,
     )
+}
+
+/// The losses and alternatives of a directory that a peer has found to be rolled back. Its own log shows none.
+fn of_older_copy(ForkMarker { peer, differs_at, .. }: ForkMarker) -> (Vec<String>, Vec<String>) {
+    let missing = format!(
+        "everything since this directory was copied: node {peer} saw entry {differs_at} on the original"
+    );
+    let alternatives = [
+        "put the newer data directory back, if it exists".to_owned(),
+        format!("recover from the disk of node {peer}, or of another node whose log is longer"),
+    ];
+    (vec![missing], alternatives.into())
 }
 
 /// The data that this node may lack.
