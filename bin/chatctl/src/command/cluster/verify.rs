@@ -104,7 +104,13 @@ async fn check_policy(client: &Client) -> Result<(), ClientError> {
 
 /// The hash covers only the outcomes of commands, so nodes whose checkpoints differ can have the same one.
 fn check_undisputed(all: &[NodeStatus]) -> Result<(), ClientError> {
-    let disputed = all.iter().filter(|node| node.more.contains_key("checkpoint_warning"));
+    // An outvoted node of release 0.7.0 reports only a failure.
+    let is_outvoted = |node: &NodeStatus| {
+        let reason = node.more.get("checkpoint_failure").and_then(|it| it["reason"].as_str());
+        reason.is_some_and(|it| it.contains("differs from that of most voters"))
+    };
+    let disputed =
+        all.iter().filter(|node| node.more.contains_key("checkpoint_warning") || is_outvoted(node));
     let disputed = Vec::from_iter(disputed.map(|node| node.id));
     if disputed.is_empty() {
         return Ok(());
